@@ -9,7 +9,8 @@
 //! | `about` | `written` | the number of the last frame of the log that is in the tables, 8 bytes |
 //!
 //! The position is one that the record's partition holds: its first. So neither the number of a node's
-//! threads nor that of partitions matters to a reader.
+//! threads nor that of partitions matters to a reader. Keys of more than 65,535 bytes lie as the file
+//! `long_key.rs` says.
 //!
 //! Each other value begins with the version of its format, one byte, and ends with 4 bytes of checksum over its
 //! key and itself. Other numbers are little-endian. A **record**:
@@ -42,7 +43,7 @@ const HAS_VALUE: u8 = 1;
 const TOUCHED: u8 = 2;
 const EXPIRES: u8 = 4;
 
-const POSITION_BYTES: usize = 8;
+pub(crate) const POSITION_BYTES: usize = 8;
 const CHECKSUM_BYTES: usize = 4;
 
 /// Where the records of a partition begin.

@@ -14,6 +14,7 @@ mod database;
 pub mod format;
 mod keeper;
 mod log;
+mod long_key;
 mod mark;
 mod merge;
 mod pending;

@@ -10,9 +10,9 @@ use std::time::Duration;
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, unbounded};
 use fjall::PersistMode;
 
-use crate::StorageError;
 use crate::log::{self, Entry, Kind};
 use crate::tables::{Tables, WRITTEN};
+use crate::{StorageError, long_key};
 
 /// The pause before a file is tried again that could not be merged.
 const PAUSE: Duration = Duration::from_secs(5);
@@ -134,25 +134,26 @@ impl Tables {
     }
 
     /// Takes what a log comes to whose last frame has this number.
-    fn take(&self, outcome: &Outcome<'_>, last: u64) -> fjall::Result<()> {
+    fn take<'a>(&self, outcome: &Outcome<'a>, last: u64) -> fjall::Result<()> {
         let Outcome { records, places, cleared, .. } = outcome;
-        let mut gone = Vec::new();
+        let stored = |(key, (_, record)): (&&'a [u8], &(usize, &'a [u8]))| {
+            (long_key::stored_key(key), Some(long_key::stored_value(key, record)))
+        };
+        let mut sorted: Vec<_> = records.iter().map(stored).collect();
         for (begin, (_, end)) in cleared {
             let end = if end.is_empty() { Unbounded } else { Excluded(*end) };
             for guard in self.records.range::<&[u8], _>((Included(*begin), end)) {
-                let key = guard.key()?;
-                gone.extend((!records.contains_key(&key[..])).then_some(key));
+                sorted.push((guard.key()?.to_vec().into(), None));
             }
         }
-        let gone = gone.iter().map(|key| (&key[..], None));
-        let mut sorted: Vec<_> =
-            records.iter().map(|(key, (_, value))| (*key, Some(*value))).chain(gone).collect();
-        sorted.sort_unstable_by_key(|(key, _)| *key);
+        // The sort is stable, so a record that was written after the removal stays.
+        sorted.sort_by(|(one, _), (other, _)| one.cmp(other));
+        sorted.dedup_by(|(one, _), (other, _)| one == other);
         let mut ingestion = self.records.start_ingestion()?;
         for (key, value) in sorted {
             match value {
-                Some(value) => ingestion.write(key, value)?,
-                None => ingestion.write_tombstone(key)?,
+                Some(value) => ingestion.write(&*key, &*value)?,
+                None => ingestion.write_tombstone(&*key)?,
             }
         }
         ingestion.finish()?;

@@ -10,7 +10,7 @@ use peer_ring_core::record::RecordRef;
 use peer_ring_core::storage::PersistedPlace;
 
 use crate::about::About;
-use crate::{StorageError, format};
+use crate::{StorageError, format, long_key};
 
 /// Memory for what is read: records are read once, and in order.
 const CACHE_BYTES: u64 = 8 * 1024 * 1024;
@@ -119,8 +119,10 @@ impl Tables {
         let mut damaged = 0;
         for guard in self.records.range((begin, end)) {
             let (key, bytes) = guard.into_inner().map_err(|source| self.failed(source))?;
-            let table_key = format::split(partitions, &key).map(|(_, table_key)| table_key);
-            match table_key.zip(format::decode_record(&key, &bytes)) {
+            let entry = long_key::original(&key, &bytes).and_then(|(key, bytes)| {
+                Some((format::split(partitions, key)?.1, format::decode_record(key, bytes)?))
+            });
+            match entry {
                 Some((table_key, record)) => take(table_key, record),
                 None => damaged += 1,
             }

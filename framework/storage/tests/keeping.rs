@@ -233,3 +233,18 @@ fn what_is_merged_while_the_node_runs_is_there_once_and_in_order() {
     assert!(values(&database, 1) == expected.collect());
     assert_eq!(database.found(NODE), Found::Whole);
 }
+
+#[test]
+fn keys_of_any_length_are_there_at_the_next_start_and_go_with_their_partition() {
+    let folder = tempfile::tempdir().unwrap();
+    let lengths = [65_526, 65_527, 65_528, 65_536, 1 << 20];
+    let stored = BTreeMap::from(lengths.map(|length| ("k".repeat(length), length.to_string())));
+    let records = stored.iter().map(|(key, value)| record(1, key, Some(value))).collect();
+    let cleared = vec![Change::Cleared(PartitionId(1))];
+    for (changes, expected) in [(records, stored), (cleared, BTreeMap::new())] {
+        let (keeper, numbers) = keeper(folder.path(), Durability::Interval);
+        keep(&keeper, &numbers, 1, changes);
+        drop(keeper);
+        assert!(values(&open(folder.path()), 1) == expected);
+    }
+}
