@@ -218,6 +218,10 @@ pub(crate) fn read<'a>(
     let Some((version, mut rest)) = bytes.split_first() else {
         return Some(Read { last, is_whole: true });
     };
+    // After a loss of power a file may have its length and not its content.
+    if *version == 0 {
+        return Some(Read { last, is_whole: false });
+    }
     if *version != VERSION {
         return None;
     }
@@ -299,6 +303,7 @@ mod tests {
         assert_eq!(said(&changed, 0), ("a".to_owned(), Read { last: 1, is_whole: false }));
         changed[0] = VERSION + 1;
         assert_eq!(read(&changed, 0, |_| {}), None);
+        assert_eq!(said(&[0; 100], 7), (String::new(), Read { last: 7, is_whole: false }));
     }
 
     #[test]
