@@ -137,11 +137,12 @@ impl Database {
         write().map_err(|source| StorageError::Io { path: path.clone(), source })
     }
 
-    /// Looks whether the directory is still there.
+    /// Closes merged files of the log, and looks whether the directory is still there.
     ///
     /// # Errors
     /// When it is not.
     pub(crate) fn look(&mut self) -> Result<(), StorageError> {
+        self.log.close_merged();
         if self.about.is_some_and(|about| !about.is_at(&self.directory)) {
             self.lost = Some(
                 "it was removed while the node ran: start the node again when `peer-ring wait \

@@ -64,8 +64,8 @@ pub(crate) struct Log {
     length: u64,
     /// Whether something else follows them.
     is_torn: bool,
-    /// Files that are ended, and not synced.
-    ended: Vec<File>,
+    /// Files that are ended, and neither synced nor merged.
+    ended: Vec<(PathBuf, File)>,
     /// The frame that is written, kept for its room.
     frame: Vec<u8>,
     syncs: u64,
@@ -120,13 +120,14 @@ impl Log {
         file.write_all(&self.frame)?;
         self.is_torn = false;
         self.length += self.frame.len() as u64;
+        self.frame.clear();
         self.frame.shrink_to(FRAME_BYTES_KEPT);
         Ok(())
     }
 
     /// Returns when the disk has all that was written.
     pub fn sync(&mut self) -> io::Result<()> {
-        self.ended.iter().chain(&self.file).try_for_each(File::sync_data)?;
+        self.ended.iter().map(|(_, file)| file).chain(&self.file).try_for_each(File::sync_data)?;
         self.ended.clear();
         self.syncs += 1;
         Ok(())
@@ -140,11 +141,22 @@ impl Log {
     /// Ends the file, and begins another one with what comes next. The path of the one that is ended, if there
     /// is one.
     pub fn turn(&mut self) -> Option<PathBuf> {
-        self.ended.push(self.file.take()?);
+        let ended = path(&self.directory, self.number);
+        self.ended.push((ended.clone(), self.file.take()?));
         self.number += 1;
         (self.length, self.is_torn) = (0, false);
-        Some(path(&self.directory, self.number - 1))
+        Some(ended)
     }
+
+    /// Closes the files that the merger has removed. An open file keeps its room on the disk.
+    pub fn close_merged(&mut self) {
+        self.ended.retain(|(path, _)| !is_merged(path));
+    }
+}
+
+/// Whether the tables have all that this ended file of the log said.
+pub(crate) fn is_merged(file: &Path) -> bool {
+    matches!(file.try_exists(), Ok(false))
 }
 
 fn path(directory: &Path, number: u64) -> PathBuf {

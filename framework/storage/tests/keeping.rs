@@ -55,6 +55,15 @@ fn keep(keeper: &Keeper, numbers: &Receiver<(u8, u64)>, number: u64, changes: Ve
     while numbers.recv_timeout(SOON).unwrap().1 < number {}
 }
 
+#[track_caller]
+fn until(is_so: impl Fn() -> bool) {
+    let since = Instant::now();
+    while !is_so() {
+        assert!(since.elapsed() < SOON);
+        thread::sleep(Duration::from_millis(10));
+    }
+}
+
 /// The values in a partition, by key; a tombstone is a dash.
 fn values(database: &Database, partition: u16) -> BTreeMap<String, String> {
     let mut found = BTreeMap::new();
@@ -198,10 +207,7 @@ fn a_directory_that_is_removed_while_the_node_runs_keeps_nothing_any_more() {
     keep(&keeper, &numbers, 1, vec![record(1, "a", Some("1"))]);
     fs::remove_dir_all(&directory).unwrap();
     let waits = || keeper.shown().trouble();
-    let since = Instant::now();
-    while waits().is_none() && since.elapsed() < SOON {
-        thread::sleep(Duration::from_millis(10));
-    }
+    until(|| waits().is_some());
     assert!(waits().unwrap().contains("removed while the node ran"), "{:?}", waits());
 }
 
@@ -221,12 +227,7 @@ fn what_is_merged_while_the_node_runs_is_there_once_and_in_order() {
         }
         keep(&keeper, &numbers, number, changes);
     }
-    let is_merged = || !directory.join("1.log").exists();
-    let since = Instant::now();
-    while !is_merged() && since.elapsed() < SOON {
-        thread::sleep(Duration::from_millis(10));
-    }
-    assert!(is_merged());
+    until(|| !directory.join("1.log").exists());
     drop(keeper);
     let database = open(&directory);
     let expected = (3_500..=3_600).map(|number| ((number % 1_000).to_string(), written(number)));
@@ -247,4 +248,23 @@ fn keys_of_any_length_are_there_at_the_next_start_and_go_with_their_partition() 
         drop(keeper);
         assert!(values(&open(folder.path()), 1) == expected);
     }
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_merged_log_gives_its_room_back_though_nothing_is_synced() {
+    let folder = tempfile::tempdir().unwrap();
+    let directory = folder.path().join("records");
+    let (keeper, numbers) = keeper(&directory, Durability::Never);
+    let log = directory.join("1.log");
+    let is_open = || {
+        let open = fs::read_dir("/proc/self/fd").unwrap();
+        let mut files = open.filter_map(|it| fs::read_link(it.ok()?.path()).ok());
+        files.any(|file| file.to_string_lossy().starts_with(log.to_str().unwrap()))
+    };
+    let large = record(1, "a", Some(&"v".repeat(1 << 20)));
+    keep(&keeper, &numbers, 1, vec![large.clone()]);
+    assert!(is_open());
+    keep(&keeper, &numbers, 2, vec![large; 64]);
+    until(|| !log.exists() && !is_open());
 }
