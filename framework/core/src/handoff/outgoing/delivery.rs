@@ -28,14 +28,23 @@ pub(super) struct Delivery {
 /// An owner, who is to confirm page after page that it holds what is there.
 struct Owner {
     seat: Seat,
-    /// Whether it is asked to look whether this node misses something, too.
-    asks_back: bool,
+    look_back: LookBack,
     /// Whether it missed something after it had confirmed a part, and must confirm all again.
     is_behind_again: bool,
     /// The last key that it has confirmed.
     after: Option<Bytes>,
     has_confirmed_all: bool,
     asking: Asking,
+}
+
+/// Whether an owner is to look whether this node misses something, too.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum LookBack {
+    No,
+    /// A request has said so, and is not answered yet.
+    Asked,
+    /// No request has said so since this node last missed something.
+    Wanted,
 }
 
 impl Delivery {
@@ -65,15 +74,16 @@ impl Delivery {
 
     /// Takes note that the owner on `seat` may miss something. Whether that changes anything.
     pub fn miss(&mut self, seat: Seat, asks_back: bool) -> bool {
+        let look_back = if asks_back { LookBack::Wanted } else { LookBack::No };
         let Some(owner) = self.owner(seat) else {
-            self.owners.push(Owner { asks_back, ..Owner::new(seat) });
+            self.owners.push(Owner { look_back, ..Owner::new(seat) });
             return true;
         };
-        owner.asks_back |= asks_back;
+        owner.look_back = owner.look_back.max(look_back);
         let has_begun = owner.after.is_some() || owner.asking.asked_at().is_some();
         owner.is_behind_again |= has_begun;
         if owner.has_confirmed_all {
-            *owner = Owner::new(seat);
+            *owner = Owner { look_back, ..Owner::new(seat) };
             return true;
         }
         false
@@ -85,7 +95,7 @@ impl Delivery {
         self.is_outdated = false;
         self.owners.retain(|owner| ring.has_replica(self.partition, owner.seat));
         for owner in &mut self.owners {
-            *owner = Owner { asks_back: owner.asks_back, ..Owner::new(owner.seat) };
+            *owner = Owner { look_back: owner.look_back, ..Owner::new(owner.seat) };
         }
     }
 
@@ -99,7 +109,8 @@ impl Delivery {
         };
         let owner = self.owners.iter_mut().find(may_be_asked)?;
         owner.asking.begin(now);
-        Some((owner.seat, owner.after.clone(), owner.asks_back))
+        owner.look_back = owner.look_back.min(LookBack::Asked);
+        Some((owner.seat, owner.after.clone(), owner.look_back == LookBack::Asked))
     }
 
     /// Whether anybody can confirm anything: of a table that stays those who are there.
@@ -115,7 +126,9 @@ impl Delivery {
             owner.asking.end();
             owner.asking.was_of_use();
             // It looks at the whole partition, once.
-            owner.asks_back = false;
+            if owner.look_back == LookBack::Asked {
+                owner.look_back = LookBack::No;
+            }
             owner.has_confirmed_all = until.is_none() && !owner.is_behind_again;
             owner.is_behind_again &= until.is_some();
             owner.after = until;
@@ -159,7 +172,7 @@ impl Owner {
     fn new(seat: Seat) -> Self {
         Self {
             seat,
-            asks_back: false,
+            look_back: LookBack::No,
             is_behind_again: false,
             after: None,
             has_confirmed_all: false,

@@ -122,3 +122,23 @@ fn who_was_started_again_asks_back_also_when_the_partition_is_laid_out_anew_befo
     let (_, asked) = world.take_asked(2).unwrap();
     assert_eq!(asked, TransferRequest::Compare { after: None, asks_back: true });
 }
+
+#[test]
+fn an_owner_is_asked_back_though_it_confirms_an_earlier_comparison() {
+    for is_confirmed_first in [true, false] {
+        let mut world = World::owner_among_others();
+        world.miss(1);
+        world.miss(2);
+        let (from, (id, _)) = (world.owner(2), world.take_asked(2).unwrap());
+        let mut inputs = [
+            In::Missed { partition: P, owner: from, asks_back: true },
+            In::Answer { from, id, response: Response::Compared { is_same: true } },
+        ];
+        inputs.rotate_left(is_confirmed_first.into());
+        for input in inputs {
+            world.tell(input);
+        }
+        let (_, asked) = world.take_asked(2).unwrap();
+        assert_eq!(asked, TransferRequest::Compare { after: None, asks_back: true });
+    }
+}
