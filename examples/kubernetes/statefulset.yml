@@ -19,7 +19,8 @@ data:
     data:
       directory: /data
       durability: interval
-    # Half of the container's memory is for requests, and the rest for records, which have no bound.
+      cache_bytes_max: 128MiB
+    # Half of the container's memory is for requests, and the rest for the cache, the disk and the keys.
     node:
       threads: 2
     fronts:

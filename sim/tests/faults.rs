@@ -198,6 +198,16 @@ fn a_slow_disk_keeps_no_client_waiting() {
 }
 
 #[test]
+fn the_other_owners_answer_for_a_disk_that_fails_to_read() {
+    let disks = "disks 1ms to 5ms\nrecords synced\ncache 0 B\n";
+    let reads = (4..24).map(|id| format!("\ncall #{id} client 1 at 3s at n1 get key-0"));
+    let reads: String = reads.collect();
+    let watched = suffer(&format!("{disks}fault #1 at 1s for 4s failing-disk n1{reads}"));
+    assert!(watched.outcomes.marks.contains_key(&Mark::LoadFailed));
+    assert!((1..24).all(|call| took(&watched, call).is_some()));
+}
+
+#[test]
 fn a_partition_of_which_something_was_damaged_is_filled_by_the_others() {
     let disks = "disks 1ms to 5ms\nrecords synced\n";
     let watched = suffer(&format!("{disks}fault #1 at 3s for 1s bit-rot n1"));

@@ -241,6 +241,10 @@ data:
   # most) or never (when the operating system sees fit). The end of a process loses nothing in any case.
   # When null it is interval, and a node whose disk takes no more goes on in memory, and says so.
   durability: null
+  # Most bytes of values in memory, such as 512MiB. The others are read from the disk when they are
+  # needed; keys stay in memory. When null, all values do. A node with this bound never goes on
+  # without its disk.
+  cache_bytes_max: null
 
 requests:
   # How long a request may take when the client does not say. One that writes much has a second more for

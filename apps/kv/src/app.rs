@@ -273,7 +273,7 @@ fn done(records: &Records<'_>, existed: bool) -> Reply {
 fn keys(records: &Records<'_>, namespace: &Namespace, from: u64, limit: u32) -> page::Page {
     let prefix = record_key(namespace, b"");
     let mut lowest = page::Lowest::new(from, limit);
-    records.scan_slots(&prefix, from, |key, _| {
+    records.scan_slot_keys(&prefix, from, |key| {
         lowest.offer(&key[prefix.len()..]);
         if lowest.is_full() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });
@@ -284,7 +284,7 @@ fn clear(records: &mut Records<'_>, namespace: &Namespace) -> u64 {
     let prefix = record_key(namespace, b"");
     let mut found = Vec::new();
     // In this order, what was deleted before need not be passed by again.
-    records.scan_slots(&prefix, 0, |key, _| {
+    records.scan_slot_keys(&prefix, 0, |key| {
         found.push(RecordKey::from_slice(key));
         if found.len() == CLEAR_KEYS_MAX {
             return ControlFlow::Break(());
@@ -302,7 +302,7 @@ fn clear(records: &mut Records<'_>, namespace: &Namespace) -> u64 {
 fn count(records: &Records<'_>, namespace: &Namespace) -> u64 {
     let prefix = record_key(namespace, b"");
     let mut count = 0;
-    records.scan(Bound::Included(&prefix), |key, _| {
+    records.scan_keys(Bound::Included(&prefix), |key| {
         if !key.starts_with(&prefix) {
             return ControlFlow::Break(());
         }

@@ -84,6 +84,9 @@ pub trait App: Clone + Send + 'static {
     /// and all of them must write the same. When it panics the command fails with
     /// [`Failure::Panicked`](crate::failure::Failure::Panicked), nothing that it wrote is kept, and
     /// another copy of the app takes its place.
+    ///
+    /// On a node that evicts values, a handler that reads an evicted one is unwound. Another copy of the
+    /// app runs the command again when the value is loaded.
     fn handle(&mut self, records: &mut Records<'_>, command: Self::Command) -> Self::Reply;
 
     /// What is to be done again and again in each partition: how often, and the command that does it.

@@ -175,6 +175,19 @@ impl Coordinator {
         Self { hears_of_own, ..self }
     }
 
+    /// Whether this node's own replica may miss a write, as a peer's may.
+    #[must_use]
+    pub fn doubting_own(mut self, doubts_own: bool) -> Self {
+        self.unconfirmed.doubts_own = doubts_own;
+        self
+    }
+
+    /// Whether a command waits for the answer to the request `id`, and has time left.
+    #[must_use]
+    pub fn awaits(&self, now: Now, id: RequestId) -> bool {
+        self.ops.get(&id).is_some_and(|op| now.tick < op.deadline)
+    }
+
     /// How many commands are under way.
     #[must_use]
     pub fn inflight(&self) -> usize {

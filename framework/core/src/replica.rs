@@ -30,7 +30,9 @@ pub use digest::digest;
 pub use memory::MemoryTable;
 pub use message::{ExecutedAndReplicated, In, Origin, Out, TransferRequest, Wants};
 pub use page::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX, bytes_in};
-pub use table::{Replaces, SLOTS, Table, TableStats, Visit, slot};
+pub use table::{
+    CacheMiss, HeldRecord, HeldValue, Replaces, SLOTS, Table, TableStats, Visit, slot,
+};
 
 use crate::actor::{Actor, Instant, Now, Outbox, Wall};
 use crate::app::{AppPanic, Apps, Effects, Grant, Records, seen};
@@ -68,6 +70,24 @@ pub struct ReplicaStore {
     /// What has changed and is to be kept, if anything is; and the place that was.
     changes: Option<Vec<Change>>,
     persisted: PersistedPlace,
+}
+
+/// Why nothing of a request was done.
+enum NotDone {
+    Refused(Refusal),
+    Missed(CacheMiss),
+}
+
+impl From<Refusal> for NotDone {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal)
+    }
+}
+
+impl From<CacheMiss> for NotDone {
+    fn from(miss: CacheMiss) -> Self {
+        Self::Missed(miss)
+    }
 }
 
 impl ReplicaStore {
@@ -139,40 +159,38 @@ impl ReplicaStore {
         now: Now,
         from: Origin,
         epoch: Epoch,
-        request: Request,
+        request: &Request,
         out: &mut Outbox<Out>,
-    ) -> Response {
-        if let Err(refusal) = self.place.check(epoch) {
-            return Response::Refused(refusal);
-        }
+    ) -> Result<Response, NotDone> {
+        self.place.check(epoch)?;
         // One that writes may arrive twice, and must not be done after it was refused.
         if !request.writes() && switched_on(Mark::ReadRefused) {
-            return Response::Refused(Refusal::NotReady);
+            return Err(Refusal::NotReady.into());
         }
-        match request {
-            Request::Execute(execute) => self.execute(now, &execute, out),
+        Ok(match request {
+            Request::Execute(execute) => self.execute(now, execute, out)?,
             Request::Apply { records, as_primary, .. } => {
-                if as_primary && !self.is_primary(from) {
-                    return Response::Refused(Refusal::NotPrimary);
+                if *as_primary && !self.is_primary(from) {
+                    return Err(Refusal::NotPrimary.into());
                 }
-                match self.merge(&records) {
-                    Ok(_) => {
-                        let mut epochs = records.iter().map(|it| it.record.freshness.version.epoch);
-                        let counts = epochs.all(|epoch| self.place.counts_for(epoch));
-                        self.answer_if(counts, Response::Applied)
-                    }
-                    Err(refusal) => Response::Refused(refusal),
-                }
+                self.merge(records)?;
+                let mut epochs = records.iter().map(|it| it.record.freshness.version.epoch);
+                let counts = epochs.all(|epoch| self.place.counts_for(epoch));
+                self.answer_if(counts, Response::Applied)
             }
             Request::Fetch { keys, .. } => {
-                self.unless_recovering(Response::Fetched { records: self.fetch(&keys) })
+                self.unless_recovering(Response::Fetched { records: self.fetch(keys)? })
             }
-            Request::Copy { after, until, digest, .. } => {
-                self.copy(after.as_deref(), until, digest)
+            Request::Copy { after, until, digest, node, .. } => {
+                let copied = self.copy(after.as_deref(), until.clone(), *digest)?;
+                if let (Origin::Peer(peer), Some(node)) = (from, *node) {
+                    out.push(Out::PeerIsRecovering { peer, node });
+                }
+                copied
             }
             Request::Compare { after, until, digest, .. } => {
                 let (after, until) = (after.as_deref(), until.as_deref());
-                let is_same = page::is_same(self.table.as_ref(), after, until, digest);
+                let is_same = page::is_same(self.table.as_ref(), after, until, *digest);
                 self.unless_recovering(Response::Compared { is_same })
             }
             Request::Offer { held, .. } => {
@@ -181,7 +199,7 @@ impl ReplicaStore {
             Request::Forward { .. } | Request::Cancel { .. } | Request::Probe => {
                 unreachable!("the wiring gives these to others")
             }
-        }
+        })
     }
 
     fn is_primary(&self, origin: Origin) -> bool {
@@ -206,44 +224,41 @@ impl ReplicaStore {
         Response::Refused(Refusal::Recovering)
     }
 
-    fn execute(&mut self, now: Now, execute: &Execute, out: &mut Outbox<Out>) -> Response {
+    fn execute(
+        &mut self,
+        now: Now,
+        execute: &Execute,
+        out: &mut Outbox<Out>,
+    ) -> Result<Response, NotDone> {
         if !self.place.is_whole() {
             let plan = self.apps.plan(execute.app, &execute.command);
             let plan = plan.map_err(|no| no.refusal(|panic| out.push(Out::Panicked(panic))));
             let begins = |wants| out.push(Out::Wants(wants));
-            if let Err(refusal) = plan.and_then(|plan| self.place.check_count(plan.n, begins)) {
-                return Response::Refused(refusal);
-            }
+            self.place.check_count(plan?.n, begins)?;
         }
         let grant = match execute.stamp {
             Some(stamp) => Grant::Write(stamp),
             None if !self.place.counts() => {
                 reached(Mark::RecoveringAsked);
-                return Response::Refused(Refusal::Recovering);
+                return Err(Refusal::Recovering.into());
             }
             None => Grant::Read,
         };
-        let run = self.run(now, execute.app, &execute.command, grant, execute.wants_seen, out);
-        let reply = match run {
-            Ok(reply) => reply,
-            Err(refusal) => return Response::Refused(refusal),
-        };
+        let reply = self.run(now, execute.app, &execute.command, grant, execute.wants_seen, out)?;
         let counts = match execute.stamp {
             Some(stamp) if !self.effects.has_looked.get() => self.place.counts_for(stamp.epoch),
             Some(_) | None => self.place.counts(),
         };
         if let Some(by) = self.effects.superseded {
             reached(Mark::Superseded);
-            return self.answer_if(counts, Response::Superseded { by });
+            return Ok(self.answer_if(counts, Response::Superseded { by }));
         }
         let writes = std::mem::take(&mut self.effects.writes);
         let merged = self.merge(&writes);
         self.effects.writes = writes;
-        if let Err(refusal) = merged {
-            return Response::Refused(refusal);
-        }
+        merged?;
         let seen = self.effects.take_seen();
-        self.answer_if(counts, Response::Executed { reply, seen })
+        Ok(self.answer_if(counts, Response::Executed { reply, seen }))
     }
 
     fn lead(
@@ -254,15 +269,15 @@ impl ReplicaStore {
         stamp: Version,
         as_primary: bool,
         out: &mut Outbox<Out>,
-    ) -> Result<ExecutedAndReplicated, Refusal> {
+    ) -> Result<ExecutedAndReplicated, NotDone> {
         let grant = if as_primary { Grant::ExecuteAndReplicate } else { Grant::WriteBehind };
         let reply = self.run(now, app, command, grant(stamp), as_primary, out)?;
         let records = std::mem::take(&mut self.effects.writes);
         let seen = seen::entries(self.effects.take_seen()).unwrap_or_default();
         let is_written = |key: &Bytes| records.iter().any(|entry| entry.key == *key);
         let read = seen.into_iter().map(|(key, _)| key).filter(|key| !is_written(key));
-        let held = |key: Bytes| Some(Entry { record: self.table.get(&key)?.to_record(), key });
-        let read = read.filter_map(held).collect();
+        let read = Page::of(self.table.as_ref(), read).into_records();
+        let read = read.map_err(|miss| self.abandon(app, miss))?;
         self.merge(&records)?;
         Ok(ExecutedAndReplicated { reply, records, read, latest: self.effects.latest })
     }
@@ -275,7 +290,7 @@ impl ReplicaStore {
         grant: Grant,
         wants_seen: bool,
         out: &mut Outbox<Out>,
-    ) -> Result<Bytes, Refusal> {
+    ) -> Result<Bytes, NotDone> {
         self.effects.clear();
         let handler = self.apps.get_mut(app).ok_or(Refusal::UnknownApp)?;
         let epoch = self.place.layout_epoch();
@@ -290,6 +305,9 @@ impl ReplicaStore {
             epoch,
         };
         let outcome = catch_unwind(AssertUnwindSafe(|| handler.execute(&mut records, command)));
+        if let Some(miss) = self.effects.miss.get_mut().take() {
+            return Err(self.abandon(app, miss));
+        }
         let reply = match outcome {
             Ok(reply) => reply.map_err(|_| Refusal::BadCommand)?,
             Err(panic) => {
@@ -298,18 +316,24 @@ impl ReplicaStore {
                 out.push(Out::Panicked(AppPanic { app: name, command: command.clone(), message }));
                 // Nobody knows in what state it left its own fields.
                 self.apps.renew(app, &self.spare_apps);
-                return Err(Refusal::Panicked);
+                return Err(Refusal::Panicked.into());
             }
         };
         match self.effects {
-            Effects { has_misread: true, .. } => Err(Refusal::UnreadableRecord),
-            Effects { has_overstepped: true, .. } => Err(Refusal::BadCommand),
+            Effects { has_misread: true, .. } => Err(Refusal::UnreadableRecord.into()),
+            Effects { has_overstepped: true, .. } => Err(Refusal::BadCommand.into()),
             Effects { .. } => Ok(reply),
         }
     }
 
+    /// Forgets what an app did to its own fields in a command that is to run again.
+    fn abandon(&mut self, app: AppId, miss: CacheMiss) -> NotDone {
+        self.apps.renew(app, &self.spare_apps);
+        NotDone::Missed(miss)
+    }
+
     /// As many of the records under `keys`, in that order, as one answer may have.
-    fn fetch(&self, keys: &[Bytes]) -> Vec<Entry> {
+    fn fetch(&self, keys: &[Bytes]) -> Result<Vec<Entry>, CacheMiss> {
         let mut page = Page::default();
         for key in keys {
             if page.is_full() {
@@ -319,15 +343,20 @@ impl ReplicaStore {
                 page.add(key.clone(), record);
             }
         }
-        page.records
+        page.into_records()
     }
 
-    fn copy(&mut self, after: Option<&[u8]>, until: Option<Bytes>, digest: u64) -> Response {
-        let (records, upto) = page::copy(self.table.as_ref(), after, until, digest);
+    fn copy(
+        &mut self,
+        after: Option<&[u8]>,
+        until: Option<Bytes>,
+        digest: u64,
+    ) -> Result<Response, CacheMiss> {
+        let (records, upto) = page::copy(self.table.as_ref(), after, until, digest)?;
         if upto.is_none() && self.place.goes() && crate::planted!("deleted-before-the-ack") {
             self.clear();
         }
-        Response::Copied { records, upto, is_recovering: !self.place.has_caught_up() }
+        Ok(Response::Copied { records, upto, is_recovering: !self.place.has_caught_up() })
     }
 
     fn set_ring(&mut self, ring: Arc<Ring>, out: &mut Outbox<Out>) {
@@ -397,27 +426,29 @@ impl Actor for ReplicaStore {
     fn handle(&mut self, now: Now, input: In, out: &mut Outbox<Out>) {
         match input {
             In::Ring(ring) => self.set_ring(ring, out),
-            In::Request { from, id, epoch, request } => {
-                let node = if let Request::Copy { node, .. } = &request { *node } else { None };
-                let response = self.answer(now, from, epoch, request, out);
-                if let (Origin::Peer(peer), Some(node), Response::Copied { .. }) =
-                    (from, node, &response)
-                {
-                    out.push(Out::PeerIsRecovering { peer, node });
+            In::Request { from, id, epoch, ref request } => {
+                let answer = |response| Out::Answer { to: from, id, response };
+                match self.answer(now, from, epoch, request, out) {
+                    Ok(response) => out.push(answer(response)),
+                    Err(NotDone::Refused(refusal)) => out.push(answer(Response::Refused(refusal))),
+                    Err(NotDone::Missed(miss)) => out.push(Out::CacheMiss(input.into(), miss)),
                 }
-                out.push(Out::Answer { to: from, id, response });
             }
-            In::ExecuteAndReplicate { id, app, command, stamp, n, as_primary } => {
+            In::ExecuteAndReplicate { id, app, ref command, stamp, n, as_primary } => {
                 let begins = |wants| out.push(Out::Wants(wants));
-                let is_fit = self.place.check_lead(n, as_primary, begins);
-                let outcome =
-                    is_fit.and_then(|()| self.lead(now, app, &command, stamp, as_primary, out));
-                out.push(Out::ExecutedAndReplicated { id, outcome });
+                let is_fit = self.place.check_lead(n, as_primary, begins).map_err(NotDone::from);
+                let answer = |outcome| Out::ExecutedAndReplicated { id, outcome };
+                match is_fit.and_then(|()| self.lead(now, app, command, stamp, as_primary, out)) {
+                    Ok(led) => out.push(answer(Ok(led))),
+                    Err(NotDone::Refused(refusal)) => out.push(answer(Err(refusal))),
+                    Err(NotDone::Missed(miss)) => out.push(Out::CacheMiss(input.into(), miss)),
+                }
             }
-            In::TransferRequest { to, id, wanted } => {
-                let request = self.put_into_words(wanted);
-                out.push(Out::Send { to, id, request });
-            }
+            In::TransferRequest { to, id, ref wanted } => match self.put_into_words(wanted.clone())
+            {
+                Ok(request) => out.push(Out::Send { to, id, request }),
+                Err(miss) => out.push(Out::CacheMiss(input.into(), miss)),
+            },
             In::Merge { id, records } => {
                 // Nobody holds what is not credible, so nothing is lost with a page that has it.
                 let before =
@@ -453,7 +484,7 @@ impl Actor for ReplicaStore {
     }
 }
 
-fn replaces(new: RecordRef<'_>, held: RecordRef<'_>) -> bool {
+fn replaces(new: RecordRef<'_>, held: HeldRecord<'_>) -> bool {
     if crate::planted!("late-wins") {
         return true;
     }

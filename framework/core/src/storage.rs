@@ -7,6 +7,7 @@
 use bytes::Bytes;
 
 use crate::id::PartitionId;
+use crate::peer::Entry;
 use crate::record::Record;
 use crate::replica::ReplicaCounts;
 
@@ -57,4 +58,24 @@ pub struct PersistedPlace {
     pub caught_up: ReplicaCounts,
     /// For records on how many owners it had joined, if it was to become an owner.
     pub joined: ReplicaCounts,
+}
+
+/// Evicted values that are to be read, after all orders before this are done.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Load {
+    /// Its number, for the answer.
+    pub number: u64,
+    /// Where the records belong.
+    pub partition: PartitionId,
+    /// Their table keys.
+    pub keys: Vec<Bytes>,
+}
+
+/// The answer to a [`Load`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Loaded {
+    /// The load's number.
+    pub number: u64,
+    /// The records that could be read.
+    pub records: Vec<Entry>,
 }

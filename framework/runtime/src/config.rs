@@ -65,6 +65,9 @@ pub struct Config {
     /// When the disk has what was written. When not given, records are synced at intervals, and the node
     /// goes on in memory if the disk takes no more.
     pub durability: Option<Durability>,
+    /// Most bytes of values in memory. The others are read from the disk when they are needed; keys stay
+    /// in memory. When not given, all values do.
+    pub cache_bytes_max: Option<u64>,
     /// How peers are watched.
     pub membership: membership::Settings,
     /// The bounds within which requests are coordinated.
@@ -189,6 +192,7 @@ impl Config {
             transfers: transfer::Settings::default(),
             data: None,
             durability: None,
+            cache_bytes_max: None,
             membership: membership::Settings::default(),
             coordinator: coordinator::Settings::default(),
             timeout: Duration::from_secs(2),
@@ -211,6 +215,15 @@ impl Config {
         }
         if self.threads == 0 || self.threads == u8::MAX {
             return wrong("threads", format!("{} is not 1 to 254", self.threads));
+        }
+        if self.cache_bytes_max.is_some() && self.data.is_none() {
+            return wrong(
+                "cache_bytes_max",
+                "there is no directory to read values from".to_owned(),
+            );
+        }
+        if self.cache_bytes_max.is_some() && cfg!(panic = "abort") {
+            return wrong("cache_bytes_max", "it needs a build with panic = \"unwind\"".to_owned());
         }
         if self.durability.is_some() && self.data.is_none() {
             return wrong("durability", "there is no directory to keep records in".to_owned());

@@ -143,6 +143,7 @@ fn header(
         coordinator: config.coordinator.clone(),
         transfers: config.transfers.clone(),
         durability,
+        cache_bytes_max: config.cache_bytes_max,
         run: who.run,
         has_records: who.has_records,
         apps: apps.names().map(str::to_owned).collect(),

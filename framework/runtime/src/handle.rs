@@ -335,6 +335,8 @@ impl Shared {
             partitions_in_doubt: found.filled_by_few,
             is_mute,
             records_syncs: shown.map_or(0, |shown| shown.syncs()),
+            values_loaded: shown.map_or(0, |shown| shown.loads()),
+            values_unreadable: shown.map_or(0, |shown| shown.loads_failed()),
             is_on_disk: shown.is_some() && !has_given_up_disk,
             is_unkept,
             has_given_up_disk,
@@ -360,7 +362,13 @@ impl Shared {
                  there is room: {trouble}"
             )
         });
-        mute.into_iter().chain(unkept).chain(given_up).collect()
+        let unreadable = self.records.as_ref().and_then(|shown| {
+            let (trouble, failed) = (shown.unreadable()?, shown.loads_failed());
+            Some(format!(
+                "{name} cannot read some values from its disk (failed reads: {failed}): {trouble}"
+            ))
+        });
+        mute.into_iter().chain(unkept).chain(given_up).chain(unreadable).collect()
     }
 
     /// Why clients should rather ask others. Where records are kept, a ring that cannot be is not followed.

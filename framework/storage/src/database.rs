@@ -8,12 +8,13 @@ use peer_ring_core::key::Partitions;
 use peer_ring_core::record::RecordRef;
 use peer_ring_core::storage::{Change, PersistedPlace};
 
-use crate::StorageError;
 use crate::about::{About, Found};
-use crate::log::{self, Log};
+use crate::loader::Located;
+use crate::log::{self, Log, LogIndex};
 use crate::mark::{Mark, MarkFile};
 use crate::merge::Merger;
-use crate::tables::Tables;
+use crate::tables::SharedTables;
+use crate::{StorageError, format};
 
 /// How long a file of the log becomes.
 const LOG_BYTES_MAX: u64 = 64 * 1024 * 1024;
@@ -24,8 +25,7 @@ const RESERVE_BYTES: usize = 1024 * 1024;
 pub struct Database {
     directory: PathBuf,
     partitions: Partitions,
-    /// None when they are the merger's.
-    tables: Option<Tables>,
+    tables: SharedTables,
     /// From the first file of the log on that is to be merged.
     merger: Option<Merger>,
     log: Log,
@@ -45,7 +45,8 @@ impl Database {
     pub fn open(directory: &Path, partitions: Partitions) -> Result<Self, StorageError> {
         let failed = |source| StorageError::Io { path: directory.to_owned(), source };
         fs::create_dir_all(directory).map_err(failed)?;
-        let tables = Tables::open(directory)?;
+        let shared = SharedTables::at(directory);
+        let tables = shared.open()?;
         let mut last = 0;
         for (number, file) in log::files(directory).map_err(failed)? {
             tables.merge(&file)?;
@@ -61,7 +62,7 @@ impl Database {
             partitions,
             about,
             written: tables.written()?,
-            tables: Some(tables),
+            tables: shared,
             merger: None,
             log: Log::after(directory, partitions, last),
             mark: None,
@@ -80,7 +81,7 @@ impl Database {
     /// # Errors
     /// [`StorageError`] when that cannot be read.
     pub fn is_empty(&self) -> Result<bool, StorageError> {
-        self.tables.as_ref().map_or(Ok(true), Tables::is_empty)
+        self.tables.open()?.is_empty()
     }
 
     /// What a node finds here whose data is `id`'s.
@@ -110,7 +111,7 @@ impl Database {
     ) -> Result<(), StorageError> {
         let about = About::now(id, &self.directory, is_synced);
         self.about = Some(about);
-        Tables::of(&mut self.tables, &self.directory)?.begin(about, goes_on)?;
+        self.tables.open()?.begin(about, goes_on)?;
         self.reserve();
         self.mark(false, true)?;
         self.sync_parent()
@@ -180,7 +181,7 @@ impl Database {
     /// # Errors
     /// [`StorageError`] when it cannot be read.
     pub fn places(&self) -> Result<Vec<(PartitionId, PersistedPlace)>, StorageError> {
-        self.tables.as_ref().map_or(Ok(Vec::new()), |tables| tables.places(self.partitions))
+        self.tables.open()?.places(self.partitions)
     }
 
     /// Hands each record of `partition` to `take`. How many were damaged, and so are not there.
@@ -192,8 +193,20 @@ impl Database {
         partition: PartitionId,
         take: impl FnMut(&[u8], RecordRef<'_>),
     ) -> Result<u64, StorageError> {
-        let read = |tables: &Tables| tables.read(self.partitions, partition, take);
-        self.tables.as_ref().map_or(Ok(0), read)
+        self.tables.open()?.read(self.partitions, partition, take)
+    }
+
+    /// Remembers from now on where records are written. The tables, which have all others.
+    pub(crate) fn begin_index(&mut self) -> &SharedTables {
+        self.log.index = Some(LogIndex::default());
+        &self.tables
+    }
+
+    /// Where the last record under this table key lies.
+    pub(crate) fn locate(&self, partition: PartitionId, key: &[u8]) -> Located {
+        let key = [&format::position(self.partitions, partition)[..], key].concat();
+        let extent = self.log.index.as_ref().and_then(|index| index.find(&key));
+        Located { key: key.into(), extent }
     }
 
     /// Writes all these changes, or none.
@@ -236,7 +249,7 @@ impl Database {
     /// Begins another file of the log, and lets the last one be merged.
     fn merge(&mut self) -> Result<(), StorageError> {
         if self.merger.is_none() {
-            let merger = Merger::start(self.directory.clone(), self.tables.take());
+            let merger = Merger::start(self.tables.clone());
             self.merger = Some(merger.map_err(|source| self.failed(source))?);
         }
         if let (Some(merger), Some(file)) = (&self.merger, self.log.turn()) {
@@ -257,7 +270,7 @@ impl Database {
     /// # Errors
     /// [`StorageError`] when they might be taken for that.
     pub(crate) fn forsake(&mut self) -> Result<(), StorageError> {
-        (self.tables, self.merger, self.mark) = (None, None, None);
+        self.close();
         self.give_room();
         let path = self.beside("mark");
         match fs::remove_file(&path) {
@@ -273,12 +286,17 @@ impl Database {
     /// # Errors
     /// [`StorageError`] when that cannot be done.
     pub fn set_aside(mut self) -> Result<PathBuf, StorageError> {
-        (self.tables, self.merger, self.mark) = (None, None, None);
+        self.close();
         let names = (1..).map(|number| self.beside(&format!("aside-{number}")));
         let path = names.into_iter().find(|path| !path.exists()).expect("there are many numbers");
         let renamed = fs::rename(&self.directory, &path);
         renamed.map_err(|source| StorageError::Io { path: path.clone(), source })?;
         self.sync_parent().map(|()| path)
+    }
+
+    fn close(&mut self) {
+        (self.merger, self.mark) = (None, None);
+        self.tables.close();
     }
 
     /// What has come or gone beside the directory is on the disk.

@@ -2,16 +2,17 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, unbounded};
-use peer_ring_core::storage::Order;
+use peer_ring_core::storage::{Load, Loaded, Order};
 
+use crate::loader::Loader;
 use crate::pending::Pending;
-use crate::{Database, Durability, SYNC_EVERY, StorageError};
+use crate::{Database, Durability, SYNC_EVERY, Shown, StorageError};
 
 /// So many orders are written together at most.
 const TOGETHER_MAX: usize = 4_096;
@@ -21,6 +22,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 enum Job {
     Keep(u8, Order),
+    Load(u8, Load),
     End,
 }
 
@@ -34,50 +36,33 @@ impl Desk {
         // A keeper that is gone keeps nothing, and so says nothing.
         let _ = self.0.send(Job::Keep(shard, order));
     }
+
+    /// Lets evicted values be read for the shard of this index, when all that it has put is written.
+    pub fn load(&self, shard: u8, load: Load) {
+        let _ = self.0.send(Job::Load(shard, load));
+    }
 }
 
-/// What a keeper shows of itself.
-#[derive(Debug, Default)]
-pub struct Shown {
-    trouble: Mutex<Trouble>,
-    syncs: AtomicU64,
+/// What a keeper tells its node.
+#[derive(Debug)]
+pub enum Report {
+    /// The orders of the shard of this index are done, up to that with this number.
+    Persisted(u8, u64),
+    /// A load of the shard of this index is done.
+    Loaded(u8, Loaded),
+    /// The disk takes nothing, or does again.
+    Unkept(bool),
 }
 
-#[derive(Clone, Debug, Default)]
-struct Trouble {
-    waits: Option<String>,
-    given_up: Option<String>,
-}
-
-impl Shown {
-    /// Why nothing is kept, and so nothing acknowledged; `None` when it is, as far as is known.
-    #[must_use]
-    pub fn trouble(&self) -> Option<String> {
-        self.get().waits.clone()
-    }
-
-    /// Why records are in memory alone, though they were kept at first.
-    #[must_use]
-    pub fn given_up(&self) -> Option<String> {
-        self.get().given_up.clone()
-    }
-
-    /// What is shown of records that could not be kept from the start.
-    #[must_use]
-    pub fn given_up_at_once(why: String) -> Self {
-        let trouble = Mutex::new(Trouble { waits: None, given_up: Some(why) });
-        Self { trouble, ..Self::default() }
-    }
-
-    /// How often the disk itself was made to take what was written.
-    #[must_use]
-    pub fn syncs(&self) -> u64 {
-        self.syncs.load(Ordering::Relaxed)
-    }
-
-    fn get(&self) -> std::sync::MutexGuard<'_, Trouble> {
-        self.trouble.lock().unwrap_or_else(PoisonError::into_inner)
-    }
+/// How much a node relies on its disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reliance {
+    /// When the disk is full, the records on it stay as they are, and the node goes on in memory.
+    BestEffort,
+    /// Nothing is acknowledged while the disk takes nothing.
+    Writes,
+    /// The same, and evicted values are read from it.
+    WritesAndReads,
 }
 
 /// A thread that keeps records.
@@ -88,33 +73,33 @@ pub struct Keeper {
 }
 
 impl Keeper {
-    /// Lets `first` have the database, and then keeps in it what is put on the desk, in order. It tells
-    /// `kept` the number of the last order of a shard that is done, and `troubled` when the disk takes nothing,
-    /// and when it does again.
-    ///
-    /// A disk that takes nothing is tried again, for ever, and nothing is acknowledged meanwhile. If
-    /// `may_give_up` and it is full, the records on it stay as they are, and the node goes on in memory.
+    /// Lets `first` have the database, and then keeps in it what is put on the desk, in order. A disk that
+    /// takes nothing is tried again, for ever.
     ///
     /// # Errors
     /// When there can be no thread.
     pub fn start(
-        database: Database,
+        mut database: Database,
         durability: Durability,
-        may_give_up: bool,
+        reliance: Reliance,
         first: impl FnOnce(&Database, &Desk) + Send + 'static,
-        kept: impl Fn(u8, u64) + Send + 'static,
-        troubled: impl Fn(bool) + Send + 'static,
+        report: impl Fn(Report) + Clone + Send + 'static,
     ) -> io::Result<Self> {
         let (sender, jobs) = unbounded();
         let shown = Arc::<Shown>::default();
         let shows = Arc::clone(&shown);
         let (desk, own) = (Desk(sender.clone()), Desk(sender));
+        let loads = reliance == Reliance::WritesAndReads;
+        let loader =
+            loads.then(|| Loader::start(database.begin_index(), &shown, &report)).transpose()?;
         let run = move || {
             first(&database, &own);
             let work = Work {
                 database: Some(database),
                 durability,
-                may_give_up,
+                may_give_up: reliance == Reliance::BestEffort,
+                loader,
+                loads: Vec::new(),
                 jobs,
                 is_over: false,
                 pending: Pending::default(),
@@ -123,8 +108,7 @@ impl Keeper {
                 must_mark: false,
                 unmarked_since: None,
                 shown: shows,
-                kept,
-                troubled,
+                report,
             };
             work.run();
         };
@@ -156,7 +140,7 @@ impl Drop for Keeper {
     }
 }
 
-struct Work<F, T> {
+struct Work<R> {
     /// None when it was given up.
     database: Option<Database>,
     durability: Durability,
@@ -164,6 +148,9 @@ struct Work<F, T> {
     jobs: Receiver<Job>,
     is_over: bool,
     pending: Pending,
+    loader: Option<Loader>,
+    /// What shards want read when that is written.
+    loads: Vec<(u8, Load)>,
     /// By shard: the number of the last order among what is pending.
     numbers: BTreeMap<u8, u64>,
     must_sync: bool,
@@ -171,16 +158,16 @@ struct Work<F, T> {
     /// Since when something is written that is not noted, and perhaps not synced.
     unmarked_since: Option<Instant>,
     shown: Arc<Shown>,
-    kept: F,
-    troubled: T,
+    report: R,
 }
 
-impl<F: Fn(u8, u64), T: Fn(bool)> Work<F, T> {
+impl<R: Fn(Report)> Work<R> {
     fn run(mut self) {
         while !self.is_over {
             self.wait();
             self.take_all();
             self.keep();
+            self.load();
         }
         if let Some(mut database) = self.database.take()
             && let Err(error) = database.end()
@@ -209,13 +196,29 @@ impl<F: Fn(u8, u64), T: Fn(bool)> Work<F, T> {
     }
 
     fn take(&mut self, job: Job) {
-        let Job::Keep(shard, order) = job else {
-            self.is_over = true;
+        match job {
+            Job::Keep(shard, order) => {
+                self.numbers.insert(shard, order.number);
+                self.must_sync |= order.is_synced;
+                self.pending.take(order.changes);
+            }
+            Job::Load(shard, load) => self.loads.push((shard, load)),
+            Job::End => self.is_over = true,
+        }
+    }
+
+    fn load(&mut self) {
+        let Some(database) = &self.database else {
             return;
         };
-        self.numbers.insert(shard, order.number);
-        self.must_sync |= order.is_synced;
-        self.pending.take(order.changes);
+        for (shard, Load { number, partition, keys }) in self.loads.drain(..) {
+            let loader = self.loader.as_ref().expect("a node that evicts values relies on reads");
+            loader.load(
+                shard,
+                number,
+                keys.iter().map(|key| database.locate(partition, key)).collect(),
+            );
+        }
     }
 
     /// Writes what is pending, however often that has to be tried. At the end once is enough.
@@ -231,7 +234,7 @@ impl<F: Fn(u8, u64), T: Fn(bool)> Work<F, T> {
             }
             if self.shown.get().waits.replace(text).is_none() {
                 tracing::error!(%error, "records cannot be kept, and so the copies of this node do not count");
-                (self.troubled)(true);
+                (self.report)(Report::Unkept(true));
             }
             if self.is_over {
                 self.database = None;
@@ -248,11 +251,11 @@ impl<F: Fn(u8, u64), T: Fn(bool)> Work<F, T> {
         }
         if self.shown.get().waits.take().is_some() {
             tracing::info!("records are kept again");
-            (self.troubled)(false);
+            (self.report)(Report::Unkept(false));
             self.database.iter().for_each(Database::reserve);
         }
         for (shard, number) in std::mem::take(&mut self.numbers) {
-            (self.kept)(shard, number);
+            (self.report)(Report::Persisted(shard, number));
         }
     }
 

@@ -3,7 +3,7 @@
 //! A node's shards say what is to be kept ([`peer_ring_core::storage`]), and hear when it is. One thread,
 //! the [`Keeper`], performs that: whatever waits when it is done with the last is written together, and
 //! synced together, to the end of a [log](mod@log). Now and then that is merged into the tables. Records are read
-//! at the node's start only; afterwards they are in memory.
+//! at the node's start, and again when a shard needs a value that it has evicted.
 //!
 //! What lies on the disk is told in [`mod@format`]. The [`Database`] says at the start how far it can be
 //! believed: a node whose process was killed goes on as the one that it was; one whose machine lost power,
@@ -13,11 +13,13 @@ mod about;
 mod database;
 pub mod format;
 mod keeper;
+mod loader;
 mod log;
 mod long_key;
 mod mark;
 mod merge;
 mod pending;
+mod shown;
 mod tables;
 
 use std::error::Error;
@@ -27,7 +29,8 @@ use std::time::Duration;
 
 pub use about::{Doubt, Found};
 pub use database::Database;
-pub use keeper::{Desk, Keeper, Shown};
+pub use keeper::{Desk, Keeper, Reliance, Report};
+pub use shown::Shown;
 
 /// How often records are synced that are kept at intervals.
 pub const SYNC_EVERY: Duration = Duration::from_secs(1);

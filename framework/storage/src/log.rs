@@ -18,6 +18,8 @@
 //!
 //! What follows the last whole frame is what was being written when the process ended.
 
+mod index;
+
 use std::fs::{File, OpenOptions};
 use std::io::{self, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
@@ -29,6 +31,7 @@ use peer_ring_core::storage::Change;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::format;
+pub(crate) use index::{Extent, LogIndex};
 
 const EXTENSION: &str = "log";
 const VERSION: u8 = 1;
@@ -69,6 +72,8 @@ pub(crate) struct Log {
     /// The frame that is written, kept for its room.
     frame: Vec<u8>,
     syncs: u64,
+    /// None unless records are read while the node runs.
+    pub index: Option<LogIndex>,
 }
 
 impl Log {
@@ -84,6 +89,7 @@ impl Log {
             ended: Vec::new(),
             frame: Vec::new(),
             syncs: 0,
+            index: None,
         }
     }
 
@@ -96,10 +102,14 @@ impl Log {
     pub fn append(&mut self, number: u64, changes: &[Change]) -> io::Result<()> {
         if self.file.is_none() {
             let path = path(&self.directory, self.number);
-            let mut file = OpenOptions::new().create(true).truncate(true).write(true).open(path)?;
+            let mut file =
+                OpenOptions::new().create(true).truncate(true).write(true).open(&path)?;
             file.write_all(&[VERSION])?;
             File::open(&self.directory)?.sync_all()?;
             (self.file, self.length) = (Some(file), 1);
+            if let Some(index) = &mut self.index {
+                index.begin(path);
+            }
         }
         self.frame.clear();
         self.frame.put_bytes(0, HEADER_BYTES);
@@ -120,6 +130,9 @@ impl Log {
         file.write_all(&self.frame)?;
         self.is_torn = false;
         self.length += self.frame.len() as u64;
+        if let Some(index) = &mut self.index {
+            index.add(&self.frame[HEADER_BYTES..], self.length);
+        }
         self.frame.clear();
         self.frame.shrink_to(FRAME_BYTES_KEPT);
         Ok(())
@@ -151,11 +164,12 @@ impl Log {
     /// Closes the files that the merger has removed. An open file keeps its room on the disk.
     pub fn close_merged(&mut self) {
         self.ended.retain(|(path, _)| !is_merged(path));
+        self.index.iter_mut().for_each(LogIndex::forget_merged);
     }
 }
 
 /// Whether the tables have all that this ended file of the log said.
-pub(crate) fn is_merged(file: &Path) -> bool {
+fn is_merged(file: &Path) -> bool {
     matches!(file.try_exists(), Ok(false))
 }
 

@@ -11,7 +11,7 @@ use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, unbounded};
 use fjall::PersistMode;
 
 use crate::log::{self, Entry, Kind};
-use crate::tables::{Tables, WRITTEN};
+use crate::tables::{SharedTables, Tables, WRITTEN};
 use crate::{StorageError, long_key};
 
 /// The pause before a file is tried again that could not be merged.
@@ -25,10 +25,10 @@ pub(crate) struct Merger {
 }
 
 impl Merger {
-    /// Merges into the tables in `directory`, which may be open.
-    pub fn start(directory: PathBuf, tables: Option<Tables>) -> std::io::Result<Self> {
+    /// Merges into these tables.
+    pub fn start(tables: SharedTables) -> std::io::Result<Self> {
         let (sender, files) = unbounded();
-        let run = move || run(&directory, tables, &files);
+        let run = move || run(&tables, &files);
         let thread = thread::Builder::new().name("records-merge".to_owned()).spawn(run)?;
         Ok(Self { files: Some(sender), thread: Some(thread) })
     }
@@ -51,7 +51,7 @@ impl Drop for Merger {
     }
 }
 
-fn run(directory: &Path, mut tables: Option<Tables>, files: &Receiver<PathBuf>) {
+fn run(tables: &SharedTables, files: &Receiver<PathBuf>) {
     let mut waiting = VecDeque::new();
     loop {
         let next = match waiting.is_empty() {
@@ -64,11 +64,10 @@ fn run(directory: &Path, mut tables: Option<Tables>, files: &Receiver<PathBuf>) 
             Err(RecvTimeoutError::Disconnected) => return,
         }
         while let Some(file) = waiting.front() {
-            let merged = Tables::of(&mut tables, directory).and_then(|tables| tables.merge(file));
+            let merged = tables.open().and_then(|tables| tables.merge(file));
             if let Err(error) = merged {
                 tracing::warn!(%error, file = %file.display(), "a log cannot be merged yet, and takes room");
-                // Tables that have failed take nothing any more.
-                tables = None;
+                tables.close();
                 break;
             }
             waiting.pop_front();
@@ -185,7 +184,7 @@ mod tests {
         });
         // The first cannot be read for now.
         fs::rename(&first, first.with_extension("away")).unwrap();
-        let merger = Merger::start(folder.path().to_owned(), None).unwrap();
+        let merger = Merger::start(SharedTables::at(folder.path())).unwrap();
         merger.merge(first);
         merger.merge(second.clone());
         drop(merger);

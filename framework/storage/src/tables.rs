@@ -2,22 +2,56 @@
 
 use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use fjall::{Keyspace, KeyspaceCreateOptions, KvSeparationOptions, PersistMode};
 use peer_ring_core::id::PartitionId;
 use peer_ring_core::key::Partitions;
-use peer_ring_core::record::RecordRef;
+use peer_ring_core::record::{Record, RecordRef};
 use peer_ring_core::storage::PersistedPlace;
 
 use crate::about::About;
 use crate::{StorageError, format, long_key};
 
-/// Memory for what is read: records are read once, and in order.
+/// Memory for the blocks that lead to a record. The shards cache the values.
 const CACHE_BYTES: u64 = 8 * 1024 * 1024;
+/// A process may have no more than 1,024 open files, and most are for clients.
+const OPEN_FILES_MAX: usize = 96;
 /// Records come sorted, and so need no memory here.
 const MEMTABLE_BYTES: u64 = 2 * 1024 * 1024;
 /// Under this key it is counted how often something was written.
 pub(crate) const WRITTEN: &[u8] = b"written";
+
+/// The tables, for several threads. After a failure they take nothing until they are opened anew.
+#[derive(Clone)]
+pub(crate) struct SharedTables {
+    directory: PathBuf,
+    open: Arc<Mutex<Option<Arc<Tables>>>>,
+}
+
+impl SharedTables {
+    pub fn at(directory: &Path) -> Self {
+        Self { directory: directory.to_owned(), open: Arc::default() }
+    }
+
+    pub fn directory(&self) -> &Path {
+        &self.directory
+    }
+
+    /// The tables, which are opened if they are closed.
+    pub fn open(&self) -> Result<Arc<Tables>, StorageError> {
+        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        Ok(Arc::clone(match &mut *open {
+            Some(tables) => tables,
+            closed => closed.insert(Tables::open(&self.directory)?.into()),
+        }))
+    }
+
+    /// Closes the tables as soon as no thread uses them.
+    pub fn close(&self) {
+        *self.open.lock().unwrap_or_else(PoisonError::into_inner) = None;
+    }
+}
 
 pub(crate) struct Tables {
     pub directory: PathBuf,
@@ -29,9 +63,10 @@ pub(crate) struct Tables {
 
 impl Tables {
     /// Those in `directory`, which are made when there are none.
-    pub fn open(directory: &Path) -> Result<Self, StorageError> {
+    fn open(directory: &Path) -> Result<Self, StorageError> {
         let open = || {
-            let builder = fjall::Database::builder(directory);
+            let builder =
+                fjall::Database::builder(directory).max_cached_files(Some(OPEN_FILES_MAX));
             let database = builder.cache_size(CACHE_BYTES).worker_threads(1).open()?;
             let plain = || KeyspaceCreateOptions::default().max_memtable_size(MEMTABLE_BYTES);
             let separated = || plain().with_kv_separation(Some(KvSeparationOptions::default()));
@@ -46,12 +81,13 @@ impl Tables {
         open().map_err(|source| failed(directory, source))
     }
 
-    /// Those that are open, or are opened now.
-    pub fn of<'a>(open: &'a mut Option<Self>, directory: &Path) -> Result<&'a Self, StorageError> {
-        if open.is_none() {
-            *open = Some(Self::open(directory)?);
-        }
-        Ok(open.as_ref().expect("they were opened"))
+    /// The record under `key`; `None` when there is none, or it is damaged.
+    pub fn record(&self, key: &[u8]) -> Result<Option<Record>, StorageError> {
+        let found = self.records.get(long_key::stored_key(key));
+        Ok(found.map_err(|source| self.failed(source))?.and_then(|bytes| {
+            let (_, bytes) = long_key::original(key, &bytes)?;
+            Some(format::decode_record(key, bytes)?.to_record())
+        }))
     }
 
     /// How often something was written that is here.

@@ -15,8 +15,8 @@ use peer_ring_core::id::{NodeId, PartitionId};
 use peer_ring_core::key::Partitions;
 use peer_ring_core::record::{Freshness, Record};
 use peer_ring_core::replica::ReplicaCounts;
-use peer_ring_core::storage::{Change, Order, PersistedPlace};
-use peer_ring_storage::{Database, Doubt, Durability, Found, Keeper, SYNC_EVERY};
+use peer_ring_core::storage::{Change, Load, Order, PersistedPlace};
+use peer_ring_storage::{Database, Doubt, Durability, Found, Keeper, Reliance, Report, SYNC_EVERY};
 
 const SOON: Duration = Duration::from_secs(20);
 const NODE: NodeId = NodeId(7);
@@ -42,11 +42,13 @@ fn keeper(directory: &Path, durability: Durability) -> (Keeper, Receiver<(u8, u6
     let goes_on = database.found(NODE) == Found::Whole;
     database.begin(NODE, durability == Durability::Always, goes_on).unwrap();
     let (kept, numbers) = channel();
-    let kept = move |shard, number| {
-        // The test may be over.
-        let _ = kept.send((shard, number));
+    let kept = move |report| {
+        if let Report::Persisted(shard, number) = report {
+            // The test may be over.
+            let _ = kept.send((shard, number));
+        }
     };
-    let keeper = Keeper::start(database, durability, false, |_, _| {}, kept, |_| {});
+    let keeper = Keeper::start(database, durability, Reliance::Writes, |_, _| {}, kept);
     (keeper.unwrap(), numbers)
 }
 
@@ -267,4 +269,67 @@ fn a_merged_log_gives_its_room_back_though_nothing_is_synced() {
     assert!(is_open());
     keep(&keeper, &numbers, 2, vec![large; 64]);
     until(|| !log.exists() && !is_open());
+}
+
+/// A keeper that reads values, too, and how to ask it for one of partition 1.
+fn loading(directory: &Path) -> (Keeper, impl Fn(&str) -> Option<Bytes> + use<>) {
+    let mut database = open(directory);
+    database.begin(NODE, false, false).unwrap();
+    let (sender, loads) = channel();
+    let report = move |report| {
+        if let Report::Loaded(_, loaded) = report {
+            sender.send(loaded).unwrap();
+        }
+    };
+    let reliance = Reliance::WritesAndReads;
+    let keeper = Keeper::start(database, Durability::Never, reliance, |_, _| {}, report).unwrap();
+    let desk = keeper.desk();
+    let load = move |key: &str| {
+        let keys = vec![Bytes::copy_from_slice(key.as_bytes())];
+        desk.load(0, Load { number: 1, partition: PartitionId(1), keys });
+        let entry = loads.recv_timeout(SOON).unwrap().records.pop()?;
+        assert!(entry.key == key);
+        entry.record.value
+    };
+    (keeper, load)
+}
+
+fn put(keeper: &Keeper, changes: Vec<Change>) {
+    keeper.desk().put(0, Order { number: 1, changes, is_synced: false });
+}
+
+#[test]
+fn a_load_finds_what_was_ordered_last_in_the_log_and_in_the_tables() {
+    let folder = tempfile::tempdir().unwrap();
+    let directory = folder.path().join("records");
+    let (keeper, load) = loading(&directory);
+    let long = "k".repeat(100_000);
+    let keys = ["a", "b", &long];
+    for value in ["first", "second"] {
+        put(&keeper, keys.map(|key| record(1, key, Some(value))).into());
+        put(&keeper, vec![record(2, "a", Some("elsewhere"))]);
+        assert_eq!(keys.map(|key| load(key).unwrap()), [value; 3]);
+    }
+    put(&keeper, vec![record(1, "large", Some(&"v".repeat(1 << 20))); 64]);
+    assert_eq!(load("large").unwrap().len(), 1 << 20);
+    put(&keeper, vec![record(1, "b", Some("third"))]);
+    assert_eq!(load("b").unwrap(), "third", "two files have it");
+    until(|| !directory.join("1.log").exists());
+    assert_eq!(keys.map(|key| load(key).unwrap()), ["second", "third", "second"]);
+}
+
+#[test]
+fn a_value_that_was_changed_on_the_disk_is_not_loaded_and_is_reported() {
+    let folder = tempfile::tempdir().unwrap();
+    let directory = folder.path().join("records");
+    let (keeper, load) = loading(&directory);
+    put(&keeper, vec![record(1, "a", Some("whole")), record(1, "b", Some("damaged"))]);
+    assert_eq!(load("b").unwrap(), "damaged");
+    let mut bytes = fs::read(directory.join("1.log")).unwrap();
+    *bytes.iter_mut().nth_back(6).unwrap() ^= 1;
+    fs::write(directory.join("1.log"), bytes).unwrap();
+    assert_eq!((load("a"), load("b")), (Some("whole".into()), None));
+    let shown = keeper.shown();
+    assert_eq!((shown.loads(), shown.loads_failed()), (3, 1));
+    assert!(shown.unreadable().unwrap().contains("damaged"));
 }

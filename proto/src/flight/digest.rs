@@ -72,6 +72,10 @@ impl Digested for ShardOut {
                 into.push(6);
                 put_shown(into, format_args!("{panic:?}"));
             }
+            Self::Load(load) => {
+                into.push(8);
+                put_shown(into, format_args!("{load:?}"));
+            }
             Self::Persist(order) => {
                 into.push(7);
                 put_shown(into, format_args!("{order:?}"));

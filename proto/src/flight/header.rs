@@ -21,7 +21,7 @@ use crate::version::WireVersion;
 /// The version of the format that this build writes and reads.
 ///
 /// Actors of another build may decide otherwise, so a replay by one is worth little anyway.
-pub const VERSION: u32 = 6;
+pub const VERSION: u32 = 7;
 
 const MAGIC: &[u8; 16] = b"peer-ring flight";
 const WHAT: &str = "the header";
@@ -41,6 +41,8 @@ pub struct Header {
     pub transfers: transfer::Settings,
     /// When its shards answered, if it kept its records.
     pub durability: Option<Durability>,
+    /// Most bytes of values that it had in memory, if it evicted any.
+    pub cache_bytes_max: Option<u64>,
     /// The identity of this start of the node.
     pub run: NodeId,
     /// Whether it went on as the one that it was, with the records that it held.
@@ -70,6 +72,7 @@ impl Header {
             coordinator: coordinator::Settings::default(),
             transfers: transfer::Settings::default(),
             durability: None,
+            cache_bytes_max: None,
             run: node,
             has_records: false,
             apps: Vec::new(),
@@ -109,6 +112,8 @@ impl Header {
             Some(Durability::Written) => 1,
             Some(Durability::Synced) => 2,
         });
+        payload.push(self.cache_bytes_max.is_some().into());
+        put_u64(&mut payload, self.cache_bytes_max.unwrap_or_default());
         put_u64(&mut payload, self.run.0);
         payload.push(self.has_records.into());
         for app in &self.apps {
@@ -148,6 +153,7 @@ impl Header {
             2 => Some(Durability::Synced),
             _ => return cursor.wrong("durability"),
         };
+        let cache_bytes_max = cursor.flag("cache")?.then_some(cursor.u64("cache")?);
         let run = NodeId(cursor.u64("run")?);
         let has_records = cursor.flag("records")?;
         let mut apps = Vec::new();
@@ -161,6 +167,7 @@ impl Header {
             coordinator,
             transfers,
             durability,
+            cache_bytes_max,
             run,
             has_records,
             apps,

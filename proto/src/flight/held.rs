@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use peer_ring_core::hlc::Stamp;
 use peer_ring_core::id::{Epoch, NodeId, PartitionId};
+use peer_ring_core::peer::Entry;
 use peer_ring_core::record::{Freshness, Record, RecordRef, Version};
 use peer_ring_core::replica::ReplicaCounts;
 use peer_ring_core::storage::{Change, PersistedPlace};
@@ -24,15 +25,9 @@ pub(super) fn is_held(payload: &[u8]) -> bool {
 /// The record that a replica of `partition` held, as a record of the recording.
 #[must_use]
 pub fn held_record(partition: PartitionId, key: &[u8], record: RecordRef<'_>) -> Vec<u8> {
-    let RecordRef { freshness: Freshness { version, touched, expires }, value } = record;
     let mut payload = vec![NO_TURN, RECORD];
     put_u32(&mut payload, partition.0.into());
-    put_bytes(&mut payload, key);
-    for number in [version.epoch.0, version.stamp.0, version.node.0, touched.0, expires] {
-        put_u64(&mut payload, number);
-    }
-    payload.push(value.is_some().into());
-    put_bytes(&mut payload, value.unwrap_or_default());
+    put_entry(&mut payload, key, record);
     sealed(&payload)
 }
 
@@ -45,6 +40,29 @@ pub fn held_place(partition: PartitionId, place: PersistedPlace) -> Vec<u8> {
     put_u32(&mut payload, place.caught_up.bits());
     put_u32(&mut payload, place.joined.bits());
     sealed(&payload)
+}
+
+/// Lays down a record and its key.
+pub(super) fn put_entry(into: &mut Vec<u8>, key: &[u8], record: RecordRef<'_>) {
+    let RecordRef { freshness: Freshness { version, touched, expires }, value } = record;
+    put_bytes(into, key);
+    for number in [version.epoch.0, version.stamp.0, version.node.0, touched.0, expires] {
+        put_u64(into, number);
+    }
+    into.push(value.is_some().into());
+    put_bytes(into, value.unwrap_or_default());
+}
+
+/// Takes up a record and its key.
+pub(super) fn take_entry(cursor: &mut Cursor) -> Result<Entry, FlightError> {
+    let key = cursor.bytes("key")?;
+    let mut number = || cursor.u64("freshness");
+    let (epoch, stamp) = (Epoch(number()?), Stamp(number()?));
+    let version = Version { epoch, stamp, node: NodeId(number()?) };
+    let freshness = Freshness { version, touched: Stamp(number()?), expires: number()? };
+    let has_value = cursor.flag("value")?;
+    let value = Some(cursor.bytes("value")?).filter(|_| has_value);
+    Ok(Entry { key, record: Record { freshness, value } })
 }
 
 fn sealed(payload: &[u8]) -> Vec<u8> {
@@ -63,14 +81,8 @@ pub(super) fn decode(payload: Bytes) -> Result<Change, FlightError> {
     };
     let change = match kind {
         RECORD => {
-            let key = cursor.bytes("key")?;
-            let mut number = || cursor.u64("freshness");
-            let (epoch, stamp) = (Epoch(number()?), Stamp(number()?));
-            let version = Version { epoch, stamp, node: NodeId(number()?) };
-            let freshness = Freshness { version, touched: Stamp(number()?), expires: number()? };
-            let has_value = cursor.flag("value")?;
-            let value = Some(cursor.bytes("value")?).filter(|_| has_value);
-            Change::Record { partition, key, record: Record { freshness, value } }
+            let Entry { key, record } = take_entry(&mut cursor)?;
+            Change::Record { partition, key, record }
         }
         _ => {
             let is_owner = cursor.flag("place")?;

@@ -10,12 +10,13 @@ use peer_ring_core::key::Key;
 use peer_ring_core::membership::{Fact, Sighting};
 use peer_ring_core::peer::{Lane, Message};
 use peer_ring_core::reconfiguration::node_status::{Progress, Report};
+use peer_ring_core::storage::Loaded;
 use peer_ring_core::wiring::{ControlIn, ShardIn};
 use prost::Message as _;
 
 use crate::error::WireError;
 use crate::flight::cursor::{Cursor, put_bytes, put_span, put_u32, put_u64};
-use crate::flight::{FlightError, Step, order};
+use crate::flight::{FlightError, Step, held, order};
 use crate::limits::Limits;
 use crate::message::{decode, encode};
 use crate::version::WireVersion;
@@ -44,6 +45,7 @@ mod kind {
     pub(super) const UNDER_REPLICATED: u8 = 17;
     pub(super) const STOPPING: u8 = 18;
     pub(super) const UNKEPT: u8 = 19;
+    pub(super) const LOADED: u8 = 20;
 }
 
 /// An input that can be recorded.
@@ -127,6 +129,12 @@ impl Recorded for ShardIn {
                     Lane::Foreground => 0,
                     Lane::Background => 1,
                 });
+            }
+            Self::Loaded(Loaded { number, records }) => {
+                into.push(kind::LOADED);
+                put_u64(into, *number);
+                put_u64(into, records.len() as u64);
+                records.iter().for_each(|it| held::put_entry(into, &it.key, it.record.view()));
             }
             Self::Stopping => into.push(kind::STOPPING),
             Self::Persisted(number) => {
@@ -319,6 +327,13 @@ fn take_shard(cursor: &mut Cursor, kind: u8) -> Result<ShardIn, FlightError> {
             let is_background = cursor.flag("lane")?;
             let lane = if is_background { Lane::Background } else { Lane::Foreground };
             ShardIn::LinkLost { seat, lane }
+        }
+        kind::LOADED => {
+            let (number, mut records) = (cursor.u64("number")?, Vec::new());
+            for _ in 0..cursor.u64("records")? {
+                records.push(held::take_entry(cursor)?);
+            }
+            ShardIn::Loaded(Loaded { number, records })
         }
         kind::STOPPING => ShardIn::Stopping,
         kind::KEPT => ShardIn::Persisted(cursor.u64("number")?),

@@ -184,6 +184,7 @@ fn header_of_any_node() -> impl Strategy<Value = Header> {
                 coordinator,
                 transfers,
                 durability,
+                cache_bytes_max: durability.map(|_| numbers[0].into()),
                 run,
                 has_records,
                 apps,
@@ -310,7 +311,7 @@ fn a_recording_of_another_version_is_refused_by_its_number() {
     file[16] = 9;
     let error = Recording::read(file.into()).unwrap_err();
     assert_eq!(error, FlightError::Version { found: 9 });
-    let said = "this recording is of version 9, and this build reads version 6";
+    let said = "this recording is of version 9, and this build reads version 7";
     assert_eq!(error.to_string(), said);
 }
 

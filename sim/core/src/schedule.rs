@@ -36,6 +36,7 @@
 //! | `discovery [by SOURCE] within SPAN` | at most once | how nodes find each other: by `static`, as without the line, `dns`, `swim`, `etcd`, `zookeeper` or `kubernetes`; and how long a word of that takes at most |
 //! | `disks SPAN to SPAN` | at most once | nodes keep what they voted for, and how long that takes; they have nothing to keep it on without it |
 //! | `records written` or `records synced` | at most once | nodes keep their records on the disks, too: replies wait until the system has them, or the disk; they are in memory alone without it |
+//! | `cache N B` | at most once | nodes that keep their records have so many bytes of values in memory, and read the rest from the disk |
 //! | `steward settles in SPAN patience SPAN evicts after SPAN` | at most once | when the ring changes; it may also say `evicts never` |
 //! | `transfers N pages N B/s` | at most once | how much a node moves at once and in a second |
 //! | `wire NODE N to N` | once a node | which versions of the wire it speaks at first; all of them without it |

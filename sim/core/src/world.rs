@@ -30,6 +30,7 @@ mod inspect;
 mod latency;
 mod lifecycle;
 mod linking;
+mod loading;
 pub mod network;
 pub mod node;
 mod operator;
@@ -377,6 +378,9 @@ impl World {
             NodeEvent::Kept { start, number } => self.take_kept(node, start, number),
             NodeEvent::RecordsPersisted { start, index, number } => {
                 self.take_persisted_records(node, start, index, number);
+            }
+            NodeEvent::Loaded { start, index, loaded } => {
+                self.take_loaded(node, start, index, loaded)
             }
             NodeEvent::Report { start, index, report } => {
                 if self.nodes[node.at()].life_of(start).is_some() {

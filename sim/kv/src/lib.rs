@@ -208,7 +208,7 @@ impl Subject for Store {
         let Some(operation) = history::of_one_key(entry) else {
             return Ok(());
         };
-        kept.see(&operation);
+        kept.see(world.now(), &operation);
         let wanted = if operation.call.writes() { settings.w } else { settings.r };
         durable::check(world, &operation, wanted)?;
         kept.check(world, operation.key, settings.w)

@@ -86,6 +86,9 @@ pub fn check(config: &NodeConfig) -> Result<(), Problems> {
         found.namespace(name, namespace, config.replicas());
     }
     found.fronts(config);
+    if config.data.cache_bytes_max.is_some() && config.data.directory.is_none() {
+        found.add("data.cache_bytes_max", "there is no data.directory to read values from");
+    }
     if config.data.durability.is_some() && config.data.directory.is_none() {
         found.add("data.durability", "there is no data.directory to keep records in");
     }

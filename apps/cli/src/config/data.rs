@@ -28,6 +28,8 @@ pub struct Data {
     /// most, `never` when the operating system sees fit. Not given is `interval`, and a node whose disk takes
     /// no more goes on in memory.
     pub durability: Option<Durability>,
+    /// Most bytes of values in memory; the others are read from the disk. When not given, all are in memory.
+    pub cache_bytes_max: Option<u64>,
 }
 
 impl From<Durability> for peer_ring::Durability {

@@ -57,6 +57,7 @@ impl NodeConfig {
         node.leave_on_stop = self.ring.leave_on_stop();
         node.transfers = self.transfers.settings();
         node.data.clone_from(&self.data.directory);
+        node.cache_bytes_max = self.data.cache_bytes_max;
         node.durability = self.data.durability.map(Into::into);
         node.membership = self.membership.settings();
         node.coordinator = self.requests.coordinator();

@@ -156,6 +156,26 @@ fn a_node_that_starts_with_its_records_is_replayed_from_there() {
 }
 
 #[test]
+fn a_node_that_evicts_values_is_replayed_with_what_it_read() {
+    let directory = tempfile::tempdir().unwrap();
+    let [data, flight] = ["data", "flight"].map(|name| directory.path().join(name));
+    let mut cluster = Cluster::stopped();
+    let more = format!(
+        "data: {{directory: {data:?}, cache_bytes_max: 0}}\nflight: {{directory: {flight:?}}}\n"
+    );
+    cluster.write_config(0, &more);
+    (0..3).for_each(|at| cluster.launch(at));
+    (0..3).for_each(|at| cluster.wait_ready(at));
+    assert_eq!(cluster.http(0).put("/v1/kv/default/k?w=3", "value").unwrap().status, 204);
+    assert_eq!(cluster.http(0).get("/v1/kv/default/k?r=3").unwrap().body, "value");
+    std::thread::sleep(WRITTEN);
+    cluster.kill(0);
+    let (code, said) = replay(&flight, &[]);
+    assert_eq!(code, Some(0), "{said}");
+    assert!(said.contains("load 1 is done: 1 values"), "{said}");
+}
+
+#[test]
 fn what_is_no_recording_is_refused_by_its_name() {
     let directory = tempfile::tempdir().unwrap();
     let (code, said) = replay(directory.path(), &[]);

@@ -178,6 +178,35 @@ fn a_cluster_grows_to_five_and_shrinks_to_three_under_load_and_nothing_is_lost()
 }
 
 #[test]
+fn evicted_values_move_and_a_node_that_is_killed_while_it_is_filled_gets_them_all() {
+    let mut cluster = Growing::new(
+        "data: {directory: '{folder}/n{at}', cache_bytes_max: 4KiB}\n\
+         transfers: {bytes_per_second: 65536}\n",
+    );
+    let write_more = |cluster: &mut Growing, _: &Nodes| {
+        until("there is something to move", PATIENCE, || {
+            cluster.metric(0, "peer_ring_records") > Some(1_000)
+        });
+    };
+    (0..3).for_each(|at| cluster.launch(at));
+    cluster.wait_replicated();
+    let written = while_clients_write(&mut cluster, [0; CLIENTS], write_more);
+    cluster.launch(3);
+    cluster.wait_moving(3);
+    cluster.kill(3);
+    cluster.launch(3);
+    cluster.wait_replicated();
+    let records = (0..4).map(|at| cluster.metric(at, "peer_ring_records").unwrap());
+    assert!(records.sum::<u64>() >= 3 * written.iter().sum::<u64>(), "before any read repairs");
+    all_is_there(&cluster, written, 3);
+    for at in 0..4 {
+        let metric = |name| cluster.metric(at, &format!("peer_ring_cache_{name}")).unwrap();
+        assert!(metric("bytes") <= 4_096 && metric("loads_total") > 0);
+        assert_eq!(metric("loads_failed_total"), 0);
+    }
+}
+
+#[test]
 fn three_hundred_keys_on_two_nodes_each_survive_a_death_an_eviction_and_an_empty_return() {
     let mut cluster = Growing::new("ring: {replicas: 2, settle_delay_ms: 300}\n");
     cluster.launch(0);

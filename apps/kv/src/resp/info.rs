@@ -106,7 +106,8 @@ fn clients(facts: &Facts<'_>, text: &mut String) -> fmt::Result {
 
 fn memory(facts: &Facts<'_>, text: &mut String) -> fmt::Result {
     // Keys and values; what holds them comes on top.
-    let used = facts.stats.shards.table.bytes;
+    let table = facts.stats.shards.table;
+    let used = table.bytes - table.evicted_bytes;
     line(text, "used_memory", used)?;
     line(text, "used_memory_human", human(used))?;
     if let Some(Memory { resident, peak }) = process::memory() {

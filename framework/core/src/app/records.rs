@@ -2,9 +2,14 @@
 //!
 //! What a handler writes is gathered first and kept only when the whole command may stand, so a
 //! command that met something newer leaves no trace.
+//!
+//! A handler that reads an evicted value is abandoned: its stack is unwound, and the command runs again
+//! when the value is loaded. So it never sees anything but what is there.
+
+mod scan;
 
 use std::cell::{Cell, RefCell};
-use std::ops::{Bound, ControlFlow};
+use std::panic::resume_unwind;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use serde::Serialize;
@@ -17,7 +22,7 @@ use crate::id::{AppId, Epoch};
 use crate::peer::Entry;
 use crate::rare::{Mark, reached};
 use crate::record::{Freshness, Record, RecordRef, Version};
-use crate::replica::Table;
+use crate::replica::{CacheMiss, HeldRecord, Table};
 
 /// What a command is allowed to do to records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +54,8 @@ pub struct Effects {
     pub has_looked: Cell<bool>,
     /// Whether it took a record for another type than the record is of.
     pub has_misread: bool,
+    /// The evicted values for which it was abandoned.
+    pub(crate) miss: RefCell<Option<CacheMiss>>,
     scratch: Vec<u8>,
 }
 
@@ -117,7 +124,9 @@ impl Records<'_> {
     /// The record under `key`, be it live, expired or a tombstone.
     pub fn record(&mut self, key: impl AsRef<[u8]>) -> Option<RecordRef<'_>> {
         self.effects.has_looked.set(true);
-        self.find(key.as_ref())
+        self.select(key.as_ref());
+        let cached = self.selected()?.cached();
+        cached.or_else(|| self.abandon(vec![Bytes::copy_from_slice(&self.effects.scratch)]))
     }
 
     /// Writes `value` under `key`, for ever.
@@ -154,7 +163,9 @@ impl Records<'_> {
 
     /// Deletes what is under `key`. Whether there was a live value.
     pub fn delete(&mut self, key: impl AsRef<[u8]>) -> bool {
-        let was_live = self.get(key.as_ref()).is_some();
+        self.effects.has_looked.set(true);
+        self.select(key.as_ref());
+        let was_live = self.selected().is_some_and(|record| record.is_live(self.wall));
         self.write(key.as_ref(), None, None);
         was_live
     }
@@ -170,7 +181,8 @@ impl Records<'_> {
         value: impl Into<Bytes>,
         expires: Option<Wall>,
     ) {
-        let held = self.find(key.as_ref()).map_or(Freshness::NONE, |record| record.freshness);
+        self.select(key.as_ref());
+        let held = self.selected().map_or(Freshness::NONE, |record| record.freshness);
         let until = expiry(expires);
         // Two nodes may touch at the same stamp. Of these the longer expiry stays wherever both come to,
         // as in [`Freshness`]: so the shorter one, which may be the later, goes past it.
@@ -199,69 +211,6 @@ impl Records<'_> {
         self.gather(Entry { key: table_key(self.app, key.as_ref()), record }, touched);
     }
 
-    /// Visits the app's live records with keys after `after`, in order, until told to stop.
-    ///
-    /// What this command itself has written is not among them. What is visited counts as read, so
-    /// replicas that differ in it are brought to agree, unless the app puts their replies together
-    /// itself ([`Plan::reconciled_by_app`](crate::app::Plan::reconciled_by_app)).
-    pub fn scan(
-        &self,
-        after: Bound<&[u8]>,
-        mut visit: impl FnMut(&[u8], RecordRef<'_>) -> ControlFlow<()>,
-    ) {
-        self.effects.has_looked.set(true);
-        let prefix = self.app.0.to_be_bytes();
-        let start = match after {
-            Bound::Unbounded => Bound::Included(prefix.to_vec()),
-            Bound::Included(key) => Bound::Included(table_key(self.app, key).to_vec()),
-            Bound::Excluded(key) => Bound::Excluded(table_key(self.app, key).to_vec()),
-        };
-        self.table.scan(start.as_ref().map(Vec::as_slice), &mut |key, record| match key
-            .strip_prefix(&prefix)
-        {
-            Some(own) => self.pass(key, own, record, &mut visit),
-            None => ControlFlow::Break(()),
-        });
-    }
-
-    /// Visits the app's live records whose keys begin with `prefix`, in the order of the
-    /// [slots](crate::replica::slot) of what follows it, from slot `from` on, until told to stop.
-    ///
-    /// This is for listing keys page by page: a visit that goes on where another was stopped does
-    /// not walk through all records again. Otherwise it is as [`Records::scan`].
-    pub fn scan_slots(
-        &self,
-        prefix: &[u8],
-        from: u64,
-        mut visit: impl FnMut(&[u8], RecordRef<'_>) -> ControlFlow<()>,
-    ) {
-        self.effects.has_looked.set(true);
-        let prefix = table_key(self.app, prefix);
-        let app_bytes = self.app.0.to_be_bytes().len();
-        self.table.scan_slots(&prefix, from, &mut |key, record| {
-            self.pass(key, &key[app_bytes..], record, &mut visit)
-        });
-    }
-
-    /// Shows what a scan has met under `key`, the app's `own` key, unless it is not live.
-    fn pass(
-        &self,
-        key: &[u8],
-        own: &[u8],
-        record: RecordRef<'_>,
-        visit: &mut impl FnMut(&[u8], RecordRef<'_>) -> ControlFlow<()>,
-    ) -> ControlFlow<()> {
-        // A deleted one counts as read, too: another replica may not know that it is.
-        if self.notes_scans {
-            seen::note(&mut self.effects.seen.borrow_mut(), key, record.freshness);
-        }
-        if record.live(self.wall).is_some() {
-            visit(own, record)
-        } else {
-            ControlFlow::Continue(())
-        }
-    }
-
     /// The version of what this command writes, or of the latest that it has written so far.
     #[must_use]
     pub fn version(&self) -> Option<Version> {
@@ -286,20 +235,30 @@ impl Records<'_> {
         self.epoch
     }
 
-    fn find(&mut self, key: &[u8]) -> Option<RecordRef<'_>> {
+    /// Ends the handler, which needs the evicted values under these table keys.
+    fn abandon(&self, keys: Vec<Bytes>) -> ! {
+        self.effects.miss.replace(Some(CacheMiss(keys)));
+        resume_unwind(Box::new(()))
+    }
+
+    /// Makes the table key of `key`, for [`Records::selected`].
+    fn select(&mut self, key: &[u8]) {
         let scratch = &mut self.effects.scratch;
         scratch.clear();
         scratch.extend_from_slice(&self.app.0.to_be_bytes());
         scratch.extend_from_slice(key);
-        let writes = &self.effects.writes;
+    }
+
+    fn selected(&self) -> Option<HeldRecord<'_>> {
+        let Effects { writes, scratch, .. } = &*self.effects;
         if let Ok(at) = writes.binary_search_by(|entry| entry.key[..].cmp(scratch)) {
-            return Some(writes[at].record.view());
+            return Some(writes[at].record.view().into());
         }
-        let held = self.table.get(&self.effects.scratch);
+        let held = self.table.read(scratch);
         let held = held.filter(|it| it.value.is_some() || !crate::planted!("tombstone-is-nothing"));
         if self.wants_seen {
             let freshness = held.map_or(Freshness::NONE, |record| record.freshness);
-            seen::note(self.effects.seen.get_mut(), &self.effects.scratch, freshness);
+            seen::note(&mut self.effects.seen.borrow_mut(), scratch, freshness);
         }
         held
     }

@@ -29,6 +29,8 @@ const CONFIRMED_WITHIN: Duration = Duration::from_secs(3);
 /// Acknowledged writes with replicas that have not answered.
 pub(super) struct Unconfirmed {
     seat: Seat,
+    /// Whether the replica on that seat is waited for, too.
+    pub doubts_own: bool,
     health: Arc<Health>,
     writes: AHashMap<RequestId, Unanswered>,
     /// The same in the order in which they are given up, and some that were confirmed since.
@@ -45,7 +47,7 @@ impl Unconfirmed {
     pub fn new(seat: Seat) -> Self {
         let hasher = ahash::RandomState::with_seeds(seat.0, 0, 0, 0);
         let writes = AHashMap::with_hasher(hasher);
-        Self { seat, health: Arc::default(), writes, due: VecDeque::new() }
+        Self { seat, doubts_own: false, health: Arc::default(), writes, due: VecDeque::new() }
     }
 
     /// When the next write is given up.
@@ -117,7 +119,10 @@ impl Unconfirmed {
         out: &mut Outbox<Out>,
     ) {
         let seats = |replicas: Replicas| {
-            replicas.iter().map(|index| op.seat(index)).filter(|seat| *seat != self.seat)
+            replicas
+                .iter()
+                .map(|index| op.seat(index))
+                .filter(|seat| self.doubts_own || *seat != self.seat)
         };
         for seat in seats(tally.failed().without(op.kept)) {
             out.push(Out::Missed { partition: op.partition, owner: seat });
@@ -125,7 +130,8 @@ impl Unconfirmed {
         let is_full = self.writes.len() >= WRITES_MAX;
         let mut by = SmallVec::new();
         for owner in seats(tally.open()) {
-            if is_full || self.health.state(owner) == PeerState::Down {
+            let is_down = owner != self.seat && self.health.state(owner) == PeerState::Down;
+            if is_full || is_down {
                 out.push(Out::Missed { partition: op.partition, owner });
             } else {
                 by.push(owner);

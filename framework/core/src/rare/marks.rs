@@ -89,6 +89,12 @@ marks! {
         ClockFarBehind "clock-far-behind" "A stamp is a second or more ahead of the wall clock.";
         CountsForFewer "counts-for-fewer" "A command is for so many owners that its replica is not whole for yet.";
         AppPanicked "app-panicked" "An app panics on a command, and nothing of it is kept.";
+        // Evicted values.
+        CacheMiss "cache-miss" "A request waits for values from the disk.";
+        LoadOutdated "load-outdated" "A value comes from the disk that is in memory by now, or replaced.";
+        LoadFailed "load-failed" "A request is refused because the disk does not give a value back.";
+        LoadUnwanted "load-unwanted" "Nobody waits any more for a command whose values are loaded.";
+        DiskBehind "disk-behind" "A write is refused because too much waits for the disk.";
         // Recovering.
         FilledAsNew "filled-as-new" "Replicas take themselves for those of a new cluster.";
         FillPageGivenUp "fill-page-given-up" "A page is given up because its owner is silent.";

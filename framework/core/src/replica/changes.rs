@@ -23,6 +23,24 @@ impl ReplicaStore {
         self.table.put(key, record);
     }
 
+    /// Evicts values; see [`Table::evict`](crate::replica::Table::evict).
+    pub fn evict(&mut self, bytes: u64, is_pinned: &dyn Fn(&[u8]) -> bool) -> bool {
+        self.table.evict(bytes, is_pinned)
+    }
+
+    /// Takes an evicted value back from the disk, unless the key was written or dropped meanwhile.
+    pub fn reload(&mut self, key: &[u8], record: RecordRef<'_>) {
+        let is_wanted = self
+            .table
+            .get(key)
+            .is_some_and(|held| held.cached().is_none() && held.freshness == record.freshness);
+        if is_wanted || crate::planted!("loaded-replaces-newer") {
+            self.table.put(key, record);
+        } else {
+            reached(Mark::LoadOutdated);
+        }
+    }
+
     /// What has changed since this was last asked.
     pub fn take_changes(&mut self, into: &mut Vec<Change>) {
         let Some(changes) = &mut self.changes else {

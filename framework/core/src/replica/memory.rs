@@ -7,6 +7,8 @@
 //!
 //! While somebody lists it in the order of slots, it keeps that order beside the records. That is
 //! dropped when a listing comes to its end, or is not gone on with.
+//!
+//! Values are evicted by the CLOCK algorithm, whose hand moves a block at a time.
 
 mod block;
 mod packed;
@@ -16,7 +18,7 @@ use std::ops::Bound;
 
 use crate::record::RecordRef;
 use crate::replica::memory::block::{Block, Tag};
-use crate::replica::table::{Replaces, SlotIndex, Table, TableStats, Visit};
+use crate::replica::table::{HeldRecord, Replaces, SlotIndex, Table, TableStats, Visit};
 
 /// With fewer records than this, tombstones included, all are looked at for each page of a listing.
 const INDEXED_RECORDS_MIN: u64 = 512;
@@ -30,6 +32,8 @@ pub struct MemoryTable {
     /// The lowest key that may lie in each block but the first, where all lower ones are.
     bounds: Vec<Box<[u8]>>,
     stats: TableStats,
+    /// The block whose values are evicted next.
+    hand: usize,
     /// The orders of slots in which it is being listed. A listing only reads, and yet leaves one.
     indexes: RefCell<Vec<Index>>,
 }
@@ -46,7 +50,7 @@ impl MemoryTable {
     pub fn new() -> Self {
         let blocks = vec![Block::default()];
         let (stats, indexes) = (TableStats::default(), RefCell::default());
-        Self { blocks, bounds: Vec::new(), stats, indexes }
+        Self { blocks, bounds: Vec::new(), stats, hand: 0, indexes }
     }
 
     /// The index of the block in which `key` lies, if it is there.
@@ -87,24 +91,46 @@ impl Default for MemoryTable {
 }
 
 impl Table for MemoryTable {
-    fn get(&self, key: &[u8]) -> Option<RecordRef<'_>> {
-        self.blocks[self.block_of(key)].get(Tag::of(key), key)
+    fn get(&self, key: &[u8]) -> Option<HeldRecord<'_>> {
+        let block = &self.blocks[self.block_of(key)];
+        Some(block.get(block.find(Tag::of(key), key)?))
+    }
+
+    fn read(&self, key: &[u8]) -> Option<HeldRecord<'_>> {
+        let block = &self.blocks[self.block_of(key)];
+        Some(block.read(block.find(Tag::of(key), key)?))
+    }
+
+    fn evict(&mut self, bytes: u64, is_pinned: &dyn Fn(&[u8]) -> bool) -> bool {
+        let goal = self.stats.cached_bytes.saturating_sub(bytes);
+        while self.stats.cached_bytes > goal && self.hand < self.blocks.len() {
+            let evicted = self.blocks[self.hand].evict(is_pinned);
+            self.stats.cached_bytes -= evicted;
+            self.stats.evicted_bytes += evicted;
+            self.hand += 1;
+        }
+        let has_ended = self.hand == self.blocks.len() || self.stats.cached_bytes == 0;
+        if has_ended {
+            self.hand = 0;
+        }
+        has_ended
     }
 
     fn put_if(&mut self, key: &[u8], record: RecordRef<'_>, replaces: Replaces) -> bool {
         let (at, tag) = (self.block_of(key), Tag::of(key));
         let mut had_value = false;
-        if let Some(held) = self.blocks[at].get_mut(tag, key) {
-            if !replaces(record, held.record()) {
+        if let Some(index) = self.blocks[at].find(tag, key) {
+            let held = self.blocks[at].get(index);
+            if !replaces(record, held) {
                 return false;
             }
-            had_value = held.record().value.is_some();
-            count(&mut self.stats, key, held.record(), -1);
-            held.replace(key, record);
+            had_value = held.value.is_some();
+            count(&mut self.stats, key, held, -1);
+            self.blocks[at].replace(index, key, record);
         } else {
             self.insert(at, tag, key, record);
         }
-        count(&mut self.stats, key, record, 1);
+        count(&mut self.stats, key, record.into(), 1);
         let has_value = record.value.is_some();
         if has_value != had_value {
             self.indexes.get_mut().iter_mut().for_each(|index| index.slots.note(key, has_value));
@@ -151,10 +177,12 @@ impl Table for MemoryTable {
     }
 }
 
-fn count(stats: &mut TableStats, key: &[u8], record: RecordRef<'_>, by: i64) {
-    let bytes = key.len() + record.value.map_or(0, <[u8]>::len);
-    let bytes = i64::try_from(bytes).expect("records are bounded at the door");
-    stats.bytes = stats.bytes.wrapping_add_signed(bytes * by);
+fn count(stats: &mut TableStats, key: &[u8], record: HeldRecord<'_>, by: i64) {
+    let signed = |bytes| i64::try_from(bytes).expect("records are bounded at the door") * by;
+    stats.bytes = stats.bytes.wrapping_add_signed(signed(key.len() + record.value_bytes()));
+    stats.cached_bytes = stats.cached_bytes.wrapping_add_signed(signed(record.cached_bytes()));
+    let evicted = record.value_bytes() - record.cached_bytes();
+    stats.evicted_bytes = stats.evicted_bytes.wrapping_add_signed(signed(evicted));
     if record.value.is_none() {
         stats.tombstones = stats.tombstones.wrapping_add_signed(by);
         return;
@@ -166,199 +194,4 @@ fn count(stats: &mut TableStats, key: &[u8], record: RecordRef<'_>, by: i64) {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::collections::BTreeMap;
-    use std::ops::ControlFlow;
-
-    use proptest::prelude::*;
-
-    use super::*;
-    use crate::record::Freshness;
-
-    fn live(value: &[u8]) -> RecordRef<'_> {
-        RecordRef { freshness: Freshness::NONE, value: Some(value) }
-    }
-
-    /// The keys that a scan meets, `most` at the most.
-    fn scanned(table: &MemoryTable, from: Bound<&[u8]>, most: usize) -> Vec<Vec<u8>> {
-        let mut met = Vec::new();
-        table.scan(from, &mut |key, _| {
-            met.push(key.to_vec());
-            if met.len() == most { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-        });
-        met
-    }
-
-    fn is_like_an_ordered_map(puts: Vec<(Vec<u8>, u8)>) {
-        let (mut table, mut map) = (MemoryTable::new(), BTreeMap::new());
-        for (key, value) in puts {
-            assert_eq!(table.get(&key).is_some(), map.contains_key(&key));
-            table.put(&key, live(&[value]));
-            map.insert(key, value);
-        }
-        let all: Vec<_> = map.keys().cloned().collect();
-        assert_eq!(scanned(&table, Bound::Unbounded, usize::MAX), all);
-        for (at, (key, value)) in map.iter().enumerate() {
-            assert_eq!(table.get(key), Some(live(&[*value])));
-            let next = all.get(at + 1).cloned();
-            assert_eq!(scanned(&table, Bound::Excluded(key), 1), Vec::from_iter(next));
-            assert_eq!(scanned(&table, Bound::Included(key), 1).first(), Some(key));
-        }
-    }
-
-    proptest! {
-        #![proptest_config(ProptestConfig::with_cases(32))]
-        #[test]
-        fn keys_in_any_order_are_found_again_and_in_order(
-            puts in prop::collection::vec((prop::collection::vec(0..4u8, 0..6), any::<u8>()), 0..1500),
-        ) {
-            is_like_an_ordered_map(puts);
-        }
-    }
-
-    #[test]
-    fn keys_that_come_in_order_are_found_again_and_in_order() {
-        let keys = 0..1_000_u32;
-        is_like_an_ordered_map(keys.clone().map(|at| (at.to_be_bytes().to_vec(), 1)).collect());
-        is_like_an_ordered_map(keys.rev().map(|at| (at.to_be_bytes().to_vec(), 1)).collect());
-    }
-
-    #[test]
-    fn keys_that_come_in_order_leave_full_blocks_behind() {
-        let mut table = MemoryTable::new();
-        for at in 0..1_000_u32 {
-            table.put(&at.to_be_bytes(), live(b""));
-        }
-        let (last, others) = table.blocks.split_last().unwrap();
-        assert!(!last.is_full() && others.iter().all(Block::is_full));
-    }
-
-    #[test]
-    fn the_count_follows_every_replacement() {
-        let live = RecordRef { freshness: Freshness::NONE, value: Some(b"value") };
-        let expiring = Freshness { expires: 9, ..Freshness::NONE };
-        let mut table = MemoryTable::new();
-        table.put(b"key", live);
-        assert_eq!(table.stats(), TableStats { records: 1, bytes: 8, ..TableStats::default() });
-        table.put(b"key", RecordRef { freshness: expiring, value: Some(b"v") });
-        let stats = TableStats { records: 1, expiring: 1, bytes: 4, ..TableStats::default() };
-        assert_eq!(table.stats(), stats);
-        table.put(b"key", RecordRef { value: None, ..live });
-        assert_eq!(table.stats(), TableStats { tombstones: 1, bytes: 3, ..TableStats::default() });
-    }
-
-    #[test]
-    fn nothing_is_left_of_what_is_dropped() {
-        let mut table = MemoryTable::new();
-        for at in 0..1_000_u32 {
-            table.put(&at.to_be_bytes(), live(b"value"));
-        }
-        table.clear();
-        assert!(table.stats().is_empty() && table.get(&7_u32.to_be_bytes()).is_none());
-        assert!(scanned(&table, Bound::Unbounded, 1).is_empty());
-        assert!(table.put_if(&7_u32.to_be_bytes(), live(b"v"), |_, _| false));
-    }
-
-    /// The keys behind `prefix` that a visit in the order of slots meets, `most` at the most.
-    fn listed(table: &dyn Table, prefix: &[u8], from: u64, most: usize) -> Vec<Vec<u8>> {
-        let mut met = Vec::new();
-        table.scan_slots(prefix, from, &mut |key, _| {
-            met.push(key.to_vec());
-            if met.len() == most { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-        });
-        met
-    }
-
-    /// A table of more records than are looked at for each page.
-    fn large() -> MemoryTable {
-        let mut table = MemoryTable::new();
-        for at in 0..2 * INDEXED_RECORDS_MIN {
-            table.put(&[b"a", &at.to_be_bytes()[..]].concat(), live(b"value"));
-        }
-        table
-    }
-
-    proptest! {
-        #![proptest_config(ProptestConfig::with_cases(32))]
-        #[test]
-        fn an_order_that_is_kept_is_the_one_that_there_is(
-            puts in prop::collection::vec((any::<u8>(), any::<bool>()), 0..100),
-        ) {
-            let mut table = large();
-            for (key, has_value) in puts {
-                prop_assert_eq!(listed(&table, b"a", 0, 3).len(), 3);
-                let value = has_value.then_some(&b"new"[..]);
-                for prefix in [b"a", b"b"] {
-                    let key = [&prefix[..], &u64::from(key).to_be_bytes()].concat();
-                    table.put(&key, RecordRef { value, ..live(b"") });
-                }
-                prop_assert!(table.keeps_slots());
-                let fresh = SlotIndex::new(&table, b"a");
-                let mut wanted = Vec::new();
-                let _ = fresh.visit(&table, 1 << 47, &mut |key, record| {
-                    assert!(record.value.is_some());
-                    wanted.push(key.to_vec());
-                    ControlFlow::Continue(())
-                });
-                // One less: what comes to its end is not kept.
-                let most = wanted.len() - 1;
-                prop_assert_eq!(&listed(&table, b"a", 1 << 47, most), &wanted[..most]);
-            }
-        }
-    }
-
-    #[test]
-    fn a_page_goes_on_in_the_order_that_the_last_one_left() {
-        let table = large();
-        let first = listed(&table, b"a", 0, 1);
-        // The order is told of a change that the table does not know, which shows that it is used.
-        table.indexes.borrow_mut()[0].slots.note(&first[0], false);
-        assert_ne!(listed(&table, b"a", 0, 1), first);
-        assert_eq!(listed(&table, b"a", 0, usize::MAX).len(), 2 * INDEXED_RECORDS_MIN as usize - 1);
-        assert!(!table.keeps_slots(), "that was the end");
-        assert_eq!(listed(&table, b"a", 0, 1), first);
-    }
-
-    #[test]
-    fn tombstones_are_not_passed_by_again_for_each_page() {
-        let mut table = large();
-        for at in 0..2 * INDEXED_RECORDS_MIN - 2 {
-            table.put(
-                &[b"a", &at.to_be_bytes()[..]].concat(),
-                RecordRef { value: None, ..live(b"") },
-            );
-        }
-        assert_eq!(listed(&table, b"a", 0, 1).len(), 1);
-        assert!(table.keeps_slots());
-    }
-
-    #[test]
-    fn an_order_is_dropped_when_nobody_has_used_it_for_a_while() {
-        let mut table = large();
-        assert_eq!(listed(&table, b"a", 0, 1).len(), 1);
-        table.drop_idle_slots();
-        assert!(table.keeps_slots());
-        table.drop_idle_slots();
-        assert!(!table.keeps_slots());
-    }
-
-    #[test]
-    fn no_more_orders_are_kept_than_may_be() {
-        let table = large();
-        for at in 0..20_u64 {
-            listed(&table, &[b"a", &at.to_be_bytes()[..]].concat(), 0, 1);
-        }
-        assert_eq!(table.indexes.borrow().len(), INDEXES_MAX);
-    }
-
-    #[test]
-    fn a_record_that_may_not_replace_what_is_held_changes_nothing() {
-        let mut table = MemoryTable::new();
-        let is_longer: Replaces =
-            |new, held| new.value.map(<[u8]>::len) > held.value.map(<[u8]>::len);
-        assert!(table.put_if(b"key", live(b"ab"), is_longer));
-        let stats = table.stats();
-        assert!(!table.put_if(b"key", live(b"c"), is_longer));
-        assert_eq!((table.get(b"key"), table.stats()), (Some(live(b"ab")), stats));
-    }
-}
+mod tests;

@@ -9,7 +9,7 @@ use crate::hlc::Stamp;
 use crate::id::{AppId, Epoch, NodeId, RequestId, Seat};
 use crate::peer::{Entry, Refusal, Request, Response};
 use crate::record::Version;
-use crate::replica::ReplicaCounts;
+use crate::replica::{CacheMiss, ReplicaCounts};
 use crate::ring::Ring;
 
 /// Who asked, and is answered.
@@ -170,6 +170,8 @@ pub enum Out {
         /// How many of its records were new here.
         news: usize,
     },
+    /// This input needs evicted values. Nothing of it was done: it is to come again when they are loaded.
+    CacheMiss(Box<In>, CacheMiss),
     /// An app panicked.
     Panicked(AppPanic),
     /// What it must get from others has changed, or the ring has.

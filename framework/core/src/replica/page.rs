@@ -6,9 +6,9 @@ use bytes::Bytes;
 
 use crate::peer::Entry;
 use crate::rare::{Mark, switched_on};
-use crate::record::{Freshness, RecordRef};
-use crate::replica::Table;
+use crate::record::Freshness;
 use crate::replica::digest::{Digest, digest_of};
+use crate::replica::{CacheMiss, HeldRecord, Table};
 
 /// Records of one answer, and bytes after which no more are added to it.
 pub const PAGE_RECORDS_MAX: usize = 512;
@@ -18,36 +18,58 @@ pub const PAGE_BYTES_MAX: usize = 256 * 1024;
 /// The records of one answer.
 #[derive(Default)]
 pub(super) struct Page {
-    pub records: Vec<Entry>,
+    records: Vec<Entry>,
+    /// The keys of those whose values are evicted.
+    missed: Vec<Bytes>,
     bytes: usize,
 }
 
 impl Page {
+    /// The records of `table` under `keys`, however many they are.
+    pub fn of(table: &dyn Table, keys: impl Iterator<Item = Bytes>) -> Self {
+        let mut page = Self::default();
+        for key in keys {
+            if let Some(record) = table.get(&key) {
+                page.add(key, record);
+            }
+        }
+        page
+    }
+
     /// Whether no more may be added.
     pub fn is_full(&self) -> bool {
-        is_full(self.records.len(), self.bytes)
-            || (!self.records.is_empty() && switched_on(Mark::PageCutShort))
+        let records = self.records.len() + self.missed.len();
+        is_full(records, self.bytes) || (records > 0 && switched_on(Mark::PageCutShort))
     }
 
     /// Adds a record.
-    pub fn add(&mut self, key: Bytes, record: RecordRef<'_>) {
+    pub fn add(&mut self, key: Bytes, record: HeldRecord<'_>) {
         self.bytes += bytes_of(&key, record);
-        self.records.push(Entry { key, record: record.to_record() });
+        match record.cached() {
+            Some(record) => self.records.push(Entry { key, record: record.to_record() }),
+            None if crate::planted!("evicted-is-left-out") => {}
+            None => self.missed.push(key),
+        }
+    }
+
+    /// Its records, if all their values are in memory.
+    pub fn into_records(self) -> Result<Vec<Entry>, CacheMiss> {
+        if self.missed.is_empty() { Ok(self.records) } else { Err(CacheMiss(self.missed)) }
     }
 }
 
 /// The bytes of the keys and values of these records.
 #[must_use]
 pub fn bytes_in(records: &[Entry]) -> u64 {
-    records.iter().map(|entry| bytes_of(&entry.key, entry.record.view()) as u64).sum()
+    records.iter().map(|entry| bytes_of(&entry.key, entry.record.view().into()) as u64).sum()
 }
 
 fn is_full(records: usize, bytes: usize) -> bool {
     records == PAGE_RECORDS_MAX || bytes >= PAGE_BYTES_MAX
 }
 
-fn bytes_of(key: &[u8], record: RecordRef<'_>) -> usize {
-    key.len() + record.value.map_or(0, <[u8]>::len)
+fn bytes_of(key: &[u8], record: HeldRecord<'_>) -> usize {
+    key.len() + record.value_bytes()
 }
 
 /// A page of a replica, without its records.
@@ -116,9 +138,9 @@ pub(super) fn copy(
     after: Option<&[u8]>,
     until: Option<Bytes>,
     digest: u64,
-) -> (Vec<Entry>, Option<Bytes>) {
+) -> Result<(Vec<Entry>, Option<Bytes>), CacheMiss> {
     if digest != 0 && is_same(table, after, until.as_deref(), digest) {
-        return (Vec::new(), until);
+        return Ok((Vec::new(), until));
     }
     let mut page = Page::default();
     let mut upto = until.clone();
@@ -133,5 +155,5 @@ pub(super) fn copy(
         page.add(Bytes::copy_from_slice(key), record);
         ControlFlow::Continue(())
     });
-    (page.records, upto)
+    Ok((page.into_records()?, upto))
 }

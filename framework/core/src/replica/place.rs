@@ -88,10 +88,12 @@ impl ReplicaPlace {
 
     /// What it must not forget.
     pub fn persisted(&self) -> PersistedPlace {
+        let is_early = crate::planted!("complete-before-it-is") && self.wants().recover;
+        let caught_up = if is_early { ReplicaCounts::ALL } else { self.caught_up };
         PersistedPlace {
             is_owner: matches!(self.role, Role::Owner { .. }),
             // What it owns in another place some day is another matter.
-            caught_up: self.caught_up.without(self.not_its()),
+            caught_up: caught_up.without(self.not_its()),
             joined: self.joined,
         }
     }

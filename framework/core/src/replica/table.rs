@@ -1,24 +1,33 @@
 //! What a partition's records lie in: a synchronous, ordered table.
 
+mod held;
 mod slots;
 
 use std::ops::{Bound, ControlFlow};
 
+pub use held::{CacheMiss, HeldRecord, HeldValue};
 pub(super) use slots::SlotIndex;
 pub use slots::{SLOTS, slot};
 
 use crate::record::RecordRef;
 
 /// Called with each key and record of a scan; says whether to go on.
-pub type Visit<'a> = dyn FnMut(&[u8], RecordRef<'_>) -> ControlFlow<()> + 'a;
+pub type Visit<'a> = dyn FnMut(&[u8], HeldRecord<'_>) -> ControlFlow<()> + 'a;
 
 /// Whether the first record takes the place of the second.
-pub type Replaces = fn(RecordRef<'_>, RecordRef<'_>) -> bool;
+pub type Replaces = fn(RecordRef<'_>, HeldRecord<'_>) -> bool;
 
 /// An ordered map from table keys to records, of one partition.
 pub trait Table: Send {
     /// The record under `key`.
-    fn get(&self, key: &[u8]) -> Option<RecordRef<'_>>;
+    fn get(&self, key: &[u8]) -> Option<HeldRecord<'_>>;
+
+    /// As [`Table::get`], and counts as a use of the value: unused ones are evicted first.
+    fn read(&self, key: &[u8]) -> Option<HeldRecord<'_>>;
+
+    /// Evicts values until `bytes` are free, from where the last call stopped. A value stays if it is
+    /// pinned, or was read since the last round. Whether a round through the table has ended.
+    fn evict(&mut self, bytes: u64, is_pinned: &dyn Fn(&[u8]) -> bool) -> bool;
 
     /// Replaces the record under `key`.
     fn put(&mut self, key: &[u8], record: RecordRef<'_>) {
@@ -67,6 +76,10 @@ pub struct TableStats {
     pub expiring: u64,
     /// Bytes of keys and values.
     pub bytes: u64,
+    /// Bytes of the values that are in memory.
+    pub cached_bytes: u64,
+    /// Bytes of the values that are on the disk alone.
+    pub evicted_bytes: u64,
     /// Values that have expired since the start; a table does not count them, its replica does.
     pub expired: u64,
 }
@@ -84,6 +97,8 @@ impl TableStats {
         self.tombstones += other.tombstones;
         self.expiring += other.expiring;
         self.bytes += other.bytes;
+        self.cached_bytes += other.cached_bytes;
+        self.evicted_bytes += other.evicted_bytes;
         self.expired += other.expired;
     }
 }

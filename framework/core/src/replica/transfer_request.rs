@@ -2,24 +2,24 @@
 
 use bytes::Bytes;
 
-use crate::peer::{Entry, Request};
+use crate::peer::Request;
 use crate::record::Freshness;
-use crate::replica::page::{self, Outline, PAGE_RECORDS_MAX};
-use crate::replica::{ReplicaStore, TransferRequest};
+use crate::replica::page::{self, Outline, PAGE_RECORDS_MAX, Page};
+use crate::replica::{CacheMiss, ReplicaStore, TransferRequest};
 
 impl ReplicaStore {
     /// The keys of `held` under which there is nothing here, or something older.
-    pub(super) fn lacking(&self, held: Vec<(Bytes, Freshness)>) -> Vec<Bytes> {
-        let is_lacking = |(key, freshness): &(Bytes, Freshness)| {
+    pub(super) fn lacking(&self, held: &[(Bytes, Freshness)]) -> Vec<Bytes> {
+        let is_lacking = |(key, freshness): &&(Bytes, Freshness)| {
             self.table.get(key).is_none_or(|record| record.freshness < *freshness)
         };
-        held.into_iter().filter(is_lacking).map(|(key, _)| key).collect()
+        held.iter().filter(is_lacking).map(|(key, _)| key.clone()).collect()
     }
 
     /// The request that says what is wanted of a peer.
-    pub(super) fn put_into_words(&self, wanted: TransferRequest) -> Request {
+    pub(super) fn put_into_words(&self, wanted: TransferRequest) -> Result<Request, CacheMiss> {
         let (partition, table) = (self.partition, self.table.as_ref());
-        match wanted {
+        Ok(match wanted {
             TransferRequest::Copy { after, node } => {
                 let Outline { until, digest } = page::outline(table, after.as_deref());
                 Request::Copy { partition, after, until, digest, node }
@@ -35,10 +35,9 @@ impl ReplicaStore {
             TransferRequest::Give { keys } => {
                 // Keys of one page at the most: what they name fits one message.
                 let keys = keys.into_iter().take(PAGE_RECORDS_MAX);
-                let entry = |key: Bytes| Some((self.table.get(&key)?.to_record(), key));
-                let records = keys.filter_map(entry).map(|(record, key)| Entry { key, record });
-                Request::Apply { partition, records: records.collect(), as_primary: false }
+                let records = Page::of(table, keys).into_records()?;
+                Request::Apply { partition, records, as_primary: false }
             }
-        }
+        })
     }
 }

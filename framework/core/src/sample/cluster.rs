@@ -110,6 +110,7 @@ impl Cluster {
                 partitions: self.ring.partitions(),
                 coordinator: coordinator::Settings::default(),
                 durability: None,
+                cache_bytes_max: None,
                 transfers: self.transfers.clone(),
                 apps: sample::apps(),
             })
@@ -291,7 +292,9 @@ impl Cluster {
                     self.wire.push_back(Packet { from, to, message });
                 }
                 ShardOut::Report(report) => self.reports.push((from, report)),
-                ShardOut::Persist(_) => unreachable!("its records are in memory"),
+                ShardOut::Persist(_) | ShardOut::Load(_) => {
+                    unreachable!("its records are in memory")
+                }
                 ShardOut::AppPanicked(panic) => panic!("{panic:?}"),
                 ShardOut::Reply { caller, result } => {
                     self.replies.entry(caller).or_default().push(result);

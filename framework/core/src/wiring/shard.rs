@@ -1,7 +1,9 @@
 //! A coordinator, its replica stores, and what moves data to and from them, as one actor.
 
+mod cache;
 mod doubt;
 mod kept;
+mod loads;
 mod message;
 mod peer;
 mod progress;
@@ -21,13 +23,15 @@ use crate::coordinator::{self, Abandon, Coordinator};
 use crate::handoff::incoming::{self, IncomingHandoff};
 use crate::handoff::outgoing::{self, OutgoingHandoff};
 use crate::handoff::transfer::{Counters, TransferWindow};
-use crate::id::{ActorId, CallerId, PartitionId, Seat};
+use crate::id::{ActorId, CallerId, PartitionId, RequestId, Seat};
 use crate::key::Partitions;
 use crate::peer::Lane;
 use crate::replica::{self, MemoryTable, ReplicaStore, TableStats};
 use crate::ring::Ring;
 use crate::view::View;
 use crate::wiring::shard_of;
+use cache::Cache;
+use loads::Loads;
 use progress::Said;
 use ticks::Ticks;
 use valve::Valve;
@@ -62,6 +66,9 @@ pub struct Shard {
     said: Said,
     /// What keeps words back until what they say is kept; `None` when nothing is.
     valve: Option<Valve>,
+    /// `None` when no value is evicted.
+    cache: Option<Cache>,
+    loads: Loads,
     /// What replicas have answered to the coordinator in this turn, where that waits.
     answers: Vec<coordinator::In>,
     /// Replicas that may have something to keep.
@@ -99,6 +106,8 @@ impl Shard {
             })
         };
         let replicas: Vec<_> = partitions.iter().map(store).collect();
+        let cache_bytes_max = durability.and(settings.cache_bytes_max);
+        let cache = cache_bytes_max.map(|max| Cache::new(max / u64::from(shards), replicas.len()));
         let counts = apps.replica_counts();
         let ticks = Ticks::new(seat, apps.ticks());
         Self {
@@ -106,7 +115,8 @@ impl Shard {
             partitions,
             ring: None,
             coordinator: Coordinator::new(seat, run, actor, coordinator, apps)
-                .hearing_of_own(durability.is_some()),
+                .hearing_of_own(durability.is_some())
+                .doubting_own(cache.is_some()),
             foreground_max: transfers.foreground_max,
             outgoing: OutgoingHandoff::new(run, actor, &transfers),
             incoming: IncomingHandoff::new(seat, run, actor, &transfers, counts),
@@ -125,6 +135,8 @@ impl Shard {
             has_moved: false,
             said: Said::default(),
             valve: durability.map(Valve::new),
+            cache,
+            loads: Loads::default(),
             answers: Vec::new(),
             touched: Vec::new(),
             is_restored: false,
@@ -239,6 +251,14 @@ impl Shard {
         }
     }
 
+    /// Tells the handoff whose request this is that it will not be answered.
+    fn page_undelivered(&mut self, id: RequestId) {
+        self.steps.push_back(match self.outgoing.awaits(id) {
+            true => Step::OutgoingHandoff(outgoing::In::Undelivered { id }),
+            false => Step::IncomingHandoff(incoming::In::Undelivered { id }),
+        });
+    }
+
     fn take_turn(&mut self, now: Now, input: ShardIn, out: &mut Outbox<ShardOut>) {
         match input {
             ShardIn::View(view) => self.set_view(now, view),
@@ -251,12 +271,7 @@ impl Shard {
                 self.steps.push_back(Step::Coordinator(coordinator::In::Abandon(whose)));
             }
             ShardIn::Peer { from, message } => self.peer(now, from, message, out),
-            ShardIn::Undelivered { id, .. } if self.outgoing.awaits(id) => {
-                self.steps.push_back(Step::OutgoingHandoff(outgoing::In::Undelivered { id }));
-            }
-            ShardIn::Undelivered { id, .. } if id.is_background() => {
-                self.steps.push_back(Step::IncomingHandoff(incoming::In::Undelivered { id }));
-            }
+            ShardIn::Undelivered { id, .. } if id.is_background() => self.page_undelivered(id),
             ShardIn::Undelivered { to, id, may_have_arrived } => {
                 let input = coordinator::In::Undelivered { to, id, may_have_arrived };
                 self.steps.push_back(Step::Coordinator(input));
@@ -271,6 +286,7 @@ impl Shard {
             ShardIn::Stopping => self.ticks.stop(),
             // What has waited for that is among the steps.
             ShardIn::Persisted(_) => {}
+            ShardIn::Loaded(loaded) => self.end_load(now, &loaded, out),
         }
         self.run(now, out);
         self.look_at_bytes_later(now);

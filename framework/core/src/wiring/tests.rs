@@ -1,4 +1,5 @@
 mod control;
+mod evicted;
 mod moving;
 mod storm;
 
@@ -16,6 +17,23 @@ use crate::sample::cluster::Cluster;
 use crate::sample::{self, Note, get, seat, set};
 
 const NODES: [&str; 3] = ["a", "b", "c"];
+
+/// The only shard of the node `a`.
+fn shard_settings() -> ShardSettings {
+    ShardSettings {
+        seat: seat("a"),
+        node: NodeId(1),
+        run: NodeId(1),
+        index: 0,
+        shards: 1,
+        partitions: Partitions::new(1).unwrap(),
+        coordinator: coordinator::Settings::default(),
+        durability: None,
+        cache_bytes_max: None,
+        transfers: crate::handoff::transfer::Settings::default(),
+        apps: sample::apps(),
+    }
+}
 
 fn request(id: RequestId, request: Request) -> Message {
     Message { epoch: Epoch(1), body: Body::Request { id, request } }
@@ -157,18 +175,7 @@ fn an_answer_to_what_an_earlier_start_asked_is_nobodys() {
 
 #[test]
 fn a_node_without_a_ring_says_that_it_is_not_ready() {
-    let mut shard = Shard::new(ShardSettings {
-        seat: seat("a"),
-        node: NodeId(1),
-        run: NodeId(1),
-        index: 0,
-        shards: 1,
-        partitions: Partitions::new(1).unwrap(),
-        coordinator: coordinator::Settings::default(),
-        durability: None,
-        transfers: crate::handoff::transfer::Settings::default(),
-        apps: sample::apps(),
-    });
+    let mut shard = Shard::new(shard_settings());
     let ask = sample::ask(Plan::read(3, 2), &get("k"));
     let forward = Request::Forward {
         app: ask.app,

@@ -10,7 +10,9 @@ use peer_ring_core::identity::{Identity, PersistedIdentity};
 use peer_ring_core::reconfiguration::paxos;
 use peer_ring_core::storage;
 use peer_ring_core::wiring::Shard;
-use peer_ring_storage::{Database, Desk, Durability, Found, Keeper, StorageError};
+use peer_ring_storage::{
+    Database, Desk, Durability, Found, Keeper, Reliance, Report, StorageError,
+};
 
 use crate::config::Config;
 use crate::flight::Flight;
@@ -22,8 +24,7 @@ pub(crate) struct Stored {
     database: Database,
     found: Found,
     durability: Durability,
-    /// Whether the node goes on in memory when the disk takes nothing: nobody has asked for more.
-    may_give_up: bool,
+    reliance: Reliance,
 }
 
 impl Stored {
@@ -35,7 +36,11 @@ impl Stored {
         kept: Option<&(PersistedIdentity, paxos::State)>,
     ) -> Result<Result<Self, String>, StorageError> {
         let directory = directory.join(RECORDS);
-        let may_give_up = config.durability.is_none();
+        let reliance = match (config.cache_bytes_max, config.durability) {
+            (Some(_), _) => Reliance::WritesAndReads,
+            (None, Some(_)) => Reliance::Writes,
+            (None, None) => Reliance::BestEffort,
+        };
         let durability = config.durability.unwrap_or(Durability::Interval);
         let open = || {
             let mut database = Database::open(&directory, config.ring.partitions)?;
@@ -50,11 +55,11 @@ impl Stored {
                 );
                 database = Database::open(&directory, config.ring.partitions)?;
             }
-            Ok::<_, StorageError>(Self { database, found, durability, may_give_up })
+            Ok::<_, StorageError>(Self { database, found, durability, reliance })
         };
         match open() {
             Ok(stored) => Ok(Ok(stored)),
-            Err(error) if may_give_up && error.is_for_want_of_room() => {
+            Err(error) if reliance == Reliance::BestEffort && error.is_for_want_of_room() => {
                 tracing::error!(%error, "records are in memory alone: they cannot be kept there");
                 Ok(Err(error.to_string()))
             }
@@ -104,10 +109,9 @@ impl Stored {
         mut shards: Vec<Shard>,
         flight: Option<Flight>,
         begin: impl FnOnce(Result<Vec<Shard>, StorageError>, &Desk) + Send + 'static,
-        kept: impl Fn(u8, u64) + Send + 'static,
-        troubled: impl Fn(bool) + Send + 'static,
+        report: impl Fn(Report) + Clone + Send + 'static,
     ) -> io::Result<Keeper> {
-        let Self { database, found, durability, may_give_up } = self;
+        let Self { database, found, durability, reliance } = self;
         let first = move |database: &Database, desk: &Desk| {
             let read = match found {
                 Found::Nothing => Ok(()),
@@ -117,7 +121,7 @@ impl Stored {
             };
             begin(read.map(|()| shards), desk);
         };
-        Keeper::start(database, durability, may_give_up, first, kept, troubled)
+        Keeper::start(database, durability, reliance, first, report)
     }
 }
 

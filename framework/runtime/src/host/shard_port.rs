@@ -13,7 +13,7 @@ use peer_ring_core::failure::Failure;
 use peer_ring_core::id::{CallerId, Seat};
 use peer_ring_core::peer::{Body, Lane, Message};
 use peer_ring_core::reconfiguration::node_status::{Progress, Report};
-use peer_ring_core::storage::Order;
+use peer_ring_core::storage::{Load, Order};
 use peer_ring_core::wiring::{ControlIn, Shard, ShardIn, ShardOut};
 use peer_ring_storage::Desk;
 
@@ -94,6 +94,7 @@ pub struct ShardPort {
     desk: Option<Desk>,
     /// What is to be kept, until all that has come is handled.
     order: Option<Order>,
+    loads: Vec<Load>,
 }
 
 impl ShardPort {
@@ -119,6 +120,7 @@ impl ShardPort {
             panics: AppPanics::default(),
             desk,
             order: None,
+            loads: Vec::new(),
         }
     }
 
@@ -217,6 +219,7 @@ impl NodePort<Shard> for ShardPort {
             ShardOut::Report(report) => self.tell(report),
             ShardOut::AppPanicked(panic) => self.panics.tell(now, &panic),
             ShardOut::Persist(order) => self.keep(order),
+            ShardOut::Load(load) => self.loads.push(load),
             ShardOut::Reply { caller, result } => {
                 let Some((asked_at, reply)) = self.callers.remove(&caller) else {
                     return;
@@ -241,9 +244,10 @@ impl NodePort<Shard> for ShardPort {
     }
 
     fn look(&mut self, shard: &Shard) {
-        if let Some(order) = self.order.take() {
-            let desk = self.desk.as_ref().expect("a shard keeps records where there is a desk");
-            desk.put(self.index, order);
+        if let Some(desk) = &self.desk {
+            self.order.take().into_iter().for_each(|order| desk.put(self.index, order));
+            // After the order, which may have the very values.
+            self.loads.drain(..).for_each(|load| desk.load(self.index, load));
         }
         if let Some(progress) = self.progress.take() {
             self.all_shards.show(self.index, progress, shard.owned());
@@ -273,6 +277,7 @@ impl NodePort<Shard> for ShardPort {
             ShardIn::LinkLost { .. } => "a lost link",
             ShardIn::Stopping => "the node's end",
             ShardIn::Persisted(_) => "what the disk has",
+            ShardIn::Loaded(_) => "values from the disk",
         }
     }
 }

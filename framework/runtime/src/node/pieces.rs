@@ -48,6 +48,7 @@ impl Config {
             partitions: self.ring.partitions,
             coordinator: self.coordinator.clone(),
             durability,
+            cache_bytes_max: self.cache_bytes_max,
             transfers: self.transfers.clone(),
             apps,
         })

@@ -11,7 +11,7 @@ use peer_ring_core::identity::{Identity, PersistedIdentity};
 use peer_ring_core::reconfiguration::paxos;
 use peer_ring_core::view::View;
 use peer_ring_core::wiring::{Control, ControlIn, Shard, ShardIn};
-use peer_ring_storage::{Desk, Keeper, Shown, StorageError};
+use peer_ring_storage::{Desk, Keeper, Report, Shown, StorageError};
 use rand::RngExt;
 use tokio::sync::watch;
 
@@ -276,11 +276,13 @@ fn keep_records(
         Ok(actors) => begin(actors, Some(desk.clone())),
         Err(error) => stopper.fail(DataError::from(error).into()),
     };
-    let kept = move |index: u8, number| {
-        shards[usize::from(index)].do_send(Inputs(vec![ShardIn::Persisted(number)]));
+    let tell = move |index: u8, input| shards[usize::from(index)].do_send(Inputs(vec![input]));
+    let report = move |report| match report {
+        Report::Persisted(index, number) => tell(index, ShardIn::Persisted(number)),
+        Report::Loaded(index, loaded) => tell(index, ShardIn::Loaded(loaded)),
+        Report::Unkept(is_unkept) => control.do_send(Inputs(vec![ControlIn::Unkept(is_unkept)])),
     };
-    let troubled = move |is_unkept| control.do_send(Inputs(vec![ControlIn::Unkept(is_unkept)]));
     stored
-        .start(who, actors, flight, begin, kept, troubled)
+        .start(who, actors, flight, begin, report)
         .map_err(|source| DataError::Io { path, source })
 }

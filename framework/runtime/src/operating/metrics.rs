@@ -79,6 +79,7 @@ impl Collector for Latest {
         gauge("records_unkept", help, stats.is_unkept.into())?;
         let help = "Whether records are in memory alone since the disk took no more";
         gauge("records_disk_given_up", help, stats.has_given_up_disk.into())?;
+        gauge("cache_bytes", "Bytes of the values that are in memory", shards.table.cached_bytes)?;
         gauge("ring_epoch", "The ring's number, 0 while there is none", ring.epoch)?;
         gauge("ring_moving", "Whether partitions move", ring.is_moving.into())?;
         gauge("ring_members", "Members of the ring", ring.members as u64)?;
@@ -96,6 +97,12 @@ impl Collector for Latest {
         counter("frames_damaged", "Frames that were changed on their way", stats.frames_damaged)?;
         let help = "Times that the disk was made to take the records that were written";
         counter("records_syncs", help, stats.records_syncs)?;
+        counter("cache_loads", "Reads of evicted values from the disk", stats.values_loaded)?;
+        counter(
+            "cache_loads_failed",
+            "Reads of evicted values that failed",
+            stats.values_unreadable,
+        )?;
         counter("records_expired", "Values that have expired", shards.table.expired)?;
         let moved = shards.moved;
         counter("transfer_bytes_in", "Bytes of records that came", moved.bytes_in)?;

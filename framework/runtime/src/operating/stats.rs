@@ -51,6 +51,10 @@ pub struct NodeStats {
     pub is_mute: bool,
     /// How often the disk was made to take the records that were written.
     pub records_syncs: u64,
+    /// Reads of evicted values from the disk.
+    pub values_loaded: u64,
+    /// Those of them that failed.
+    pub values_unreadable: u64,
     /// Whether records are on disk, too.
     pub is_on_disk: bool,
     /// Whether the disk takes no records, so that this node acknowledges nothing.

@@ -28,8 +28,12 @@ pub const NAME: &str = "convergence";
 pub fn check(world: &World) -> Result<(), Violation> {
     world.cluster().ring.partitions.iter().try_for_each(|partition| {
         let held = |owner: NodeIndex| {
-            let replica = world.replica(owner, partition);
-            replica.map(|replica| (owner, records(replica.table(), |it| it.to_record())))
+            let replica = world.replica(owner, partition)?;
+            let whole = records(replica.table(), |key, held| match held.cached() {
+                Some(record) => Some(record.to_record()),
+                None => world.on_disk(owner, partition, key).cloned(),
+            });
+            Some((owner, whole.into_iter().filter_map(|(key, it)| Some((key, it?))).collect()))
         };
         check_partition(partition, world.owners(partition).filter_map(held), || world.names())
     })

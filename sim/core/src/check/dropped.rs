@@ -46,7 +46,7 @@ impl Dropped {
     ) {
         self.forget(node);
         for (partition, replica) in replicas.filter(|(_, replica)| replica.is_orphaned()) {
-            self.strays.insert((node, partition), records(replica.table(), |it| it.freshness));
+            self.strays.insert((node, partition), records(replica.table(), |_, it| it.freshness));
         }
     }
 

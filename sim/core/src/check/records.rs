@@ -4,14 +4,16 @@ use std::collections::BTreeMap;
 use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
-use peer_ring_core::record::RecordRef;
-use peer_ring_core::replica::Table;
+use peer_ring_core::replica::{HeldRecord, Table};
 
 /// What `of` makes of each record of a table, by the record's key.
-pub(super) fn records<T>(table: &dyn Table, of: impl Fn(RecordRef<'_>) -> T) -> BTreeMap<Bytes, T> {
+pub(super) fn records<T>(
+    table: &dyn Table,
+    of: impl Fn(&[u8], HeldRecord<'_>) -> T,
+) -> BTreeMap<Bytes, T> {
     let mut records = BTreeMap::new();
     table.scan(Bound::Unbounded, &mut |key, record| {
-        records.insert(Bytes::copy_from_slice(key), of(record));
+        records.insert(Bytes::copy_from_slice(key), of(key, record));
         ControlFlow::Continue(())
     });
     records

@@ -5,7 +5,7 @@
 //! anything for a command: no bytes that count against its bound, no client, and no acknowledged
 //! write. And at no time are more commands under way than the settings admit, those included that
 //! are parked until the ring is known, or more pages than a shard may ask for and offer at once; those
-//! asked of silent peers are counted for each peer.
+//! asked of silent peers are counted for each peer. Values that no request needs fit into the cache.
 
 use peer_ring_core::coordinator::UnderWay;
 
@@ -21,7 +21,9 @@ pub const NAME: &str = "resources";
 /// The first node that does, and what.
 pub fn check(world: &World) -> Result<(), Violation> {
     world.nodes().try_for_each(|node| {
-        world.kept(node).try_for_each(|(under_way, pages)| check_node(node, under_way, pages))
+        world.kept(node).try_for_each(|(under_way, pages)| check_node(node, under_way, pages))?;
+        let bytes_max = world.cluster().cache_bytes_max.filter(|_| world.keeps_records());
+        check_cache(node, world.cached_bytes(node), bytes_max)
     })
 }
 
@@ -59,6 +61,14 @@ fn check_node(node: NodeIndex, under_way: UnderWay, pages: usize) -> Result<(), 
     }
 }
 
+fn check_cache(node: NodeIndex, bytes: u64, bytes_max: Option<u64>) -> Result<(), Violation> {
+    let Some(max) = bytes_max.filter(|max| bytes > *max) else {
+        return Ok(());
+    };
+    let text = format!("{node} has {bytes} bytes of values in memory, and its cache holds {max}");
+    Err(Violation::new(NAME, text))
+}
+
 fn check_bound(node: NodeIndex, what: &str, count: usize, max: usize) -> Result<(), Violation> {
     if count <= max {
         return Ok(());
@@ -92,5 +102,11 @@ mod tests {
         assert_eq!(check_bound(NodeIndex(1), "pages", 64, 64), Ok(()));
         let text = check_bound(NodeIndex(1), "pages", 65, 64).unwrap_err().text;
         assert!(text.starts_with("65 pages are under way in one shard of n2"), "{text}");
+    }
+
+    #[test]
+    fn more_values_in_memory_than_the_cache_holds_are_reported() {
+        let is_ok = [None, Some(9), Some(8)].map(|max| check_cache(NodeIndex(1), 9, max).is_ok());
+        assert_eq!(is_ok, [true, true, false]);
     }
 }

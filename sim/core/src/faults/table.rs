@@ -7,9 +7,9 @@ use std::ops::RangeInclusive;
 
 use crate::faults::{
     BitRot, Blackout, Burst, Circle, Corrupt, Crash, Cut, Delay, DiscoveryOutage, Drift, Drop,
-    Duplicate, Evict, FaultEffect, Flap, FullDisk, Join, Jump, Leave, PartialDiscovery, Partition,
-    Pause, ProbeLoss, Readdress, Recover, Reorder, Replace, Sever, Slow, SlowDisk, StaleDiscovery,
-    Swizzle, Unsynced, Upgrade,
+    Duplicate, Evict, FailingDisk, FaultEffect, Flap, FullDisk, Join, Jump, Leave,
+    PartialDiscovery, Partition, Pause, ProbeLoss, Readdress, Recover, Reorder, Replace, Sever,
+    Slow, SlowDisk, StaleDiscovery, Swizzle, Unsynced, Upgrade,
 };
 use crate::schedule::words::{Words, Wrong};
 use crate::world::random::Stream;
@@ -367,6 +367,14 @@ faults! {
         is_healed: true,
         loses_writes: true,
         lasts_ms: 10..=3_000,
+    }
+    /// Reads of a disk fail.
+    FailingDisk {
+        name: "failing-disk",
+        is_of_node: true,
+        is_healed: true,
+        loses_writes: false,
+        lasts_ms: 200..=5_000,
     }
 }
 

@@ -41,6 +41,8 @@ pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S>
     let records = [None, Some(Durability::Written), Some(Durability::Synced)];
     let records = *Stream::new(seed, "records", &[]).pick(&records);
     cluster.records = records.filter(|_| cluster.disk.is_some());
+    let caches = [None, None, None, None, Some(0), Some(40)];
+    cluster.cache_bytes_max = cluster.records.and(*Stream::new(seed, "cache", &[]).pick(&caches));
     let apart = *Stream::new(seed, "threads", &[]).pick(&[0, 0, 0, 1, 30]);
     cluster.threads_apart = Duration::from_millis(apart);
     cluster.discovery.source = *Stream::new(seed, "source", &[]).pick(swarm.sources());
@@ -61,6 +63,7 @@ pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S>
             let mut stream = Stream::new(seed, "power", &[]);
             faults.extend(faults::power(&cluster, turmoil, swarm, is_ruled_out, &mut stream));
             faults.extend(faults::disks(&cluster, turmoil, swarm, is_ruled_out, &mut stream));
+            faults.extend(faults::reads(&cluster, turmoil, swarm, is_ruled_out, &mut stream));
             let mut stream = Stream::new(seed, "comers", &[]);
             faults.extend(churn::faults(&cluster, turmoil, swarm, is_ruled_out, &mut stream));
             let mut stream = Stream::new(seed, "addresses", &[]);

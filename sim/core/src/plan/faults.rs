@@ -111,7 +111,7 @@ pub(super) fn draw(
     let is_drawn_here = |kind: &Kind| {
         !Kind::CHURN.contains(kind)
             && ![Kind::Readdress, Kind::Recover].contains(kind)
-            && ![Kind::Unsynced, Kind::Blackout].contains(kind)
+            && ![Kind::Unsynced, Kind::Blackout, Kind::FailingDisk].contains(kind)
             && !DISKS.contains(kind)
     };
     for kind in Kind::ALL.iter().copied().filter(is_drawn_here) {
@@ -152,6 +152,18 @@ pub(super) fn disks(
         return Vec::new();
     }
     one_or_two(kind, cluster.nodes, turmoil, stream)
+}
+
+/// In every fourth run reads of a disk or two fail, where values are evicted.
+pub(super) fn reads(
+    cluster: &Cluster,
+    turmoil: Duration,
+    swarm: &Swarm,
+    is_ruled_out: impl Fn(Kind) -> bool,
+    stream: &mut Stream,
+) -> Vec<Scheduled> {
+    let is_ruled_out = |kind| cluster.cache_bytes_max.is_none() || is_ruled_out(kind);
+    now_and_then(Kind::FailingDisk, cluster.nodes, turmoil, swarm, is_ruled_out, stream)
 }
 
 /// In every fourth run machines lose power or are replaced, one by one, or all lose power at once.

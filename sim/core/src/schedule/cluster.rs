@@ -87,6 +87,14 @@ pub(super) fn records(mut words: Words<'_>) -> Result<Durability, Wrong> {
     Ok(durability)
 }
 
+/// `N B`.
+pub(super) fn cache(mut words: Words<'_>) -> Result<u64, Wrong> {
+    let bytes = words.number("a number of bytes")?;
+    words.the("B")?;
+    words.end()?;
+    Ok(bytes)
+}
+
 /// These lines of a cluster, without those that say what is usual.
 pub(super) fn write(cluster: &Cluster) -> Vec<String> {
     let mut lines = Vec::new();
@@ -110,6 +118,7 @@ pub(super) fn write(cluster: &Cluster) -> Vec<String> {
         Some(Durability::Synced) => lines.push("records synced".to_owned()),
         None => {}
     }
+    lines.extend(cluster.cache_bytes_max.map(|bytes| format!("cache {bytes} B")));
     if !cluster.threads_apart.is_zero() {
         lines.push(format!("threads apart {}", Span(cluster.threads_apart)));
     }

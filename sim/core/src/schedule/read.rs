@@ -144,6 +144,7 @@ struct Draft<S: Subject> {
     discovery: Option<Discovery>,
     disk: Option<RangeInclusive<Duration>>,
     records: Option<Durability>,
+    cache_bytes_max: Option<u64>,
     threads_apart: Option<Duration>,
     policy: Option<policy::Settings>,
     transfers: Option<transfer::Settings>,
@@ -172,6 +173,7 @@ impl<S: Subject> Default for Draft<S> {
             discovery: None,
             disk: None,
             records: None,
+            cache_bytes_max: None,
             threads_apart: None,
             policy: None,
             transfers: None,
@@ -206,6 +208,7 @@ impl<S: Subject> Draft<S> {
             "discovery" => set(&mut self.discovery, "discovery", cluster::discovery(words)?),
             "disks" => set(&mut self.disk, "disks", last(words, cluster::range)?),
             "records" => set(&mut self.records, "records", cluster::records(words)?),
+            "cache" => set(&mut self.cache_bytes_max, "cache", cluster::cache(words)?),
             "threads" => {
                 words.the("apart")?;
                 set(&mut self.threads_apart, "threads", last(words, |words| words.span())?)
@@ -260,6 +263,7 @@ impl<S: Subject> Draft<S> {
         cluster.discovery = self.discovery.unwrap_or_default();
         cluster.disk = self.disk;
         cluster.records = self.records;
+        cluster.cache_bytes_max = self.cache_bytes_max;
         cluster.threads_apart = self.threads_apart.unwrap_or_default();
         cluster.policy = self.policy.unwrap_or_default();
         cluster.transfers = self.transfers.unwrap_or_default();

@@ -171,6 +171,7 @@ impl Replay {
                 partitions: header.control.ring.partitions,
                 coordinator: header.coordinator.clone(),
                 durability: header.durability,
+                cache_bytes_max: header.cache_bytes_max,
                 transfers: header.transfers.clone(),
                 apps: apps.clone(),
             })

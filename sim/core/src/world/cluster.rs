@@ -42,6 +42,8 @@ pub struct Cluster {
     pub disk: Option<RangeInclusive<Duration>>,
     /// When records are kept on the disks; `None` when they are in memory alone.
     pub records: Option<Durability>,
+    /// Most bytes of values that a node has in memory, if records are kept; `None` when it has all.
+    pub cache_bytes_max: Option<u64>,
     /// How long the news of a ring, or of who is there, takes at most from a node's control thread to
     /// another thread of it.
     pub threads_apart: Duration,
@@ -97,6 +99,7 @@ impl Cluster {
             discovery: Discovery::default(),
             disk: None,
             records: None,
+            cache_bytes_max: None,
             threads_apart: Duration::ZERO,
             latency: Latency::local(),
             wire: Vec::new(),

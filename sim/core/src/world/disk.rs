@@ -11,10 +11,13 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
+use peer_ring_core::id::PartitionId;
 use peer_ring_core::identity::PersistedIdentity;
+use peer_ring_core::peer::Entry;
 use peer_ring_core::reconfiguration::paxos::State;
+use peer_ring_core::record::Record;
 use peer_ring_core::ring::Ring;
-use peer_ring_core::storage::Order;
+use peer_ring_core::storage::{Load, Loaded, Order};
 
 use crate::world::random::{Chance, Stream};
 use crate::world::time::Time;
@@ -40,6 +43,8 @@ pub struct Disk {
     records: DiskRecords,
     /// Whether it takes long to sync.
     pub is_slow: bool,
+    /// Whether every other read fails.
+    pub is_failing: bool,
     /// Whether the machine loses power when its node goes down next, and keeps all that it said even so.
     power_loss: Option<bool>,
 }
@@ -57,6 +62,7 @@ impl Disk {
             busy_until: Time::ZERO,
             records: DiskRecords::default(),
             is_slow: false,
+            is_failing: false,
             power_loss: None,
         }
     }
@@ -98,6 +104,24 @@ impl Disk {
     /// What a shard ordered under this number is kept now, and all before it.
     pub fn persisted_records(&mut self, shard: u8, number: u64) {
         self.records.kept(shard, number);
+    }
+
+    /// What it was last ordered to keep under this table key.
+    #[must_use]
+    pub fn record(&self, partition: PartitionId, key: &[u8]) -> Option<&Record> {
+        self.records.latest(partition, key)
+    }
+
+    /// Begins to read evicted values, which takes as long as a sync. When that is done, and what it finds.
+    pub fn load(&mut self, now: Time, load: Load) -> (Time, Loaded) {
+        let Load { number, partition, keys } = load;
+        let mut records = Vec::new();
+        for key in keys {
+            let fails = self.is_failing && self.stream.happens(Chance::percent(50));
+            let found = self.record(partition, &key).filter(|_| !fails).cloned();
+            records.extend(found.map(|record| Entry { key, record }));
+        }
+        (now.max(self.records.busy_until) + self.sync(), Loaded { number, records })
     }
 
     /// Who the node on it was, if there ever was one.

@@ -8,6 +8,7 @@ use peer_ring_core::coordinator::Ask;
 use peer_ring_core::id::{ActorId, CallerId};
 use peer_ring_core::peer::Lane;
 use peer_ring_core::reconfiguration::node_status::Report;
+use peer_ring_core::storage::Loaded;
 use peer_ring_core::view::View;
 use peer_ring_proto::WireVersion;
 
@@ -117,6 +118,15 @@ pub enum NodeEvent {
         index: u8,
         /// Under which number.
         number: u64,
+    },
+    /// The disk has been read for a shard of the node.
+    Loaded {
+        /// In which start of the node.
+        start: u32,
+        /// Which shard.
+        index: u8,
+        /// What was found.
+        loaded: Loaded,
     },
     /// A shard of the node has something to tell its control actor.
     Report {

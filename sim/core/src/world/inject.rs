@@ -102,15 +102,27 @@ impl World {
     /// Lets a disk take long to have what it is given, or no longer.
     pub fn slow_disk(&mut self, node: NodeIndex, is_slow: bool) {
         let now = if is_slow { "slow" } else { "as quick as before" };
-        self.count(
-            [41, node.0.into(), is_slow.into()],
-            &[],
-            format_args!("the disk of {node} is {now}"),
-        );
+        self.change_disk(node, [41, is_slow.into()], now, |disk| disk.is_slow = is_slow);
+    }
+
+    /// Lets reads of a disk fail, or no longer.
+    pub fn fail_disk(&mut self, node: NodeIndex, is_failing: bool) {
+        let now = if is_failing { "failing" } else { "readable again" };
+        self.change_disk(node, [44, is_failing.into()], now, |disk| disk.is_failing = is_failing);
+    }
+
+    fn change_disk(
+        &mut self,
+        node: NodeIndex,
+        [kind, fact]: [u64; 2],
+        now: &str,
+        change: impl Fn(&mut Disk),
+    ) {
+        self.count([kind, node.0.into(), fact], &[], format_args!("the disk of {node} is {now}"));
         self.tell_recorder(|recorder, at| recorder.mark(at, node, format!("its disk is {now}")));
         let machine = &mut self.nodes[node.at()];
         machine.kept_again_at = Some(self.now.at);
-        machine.disk.iter_mut().for_each(|disk| disk.is_slow = is_slow);
+        machine.disk.iter_mut().for_each(change);
     }
 
     /// Damages something on the disk of a node that is down.

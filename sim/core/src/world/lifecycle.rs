@@ -8,7 +8,7 @@ use peer_ring_core::wiring::{ControlIn, ShardIn};
 
 use crate::world::event::{Event, NodeEvent, NodeIndex};
 use crate::world::node::Node;
-use crate::world::time::Time;
+use crate::world::time::{Moment, Time};
 use crate::world::{Happening, NOBODY, World};
 
 impl World {
@@ -105,8 +105,8 @@ impl World {
     #[must_use]
     pub fn was_there(&self, node: NodeIndex, since: Time) -> bool {
         let Node { disk, unkept, kept_again_at, .. } = &self.nodes[node.at()];
-        let is_slow = disk.as_ref().is_some_and(|disk| disk.is_slow);
-        let was_full = unkept.is_some() || is_slow || kept_again_at.is_some_and(|at| at >= since);
+        let is_faulty = disk.as_ref().is_some_and(|disk| disk.is_slow || disk.is_failing);
+        let was_full = unkept.is_some() || is_faulty || kept_again_at.is_some_and(|at| at >= since);
         !(was_full && self.keeps_records()) && self.was_awake(node, since)
     }
 
@@ -117,6 +117,12 @@ impl World {
         let stays = life.as_ref().is_some_and(|life| !life.is_leaving);
         let has_crashed = crashed_at.is_some_and(|crashed| crashed.at >= since);
         stays && !has_crashed && !self.was_silent(node, since) && *recovering_at < since
+    }
+
+    /// When a node last lost its records, or could not believe them any more.
+    #[must_use]
+    pub fn blank_at(&self, node: NodeIndex) -> Moment {
+        self.nodes[node.at()].blank_at
     }
 
     /// Whether records survive a crash.

@@ -39,6 +39,8 @@ pub struct Node {
     pub was_told_to_leave: bool,
     /// When it last lost its memory.
     pub crashed_at: Option<Moment>,
+    /// When it last went down to come back without records that it could believe.
+    pub blank_at: Moment,
     /// What waits for it while it is paused, oldest first; `None` while it is not.
     pub paused: Option<Vec<NodeEvent>>,
     /// When it last went on after a pause.
@@ -114,6 +116,7 @@ impl Node {
             superseded_at: None,
             former_until: None,
             crashed_at: None,
+            blank_at: Moment::default(),
             paused: None,
             unkept: None,
             kept_again_at: None,
@@ -142,6 +145,9 @@ impl Node {
         let is_whole = durability.is_some() && self.disk.as_ref().is_some_and(Disk::has_records);
         let Identity { id, vote, run, has_records } = Identity::at_start(kept, is_whole, fresh);
         self.was.push(run);
+        if !has_records {
+            self.blank_at = self.crashed_at.unwrap_or_default();
+        }
         // What others have begun for the one that it still is goes on.
         self.was_told_to_leave &= has_records;
         let state = self.disk.as_mut().map(|disk| disk.start(PersistedIdentity { id, vote }));
@@ -154,6 +160,7 @@ impl Node {
             partitions: cluster.ring.partitions,
             coordinator: cluster.coordinator.clone(),
             durability,
+            cache_bytes_max: cluster.cache_bytes_max,
             transfers: cluster.transfers.clone(),
             apps: apps.clone(),
         };

@@ -71,6 +71,7 @@ impl World {
                     }
                 }
                 ShardOut::Persist(order) => self.persist_records(node, index, order),
+                ShardOut::Load(load) => self.load(node, index, load),
                 // It waits its turn, as a message from one thread to another does.
                 ShardOut::Report(report) => {
                     self.enter(node, |start| NodeEvent::Report { start, index, report });
@@ -243,6 +244,7 @@ impl World {
             NodeEvent::Abandon(caller) => (19, caller.0, &[]),
             NodeEvent::Kept { number, .. } => (26, *number, &[]),
             NodeEvent::RecordsPersisted { number, .. } => (33, *number, &[]),
+            NodeEvent::Loaded { loaded, .. } => (43, loaded.number, &[]),
             NodeEvent::Report { index, .. } => (27, (*index).into(), &[]),
             NodeEvent::View { index, .. } => (31, (*index).into(), &[]),
             NodeEvent::Discover { start, word } => (28, (*start).into(), word.bytes()),

@@ -59,6 +59,7 @@ impl World {
             NodeEvent::Wake { .. }
             | NodeEvent::Kept { .. }
             | NodeEvent::RecordsPersisted { .. }
+            | NodeEvent::Loaded { .. }
             | NodeEvent::Report { .. }
             | NodeEvent::View { .. }
             | NodeEvent::Discover { .. }

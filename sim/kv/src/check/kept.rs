@@ -7,6 +7,8 @@
 //! for all keys when nothing goes on; a read that happens to ask just those owners that have
 //! forgotten need not come along.
 //!
+//! An owner that lost its records holds all that a majority had acknowledged by then, before it counts again.
+//!
 //! Every owner holds it once nothing goes on, whether it was read or not: who missed a write is given
 //! it, also if whoever knew of that is gone.
 
@@ -20,24 +22,25 @@ use peer_ring_sim_core::story::nodes;
 
 use crate::check::newest;
 use crate::history::Operation;
+use peer_ring_sim_core::world::time::Moment;
 use peer_ring_sim_core::world::{NodeIndex, World};
 
 /// The name of this checker.
 pub const NAME: &str = "kept";
 
-/// The newest write of each key that was acknowledged.
+/// The newest write of each key that was acknowledged, and when it was.
 #[derive(Debug, Default)]
-pub struct Kept(BTreeMap<u32, Version>);
+pub struct Kept(BTreeMap<u32, (Version, Moment)>);
 
 impl Kept {
     /// Takes note of an operation that has just been answered.
-    pub fn see(&mut self, operation: &Operation) {
+    pub fn see(&mut self, now: Moment, operation: &Operation) {
         let Some(version) = newest::version(operation) else {
             return;
         };
         if operation.call.writes() {
             let newest = self.0.entry(operation.key).or_default();
-            *newest = version.max(*newest);
+            *newest = (version, now).max(*newest);
         }
     }
 
@@ -46,7 +49,7 @@ impl Kept {
     /// # Errors
     /// Which owners lack it, when those are more than may.
     pub fn check(&self, world: &World, key: u32, w: u8) -> Result<(), Violation> {
-        let Some(&wanted) = self.0.get(&key) else {
+        let Some(&(wanted, acknowledged)) = self.0.get(&key) else {
             return Ok(());
         };
         let place = Place::of(world, key);
@@ -57,7 +60,13 @@ impl Kept {
                 && place.held(world, *owner).is_some_and(|version| version < wanted)
         };
         let lacking: Vec<_> = owners.filter(lacks).collect();
-        verdict(key, &lacking, most).map_err(|text| violation(world, &text, wanted))
+        let is_majority = most < usize::from(w);
+        let was_refilled =
+            |owner: &&NodeIndex| is_majority && world.blank_at(**owner) > acknowledged;
+        let refilled: Vec<_> = lacking.iter().filter(was_refilled).copied().collect();
+        verdict(key, &lacking, most)
+            .and(verdict(key, &refilled, 0))
+            .map_err(|text| violation(world, &text, wanted))
     }
 
     /// Whether every owner holds what was acknowledged, now that nothing goes on and nobody has read:
@@ -71,7 +80,7 @@ impl Kept {
         if is_owed {
             return Ok(());
         }
-        self.0.iter().try_for_each(|(key, wanted)| {
+        self.0.iter().try_for_each(|(key, (wanted, _))| {
             let place = Place::of(world, *key);
             let lacks = |owner: &NodeIndex| place.held(world, *owner).is_none_or(|it| it < *wanted);
             let lacking: Vec<_> = place.owners(world).filter(lacks).collect();
@@ -118,12 +127,12 @@ mod tests {
 
     #[test]
     fn the_newest_acknowledged_write_is_what_counts() {
-        let mut kept = Kept::default();
-        kept.see(&done((1, 2), put(1), None, 20));
-        kept.see(&done((3, 4), Call::Delete, None, 10));
-        kept.see(&done((5, 6), Call::Get, Some(7), 30));
-        kept.see(&unknown(7, put(9)));
-        assert_eq!(kept.0, [(0, version(20))].into());
+        let (mut kept, now) = (Kept::default(), Moment::default());
+        kept.see(now, &done((1, 2), put(1), None, 20));
+        kept.see(now, &done((3, 4), Call::Delete, None, 10));
+        kept.see(now, &done((5, 6), Call::Get, Some(7), 30));
+        kept.see(now, &unknown(7, put(9)));
+        assert_eq!(kept.0, [(0, (version(20), now))].into());
     }
 
     #[test]
@@ -142,7 +151,7 @@ mod tests {
         let (namespace, quorum) = Default::default();
         let reply = simulation.ask("n1", Command { namespace, quorum, action });
         let Ok(Reply::Done { version, .. }) = reply else { panic!("two of three are there") };
-        let kept = Kept([(0, version)].into());
+        let kept = Kept([(0, (version, simulation.world().now()))].into());
         let verdict = |simulation: &Simulation<Kv>| kept.check_repaired(simulation.world());
         assert_eq!(verdict(&simulation), Ok(()), "n1 still waits for n3");
         simulation.run_for(Duration::from_secs(4));

@@ -34,8 +34,8 @@ const LOST: &[&str] = &[
     "counted",
     "dropped",
 ];
-/// What a write is noticed by that somebody keeps whose it is not any more: it is missed where it
-/// should be, or nobody comes to take it away.
+/// What notices a write that is in the wrong place, or cannot be read: it is missed where it should be,
+/// or the cluster never comes to rest.
 const LEFT_BEHIND: &[&str] = &[
     "durable",
     "kept",
@@ -122,10 +122,19 @@ pub const BUGS: &[Bug] = &[
     bug("said-before-it-is-kept", "an answer leaves before what it says is kept", LOST),
     bug("read-before-it-is-kept", "a node counts and shows its own copy before that is kept", LOST),
     bug("own-copy-counts-unkept", "what a primary wrote counts there before it is kept", LOST),
-    bug("older-on-the-disk", "what came late replaces on the disk what is newer", LOST),
+    bug("older-on-the-disk", "what came late replaces on the disk what is newer", LEFT_BEHIND),
     bug("kept-with-the-first", "what is kept first is taken for all that was to be", LOST),
     bug("restarted-and-not-filled", "what a node's disk did not have yet nobody sends it", LOST),
     bug("lost-partition-counts", "a partition that a disk has lost counts for new writes", LOST),
+    bug("complete-before-it-is", "a partition is marked complete while it is being filled", LOST),
+    bug("evicted-is-left-out", "a page lacks the values that are on the disk alone", LOST),
+    bug("loaded-replaces-newer", "a value from the disk replaces what was written meanwhile", LOST),
+    bug(
+        "own-miss-is-forgotten",
+        "nobody repairs a write that the coordinator's replica refused",
+        LOST,
+    ),
+    bug("pinned-for-ever", "a value that was loaded is never evicted again", &["resources"]),
     bug("copied-and-not-on-disk", "what others sent is in memory alone", LOST),
     bug(
         "deleted-before-the-ack",

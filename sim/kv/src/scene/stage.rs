@@ -82,7 +82,8 @@ impl Held {
     /// What this replica holds under this key of its table.
     #[must_use]
     pub fn by(replica: &ReplicaStore, key: &[u8]) -> Self {
-        let record = replica.table().get(key).map(|record| record.to_record());
+        let held = replica.table().get(key);
+        let record = held.map(|held| held.cached().expect("a stage evicts nothing").to_record());
         Self { is_recovering: !replica.has_caught_up(), record }
     }
 }

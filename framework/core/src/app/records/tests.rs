@@ -1,3 +1,5 @@
+use std::ops::{Bound, ControlFlow};
+
 use super::*;
 use crate::id::NodeId;
 use crate::replica::MemoryTable;

@@ -4,15 +4,17 @@
 //! line or two of memory, and then touches the one record that it looks for: hardly ever another,
 //! however much the keys look alike.
 
+use std::cell::Cell;
 use std::ops::Bound;
 
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::record::RecordRef;
 use crate::replica::memory::packed::Packed;
+use crate::replica::table::HeldRecord;
 
-/// Most records of a block.
-pub const BLOCK_RECORDS_MAX: usize = 64;
+/// Most records of a block: each has a bit in a word.
+pub const BLOCK_RECORDS_MAX: usize = u64::BITS as usize;
 
 /// A run of records.
 #[derive(Default)]
@@ -20,6 +22,10 @@ pub struct Block {
     tags: Vec<Tag>,
     /// In the order of their keys; each under the tag at its index.
     records: Vec<Packed>,
+    /// A bit for each record that has bytes to evict.
+    cached: u64,
+    /// A bit for each record that was read since eviction last came by.
+    used: Cell<u64>,
 }
 
 /// Sixteen bits of a key's hash.
@@ -35,15 +41,21 @@ impl Tag {
 }
 
 impl Block {
-    /// The record under `key`.
-    pub fn get(&self, tag: Tag, key: &[u8]) -> Option<RecordRef<'_>> {
-        Some(self.records[self.find(tag, key)?].record())
+    /// The record with this index.
+    pub fn get(&self, at: usize) -> HeldRecord<'_> {
+        self.records[at].record()
     }
 
-    /// The record under `key`, to be replaced.
-    pub fn get_mut(&mut self, tag: Tag, key: &[u8]) -> Option<&mut Packed> {
-        let at = self.find(tag, key)?;
-        Some(&mut self.records[at])
+    /// The same, and takes note that it was read.
+    pub fn read(&self, at: usize) -> HeldRecord<'_> {
+        self.used.update(|used| used | 1 << at);
+        self.get(at)
+    }
+
+    /// Replaces the record with this index, which is that of `key`.
+    pub fn replace(&mut self, at: usize, key: &[u8], record: RecordRef<'_>) {
+        self.records[at].replace(key, record);
+        self.cached = self.cached & !(1 << at) | cached_bit(at, record);
     }
 
     /// Adds a record under a key that is not there.
@@ -51,6 +63,24 @@ impl Block {
         let at = self.records.partition_point(|held| held.key() < key);
         self.tags.insert(at, tag);
         self.records.insert(at, Packed::new(key, record));
+        let below = (1 << at) - 1;
+        let with_gap = |bits: u64| bits & below | (bits & !below) << 1;
+        self.cached = with_gap(self.cached) | cached_bit(at, record);
+        self.used.update(with_gap);
+    }
+
+    /// Evicts the values that are neither pinned nor were read since the last call. How many bytes.
+    pub fn evict(&mut self, is_pinned: &dyn Fn(&[u8]) -> bool) -> u64 {
+        let (mut unused, mut bytes) = (self.cached & !self.used.take(), 0);
+        while unused != 0 {
+            let at = unused.trailing_zeros() as usize;
+            unused &= unused - 1;
+            if !is_pinned(self.records[at].key()) {
+                bytes += u64::from(self.records[at].evict());
+                self.cached &= !(1 << at);
+            }
+        }
+        bytes
     }
 
     /// Whether it holds as many records as a block may.
@@ -64,7 +94,12 @@ impl Block {
     pub fn split_for(&mut self, key: &[u8]) -> (Box<[u8]>, Self) {
         let is_after_all = self.records.last().is_some_and(|last| last.key() < key);
         let at = if is_after_all { self.records.len() } else { self.records.len() / 2 };
-        let upper = Self { tags: self.tags.split_off(at), records: self.records.split_off(at) };
+        let upper = Self {
+            tags: self.tags.split_off(at),
+            records: self.records.split_off(at),
+            cached: split_bits(&mut self.cached, at),
+            used: split_bits(self.used.get_mut(), at).into(),
+        };
         let lowest = upper.records.first().map_or(key, Packed::key).into();
         (lowest, upper)
     }
@@ -79,9 +114,24 @@ impl Block {
         self.records[at..].iter()
     }
 
-    fn find(&self, tag: Tag, key: &[u8]) -> Option<usize> {
+    /// The index of the record under `key`.
+    pub fn find(&self, tag: Tag, key: &[u8]) -> Option<usize> {
         let tags = self.tags.iter().enumerate();
         let mut alike = tags.filter(|(_, held)| **held == tag).map(|(at, _)| at);
         alike.find(|at| self.records[*at].key() == key)
     }
+}
+
+fn cached_bit(at: usize, record: RecordRef<'_>) -> u64 {
+    u64::from(record.value.is_some_and(|value| !value.is_empty())) << at
+}
+
+/// Takes the bits from `at` on out of `bits`.
+fn split_bits(bits: &mut u64, at: usize) -> u64 {
+    if at == BLOCK_RECORDS_MAX {
+        return 0;
+    }
+    let upper = *bits >> at;
+    *bits &= (1 << at) - 1;
+    upper
 }

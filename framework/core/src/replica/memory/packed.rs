@@ -2,14 +2,16 @@
 //!
 //! A head of 25 or 41 bytes, then the key, then the value. The longer head is only for records
 //! with an expiry or a touch. Layout: flags, the key's length, epoch, stamp, node, and for the
-//! longer one touched and expires, numbers in little-endian.
+//! longer one touched and expires, numbers in little-endian. An evicted value leaves its length, 4 bytes.
 
 use crate::hlc::Stamp;
 use crate::id::{Epoch, NodeId};
 use crate::record::{Freshness, RecordRef, Version};
+use crate::replica::table::{HeldRecord, HeldValue};
 
 const IS_TOMBSTONE: u8 = 1;
 const HAS_EXPIRY: u8 = 2;
+const IS_EVICTED: u8 = 4;
 const SHORT_HEAD_BYTES: usize = 25;
 const LONG_HEAD_BYTES: usize = 41;
 
@@ -32,7 +34,7 @@ impl Packed {
     }
 
     /// The record.
-    pub fn record(&self) -> RecordRef<'_> {
+    pub fn record(&self) -> HeldRecord<'_> {
         let number = |at: usize| {
             let bytes = self.0[at..at + 8].try_into().expect("eight bytes");
             u64::from_le_bytes(bytes)
@@ -45,8 +47,14 @@ impl Packed {
             _ => (Stamp(number(25)), number(33)),
         };
         let value_at = self.head_bytes() + self.key_bytes();
-        let value = (self.0[0] & IS_TOMBSTONE == 0).then(|| &self.0[value_at..]);
-        RecordRef { freshness: Freshness { version, touched, expires }, value }
+        let value = (self.0[0] & IS_TOMBSTONE == 0).then(|| {
+            let rest = &self.0[value_at..];
+            match self.0[0] & IS_EVICTED {
+                0 => HeldValue::Cached(rest),
+                _ => HeldValue::Evicted(u32::from_le_bytes(rest.try_into().expect("four bytes"))),
+            }
+        });
+        HeldRecord { freshness: Freshness { version, touched, expires }, value }
     }
 
     /// Replaces the record, in place when the new one is as long.
@@ -56,6 +64,16 @@ impl Packed {
         } else {
             *self = Self::new(key, record);
         }
+    }
+
+    /// Drops the value, which is in memory. How long it was.
+    pub fn evict(&mut self) -> u32 {
+        assert_eq!(self.0[0] & (IS_TOMBSTONE | IS_EVICTED), 0, "there is a value in memory");
+        let (head, value) = self.0.split_at(self.head_bytes() + self.key_bytes());
+        let bytes = u32::try_from(value.len()).expect("values are bounded at the door");
+        self.0 = [head, &bytes.to_le_bytes()].concat().into();
+        self.0[0] |= IS_EVICTED;
+        bytes
     }
 
     fn fill(&mut self, key: &[u8], record: RecordRef<'_>) {
@@ -126,9 +144,9 @@ mod tests {
             key in any::<Vec<u8>>(), one in any::<Given>(), other in any::<Given>(),
         ) {
             let mut packed = Packed::new(&key, record(&one));
-            prop_assert_eq!((packed.key(), packed.record()), (&key[..], record(&one)));
+            prop_assert_eq!((packed.key(), packed.record()), (&key[..], record(&one).into()));
             packed.replace(&key, record(&other));
-            prop_assert_eq!((packed.key(), packed.record()), (&key[..], record(&other)));
+            prop_assert_eq!((packed.key(), packed.record()), (&key[..], record(&other).into()));
         }
     }
 
@@ -138,6 +156,6 @@ mod tests {
         let mut packed = Packed::new(b"key", record(&before));
         let place = packed.0.as_ptr();
         packed.replace(b"key", record(&after));
-        assert_eq!((packed.0.as_ptr(), packed.record()), (place, record(&after)));
+        assert_eq!((packed.0.as_ptr(), packed.record()), (place, record(&after).into()));
     }
 }

@@ -36,16 +36,28 @@ impl Shard {
         }
         let own: Vec<_> = self.partitions.iter().filter(|partition| self.has(*partition)).collect();
         for partition in own {
-            let owners = ring.owners(partition, ring.replicas());
-            if owners.contains(&self.seat) {
-                let targets = ring.targets(partition, ring.target_replicas()).unwrap_or_default();
-                let new = targets.iter().filter(|target| !owners.contains(target));
-                self.doubt(partition, owners.iter().chain(new), true);
+            if ring.owners(partition, ring.replicas()).contains(&self.seat) {
+                self.compare_both_ways(ring, partition);
             }
         }
     }
 
-    /// An owner that was started again asks whether it has what is here.
+    /// This node's own replica has not taken a write that the others acknowledged.
+    pub(super) fn doubt_own(&mut self, partition: PartitionId) {
+        let ring = self.ring.clone().filter(|ring| ring.has_replica(partition, self.seat));
+        if let Some(ring) = ring.filter(|_| !crate::planted!("own-miss-is-forgotten")) {
+            self.compare_both_ways(&ring, partition);
+        }
+    }
+
+    fn compare_both_ways(&mut self, ring: &Ring, partition: PartitionId) {
+        let owners = ring.owners(partition, ring.replicas());
+        let targets = ring.targets(partition, ring.target_replicas()).unwrap_or_default();
+        let new = targets.iter().filter(|target| !owners.contains(target));
+        self.doubt(partition, owners.iter().chain(new), true);
+    }
+
+    /// An owner that may lack something asks whether it has what is here.
     pub(super) fn look_back(&mut self, partition: PartitionId, owner: Seat) {
         let ring = self.ring.as_ref();
         let is_owner = ring.is_some_and(|ring| ring.has_replica(partition, self.seat));

@@ -25,6 +25,10 @@ impl Shard {
     pub fn load(&mut self, partition: PartitionId, key: &[u8], record: RecordRef<'_>) {
         if let Some(Some(store)) = self.replicas.get_mut(usize::from(partition.0)) {
             store.load(key, record);
+            if let Some(cache) = &mut self.cache {
+                cache.count(partition, store);
+                cache.evict(&mut self.replicas);
+            }
         }
     }
 
@@ -37,6 +41,7 @@ impl Shard {
 
     /// Lets go what has waited for the order with this number.
     pub(super) fn persisted(&mut self, number: u64, out: &mut Outbox<ShardOut>) {
+        self.cache.iter_mut().for_each(|cache| cache.persisted(number));
         let steps = &mut self.steps;
         if let Some(valve) = &mut self.valve {
             valve.kept(number, out, |answer| steps.push_back(Step::Coordinator(answer)));
@@ -50,23 +55,33 @@ impl Shard {
         mut said: Outbox<ShardOut>,
         out: &mut Outbox<ShardOut>,
     ) {
-        self.order_and_pass(&mut said, out);
+        self.order_and_pass(now, &mut said, out);
         // What the coordinator makes of the answers that need not wait.
         while !self.steps.is_empty() {
             self.run(now, &mut said);
-            self.order_and_pass(&mut said, out);
+            self.order_and_pass(now, &mut said, out);
         }
         self.from_turn = said;
+        self.cache.iter_mut().for_each(|cache| cache.evict(&mut self.replicas));
     }
 
-    fn order_and_pass(&mut self, said: &mut Outbox<ShardOut>, out: &mut Outbox<ShardOut>) {
+    fn order_and_pass(
+        &mut self,
+        now: Now,
+        said: &mut Outbox<ShardOut>,
+        out: &mut Outbox<ShardOut>,
+    ) {
         let mut changes = Vec::new();
         for partition in self.touched.drain(..) {
             if let Some(store) = &mut self.replicas[usize::from(partition.0)] {
                 store.take_changes(&mut changes);
+                self.cache.iter_mut().for_each(|cache| cache.count(partition, store));
             }
         }
         let valve = self.valve.as_mut().expect("turns end so where something is kept");
+        if let Some(cache) = &mut self.cache {
+            cache.ordered(now.tick, valve.next_number(), &changes);
+        }
         let answers = self.answers.drain(..).map(Word::Answer);
         let words = said.drain().map(Word::Out).chain(answers);
         let steps = &mut self.steps;

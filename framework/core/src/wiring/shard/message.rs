@@ -32,6 +32,9 @@ pub struct ShardSettings {
     pub coordinator: coordinator::Settings,
     /// When what its replicas hold is kept; `None` when it is in memory alone.
     pub durability: Option<Durability>,
+    /// Most bytes of values that all shards of the node have in memory, if records are kept; `None`
+    /// when no value is evicted.
+    pub cache_bytes_max: Option<u64>,
     /// The bounds within which data is moved.
     pub transfers: transfer::Settings,
     /// The apps that run here.
@@ -79,6 +82,8 @@ pub enum ShardIn {
     Stopping,
     /// What [`ShardOut::Persist`] asked for with this number is done, and so is all before it.
     Persisted(u64),
+    /// What [`ShardOut::Load`] asked for.
+    Loaded(storage::Loaded),
 }
 
 /// What a shard asks for.
@@ -100,6 +105,8 @@ pub enum ShardOut {
     AppPanicked(AppPanic),
     /// Keep what has changed, so that it is there after a restart, and say [`ShardIn::Persisted`].
     Persist(storage::Order),
+    /// Read evicted values, and say [`ShardIn::Loaded`], also if that fails.
+    Load(storage::Load),
     /// Answer a caller.
     Reply {
         /// Which caller.

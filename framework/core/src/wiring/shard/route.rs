@@ -7,6 +7,7 @@ use crate::handoff::outgoing;
 use crate::handoff::transfer::Kind;
 use crate::id::{CallerId, PartitionId, RequestId, Seat};
 use crate::peer::{Refusal, Request, Response};
+use crate::rare::{Mark, reached};
 use crate::replica::{self, Origin, bytes_in};
 use crate::wiring::ShardOut;
 use crate::wiring::shard::{Shard, Step};
@@ -32,15 +33,7 @@ impl Shard {
                 self.coordinator.handle(now, input, &mut self.from_coordinator);
                 self.route_coordinator(out);
             }
-            Step::Replica(partition, input) => {
-                self.has_moved |= is_about_moves(&input) && !crate::planted!("arrival-unsaid");
-                if let Some(store) = &mut self.replicas[usize::from(partition.0)] {
-                    store.handle(now, input, &mut self.from_replica);
-                    self.touch(partition);
-                    self.arm(partition);
-                    self.route_replica(partition, out);
-                }
-            }
+            Step::Replica(partition, input) => self.tell_replica(now, partition, input, out),
             Step::IncomingHandoff(input) => {
                 self.incoming.handle(now, input, &mut self.from_incoming);
                 self.route_incoming();
@@ -49,6 +42,26 @@ impl Shard {
                 self.outgoing.handle(now, input, &mut self.from_outgoing);
                 self.route_outgoing();
             }
+        }
+    }
+
+    pub(super) fn tell_replica(
+        &mut self,
+        now: Now,
+        partition: PartitionId,
+        input: replica::In,
+        out: &mut Outbox<ShardOut>,
+    ) {
+        if self.overruns_disk(now, &input) {
+            reached(Mark::DiskBehind);
+            return self.refuse(partition, &input, Refusal::Overloaded, out);
+        }
+        self.has_moved |= is_about_moves(&input) && !crate::planted!("arrival-unsaid");
+        if let Some(store) = &mut self.replicas[usize::from(partition.0)] {
+            store.handle(now, input, &mut self.from_replica);
+            self.touch(partition);
+            self.arm(partition);
+            self.route_replica(partition, out);
         }
     }
 
@@ -91,6 +104,9 @@ impl Shard {
                     self.respond(to, id, epoch, response, out);
                 }
                 coordinator::Out::Missed { .. } if crate::planted!("missed-for-good") => {}
+                coordinator::Out::Missed { partition, owner } if owner == self.seat => {
+                    self.doubt_own(partition)
+                }
                 coordinator::Out::Missed { partition, owner } => {
                     self.steps.push_back(Step::OutgoingHandoff(outgoing::In::Missed {
                         asks_back: false,
@@ -146,6 +162,9 @@ impl Shard {
                 }
                 replica::Out::Merged { id, news } => {
                     self.steps.push_back(Step::IncomingHandoff(incoming::In::Merged { id, news }));
+                }
+                replica::Out::CacheMiss(input, miss) => {
+                    self.begin_load(partition, *input, miss, out)
                 }
                 replica::Out::Panicked(panic) => out.push(ShardOut::AppPanicked(panic)),
                 replica::Out::Wants(wants) => {

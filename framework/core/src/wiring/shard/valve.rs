@@ -67,6 +67,11 @@ impl Valve {
         }
     }
 
+    /// The number that the next order gets.
+    pub fn next_number(&self) -> u64 {
+        self.ordered + 1
+    }
+
     /// Orders `changes` to be kept, and lets what was said in the same turn go when that may be heard.
     pub fn pass(
         &mut self,
@@ -153,7 +158,8 @@ fn waits_for(word: &Word) -> WaitsFor {
             | ShardOut::Reply { .. }
             | ShardOut::Report(Report::OtherRing(_))
             | ShardOut::AppPanicked(_)
-            | ShardOut::Persist(_),
+            | ShardOut::Persist(_)
+            | ShardOut::Load(_),
         ) => WaitsFor::Nothing,
     }
 }

@@ -77,6 +77,7 @@ fn the_ring_reaches_every_replica() {
         partitions: ring.partitions(),
         coordinator: coordinator::Settings::default(),
         durability: None,
+        cache_bytes_max: None,
         transfers: crate::handoff::transfer::Settings::default(),
         apps: sample::apps(),
     });

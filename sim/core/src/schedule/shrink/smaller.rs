@@ -161,6 +161,9 @@ pub(super) fn without_extras<S: Subject>(plan: &Plan<S>) -> Vec<Plan<S>> {
             smaller.push(changed(&|plan| plan.faults[at].fault = Fault::Crash(Crash { node })));
         }
     }
+    if plan.cluster.cache_bytes_max.is_some() {
+        smaller.push(changed(&|plan| plan.cluster.cache_bytes_max = None));
+    }
     if plan.cluster.records.is_some() {
         smaller.push(changed(&|plan| plan.cluster.records = None));
     }

@@ -70,7 +70,8 @@ impl<'a> Follow<'a> {
             ShardIn::View(_)
             | ShardIn::LinkLost { .. }
             | ShardIn::Stopping
-            | ShardIn::Persisted(_) => false,
+            | ShardIn::Persisted(_)
+            | ShardIn::Loaded(_) => false,
         }
     }
 
@@ -91,7 +92,10 @@ impl<'a> Follow<'a> {
     fn sends(&mut self, order: &ShardOut) -> bool {
         match order {
             ShardOut::Reply { caller, .. } => self.callers.contains(caller),
-            ShardOut::Report(_) | ShardOut::AppPanicked(_) | ShardOut::Persist(_) => false,
+            ShardOut::Report(_)
+            | ShardOut::AppPanicked(_)
+            | ShardOut::Persist(_)
+            | ShardOut::Load(_) => false,
             ShardOut::Send { to, message } => match &message.body {
                 Body::Request { id, request } => {
                     let is_about = self.asks(request);

@@ -59,7 +59,11 @@ pub fn records(replay: &Replay, key: &[u8], words: &Words<'_>) -> Vec<String> {
     for (partition, replica) in replicas {
         replica.table().scan(Bound::Unbounded, &mut |at, record| {
             if is_its(at) {
-                let (key, record) = (teller.key(at), teller.record(at, record));
+                let key = teller.key(at);
+                let record = match record.cached() {
+                    Some(record) => teller.record(at, record),
+                    None => format!("{} bytes on the disk", record.value_bytes()),
+                };
                 lines.push(format!("{key} in partition {partition}: {record}"));
             }
             ControlFlow::Continue(())

@@ -304,7 +304,9 @@ fn the_panic_of_an_app_is_one_of_the_replay_too_and_both_go_on() {
         ShardOut::Reply { result, .. } => {
             Some(if result.is_ok() { "done" } else { "failed" }.into())
         }
-        ShardOut::Send { .. } | ShardOut::Report(_) | ShardOut::Persist(_) => None,
+        ShardOut::Send { .. } | ShardOut::Report(_) | ShardOut::Persist(_) | ShardOut::Load(_) => {
+            None
+        }
     };
     let orders = turns.iter().flat_map(|turn| match &turn.orders {
         Orders::Shard(orders) => orders.as_slice(),

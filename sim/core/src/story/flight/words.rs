@@ -154,6 +154,9 @@ impl<'a> Words<'a> {
                 };
                 format!("the {lane} to {} broke", self.name(*seat))
             }
+            ShardIn::Loaded(loaded) => {
+                format!("load {} is done: {} values", loaded.number, loaded.records.len())
+            }
             ShardIn::Stopping => "the node is about to stop".to_owned(),
             ShardIn::Persisted(number) => format!("kept on disk: all up to {number}"),
         }
@@ -189,6 +192,9 @@ impl<'a> Words<'a> {
                 format!("say that the app {app} panicked: {message}")
             }
             ShardOut::Report(report) => format!("report {}", self.report(report)),
+            ShardOut::Load(load) => {
+                format!("read the disk, as load {}: {} values", load.number, load.keys.len())
+            }
             ShardOut::Persist(order) => {
                 format!("keep on disk, as number {}: {} changes", order.number, order.changes.len())
             }

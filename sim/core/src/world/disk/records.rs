@@ -26,7 +26,7 @@ pub struct DiskRecords {
     /// When the last sync begins, and when it ends.
     last_sync: Option<(Time, Time)>,
     /// When the last order is done.
-    busy_until: Time,
+    pub busy_until: Time,
 }
 
 /// What is there when a node starts.
@@ -115,6 +115,23 @@ impl DiskRecords {
             self.synced.places.remove(&partition);
             self.synced.records.remove(&(partition, key));
         }
+    }
+
+    /// What lies under a table key when all orders are done.
+    pub fn latest(&self, partition: PartitionId, key: &[u8]) -> Option<&Record> {
+        let under_way = self.under_way.iter().flat_map(|(_, order)| &order.changes);
+        for change in self.written.iter().chain(under_way).rev() {
+            match change {
+                Change::Record { partition: of, key: under, record }
+                    if *of == partition && under == key =>
+                {
+                    return Some(record);
+                }
+                Change::Cleared(of) if *of == partition => return None,
+                Change::Record { .. } | Change::Cleared(_) | Change::Place(..) => {}
+            }
+        }
+        self.synced.records.get(&(partition, Bytes::copy_from_slice(key)))
     }
 
     /// What is there, after a crash.

@@ -1,0 +1,120 @@
+//! Scans: a handler visits many records, in the order of keys or of slots, with their values or without.
+
+use std::ops::{Bound, ControlFlow};
+
+use bytes::Bytes;
+
+use crate::app::{Records, seen, table_key};
+use crate::id::AppId;
+use crate::record::RecordRef;
+use crate::replica::{HeldRecord, PAGE_BYTES_MAX, Visit};
+
+/// A table key begins with so many bytes that name the app.
+const APP_BYTES: usize = size_of::<AppId>();
+/// A scan that meets an evicted value reads ahead by so many records at least, unless they are large.
+const READ_AHEAD_MIN: usize = 16;
+
+impl Records<'_> {
+    /// Visits the app's live records with keys after `after`, in order, until told to stop.
+    ///
+    /// What this command itself has written is not among them. What is visited counts as read, so
+    /// replicas that differ in it are brought to agree, unless the app puts their replies together
+    /// itself ([`Plan::reconciled_by_app`](crate::app::Plan::reconciled_by_app)).
+    pub fn scan(
+        &self,
+        after: Bound<&[u8]>,
+        visit: impl FnMut(&[u8], RecordRef<'_>) -> ControlFlow<()>,
+    ) {
+        self.with_values(|each| self.by_key(after, each), visit);
+    }
+
+    /// As [`Records::scan`], without the values: none is loaded from the disk.
+    pub fn scan_keys(&self, after: Bound<&[u8]>, mut visit: impl FnMut(&[u8]) -> ControlFlow<()>) {
+        self.by_key(after, &mut |key, _| visit(&key[APP_BYTES..]));
+    }
+
+    /// Visits the app's live records whose keys begin with `prefix`, in the order of the
+    /// [slots](crate::replica::slot) of what follows it, from slot `from` on, until told to stop.
+    ///
+    /// This is for listing keys page by page: a visit that goes on where another was stopped does
+    /// not walk through all records again. Otherwise it is as [`Records::scan`].
+    pub fn scan_slots(
+        &self,
+        prefix: &[u8],
+        from: u64,
+        visit: impl FnMut(&[u8], RecordRef<'_>) -> ControlFlow<()>,
+    ) {
+        self.with_values(|each| self.by_slot(prefix, from, each), visit);
+    }
+
+    /// As [`Records::scan_slots`], without the values: none is loaded from the disk.
+    pub fn scan_slot_keys(
+        &self,
+        prefix: &[u8],
+        from: u64,
+        mut visit: impl FnMut(&[u8]) -> ControlFlow<()>,
+    ) {
+        self.by_slot(prefix, from, &mut |key, _| visit(&key[APP_BYTES..]));
+    }
+
+    fn by_key(&self, after: Bound<&[u8]>, visit: &mut Visit<'_>) {
+        self.effects.has_looked.set(true);
+        let prefix = table_key(self.app, b"");
+        let start = match after.map(|key| table_key(self.app, key)) {
+            Bound::Unbounded => Bound::Included(prefix.clone()),
+            bounded => bounded,
+        };
+        self.table.scan(start.as_ref().map(|key| &key[..]), &mut |key, record| match key
+            .starts_with(&prefix)
+        {
+            true => self.pass(key, record, visit),
+            false => ControlFlow::Break(()),
+        });
+    }
+
+    fn by_slot(&self, prefix: &[u8], from: u64, visit: &mut Visit<'_>) {
+        self.effects.has_looked.set(true);
+        let prefix = table_key(self.app, prefix);
+        self.table.scan_slots(&prefix, from, &mut |key, record| self.pass(key, record, visit));
+    }
+
+    /// Shows what a scan has met, if it is live.
+    fn pass(&self, key: &[u8], record: HeldRecord<'_>, visit: &mut Visit<'_>) -> ControlFlow<()> {
+        // A deleted one counts as read, too: another replica may not know that it is.
+        if self.notes_scans {
+            seen::note(&mut self.effects.seen.borrow_mut(), key, record.freshness);
+        }
+        if record.is_live(self.wall) { visit(key, record) } else { ControlFlow::Continue(()) }
+    }
+
+    /// Shows the records of `scan` up to the first evicted value, and abandons the handler there. It reads
+    /// ahead as far as it has come, so a scan of n records runs about log n times.
+    fn with_values(
+        &self,
+        scan: impl FnOnce(&mut Visit<'_>),
+        mut visit: impl FnMut(&[u8], RecordRef<'_>) -> ControlFlow<()>,
+    ) {
+        let (mut records_ahead, mut bytes_ahead) = (READ_AHEAD_MIN, PAGE_BYTES_MAX);
+        let mut missed = Vec::new();
+        scan(&mut |key, held| {
+            match held.cached() {
+                Some(record) if missed.is_empty() => {
+                    records_ahead += 1;
+                    bytes_ahead += held.value_bytes();
+                    return visit(&key[APP_BYTES..], record);
+                }
+                Some(_) => {}
+                None => missed.push(Bytes::copy_from_slice(key)),
+            }
+            records_ahead -= 1;
+            bytes_ahead = bytes_ahead.saturating_sub(held.value_bytes());
+            match records_ahead.min(bytes_ahead) {
+                0 => ControlFlow::Break(()),
+                _ => ControlFlow::Continue(()),
+            }
+        });
+        if !missed.is_empty() {
+            self.abandon(missed);
+        }
+    }
+}

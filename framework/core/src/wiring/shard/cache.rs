@@ -1,0 +1,130 @@
+//! The bound on the values that a shard has in memory.
+//!
+//! Keys and versions stay in memory, so writing, deleting, listing and comparing never wait for a read of the
+//! disk. A value may be evicted as soon as it is ordered to be kept, since a load follows all orders before it.
+//! A value that a request waits for is **pinned** until the request is done, so every request ends, however
+//! small the bound is.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::actor::Instant;
+use crate::id::PartitionId;
+use crate::replica::ReplicaStore;
+use crate::storage::Change;
+
+/// A disk is behind when an order has waited for so long, and more waits than the cache may hold.
+const BEHIND_AFTER: Duration = Duration::from_secs(1);
+
+/// What a shard's replicas have in memory, and may have.
+pub(super) struct Cache {
+    bytes_max: u64,
+    bytes: u64,
+    /// By partition.
+    shares: Vec<Share>,
+    /// The partition whose values are evicted next.
+    hand: usize,
+    /// Orders that are not done, oldest first. Their values take memory, evicted or not.
+    backlog: VecDeque<Ordered>,
+    backlog_bytes: u64,
+}
+
+#[derive(Clone, Default)]
+struct Share {
+    bytes: u64,
+    /// How many requests wait for each key.
+    pins: BTreeMap<Bytes, usize>,
+}
+
+struct Ordered {
+    number: u64,
+    at: Instant,
+    bytes: u64,
+}
+
+impl Cache {
+    pub fn new(bytes_max: u64, partitions: usize) -> Self {
+        let shares = vec![Share::default(); partitions];
+        Self { bytes_max, bytes: 0, shares, hand: 0, backlog: VecDeque::new(), backlog_bytes: 0 }
+    }
+
+    /// Takes note of what a replica has in memory now.
+    pub fn count(&mut self, partition: PartitionId, store: &ReplicaStore) {
+        self.count_at(partition.0.into(), store);
+    }
+
+    fn count_at(&mut self, at: usize, store: &ReplicaStore) {
+        let bytes = store.stats().cached_bytes;
+        self.bytes = self.bytes + bytes - std::mem::replace(&mut self.shares[at].bytes, bytes);
+    }
+
+    /// Evicts values until the rest is within the bound, or pinned.
+    pub fn evict(&mut self, replicas: &mut [Option<ReplicaStore>]) {
+        // The first round may only find that all values were read; and it begins amid a table.
+        for _ in 0..=2 * replicas.len() {
+            if self.bytes <= self.bytes_max {
+                return;
+            }
+            let Share { bytes, pins } = &self.shares[self.hand];
+            if *bytes > 0
+                && let Some(store) = &mut replicas[self.hand]
+            {
+                let has_ended =
+                    store.evict(self.bytes - self.bytes_max, &|key| pins.contains_key(key));
+                self.count_at(self.hand, store);
+                if !has_ended {
+                    return;
+                }
+            }
+            self.hand = (self.hand + 1) % replicas.len();
+        }
+    }
+
+    pub fn pin(&mut self, partition: PartitionId, keys: &[Bytes]) {
+        let pins = &mut self.shares[usize::from(partition.0)].pins;
+        keys.iter().for_each(|key| *pins.entry(key.clone()).or_default() += 1);
+    }
+
+    pub fn unpin(&mut self, partition: PartitionId, keys: &[Bytes]) {
+        if crate::planted!("pinned-for-ever") {
+            return;
+        }
+        let pins = &mut self.shares[usize::from(partition.0)].pins;
+        for key in keys {
+            let count = pins.get_mut(key).expect("it was pinned");
+            *count -= 1;
+            if *count == 0 {
+                pins.remove(key);
+            }
+        }
+    }
+
+    /// Takes note of changes that are to be kept under this number.
+    pub fn ordered(&mut self, at: Instant, number: u64, changes: &[Change]) {
+        let bytes_of = |change: &Change| match change {
+            Change::Record { key, record, .. } => {
+                key.len() + record.value.as_ref().map_or(0, Bytes::len)
+            }
+            Change::Cleared(_) | Change::Place(..) => 0,
+        };
+        let bytes = changes.iter().map(bytes_of).sum::<usize>() as u64;
+        if bytes > 0 {
+            self.backlog.push_back(Ordered { number, at, bytes });
+            self.backlog_bytes += bytes;
+        }
+    }
+
+    /// Takes note that all orders up to this number are done.
+    pub fn persisted(&mut self, number: u64) {
+        let done = self.backlog.partition_point(|order| order.number <= number);
+        self.backlog_bytes -= self.backlog.drain(..done).map(|order| order.bytes).sum::<u64>();
+    }
+
+    /// Whether more writes would only pile up in memory.
+    pub fn is_disk_behind(&self, now: Instant) -> bool {
+        self.backlog_bytes > self.bytes_max
+            && self.backlog.front().is_some_and(|order| now.since(order.at) >= BEHIND_AFTER)
+    }
+}

@@ -1,0 +1,187 @@
+//! A shard with a cache, on a node that is a cluster by itself.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use bytes::Bytes;
+
+use super::*;
+use crate::actor::{Actor, Now, Outbox};
+use crate::app::{App, decode};
+use crate::id::{CallerId, PartitionId};
+use crate::peer::Entry;
+use crate::record::Record;
+use crate::sample::Notes;
+use crate::storage::{Change, Durability, Load, Loaded};
+use crate::view::View;
+
+type Reply = Result<Option<u64>, Failure>;
+
+struct World {
+    shard: Shard,
+    now: Now,
+    disk: BTreeMap<Bytes, Record>,
+    is_disk_full: bool,
+    /// What was read, and has not reached the shard.
+    loads: VecDeque<Loaded>,
+    loaded: usize,
+    callers: u64,
+    replies: Vec<Reply>,
+}
+
+impl World {
+    fn with_cache(bytes_max: u64) -> Self {
+        let shard = Shard::new(ShardSettings {
+            node: NodeId::default(),
+            durability: Some(Durability::Written),
+            cache_bytes_max: Some(bytes_max),
+            ..shard_settings()
+        });
+        let (now, disk, loads, replies) = Default::default();
+        let mut world =
+            Self { shard, now, disk, is_disk_full: false, loads, loaded: 0, callers: 0, replies };
+        world.tell(ShardIn::View(View { ring: Some(sample::ring(&["a"])), ..View::default() }));
+        world
+    }
+
+    /// One in which `k` is 5, and nothing stays in memory.
+    fn cold() -> Self {
+        let mut world = Self::with_cache(0);
+        world.run(&set("k", 5)).unwrap();
+        world
+    }
+
+    fn tell(&mut self, input: ShardIn) {
+        let (mut out, mut persisted) = (Outbox::new(), None);
+        self.shard.handle(self.now, input, &mut out);
+        for order in out.drain() {
+            match order {
+                ShardOut::Persist(order) => {
+                    persisted = Some(order.number);
+                    for change in order.changes {
+                        if let Change::Record { key, record, .. } = change {
+                            self.disk.insert(key, record);
+                        }
+                    }
+                }
+                ShardOut::Load(Load { number, keys, .. }) => {
+                    let read = |key| Some(Entry { record: self.disk.get(&key)?.clone(), key });
+                    let records = keys.into_iter().filter_map(read).collect();
+                    self.loads.push_back(Loaded { number, records });
+                }
+                ShardOut::Reply { result, .. } => {
+                    self.replies.push(result.map(|it| decode(&it).unwrap()))
+                }
+                ShardOut::Report(_) => {}
+                ShardOut::Send { .. } | ShardOut::AppPanicked(_) => panic!("{order:?}"),
+            }
+        }
+        if let Some(number) = persisted.filter(|_| !self.is_disk_full) {
+            self.tell(ShardIn::Persisted(number));
+        }
+    }
+
+    fn ask(&mut self, note: &Note) {
+        self.callers += 1;
+        let (caller, ask) = (CallerId(self.callers), sample::ask(Notes.plan(note), note));
+        self.tell(ShardIn::Ask { caller, ask });
+    }
+
+    fn load_all(&mut self) {
+        while let Some(loaded) = self.loads.pop_front() {
+            self.loaded += 1;
+            assert!(self.loaded < 1_000, "it never ends");
+            self.tell(ShardIn::Loaded(loaded));
+        }
+    }
+
+    fn run(&mut self, note: &Note) -> Reply {
+        self.ask(note);
+        self.load_all();
+        self.replies.pop().unwrap()
+    }
+}
+
+#[test]
+fn a_command_gets_all_its_values_though_the_cache_holds_none() {
+    let mut world = World::cold();
+    world.run(&set("l", 6)).unwrap();
+    assert_eq!(world.run(&Note::Both("k".into(), "l".into())), Ok(Some(11)));
+    assert_eq!((world.loaded, world.shard.stats().cached_bytes), (2, 0));
+}
+
+#[test]
+fn writes_and_deletes_load_nothing() {
+    let mut world = World::cold();
+    world.run(&set("k", 6)).unwrap();
+    assert_eq!((world.run(&Note::Drop("k".into())), world.loaded), (Ok(Some(0)), 0));
+}
+
+#[test]
+fn commands_that_wait_for_one_value_run_once_each() {
+    let mut world = World::cold();
+    (0..3).for_each(|_| world.ask(&Note::Add("k".into(), 1)));
+    world.load_all();
+    assert_eq!(world.replies, [Ok(Some(6)), Ok(Some(7)), Ok(Some(8))]);
+}
+
+#[test]
+fn a_command_whose_time_is_over_does_not_run_when_its_value_comes() {
+    let mut world = World::cold();
+    world.ask(&Note::Add("k".into(), 1));
+    world.now.tick = world.now.tick + Duration::from_secs(1);
+    assert_eq!(world.run(&get("k")), Ok(Some(5)));
+}
+
+#[test]
+fn a_value_that_the_disk_has_lost_is_an_error_until_it_is_written_again() {
+    let older = sample::entry("k", 4, 0);
+    for left in [None, Some((older.key, older.record))] {
+        let mut world = World::cold();
+        world.disk = left.into_iter().collect();
+        assert_eq!(world.run(&get("k")), Err(Failure::Overloaded));
+        assert_eq!(world.run(&Note::Add("k".into(), 1)), Err(Failure::Overloaded));
+        world.run(&set("k", 6)).unwrap();
+        assert_eq!(world.run(&get("k")), Ok(Some(6)));
+    }
+}
+
+#[test]
+fn a_scan_reads_further_ahead_each_time() {
+    let mut world = World::with_cache(0);
+    (0..1_000).for_each(|at| world.ask(&set(&at.to_string(), at)));
+    assert_eq!((world.run(&Note::Sum("k".into())), world.loaded), (Ok(Some(499_500)), 6));
+}
+
+#[test]
+fn a_value_that_is_read_often_stays_in_memory() {
+    let mut world = World::with_cache(100);
+    world.run(&set("hot", 5)).unwrap();
+    for at in 0..1_000 {
+        world.run(&set(&at.to_string(), 1)).unwrap();
+        assert_eq!(world.run(&get("hot")), Ok(Some(5)));
+        assert!(world.shard.stats().cached_bytes <= 100);
+    }
+    assert_eq!(world.loaded, 0);
+}
+
+#[test]
+fn the_bound_holds_while_records_are_read_at_the_start() {
+    let mut shard = World::with_cache(100).shard;
+    for at in 0..1_000 {
+        let Entry { key, record } = sample::entry(&at.to_string(), 1, 1);
+        shard.load(PartitionId(0), &key, record.view());
+        assert!(shard.stats().cached_bytes <= 100);
+    }
+}
+
+#[test]
+fn writes_do_not_pile_up_before_a_disk_that_takes_nothing() {
+    let mut world = World::cold();
+    world.is_disk_full = true;
+    world.ask(&set("l", 1));
+    world.now.tick = world.now.tick + Duration::from_secs(1);
+    world.ask(&set("m", 1));
+    assert_eq!(world.shard.stats().records, 2);
+    world.tell(ShardIn::Persisted(u64::MAX));
+    assert_eq!(world.run(&set("m", 1)), Ok(Some(1)));
+}

@@ -1,0 +1,91 @@
+//! Reading evicted values, on threads of their own, so that no write waits for a read.
+
+use std::io;
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+
+use bytes::Bytes;
+use crossbeam_channel::{Sender, unbounded};
+use peer_ring_core::peer::Entry;
+use peer_ring_core::record::Record;
+use peer_ring_core::storage::Loaded;
+
+use crate::log::Extent;
+use crate::tables::SharedTables;
+use crate::{Report, Shown, StorageError, format};
+
+/// So many reads of the disk are under way at once.
+const THREADS: usize = 4;
+
+/// Threads that read values.
+pub(crate) struct Loader {
+    /// None at the end.
+    jobs: Option<Sender<(u8, u64, Vec<Located>)>>,
+    threads: Vec<JoinHandle<()>>,
+}
+
+/// A record that is to be read.
+pub(crate) struct Located {
+    /// Its position and its table key.
+    pub key: Bytes,
+    /// Where the log has it; else the tables do.
+    pub extent: Option<Extent>,
+}
+
+impl Loader {
+    pub fn start(
+        tables: &SharedTables,
+        shown: &Arc<Shown>,
+        report: &(impl Fn(Report) + Clone + Send + 'static),
+    ) -> io::Result<Self> {
+        let (sender, jobs) = unbounded::<(u8, u64, Vec<Located>)>();
+        let spawn = |_| {
+            let (jobs, tables) = (jobs.clone(), tables.clone());
+            let (shown, report) = (Arc::clone(shown), report.clone());
+            thread::Builder::new().name("records-load".to_owned()).spawn(move || {
+                for (shard, number, wanted) in jobs {
+                    let load = |it: Located| {
+                        let record = shown.count_load(it.read(&tables))?;
+                        Some(Entry { key: it.key.slice(format::POSITION_BYTES..), record })
+                    };
+                    let records = wanted.into_iter().filter_map(load).collect();
+                    report(Report::Loaded(shard, Loaded { number, records }));
+                }
+            })
+        };
+        let threads = (0..THREADS).map(spawn).collect::<io::Result<_>>()?;
+        Ok(Self { jobs: Some(sender), threads })
+    }
+
+    /// Reads the records of a shard's load with this number.
+    pub fn load(&self, shard: u8, number: u64, wanted: Vec<Located>) {
+        // Threads that panicked have said so.
+        let _ = self.jobs.as_ref().map(|jobs| jobs.send((shard, number, wanted)));
+    }
+}
+
+impl Drop for Loader {
+    /// Waits for the threads, which keep the tables open.
+    fn drop(&mut self) {
+        self.jobs = None;
+        for thread in self.threads.drain(..) {
+            let _ = thread.join();
+        }
+    }
+}
+
+impl Located {
+    fn read(&self, tables: &SharedTables) -> Result<Record, StorageError> {
+        let directory = || tables.directory().to_owned();
+        let logged = self.extent.as_ref().map_or(Ok(None), Extent::read);
+        let record =
+            match logged.map_err(|source| StorageError::Io { path: directory(), source })? {
+                Some(bytes) => format::decode_record(&self.key, &bytes).map(|it| it.to_record()),
+                None => tables.open()?.record(&self.key)?,
+            };
+        record.ok_or_else(|| {
+            let problem = "a record is damaged or missing".to_owned();
+            StorageError::Unreadable { directory: directory(), problem }
+        })
+    }
+}

@@ -1,0 +1,41 @@
+//! Evicted values: shards read them from the disk, and checkers look them up there.
+
+use peer_ring_core::id::PartitionId;
+use peer_ring_core::record::Record;
+use peer_ring_core::storage::{Load, Loaded};
+use peer_ring_core::wiring::ShardIn;
+
+use crate::world::World;
+use crate::world::event::{Event, NodeEvent, NodeIndex};
+
+impl World {
+    /// What `node` last ordered to be kept under this table key.
+    #[must_use]
+    pub fn on_disk(&self, node: NodeIndex, partition: PartitionId, key: &[u8]) -> Option<&Record> {
+        self.nodes[node.at()].disk.as_ref()?.record(partition, key)
+    }
+
+    /// How many bytes of values `node` has in memory.
+    #[must_use]
+    pub fn cached_bytes(&self, node: NodeIndex) -> u64 {
+        let shards = self.nodes[node.at()].life.iter().flat_map(|life| &life.shards);
+        shards.map(|shard| shard.stats().cached_bytes).sum()
+    }
+
+    pub(super) fn load(&mut self, node: NodeIndex, index: u8, load: Load) {
+        let machine = &mut self.nodes[node.at()];
+        let disk = machine.disk.as_mut().expect("values are evicted where there are disks");
+        let (done, loaded) = disk.load(self.now.at, load);
+        let event = NodeEvent::Loaded { start: machine.starts, index, loaded };
+        self.agenda.push(done, Event::Node(node, event));
+    }
+
+    pub(super) fn take_loaded(&mut self, node: NodeIndex, start: u32, index: u8, loaded: Loaded) {
+        let machine = &mut self.nodes[node.at()];
+        if machine.life_of(start).is_some()
+            && !machine.is_held_up(|| NodeEvent::Loaded { start, index, loaded: loaded.clone() })
+        {
+            self.tell_shard(node, index, ShardIn::Loaded(loaded));
+        }
+    }
+}
