@@ -127,3 +127,22 @@ fn a_story_tells_who_owns_a_key_from_one_ring_to_the_next() {
     let text = text(&story, &Options::default());
     assert!(text.contains("cart is owned by "), "{text}");
 }
+
+#[test]
+fn a_node_that_waits_for_its_disk_is_not_said_to_recover_or_to_drop_anything() {
+    let text = "peer-ring schedule 2
+app kv n=3 r=2 w=2 last-write-wins
+seed 1
+cluster 3 nodes 3 replicas 1 shards
+heal at 4s
+disks 1ms to 5ms
+records synced
+fault #1 at 1s for 2s replace n3
+";
+    let store = Store::default();
+    let plan = peer_ring_sim::schedule::read(&store, text).unwrap().plan;
+    let (watched, story) = peer_ring_sim::run::record(&store, &plan);
+    let told = peer_ring_sim::story::explain::tell(&store, &plan, &watched, &story);
+    let says = ["n3 is recovering", "n1 is recovering", "drops"].map(|it| told.contains(it));
+    assert_eq!(says, [true, false, false], "{told}");
+}

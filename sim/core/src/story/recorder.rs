@@ -53,7 +53,7 @@ pub struct Recorder {
     latest: BTreeMap<(NodeIndex, u16), u64>,
     /// Of how many partitions that are others' each node last said that it holds something, when, and
     /// under which ring.
-    strays: BTreeMap<NodeIndex, (Time, Epoch, u32)>,
+    strays: BTreeMap<NodeIndex, BTreeMap<u8, (Epoch, u32)>>,
     /// Where the operations stand in the story that wait for an answer, and whose.
     waiting: BTreeMap<u64, (usize, AppId)>,
 }
@@ -241,7 +241,7 @@ impl Recorder {
 
     /// A node sends a message. Its number: the first is one, and zero is none of the story's.
     pub fn send(&mut self, now: Time, hop: Hop, said: &Said, arrivals: Option<Arrivals>) -> u64 {
-        self.learn(now, hop.from, &said.body);
+        self.learn(now, &said.body);
         let About { cause, partition, app } = self.about(hop, &said.body);
         let fate = match arrivals {
             None => Fate::Unsent,
@@ -279,8 +279,8 @@ impl Recorder {
         Teller { words: &*self.words, names: &self.names }
     }
 
-    /// Learns what a node tells everybody: names, a ring that was decided, and what it lacks.
-    fn learn(&mut self, now: Time, node: NodeIndex, body: &Body) {
+    /// Learns what a node tells everybody: names, and a ring that was decided.
+    fn learn(&mut self, now: Time, body: &Body) {
         self.names.learn_from(body);
         match body {
             Body::Ring(ring) => {
@@ -290,11 +290,11 @@ impl Recorder {
                     rings.insert(at, Decided { at: now, ring: Arc::clone(ring) });
                 }
             }
-            Body::NodeStatus(status) => {
-                self.see_recovery(now, node, status.pending > 0);
-                self.see_strays(now, node, status.epoch, status.strays);
-            }
-            Body::Request { .. } | Body::Response { .. } | Body::Leaving | Body::Paxos(_) => {}
+            Body::NodeStatus(_)
+            | Body::Request { .. }
+            | Body::Response { .. }
+            | Body::Leaving
+            | Body::Paxos(_) => {}
         }
     }
 
@@ -309,12 +309,11 @@ impl Recorder {
     }
 
     /// A node lacks some of the partitions that it is to own, or has them all.
-    fn see_recovery(&mut self, now: Time, node: NodeIndex, is_recovering: bool) {
+    pub(crate) fn see_recovery(&mut self, now: Time, node: NodeIndex, is_recovering: bool) {
         let kind = SpanKind::Recovering(node);
         let spans = &mut self.story.spans;
         let known = spans.iter().rposition(|span| span.kind == kind && span.end.is_none());
         match (is_recovering, known) {
-            // Until its shards have said how far they are under a new ring it may lack anything.
             (false, Some(at)) if spans[at].begin == now => drop(spans.remove(at)),
             (false, Some(at)) => spans[at].end = Some(now),
             (true, None) => {
@@ -325,13 +324,18 @@ impl Recorder {
         }
     }
 
-    /// A node holds something of so many partitions that are others' under a ring.
-    fn see_strays(&mut self, now: Time, node: NodeIndex, epoch: Epoch, strays: u32) {
-        let before = self.strays.insert(node, (now, epoch, strays));
-        // Under another ring they may have become its own, and until its shards have said how far they
-        // are any may be others'.
-        let is_drop = |(at, known, before)| at < now && known == epoch && strays < before;
-        if before.is_some_and(is_drop) {
+    /// A shard of a node holds something of so many partitions that are others' under a ring.
+    pub(crate) fn see_strays(
+        &mut self,
+        now: Time,
+        node: NodeIndex,
+        shard: u8,
+        epoch: Epoch,
+        strays: u32,
+    ) {
+        let before = self.strays.entry(node).or_default().insert(shard, (epoch, strays));
+        // Under another ring they may have become its own.
+        if before.is_some_and(|(known, before)| known == epoch && strays < before) {
             self.mark(now, node, "drops what it does not own".to_owned());
         }
     }

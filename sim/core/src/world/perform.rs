@@ -143,6 +143,7 @@ impl World {
 
     /// Takes note of what a shard has, now that something has happened to it.
     pub(super) fn look_at_shard(&mut self, node: NodeIndex, index: u8) {
+        self.record_progress(node);
         let machine = &mut self.nodes[node.at()];
         let Some(life) = &machine.life else {
             return;

@@ -1,8 +1,9 @@
 //! What a world tells its recorder, if it has one; all else goes on as without.
 
 use peer_ring_core::coordinator::Ask;
-use peer_ring_core::id::CallerId;
+use peer_ring_core::id::{CallerId, Epoch};
 use peer_ring_core::peer::Message;
+use peer_ring_core::wiring::Shard;
 
 use crate::story::recorder::Recorder;
 use crate::story::{SpanKind, Story, Words};
@@ -71,6 +72,19 @@ impl World {
             | NodeEvent::Welcome { .. }
             | NodeEvent::Reset { .. } => recorder.handle_own(),
         }
+    }
+
+    /// Tells how far a node's replicas are. What the node says to peers is more cautious, and late.
+    pub(super) fn record_progress(&mut self, node: NodeIndex) {
+        let (Some(recorder), Some(life)) = (&mut self.recorder, &self.nodes[node.at()].life) else {
+            return;
+        };
+        let mut is_recovering = false;
+        for (index, progress) in (0..).zip(life.shards.iter().map(Shard::progress)) {
+            is_recovering |= progress.epoch != Epoch::NONE && progress.pending > 0;
+            recorder.see_strays(self.now.at, node, index, progress.epoch, progress.strays);
+        }
+        recorder.see_recovery(self.now.at, node, is_recovering);
     }
 
     /// The number of a message in the story; zero when there is none.
