@@ -10,6 +10,7 @@ use tempfile::TempDir;
 
 use crate::failures::write;
 use crate::harness::cluster::Cluster;
+use crate::harness::growing::Growing;
 use crate::harness::process::run;
 use crate::harness::until;
 
@@ -32,31 +33,33 @@ fn data(folder: &TempDir, at: usize) -> PathBuf {
 }
 
 #[test]
-fn nodes_that_are_all_killed_at_once_have_all_that_was_acknowledged() {
+fn five_nodes_that_are_all_killed_at_once_have_all_that_was_acknowledged() {
     for durability in ["always", "interval", "never"] {
-        let folder = tempfile::tempdir().unwrap();
-        let mut cluster = keeping(&folder, &format!(", durability: {durability}"));
+        let data = format!("data: {{directory: '{{folder}}/n{{at}}', durability: {durability}}}\n");
+        let mut cluster = Growing::new(&data);
+        (0..5).for_each(|at| cluster.launch(at));
+        cluster.wait_replicated();
         let is_over = AtomicBool::new(false);
         let written = thread::scope(|scope| {
             let writers: Vec<_> = (0..3)
-                .map(|at| (cluster.http(at), at, &is_over))
+                .map(|at| (cluster.client(at), at, &is_over))
                 .map(|(client, at, is_over)| scope.spawn(move || write(client, at, is_over)))
                 .collect();
             until("there is something to lose", PATIENCE, || {
-                cluster.records(0).is_some_and(|records| records > 500)
+                cluster.metric(0, "peer_ring_records") > Some(300)
             });
-            (0..3).for_each(|at| cluster.kill(at));
+            (0..5).for_each(|at| cluster.kill(at));
             is_over.store(true, Ordering::Relaxed);
             writers.into_iter().map(|writer| writer.join().unwrap()).collect::<Vec<_>>()
         });
-        (0..3).for_each(|at| cluster.launch(at));
-        (0..3).for_each(|at| cluster.wait_ready(at));
-        let mut clients = [0, 1, 2].map(|at| cluster.http(at));
+        (0..5).for_each(|at| cluster.launch(at));
+        cluster.wait_replicated();
+        let mut clients = [(0, 2), (3, 2), (4, 3)].map(|(at, r)| (cluster.client(at), r));
         for (writer, writes) in written.iter().enumerate() {
             for number in &writes.acknowledged {
                 let path = format!("/v1/kv/default/w{writer}-{number}");
-                for client in &mut clients {
-                    let answer = client.get(&path).unwrap();
+                for (client, r) in &mut clients {
+                    let answer = client.get(&format!("{path}?r={r}")).unwrap();
                     let found = (answer.status, answer.body.parse().ok());
                     assert_eq!(found, (200, Some(*number)), "{durability}: {path}");
                 }
@@ -161,7 +164,7 @@ fn what_may_be_lost_with_the_directories_of_most_owners_is_said() {
 }
 
 /// `tests/golden` has a data directory for each release that changed how records are stored, by the
-/// release's commit. Each is of a node that was stopped, started again, and killed.
+/// release's commit. Each is of a node that was stopped, started again, and killed: `.ci/golden`.
 #[test]
 fn what_earlier_releases_stored_opens_whole() {
     let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden");
@@ -188,6 +191,10 @@ fn what_earlier_releases_stored_opens_whole() {
             assert_eq!(value(&key), Some(stored), "{}: {key}", release.display());
         }
         assert_eq!(value("deleted"), None, "{}", release.display());
+        // Later directories say how many records they have, since no URL can name their longest key.
+        if let Some(records) = value("records") {
+            assert_eq!(cluster.records(0), records.parse().ok(), "{}", release.display());
+        }
     }
 }
 
