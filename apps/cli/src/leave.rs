@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use clap::Args;
-use serde::Deserialize;
+use peer_ring::admin::api::{HasLeft, ProcessId};
 use tokio::time::{sleep, timeout};
 
 use crate::exit::{Exit, Failure, complain, say};
-use crate::transfers::{Moving, Shown};
+use crate::transfers::{self, Shown};
 use crate::whom::{Whom, read, runtime};
 
 /// How often is asked again whether the node has left.
@@ -34,32 +34,6 @@ pub struct Options {
     whom: Whom,
 }
 
-#[derive(Deserialize)]
-struct HasLeft {
-    left: bool,
-    /// Which process it is; an older release does not say.
-    process: Option<Process>,
-}
-
-/// A process, as `/proc` tells it from others of the machine.
-#[derive(Clone, Copy, Deserialize)]
-struct Process {
-    id: u32,
-    started: u64,
-}
-
-impl Process {
-    /// Whether it runs on this machine.
-    fn runs_here(self) -> bool {
-        let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.id)).unwrap_or_default();
-        let fields = stat.rsplit_once(')').map(|(_, fields)| fields).unwrap_or_default();
-        let fields: Vec<_> = fields.split_whitespace().collect();
-        // One that has ended is listed until its parent has asked how.
-        let has_ended = fields.first().is_none_or(|state| ["Z", "X"].contains(state));
-        !has_ended && fields.get(19).and_then(|it| it.parse().ok()) == Some(self.started)
-    }
-}
-
 /// Lets a node leave.
 ///
 /// # Errors
@@ -81,8 +55,8 @@ pub fn leave(options: &Options) -> Result<Exit, Failure> {
                 say("the node has left");
                 return Ok(Exit::Ok);
             }
-            match Moving::ask(whom).await {
-                Ok((_, moving)) => shown.show(&moving),
+            match transfers::ask(whom).await {
+                Ok(moving) => shown.show(&moving),
                 Err(failure) => complain(format_args!("{:#}", failure.cause)),
             }
             sleep(PAUSE).await;
@@ -92,7 +66,7 @@ pub fn leave(options: &Options) -> Result<Exit, Failure> {
 
 /// Waits until nobody answers any more, or somebody does who has not left: a node that was started again. A
 /// process of this machine is waited for itself: it holds its ports and its directory until it ends.
-async fn until_it_ends(whom: &Whom, process: Option<Process>) {
+async fn until_it_ends(whom: &Whom, process: Option<ProcessId>) {
     let ends = async {
         while let Ok(answer) = whom.get("/v1/leave").await {
             if read(&answer).is_ok_and(|HasLeft { left, .. }| !left) {
@@ -100,7 +74,7 @@ async fn until_it_ends(whom: &Whom, process: Option<Process>) {
             }
             sleep(PAUSE).await;
         }
-        while process.is_some_and(Process::runs_here) {
+        while process.is_some_and(ProcessId::runs_here) {
             sleep(ENDED_PAUSE).await;
         }
     };

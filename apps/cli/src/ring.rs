@@ -5,8 +5,7 @@ mod history;
 mod plan;
 
 use clap::{Args, Subcommand};
-use peer_ring_core::ring::{Strategy, Tenure};
-use serde::Deserialize;
+use peer_ring::admin::api::{KeyOwners, RingReport};
 
 use crate::exit::{Exit, Failure, say};
 use crate::http;
@@ -50,82 +49,6 @@ enum Question {
     History(history::Options),
 }
 
-/// The ring, as a node tells it at `/v1/ring`.
-#[derive(Clone, Debug, Deserialize)]
-pub struct Ring {
-    /// The cluster's name.
-    pub cluster: String,
-    /// The number of the ring in its chain.
-    pub epoch: u64,
-    /// Equal only for rings that say the same.
-    pub fingerprint: String,
-    /// Whether partitions move; rings of older releases never do.
-    #[serde(default)]
-    pub is_moving: bool,
-    /// Whether an operator has put a stop to changes.
-    #[serde(default)]
-    pub is_held: bool,
-    /// Why it cannot change, and what to order then; nodes of older releases do not say.
-    #[serde(default)]
-    pub stuck: Option<String>,
-    /// How partitions are placed; nodes of older releases know one way, and do not say.
-    #[serde(default = "balanced")]
-    pub strategy: String,
-    /// How many partitions there are.
-    pub partitions: u64,
-    /// How many owners each has.
-    pub replicas: u64,
-    /// The members by name.
-    pub members: Vec<Member>,
-    /// Of how many partitions copies share a zone.
-    #[serde(default)]
-    pub crowded: Crowded,
-}
-
-/// Of how many partitions copies share a zone.
-#[derive(Clone, Copy, Debug, Default, Deserialize)]
-pub struct Crowded {
-    /// Two owners do.
-    pub owners: u64,
-    /// The first fallback does with an owner.
-    pub fallbacks: u64,
-}
-
-fn member() -> String {
-    Tenure::Member.as_str().to_owned()
-}
-
-fn balanced() -> String {
-    Strategy::Balanced.to_string()
-}
-
-/// A member of the ring.
-#[derive(Clone, Debug, Deserialize)]
-pub struct Member {
-    /// The name of its seat.
-    pub name: String,
-    /// Where it stands.
-    pub zone: Option<String>,
-    /// Its share of partitions.
-    pub weight: u64,
-    /// Whether the asked node can reach it.
-    pub state: String,
-    /// Whether it comes or goes.
-    #[serde(default = "member")]
-    pub tenure: String,
-    /// How many partitions it owns.
-    pub owned: u64,
-    /// Of how many of them it is the primary.
-    pub primaries: u64,
-}
-
-/// The owners of a key, as a node tells them at `/v1/ring/owners/…`.
-#[derive(Clone, Debug, Deserialize)]
-struct Owners {
-    partition: u64,
-    owners: Vec<String>,
-}
-
 /// Asks a node about the ring, or to change it.
 ///
 /// # Errors
@@ -148,7 +71,7 @@ pub fn ring(options: &Options) -> Result<Exit, Failure> {
             match json {
                 true => say(body),
                 false => {
-                    let Owners { partition, owners } = read(&body)?;
+                    let KeyOwners { partition, owners, .. } = read(&body)?;
                     say(format_args!("partition {partition}: {}", owners.join(", ")));
                 }
             }
@@ -162,7 +85,7 @@ pub fn ring(options: &Options) -> Result<Exit, Failure> {
     }
 }
 
-fn table(ring: &Ring) -> String {
+fn table(ring: &RingReport) -> String {
     let mut table = Table::new([
         ("MEMBER", Side::Left),
         ("STATE", Side::Left),
@@ -184,7 +107,8 @@ fn table(ring: &Ring) -> String {
             thousands(member.primaries),
         ]);
     }
-    let Ring { cluster, epoch, fingerprint, strategy, partitions, replicas, crowded, .. } = ring;
+    let RingReport { cluster, epoch, fingerprint, strategy, partitions, replicas, crowded, .. } =
+        ring;
     let mut text = format!(
         "{table}\ncluster {cluster}, ring {epoch} ({fingerprint}): {} partitions, {replicas} \
          owners each, {strategy}",
@@ -256,7 +180,7 @@ cluster dev, ring 1 (00ff): 256 partitions, 2 owners each, balanced";
 
     #[test]
     fn what_no_node_says_is_refused() {
-        let error = read::<Ring>("<html>").unwrap_err();
+        let error = read::<RingReport>("<html>").unwrap_err();
         assert!(format!("{error:#}").starts_with("this is not what a peer-ring node answers"));
     }
 }

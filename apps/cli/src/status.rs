@@ -6,13 +6,13 @@ use std::time::Duration;
 use anyhow::anyhow;
 use clap::Args;
 use futures::future::join_all;
+use peer_ring::admin::api::RingReport;
 use serde::Serialize;
 use serde_json::Value;
 
 use crate::config::address;
 use crate::exit::{Exit, Failure, complain, say};
 use crate::http::{self, AskError, NodeAnswer};
-use crate::ring::Ring;
 use crate::table::{Side, Table, thousands};
 use crate::whom::read;
 
@@ -144,7 +144,7 @@ async fn ask(address: &str) -> Result<Status, Failure> {
     let metrics = get("/metrics").await?;
     let reason = reason(&readiness.body);
     // A node that has no ring yet says so instead.
-    let ring: Option<Ring> = if ring.status == 200 { Some(read(&ring.body)?) } else { None };
+    let ring: Option<RingReport> = if ring.status == 200 { Some(read(&ring.body)?) } else { None };
     let members = ring.as_ref().map_or(&[][..], |ring| &ring.members);
     let count = |name| metric(&metrics.body, name);
     let stuck = ring.as_ref().and_then(|ring| ring.stuck.clone());

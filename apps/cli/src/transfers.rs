@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::Args;
-use serde::Deserialize;
+use peer_ring::admin::api::{Moving, TransferReport};
 use tokio::time::sleep;
 
 use crate::exit::{Exit, Failure, say};
@@ -15,6 +15,7 @@ use crate::whom::{Whom, WhomAndHow, read, runtime};
 
 pub use progress::Shown;
 
+const PATH: &str = "/v1/transfers";
 /// How often a live display asks.
 const PAUSE: Duration = Duration::from_millis(300);
 /// Most stuck transfers that are named one by one.
@@ -38,101 +39,12 @@ pub struct Options {
     whom: WhomAndHow,
 }
 
-/// What moves, as a node tells it at `/v1/transfers`.
-#[derive(Clone, Debug, Deserialize)]
-pub struct Moving {
-    /// The ring's number; zero while the node has none.
-    pub epoch: u64,
-    /// Whether it moves.
-    pub is_moving: bool,
-    /// Why the asked node or its cluster does not get on; nodes of older releases do not say.
-    #[serde(default, rename = "stuck")]
-    pub reason: Option<String>,
-    /// The node that was asked.
-    pub node: Stands,
-    /// The others.
-    pub peers: Vec<Stands>,
-    /// What moves to and from the node that was asked.
-    pub transfers: Vec<Transfer>,
-}
-
-/// How far a node is.
-#[derive(Clone, Debug, Deserialize)]
-pub struct Stands {
-    /// Its name.
-    pub name: String,
-    /// Its ring.
-    pub epoch: u64,
-    /// Whether the asked node can reach it.
-    pub state: Option<String>,
-    /// Replicas that miss data still; `None` when it has not said.
-    pub pending: Option<u64>,
-    /// Replicas of others' partitions.
-    pub strays: Option<u64>,
-    /// Bytes that it holds.
-    pub bytes: Option<u64>,
-}
-
-/// One partition's way.
-#[derive(Clone, Debug, Deserialize)]
-pub struct Transfer {
-    partition: u64,
-    kind: String,
-    peers: Vec<String>,
-    bytes: u64,
-    records: u64,
-    waits: Option<Waits>,
-}
-
-/// Why a transfer does not get on.
-#[derive(Clone, Debug, Deserialize)]
-struct Waits {
-    code: String,
-    reason: String,
-}
-
-impl Moving {
-    /// What a node tells, and the text of it.
-    ///
-    /// # Errors
-    /// When nobody answers, or not as a node does.
-    pub async fn ask(whom: &Whom) -> Result<(String, Self), Failure> {
-        let body = whom.get("/v1/transfers").await?;
-        let moving = read(&body)?;
-        Ok((body, moving))
-    }
-
-    /// How many replicas miss data, as far as nodes have said.
-    pub fn pending(&self) -> u64 {
-        self.nodes().filter_map(|node| node.pending).sum()
-    }
-
-    /// How many replicas are still to be given away.
-    pub fn strays(&self) -> u64 {
-        self.nodes().filter_map(|node| node.strays).sum()
-    }
-
-    /// Whether nothing moves any more, and nobody has anything left to do.
-    pub fn is_over(&self) -> bool {
-        let is_behind = |node: &Stands| node.pending.is_none() && !node.is_away();
-        !self.is_moving && self.pending() + self.strays() == 0 && !self.nodes().any(is_behind)
-    }
-
-    fn nodes(&self) -> impl Iterator<Item = &Stands> {
-        std::iter::once(&self.node).chain(&self.peers)
-    }
-
-    /// Transfers that wait for something other than their turn.
-    fn stuck(&self) -> impl Iterator<Item = (&Transfer, &Waits)> {
-        let waiting = self.transfers.iter().filter_map(|it| Some((it, it.waits.as_ref()?)));
-        waiting.filter(|(_, waits)| waits.code != "turn")
-    }
-}
-
-impl Stands {
-    fn is_away(&self) -> bool {
-        self.state.as_ref().is_some_and(|state| state != "alive")
-    }
+/// Asks a node what moves.
+///
+/// # Errors
+/// When nobody answers, or not as a node does.
+pub async fn ask(whom: &Whom) -> Result<Moving, Failure> {
+    Ok(read(&whom.get(PATH).await?)?)
 }
 
 /// Shows what moves.
@@ -143,16 +55,16 @@ pub fn transfers(options: &Options) -> Result<Exit, Failure> {
     let WhomAndHow { whom, json } = &options.whom;
     runtime()?.block_on(async {
         if *json {
-            say(Moving::ask(whom).await?.0);
+            say(whom.get(PATH).await?);
             return Ok(Exit::Ok);
         }
         if options.once || !Shown::is_terminal() {
-            say(shown(&Moving::ask(whom).await?.1));
+            say(shown(&ask(whom).await?));
             return Ok(Exit::Ok);
         }
         let mut bar = Shown::new();
         loop {
-            let (_, moving) = Moving::ask(whom).await?;
+            let moving = ask(whom).await?;
             if moving.is_over() {
                 bar.finish();
                 say(shown(&moving));
@@ -190,11 +102,11 @@ fn shown(moving: &Moving) -> String {
     let state = if moving.is_moving { "moving" } else { "settled" };
     let mut text = format!("{table}\nring {}: {state}", moving.epoch);
     text += &of_node(moving);
-    for (transfer, waits) in moving.stuck().take(STUCK_MAX) {
-        let Transfer { partition, kind, .. } = transfer;
+    for (transfer, waits) in moving.blocked().take(STUCK_MAX) {
+        let TransferReport { partition, kind, .. } = transfer;
         text += &format!("\nstuck: {kind} of partition {partition}: {}", waits.reason);
     }
-    let more = moving.stuck().count().saturating_sub(STUCK_MAX);
+    let more = moving.blocked().count().saturating_sub(STUCK_MAX);
     if more > 0 {
         text += &format!("\nstuck: {} more, see --json", thousands(more as u64));
     }
@@ -204,7 +116,7 @@ fn shown(moving: &Moving) -> String {
 /// What moves to and from the node that was asked, a line for each kind.
 fn of_node(moving: &Moving) -> String {
     let mut kinds: BTreeMap<&str, (u64, u64, u64, Vec<&str>)> = BTreeMap::new();
-    for Transfer { kind, bytes, records, peers, .. } in &moving.transfers {
+    for TransferReport { kind, bytes, records, peers, .. } in &moving.transfers {
         let sum = kinds.entry(kind).or_default();
         sum.0 += 1;
         sum.1 += records;

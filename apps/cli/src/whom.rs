@@ -2,7 +2,7 @@
 
 use anyhow::{Context, anyhow};
 use clap::Args;
-use serde::Deserialize;
+use peer_ring::admin::api::ErrorBody;
 use serde::de::DeserializeOwned;
 
 use crate::config::address;
@@ -25,17 +25,6 @@ pub struct WhomAndHow {
     /// Print JSON.
     #[arg(long)]
     pub json: bool,
-}
-
-/// What a node says when it does not do as it is asked.
-#[derive(Debug, Deserialize)]
-struct Refusal {
-    error: Problem,
-}
-
-#[derive(Debug, Deserialize)]
-struct Problem {
-    message: String,
 }
 
 impl Whom {
@@ -63,8 +52,8 @@ impl Whom {
             return Ok(body);
         }
         // A node says what is wrong; anybody else is shown as it is.
-        let cause = match serde_json::from_str::<Refusal>(&body) {
-            Ok(Refusal { error }) => anyhow!("{}", error.message),
+        let cause = match serde_json::from_str::<ErrorBody>(&body) {
+            Ok(ErrorBody { error }) => anyhow!("{}", error.message),
             Err(_) => anyhow!("{}{path}: {status}: {body}", self.address),
         };
         Err(cause).or_exit(Exit::Failed)

@@ -4,7 +4,7 @@ use std::io::{BufRead, IsTerminal, Write};
 
 use anyhow::anyhow;
 use clap::Args;
-use serde::Deserialize;
+use peer_ring::admin::api::{ApplyOrder, OrderDecided, RecoverOrder};
 use serde_json::json;
 
 use crate::exit::{Exit, Failure, OrExit, say};
@@ -71,13 +71,6 @@ pub struct Recover {
     whom: WhomAndHow,
 }
 
-#[derive(Deserialize)]
-struct Decided {
-    epoch: u64,
-    #[serde(default)]
-    warnings: Vec<String>,
-}
-
 /// Makes a change.
 ///
 /// # Errors
@@ -120,16 +113,15 @@ pub async fn recover(options: &Recover) -> Result<Exit, Failure> {
             return Ok(Exit::Failed);
         }
     }
-    let body = json!({ "lost": options.lost }).to_string();
+    let body = json!(RecoverOrder { lost: options.lost.clone() }).to_string();
     order(&options.whom, "/v1/ring/recover", &body, "recovered").await
 }
 
 impl Apply {
     fn body(&self) -> String {
-        let weights = self.change.weight.iter().cloned();
-        let weights: std::collections::BTreeMap<String, u32> = weights.collect();
-        let Change { remove, .. } = &self.change;
-        json!({ "epoch": self.epoch, "remove": remove, "weights": weights }).to_string()
+        let (remove, weights) =
+            (self.change.remove.clone(), self.change.weight.iter().cloned().collect());
+        json!(ApplyOrder { epoch: self.epoch, remove, weights }).to_string()
     }
 }
 
@@ -143,7 +135,7 @@ async fn order(
     match json {
         true => say(answer),
         false => {
-            let Decided { epoch, warnings } = read(&answer)?;
+            let OrderDecided { epoch, warnings } = read(&answer)?;
             say(format_args!("ring {epoch}: {done}"));
             warnings.iter().for_each(|warning| say(format_args!("warning: {warning}")));
         }

@@ -1,11 +1,10 @@
 //! `peer-ring ring history`: which rings there were, and why.
 
 use clap::Args;
+use peer_ring::admin::api::RingHistory;
 use peer_ring_core::actor::Wall;
-use serde::Deserialize;
 
 use crate::exit::{Exit, Failure, say};
-use crate::ring::plan::Moves;
 use crate::table::{Side, Table, thousands};
 use crate::utc::Utc;
 use crate::whom::{WhomAndHow, read};
@@ -15,21 +14,6 @@ use crate::whom::{WhomAndHow, read};
 pub struct Options {
     #[command(flatten)]
     whom: WhomAndHow,
-}
-
-#[derive(Debug, Deserialize)]
-struct History {
-    history: Vec<Past>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Past {
-    epoch: u64,
-    reason: String,
-    decided_at_ms: u64,
-    joined: Vec<String>,
-    left: Vec<String>,
-    moves: Moves,
 }
 
 /// Shows the rings of the past.
@@ -46,7 +30,7 @@ pub async fn history(options: &Options) -> Result<Exit, Failure> {
     Ok(Exit::Ok)
 }
 
-fn table(History { history }: &History) -> String {
+fn table(RingHistory { history }: &RingHistory) -> String {
     let mut table = Table::new([
         ("RING", Side::Right),
         ("DECIDED", Side::Left),

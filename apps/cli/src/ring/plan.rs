@@ -1,11 +1,10 @@
 //! `peer-ring ring plan`: what a change would come to, before it is made.
 
 use clap::Args;
-use serde::Deserialize;
+use peer_ring::admin::api::{ChangePlan, MemberLoad};
 
 use crate::exit::{Exit, Failure, say};
 use crate::http;
-use crate::ring::Crowded;
 use crate::table::{Side, Table, thousands};
 use crate::whom::{WhomAndHow, read};
 
@@ -34,42 +33,6 @@ pub struct Change {
     /// A member that gets another weight; 0 owns nothing.
     #[arg(long, value_name = "NAME=W", value_parser = weight, num_args = 1..)]
     pub weight: Vec<(String, u32)>,
-}
-
-/// A change, as a node plans it at `/v1/ring/plan`.
-#[derive(Clone, Debug, Deserialize)]
-pub struct Plan {
-    /// The ring for which it is planned.
-    pub epoch: u64,
-    join: Vec<String>,
-    leave: Vec<String>,
-    before: Vec<Load>,
-    after: Vec<Load>,
-    moves: Moves,
-    bytes: u64,
-    bytes_per_second: u64,
-    seconds: f64,
-    crowded: Crowded,
-    is_empty: bool,
-    waits: Option<String>,
-    #[serde(default)]
-    warnings: Vec<String>,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-struct Load {
-    name: String,
-    owned: u64,
-    primaries: u64,
-}
-
-/// How much moves.
-#[derive(Clone, Copy, Debug, Deserialize)]
-pub struct Moves {
-    /// Copies of partitions that are to be made.
-    pub gained: u64,
-    /// Partitions that get another primary.
-    pub primaries: u64,
 }
 
 /// Shows a plan.
@@ -106,8 +69,8 @@ impl Change {
 }
 
 /// A plan for people.
-fn shown(plan: &Plan) -> String {
-    let Plan { epoch, join, leave, before, after, moves, crowded, .. } = plan;
+fn shown(plan: &ChangePlan) -> String {
+    let ChangePlan { epoch, join, leave, before, after, moves, crowded, .. } = plan;
     if plan.is_empty {
         return format!("nothing is to be changed in ring {epoch}");
     }
@@ -122,7 +85,7 @@ fn shown(plan: &Plan) -> String {
     names.sort();
     names.dedup();
     for name in names {
-        let of = |loads: &[Load], what: fn(&Load) -> u64| {
+        let of = |loads: &[MemberLoad], what: fn(&MemberLoad) -> u64| {
             let load = loads.iter().find(|load| load.name == *name);
             load.map_or("-".to_owned(), |load| thousands(what(load)))
         };

@@ -4,10 +4,10 @@ use std::io::IsTerminal;
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use peer_ring::admin::api::Moving;
 
 use crate::exit::complain;
 use crate::table::thousands;
-use crate::transfers::Moving;
 
 /// How often a line is written where there is no terminal.
 const LINE_EVERY: Duration = Duration::from_secs(3);
@@ -74,9 +74,9 @@ fn message(moving: &Moving) -> String {
     if !waits.is_empty() {
         text += &format!(", filling {}", waits.join(", "));
     }
-    if let Some(reason) = &moving.reason {
+    if let Some(reason) = &moving.stuck {
         text += &format!("; {reason}");
-    } else if let Some((_, waits)) = moving.stuck().next() {
+    } else if let Some((_, waits)) = moving.blocked().next() {
         text += &format!("; {}", waits.reason);
     }
     text

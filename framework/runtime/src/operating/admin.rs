@@ -21,8 +21,9 @@
 //!
 //! A question about readiness is answered with 200 or 503, and a reason. An order that is refused
 //! says why, and whether it may have happened: only when nobody knows whether it was decided. They
-//! need no more than a [`Handle`], and fit into any axum router.
+//! need no more than a [`Handle`], and fit into any axum router. Their bodies are in [`api`].
 
+pub mod api;
 mod moving;
 mod operate;
 mod origin;
@@ -38,8 +39,8 @@ use peer_ring_core::id::{PartitionId, Seat};
 use peer_ring_core::key::Key;
 use peer_ring_core::ring::{Member, Ring};
 use peer_ring_core::view::{PeerState, View};
-use serde_json::{Value, json};
 
+use self::api::{ErrorBody, ErrorDetail, KeyOwners, MemberReport, RingReport};
 pub use self::origin::is_cross_origin;
 use crate::handle::Handle;
 
@@ -80,10 +81,10 @@ async fn ring<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
     match &view.ring {
         Some(ring) => {
             let here = handle.name().seat();
-            let mut answer = ring_as_json(handle.cluster(), here, ring, &view);
+            let mut answer = ring_report(handle.cluster(), here, ring, &view);
             let stuck = handle.stuck().await.map(|stuck| stuck.to_string());
             let troubles: Vec<_> = handle.shared.disk_troubles().into_iter().chain(stuck).collect();
-            answer["stuck"] = (!troubles.is_empty()).then(|| troubles.join("; ")).into();
+            answer.stuck = (!troubles.is_empty()).then(|| troubles.join("; "));
             Json(answer).into_response()
         }
         None => match handle.stuck().await {
@@ -102,11 +103,11 @@ async fn owners<A: App + Sync>(State(handle): State<Handle<A>>, uri: Uri) -> Res
     match &view.ring {
         Some(ring) => {
             let partition = ring.partition(Key::new(&key));
-            Json(json!({
-                "epoch": ring.epoch().0,
-                "partition": partition.0,
-                "owners": owner_names(ring, partition),
-            }))
+            Json(KeyOwners {
+                epoch: ring.epoch().0,
+                partition: partition.0.into(),
+                owners: owner_names(ring, partition),
+            })
             .into_response()
         }
         None => no_ring(),
@@ -134,48 +135,48 @@ fn no_ring() -> Response {
 fn refuse(status: StatusCode, code: &str, message: &str) -> Response {
     // Whoever did not hear the decision does not know it.
     let may_have_happened = status == StatusCode::GATEWAY_TIMEOUT;
-    let error = json!({ "code": code, "message": message, "may_have_happened": may_have_happened });
-    (status, Json(json!({ "error": error }))).into_response()
+    let error =
+        ErrorDetail { code: code.to_owned(), message: message.to_owned(), may_have_happened };
+    (status, Json(ErrorBody { error })).into_response()
 }
 
-/// A ring as JSON: owners of partitions are named by their place among the members, primaries
+/// Owners of partitions are named by their place among the members, primaries
 /// first, so that 32,768 partitions fit in a page.
-fn ring_as_json(cluster: &str, here: Seat, ring: &Ring, view: &View) -> Value {
+fn ring_report(cluster: &str, here: Seat, ring: &Ring, view: &View) -> RingReport {
     let (loads, crowding) = (ring.balance(), ring.crowding());
-    let members = ring.members().iter().zip(&loads).map(|(member, load)| {
-        json!({
-            "name": member.name.as_str(),
-            "zone": member.zone.as_deref(),
-            "weight": member.weight,
-            "tenure": member.tenure.as_str(),
-            "address": &*member.address,
-            "is_voter": ring.voters().contains(&member.seat()),
-            "is_deposed": ring.deposed().contains(&member.seat()),
-            "state": state(member, here, view).as_str(),
-            "owned": load.owned,
-            "primaries": load.led,
-        })
+    let members = ring.members().iter().zip(&loads).map(|(member, load)| MemberReport {
+        name: member.name.to_string(),
+        zone: member.zone.as_deref().map(str::to_owned),
+        weight: member.weight.into(),
+        tenure: member.tenure.as_str().to_owned(),
+        address: member.address.to_string(),
+        is_voter: ring.voters().contains(&member.seat()),
+        is_deposed: ring.deposed().contains(&member.seat()),
+        state: state(member, here, view).as_str().to_owned(),
+        owned: load.owned as u64,
+        primaries: load.led as u64,
     });
-    let places = |partition| -> Vec<Option<usize>> {
+    let places = |partition| -> Vec<usize> {
         let owners = primary_first(ring, partition);
         let place = |seat: &Seat| ring.members().iter().position(|m| m.name.seat() == *seat);
-        owners.iter().map(place).collect()
+        owners.iter().filter_map(place).collect()
     };
-    json!({
-        "cluster": cluster,
-        "cluster_id": ring.cluster().to_string(),
-        "is_moving": ring.is_moving(),
-        "is_held": ring.is_held(),
-        "reason": ring.reason().as_str(),
-        "epoch": ring.epoch().0,
-        "fingerprint": format!("{:016x}", ring.fingerprint()),
-        "strategy": ring.strategy().as_str(),
-        "partitions": ring.partitions().count(),
-        "replicas": ring.replicas(),
-        "members": members.collect::<Vec<_>>(),
-        "crowded": { "owners": crowding.owners, "fallbacks": crowding.fallbacks },
-        "owners": ring.partitions().iter().map(places).collect::<Vec<_>>(),
-    })
+    RingReport {
+        cluster: cluster.to_owned(),
+        stuck: None,
+        cluster_id: ring.cluster().to_string(),
+        is_moving: ring.is_moving(),
+        is_held: ring.is_held(),
+        reason: ring.reason().as_str().to_owned(),
+        epoch: ring.epoch().0,
+        fingerprint: format!("{:016x}", ring.fingerprint()),
+        strategy: ring.strategy().as_str().to_owned(),
+        partitions: ring.partitions().count().into(),
+        replicas: ring.replicas().into(),
+        members: members.collect(),
+        crowded: crowding.into(),
+        owners: ring.partitions().iter().map(places).collect(),
+    }
 }
 
 fn state(member: &Member, here: Seat, view: &View) -> PeerState {
@@ -191,9 +192,9 @@ fn primary_first(ring: &Ring, partition: PartitionId) -> Vec<Seat> {
     owners
 }
 
-fn owner_names(ring: &Ring, partition: PartitionId) -> Vec<&str> {
+fn owner_names(ring: &Ring, partition: PartitionId) -> Vec<String> {
     let owners = primary_first(ring, partition);
-    owners.iter().filter_map(|seat| Some(ring.member(*seat)?.name.as_str())).collect()
+    owners.iter().filter_map(|seat| Some(ring.member(*seat)?.name.to_string())).collect()
 }
 
 /// A parameter of a URL's query, as it stands there.
@@ -261,7 +262,7 @@ mod tests {
         let alive = PeerHealth { seat: seat(1), state: PeerState::Alive, id: None };
         let health = Arc::new(Health::new(vec![alive]));
         let view = View { ring: Some(Arc::new(ring.clone())), health };
-        let json = ring_as_json("test", seat(0), &ring, &view);
+        let json = serde_json::json!(ring_report("test", seat(0), &ring, &view));
         assert_eq!(json["epoch"], 4);
         assert_eq!(json["strategy"], "balanced");
         assert_eq!(json["crowded"]["owners"], 0);

@@ -12,8 +12,9 @@ use peer_ring_core::id::Seat;
 use peer_ring_core::reconfiguration::node_status::{NodeStatus, Wants};
 use peer_ring_core::reconfiguration::policy::{Stuck, Wish};
 use peer_ring_core::view::{PeerState, View};
-use serde_json::{Value, json};
+use serde_json::json;
 
+use super::api::{Moving, NodeProgress, TransferReport, WaitReason};
 use crate::handle::Handle;
 use crate::operating::readiness::NotYet;
 use crate::operating::stats::RingStats;
@@ -73,45 +74,47 @@ async fn transfers<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
     let (transfers, statuses) = (handle.transfers().await, handle.statuses().await);
     let (ring, view) = (handle.stats().await.ring, handle.view());
     let names = Names { handle: &handle, view: &view, statuses: &statuses };
-    let nodes = statuses.iter().map(|status| status_as_json(status, &view));
-    let own = own_as_json(&handle, ring);
-    Json(json!({
-        "epoch": ring.epoch,
-        "is_moving": ring.is_moving,
-        "stuck": handle.stuck().await.map(|stuck| stuck.to_string()),
-        "node": own,
-        "peers": nodes.collect::<Vec<_>>(),
-        "transfers": transfers.iter().map(|it| names.transfer_as_json(it)).collect::<Vec<_>>(),
-    }))
+    let nodes = statuses.iter().map(|status| peer_progress(status, &view));
+    let own = own_progress(&handle, ring);
+    Json(Moving {
+        epoch: ring.epoch,
+        is_moving: ring.is_moving,
+        stuck: handle.stuck().await.map(|stuck| stuck.to_string()),
+        node: own,
+        peers: nodes.collect(),
+        transfers: transfers.iter().map(|it| names.report(it)).collect(),
+    })
     .into_response()
 }
 
-fn own_as_json<A: App + Sync>(handle: &Handle<A>, ring: RingStats) -> Value {
+fn own_progress<A: App + Sync>(handle: &Handle<A>, ring: RingStats) -> NodeProgress {
     let progress = ring.progress;
-    json!({
-        "name": handle.name().as_str(),
-        "epoch": ring.epoch,
-        "pending": progress.map(|progress| progress.pending),
-        "strays": progress.map(|progress| progress.strays),
-        "bytes": progress.map(|progress| progress.bytes),
-        "under_replicated": progress.map(|progress| progress.under_replicated),
-    })
+    NodeProgress {
+        name: handle.name().to_string(),
+        state: None,
+        leaves: None,
+        epoch: ring.epoch,
+        pending: progress.map(|progress| progress.pending.into()),
+        strays: progress.map(|progress| progress.strays.into()),
+        bytes: progress.map(|progress| progress.bytes),
+        under_replicated: progress.map(|progress| progress.under_replicated.into()),
+    }
 }
 
-fn status_as_json(status: &NodeStatus, view: &View) -> Value {
+fn peer_progress(status: &NodeStatus, view: &View) -> NodeProgress {
     let state = view.health.state(status.member.seat());
     let is_there = state == PeerState::Alive;
-    json!({
-        "name": status.member.name.as_str(),
-        "state": state.as_str(),
-        "epoch": status.epoch.0,
+    NodeProgress {
+        name: status.member.name.to_string(),
+        state: Some(state.as_str().to_owned()),
+        epoch: status.epoch.0,
         // What somebody said who is gone by now says nothing.
-        "pending": is_there.then_some(status.pending),
-        "strays": is_there.then_some(status.strays),
-        "bytes": is_there.then_some(status.bytes),
-        "under_replicated": is_there.then_some(status.under_replicated),
-        "leaves": status.wants == Wants::Leave,
-    })
+        pending: is_there.then_some(status.pending.into()),
+        strays: is_there.then_some(status.strays.into()),
+        bytes: is_there.then_some(status.bytes),
+        under_replicated: is_there.then_some(status.under_replicated.into()),
+        leaves: Some(status.wants == Wants::Leave),
+    }
 }
 
 /// Who sits where, as far as this node knows.
@@ -132,18 +135,18 @@ impl<A: App + Sync> Names<'_, A> {
         known.map_or_else(|| format!("{seat:?}"), |member| member.name.to_string())
     }
 
-    fn transfer_as_json(&self, transfer: &Transfer) -> Value {
-        json!({
-            "partition": transfer.partition.0,
-            "kind": transfer.kind.as_str(),
-            "peers": transfer.peers.iter().map(|seat| self.of(*seat)).collect::<Vec<_>>(),
-            "bytes": transfer.bytes,
-            "records": transfer.records,
-            "waits": transfer.waits.map(|waits| self.waits_as_json(waits)),
-        })
+    fn report(&self, transfer: &Transfer) -> TransferReport {
+        TransferReport {
+            partition: transfer.partition.0.into(),
+            kind: transfer.kind.as_str().to_owned(),
+            peers: transfer.peers.iter().map(|seat| self.of(*seat)).collect(),
+            bytes: transfer.bytes,
+            records: transfer.records,
+            waits: transfer.waits.map(|waits| self.wait_reason(waits)),
+        }
     }
 
-    fn waits_as_json(&self, waits: Waits) -> Value {
+    fn wait_reason(&self, waits: Waits) -> WaitReason {
         let (code, peer) = match waits {
             Waits::Silent(seat) => ("silent", Some(seat)),
             Waits::Recovering(seat) => ("blank", Some(seat)),
@@ -164,6 +167,6 @@ impl<A: App + Sync> Names<'_, A> {
             Waits::Limit => "transfers.bytes_per_second is reached".to_owned(),
             Waits::Foreground => "clients' commands go first".to_owned(),
         };
-        json!({ "code": code, "peer": peer, "reason": text })
+        WaitReason { code: code.to_owned(), peer, reason: text }
     }
 }

@@ -12,9 +12,10 @@ use peer_ring_core::id::{Epoch, NodeName};
 use peer_ring_core::reconfiguration::policy::{Change, Order, OrderRefused, Past, Plan};
 use peer_ring_core::ring::report::Load;
 use peer_ring_core::view::{PeerState, View};
-use serde::Deserialize;
-use serde_json::{Value, json};
 
+use super::api::{
+    ApplyOrder, ChangePlan, HasLeft, OrderDecided, PastRing, ProcessId, RecoverOrder, RingHistory,
+};
 use super::{percent_decoded, refuse};
 use crate::handle::Handle;
 use crate::operating::orders::OrderError;
@@ -30,29 +31,12 @@ pub(super) fn router<A: App + Sync>() -> axum::Router<Handle<A>> {
         .route("/v1/leave", get(has_left).post(leave))
 }
 
-/// What an operator wants changed, as JSON.
-#[derive(Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-struct Wanted {
-    epoch: Option<u64>,
-    remove: Vec<String>,
-    weights: std::collections::BTreeMap<String, u32>,
-}
-
-/// Whom an operator gives up, as JSON.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Lost {
-    lost: Vec<String>,
-}
-
 async fn plan<A: App + Sync>(State(handle): State<Handle<A>>, uri: Uri) -> Response {
     match change_of_query(uri.query().unwrap_or_default()) {
         Ok(change) => match handle.plan(change.clone()).await {
             Ok(plan) => {
-                let mut json = plan_as_json(&plan);
-                json["warnings"] = json!(warnings(handle.name(), &handle.view(), &change, &plan));
-                Json(json).into_response()
+                let warnings = warnings(handle.name(), &handle.view(), &change, &plan);
+                Json(change_plan(&plan, warnings)).into_response()
             }
             Err(error) => refused(&error),
         },
@@ -62,7 +46,7 @@ async fn plan<A: App + Sync>(State(handle): State<Handle<A>>, uri: Uri) -> Respo
 
 async fn apply<A: App + Sync>(State(handle): State<Handle<A>>, body: Bytes) -> Response {
     let body = if body.is_empty() { &b"{}"[..] } else { &body[..] };
-    let wanted: Wanted = match serde_json::from_slice(body) {
+    let wanted: ApplyOrder = match serde_json::from_slice(body) {
         Ok(wanted) => wanted,
         Err(error) => return bad_request(&error.to_string()),
     };
@@ -74,7 +58,7 @@ async fn apply<A: App + Sync>(State(handle): State<Handle<A>>, body: Bytes) -> R
             match handle.order(order).await {
                 Ok(epoch) => {
                     let warnings = warnings.unwrap_or_default();
-                    Json(json!({ "epoch": epoch.0, "warnings": warnings })).into_response()
+                    Json(OrderDecided { epoch: epoch.0, warnings }).into_response()
                 }
                 Err(error) => refused(&error),
             }
@@ -88,8 +72,8 @@ async fn cancel<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
 }
 
 async fn recover<A: App + Sync>(State(handle): State<Handle<A>>, body: Bytes) -> Response {
-    let lost = match serde_json::from_slice::<Lost>(&body) {
-        Ok(Lost { lost }) => names(lost.iter()),
+    let lost = match serde_json::from_slice(&body) {
+        Ok(RecoverOrder { lost }) => names(lost.iter()),
         Err(error) => return bad_request(&error.to_string()),
     };
     match lost {
@@ -101,7 +85,7 @@ async fn recover<A: App + Sync>(State(handle): State<Handle<A>>, body: Bytes) ->
 
 async fn history<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
     let history = handle.history().await;
-    Json(json!({ "history": history.iter().map(past_as_json).collect::<Vec<_>>() })).into_response()
+    Json(RingHistory { history: history.iter().map(past_ring).collect() }).into_response()
 }
 
 async fn leave<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
@@ -109,20 +93,13 @@ async fn leave<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
 }
 
 async fn has_left<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
-    Json(json!({ "left": handle.has_left(), "process": process() })).into_response()
-}
-
-/// What tells this process from all others of its machine: its number, and when it was started. `None`
-/// where the system does not say.
-fn process() -> Option<Value> {
-    let stat = std::fs::read_to_string("/proc/self/stat").ok()?;
-    let started = stat.rsplit_once(')')?.1.split_whitespace().nth(19)?.parse::<u64>().ok()?;
-    Some(json!({ "id": std::process::id(), "started": started }))
+    Json(HasLeft { left: handle.has_left(), process: ProcessId::of(std::process::id()) })
+        .into_response()
 }
 
 async fn ordered<A: App + Sync>(handle: &Handle<A>, order: Order) -> Response {
     match handle.order(order).await {
-        Ok(epoch) => Json(json!({ "epoch": epoch.0 })).into_response(),
+        Ok(epoch) => Json(OrderDecided { epoch: epoch.0, warnings: Vec::new() }).into_response(),
         Err(error) => refused(&error),
     }
 }
@@ -152,7 +129,7 @@ fn refused(error: &OrderError) -> Response {
     refuse(status, code, &error.to_string())
 }
 
-impl Wanted {
+impl ApplyOrder {
     fn change(&self) -> Result<Change, String> {
         let weights = names(self.weights.keys())?.into_iter().zip(self.weights.values().copied());
         Ok(Change { remove: names(self.remove.iter())?, weights: weights.collect() })
@@ -209,26 +186,27 @@ fn warnings(own: &NodeName, view: &View, change: &Change, plan: &Plan) -> Vec<St
     warnings
 }
 
-fn plan_as_json(plan: &Plan) -> Value {
-    let texts = |names: &[NodeName]| names.iter().map(NodeName::to_string).collect::<Vec<_>>();
-    let loads = |loads: &[Load]| {
-        let load = |load: &Load| json!({ "name": load.name.as_str(), "owned": load.owned, "primaries": load.led });
-        loads.iter().map(load).collect::<Vec<_>>()
-    };
-    json!({
-        "epoch": plan.epoch.0,
-        "join": texts(&plan.join),
-        "leave": texts(&plan.leave),
-        "before": loads(&plan.before),
-        "after": loads(&plan.after),
-        "moves": { "gained": plan.moves.gained, "primaries": plan.moves.led_anew },
-        "bytes": plan.bytes,
-        "bytes_per_second": plan.bytes_per_second,
-        "seconds": seconds(plan),
-        "crowded": { "owners": plan.crowding.owners, "fallbacks": plan.crowding.fallbacks },
-        "is_empty": plan.is_empty(),
-        "waits": plan.waits,
-    })
+fn texts(names: &[NodeName]) -> Vec<String> {
+    names.iter().map(NodeName::to_string).collect()
+}
+
+fn change_plan(plan: &Plan, warnings: Vec<String>) -> ChangePlan {
+    let loads = |loads: &[Load]| loads.iter().map(Into::into).collect();
+    ChangePlan {
+        epoch: plan.epoch.0,
+        join: texts(&plan.join),
+        leave: texts(&plan.leave),
+        before: loads(&plan.before),
+        after: loads(&plan.after),
+        moves: plan.moves.into(),
+        bytes: plan.bytes,
+        bytes_per_second: plan.bytes_per_second,
+        seconds: seconds(plan),
+        crowded: plan.crowding.into(),
+        is_empty: plan.is_empty(),
+        waits: plan.waits.as_ref().map(ToString::to_string),
+        warnings,
+    }
 }
 
 /// How long a plan takes at the configured limit: as long as its busiest receiver.
@@ -244,16 +222,15 @@ fn seconds(plan: &Plan) -> f64 {
     plan.bytes as f64 * share / plan.bytes_per_second.max(1) as f64
 }
 
-fn past_as_json(past: &Past) -> Value {
-    let texts = |names: &[NodeName]| names.iter().map(NodeName::to_string).collect::<Vec<_>>();
-    json!({
-        "epoch": past.epoch.0,
-        "reason": past.reason.as_str(),
-        "decided_at_ms": past.decided_at.0,
-        "joined": texts(&past.joined),
-        "left": texts(&past.left),
-        "moves": { "gained": past.moves.gained, "primaries": past.moves.led_anew },
-    })
+fn past_ring(past: &Past) -> PastRing {
+    PastRing {
+        epoch: past.epoch.0,
+        reason: past.reason.as_str().to_owned(),
+        decided_at_ms: past.decided_at.0,
+        joined: texts(&past.joined),
+        left: texts(&past.left),
+        moves: past.moves.into(),
+    }
 }
 
 #[cfg(test)]
@@ -283,10 +260,14 @@ mod tests {
 
     #[test]
     fn a_change_is_read_from_a_body_that_says_nothing_else() {
-        let wanted: Wanted = serde_json::from_str(r#"{"remove": ["n2"], "epoch": 3}"#).unwrap();
+        let wanted: ApplyOrder = serde_json::from_str(r#"{"remove": ["n2"], "epoch": 3}"#).unwrap();
         assert_eq!((wanted.epoch, wanted.change().unwrap().remove), (Some(3), vec![name("n2")]));
-        assert!(serde_json::from_str::<Wanted>(r#"{"removed": ["n2"]}"#).is_err());
-        assert!(Wanted { remove: vec!["a b".to_owned()], ..Wanted::default() }.change().is_err());
+        assert!(serde_json::from_str::<ApplyOrder>(r#"{"removed": ["n2"]}"#).is_err());
+        assert!(
+            ApplyOrder { remove: vec!["a b".to_owned()], ..ApplyOrder::default() }
+                .change()
+                .is_err()
+        );
     }
 
     #[test]
@@ -304,7 +285,7 @@ mod tests {
             crowding: Crowding::default(),
             waits: Some("an operator's order"),
         };
-        let json = plan_as_json(&plan);
+        let json = serde_json::json!(change_plan(&plan, Vec::new()));
         assert_eq!(json["seconds"], 4.0);
         assert_eq!(json["join"][1], "n4");
         assert_eq!(json["after"][2]["owned"], 40);

@@ -1,0 +1,320 @@
+//! The JSON bodies of the admin routes. A node writes them, and the command line reads them.
+//!
+//! A field with a default may be missing in the answer of an older release.
+
+#![allow(missing_docs, reason = "most names of fields say all")]
+
+use std::collections::BTreeMap;
+
+use peer_ring_core::ring::{Strategy, Tenure, report};
+use serde::{Deserialize, Serialize};
+
+/// `GET /v1/ring`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct RingReport {
+    pub cluster: String,
+    #[serde(default)]
+    pub cluster_id: String,
+    pub epoch: u64,
+    /// Equal only for equal rings.
+    pub fingerprint: String,
+    /// Why this ring was decided.
+    #[serde(default)]
+    pub reason: String,
+    #[serde(default)]
+    pub is_moving: bool,
+    /// Whether an operator has stopped changes.
+    #[serde(default)]
+    pub is_held: bool,
+    /// What is wrong with the disk, or why the ring cannot change.
+    pub stuck: Option<String>,
+    #[serde(default = "balanced")]
+    pub strategy: String,
+    pub partitions: u64,
+    pub replicas: u64,
+    pub members: Vec<MemberReport>,
+    #[serde(default)]
+    pub crowded: Crowded,
+    /// For each partition, indexes into `members`, the primary first.
+    pub owners: Vec<Vec<usize>>,
+}
+
+/// A member of the ring.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct MemberReport {
+    pub name: String,
+    #[serde(default)]
+    pub address: String,
+    pub zone: Option<String>,
+    pub weight: u64,
+    /// Whether the asked node can reach it.
+    pub state: String,
+    /// Whether it joins or leaves.
+    #[serde(default = "member")]
+    pub tenure: String,
+    #[serde(default)]
+    pub is_voter: bool,
+    #[serde(default)]
+    pub is_deposed: bool,
+    /// How many partitions it owns.
+    pub owned: u64,
+    /// Of how many it is the primary.
+    pub primaries: u64,
+}
+
+/// Of how many partitions copies share a zone.
+#[derive(Clone, Debug, Copy, Default, Serialize, Deserialize)]
+pub struct Crowded {
+    /// Two owners do.
+    pub owners: u64,
+    /// The first fallback does with an owner.
+    pub fallbacks: u64,
+}
+
+/// `GET /v1/ring/owners`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct KeyOwners {
+    pub epoch: u64,
+    pub partition: u64,
+    /// The primary comes first.
+    pub owners: Vec<String>,
+}
+
+/// `GET /v1/ring/plan`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ChangePlan {
+    /// The ring for which it is planned.
+    pub epoch: u64,
+    pub join: Vec<String>,
+    pub leave: Vec<String>,
+    pub before: Vec<MemberLoad>,
+    pub after: Vec<MemberLoad>,
+    pub moves: Moves,
+    pub bytes: u64,
+    pub bytes_per_second: u64,
+    pub seconds: f64,
+    pub crowded: Crowded,
+    pub is_empty: bool,
+    /// Why the cluster does not make the change by itself.
+    pub waits: Option<String>,
+    #[serde(default)]
+    pub warnings: Vec<String>,
+}
+
+/// How many partitions a member owns, and of how many it is the primary.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct MemberLoad {
+    pub name: String,
+    pub owned: u64,
+    pub primaries: u64,
+}
+
+/// How much a change moves.
+#[derive(Clone, Debug, Copy, Serialize, Deserialize)]
+pub struct Moves {
+    /// Copies of partitions that are made.
+    pub gained: u64,
+    /// Partitions that get another primary.
+    pub primaries: u64,
+}
+
+/// `GET /v1/ring/history`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct RingHistory {
+    pub history: Vec<PastRing>,
+}
+
+/// A ring of the past.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct PastRing {
+    pub epoch: u64,
+    pub reason: String,
+    pub decided_at_ms: u64,
+    pub joined: Vec<String>,
+    pub left: Vec<String>,
+    pub moves: Moves,
+}
+
+/// The request of `POST /v1/ring/apply`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct ApplyOrder {
+    /// The order is refused under any other ring.
+    pub epoch: Option<u64>,
+    pub remove: Vec<String>,
+    pub weights: BTreeMap<String, u32>,
+}
+
+/// The request of `POST /v1/ring/recover`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RecoverOrder {
+    pub lost: Vec<String>,
+}
+
+/// The answer to an order.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct OrderDecided {
+    pub epoch: u64,
+    #[serde(default)]
+    pub warnings: Vec<String>,
+}
+
+/// `GET /v1/leave`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct HasLeft {
+    pub left: bool,
+    pub process: Option<ProcessId>,
+}
+
+/// What tells a process from all others of its machine.
+#[derive(Clone, Debug, Copy, Serialize, Deserialize)]
+pub struct ProcessId {
+    pub id: u32,
+    /// In clock ticks since the machine started.
+    pub started: u64,
+}
+
+/// `GET /v1/transfers`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Moving {
+    /// Zero while the node has no ring.
+    pub epoch: u64,
+    pub is_moving: bool,
+    /// Why the node or its cluster makes no progress.
+    pub stuck: Option<String>,
+    pub node: NodeProgress,
+    pub peers: Vec<NodeProgress>,
+    /// What moves to and from the asked node.
+    pub transfers: Vec<TransferReport>,
+}
+
+/// How far a node is. A count is `None` when the node has not reported it, or is away.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct NodeProgress {
+    pub name: String,
+    pub epoch: u64,
+    /// Of a peer: whether the asked node can reach it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub state: Option<String>,
+    /// Of a peer: whether it wants to leave.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub leaves: Option<bool>,
+    /// Replicas that lack data.
+    pub pending: Option<u64>,
+    /// Replicas of partitions that it does not own.
+    pub strays: Option<u64>,
+    pub bytes: Option<u64>,
+    pub under_replicated: Option<u64>,
+}
+
+/// The transfer of one partition.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct TransferReport {
+    pub partition: u64,
+    pub kind: String,
+    pub peers: Vec<String>,
+    pub bytes: u64,
+    pub records: u64,
+    pub waits: Option<WaitReason>,
+}
+
+/// Why a transfer makes no progress.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct WaitReason {
+    pub code: String,
+    pub peer: Option<String>,
+    pub reason: String,
+}
+
+/// The body of an error.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ErrorBody {
+    pub error: ErrorDetail,
+}
+
+/// What went wrong.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ErrorDetail {
+    pub code: String,
+    pub message: String,
+    #[serde(default)]
+    pub may_have_happened: bool,
+}
+
+impl Moving {
+    /// How many replicas miss data, as far as nodes have said.
+    pub fn pending(&self) -> u64 {
+        self.nodes().filter_map(|node| node.pending).sum()
+    }
+
+    /// How many replicas are still to be given away.
+    pub fn strays(&self) -> u64 {
+        self.nodes().filter_map(|node| node.strays).sum()
+    }
+
+    /// Whether nothing moves any more, and nobody has anything left to do.
+    pub fn is_over(&self) -> bool {
+        let is_behind = |node: &NodeProgress| node.pending.is_none() && !node.is_away();
+        !self.is_moving && self.pending() + self.strays() == 0 && !self.nodes().any(is_behind)
+    }
+
+    /// The asked node and its peers.
+    pub fn nodes(&self) -> impl Iterator<Item = &NodeProgress> {
+        std::iter::once(&self.node).chain(&self.peers)
+    }
+
+    /// Transfers that wait for something other than their turn.
+    pub fn blocked(&self) -> impl Iterator<Item = (&TransferReport, &WaitReason)> {
+        let waiting = self.transfers.iter().filter_map(|it| Some((it, it.waits.as_ref()?)));
+        waiting.filter(|(_, waits)| waits.code != "turn")
+    }
+}
+
+impl NodeProgress {
+    fn is_away(&self) -> bool {
+        self.state.as_ref().is_some_and(|state| state != "alive")
+    }
+}
+
+impl ProcessId {
+    /// The process of this machine with this number; `None` when it has ended, or the system does not say.
+    pub fn of(id: u32) -> Option<Self> {
+        let stat = std::fs::read_to_string(format!("/proc/{id}/stat")).ok()?;
+        let mut fields = stat.rsplit_once(')')?.1.split_whitespace();
+        // One that has ended is listed until its parent has asked how.
+        fields.next().filter(|state| !["Z", "X"].contains(state))?;
+        Some(Self { id, started: fields.nth(18)?.parse().ok()? })
+    }
+
+    /// Whether it runs on this machine.
+    pub fn runs_here(self) -> bool {
+        Self::of(self.id).is_some_and(|now| now.started == self.started)
+    }
+}
+
+impl From<report::Crowding> for Crowded {
+    fn from(crowding: report::Crowding) -> Self {
+        Self { owners: crowding.owners as u64, fallbacks: crowding.fallbacks as u64 }
+    }
+}
+
+impl From<report::Moves> for Moves {
+    fn from(moves: report::Moves) -> Self {
+        Self { gained: moves.gained as u64, primaries: moves.led_anew as u64 }
+    }
+}
+
+impl From<&report::Load> for MemberLoad {
+    fn from(load: &report::Load) -> Self {
+        Self { name: load.name.to_string(), owned: load.owned as u64, primaries: load.led as u64 }
+    }
+}
+
+fn member() -> String {
+    Tenure::Member.as_str().to_owned()
+}
+
+fn balanced() -> String {
+    Strategy::Balanced.to_string()
+}
