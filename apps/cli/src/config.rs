@@ -6,7 +6,6 @@
 
 pub mod address;
 pub mod check;
-pub mod cluster;
 pub mod data;
 pub mod discovery;
 pub mod environment;
@@ -19,6 +18,7 @@ pub mod machine;
 pub mod memory;
 pub mod namespaces;
 pub mod reach;
+pub mod requests;
 pub mod ring;
 pub mod settings;
 pub mod written;
@@ -27,16 +27,19 @@ pub mod yaml;
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 
+use peer_ring::LinkSettings;
+use peer_ring_core::handoff::transfer;
+use peer_ring_core::membership;
 use serde::{Deserialize, Serialize};
 
-use cluster::{Links, Membership, Requests};
 use data::Data;
 use discovery::Discovery;
 use flight::Flight;
 use fronts::Fronts;
 use log::Log;
 use namespaces::Namespace;
-use ring::{Ring, Transfers};
+use requests::Requests;
+use ring::Ring;
 
 /// Everything a node is told.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -56,15 +59,15 @@ pub struct NodeConfig {
     /// How the key space is divided, and when that changes.
     pub ring: Ring,
     /// The bounds within which data is moved.
-    pub transfers: Transfers,
+    pub transfers: transfer::Settings,
     /// What the node keeps on its disk.
     pub data: Data,
     /// The bounds within which requests are served.
     pub requests: Requests,
     /// How peers are watched.
-    pub membership: Membership,
+    pub membership: membership::Settings,
     /// How links to peers are kept.
-    pub links: Links,
+    pub links: LinkSettings,
     /// How the records of each namespace are kept; `default` is always there.
     pub namespaces: BTreeMap<String, Namespace>,
     /// What clients talk to.
@@ -121,11 +124,11 @@ impl Default for NodeConfig {
             advertise: None,
             discovery: None,
             ring: Ring::default(),
-            transfers: Transfers::default(),
+            transfers: transfer::Settings::default(),
             data: Data::default(),
             requests: Requests::default(),
-            membership: Membership::default(),
-            links: Links::default(),
+            membership: membership::Settings::default(),
+            links: LinkSettings::default(),
             namespaces: BTreeMap::new(),
             fronts: Fronts::default(),
             stop: Stop::default(),

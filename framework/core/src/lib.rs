@@ -131,6 +131,7 @@ pub mod id;
 pub mod identity;
 pub mod key;
 pub mod membership;
+pub mod millis;
 pub mod panic;
 pub mod peer;
 pub mod planted;

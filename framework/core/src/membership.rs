@@ -11,6 +11,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use crate::actor::{Actor, Instant, Now, Outbox, Wall};
 use crate::clocks::{ClockBounds, Offsets, TickOffset};
 use crate::id::{ActorId, NodeId, NodeName, RequestId, Seat};
@@ -20,13 +22,17 @@ use crate::view::{Health, PeerHealth, PeerState};
 use peer::Peer;
 
 /// How peers are watched.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
 pub struct Settings {
     /// How often each peer is probed.
+    #[serde(rename = "probe_interval_ms", with = "crate::millis")]
     pub probe_interval: Duration,
     /// A peer that has not answered for so long is suspect.
+    #[serde(rename = "suspect_after_ms", with = "crate::millis")]
     pub suspect_after: Duration,
     /// A peer that has not answered for so long is down.
+    #[serde(rename = "down_after_ms", with = "crate::millis")]
     pub down_after: Duration,
 }
 

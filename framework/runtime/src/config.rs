@@ -13,6 +13,7 @@ use peer_ring_core::reconfiguration::reconfigurator;
 use peer_ring_core::{coordinator, membership};
 use peer_ring_proto::{Limits, Room, WireVersion};
 use peer_ring_storage::Durability;
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use thiserror::Error;
 
 use crate::flight::{BYTES_MIN, FlightSettings};
@@ -105,7 +106,8 @@ pub struct ChangeSettings {
 }
 
 /// How links to peers are kept.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
 pub struct LinkSettings {
     /// Most bytes of small messages that wait to be sent over one link; what exceeds it is refused at
     /// once.
@@ -114,20 +116,36 @@ pub struct LinkSettings {
     /// them.
     pub large_queue_bytes_max: usize,
     /// How long a connection or handshake may take.
+    #[serde(rename = "connect_timeout_ms", with = "peer_ring_core::millis")]
     pub connect_timeout: Duration,
     /// The pause before the first attempt to link again; it doubles with each.
+    #[serde(rename = "backoff_min_ms", with = "peer_ring_core::millis")]
     pub backoff_min: Duration,
     /// The longest pause between two attempts.
+    #[serde(rename = "backoff_max_ms", with = "peer_ring_core::millis")]
     pub backoff_max: Duration,
     /// How often an idle link is checked.
+    #[serde(rename = "keepalive_ms", with = "peer_ring_core::millis")]
     pub keepalive: Duration,
     /// How long another node may bear this node's name before this one gives up; and for how long
     /// all peers that a node reaches may call it one of another cluster, before any let it in.
+    #[serde(rename = "conflict_timeout_ms", with = "peer_ring_core::millis")]
     pub conflict_timeout: Duration,
     /// The newest version of the wire that is spoken, even where a peer speaks a newer one. Older
     /// ones always are. Set it to the old release's while a cluster is upgraded, and the way back
     /// stays open.
+    #[serde(serialize_with = "write_wire", deserialize_with = "read_wire")]
     pub wire_max: WireVersion,
+}
+
+fn write_wire<S: Serializer>(wire: &WireVersion, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_u32(wire.number())
+}
+
+fn read_wire<'de, D: Deserializer<'de>>(deserializer: D) -> Result<WireVersion, D::Error> {
+    let (number, newest) = (u32::deserialize(deserializer)?, WireVersion::NEWEST.number());
+    WireVersion::of(number)
+        .ok_or_else(|| de::Error::custom(format!("{number} is not 1 to {newest}")))
 }
 
 impl Default for ChangeSettings {

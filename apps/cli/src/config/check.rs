@@ -7,10 +7,11 @@ mod members;
 use std::fmt;
 use std::net::SocketAddr;
 
-use peer_ring::WireVersion;
 use peer_ring::flight::BYTES_MIN as FLIGHT_BYTES_MIN;
+use peer_ring_core::handoff::transfer;
 use peer_ring_core::id::check_name;
 use peer_ring_core::key::Partitions;
+use peer_ring_core::millis;
 use peer_ring_core::quorum::REPLICAS_MAX;
 use peer_ring_core::ring::Strategy;
 use peer_ring_kv::fronts::BadLimit;
@@ -21,7 +22,7 @@ use super::discovery::Discovery;
 use super::flight::Flight;
 use super::fronts::Fronts;
 use super::namespaces::Namespace;
-use super::ring::{Ring, Transfers};
+use super::ring::Ring;
 use super::{Listen, Node, NodeConfig, address, leftovers, log};
 
 /// Most shards that a node can have.
@@ -247,32 +248,28 @@ impl Found {
             ("requests.hedge_after_min_ms", requests.hedge_after_min_ms),
             ("requests.hedge_after_max_ms", requests.hedge_after_max_ms),
         );
-        self.wait("membership.probe_interval_ms", membership.probe_interval_ms);
+        self.wait("membership.probe_interval_ms", millis::of(membership.probe_interval));
         self.more_than(
-            ("membership.probe_interval_ms", membership.probe_interval_ms),
-            ("membership.suspect_after_ms", membership.suspect_after_ms),
+            ("membership.probe_interval_ms", millis::of(membership.probe_interval)),
+            ("membership.suspect_after_ms", millis::of(membership.suspect_after)),
         );
         self.more_than(
-            ("membership.suspect_after_ms", membership.suspect_after_ms),
-            ("membership.down_after_ms", membership.down_after_ms),
+            ("membership.suspect_after_ms", millis::of(membership.suspect_after)),
+            ("membership.down_after_ms", millis::of(membership.down_after)),
         );
         self.positive("links.queue_bytes_max", links.queue_bytes_max);
         self.positive("links.large_queue_bytes_max", links.large_queue_bytes_max);
-        self.wait("links.connect_timeout_ms", links.connect_timeout_ms);
-        self.wait("links.backoff_min_ms", links.backoff_min_ms);
+        self.wait("links.connect_timeout_ms", millis::of(links.connect_timeout));
+        self.wait("links.backoff_min_ms", millis::of(links.backoff_min));
         self.at_least(
-            ("links.backoff_min_ms", links.backoff_min_ms),
-            ("links.backoff_max_ms", links.backoff_max_ms),
+            ("links.backoff_min_ms", millis::of(links.backoff_min)),
+            ("links.backoff_max_ms", millis::of(links.backoff_max)),
         );
-        self.wait("links.keepalive_ms", links.keepalive_ms);
-        self.wait("links.conflict_timeout_ms", links.conflict_timeout_ms);
-        if WireVersion::of(links.wire_max).is_none() {
-            let newest = WireVersion::NEWEST;
-            self.add("links.wire_max", format!("{} is not 1 to {newest}", links.wire_max));
-        }
+        self.wait("links.keepalive_ms", millis::of(links.keepalive));
+        self.wait("links.conflict_timeout_ms", millis::of(links.conflict_timeout));
     }
 
-    fn changes(&mut self, ring: &Ring, transfers: &Transfers) {
+    fn changes(&mut self, ring: &Ring, transfers: &transfer::Settings) {
         if ring.bootstrap_expect == Some(0) {
             self.add("ring.bootstrap_expect", "0 is not above 0");
         }
@@ -289,7 +286,7 @@ impl Found {
         if transfers.bytes_per_second == 0 {
             self.add("transfers.bytes_per_second", "0 is not above 0");
         }
-        self.wait("transfers.timeout_ms", transfers.timeout_ms);
+        self.wait("transfers.timeout_ms", millis::of(transfers.timeout));
         self.positive("transfers.foreground_max", transfers.foreground_max);
     }
 

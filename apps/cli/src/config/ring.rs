@@ -1,17 +1,15 @@
-//! The ring, when it changes, and how data moves when it does.
+//! The ring, and when it changes.
 //!
 //! Defaults are those of the crates that do the work, so that there is one place for each.
 
 use std::time::Duration;
 
 use peer_ring::ChangeSettings;
-use peer_ring_core::handoff::transfer;
+use peer_ring_core::millis;
 use peer_ring_core::reconfiguration::policy::ChangeMode;
 use peer_ring_core::reconfiguration::reconfigurator;
 use peer_ring_core::ring::Strategy;
 use serde::{Deserialize, Serialize};
-
-use super::cluster::millis;
 
 /// How the key space is divided.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -30,7 +28,7 @@ pub struct Ring {
     /// given, as many as `discovery.static` lists.
     pub bootstrap_expect: Option<usize>,
     /// Who lets nodes join and go.
-    pub change: Change,
+    pub change: ChangeMode,
     /// How long nothing may have come or gone before the ring changes.
     pub settle_delay_ms: u64,
     /// A member that is down for so long is evicted; 0 for never.
@@ -43,31 +41,6 @@ pub struct Ring {
     pub leave_timeout_ms: u64,
 }
 
-/// Who lets nodes join and go.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Change {
-    /// The cluster itself.
-    #[default]
-    Automatic,
-    /// An operator, with `peer-ring ring apply`.
-    Manual,
-}
-
-/// The bounds within which a shard of the node moves data.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct Transfers {
-    /// Most pages that are asked for, or offered, at once.
-    pub pages_max: usize,
-    /// Most bytes of records that are asked for, or sent, in a second.
-    pub bytes_per_second: u64,
-    /// How long a peer may be silent before what was asked of it is given up.
-    pub timeout_ms: u64,
-    /// While more requests than this are under way, data waits.
-    pub foreground_max: usize,
-}
-
 impl Ring {
     /// When the ring changes.
     #[must_use]
@@ -75,10 +48,7 @@ impl Ring {
         let evict_after = Duration::from_millis(self.evict_after_ms);
         ChangeSettings {
             bootstrap_expect: self.bootstrap_expect,
-            mode: match self.change {
-                Change::Automatic => ChangeMode::Automatic,
-                Change::Manual => ChangeMode::Manual,
-            },
+            mode: self.change,
             settle_delay: Duration::from_millis(self.settle_delay_ms),
             evict_after: Some(evict_after).filter(|after| !after.is_zero()),
             patience: Duration::from_millis(self.patience_ms),
@@ -89,19 +59,6 @@ impl Ring {
     #[must_use]
     pub fn leave_on_stop(&self) -> Option<Duration> {
         self.leave_on_stop.then_some(Duration::from_millis(self.leave_timeout_ms))
-    }
-}
-
-impl Transfers {
-    /// The bounds within which data is moved.
-    #[must_use]
-    pub fn settings(&self) -> transfer::Settings {
-        transfer::Settings {
-            pages_max: self.pages_max,
-            bytes_per_second: self.bytes_per_second,
-            timeout: Duration::from_millis(self.timeout_ms),
-            foreground_max: self.foreground_max,
-        }
     }
 }
 
@@ -116,27 +73,12 @@ impl Default for Ring {
             partitions: partitions.count(),
             replicas,
             bootstrap_expect,
-            change: match mode {
-                ChangeMode::Automatic => Change::Automatic,
-                ChangeMode::Manual => Change::Manual,
-            },
-            settle_delay_ms: millis(settle_delay),
-            evict_after_ms: evict_after.map_or(0, millis),
-            patience_ms: millis(patience),
+            change: mode,
+            settle_delay_ms: millis::of(settle_delay),
+            evict_after_ms: evict_after.map_or(0, millis::of),
+            patience_ms: millis::of(patience),
             leave_on_stop: false,
             leave_timeout_ms: 600_000,
-        }
-    }
-}
-
-impl Default for Transfers {
-    fn default() -> Self {
-        let bounds = transfer::Settings::default();
-        Self {
-            pages_max: bounds.pages_max,
-            bytes_per_second: bounds.bytes_per_second,
-            timeout_ms: millis(bounds.timeout),
-            foreground_max: bounds.foreground_max,
         }
     }
 }
@@ -148,7 +90,6 @@ mod tests {
     #[test]
     fn defaults_are_those_of_the_crates() {
         assert_eq!(Ring::default().changes(), ChangeSettings::default());
-        assert_eq!(Transfers::default().settings(), transfer::Settings::default());
     }
 
     #[test]

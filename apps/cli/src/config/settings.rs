@@ -55,15 +55,15 @@ impl NodeConfig {
         node.ring = reconfigurator::Settings { strategy, partitions, replicas: self.ring.replicas };
         node.changes = self.ring.changes();
         node.leave_on_stop = self.ring.leave_on_stop();
-        node.transfers = self.transfers.settings();
+        node.transfers = self.transfers.clone();
         node.data.clone_from(&self.data.directory);
         node.cache_bytes_max = self.data.cache_bytes_max;
         node.durability = self.data.durability.map(Into::into);
-        node.membership = self.membership.settings();
+        node.membership = self.membership.clone();
         node.coordinator = self.requests.coordinator();
         node.timeout = Duration::from_millis(self.requests.timeout_ms);
         node.stop_grace = Duration::from_millis(self.stop.grace_ms);
-        node.links = self.links.settings();
+        node.links = self.links;
         node.flight = self.flight.settings();
         Ok(node)
     }

@@ -7,6 +7,8 @@ mod turns;
 
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 pub(crate) use asking::{Asking, rest_after};
 pub(crate) use budget::{TransferBudget, TransferWindow};
 pub(crate) use pages::{Page, Pages, RETRY_PAUSE};
@@ -15,7 +17,8 @@ pub(crate) use turns::Turns;
 use crate::id::{PartitionId, Seat};
 
 /// The bounds within which a shard moves data.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
 pub struct Settings {
     /// Most pages that are asked for, or offered, at once.
     pub pages_max: usize,
@@ -23,6 +26,7 @@ pub struct Settings {
     /// Pages that commands wait for come at once, and the others wait longer for it.
     pub bytes_per_second: u64,
     /// How long a peer may be silent before what was asked of it is given up.
+    #[serde(rename = "timeout_ms", with = "crate::millis")]
     pub timeout: Duration,
     /// While more commands than this are under way here, data only trickles: a page every 100 ms.
     /// Commands that themselves wait, for another ring, do not count.

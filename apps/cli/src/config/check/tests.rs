@@ -1,5 +1,7 @@
 //! One wrong field at a time, each named with what is wrong about it.
 
+use std::time::Duration;
+
 use peer_ring_core::id::NAME_BYTES_MAX;
 
 use super::*;
@@ -183,7 +185,7 @@ fn a_ring_changes_in_time_and_within_bounds() {
     assert_eq!(pages, "transfers.pages_max: 0 is not above 0");
     let bytes = said(|config| config.transfers.bytes_per_second = 0);
     assert_eq!(bytes, "transfers.bytes_per_second: 0 is not above 0");
-    let timeout = said(|config| config.transfers.timeout_ms = 0);
+    let timeout = said(|config| config.transfers.timeout = Duration::ZERO);
     assert_eq!(timeout, "transfers.timeout_ms: 0 is not 1 to 86400000");
 }
 
@@ -196,7 +198,7 @@ fn times_are_above_zero_and_in_order() {
         hedge,
         "requests.hedge_after_max_ms: 250 is not at least requests.hedge_after_min_ms, 300"
     );
-    let down = said(|config| config.membership.down_after_ms = 1_500);
+    let down = said(|config| config.membership.down_after = Duration::from_millis(1_500));
     assert_eq!(
         down,
         "membership.down_after_ms: 1500 is not more than membership.suspect_after_ms, 1500"

@@ -55,6 +55,14 @@ fn fields_that_other_crates_read_are_understood_as_well() {
 }
 
 #[test]
+fn settings_of_the_framework_are_read_and_refused_by_their_names_in_the_file() {
+    assert_eq!(read("membership: {down_after_ms: 1m}").membership.down_after.as_secs(), 60);
+    assert_eq!(read("links: {wire_max: 2}").links.wire_max.number(), 2);
+    let said = refused("links: {wire_max: 99}");
+    assert!(said.contains("links.wire_max: 99 is not 1 to "), "{said}");
+}
+
+#[test]
 fn a_number_that_counts_things_has_no_unit() {
     for text in ["3s", "auto", "300", "-1", "2.5", "''"] {
         let said = refused(&format!("ring: {{replicas: {text}}}"));
