@@ -67,7 +67,8 @@ impl World {
         };
         let is_evicted = |member: &&Member| {
             let has_data = before.owned_by(member.seat()).next().is_some();
-            has_data && !self.nodes[self.index_of(member.seat()).at()].was_told_to_leave
+            let node = &self.nodes[self.index_of(member.seat()).at()];
+            has_data && !node.was_told_to_leave && node.told_to_leave_as != Some(member.id)
         };
         let evicted = before.members().iter().filter(goes).filter(is_evicted);
         let evicted: Vec<NodeIndex> = evicted.map(|it| self.index_of(it.seat())).collect();

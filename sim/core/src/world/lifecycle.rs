@@ -19,7 +19,8 @@ impl World {
             return;
         };
         life.is_leaving = true;
-        let start = life.start;
+        let (start, id) = (life.start, life.id);
+        self.nodes[node.at()].told_to_leave_as = Some(id);
         self.nodes[node.at()].was_told_to_leave = true;
         self.agenda.push(self.now.at, Event::Node(node, NodeEvent::Leave { start }));
     }

@@ -37,6 +37,8 @@ pub struct Node {
     pub starts: u32,
     /// Whether it was told to leave since it last started without its records.
     pub was_told_to_leave: bool,
+    /// The identity under which it was last told so. Others may act on that while the ring names it.
+    pub told_to_leave_as: Option<NodeId>,
     /// When it last lost its memory.
     pub crashed_at: Option<Moment>,
     /// When it last went down to come back without records that it could believe.
@@ -112,6 +114,7 @@ impl Node {
             was: Vec::new(),
             starts: 0,
             was_told_to_leave: false,
+            told_to_leave_as: None,
             handed_on_untimed: None,
             superseded_at: None,
             former_until: None,
