@@ -8,7 +8,10 @@ use std::ops::{Bound, ControlFlow};
 use peer_ring_core::app::{App, Kind, Plan, Records};
 use peer_ring_core::key::Key;
 use peer_ring_core::quorum::Need;
+use peer_ring_sim_core::world::cluster;
 use serde::{Deserialize, Serialize};
+
+use crate::counter_name;
 
 /// Counts, on `n` owners of which `w` must hold a count before it is told.
 #[derive(Clone, Copy, Debug)]
@@ -92,4 +95,12 @@ impl App for Counters {
             }
         }
     }
+}
+
+/// The number of the `nth` counter in the partition of the first. A survey of these reads several records.
+pub(crate) fn neighbour(nth: u64) -> u32 {
+    let partition = |counter| cluster::partitions().of(Key::from(&counter_name(counter)));
+    let first = partition(0);
+    let mut together = (0..).filter(|counter| partition(*counter) == first);
+    together.nth(usize::try_from(nth).expect("a few")).expect("there are many numbers")
 }

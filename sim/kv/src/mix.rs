@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use crate::counters;
 use crate::{Call, Promise};
 use peer_ring_sim_core::world::random::{Chance, Stream};
 
@@ -138,7 +139,7 @@ impl Drawn {
             return Call::Expire { key, lives };
         }
         if stream.happens(self.counts) {
-            let counter = u32::try_from(stream.below(self.keys.min(3).into())).expect("a few");
+            let counter = counters::neighbour(stream.below(self.keys.min(3).into()));
             return match stream.below(10) {
                 0..5 => Call::Hit { counter },
                 5..9 => Call::Look { counter },
