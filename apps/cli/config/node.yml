@@ -238,7 +238,7 @@ data:
   # a cluster that loses more than half of its voters at once needs `peer-ring ring recover`.
   directory: null
   # When the disk has what was written: always (before it is acknowledged), interval (a second later at
-  # most) or never (when the operating system sees fit). The end of a process loses nothing in any case.
+  # most) or never (when the operating system sees fit). With each, the end of a process loses nothing.
   # When null it is interval, and a node whose disk takes no more goes on in memory, and says so.
   durability: null
   # Most bytes of values in memory, such as 512MiB. The others are read from the disk when they are
