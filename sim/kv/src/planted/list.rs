@@ -135,7 +135,7 @@ pub const BUGS: &[Bug] = &[
         LOST,
     ),
     bug("pinned-for-ever", "a value that was loaded is never evicted again", &["resources"]),
-    bug("copied-and-not-on-disk", "what others sent is in memory alone", LOST),
+    bug("copied-and-not-on-disk", "what others sent is in memory alone", LEFT_BEHIND),
     bug(
         "deleted-before-the-ack",
         "the old owner deletes after sending, before the acknowledgement",
