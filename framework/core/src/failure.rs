@@ -37,7 +37,8 @@ pub enum Failure {
     },
     /// This node has as much to do as it admits. Nothing happened; try again later.
     #[error(
-        "overloaded: this node has as many requests in flight as it admits, or got to this one too late"
+        "overloaded: this node has as many requests in flight as it admits, got to this one too late, \
+         or the disks of the owners are behind or failing"
     )]
     Overloaded,
     /// The only node that may run this command is down. Nothing happened.

@@ -339,6 +339,7 @@ impl Shared {
             values_unreadable: shown.map_or(0, |shown| shown.loads_failed()),
             is_on_disk: shown.is_some() && !has_given_up_disk,
             is_unkept,
+            is_damaged: shown.is_some_and(|shown| shown.damage().is_some()),
             has_given_up_disk,
         }
     }
@@ -368,7 +369,10 @@ impl Shared {
                 "{name} cannot read some values from its disk (failed reads: {failed}): {trouble}"
             ))
         });
-        mute.into_iter().chain(unkept).chain(given_up).chain(unreadable).collect()
+        let damage = self.records.as_ref().and_then(|shown| shown.damage());
+        let damage =
+            damage.map(|damage| format!("records on the disk of {name} are damaged: {damage}"));
+        mute.into_iter().chain(unkept).chain(given_up).chain(damage.or(unreadable)).collect()
     }
 
     /// Why clients should rather ask others. Where records are kept, a ring that cannot be is not followed.

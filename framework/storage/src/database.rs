@@ -202,6 +202,11 @@ impl Database {
         &self.tables
     }
 
+    /// What the disk was first found to have lost since the start.
+    pub(crate) fn damage(&self) -> Option<&str> {
+        self.tables.damage()
+    }
+
     /// Where the last record under this table key lies.
     pub(crate) fn locate(&self, partition: PartitionId, key: &[u8]) -> Located {
         let key = [&format::position(self.partitions, partition)[..], key].concat();
@@ -253,7 +258,7 @@ impl Database {
             self.merger = Some(merger.map_err(|source| self.failed(source))?);
         }
         if let (Some(merger), Some(file)) = (&self.merger, self.log.turn()) {
-            merger.merge(file);
+            merger.merge(file, self.written);
         }
         Ok(())
     }

@@ -50,7 +50,7 @@ pub enum Report {
     Persisted(u8, u64),
     /// A load of the shard of this index is done.
     Loaded(u8, Loaded),
-    /// The disk takes nothing, or does again.
+    /// Whether the disk takes nothing or has lost something, so that nobody should rely on its copies.
     Unkept(bool),
 }
 
@@ -168,6 +168,7 @@ impl<R: Fn(Report)> Work<R> {
             self.take_all();
             self.keep();
             self.load();
+            self.report_damage();
         }
         if let Some(mut database) = self.database.take()
             && let Err(error) = database.end()
@@ -204,6 +205,15 @@ impl<R: Fn(Report)> Work<R> {
             }
             Job::Load(shard, load) => self.loads.push((shard, load)),
             Job::End => self.is_over = true,
+        }
+    }
+
+    fn report_damage(&self) {
+        if let Some(damage) = self.database.as_ref().and_then(Database::damage)
+            && self.shown.get().damage.replace(damage.to_owned()).is_none()
+        {
+            tracing::error!(damage, "records on this node's disk are damaged");
+            (self.report)(Report::Unkept(true));
         }
     }
 
@@ -251,7 +261,7 @@ impl<R: Fn(Report)> Work<R> {
         }
         if self.shown.get().waits.take().is_some() {
             tracing::info!("records are kept again");
-            (self.report)(Report::Unkept(false));
+            (self.report)(Report::Unkept(self.shown.damage().is_some()));
             self.database.iter().for_each(Database::reserve);
         }
         for (shard, number) in std::mem::take(&mut self.numbers) {

@@ -12,6 +12,7 @@
 mod about;
 mod database;
 pub mod format;
+mod intact;
 mod keeper;
 mod loader;
 mod log;
@@ -101,7 +102,8 @@ impl StorageError {
     pub fn is_damage(&self) -> bool {
         use io::ErrorKind::{AlreadyExists, InvalidData, InvalidInput, NotFound, UnexpectedEof};
         let kinds = [AlreadyExists, InvalidData, InvalidInput, NotFound, UnexpectedEof];
-        self.io().is_none_or(|io| kinds.contains(&io.kind()))
+        let is_busy = matches!(self, Self::Database { source: fjall::Error::Locked, .. });
+        !is_busy && self.io().is_none_or(|io| kinds.contains(&io.kind()))
     }
 
     fn io(&self) -> Option<&io::Error> {

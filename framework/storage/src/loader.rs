@@ -45,7 +45,13 @@ impl Loader {
             thread::Builder::new().name("records-load".to_owned()).spawn(move || {
                 for (shard, number, wanted) in jobs {
                     let load = |it: Located| {
-                        let record = shown.count_load(it.read(&tables))?;
+                        let read = it.read(&tables);
+                        if let Err(error) = &read
+                            && error.is_damage()
+                        {
+                            tables.note_damage(error);
+                        }
+                        let record = shown.count_load(read)?;
                         Some(Entry { key: it.key.slice(format::POSITION_BYTES..), record })
                     };
                     let records = wanted.into_iter().filter_map(load).collect();

@@ -20,7 +20,7 @@ const PAUSE: Duration = Duration::from_secs(5);
 /// A thread that merges files of the log, each when it is ended.
 pub(crate) struct Merger {
     /// None at the end.
-    files: Option<Sender<PathBuf>>,
+    files: Option<Sender<(PathBuf, u64)>>,
     thread: Option<JoinHandle<()>>,
 }
 
@@ -33,10 +33,10 @@ impl Merger {
         Ok(Self { files: Some(sender), thread: Some(thread) })
     }
 
-    /// Merges this file after all before it.
-    pub fn merge(&self, file: PathBuf) {
+    /// Merges this file, whose last frame has the number `last`, after all before it.
+    pub fn merge(&self, file: PathBuf, last: u64) {
         // Without the thread it is merged at the next start.
-        let _ = self.files.as_ref().map(|files| files.send(file));
+        let _ = self.files.as_ref().map(|files| files.send((file, last)));
     }
 }
 
@@ -51,7 +51,7 @@ impl Drop for Merger {
     }
 }
 
-fn run(tables: &SharedTables, files: &Receiver<PathBuf>) {
+fn run(tables: &SharedTables, files: &Receiver<(PathBuf, u64)>) {
     let mut waiting = VecDeque::new();
     loop {
         let next = match waiting.is_empty() {
@@ -63,9 +63,8 @@ fn run(tables: &SharedTables, files: &Receiver<PathBuf>) {
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => return,
         }
-        while let Some(file) = waiting.front() {
-            let merged = tables.open().and_then(|tables| tables.merge(file));
-            if let Err(error) = merged {
+        while let Some((file, last)) = waiting.front() {
+            if let Err(error) = merge(tables, file, *last) {
                 tracing::warn!(%error, file = %file.display(), "a log cannot be merged yet, and takes room");
                 tables.close();
                 break;
@@ -73,6 +72,19 @@ fn run(tables: &SharedTables, files: &Receiver<PathBuf>) {
             waiting.pop_front();
         }
     }
+}
+
+/// Merges what is left of a file. If frames are missing, the tables' count stays behind, so that the next
+/// start does not believe them.
+fn merge(shared: &SharedTables, file: &Path, last: u64) -> Result<(), StorageError> {
+    let tables = shared.open()?;
+    if !matches!(file.try_exists(), Ok(false)) {
+        tables.merge(file)?;
+    }
+    if tables.written()? < last {
+        shared.note_damage(&format!("{} was changed, cut or removed", file.display()));
+    }
+    Ok(())
 }
 
 /// What a file of the log comes to.
@@ -184,9 +196,10 @@ mod tests {
         });
         // The first cannot be read for now.
         fs::rename(&first, first.with_extension("away")).unwrap();
+        fs::create_dir(&first).unwrap();
         let merger = Merger::start(SharedTables::at(folder.path())).unwrap();
-        merger.merge(first);
-        merger.merge(second.clone());
+        merger.merge(first, 1);
+        merger.merge(second.clone(), 2);
         drop(merger);
         assert!(second.exists());
     }

@@ -18,6 +18,7 @@ pub struct Shown {
 pub(crate) struct Trouble {
     pub waits: Option<String>,
     pub given_up: Option<String>,
+    pub damage: Option<String>,
     unreadable: Option<String>,
 }
 
@@ -32,6 +33,12 @@ impl Shown {
     #[must_use]
     pub fn given_up(&self) -> Option<String> {
         self.get().given_up.clone()
+    }
+
+    /// What the disk was first found to have lost since the start.
+    #[must_use]
+    pub fn damage(&self) -> Option<String> {
+        self.get().damage.clone()
     }
 
     /// What is shown of records that could not be kept from the start.

@@ -2,7 +2,7 @@
 
 use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use fjall::{Keyspace, KeyspaceCreateOptions, KvSeparationOptions, PersistMode};
 use peer_ring_core::id::PartitionId;
@@ -11,7 +11,7 @@ use peer_ring_core::record::{Record, RecordRef};
 use peer_ring_core::storage::PersistedPlace;
 
 use crate::about::About;
-use crate::{StorageError, format, long_key};
+use crate::{StorageError, format, intact, long_key};
 
 /// Memory for the blocks that lead to a record. The shards cache the values.
 const CACHE_BYTES: u64 = 8 * 1024 * 1024;
@@ -27,11 +27,12 @@ pub(crate) const WRITTEN: &[u8] = b"written";
 pub(crate) struct SharedTables {
     directory: PathBuf,
     open: Arc<Mutex<Option<Arc<Tables>>>>,
+    damage: Arc<OnceLock<String>>,
 }
 
 impl SharedTables {
     pub fn at(directory: &Path) -> Self {
-        Self { directory: directory.to_owned(), open: Arc::default() }
+        Self { directory: directory.to_owned(), open: Arc::default(), damage: Arc::default() }
     }
 
     pub fn directory(&self) -> &Path {
@@ -45,6 +46,16 @@ impl SharedTables {
             Some(tables) => tables,
             closed => closed.insert(Tables::open(&self.directory)?.into()),
         }))
+    }
+
+    /// Takes note that the disk has lost something that it had taken.
+    pub fn note_damage(&self, what: &impl ToString) {
+        self.damage.get_or_init(|| what.to_string());
+    }
+
+    /// The first such loss since the start.
+    pub fn damage(&self) -> Option<&str> {
+        self.damage.get().map(String::as_str)
     }
 
     /// Closes the tables as soon as no thread uses them.
@@ -64,10 +75,21 @@ pub(crate) struct Tables {
 impl Tables {
     /// Those in `directory`, which are made when there are none.
     fn open(directory: &Path) -> Result<Self, StorageError> {
+        let damaged =
+            |problem| StorageError::Unreadable { directory: directory.to_owned(), problem };
+        if let Some(file) = intact::missing_file(directory) {
+            return Err(damaged(format!("{} is missing", file.display())));
+        }
+        let builder = fjall::Database::builder(directory).max_cached_files(Some(OPEN_FILES_MAX));
+        let database = builder.cache_size(CACHE_BYTES).worker_threads(1).open();
+        let database = database.map_err(|source| failed(directory, source))?;
+        let names = database.list_keyspace_names();
+        let has = |name: &str| names.iter().any(|it| **it == *name);
+        // The keyspace `about` is made last.
+        if has("about") && !has("records") {
+            return Err(damaged("the files of the records are missing".to_owned()));
+        }
         let open = || {
-            let builder =
-                fjall::Database::builder(directory).max_cached_files(Some(OPEN_FILES_MAX));
-            let database = builder.cache_size(CACHE_BYTES).worker_threads(1).open()?;
             let plain = || KeyspaceCreateOptions::default().max_memtable_size(MEMTABLE_BYTES);
             let separated = || plain().with_kv_separation(Some(KvSeparationOptions::default()));
             Ok(Self {

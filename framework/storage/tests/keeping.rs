@@ -316,6 +316,8 @@ fn a_load_finds_what_was_ordered_last_in_the_log_and_in_the_tables() {
     assert_eq!(load("b").unwrap(), "third", "two files have it");
     until(|| !directory.join("1.log").exists());
     assert_eq!(keys.map(|key| load(key).unwrap()), ["second", "third", "second"]);
+    thread::sleep(SYNC_EVERY * 2);
+    assert_eq!(keeper.shown().damage(), None);
 }
 
 #[test]
@@ -332,4 +334,59 @@ fn a_value_that_was_changed_on_the_disk_is_not_loaded_and_is_reported() {
     let shown = keeper.shown();
     assert_eq!((shown.loads(), shown.loads_failed()), (3, 1));
     assert!(shown.unreadable().unwrap().contains("damaged"));
+    until(|| shown.damage().is_some());
+}
+
+#[test]
+fn a_log_that_is_cut_or_removed_while_the_node_runs_is_reported_and_not_believed() {
+    let remove: fn(&Path) = |directory| fs::remove_file(directory.join("1.log")).unwrap();
+    for damage in [cut, remove] {
+        let folder = tempfile::tempdir().unwrap();
+        let directory = folder.path().join("records");
+        let (keeper, numbers) = keeper(&directory, Durability::Never);
+        keep(&keeper, &numbers, 1, vec![record(1, "a", Some("1"))]);
+        damage(&directory);
+        keep(&keeper, &numbers, 2, vec![record(1, "b", Some(&"v".repeat(1 << 20))); 64]);
+        until(|| keeper.shown().damage().is_some_and(|it| it.contains("1.log")));
+        drop(keeper);
+        assert_eq!(open(&directory).found(NODE), Found::Doubtful(Doubt::Cut));
+    }
+}
+
+/// All files and folders below a folder.
+fn below(folder: &Path) -> Vec<PathBuf> {
+    let paths = fs::read_dir(folder).into_iter().flatten().map(|entry| entry.unwrap().path());
+    paths.flat_map(|path| below(&path).into_iter().chain([path])).collect()
+}
+
+#[test]
+fn whichever_file_is_missing_no_record_is_deleted_or_lost_unnoticed() {
+    let folder = tempfile::tempdir().unwrap();
+    let whole = folder.path().join("whole");
+    let (keeper, numbers) = keeper(&whole, Durability::Interval);
+    keep(
+        &keeper,
+        &numbers,
+        1,
+        vec![record(1, "a", Some("1")), record(1, "b", Some(&"v".repeat(9_999)))],
+    );
+    drop(keeper);
+    drop(open(&whole));
+    for (number, path) in below(&whole).iter().enumerate() {
+        let copy = folder.path().join(number.to_string());
+        copy_all(&whole, &copy);
+        let gone = copy.join(path.strip_prefix(&whole).unwrap());
+        fs::remove_file(&gone).or_else(|_| fs::remove_dir_all(&gone)).unwrap();
+        let tables = below(&copy.join("keyspaces/1/tables"));
+        for _start in 0..2 {
+            let mut records = 0;
+            if let Ok(database) = Database::open(&copy, Partitions::default())
+                && database.found(NODE) != Found::Nothing
+                && let Ok(0) = database.read(PartitionId(1), |_, _| records += 1)
+            {
+                assert_eq!(records, 2, "{gone:?}");
+            }
+        }
+        assert!(tables.iter().all(|table| table.exists()), "{gone:?}");
+    }
 }

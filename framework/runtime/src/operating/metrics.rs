@@ -80,6 +80,7 @@ impl Collector for Latest {
         let help = "Whether records are in memory alone since the disk took no more";
         gauge("records_disk_given_up", help, stats.has_given_up_disk.into())?;
         gauge("cache_bytes", "Bytes of the values that are in memory", shards.table.cached_bytes)?;
+        gauge("records_damaged", "Whether the disk has lost records", stats.is_damaged.into())?;
         gauge("ring_epoch", "The ring's number, 0 while there is none", ring.epoch)?;
         gauge("ring_moving", "Whether partitions move", ring.is_moving.into())?;
         gauge("ring_members", "Members of the ring", ring.members as u64)?;

@@ -174,7 +174,9 @@ impl Shared {
         let ring = view.ring.as_ref();
         let progress = ring.and_then(|ring| self.all_shards.at(ring.epoch()));
         let (here, id) = (self.name.seat(), self.id);
-        ask(&Sight { here, id, view: &view, progress, serves: self.all_shards.serves() })
+        let is_unkept =
+            self.records.as_ref().is_some_and(|it| it.trouble().or(it.damage()).is_some());
+        ask(&Sight { here, id, is_unkept, view: &view, progress, serves: self.all_shards.serves() })
     }
 
     pub(crate) async fn order(&self, order: Order) -> Result<Epoch, OrderError> {

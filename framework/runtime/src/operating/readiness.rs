@@ -71,8 +71,8 @@ pub enum NotYet {
         /// How many of its replicas do.
         replicas: u32,
     },
-    /// A member's disk takes no records, and so its copies do not count.
-    #[error("the disk of {name} takes no records, and so its copies do not count")]
+    /// A member's disk takes no records or has lost some, and so its copies do not count.
+    #[error("the disk of {name} takes no records or has lost some, and so its copies do not count")]
     Unkept {
         /// Its name.
         name: NodeName,
@@ -119,6 +119,8 @@ pub(crate) struct Sight<'a> {
     pub progress: Option<Progress>,
     /// Whether it owns partitions, and has the data of all that it owns.
     pub serves: bool,
+    /// Whether its disk takes no records, or has lost some.
+    pub is_unkept: bool,
 }
 
 impl Sight<'_> {
@@ -152,6 +154,9 @@ impl Sight<'_> {
     pub fn replicated(&self, statuses: &[NodeStatus]) -> Result<(), NotYet> {
         self.caught_up()?;
         let ring = self.settled()?;
+        if let Some(own) = ring.member(self.here).filter(|_| self.is_unkept) {
+            return Err(NotYet::Unkept { name: own.name.clone() });
+        }
         let by_seat = by_seat(statuses);
         self.others(ring).try_for_each(|member| {
             self.is_whole(ring, member, &by_seat)?;
@@ -191,8 +196,8 @@ impl Sight<'_> {
                 Err(why) => return Err(why),
             }
         }
-        // While somebody is away, it is that one who misses what is acknowledged.
-        if whole.len() + 1 == ring.members().len() {
+        // While somebody is away or has a bad disk, it is that one who misses what is acknowledged.
+        if whole.len() + 1 == ring.members().len() && !self.is_unkept {
             self.is_fully_replicated(statuses)?;
         }
         for partition in ring.owned_by(self.here) {

@@ -59,6 +59,8 @@ pub struct NodeStats {
     pub is_on_disk: bool,
     /// Whether the disk takes no records, so that this node acknowledges nothing.
     pub is_unkept: bool,
+    /// Whether the disk has lost records since the start.
+    pub is_damaged: bool,
     /// Whether records are in memory alone since the disk took no more.
     pub has_given_up_disk: bool,
 }

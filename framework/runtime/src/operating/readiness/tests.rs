@@ -17,6 +17,7 @@ struct Seen {
     statuses: Vec<NodeStatus>,
     progress: Option<Progress>,
     serves: bool,
+    is_unkept: bool,
 }
 
 fn member(at: usize) -> Member {
@@ -52,6 +53,7 @@ impl Seen {
             statuses: members[1..].iter().map(status).collect(),
             progress: Some(progress),
             serves: true,
+            is_unkept: false,
         }
     }
 
@@ -60,7 +62,17 @@ impl Seen {
         let view = View { ring: Some(Arc::new(self.ring.clone())), health };
         let me = member(0);
         let (here, id, progress) = (me.seat(), me.id, self.progress);
-        ask(&Sight { here, id, view: &view, progress, serves: self.serves }, &self.statuses)
+        ask(
+            &Sight {
+                here,
+                id,
+                view: &view,
+                progress,
+                serves: self.serves,
+                is_unkept: self.is_unkept,
+            },
+            &self.statuses,
+        )
     }
 
     fn ready(&self) -> Result<(), NotYet> {
@@ -106,7 +118,14 @@ fn who_serves_stays_ready_while_partitions_come_to_it() {
 #[test]
 fn a_node_without_a_ring_says_so() {
     let view = View::default();
-    let sight = Sight { here: Seat(1), id: NodeId(1), view: &view, progress: None, serves: false };
+    let sight = Sight {
+        here: Seat(1),
+        id: NodeId(1),
+        view: &view,
+        progress: None,
+        serves: false,
+        is_unkept: false,
+    };
     assert_eq!(sight.ready(), Err(NotYet::NoRing));
     assert_eq!(sight.safe_to_stop(&[]), Err(NotYet::NoRing));
 }
@@ -197,4 +216,14 @@ fn nothing_is_replicated_while_a_member_is_about_to_hand_over() {
     seen.statuses[1].wants = Wants::Leave;
     let name = seen.statuses[1].member.name.clone();
     assert_eq!(seen.replicated(), Err(NotYet::Leaving { name }));
+}
+
+#[test]
+fn a_node_with_a_bad_disk_may_stop_though_it_misses_writes() {
+    let mut seen = Seen { is_unkept: true, ..Seen::calm(3, 3) };
+    assert_eq!(seen.replicated(), Err(NotYet::Unkept { name: member(0).name }));
+    seen.statuses[0].under_replicated = 8;
+    assert_eq!(seen.safe(), Ok(()));
+    seen.statuses[1].is_unkept = true;
+    assert_eq!(seen.safe(), Err(NotYet::Unkept { name: member(2).name }));
 }
