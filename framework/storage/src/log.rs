@@ -369,4 +369,15 @@ mod tests {
         log.turn().unwrap();
         assert!(log.sync().is_err());
     }
+
+    #[test]
+    fn the_tenth_file_comes_after_the_ninth() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut log = Log::after(folder.path(), Partitions::default(), 8);
+        let written = [9, 10, 11].map(|number| {
+            log.append(number, &changes("a")).unwrap();
+            (number, log.turn().unwrap())
+        });
+        assert_eq!(files(folder.path()).unwrap(), written);
+    }
 }

@@ -48,3 +48,27 @@ impl Pending {
         self.left = self.changes.len();
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use peer_ring_core::id::PartitionId;
+    use peer_ring_core::record::{Freshness, Record};
+
+    use super::*;
+
+    fn record(partition: u16, key: &'static str, value: &'static str) -> Change {
+        let record = Record { freshness: Freshness::NONE, value: Some(value.into()) };
+        Change::Record { partition: PartitionId(partition), key: key.into(), record }
+    }
+
+    #[test]
+    fn of_many_changes_the_last_of_each_key_in_each_partition_stays_in_order() {
+        let mut pending = Pending::default();
+        pending.take(vec![record(1, "a", "old"); CHANGES_MIN - 1]);
+        pending.take(vec![record(2, "b", "cleared")]);
+        let last =
+            [record(1, "a", "new"), Change::Cleared(PartitionId(2)), record(2, "a", "elsewhere")];
+        pending.take(last.to_vec());
+        assert_eq!(pending.changes(), last);
+    }
+}
