@@ -1,6 +1,8 @@
 //! What an app may do to a replica, and what not.
 
 use super::*;
+use crate::app::{App, Plan};
+use crate::key::Key;
 
 const P: PartitionId = PartitionId(0);
 
@@ -79,4 +81,45 @@ fn a_command_for_fewer_owners_waits_until_its_replica_is_whole_for_so_many() {
     assert!(!world.store.is_pending(), "nothing that it is known to need is missing");
     world.tell(In::CaughtUp(ReplicaCounts::only(3)));
     assert_eq!(world.read("k"), None);
+}
+
+/// Notes that answer how many commands this copy of them has begun.
+#[derive(Clone)]
+struct Counting(u64);
+
+impl App for Counting {
+    const NAME: &'static str = sample::APP;
+    type Command = Note;
+    type Reply = Option<u64>;
+
+    fn key(note: &Note) -> Key {
+        sample::Notes::key(note)
+    }
+
+    fn plan(&self, note: &Note) -> Plan {
+        sample::Notes.plan(note)
+    }
+
+    fn handle(&mut self, records: &mut Records<'_>, note: Note) -> Option<u64> {
+        self.0 += 1;
+        sample::Notes.handle(records, note).and(Some(self.0))
+    }
+}
+
+#[test]
+fn a_command_that_met_an_evicted_value_runs_again_in_another_copy_of_its_app() {
+    let (mut world, mut apps) = (World::primary(), Apps::new());
+    apps.add(Counting(0)).unwrap();
+    (world.store.apps, world.store.spare_apps) = (apps.clone(), apps);
+    let stored = entry("k", 5, 10);
+    world.apply(vec![stored.clone()]);
+    // The first round may spare it.
+    for _ in 0..2 {
+        world.store.evict(u64::MAX, &|_| false);
+    }
+    let request = execute(&get("k"), None);
+    let input = In::Request { from: Origin::Here, id: ID, epoch: world.since(), request };
+    assert!(matches!(world.tell(input)[..], [Out::CacheMiss(..)]));
+    world.store.reload(&stored.key, stored.record.view());
+    assert_eq!(world.read("k"), Some(1));
 }

@@ -185,3 +185,10 @@ fn writes_do_not_pile_up_before_a_disk_that_takes_nothing() {
     world.tell(ShardIn::Persisted(u64::MAX));
     assert_eq!(world.run(&set("m", 1)), Ok(Some(1)));
 }
+
+#[test]
+fn a_disk_that_has_done_its_last_order_is_not_behind_after_a_pause() {
+    let mut world = World::cold();
+    world.now.tick = world.now.tick + Duration::from_secs(1);
+    assert_eq!(world.run(&set("l", 1)), Ok(Some(1)));
+}
