@@ -32,11 +32,9 @@ fn swarm(arguments: &[&str]) -> Output {
 
 fn is_found(name: &str) {
     let bug = planted::find(name).unwrap();
-    let Crop { seeds, elapsed, found } = garden().run(Some(name), 0, 60_000, None).unwrap();
-    let found = found.unwrap_or_else(|| panic!("{name} is not found in {seeds} seeds"));
-    let checker = found.checker.as_str();
-    assert!(bug.checkers.contains(&checker), "{name} is found by another checker: {found:?}");
-    println!("{name}: seed {}, {checker}, after {seeds} seeds and {elapsed:?}", found.seed);
+    let found = garden().find(name, 60_000);
+    let (seed, checker) = found.unwrap_or_else(|said| panic!("{name} is not found: {said}"));
+    assert!(bug.checkers.contains(&checker.as_str()), "{name} is found by {checker}, seed {seed}");
 }
 
 /// What so few seeds find that nobody waits for one. The schedules that are kept show them.

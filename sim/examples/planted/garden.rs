@@ -84,6 +84,19 @@ impl Garden {
         said(&mut swarm, Crop::parse)
     }
 
+    /// As [`Garden::run`] from the first seed, and shrinks nothing. The seed that found the bug, and the checker.
+    ///
+    /// # Errors
+    /// What the swarm said, if it found nothing.
+    pub fn find(&self, bug: &str, seeds: u64) -> Result<(u64, String), String> {
+        let mut swarm = self.swarm();
+        swarm.args(["0", &seeds.to_string(), "--jobs", "1", "--planted", bug]);
+        said(&mut swarm, |lines| {
+            let mut fields = lines.strip_prefix("seed ")?.split(": ");
+            Some((fields.next()?.parse().ok()?, fields.next()?.to_owned()))
+        })
+    }
+
     /// The swarm, to be given its arguments.
     pub fn swarm(&self) -> Command {
         Command::new(&self.swarm)
