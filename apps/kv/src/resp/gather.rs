@@ -77,7 +77,11 @@ impl Gather {
     /// Asks for as many keys as there is room for, and for one at least when none is under way.
     pub(super) fn ask(&mut self, requests: &mut NodeRequests<'_>) {
         while self.has_more() && (self.asked == self.answered || requests.has_room()) {
-            requests.ask(self.asked, self.action(self.asked));
+            let action = self.action(self.asked);
+            if self.asked > self.answered && requests.writes_again(&action) {
+                return;
+            }
+            requests.ask(self.asked, action);
             self.asked += 1;
         }
     }

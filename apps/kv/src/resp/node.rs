@@ -4,7 +4,7 @@ use peer_ring_core::actor::Wall;
 use peer_ring_core::key::Partitions;
 
 use super::flow::FlowControl;
-use super::reading::{Reading, Slot};
+use super::key_order::{Access, KeyOrder};
 use super::reply_format::{Answer, answer_bytes};
 use super::tag::{Reads, Tag};
 use crate::app::{Action, Command, Quorum};
@@ -30,8 +30,8 @@ pub(super) struct Asking<N> {
     pub node: N,
     /// How much is under way.
     pub flow: FlowControl,
-    /// Which keys are being read.
-    pub reading: Reading,
+    /// Which keys are being read or written.
+    pub order: KeyOrder,
     /// All of the session's commands in turn: its namespace is not copied for each.
     command: Command,
 }
@@ -41,7 +41,7 @@ pub(super) struct NodeRequests<'a> {
     /// How much is under way.
     pub flow: &'a mut FlowControl,
     node: &'a mut dyn Node,
-    reading: &'a mut Reading,
+    order: &'a mut KeyOrder,
     command: &'a mut Command,
     output_bytes: usize,
     sequence: u64,
@@ -51,14 +51,14 @@ impl<N: Node> Asking<N> {
     /// Nothing is asked yet, of `node`.
     pub(super) fn new(node: N, namespace: Namespace, limits: Limits) -> Self {
         let command = Command { namespace, quorum: Quorum::default(), action: NOTHING };
-        Self { node, flow: FlowControl::new(limits), reading: Reading::new(), command }
+        Self { node, flow: FlowControl::new(limits), order: KeyOrder::new(), command }
     }
 
     /// Asks on behalf of request number `sequence`, while so many bytes wait to be sent.
     #[inline]
     pub(super) fn for_request(&mut self, sequence: u64, output_bytes: usize) -> NodeRequests<'_> {
-        let Self { node, flow, reading, command } = self;
-        NodeRequests { flow, node, reading, command, output_bytes, sequence }
+        let Self { node, flow, order, command } = self;
+        NodeRequests { flow, node, order, command, output_bytes, sequence }
     }
 
     /// Takes note that what was asked under `tag` has been answered.
@@ -66,10 +66,7 @@ impl<N: Node> Asking<N> {
     pub(super) fn answered(&mut self, tag: Tag, answer: &Answer) {
         let reads = tag.reads();
         self.flow.answered(reads != Reads::NoValue, answer_bytes(answer));
-        match reads {
-            Reads::Key(slot) | Reads::LongKey(slot) => self.reading.end(slot),
-            Reads::NoValue | Reads::Keys => {}
-        }
+        self.order.end(tag);
     }
 }
 
@@ -86,23 +83,29 @@ impl NodeRequests<'_> {
     }
 
     fn ask_in(&mut self, part: u32, is_long: bool, action: Action) {
-        let reads = match &action {
+        let (reads, key) = match &action {
             Action::Get { key } => {
-                let slot = Slot::of(key);
-                self.reading.begin(slot);
-                if is_long { Reads::LongKey(slot) } else { Reads::Key(slot) }
+                (if is_long { Reads::LongKey } else { Reads::Key }, Some((key, Access::Read)))
             }
-            Action::Keys { .. } => Reads::Keys,
-            Action::Put { .. }
-            | Action::Delete { .. }
-            | Action::Touch { .. }
-            | Action::Count { .. }
-            | Action::Clear { .. } => Reads::NoValue,
+            Action::Put { key, .. } | Action::Delete { key } | Action::Touch { key, .. } => {
+                (Reads::NoValue, Some((key, Access::Write)))
+            }
+            Action::Keys { .. } => (Reads::Keys, None),
+            Action::Count { .. } | Action::Clear { .. } => (Reads::NoValue, None),
         };
+        let tag = Tag::new(self.sequence, part, reads);
+        if let Some((key, access)) = key {
+            self.order.begin(tag, key, access);
+        }
         self.flow.asked(reads != Reads::NoValue);
         self.command.action = if is_long { long_key::kept(action) } else { action };
-        self.node.ask(Tag::new(self.sequence, part, reads), self.command);
+        self.node.ask(tag, self.command);
         self.command.action = NOTHING;
+    }
+
+    /// Whether this writes a key that is being written: a request may name one twice.
+    pub(super) fn writes_again(&self, action: &Action) -> bool {
+        matches!(action, Action::Put { key, .. } | Action::Delete { key } if self.order.must_wait(key, Access::Write))
     }
 
     /// Whether there is room for one part more, beyond the first.

@@ -4,8 +4,8 @@
 //! what it says is appended to its output. Requests are begun in the order they came, many at
 //! once, and their commands are answered in any order; each request has a place in a queue, and
 //! the replies at the front of the queue are said as soon as they are known. A request of several
-//! steps holds those behind it back until it has nothing more to ask, and a write waits until
-//! earlier reads of its key are answered: so a pipeline is answered as if one by one.
+//! steps holds those behind it back until it has nothing more to ask, and commands on one key
+//! wait for each other unless they only read: so a pipeline is answered as if one by one.
 
 mod own;
 #[cfg(test)]
@@ -22,6 +22,7 @@ use super::Front;
 use super::clients::Client;
 use super::command::{ALL, Keys, Name};
 use super::job::{Job, Plan};
+use super::key_order::Access;
 use super::node::{Asking, Node};
 use super::parse::{Obstacle, Terms, parse};
 use super::refusal::Refusal;
@@ -194,8 +195,8 @@ impl<N: Node> Session<N> {
     pub(super) fn answer(&mut self, tag: Tag, answer: Answer) {
         self.asking.answered(tag, &answer);
         let answer = match tag.reads() {
-            Reads::LongKey(_) => answer.and_then(long_key::opened),
-            Reads::NoValue | Reads::Key(_) | Reads::Keys => answer,
+            Reads::LongKey => answer.and_then(long_key::opened),
+            Reads::NoValue | Reads::Key | Reads::Keys => answer,
         };
         if let Ok(Reply::Value(found)) = &answer {
             self.tally.read(found.is_some());
@@ -253,18 +254,19 @@ impl<N: Node> Session<N> {
     #[inline]
     fn must_wait(&self, name: Name, request: &Request) -> bool {
         let mut keys = request.iter().skip(1);
-        match (name.row().class, name.row().keys) {
-            (Class::Write, Keys::First) => {
-                keys.next().is_some_and(|key| self.asking.reading.has(key))
-            }
-            (Class::Write, Keys::All) => keys.any(|key| self.asking.reading.has(key)),
-            (Class::Write, Keys::Pairs) => keys.step_by(2).any(|key| self.asking.reading.has(key)),
+        let (order, class) = (&self.asking.order, name.row().class);
+        let access = if matches!(class, Class::Write) { Access::Write } else { Access::Read };
+        let waits = |key: &[u8]| order.must_wait(key, access);
+        match (class, name.row().keys) {
+            (Class::Read | Class::Write, Keys::First) => keys.next().is_some_and(waits),
+            (Class::Read | Class::Write, Keys::All) => keys.any(waits),
+            (Class::Read | Class::Write, Keys::Pairs) => keys.step_by(2).any(waits),
             // What changes the session, or every key, comes after all else.
             (Class::Write, Keys::None) => true,
             (Class::Local, _) => {
                 matches!(name, Name::Hello | Name::Reset | Name::Quit | Name::Info)
             }
-            (Class::Read | Class::Sweep, _) => false,
+            (Class::Read, Keys::None) | (Class::Sweep, _) => order.has_writes(),
         }
     }
 

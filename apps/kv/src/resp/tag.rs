@@ -1,11 +1,9 @@
 //! A number by which an answer finds its request, and what must be known of it at once.
 
-use super::reading::Slot;
-
 /// Tells to which part of which request an answer belongs, and what that part reads.
 ///
-/// From the top: the request's number in 32 bits, which wrap around since there are never so many
-/// at once; the slot of a key that is read in 8; two bits for the kind of read; the part in 22.
+/// From the top: the request's number in 40 bits, which wrap around since there are never so many
+/// at once; two bits for the kind of read; the part in 22.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Tag(pub u64);
 
@@ -15,9 +13,9 @@ pub(super) enum Reads {
     /// No value: its answer is small.
     NoValue,
     /// The value of one key.
-    Key(Slot),
+    Key,
     /// The value of one [long key](crate::long_key).
-    LongKey(Slot),
+    LongKey,
     /// Keys of a partition.
     Keys,
 }
@@ -28,8 +26,7 @@ pub(super) const PARTS_MAX: u32 = 1 << PART_BITS;
 const PART_BITS: u32 = 22;
 const KEY_BIT: u64 = 1 << PART_BITS;
 const KEYS_BIT: u64 = 1 << (PART_BITS + 1);
-const SLOT_SHIFT: u32 = PART_BITS + 2;
-const SEQUENCE_SHIFT: u32 = SLOT_SHIFT + u8::BITS;
+const SEQUENCE_SHIFT: u32 = PART_BITS + 2;
 const SEQUENCE_MASK: u64 = u64::MAX >> SEQUENCE_SHIFT;
 
 impl Tag {
@@ -39,8 +36,8 @@ impl Tag {
         assert!(part < PARTS_MAX, "arguments are bounded at the door");
         let reads = match reads {
             Reads::NoValue => 0,
-            Reads::Key(Slot(slot)) => KEY_BIT | u64::from(slot) << SLOT_SHIFT,
-            Reads::LongKey(Slot(slot)) => KEYS_BIT | KEY_BIT | u64::from(slot) << SLOT_SHIFT,
+            Reads::Key => KEY_BIT,
+            Reads::LongKey => KEYS_BIT | KEY_BIT,
             Reads::Keys => KEYS_BIT,
         };
         Self(sequence << SEQUENCE_SHIFT | reads | u64::from(part))
@@ -61,9 +58,7 @@ impl Tag {
     #[inline]
     pub(super) fn reads(self) -> Reads {
         if self.0 & KEY_BIT != 0 {
-            let slot = self.0 >> SLOT_SHIFT & u64::from(u8::MAX);
-            let slot = Slot(u8::try_from(slot).expect("eight bits"));
-            return if self.0 & KEYS_BIT != 0 { Reads::LongKey(slot) } else { Reads::Key(slot) };
+            return if self.0 & KEYS_BIT != 0 { Reads::LongKey } else { Reads::Key };
         }
         if self.0 & KEYS_BIT != 0 { Reads::Keys } else { Reads::NoValue }
     }
@@ -75,10 +70,8 @@ mod tests {
 
     #[test]
     fn a_tag_knows_its_request_and_part_even_when_the_count_wraps() {
-        let first = (1 << 32) - 1;
-        let (slots, mut all) = ([0, 255].map(Slot), vec![Reads::NoValue, Reads::Keys]);
-        all.extend(slots.map(Reads::Key).into_iter().chain(slots.map(Reads::LongKey)));
-        for reads in all {
+        let first = (1 << 40) - 1;
+        for reads in [Reads::NoValue, Reads::Keys, Reads::Key, Reads::LongKey] {
             let tag = Tag::new(first, PARTS_MAX - 1, reads);
             assert_eq!((tag.requests_after(first), tag.part()), (0, PARTS_MAX - 1));
             assert_eq!(tag.reads(), reads);

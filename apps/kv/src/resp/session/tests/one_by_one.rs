@@ -1,7 +1,6 @@
 //! A pipeline is answered as if its requests had been made one by one.
 //!
-//! The store played here takes writes in the order in which they are asked, as a coordinator does,
-//! and reads when it pleases, as quorum reads do.
+//! The store played here does the commands that are under way in any order, as the real one may.
 
 use std::collections::BTreeMap;
 
@@ -16,19 +15,9 @@ type Held = (Bytes, u64, Option<Expiry>);
 struct Store {
     held: BTreeMap<Bytes, Held>,
     writes: u64,
-    /// Answers to what was asked and not answered yet; a read has none until it is picked.
-    answers: Vec<Option<Answer>>,
 }
 
 impl Store {
-    /// Takes what was newly asked; writes take effect at once.
-    fn hear(&mut self, asked: &[Action]) {
-        for action in &asked[self.answers.len()..] {
-            let answer = self.write(action);
-            self.answers.push(answer);
-        }
-    }
-
     fn write(&mut self, action: &Action) -> Option<Answer> {
         self.writes += 1;
         let existed = match action {
@@ -51,8 +40,8 @@ impl Store {
         Some(done(existed))
     }
 
-    fn answer(&mut self, at: usize, action: &Action) -> Answer {
-        let written = self.answers.remove(at);
+    fn answer(&mut self, action: &Action) -> Answer {
+        let written = self.write(action);
         let Action::Get { key } = action else { return written.unwrap() };
         let found = self.held.get(key).map(|(value, stamp, expires)| Found {
             value: value.clone(),
@@ -160,15 +149,13 @@ proptest! {
         while lines.peek().is_some() || !world.session.is_idle() || world.waiting.is_some() {
             if world.waiting.is_none() && let Some(line) = lines.next() {
                 world.types(line);
-                store.hear(&world.asked());
                 continue;
             }
             let asked = world.asked();
             prop_assert!(!asked.is_empty(), "nothing moves any more");
             let at = picks.next().unwrap().index(asked.len());
-            let answer = store.answer(at, &asked[at]);
+            let answer = store.answer(&asked[at]);
             world.answers(at, answer);
-            store.hear(&world.asked());
             told.push_str(&world.told());
         }
         prop_assert_eq!(told, wanted);

@@ -32,10 +32,10 @@ fn a_request_of_two_steps_holds_back_what_comes_after_it() {
     world.types("EXPIRE a 10").types("GET a");
     assert_eq!(world.asked().len(), 1);
     world.answers(0, found("A"));
-    let [Action::Touch { .. }, Action::Get { .. }] = &world.asked()[..] else {
+    let [Action::Touch { .. }] = &world.asked()[..] else {
         panic!("{:?}", world.asked());
     };
-    world.answers(1, found("A")).answers(0, done(false));
+    world.answers(0, done(false)).answers(0, found("A"));
     assert_eq!(world.told(), ":1 $1 A ");
 }
 
@@ -51,8 +51,17 @@ fn a_write_waits_until_earlier_reads_of_its_key_are_answered() {
         assert!(world.asked().len() > 1, "{write}");
     }
     let mut world = World::new();
-    world.types("GET a").types("SET b 1").types("GET b").types("GET a");
+    world.types("GET a").types("SET b 1").types("GET c").types("GET a");
     assert_eq!(world.asked().len(), 4);
+}
+
+#[test]
+fn whatever_meets_a_key_waits_until_an_earlier_write_of_it_is_answered() {
+    for next in ["GET a", "SET a 2", "DEL a", "MGET b a", "EXPIRE a 5", "DBSIZE", "SCAN 0"] {
+        let mut world = World::new();
+        assert_eq!(world.types("SET a 1").types(next).asked().len(), 1, "{next}");
+        assert!(!world.answers(0, done(false)).asked().is_empty(), "{next}");
+    }
 }
 
 #[test]

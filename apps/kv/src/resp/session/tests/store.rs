@@ -31,7 +31,7 @@ fn a_time_to_live_becomes_an_instant() {
 fn the_namespace_says_how_long_when_the_client_does_not() {
     let settings = Settings { ttl_ms: Some(500), ..Settings::default() };
     let mut world = World::with(roomy(), RedisConfig::default(), settings);
-    world.types("SET k v").types("SET k v EX 1").types("MSET k v");
+    world.types("SET k v").types("SET l v EX 1").types("MSET m v");
     let expiry = |action| match action {
         Action::Put { expires, .. } => expires.map(|expires| expires.0 - NOW),
         other => panic!("{other:?}"),
@@ -154,8 +154,11 @@ fn the_last_value_of_a_key_that_is_written_twice_is_written_last() {
         Action::Put { value, .. } => value,
         other => panic!("{other:?}"),
     };
-    let values: Vec<_> = world.asked().into_iter().map(value).collect();
-    assert_eq!(values, ["1", "2"]);
+    for written in ["1", "2"] {
+        let values: Vec<_> = world.asked().into_iter().map(value).collect();
+        assert_eq!(values, [written]);
+        world.answers(0, done(false));
+    }
 }
 
 #[test]

@@ -1,0 +1,86 @@
+//! The keys that one connection is reading or writing. Only reads of a key may be under way together.
+//!
+//! The store keeps no order among commands under way. A read may ask one more replica, or wait for the disk. A
+//! write may wait for a new ring; a large one is passed by small ones, and then stamped again.
+
+use std::collections::hash_map::Entry;
+
+use ahash::{AHashMap, RandomState};
+
+use super::tag::Tag;
+
+/// What a command does to its key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Access {
+    Read,
+    Write,
+}
+
+/// The commands under way that have a key. Two keys of one hash are taken for one, which costs a wait.
+pub(super) struct KeyOrder {
+    /// The hash of each command's key, by its tag.
+    commands: AHashMap<u64, u64>,
+    /// By hash: what is done to the key, and by how many commands.
+    keys: AHashMap<u64, (Access, u32)>,
+}
+
+impl KeyOrder {
+    /// Nothing is under way.
+    pub(super) fn new() -> Self {
+        let (commands, keys) = (RandomState::new(), RandomState::new());
+        Self { commands: AHashMap::with_hasher(commands), keys: AHashMap::with_hasher(keys) }
+    }
+
+    /// Whether a command must wait for others on its key.
+    #[inline]
+    pub(super) fn must_wait(&self, key: &[u8], access: Access) -> bool {
+        let under_way = self.keys.get(&self.hash(key));
+        under_way.is_some_and(|(other, _)| [*other, access].contains(&Access::Write))
+    }
+
+    /// Whether any key is being written.
+    pub(super) fn has_writes(&self) -> bool {
+        self.keys.values().any(|(access, _)| *access == Access::Write)
+    }
+
+    /// A command begins that need not wait.
+    #[inline]
+    pub(super) fn begin(&mut self, tag: Tag, key: &[u8], access: Access) {
+        let hash = self.hash(key);
+        self.commands.insert(tag.0, hash);
+        self.keys.entry(hash).or_insert((access, 0)).1 += 1;
+    }
+
+    /// A command is answered.
+    #[inline]
+    pub(super) fn end(&mut self, tag: Tag) {
+        if let Some(hash) = self.commands.remove(&tag.0)
+            && let Entry::Occupied(mut key) = self.keys.entry(hash)
+        {
+            key.get_mut().1 -= 1;
+            if key.get().1 == 0 {
+                key.remove();
+            }
+        }
+    }
+
+    fn hash(&self, key: &[u8]) -> u64 {
+        self.keys.hasher().hash_one(key)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_is_read_until_every_read_of_it_has_ended() {
+        let mut order = KeyOrder::new();
+        order.begin(Tag(1), b"k", Access::Read);
+        order.begin(Tag(2), b"k", Access::Read);
+        order.end(Tag(1));
+        assert!(order.must_wait(b"k", Access::Write) && !order.must_wait(b"other", Access::Write));
+        order.end(Tag(2));
+        assert!(!order.must_wait(b"k", Access::Write));
+    }
+}
