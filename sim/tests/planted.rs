@@ -32,13 +32,10 @@ fn swarm(arguments: &[&str]) -> Output {
 
 fn is_found(name: &str) {
     let bug = planted::find(name).unwrap();
-    let found = garden().find(name, 60_000);
+    let found = garden().find(name, 10_000);
     let (seed, checker) = found.unwrap_or_else(|said| panic!("{name} is not found: {said}"));
     assert!(bug.checkers.contains(&checker.as_str()), "{name} is found by {checker}, seed {seed}");
 }
-
-/// What so few seeds find that nobody waits for one. The schedules that are kept show them.
-const RARE: [&str; 2] = ["evicted-again-and-again", "taken-back-on-an-old-word"];
 
 /// A test for each planted bug that can be made, so that one that is missed has a name.
 macro_rules! each_is_found {
@@ -55,7 +52,7 @@ macro_rules! each_is_found {
         fn every_bug_that_can_be_made_is_looked_for() {
             let looked_for = [$($name),*];
             let is_missing = |bug: &&planted::Bug| {
-                !looked_for.contains(&bug.name) && !RARE.contains(&bug.name)
+                !looked_for.contains(&bug.name)
             };
             assert_eq!(planted::alive().find(is_missing), None);
         }
@@ -131,6 +128,8 @@ each_is_found! {
     own_miss_is_forgotten_is_found: "own-miss-is-forgotten",
     pinned_for_ever_is_found: "pinned-for-ever",
     deposed_and_taken_back_is_found: "deposed-and-taken-back",
+    evicted_again_and_again_is_found: "evicted-again-and-again",
+    taken_back_on_an_old_word_is_found: "taken-back-on-an-old-word",
     settles_too_early_is_found: "settles-too-early",
     same_layout_for_another_node_is_found: "same-layout-for-another-node",
     voters_stay_as_they_were_is_found: "voters-stay-as-they-were",

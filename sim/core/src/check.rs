@@ -11,9 +11,12 @@
 //! | [`strays`] | in the end records lie on their owners and nowhere else |
 //! | [`ring`] | one ring per epoch, no node goes back, and every partition owned by distinct nodes |
 //! | [`votes`] | a voter takes no promise back, and says nothing that is not on its disk |
+//! | [`proposals`] | a node proposes only what changes something, and what its peers' statuses support |
+//! | [`sealed`] | no write is stamped under a layout that most owners have never known |
+//! | [`recovering`] | a recovering replica counts for nothing that a lost record could contradict |
 //! | [`liveness`] | what was healed works again |
 //! | [`orders`] | nodes go on without others by an operator's order where that is needed, and only there |
-//! | [`links`] | a link that stands is given up for no hello that was meant for another node |
+//! | [`links`] | a hello for another node ends no link, and a peer without a link is down |
 //! | [`prompt`] | a command ends soon while a quorum is there, whoever else is silent |
 //! | [`idle`] | who has nothing to do does nothing |
 //! | [`moves`] | a change copies no more than it must, and leaves out no more than may be lost |
@@ -38,9 +41,12 @@ pub mod moves;
 pub mod orders;
 pub mod overdue;
 pub mod prompt;
+pub mod proposals;
 mod records;
+pub mod recovering;
 pub mod resources;
 pub mod ring;
+pub mod sealed;
 pub mod strays;
 pub mod votes;
 

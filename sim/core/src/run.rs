@@ -272,7 +272,7 @@ impl<'a, S: Subject> Run<'a, S> {
         // Who was cut off is given what it missed, and large values take their time.
         self.drive_until(CALM_WITHIN, |run| run.world.is_calm())?;
         self.subject.quiet(&self.plan.settings, &self.memory, &self.world)?;
-        let has_lost = self.timetable.has_lost_writes(self.plan.cluster.membership.down_after);
+        let has_lost = self.timetable.has_lost_writes(&self.plan.cluster);
         if !has_lost && self.subject.writes_alike(&self.plan.calls) {
             convergence::check(&self.world)?;
         }
@@ -345,7 +345,7 @@ impl<'a, S: Subject> Run<'a, S> {
         self.world.votes().check()?;
         self.world.dropped().check()?;
         self.world.orders().check()?;
-        self.world.check_changes()?;
+        self.world.check_steps()?;
         match happening {
             Happening::Alarm(alarm) if alarm >= TIMETABLE_ALARMS => {
                 self.timetable.take_alarm(alarm - TIMETABLE_ALARMS, &mut self.world);

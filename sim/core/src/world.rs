@@ -41,6 +41,7 @@ pub mod source;
 pub mod time;
 pub mod trace;
 mod walls;
+mod watch;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -63,7 +64,7 @@ use crate::check::idle::Talk;
 use crate::check::orders::Orders;
 use crate::check::ring::Rings;
 use crate::check::votes::Votes;
-use crate::check::{Violation, overdue};
+use crate::check::{Violation, overdue, recovering};
 use crate::story::SpanKind;
 use crate::story::recorder::Recorder;
 use crate::world::cluster::Cluster;
@@ -128,8 +129,10 @@ pub struct World {
     orders: Orders,
     /// What is said while it is listened for what nobody needs.
     talk: Talk,
-    /// The first change that cost more than it must.
-    needless: Option<Violation>,
+    /// How many requests were refused.
+    refusals: u64,
+    /// The first step that was wrong.
+    wrong_step: Option<Violation>,
     /// Callers that are nobody's: where they wait, and how many there ever were.
     nobodies: Vec<(NodeIndex, CallerId)>,
     nobodies_count: u64,
@@ -198,7 +201,8 @@ impl World {
             was_asked: false,
             orders: Orders::default(),
             talk: Talk::default(),
-            needless: None,
+            refusals: 0,
+            wrong_step: None,
             nobodies: Vec::new(),
             nobodies_count: 0,
             from_control: Outbox::new(),
@@ -432,9 +436,13 @@ impl World {
                 let until = overdue::until(&message);
                 let is_overdue = until.is_some_and(|until| until <= self.agreed_now(node).tick);
                 let before = is_overdue.then(|| self.commands_under_way(node, index));
+                let (to_be_refused, refusals) = (self.to_be_refused(node, &message), self.refusals);
                 self.tell_shard(node, index, ShardIn::Peer { from, message });
+                if let Some(partition) = to_be_refused.filter(|_| self.refusals == refusals) {
+                    self.wrong_step.get_or_insert(recovering::answered(node, hop.to, partition));
+                }
                 if before.is_some_and(|before| self.commands_under_way(node, index) > before) {
-                    self.needless.get_or_insert(overdue::begun(node));
+                    self.wrong_step.get_or_insert(overdue::begun(node));
                 }
             }
         }

@@ -143,6 +143,12 @@ impl Reconfigurator {
         self.history.iter()
     }
 
+    /// The ring that this node is proposing, for inspection.
+    #[must_use]
+    pub fn proposal(&self) -> Option<&Arc<Ring>> {
+        self.proposer.wanted()
+    }
+
     /// What it counts.
     #[must_use]
     pub fn counters(&self) -> Counters {

@@ -1,9 +1,9 @@
 //! The timetable: begins a run's faults, and ends them, when their time has come.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use crate::faults::{Begun, Kind, Scheduled};
+use crate::world::cluster::Cluster;
 use crate::world::{Activity, World};
 
 /// The faults of a run, and which of them are there.
@@ -99,13 +99,15 @@ impl Timetable {
         begun
     }
 
-    /// Whether a replica may have missed a write because of a fault that has begun; who is silent for
-    /// longer than `down_after` is sent nothing more.
+    /// Whether a replica may have missed a write because of a fault that has begun. A node that is
+    /// taken for down is sent nothing more. One whose disk does not give a value back in time refuses.
     #[must_use]
-    pub fn has_lost_writes(&self, down_after: Duration) -> bool {
+    pub fn has_lost_writes(&self, cluster: &Cluster) -> bool {
         let loses_writes = |fault: &Scheduled| {
             let kind = fault.fault.kind();
-            kind.loses_writes() || kind == Kind::Pause && fault.lasts >= down_after
+            kind.loses_writes()
+                || kind == Kind::Pause && fault.lasts >= cluster.membership.down_after
+                || kind == Kind::FullDisk && cluster.cache_bytes_max.is_some()
         };
         let mut faults = self.faults.iter().zip(&self.states);
         faults.any(|(fault, state)| {

@@ -66,6 +66,13 @@ pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S>
             faults.extend(faults::reads(&cluster, turmoil, swarm, is_ruled_out, &mut stream));
             let mut stream = Stream::new(seed, "comers", &[]);
             faults.extend(churn::faults(&cluster, turmoil, swarm, is_ruled_out, &mut stream));
+            faults.extend(churn::second_eviction(
+                &cluster,
+                turmoil,
+                swarm,
+                is_ruled_out,
+                &mut stream,
+            ));
             let mut stream = Stream::new(seed, "addresses", &[]);
             let nodes = cluster.nodes;
             faults.extend(faults::readdress(nodes, turmoil, swarm, is_ruled_out, &mut stream));

@@ -1,8 +1,8 @@
 //! What each checker claims, in a sentence: who reads of a broken promise wants to know which.
 
 use crate::check::{
-    convergence, dropped, idle, links, liveness, moves, orders, overdue, prompt, resources, ring,
-    strays, votes,
+    convergence, dropped, idle, links, liveness, moves, orders, overdue, prompt, proposals,
+    recovering, resources, ring, sealed, strays, votes,
 };
 
 /// The names of checkers, each with its claim.
@@ -13,7 +13,7 @@ pub const OF_ALL: Claims = &[
     ("panic", "no node panics"),
     (convergence::NAME, "in the end all owners of a key hold the same"),
     (dropped::NAME, "nobody drops a record before every owner holds it"),
-    (links::NAME, "a link that stands is not given up for a hello that was meant for another node"),
+    (links::NAME, "a hello for another node ends no link, and a peer without a link is down"),
     (liveness::NAME, "a cluster in which nothing is wrong any more works again, and soon"),
     (idle::NAME, "a cluster in which nothing is wrong, and that nobody asks anything, is at rest"),
     (moves::NAME, "a change copies no more than it must, and leaves out no more than may be lost"),
@@ -24,6 +24,12 @@ pub const OF_ALL: Claims = &[
     ),
     (overdue::NAME, "a command that is handed on is begun within its time or not at all"),
     (prompt::NAME, "a command is done, and soon, while a quorum is up, linked and awake"),
+    (proposals::NAME, "a node proposes only changes that the statuses of its peers support"),
+    (
+        recovering::NAME,
+        "a recovering replica counts for nothing that a lost record could contradict",
+    ),
+    (sealed::NAME, "no write is stamped under a layout that most owners have never known"),
     (resources::NAME, "nothing is kept for ever, and nothing grows without bound"),
     (ring::NAME, "all nodes mean the same ring by an epoch, and none goes back to an earlier one"),
     (strays::NAME, "in the end records lie on the owners of their key, and nowhere else"),

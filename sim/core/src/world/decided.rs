@@ -26,11 +26,7 @@ impl World {
             before.voters().iter().filter(|seat| !self.can_vote(member(**seat))).collect();
         let lost: Vec<_> = lost.into_iter().map(|seat| self.index_of(*seat)).collect();
         self.votes.decided((ring.epoch(), ring.fingerprint()), &voters, |it| lost.contains(&it));
-        if let Err(violation) =
-            moves::check(&before, ring).and_then(|()| self.check_evicted(&before, ring))
-        {
-            self.needless.get_or_insert(violation);
-        }
+        self.judge(moves::check(&before, ring).and_then(|()| self.check_evicted(&before, ring)));
     }
 
     /// Looks at a node that goes: more than half of those who decide what comes next must know that it is
@@ -55,7 +51,7 @@ impl World {
                 ring.voters().len(),
                 ring.epoch()
             );
-            self.needless.get_or_insert(Violation::new(ring::NAME, text));
+            self.wrong_step.get_or_insert(Violation::new(ring::NAME, text));
         }
     }
 

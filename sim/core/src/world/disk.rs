@@ -112,6 +112,12 @@ impl Disk {
         self.records.latest(partition, key)
     }
 
+    /// What it has kept under this table key so far.
+    #[must_use]
+    pub fn persisted(&self, partition: PartitionId, key: &[u8]) -> Option<&Record> {
+        self.records.persisted(partition, key)
+    }
+
     /// Begins to read evicted values, which takes as long as a sync. When that is done, and what it finds.
     pub fn load(&mut self, now: Time, load: Load) -> (Time, Loaded) {
         let Load { number, partition, keys } = load;

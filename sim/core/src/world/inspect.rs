@@ -127,12 +127,12 @@ impl World {
         &self.talk
     }
 
-    /// Whether each change was as small as it could be, and known to enough before anybody went.
+    /// Whether each step was right that is checked when it is taken.
     ///
     /// # Errors
     /// The first that was not.
-    pub fn check_changes(&self) -> Result<(), Violation> {
-        self.needless.clone().map_or(Ok(()), Err)
+    pub fn check_steps(&self) -> Result<(), Violation> {
+        self.wrong_step.clone().map_or(Ok(()), Err)
     }
 
     /// Whether anybody has ever asked anything.

@@ -60,6 +60,7 @@ impl World {
         let machine = &mut self.nodes[node.at()];
         machine.life = None;
         machine.crashed_at = Some(now);
+        machine.knew_at_crash = machine.knew;
         self.dropped.forget(node);
         self.votes.forget(node);
         if let Some(disk) = &mut machine.disk {

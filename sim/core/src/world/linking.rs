@@ -266,6 +266,7 @@ impl World {
         if lane == Lane::Foreground {
             let seat = self.nodes[hop.to.at()].seat;
             self.tell_control(hop.from, ControlIn::LinkDown { seat });
+            self.look_at_lost_link(hop);
         }
         let life = self.nodes[hop.from.at()].life.as_ref();
         if life.is_some_and(|life| life.wanted.contains(&hop.to)) && self.is_dialler(hop) {

@@ -15,6 +15,17 @@ impl World {
         self.nodes[node.at()].disk.as_ref()?.record(partition, key)
     }
 
+    /// What `node` is sure to find under this table key if its process is killed now.
+    #[must_use]
+    pub fn persisted(
+        &self,
+        node: NodeIndex,
+        partition: PartitionId,
+        key: &[u8],
+    ) -> Option<&Record> {
+        self.nodes[node.at()].disk.as_ref()?.persisted(partition, key)
+    }
+
     /// How many bytes of values `node` has in memory.
     #[must_use]
     pub fn cached_bytes(&self, node: NodeIndex) -> u64 {

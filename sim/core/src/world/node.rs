@@ -7,7 +7,7 @@ use std::time::Duration;
 use peer_ring_core::actor::{Actor, Instant, Now};
 use peer_ring_core::app::Apps;
 use peer_ring_core::clocks::ClockBounds;
-use peer_ring_core::id::{ActorId, ClusterId, NodeId, NodeName, Seat};
+use peer_ring_core::id::{ActorId, ClusterId, Epoch, NodeId, NodeName, Seat};
 use peer_ring_core::identity::{Identity, PersistedIdentity};
 use peer_ring_core::reconfiguration::{paxos, policy};
 use peer_ring_core::ring::{Member, Ring};
@@ -41,6 +41,10 @@ pub struct Node {
     pub told_to_leave_as: Option<NodeId>,
     /// When it last lost its memory.
     pub crashed_at: Option<Moment>,
+    /// The latest ring that it has known, in any of its starts.
+    pub knew: Epoch,
+    /// The same, when it last lost its memory.
+    pub knew_at_crash: Epoch,
     /// When it last went down to come back without records that it could believe.
     pub blank_at: Moment,
     /// What waits for it while it is paused, oldest first; `None` while it is not.
@@ -92,6 +96,8 @@ pub struct Life {
     pub shards: Vec<Shard>,
     /// For when each actor's next wake is on the agenda: the control actor's, then the shards'.
     armed: Vec<Option<Time>>,
+    /// The ring that it proposed last.
+    pub proposed: Option<Arc<Ring>>,
     /// The ring that each shard knows.
     pub rings: Vec<Option<Arc<Ring>>>,
     /// When each shard has learnt all that the control actor has told it so far.
@@ -119,6 +125,8 @@ impl Node {
             superseded_at: None,
             former_until: None,
             crashed_at: None,
+            knew: Epoch::NONE,
+            knew_at_crash: Epoch::NONE,
             blank_at: Moment::default(),
             paused: None,
             unkept: None,
@@ -203,6 +211,7 @@ impl Node {
             control,
             shards,
             armed,
+            proposed: None,
             rings: vec![None; cluster.shards.into()],
             learnt_at: vec![Time::ZERO; cluster.shards.into()],
         });

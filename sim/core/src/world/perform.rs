@@ -41,6 +41,7 @@ impl World {
     }
 
     pub(super) fn perform_control(&mut self, node: NodeIndex) {
+        self.look_at_proposal(node);
         while let Some(order) = self.from_control.pop() {
             match order {
                 ControlOut::Connect { name, .. } => self.connect(node, name.seat()),
@@ -65,6 +66,7 @@ impl World {
         while let Some(order) = self.from_shard.pop() {
             match order {
                 ShardOut::Send { to, message } => {
+                    self.look_at_write(node, index, &message);
                     if let Err(Unsent { request: Some(id) }) = self.send(node, to, &message) {
                         let bounced = ShardIn::Undelivered { to, id, may_have_arrived: false };
                         self.bounce(node, index, bounced);
@@ -106,6 +108,8 @@ impl World {
     fn push_view(&mut self, node: NodeIndex, view: &View) {
         let start = self.nodes[node.at()].starts;
         if let Some(ring) = &view.ring {
+            let knew = &mut self.nodes[node.at()].knew;
+            *knew = ring.epoch().max(*knew);
             self.look_at_decision(ring);
         }
         let another = view.ring.as_ref().filter(|ring| self.rings.see(node, start, ring));
@@ -178,6 +182,9 @@ impl World {
         if let Body::Response { response: Response::Superseded { .. }, .. } = message.body {
             let peer = self.index_of(to);
             self.nodes[peer.at()].superseded_at = Some(self.now.at);
+        }
+        if let Body::Response { response: Response::Refused(_), .. } = message.body {
+            self.refusals += 1;
         }
         if let Body::Paxos(word) = &message.body {
             let machine = &self.nodes[node.at()];

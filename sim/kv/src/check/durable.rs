@@ -8,7 +8,7 @@
 //! being refilled, may be among them; one that lost its memory since the operation began may have held
 //! it too. Owners are those of the newest ring that anybody knows:
 //! whoever came to be one has copied what was acknowledged before. While a partition moves as many of
-//! those who are to own it must hold it, too.
+//! those who are to own it must hold it, too. Where records are kept, a copy counts once it is on the disk.
 
 use bytes::Bytes;
 use peer_ring_core::app::{App, table_key};
@@ -38,7 +38,7 @@ pub fn check(world: &World, operation: &Operation, wanted: u8) -> Result<(), Vio
     let counts = |node: &NodeIndex| {
         let has_forgotten =
             world.crashed_at(*node).is_some_and(|crashed_at| crashed_at > operation.invoked);
-        has_forgotten || place.stored(world, *node).is_some_and(|held| held >= version)
+        has_forgotten || place.persisted(world, *node).is_some_and(|held| held >= version)
     };
     let is_held = |replicas: Vec<NodeIndex>| {
         let all = u8::try_from(replicas.len()).expect("at most sixteen owners");
@@ -87,6 +87,16 @@ impl Place {
     /// The version that `node` holds there; `None` when what it holds does not count.
     pub(super) fn held(&self, world: &World, node: NodeIndex) -> Option<Version> {
         self.stored(world, node).filter(|_| world.counts(node, self.partition))
+    }
+
+    /// The version that `node` holds there both in memory and, where records are kept, on its disk.
+    fn persisted(&self, world: &World, node: NodeIndex) -> Option<Version> {
+        let in_memory = self.stored(world, node)?;
+        if !world.keeps_records() {
+            return Some(in_memory);
+        }
+        let record = world.persisted(node, self.partition, &self.stored);
+        Some(in_memory.min(record.map_or(Version::NONE, |record| record.freshness.version)))
     }
 
     /// The version that `node` holds there, whether or not it counts.

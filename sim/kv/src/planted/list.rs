@@ -125,7 +125,11 @@ pub const BUGS: &[Bug] = &[
     bug("older-on-the-disk", "what came late replaces on the disk what is newer", LEFT_BEHIND),
     bug("kept-with-the-first", "what is kept first is taken for all that was to be", LOST),
     bug("restarted-and-not-filled", "what a node's disk did not have yet nobody sends it", LOST),
-    bug("lost-partition-counts", "a partition that a disk has lost counts for new writes", LOST),
+    bug(
+        "lost-partition-counts",
+        "a partition that a disk has lost counts for new writes",
+        &["recovering"],
+    ),
     bug("complete-before-it-is", "a partition is marked complete while it is being filled", LOST),
     bug("evicted-is-left-out", "a page lacks the values that are on the disk alone", LOST),
     bug("loaded-replaces-newer", "a value from the disk replaces what was written meanwhile", LOST),
@@ -215,7 +219,7 @@ pub const BUGS: &[Bug] = &[
     bug(
         "written-unsealed",
         "a write begins under a new layout that most owners do not know yet",
-        &["revived write"],
+        &["sealed"],
     ),
     bug(
         "unanimity-ignored",
@@ -242,7 +246,7 @@ pub const BUGS: &[Bug] = &[
     bug("same-stamp", "a clock that does not advance gives the same stamp twice", LOST),
     // Nodes that come back.
     bug("trusted-at-once", "a node that lost its memory is trusted as if it had not", LOST),
-    bug("blank-counts", "a recovering replica answers as if it held everything", LOST),
+    bug("blank-counts", "a recovering replica answers as if it held everything", &["recovering"]),
     bug("fill-one-short", "a recovering replica is trusted one source too early", LOST),
     bug("one-page-is-all", "a replica that was copied in part is taken for copied", LOST),
     bug("suspect-for-ever", "a suspect node that answers stays suspect", STUCK),
@@ -308,12 +312,12 @@ pub const BUGS: &[Bug] = &[
     bug(
         "deposed-and-taken-back",
         "one node deposes a member that most miss, and another takes it back",
-        &["ring"],
+        &["proposals"],
     ),
     bug(
         "evicted-again-and-again",
         "who is being evicted is evicted once more, and the next one never",
-        &["ring"],
+        &["proposals"],
     ),
     bug("settles-too-early", "a ring settles before all that moves has arrived", LEFT_BEHIND),
     bug(
@@ -378,13 +382,9 @@ pub const BUGS: &[Bug] = &[
     bug(
         "taken-back-on-an-old-word",
         "a node that has left is taken back for what it once said",
-        STUCK,
+        &["proposals"],
     ),
-    bug(
-        "cut-off-is-alive",
-        "a peer whose link is lost stays alive",
-        &["liveness", "prompt", "votes"],
-    ),
+    bug("cut-off-is-alive", "a peer whose link is lost stays alive", &["links"]),
     // Commands.
     bug(
         "forwarded-twice",

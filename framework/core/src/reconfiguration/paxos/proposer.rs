@@ -123,6 +123,12 @@ impl Proposer {
         self.attempt.is_some()
     }
 
+    /// The ring that it wants to have decided.
+    #[must_use]
+    pub fn wanted(&self) -> Option<&Arc<Ring>> {
+        self.attempt.as_ref().map(|attempt| &attempt.wanted)
+    }
+
     /// Whom it tries to win.
     #[must_use]
     pub fn electorate(&self) -> Option<&Electorate> {

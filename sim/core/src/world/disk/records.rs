@@ -120,7 +120,21 @@ impl DiskRecords {
     /// What lies under a table key when all orders are done.
     pub fn latest(&self, partition: PartitionId, key: &[u8]) -> Option<&Record> {
         let under_way = self.under_way.iter().flat_map(|(_, order)| &order.changes);
-        for change in self.written.iter().chain(under_way).rev() {
+        self.after(self.written.iter().chain(under_way), partition, key)
+    }
+
+    /// What lies under a table key by the orders that are done.
+    pub fn persisted(&self, partition: PartitionId, key: &[u8]) -> Option<&Record> {
+        self.after(self.written.iter(), partition, key)
+    }
+
+    fn after<'a>(
+        &'a self,
+        changes: impl DoubleEndedIterator<Item = &'a Change>,
+        partition: PartitionId,
+        key: &[u8],
+    ) -> Option<&'a Record> {
+        for change in changes.rev() {
             match change {
                 Change::Record { partition: of, key: under, record }
                     if *of == partition && under == key =>

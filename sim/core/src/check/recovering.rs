@@ -1,0 +1,64 @@
+//! A recovering replica counts for nothing that a lost record could contradict.
+//!
+//! It refuses every read. It refuses every write of a layout that its node knew before it went down: a lost
+//! record of that layout may be newer than the write.
+
+use peer_ring_core::id::{Epoch, PartitionId};
+use peer_ring_core::peer::Request;
+
+use crate::check::Violation;
+use crate::world::NodeIndex;
+
+/// The name of this checker.
+pub const NAME: &str = "recovering";
+
+/// The partition of `request`, if a replica must refuse it that has lost records of rings up to `lost`.
+#[must_use]
+pub fn to_be_refused(request: &Request, lost: Epoch) -> Option<PartitionId> {
+    match request {
+        Request::Execute(execute) => {
+            execute.stamp.is_none_or(|stamp| stamp.epoch <= lost).then_some(execute.partition)
+        }
+        Request::Apply { partition, records, .. } => {
+            records.iter().any(|it| it.record.freshness.version.epoch <= lost).then_some(*partition)
+        }
+        Request::Fetch { partition, .. }
+        | Request::Compare { partition, .. }
+        | Request::Offer { partition, .. } => Some(*partition),
+        Request::Copy { .. }
+        | Request::Forward { .. }
+        | Request::Cancel { .. }
+        | Request::Probe => None,
+    }
+}
+
+/// The violation of a `node` that has not refused such a request of `peer`.
+#[must_use]
+pub fn answered(node: NodeIndex, peer: NodeIndex, partition: PartitionId) -> Violation {
+    let text = format!("{node} is recovering partition {partition}, and does not tell {peer} so");
+    Violation::new(NAME, text)
+}
+
+#[cfg(test)]
+mod tests {
+    use peer_ring_core::id::AppId;
+    use peer_ring_core::peer::Execute;
+    use peer_ring_core::record::Version;
+
+    use super::*;
+
+    #[test]
+    fn only_a_write_of_a_later_layout_is_safe() {
+        let is_refused = |epoch: Option<u64>| {
+            let execute = Execute {
+                partition: PartitionId(3),
+                app: AppId::of("app"),
+                command: "".into(),
+                stamp: epoch.map(|epoch| Version { epoch: Epoch(epoch), ..Version::NONE }),
+                wants_seen: false,
+            };
+            to_be_refused(&Request::Execute(execute), Epoch(7)).is_some()
+        };
+        assert_eq!([None, Some(7), Some(8)].map(is_refused), [true, true, false]);
+    }
+}
