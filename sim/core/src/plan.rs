@@ -10,6 +10,7 @@
 
 mod churn;
 mod draw;
+mod evictions;
 mod faults;
 mod founding;
 mod gone;

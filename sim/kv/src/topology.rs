@@ -61,6 +61,7 @@ impl Topology {
         match stream.below(16) {
             0 => Self::majority_of_three(8),
             1 => Self { founders: 6, ..Self::majority_of_three(9) },
+            2 | 3 => Self { founders: 8, ..Self::majority_of_three(9) },
             _ => Self::majority_of_three(5),
         }
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::faults::{Crash, Evict, Fault, Join, Kind, Leave, Scheduled};
+use crate::faults::{Evict, Fault, Join, Kind, Leave, Scheduled};
 use crate::plan::draw::millis;
 use crate::plan::faults::{SETTLED_AFTER, Swarm};
 use crate::subject::Sizes;
@@ -82,30 +82,6 @@ pub(super) fn faults(
         swarm.has(kind) && !is_ruled_out(kind)
     });
     faults
-}
-
-/// In some runs a second member goes down while the partitions of an evicted one move, and both stay away.
-/// Only nodes that keep their records can bear that.
-pub(super) fn second_eviction(
-    cluster: &Cluster,
-    turmoil: Duration,
-    swarm: &Swarm,
-    is_ruled_out: impl Fn(Kind) -> bool,
-    stream: &mut Stream,
-) -> Vec<Scheduled> {
-    let is_allowed =
-        [Kind::Crash, Kind::Evict].iter().all(|it| swarm.has(*it) && !is_ruled_out(*it));
-    let is_drawn = is_allowed && cluster.records.is_some() && cluster.nodes >= 5;
-    let rest = cluster.policy.evict_after.and_then(|after| turmoil.checked_sub(after * 2));
-    let Some(rest) = rest.filter(|_| is_drawn) else {
-        return Vec::new();
-    };
-    let after = stream.span(&(Duration::ZERO..=rest));
-    let [first, second] = [(); 2].map(|()| Fault::Crash(Crash::draw(cluster.nodes, stream)));
-    vec![
-        scheduled(after, None, turmoil, first),
-        scheduled(after + (turmoil - rest) / 2, Some(Activity::Move), turmoil, second),
-    ]
 }
 
 /// Something at any time, or just when something is going on.

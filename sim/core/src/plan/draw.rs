@@ -10,7 +10,9 @@ use peer_ring_core::storage::Durability;
 use peer_ring_proto::WireVersion;
 use peer_ring_proto::hello::Protocols;
 
-use crate::plan::{Patience, Plan, Planned, Swarm, churn, faults, founding, gone, lasting};
+use crate::plan::{
+    Patience, Plan, Planned, Swarm, churn, evictions, faults, founding, gone, lasting,
+};
 use crate::subject::{Sizes, Subject};
 use crate::world::NodeIndex;
 use crate::world::cluster::{Cluster, Latency};
@@ -54,7 +56,9 @@ pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S>
     let founding =
         founding::draw(sizes, swarm, is_ruled_out, &mut Stream::new(seed, "founding", &[]))
             .filter(|_| subject.first_calls(&settings).is_empty());
-    let mut faults = match (lasting, founding) {
+    let mut stream = Stream::new(seed, "evictions", &[]);
+    let evictions = evictions::draw(&cluster, turmoil, swarm, is_ruled_out, &mut stream);
+    let mut faults = match (lasting, founding.or(evictions)) {
         (Some(fault), _) => lasting::schedule(fault, sizes.nodes, &mut last),
         (None, Some(faults)) => faults,
         (None, None) => {
@@ -66,13 +70,6 @@ pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S>
             faults.extend(faults::reads(&cluster, turmoil, swarm, is_ruled_out, &mut stream));
             let mut stream = Stream::new(seed, "comers", &[]);
             faults.extend(churn::faults(&cluster, turmoil, swarm, is_ruled_out, &mut stream));
-            faults.extend(churn::second_eviction(
-                &cluster,
-                turmoil,
-                swarm,
-                is_ruled_out,
-                &mut stream,
-            ));
             let mut stream = Stream::new(seed, "addresses", &[]);
             let nodes = cluster.nodes;
             faults.extend(faults::readdress(nodes, turmoil, swarm, is_ruled_out, &mut stream));
