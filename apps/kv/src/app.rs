@@ -1,8 +1,8 @@
-//! The key-value store as an app: what an author writes, and nothing more.
+//! The key-value store as an app. This file contains only the code that an app author writes.
 //!
-//! Commands about one key are routed by that key. Those about a whole partition (listing, counting
-//! and clearing keys) are routed by a position inside it, and their replies are put together from
-//! the replicas' by [`App::reconcile`].
+//! Single-key commands are routed by their key. Commands on a whole partition (list, count and
+//! clear) are routed by a position inside the partition, and [`App::reconcile`] merges the
+//! replicas' replies.
 
 use std::num::NonZeroU8;
 use std::ops::{Bound, ControlFlow};
@@ -20,7 +20,7 @@ use smallvec::SmallVec;
 use crate::namespace::{self, Namespace, Namespaces};
 use crate::page;
 
-/// Most keys that one [`Action::Clear`] deletes.
+/// The maximum number of keys that one [`Action::Clear`] deletes.
 pub(crate) const CLEAR_KEYS_MAX: usize = 1_000;
 
 /// A record key; most keys are short, and so need no allocation.
@@ -32,27 +32,27 @@ pub struct Kv {
     namespaces: Arc<Namespaces>,
 }
 
-/// Something asked of the store.
+/// A command to the store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Command {
-    /// In which namespace.
+    /// The target namespace.
     pub namespace: Namespace,
-    /// On how many replicas, where that differs from the namespace's settings.
+    /// Overrides the namespace's replica count and quorum.
     pub quorum: Quorum,
-    /// What.
+    /// The operation.
     pub action: Action,
 }
 
-/// Replicas and quorum of one command, where they differ from the namespace's settings.
+/// Per-command overrides of the namespace's replica count and quorum.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Quorum {
-    /// How many replicas.
+    /// The number of replicas.
     pub n: Option<NonZeroU8>,
-    /// How many of them must answer.
+    /// The number of replicas that must respond.
     pub q: Option<NonZeroU8>,
 }
 
-/// What is asked of the store.
+/// An operation on the store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Action {
     /// Reads a value.
@@ -66,7 +66,7 @@ pub enum Action {
         key: Bytes,
         /// The value.
         value: Bytes,
-        /// When it expires, if it does.
+        /// The expiry time, if any.
         expires: Option<Expiry>,
     },
     /// Deletes a value.
@@ -82,7 +82,7 @@ pub enum Action {
         version: Version,
         /// The value that was read.
         value: Bytes,
-        /// When it expires, if it does.
+        /// The new expiry time, if any.
         expires: Option<Expiry>,
     },
     /// Lists keys of a partition, in the order of their [`page::slot`].
@@ -91,7 +91,7 @@ pub enum Action {
         at: u64,
         /// The lowest slot to list.
         from: u64,
-        /// About how many keys.
+        /// The approximate number of keys to return.
         limit: u32,
     },
     /// Counts the keys of a partition.
@@ -107,7 +107,7 @@ pub enum Action {
 }
 
 impl Action {
-    /// How many bytes of a value it carries.
+    /// The size in bytes of the value in this action.
     #[must_use]
     pub fn value_bytes(&self) -> usize {
         match self {
@@ -125,7 +125,7 @@ impl Action {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Expiry(pub u64);
 
-/// What the store answers.
+/// A reply from the store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reply {
     /// To [`Action::Get`].
@@ -134,13 +134,13 @@ pub enum Reply {
     Done {
         /// The version that was written.
         version: Version,
-        /// Whether there was a value before; for deletes only, false for others.
+        /// Whether the key had a value. Only deletes set this; it is false for other writes.
         existed: bool,
     },
     /// To [`Action::Keys`].
     Keys(page::Page),
-    /// To [`Action::Count`]: how many there are; to [`Action::Clear`]: how many were deleted, and
-    /// more may be left when it is not zero.
+    /// To [`Action::Count`]: the number of keys. To [`Action::Clear`]: the number of keys deleted;
+    /// if it is not zero, more keys may remain.
     Count(u64),
 }
 
@@ -151,7 +151,7 @@ pub struct Found {
     pub value: Bytes,
     /// Its version.
     pub version: Version,
-    /// When it expires, if it does.
+    /// The expiry time, if any.
     pub expires: Option<Expiry>,
 }
 
@@ -162,7 +162,7 @@ impl Kv {
         Self { namespaces: Arc::new(namespaces) }
     }
 
-    /// The namespaces there are.
+    /// The configured namespaces.
     #[must_use]
     pub fn namespaces(&self) -> &Namespaces {
         &self.namespaces
@@ -170,7 +170,7 @@ impl Kv {
 }
 
 impl Action {
-    /// Whether it writes.
+    /// Whether this is a write.
     #[must_use]
     pub fn writes(&self) -> bool {
         match self {
@@ -283,7 +283,7 @@ fn keys(records: &Records<'_>, namespace: &Namespace, from: u64, limit: u32) -> 
 fn clear(records: &mut Records<'_>, namespace: &Namespace) -> u64 {
     let prefix = record_key(namespace, b"");
     let mut found = Vec::new();
-    // In this order, what was deleted before need not be passed by again.
+    // A scan in slot order does not have to revisit keys that are already deleted.
     records.scan_slot_keys(&prefix, 0, |key| {
         found.push(RecordKey::from_slice(key));
         if found.len() == CLEAR_KEYS_MAX {
@@ -291,7 +291,7 @@ fn clear(records: &mut Records<'_>, namespace: &Namespace) -> u64 {
         }
         ControlFlow::Continue(())
     });
-    // What a command writes is kept in the order of keys, and fastest gathered so.
+    // A command's writes are stored in key order, so adding them in that order is fastest.
     found.sort_unstable();
     for key in &found {
         records.delete(key);
@@ -312,8 +312,8 @@ fn count(records: &Records<'_>, namespace: &Namespace) -> u64 {
     count
 }
 
-/// The record key of a client's key: the namespace's name with its length in front, then the key.
-/// The default namespace has no name, so that it costs one byte.
+/// The record key for a client's key: the length-prefixed namespace name, then the key. The default
+/// namespace has an empty name, so it costs one byte.
 fn record_key(namespace: &Namespace, key: &[u8]) -> RecordKey {
     let name = namespace.stored_name();
     let mut whole = RecordKey::with_capacity(1 + name.len() + key.len());
@@ -323,7 +323,8 @@ fn record_key(namespace: &Namespace, key: &[u8]) -> RecordKey {
     whole
 }
 
-/// The namespace's name and the client's key in a record key of this app; `None` when it is none.
+/// Splits a record key into the namespace name and the client's key; `None` if it is not a valid
+/// record key of this app.
 #[must_use]
 pub fn split_record_key(record_key: &[u8]) -> Option<(&str, &[u8])> {
     let (length, rest) = record_key.split_first()?;

@@ -30,10 +30,10 @@ use crate::long_key;
 use crate::namespace::{Namespace, Settings};
 use crate::ttl::{PAST, Ttl};
 
-/// The longest time-out; longer ones mean this.
+/// The maximum timeout; longer timeouts are clamped to it.
 const TIMEOUT_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Commands under way at once on behalf of one call about many keys or partitions.
+/// The maximum number of commands in flight for one call that spans many keys or partitions.
 const PARALLEL_MAX: usize = 64;
 
 /// A client of one namespace; cheap to clone and to change.
@@ -42,18 +42,18 @@ pub struct KvClient {
     handle: Handle<Kv>,
     namespace: Namespace,
     quorum: Quorum,
-    /// `None`: what the node's configuration says.
+    /// `None` uses the node's configured timeout.
     timeout: Option<Duration>,
 }
 
-/// A value was written, or deleted.
+/// The result of a write or delete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Written {
     /// The version that was written.
     pub version: Version,
-    /// Whether there was a value before; known of deletes only, false for others.
+    /// Whether the key had a value. Only deletes set this; it is false for other writes.
     pub existed: bool,
-    /// When the value expires, if it does.
+    /// The value's expiry time, if any.
     pub expires: Option<Expiry>,
 }
 
@@ -61,7 +61,7 @@ pub struct Written {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("there is no namespace {name:?}")]
 pub struct UnknownNamespace {
-    /// The name that was asked for.
+    /// The requested name.
     pub name: String,
 }
 
@@ -72,10 +72,10 @@ impl KvClient {
         Self { handle, namespace: Namespace::default(), quorum: Quorum::default(), timeout: None }
     }
 
-    /// The same for another namespace.
+    /// Switches the client to another namespace.
     ///
     /// # Errors
-    /// [`UnknownNamespace`] when there is none of this name.
+    /// [`UnknownNamespace`] if no namespace has this name.
     pub fn namespace(self, name: &str) -> Result<Self, UnknownNamespace> {
         match self.handle.app().namespaces().find(name) {
             Some(namespace) => Ok(Self { namespace, ..self }),
@@ -83,20 +83,20 @@ impl KvClient {
         }
     }
 
-    /// The same with records on `n` nodes, where that differs from the namespace's settings.
+    /// Overrides the namespace's replica count: records are stored on `n` nodes.
     #[must_use]
     pub fn replicas(self, n: Option<NonZeroU8>) -> Self {
         Self { quorum: Quorum { n, ..self.quorum }, ..self }
     }
 
-    /// The same with `q` nodes that must answer, where that differs from the namespace's settings.
+    /// Overrides the namespace's quorum: `q` nodes must respond.
     #[must_use]
     pub fn quorum(self, q: Option<NonZeroU8>) -> Self {
         Self { quorum: Quorum { q, ..self.quorum }, ..self }
     }
 
-    /// The same with another time-out, for each call as a whole. Without one a call takes as long as
-    /// [`Handle::timeout_for`] says of the values that it writes.
+    /// Sets the timeout for each call as a whole. The default is what [`Handle::timeout_for`]
+    /// returns for the values that the call writes.
     #[must_use]
     pub fn timeout(self, timeout: Duration) -> Self {
         Self { timeout: Some(timeout), ..self }
@@ -108,7 +108,8 @@ impl KvClient {
         self.handle.app().namespaces().settings(&self.namespace)
     }
 
-    /// On how many nodes a record can be at most, as the ring is; `None` while there is no ring.
+    /// The maximum number of replicas per record in the current ring; `None` while there is no
+    /// ring.
     pub(crate) fn replicas_max(&self) -> Option<NonZeroU8> {
         self.handle.view().ring.as_ref().and_then(|ring| NonZeroU8::new(ring.replicas()))
     }
@@ -116,7 +117,7 @@ impl KvClient {
     /// Reads a value.
     ///
     /// # Errors
-    /// [`Failure`] when too few replicas answered, as do all methods below.
+    /// [`Failure`] if too few replicas responded. The same applies to all methods below.
     pub async fn get(&self, key: impl Into<Bytes>) -> Result<Option<Found>, Failure> {
         self.get_by(key.into(), self.deadline()).await
     }
@@ -139,21 +140,21 @@ impl KvClient {
         written(self.ask(action, self.deadline()).await?, None)
     }
 
-    /// Changes when a value expires; false when there is none.
+    /// Changes a value's expiry time. Returns false if the key has no value.
     ///
-    /// It is read first, and left as it is when it was written again in between.
+    /// The value is read first. It is left unchanged if it is overwritten between the two steps.
     pub async fn expire(&self, key: impl Into<Bytes>, ttl: Ttl) -> Result<bool, Failure> {
         let expires = self.expiry(ttl);
         Ok(self.touch(key.into(), |_| Some(expires)).await?.is_some())
     }
 
-    /// Lets a value live for ever; false when there is none or it did so already.
+    /// Removes a value's expiry time. Returns false if the key has no value or no expiry time.
     pub async fn persist(&self, key: impl Into<Bytes>) -> Result<bool, Failure> {
         let forever = |found: &Found| found.expires.map(|_| None);
         Ok(self.touch(key.into(), forever).await?.is_some())
     }
 
-    /// Reads a value and makes it expire at once, unless it was written again in between.
+    /// Reads a value and expires it immediately, unless it is overwritten between the two steps.
     pub async fn take(&self, key: impl Into<Bytes>) -> Result<Option<Found>, Failure> {
         self.touch(key.into(), |_| Some(Some(PAST))).await
     }
@@ -165,7 +166,7 @@ impl KvClient {
         stream::iter(gets).buffered(PARALLEL_MAX).try_collect().await
     }
 
-    /// Writes many values, not as one: on an error some of them may have been written.
+    /// Writes many values, not atomically: after an error, some of them may have been written.
     pub async fn put_many(
         &self,
         pairs: Vec<(Bytes, Bytes)>,
@@ -177,9 +178,10 @@ impl KvClient {
         stream::iter(puts).buffered(PARALLEL_MAX).try_collect().await
     }
 
-    /// Lists about `limit` keys from `from` on; keys that come or go meanwhile may be among them.
+    /// Lists about `limit` keys, starting at `from`. Keys added or deleted concurrently may or may
+    /// not be listed.
     ///
-    /// A page may be short or empty although there is a next one.
+    /// A page may be short or empty even if it is not the last.
     pub async fn keys(&self, from: Cursor, limit: u32) -> Result<Listed, Failure> {
         let deadline = self.deadline();
         let mut listing = Listing::new(self.partitions()?, from, limit);
@@ -193,14 +195,14 @@ impl KvClient {
         Ok(listing.finish())
     }
 
-    /// Counts the keys of the namespace, by looking at every one.
+    /// Counts the keys of the namespace by scanning all of them.
     pub async fn count(&self) -> Result<u64, Failure> {
         let deadline = self.deadline();
         let count = |at| async move { count(self.ask(Action::Count { at }, deadline).await?) };
         self.in_each_partition(count).await
     }
 
-    /// Deletes the keys of the namespace; says how many there were.
+    /// Deletes all keys of the namespace and returns their number.
     pub async fn clear(&self) -> Result<u64, Failure> {
         let deadline = self.deadline();
         let clear = |at| async move {
@@ -225,7 +227,7 @@ impl KvClient {
         runs.try_fold(0, |sum, more| async move { Ok(sum + more) }).await
     }
 
-    /// Reads a value and changes its expiry to what `choose` says of it, if it says anything.
+    /// Reads a value and sets the expiry that `choose` returns for it, if any.
     async fn touch(
         &self,
         key: Bytes,
@@ -280,7 +282,7 @@ impl KvClient {
         self.deadline_for(0)
     }
 
-    /// When a call is over that writes so many bytes.
+    /// The deadline of a call that writes `bytes` bytes.
     fn deadline_for(&self, bytes: usize) -> Instant {
         Instant::now() + self.timeout_for(bytes)
     }
@@ -313,7 +315,8 @@ fn count(reply: Reply) -> Result<u64, Failure> {
     }
 }
 
-/// A reply of another kind than the command's: another version of the app has given it.
+/// The failure for a reply that does not match its command. Such a reply comes from another version
+/// of the app.
 fn unexpected(_: &Reply) -> Failure {
     Failure::BadCommand
 }

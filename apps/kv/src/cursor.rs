@@ -1,26 +1,26 @@
-//! Where a listing of a whole namespace stands, as one number.
+//! The position in a namespace listing, encoded as one number.
 //!
-//! Partitions are listed one after the other, each in the order of its slots (see
-//! [`page`](crate::page)), so a partition and a slot say all. Zero is the beginning and, to
-//! clients, also the end.
+//! Partitions are listed in sequence, each in slot order (see [`page`](crate::page)), so a
+//! partition and a slot identify a position. Zero is the start. To clients, it also marks the end.
 //!
-//! Many clients keep a cursor in a double, which is exact below 2^53 only. So a client is shown
-//! less than the whole slot: its upper 33 bits, a **group** of 32,768 slots, below the 15 bits of
-//! the partition. Numbers from 2^48 on have the partition in the upper 16 bits and the whole slot
-//! in the lower 48. No client is shown such a one; nodes of earlier releases give them.
+//! Many clients store a cursor in a double, which is exact only below 2^53. A client's cursor
+//! therefore holds the 15 bits of the partition, followed by only the upper 33 bits of the slot.
+//! These identify a **group** of 32,768 slots. Numbers of 2^48 and above have the partition in the
+//! upper 16 bits and the whole slot in the lower 48. Only nodes of earlier releases return such
+//! numbers.
 
 use peer_ring_core::id::PartitionId;
 use peer_ring_core::key::Partitions;
 
 use crate::page::SLOTS;
 
-/// Slots of one group.
+/// Slots per group.
 const GROUP_SLOTS: u64 = 1 << 15;
 
-/// Groups of one partition.
+/// Groups per partition.
 const GROUPS: u64 = SLOTS / GROUP_SLOTS;
 
-/// Where a listing goes on.
+/// The position at which a listing resumes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Cursor {
     partition: PartitionId,
@@ -31,10 +31,10 @@ impl Cursor {
     /// The beginning of the first partition.
     pub const START: Self = Self { partition: PartitionId(0), slot: 0 };
 
-    /// Behind the last partition that any cluster can have: a listing from here has no keys.
+    /// A position past the last possible partition: a listing from here is empty.
     pub const NOWHERE: Self = Self { partition: PartitionId(u16::MAX), slot: 0 };
 
-    /// Reads a number back that [`Cursor::number`] made; any number is some cursor.
+    /// Decodes a number from [`Cursor::number`]. Every number is a valid cursor.
     #[must_use]
     pub fn from_number(number: u64) -> Self {
         let (partition, slot) = if number < SLOTS {
@@ -46,8 +46,8 @@ impl Cursor {
         Self { partition: PartitionId(partition), slot }
     }
 
-    /// The partition and the group of the slot, as a number below 2^48: that of the group's first
-    /// slot. From nowhere it is [`u64::MAX`], which no client is shown.
+    /// Encodes the partition and the slot's group as a number below 2^48, which decodes to the
+    /// group's first slot. `NOWHERE` encodes as [`u64::MAX`], which is never sent to a client.
     #[must_use]
     pub fn number(self) -> u64 {
         if u32::from(self.partition.0) >= Partitions::MAX {
@@ -56,25 +56,26 @@ impl Cursor {
         u64::from(self.partition.0) * GROUPS + self.slot / GROUP_SLOTS
     }
 
-    /// The cursor that its number stands for: the first slot of its group.
+    /// The cursor as a client sees it: rounded down to the first slot of its group.
     #[must_use]
     pub fn shown(self) -> Self {
         Self { slot: self.slot - self.slot % GROUP_SLOTS, ..self }
     }
 
-    /// Which partition it is in; `None` when there is no such one.
+    /// The cursor's partition; `None` if that partition does not exist.
     #[must_use]
     pub fn partition(self, partitions: Partitions) -> Option<PartitionId> {
         (u32::from(self.partition.0) < partitions.count()).then_some(self.partition)
     }
 
-    /// The slot at which it stands.
+    /// The cursor's slot.
     #[must_use]
     pub fn slot(self) -> u64 {
         self.slot
     }
 
-    /// Where a listing goes on after a page that ended before `next`, or with its partition.
+    /// The cursor that follows a page. The page ended before slot `next`, or at the end of its
+    /// partition.
     #[must_use]
     pub fn after(self, next: Option<u64>, partitions: Partitions) -> Option<Self> {
         if let Some(slot) = next {
@@ -92,7 +93,7 @@ mod tests {
 
     use super::*;
 
-    /// Beyond this, not every whole number is a double.
+    /// Above this, a double cannot represent every integer.
     const EXACT_MAX: u64 = 1 << 53;
 
     #[test]

@@ -1,4 +1,4 @@
-//! What clients talk to: the Redis protocol and HTTP, on one node.
+//! A node's client-facing servers, or fronts: the Redis protocol and HTTP.
 //!
 //! ```no_run
 //! # async fn example(handle: peer_ring::Handle<peer_ring_kv::Kv>) -> Result<(), Box<dyn std::error::Error>> {
@@ -41,14 +41,14 @@ use crate::{http, resp};
 use listener::{Arrival, Door};
 use metrics::{Metrics, Shown};
 
-/// The fronts of a node, while they serve.
+/// The running fronts of a node.
 ///
-/// They stop with the node, or with [`Serving::stop`]; dropping this stops nothing.
+/// They stop with the node or on [`Serving::stop`]. Dropping this value does not stop them.
 pub struct Serving {
     redis: Option<SocketAddr>,
     http: Option<SocketAddr>,
     stop: watch::Sender<bool>,
-    /// The places for connections, and how many they are.
+    /// The semaphores that limit connections, each with its total number of permits.
     places: Vec<(Arc<Semaphore>, u32)>,
     metrics: Vec<Arc<Metrics>>,
     connections_max: u32,
@@ -56,33 +56,33 @@ pub struct Serving {
     grace: Duration,
 }
 
-/// Why the fronts do not serve. None of them does then.
+/// Why the fronts failed to start. After this error, no front is running.
 #[derive(Debug, Error)]
 pub enum FrontError {
-    /// An address cannot be listened on.
+    /// Listening on an address failed.
     #[error("{field}: cannot listen on {address}: {source}")]
     Listen {
-        /// The field of the configuration.
+        /// The configuration field.
         field: &'static str,
-        /// What it says.
+        /// The configured address.
         address: String,
-        /// Why not.
+        /// The cause.
         source: io::Error,
     },
-    /// A front is to serve a namespace that does not exist.
+    /// A front is configured with a namespace that does not exist.
     #[error("redis.namespace: {0}")]
     Namespace(#[from] UnknownNamespace),
-    /// A bound is impossible.
+    /// A limit is invalid.
     #[error("limits.{0}")]
     Limit(#[from] BadLimit),
 }
 
 /// Serves clients of `handle`'s node, until it stops.
 ///
-/// All addresses are bound before any client is let in.
+/// All addresses are bound before any connection is accepted.
 ///
 /// # Errors
-/// [`FrontError`] names the field of the configuration that is to blame.
+/// [`FrontError`] names the configuration field that caused the error.
 pub async fn serve(handle: Handle<Kv>, config: FrontConfig) -> Result<Serving, FrontError> {
     config.limits.check()?;
     let namespace = config.redis.as_ref().map(|redis| find(&handle, &redis.namespace));
@@ -113,7 +113,7 @@ fn find(handle: &Handle<Kv>, name: &str) -> Result<Namespace, UnknownNamespace> 
     handle.app().namespaces().find(name).ok_or_else(unknown)
 }
 
-/// A socket that listens, and where.
+/// A listening socket and its address.
 type Socket = (TcpListener, SocketAddr);
 
 async fn bind(field: &'static str, address: &str) -> Result<Socket, FrontError> {
@@ -139,19 +139,19 @@ impl Serving {
         self.http
     }
 
-    /// Lets nobody in any more, lets connections finish what they have begun for as long as the
-    /// configuration says, and closes them.
+    /// Stops accepting connections, waits up to the configured grace period for requests in flight,
+    /// then closes the connections.
     ///
-    /// To be called before the node is stopped, since that takes the threads away.
+    /// Call this before stopping the node, because the fronts run on the node's threads.
     pub async fn stop(self) {
         self.stop.send_replace(true);
         let drained = async {
             for (places, count) in &self.places {
-                // An error means that there are no places at all any more.
+                // An error means that the semaphore is closed.
                 let _ = places.acquire_many(*count).await;
             }
         };
-        // What is not finished by then ends with the node's threads.
+        // Connections that outlast the grace period end with the node's threads.
         let _ = tokio::time::timeout(self.grace, drained).await;
     }
 
@@ -207,8 +207,8 @@ impl Serving {
         self.http = Some(address);
     }
 
-    /// Lets clients in, on one of the node's threads, and hands each over to `serve`. When there are
-    /// too many, they are told `full`, but for `kept` more.
+    /// Accepts connections on one of the node's threads and passes each to `serve`. Above the
+    /// connection limit, `kept` more are accepted; the rest are rejected with the response `full`.
     fn open(
         &mut self,
         handle: &Handle<Kv>,

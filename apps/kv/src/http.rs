@@ -1,4 +1,4 @@
-//! The HTTP front: values by `curl`, and the node's own admin routes beside them.
+//! The HTTP front: key-value routes for clients such as `curl`, plus the node's admin routes.
 //!
 //! | route | what it does |
 //! |---|---|
@@ -7,21 +7,21 @@
 //! | `DELETE /v1/kv/{namespace}/{key}?n=&w=` | deletes a value |
 //! | `GET /v1/kv/{namespace}?after=&limit=` | lists keys, percent-encoded, with a cursor |
 //!
-//! Keys are any bytes, percent-encoded; a slash in a key may stand as it is. The keys `.` and `..`,
-//! which clients leave out of a path, are given as `/v1/kv/{namespace}?key=..`, and listed as `?key=..`:
-//! what is listed can be put behind `/v1/kv/{namespace}/` as it is. A key that is too long for a URL,
-//! which has 64 KiB at most, is given as it is listed in the header `peer-ring-key`, with
+//! Keys are arbitrary bytes, percent-encoded; a slash needs no encoding. Clients strip `.` and `..`
+//! from paths, so these keys are passed as `/v1/kv/{namespace}?key=..` and listed as `?key=..`. A
+//! listed key can thus be appended to `/v1/kv/{namespace}/` unchanged. A URL is limited to 64 KiB.
+//! A key that does not fit is passed, in its listed form, in the header `peer-ring-key`, with
 //! `/v1/kv/{namespace}?key_in=header`.
 //!
-//! A `GET` heeds `If-None-Match` and `If-Match`. Writes under a condition are refused with 501, and
-//! writes that a page of another site has a browser send with 403.
+//! A `GET` honours `If-None-Match` and `If-Match`. Conditional writes are rejected with 501, and
+//! cross-origin writes from a browser with 403.
 //!
-//! A time to live is a number of milliseconds, or has units: `500ms`, `30s`, `1h30m`, `7d`. What was
-//! found or written bears the headers `peer-ring-version` and, if it expires, `peer-ring-expires`.
-//! Errors are JSON and say whether the write may have happened.
+//! A time to live is a number of milliseconds, or has units: `500ms`, `30s`, `1h30m`, `7d`. The
+//! response to a successful read or write has the header `peer-ring-version` and, if the value
+//! expires, `peer-ring-expires`. Errors are JSON and report whether the write may have happened.
 //!
-//! When there are as many connections as there may be, a few more are let in for one request each that
-//! is not about keys: a node whose port is full still answers probes and operators.
+//! At the connection limit, a few extra connections are accepted. Each may make one request that
+//! does not access keys, so the node still responds to probes and operators.
 
 mod conditions;
 mod problem;
@@ -53,19 +53,19 @@ use crate::fronts::listener::Arrival;
 use crate::fronts::metrics::Metrics;
 use problem::Problem;
 
-/// The head of a request: its line and headers. A key of 64 KiB fits in, with every byte of it
-/// percent-encoded. Longer ones do as long as they are plain enough: a head is held for each connection.
+/// The maximum size of the request line and headers, which are buffered for each connection. A 64
+/// KiB key fits even if every byte is percent-encoded. Longer keys fit if they need less encoding.
 const HEAD_BYTES_MAX: usize = 200 * 1024;
 
-/// How long a connection is kept on which nothing is asked, after its first request: longer than
-/// load balancers keep theirs, the most patient of which takes ten minutes. Else one of them may send
-/// a request while this side closes.
+/// The idle timeout of a connection after its first request. It exceeds the idle timeouts of load
+/// balancers, which are at most ten minutes. Otherwise a balancer could send a request while the
+/// node closes the connection.
 const KEPT_IDLE: Duration = Duration::from_secs(11 * 60);
 
-/// Connections beyond the bound, for what is not about keys.
+/// Connections above the limit, reserved for requests that do not access keys.
 pub(crate) const KEPT_PLACES: u32 = 8;
 
-/// How long one of these may take to ask.
+/// How long a reserved connection may take to send its request head.
 const KEPT_HEAD_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The HTTP front of a node.
@@ -76,7 +76,7 @@ pub(crate) struct Front {
     grace: Duration,
 }
 
-/// The answer that a client gets who is one too many.
+/// The response to a client above the connection limit.
 pub(crate) const FULL: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\n\
     content-type: application/json\r\ncontent-length: 109\r\nconnection: close\r\n\r\n\
     {\"error\":{\"code\":\"too_many_connections\",\"message\":\"max number of clients reached\",\
@@ -111,10 +111,10 @@ impl Front {
         }
     }
 
-    /// Serves a client until one of the two goes away.
+    /// Serves a client until either side closes the connection.
     pub(crate) async fn serve(self: Arc<Self>, arrival: Arrival) {
         let (mut stop, is_extra) = (arrival.stop.clone(), arrival.is_extra);
-        // A client may be gone before it is served.
+        // The client may already have disconnected.
         let Ok((mut stream, _place)) = arrival.into_stream() else {
             return;
         };
@@ -152,7 +152,7 @@ impl Front {
         let mut connection = Box::pin(connection);
         let has_been_silent = tokio::select! {
             biased;
-            // How it ended is the client's affair.
+            // A connection error concerns only the client.
             _ = connection.as_mut() => false,
             () = is_silent => true,
             _ = stop.wait_for(|stops| *stops) => {
@@ -167,16 +167,17 @@ impl Front {
                 return;
             }
             metrics.refuse();
-            // It may be gone.
+            // The client may have disconnected.
             let _ = stream.write_all(FULL).await;
         }
         closing::close(&mut stream).await;
     }
 }
 
-/// Says that the connection ends after this answer, if the client was perhaps not heard to its end.
+/// Adds `Connection: close` if the request body may not have been read completely.
 ///
-/// It ends then in any case, and a client that does not know that sends its next request in vain.
+/// The connection closes anyway in that case. Without the header, the client's next request would
+/// be lost.
 fn last_if_unheard(mut response: Response, has_body: bool) -> Response {
     let status = response.status();
     if has_body && (status.is_client_error() || status == StatusCode::NOT_IMPLEMENTED) {

@@ -1,9 +1,8 @@
 //! The key-value store of peer-ring.
 //!
-//! [`Kv`] is the app itself, written as any author would write theirs: start with
-//! [`app`] to learn how. The feature `server` adds what clients talk to: a typed
-//! [`client`] for programs that embed a node, and the [`fronts`] for
-//! all others, which speak the Redis protocol and HTTP.
+//! [`Kv`] is the app itself, written like any other app: read [`app`] to learn how. The feature
+//! `server` adds the client interfaces: a typed [`client`] for programs that embed a node, and the
+//! Redis and HTTP [`fronts`] for all other programs.
 
 #![deny(missing_docs)]
 

@@ -1,14 +1,14 @@
-//! Listing the keys of a namespace, a bounded number at a time, over as many partitions as it takes.
+//! Lists the keys of a namespace in bounded batches that may span partitions.
 //!
-//! It decides which page of which partition comes next; whoever drives it asks for that page and
-//! hands it over. Driven by [`KvClient::keys`](crate::client::KvClient::keys) and by `SCAN`.
+//! A listing decides which page of which partition to fetch next. The caller fetches that page and
+//! passes it in. The callers are [`KvClient::keys`](crate::client::KvClient::keys) and `SCAN`.
 //!
-//! A page may end anywhere, a listing only where a cursor can be [shown](Cursor::shown): between
-//! two groups of slots. Keys of a group that did not fit are left to the next listing; a group that
-//! has more keys than a listing is listed as a whole, so that each listing gets further.
+//! A page may end at any slot, but a listing must end where a cursor can be [shown](Cursor::shown):
+//! between two groups of slots. A group that does not fit is left to the next listing. A group with
+//! more keys than the limit is listed whole, so every listing makes progress.
 //!
-//! A [long key](crate::long_key) stands in a page under a shorter one: what it is called is read with its
-//! value, one after the other.
+//! A [long key](crate::long_key) appears in a page in its shortened form. The listing reads the
+//! values of such keys, one at a time, to recover the full keys.
 
 use bytes::Bytes;
 use peer_ring_core::key::Partitions;
@@ -18,13 +18,13 @@ use crate::cursor::Cursor;
 use crate::long_key::{name, stands_for_longer};
 use crate::page::{Page, slot};
 
-/// Partitions looked into in one listing at most, so that empty ones do not take for ever.
+/// The maximum number of partitions that one listing visits. Bounds the time spent on empty ones.
 const PARTITIONS_MAX: u32 = 1_024;
 
 /// Bytes of keys after which a listing ends.
 const BYTES_MAX: usize = 1024 * 1024;
 
-/// A listing under way.
+/// A listing in progress.
 #[derive(Clone, Debug)]
 pub struct Listing {
     partitions: Partitions,
@@ -32,23 +32,23 @@ pub struct Listing {
     cursor: Option<Cursor>,
     limit: usize,
     keys: Vec<Bytes>,
-    /// Under what long keys are kept whose names are still to be read.
+    /// The stored forms of long keys whose full keys have not been read yet.
     unnamed: Vec<Bytes>,
     bytes: usize,
     looked_into: u32,
 }
 
-/// Some keys, in no order that means anything.
+/// A batch of keys, in no meaningful order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Listed {
     /// The keys.
     pub keys: Vec<Bytes>,
-    /// Where to go on; `None` at the end.
+    /// The cursor to resume from; `None` at the end.
     pub next: Option<Cursor>,
 }
 
 impl Listing {
-    /// A listing of about `limit` keys from `cursor` on.
+    /// A listing of about `limit` keys, starting at `cursor`.
     #[must_use]
     pub fn new(partitions: Partitions, cursor: Cursor, limit: u32) -> Self {
         let start = cursor;
@@ -58,7 +58,8 @@ impl Listing {
         Self { partitions, start, cursor, limit, keys, unnamed, bytes: 0, looked_into: 0 }
     }
 
-    /// What to ask for next, as it is kept; `None` when it is done. [`Listing::answer`] takes the reply.
+    /// The next action to send, with its key in stored form; `None` when the listing is done. Pass
+    /// the reply to [`Listing::answer`].
     #[must_use]
     pub fn next(&self) -> Option<Action> {
         if let Some(key) = self.unnamed.last() {
@@ -77,15 +78,15 @@ impl Listing {
         Some(Action::Keys { at, from: cursor.slot(), limit })
     }
 
-    /// Takes the reply to what was asked for. How many bytes of keys it has brought; `None` when it is
-    /// the reply to something else.
+    /// Handles the reply to the last action. Returns the number of key bytes added, or `None` if
+    /// the reply is of the wrong kind.
     pub fn answer(&mut self, reply: Reply) -> Option<usize> {
         let before = self.bytes;
         match reply {
             Reply::Keys(page) => self.take(page),
             Reply::Value(found) => {
                 let kept = self.unnamed.pop()?;
-                // Who has gone meanwhile is not listed.
+                // A key that has disappeared in the meantime is not listed.
                 if let Some(key) = found.and_then(|found| name(&kept, found.value)) {
                     self.bytes += key.len();
                     self.keys.push(key);
@@ -96,7 +97,7 @@ impl Listing {
         Some(self.bytes - before)
     }
 
-    /// Takes the page that was asked for.
+    /// Adds the requested page.
     pub fn take(&mut self, mut page: Page) {
         self.looked_into += 1;
         let Some(from) = self.cursor else {
@@ -117,13 +118,13 @@ impl Listing {
         self.unnamed = unnamed;
     }
 
-    /// Whether the next listing begins further on than this one, and this one lacks nothing before that.
+    /// Whether the cursor has advanced, and all keys before it have been collected.
     #[must_use]
     pub fn has_moved(&self) -> bool {
         self.unnamed.is_empty() && self.cursor.is_none_or(|cursor| cursor.shown() > self.start)
     }
 
-    /// The keys so far, and where to go on.
+    /// The keys collected so far, and the cursor to resume from.
     #[must_use]
     pub fn finish(self) -> Listed {
         Listed { keys: self.keys, next: self.cursor.map(Cursor::shown) }
@@ -137,7 +138,7 @@ mod tests {
     use super::*;
     use crate::page::{Lowest, SLOTS};
 
-    /// Behind the slots of all keys of these tests.
+    /// Higher than the slot of any key in these tests.
     const BEHIND: u64 = SLOTS - (1 << 40);
 
     fn page(keys: &[&'static str], next: Option<u64>) -> Page {
@@ -186,7 +187,7 @@ mod tests {
         assert_eq!(listing.finish(), Listed::default());
     }
 
-    /// Keys of which at least two share what a client is shown of their slots.
+    /// Keys of which at least two are in the same group of slots.
     fn alike() -> Vec<Bytes> {
         let mut groups = BTreeMap::<u64, Vec<Bytes>>::new();
         for index in 0_u32.. {

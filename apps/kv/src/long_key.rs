@@ -1,9 +1,9 @@
-//! Keys longer than 64 KiB, which is the most that a node of any release takes from its peers.
+//! Keys longer than 64 KiB, the largest key size that nodes of every release accept from peers.
 //!
-//! Such a key is kept under its first 64 KiB and a hash of the rest, and the rest stands before its
-//! value. So it moves between nodes as any record does, no node has to know of it, and no message is
-//! longer than before. Where clients come in it is taken apart, and it is put together again where they
-//! are answered. No other key is as long as what it is kept under, so the two cannot be confused.
+//! The stored key is the first 64 KiB plus a hash of the rest. The rest is prepended to the value.
+//! The record thus moves between nodes like any other: nodes need no special support, and messages
+//! are no longer than before. The key is split when a client's request arrives, and reassembled for
+//! the reply. The stored key is longer than any ordinary key, so the two cannot be confused.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use peer_ring_core::failure::Failure;
@@ -11,27 +11,27 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use crate::app::{Action, Found, Reply};
 
-/// The longest key that is kept as it is.
+/// The longest key that is stored unchanged.
 pub const PLAIN_BYTES_MAX: usize = 64 * 1024;
 
-/// How long a key is in a partition's table at most.
+/// The maximum length of a key in a partition's table.
 pub const KEPT_BYTES_MAX: usize = PLAIN_BYTES_MAX + size_of::<u128>();
 
-/// What stands before the rest of a key: its length.
+/// The size of the length prefix before the rest of a key.
 const LENGTH_BYTES: usize = size_of::<u32>();
 
-/// How many bytes a key so long adds to its value at most.
+/// The maximum number of bytes that a key of `key_bytes` bytes adds to its value.
 #[must_use]
 pub fn extra_bytes(key_bytes: usize) -> usize {
     key_bytes.checked_sub(PLAIN_BYTES_MAX).map_or(0, |rest| rest + LENGTH_BYTES)
 }
 
-/// Whether a key, as it is kept, stands for a longer one.
+/// Whether a stored key is the shortened form of a long key.
 pub(crate) fn stands_for_longer(kept: &[u8]) -> bool {
     kept.len() == KEPT_BYTES_MAX
 }
 
-/// Whether a client's key is kept in another way than it is.
+/// Whether the action's key is too long to store unchanged.
 #[inline]
 pub(crate) fn is_long(action: &Action) -> bool {
     match action {
@@ -43,7 +43,7 @@ pub(crate) fn is_long(action: &Action) -> bool {
     }
 }
 
-/// What is asked of the store where a client asks for this, about a long key.
+/// Converts a client's action on a long key to the stored form.
 #[must_use]
 pub(crate) fn kept(action: Action) -> Action {
     match action {
@@ -60,10 +60,10 @@ pub(crate) fn kept(action: Action) -> Action {
     }
 }
 
-/// What a client is answered about a long key, where the store answers this.
+/// Converts the store's reply for a long key to the reply for the client.
 ///
 /// # Errors
-/// [`Failure::BadCommand`] when the record is not one of a long key.
+/// [`Failure::BadCommand`] if the record is not a long-key record.
 pub(crate) fn opened(reply: Reply) -> Result<Reply, Failure> {
     match reply {
         Reply::Value(Some(found)) => {
@@ -74,7 +74,8 @@ pub(crate) fn opened(reply: Reply) -> Result<Reply, Failure> {
     }
 }
 
-/// The client's key that is kept under `kept` with this value; `None` when it is none.
+/// Rebuilds the client's key from the stored key `kept` and its value; `None` if they are not a
+/// long-key record.
 pub(crate) fn name(kept: &[u8], value: Bytes) -> Option<Bytes> {
     let (rest, _) = split(value)?;
     Some([kept.get(..PLAIN_BYTES_MAX)?, &rest].concat().into())
@@ -94,7 +95,7 @@ fn kept_value(key: &[u8], value: &[u8]) -> Bytes {
     kept.freeze()
 }
 
-/// The rest of the key, and the value behind it.
+/// Splits a stored value into the rest of the key and the client's value.
 fn split(mut kept: Bytes) -> Option<(Bytes, Bytes)> {
     let length = kept.try_get_u32().ok()? as usize;
     (length <= kept.len()).then(|| (kept.split_to(length), kept))

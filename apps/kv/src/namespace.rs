@@ -7,7 +7,7 @@ use std::time::Duration;
 use peer_ring_core::id::{BadName, check_name};
 use serde::{Deserialize, Serialize};
 
-/// The namespace that is always there, and that clients use who name none.
+/// The namespace that always exists. It is used when a client names none.
 pub const DEFAULT: &str = "default";
 
 /// The name of a namespace.
@@ -18,7 +18,7 @@ impl Namespace {
     /// The namespace with this name.
     ///
     /// # Errors
-    /// [`BadName`] when it cannot be one.
+    /// [`BadName`] if the name is invalid.
     pub fn new(name: &str) -> Result<Self, BadName> {
         check_name(name)?;
         Ok(Self(if name == DEFAULT { String::new() } else { name.to_owned() }))
@@ -30,23 +30,23 @@ impl Namespace {
         if self.0.is_empty() { DEFAULT } else { &self.0 }
     }
 
-    /// Its name as it stands in record keys: empty for the default one.
+    /// The name as stored in record keys: empty for the default namespace.
     pub(crate) fn stored_name(&self) -> &str {
         &self.0
     }
 }
 
-/// How a namespace's records are kept.
+/// The replication and expiry settings of a namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Settings {
-    /// On how many nodes.
+    /// The number of replicas.
     pub n: NonZeroU8,
-    /// How many must answer a read; a majority of `n` when not given.
+    /// The number of replicas that must respond to a read. Defaults to a majority of `n`.
     pub r: Option<NonZeroU8>,
-    /// How many must acknowledge a write; a majority of `n` when not given.
+    /// The number of replicas that must acknowledge a write. Defaults to a majority of `n`.
     pub w: Option<NonZeroU8>,
-    /// For how long, in milliseconds, when the writer does not say; for ever when not given.
+    /// The time to live in milliseconds for writes that specify none. Defaults to no expiry.
     pub ttl_ms: Option<u64>,
 }
 
@@ -58,7 +58,7 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// For how long records live when their writer does not say.
+    /// The time to live for writes that specify none.
     #[must_use]
     pub fn ttl(&self) -> Option<Duration> {
         self.ttl_ms.map(Duration::from_millis)
@@ -73,7 +73,8 @@ pub struct Namespaces {
 }
 
 impl Namespaces {
-    /// These namespaces; the default one has the default settings unless it is among them.
+    /// The namespaces in `named`. The default namespace is added, with default settings, if
+    /// missing.
     #[must_use]
     pub fn new(named: BTreeMap<Namespace, Settings>) -> Self {
         let fallback = named.get(&Namespace::default()).copied().unwrap_or_default();
@@ -92,20 +93,20 @@ impl Namespaces {
         Namespace::new(name).ok().filter(|namespace| self.contains(namespace))
     }
 
-    /// How a namespace's records are kept.
+    /// The settings of a namespace.
     #[must_use]
     pub fn settings(&self, namespace: &Namespace) -> &Settings {
         self.named.get(namespace).unwrap_or(&self.fallback)
     }
 
-    /// On how many replicas the records of any of them lie.
+    /// The replica counts that the namespaces use.
     #[must_use]
     pub fn replica_counts(&self) -> Vec<u8> {
         let all = self.named.values().chain([&self.fallback]);
         all.map(|settings| settings.n.get()).collect()
     }
 
-    /// The names there are, the default one first.
+    /// All namespace names, with the default first.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         let named = self.named.keys().map(Namespace::name);
         std::iter::once(DEFAULT).chain(named.filter(|name| *name != DEFAULT))

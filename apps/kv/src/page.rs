@@ -1,9 +1,9 @@
 //! Listing a partition's keys page by page, with a cursor that fits in one number.
 //!
-//! Keys are listed in the order of their [**slot**](slot), 48 bits of a hash. A page ends between two
-//! slots, so that the next one starts at a number and not at a key; keys that share a slot are
-//! always on one page. A cursor says all that is to be known, and nothing is kept between pages:
-//! keys that stay are listed, keys that come or go meanwhile may be.
+//! Keys are listed in the order of their [**slot**](slot), 48 bits of a hash. A page ends between
+//! two slots, so the next page starts at a number instead of a key. Keys that share a slot are
+//! always on one page. The cursor is the only state between pages. Keys that exist throughout are
+//! listed; keys added or deleted concurrently may or may not be.
 
 use std::collections::BTreeMap;
 
@@ -24,10 +24,10 @@ pub struct Page {
 }
 
 impl Page {
-    /// Puts two replicas' pages from the same slot together.
+    /// Merges two replicas' pages that start at the same slot.
     #[must_use]
     pub fn union(self, other: Self, limit: u32) -> Self {
-        // Beyond the earlier of the two ends, one of them has not looked.
+        // Only one replica has scanned past the earlier of the two ends.
         let end = self.next.into_iter().chain(other.next).min();
         let mut lowest = Lowest::new(0, limit);
         let both = self.keys.iter().chain(&other.keys);
@@ -78,7 +78,7 @@ impl Lowest {
         }
     }
 
-    /// Whether it has left out a key, and so would leave out all of higher slots.
+    /// Whether a key has been left out. All keys with higher slots would then be left out too.
     pub(crate) fn is_full(&self) -> bool {
         self.cut.is_some()
     }

@@ -6,17 +6,17 @@
 //!     └───bytes────── Writer ◀──────replies─────── Session ◀──────────────answers───────────────┘
 //! ```
 //!
-//! Each connection is one task on one of the node's threads (`connection.rs`). In a turn it reads
-//! what the socket has, begins every request in it, hands all their commands over together, and
-//! writes all replies that are known with one call. What a request means is decided in
-//! `parse.rs`; requests of several commands are `gather.rs` (many keys), `chain.rs` (a read,
-//! then a write) and `sweep.rs` (every partition). The codec, [`request`] and [`reply`], serves
-//! other fronts as well.
+//! Each connection is one task on one of the node's threads (`connection.rs`). In each turn, the
+//! task reads the available bytes, starts every request in them, submits the commands as a batch,
+//! and writes all ready replies with one call. `parse.rs` interprets requests. Requests that need
+//! several commands are in `gather.rs` (many keys), `chain.rs` (a read, then a write) and
+//! `sweep.rs` (every partition). Other fronts can reuse the codec, [`request`] and [`reply`].
 //!
-//! **What is different from Redis.** A command is answered after a quorum of replicas, or with an
-//! error that says whether it may have happened. Commands about several keys are several commands:
-//! no transaction, and what is asked between `MULTI` and `EXEC` is refused. Commands that decide by
-//! what a key holds (`SET NX`, `INCR`) are refused: last write wins here.
+//! **Differences from Redis.** A command returns after a quorum of replicas has responded, or with
+//! an error that reports whether it may have happened. A multi-key command runs as separate
+//! commands. There are no transactions: commands between `MULTI` and `EXEC` are rejected. Commands
+//! that depend on a key's current value (`SET NX`, `INCR`) are rejected, because the store is
+//! last-write-wins.
 
 mod catalogue;
 mod chain;
@@ -72,7 +72,7 @@ use errors::Errors;
 use events::Events;
 use pace::Pace;
 
-/// What all connections of the Redis front share.
+/// The state that all connections of the Redis front share.
 pub(crate) struct Front {
     namespace: Namespace,
     settings: Settings,
@@ -90,7 +90,7 @@ pub(crate) struct Front {
     events: Events,
 }
 
-/// The bytes that a client gets who is one too many.
+/// The response to a client above the connection limit.
 pub(crate) const FULL: &[u8] = b"-ERR max number of clients reached\r\n";
 
 /// Counters for this front.
@@ -126,12 +126,12 @@ impl Front {
         }
     }
 
-    /// Watches whether the process sleeps, for as long as this front serves.
+    /// Watches for suspensions of the process while this front is running.
     pub(crate) fn watch(&self) {
         self.awake.watch();
     }
 
-    /// Serves a client until one of the two goes away.
+    /// Serves a client until either side closes the connection.
     pub(crate) async fn serve(self: Arc<Self>, handle: Handle<Kv>, arrival: Arrival) {
         connection::run(self, handle, arrival).await;
     }

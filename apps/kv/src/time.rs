@@ -1,8 +1,9 @@
-//! A time as people write it: `60s`, `1m 30s`, `1.5h`. Configurations and requests are read alike.
+//! Human-readable durations: `60s`, `1m 30s`, `1.5h`. Configuration and requests use the same
+//! syntax.
 
 use std::time::Duration;
 
-/// Reads a time in whole milliseconds, which is a number of them or has a unit.
+/// Parses a duration into whole milliseconds. A number without a unit means milliseconds.
 #[must_use]
 pub fn millis(text: &str) -> Option<u64> {
     let text = text.trim();
@@ -13,7 +14,7 @@ pub fn millis(text: &str) -> Option<u64> {
     })
 }
 
-/// Reads a time, which has a unit.
+/// Parses a duration. The unit is required.
 #[must_use]
 pub fn parse(text: &str) -> Option<Duration> {
     humantime::parse_duration(text).ok().or_else(|| fraction(text))

@@ -1,4 +1,5 @@
-//! How long a value lives, as its writer says it: turned into an instant once, at the door.
+//! The time to live that a writer specifies. It is converted to an instant once, when the request
+//! arrives.
 
 use std::time::Duration;
 
@@ -7,25 +8,25 @@ use peer_ring_core::actor::Wall;
 use crate::app::Expiry;
 use crate::namespace::Settings;
 
-/// An instant that is long past: what expires then is gone at once.
+/// An instant in the distant past: a value with this expiry expires immediately.
 pub const PAST: Expiry = Expiry(1);
 
-/// How long a value lives.
+/// A value's time to live.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Ttl {
-    /// As long as its namespace says.
+    /// The namespace's default.
     #[default]
     Namespace,
-    /// For ever.
+    /// No expiry.
     Never,
-    /// So long from now.
+    /// This duration from now.
     For(Duration),
     /// Until this instant.
     Until(Expiry),
 }
 
 impl Ttl {
-    /// When a value written at `now` expires, if it does.
+    /// The expiry time, if any, of a value written at `now`.
     #[must_use]
     pub fn expiry(self, settings: &Settings, now: Wall) -> Option<Expiry> {
         let after = |ttl| Expiry(now.after(ttl).0);
@@ -33,7 +34,7 @@ impl Ttl {
             Self::Namespace => settings.ttl().map(after),
             Self::Never => None,
             Self::For(ttl) => Some(after(ttl)),
-            // Zero would be for ever in a record.
+            // In a record, zero means no expiry.
             Self::Until(at) => Some(at.max(PAST)),
         }
     }

@@ -1,4 +1,4 @@
-//! The typed client, as a program uses it that embeds a node.
+//! The typed client, as used by a program that embeds a node.
 
 #![allow(clippy::unwrap_used)]
 
@@ -103,7 +103,7 @@ async fn a_client_says_how_many_must_answer_and_how_long_it_waits() {
     let failure = strict.put("k", "v", Ttl::Never).await.unwrap_err();
     assert!(matches!(failure, Failure::QuorumNotMet { wanted: 2, .. }), "{failure}");
     let hasty = client.clone().timeout(Duration::ZERO);
-    // With its replica at hand a node may answer in no time at all.
+    // A node with a local replica may respond immediately.
     assert!(matches!(hasty.get("k").await, Ok(None) | Err(Failure::TimedOut { .. })));
     let unknown = client.namespace("nowhere").err().unwrap();
     assert_eq!(unknown.to_string(), "there is no namespace \"nowhere\"");

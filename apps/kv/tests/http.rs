@@ -232,7 +232,7 @@ fn one_client_too_many_is_told_so_and_probes_are_answered() {
         let told = get(world.http[0], path);
         assert_eq!((told.status, told.header("connection")), (200, Some("close")), "{path}");
     }
-    // Who has more and says nothing is told as well, at once or soon.
+    // Further connections that send nothing also get the error, immediately or after a short wait.
     let idle: Vec<_> = (0..20).map(|_| TcpStream::connect(world.http[0]).unwrap()).collect();
     for mut stream in idle {
         stream.set_read_timeout(Some(Duration::from_secs(10))).unwrap();

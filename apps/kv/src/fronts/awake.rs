@@ -1,28 +1,29 @@
-//! Whether the process has slept: it was stopped by a signal, or its machine was.
+//! Detects that the process was suspended, by a signal or together with its machine.
 //!
-//! What clients sent meanwhile waits in their connections, and nobody knows since when. Whoever has hung up
-//! by then has given up and may have asked another node since: to do it now would undo that.
+//! Requests sent during a suspension wait in the sockets, and their age is unknown. A client that
+//! has disconnected by then has given up and may have sent newer requests to another node. Running
+//! its old requests would undo the newer ones.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-/// How often the process notes that it is awake, and after what silence it has slept.
+/// The heartbeat interval, and the gap between heartbeats that counts as a suspension.
 const BEAT_EVERY: Duration = Duration::from_millis(100);
 const SLEPT_MIN: Duration = Duration::from_millis(500);
-/// For how long after that connections may hold what was sent meanwhile.
+/// How long after a suspension the sockets may still hold requests sent during it.
 const WAKING: Duration = Duration::from_secs(2);
 
-/// When the process was last seen awake, and when it last woke up.
+/// The times at which the process last ran and last resumed.
 pub(crate) struct Awake {
     start: Instant,
-    /// In milliseconds since the start, as the other.
+    /// Both times are in milliseconds since the start.
     beat: AtomicU64,
     woke: AtomicU64,
 }
 
 impl Awake {
-    /// Watches the process for as long as this is used.
+    /// Runs the heartbeat until this value is dropped.
     pub fn watch(self: &Arc<Self>) {
         let watched = Arc::downgrade(self);
         tokio::spawn(async move {
@@ -34,7 +35,7 @@ impl Awake {
         });
     }
 
-    /// Whether it has slept until a moment ago.
+    /// Whether the process has just resumed from a suspension.
     pub fn has_just_woken(&self) -> bool {
         self.had_just_woken(self.start.elapsed())
     }

@@ -1,46 +1,46 @@
-//! How much memory the connections of one front may hold together.
+//! The memory budget that all connections of one front share.
 //!
-//! Each connection is bounded by itself, but there are many of them. What is small does not count,
-//! so that connections with small requests share nothing and wait for nothing.
+//! Each connection has its own limits, but there are many connections. Small amounts are not
+//! counted, so connections with small requests touch no shared state and never wait.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// A connection that holds less than this holds nothing.
+/// A connection's usage below this size counts as zero.
 const SMALL_BYTES: usize = 64 * 1024;
 
-/// What all connections may hold together.
+/// The total memory that all connections may hold.
 #[derive(Debug)]
 pub(crate) struct Budget {
     bytes_max: usize,
     bytes: AtomicUsize,
 }
 
-/// What one connection holds of it.
+/// One connection's share of the budget.
 #[derive(Debug)]
 pub(crate) struct Share {
     budget: Arc<Budget>,
     bytes: usize,
 }
 
-/// Others hold too much for that.
+/// Too little of the budget is free.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct NoRoom;
 
 impl Budget {
-    /// So many bytes for all together.
+    /// A budget of `bytes_max` bytes.
     pub(crate) fn new(bytes_max: u32) -> Arc<Self> {
         Arc::new(Self { bytes_max: bytes_max as usize, bytes: AtomicUsize::new(0) })
     }
 
-    /// A share of nothing yet.
+    /// An empty share.
     pub(crate) fn share(self: &Arc<Self>) -> Share {
         Share { budget: Arc::clone(self), bytes: 0 }
     }
 }
 
 impl Share {
-    /// Makes this share so large, if there is room; else it is left as it is.
+    /// Resizes this share to `bytes`. The share is unchanged if the budget has no room.
     #[inline]
     pub(crate) fn resize(&mut self, bytes: usize) -> Result<(), NoRoom> {
         let bytes = if bytes < SMALL_BYTES { 0 } else { bytes };

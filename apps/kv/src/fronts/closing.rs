@@ -1,8 +1,7 @@
-//! Closing a connection in stages, so that the last word arrives.
+//! Closes a connection in stages, so that the client receives the last response.
 //!
-//! A socket that is closed with bytes unread makes the client's system throw away what it has
-//! received. So this side says first that nothing more will come, and then reads on until the client
-//! has ended as well.
+//! Closing a socket with unread bytes makes the client's operating system discard the data it has
+//! received. So the server first shuts down its write side, then reads until the client closes too.
 
 use std::time::Duration;
 
@@ -10,19 +9,19 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-/// A client that sends nothing for so long has had the time to read.
+/// A client that is silent for this long has had time to read the response.
 const QUIET: Duration = Duration::from_secs(1);
-/// However much it still sends, it is not listened to for longer.
+/// The maximum total time to keep reading, even if the client is still sending.
 const WHOLE: Duration = Duration::from_secs(30);
 
-/// Ends a conversation in which everything has been said.
+/// Closes a connection after all responses have been written.
 pub(crate) async fn close(stream: &mut TcpStream) {
     if stream.shutdown().await.is_err() {
         return;
     }
     let discard = async {
         let mut bytes = [0; 4096];
-        // Most clients end at once.
+        // Most clients close immediately.
         while matches!(timeout(QUIET, stream.read(&mut bytes)).await, Ok(Ok(1..))) {}
     };
     let _ = timeout(WHOLE, discard).await;

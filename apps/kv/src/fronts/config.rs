@@ -1,4 +1,4 @@
-//! Where the fronts listen, and how much of everything they take from clients.
+//! The fronts' listen addresses and client limits.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::namespace;
 const KIB: u32 = 1024;
 const MIB: u32 = 1024 * KIB;
 
-/// The fronts of a key-value store; those that are not given do not listen.
+/// The fronts of a key-value store. A front that is omitted is disabled.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct FrontConfig {
@@ -19,9 +19,9 @@ pub struct FrontConfig {
     pub redis: Option<RedisConfig>,
     /// HTTP.
     pub http: Option<HttpConfig>,
-    /// The bounds, for each front by itself.
+    /// The limits, which apply to each front separately.
     pub limits: Limits,
-    /// How long connections may take to finish what they have begun when the node stops.
+    /// How long connections may take to finish requests in flight when the node stops.
     pub grace_ms: u64,
 }
 
@@ -49,7 +49,7 @@ pub struct RedisConfig {
     pub namespace: String,
     /// Whether `FLUSHALL` and `FLUSHDB` may delete every key of the namespace.
     pub allow_flush: bool,
-    /// After how long a connection that asks nothing is closed; never when not given.
+    /// How long a connection may be idle before it is closed. Defaults to no limit.
     pub idle_timeout_ms: Option<u64>,
 }
 
@@ -70,8 +70,8 @@ impl Default for RedisConfig {
 pub struct HttpConfig {
     /// `host:port`.
     pub listen: String,
-    /// How long a new client may take to send its first request's head. It may pause for eleven
-    /// minutes between two requests, or as long as this, if this is longer.
+    /// How long a new client may take to send its first request head. Between requests, a client
+    /// may be idle for eleven minutes or for this time, whichever is longer.
     pub head_timeout_ms: u64,
     /// How long a client may take to send a request's body.
     pub body_timeout_ms: u64,
@@ -87,32 +87,32 @@ impl Default for HttpConfig {
     }
 }
 
-/// The longest key and value that there were in the first release.
+/// The key and value size limits of the first release.
 const FORMER_KEY_BYTES_MAX: u32 = 64 * KIB;
 const FORMER_VALUE_BYTES_MAX: u32 = 16 * MIB;
 
-/// The bounds of a front.
+/// The limits of a front.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Limits {
-    /// A key.
+    /// The maximum key size.
     pub key_bytes_max: u32,
-    /// A value.
+    /// The maximum value size.
     pub value_bytes_max: u32,
-    /// Connections at once; one more is told so and closed.
+    /// Concurrent connections. Further connections receive an error and are closed.
     pub connections_max: u32,
-    /// Commands under way at once for one connection; what it sends beyond waits unread.
+    /// Commands in flight per connection. Further input waits unread.
     pub pipeline_max: u32,
-    /// Requests under way, in bytes, of one connection; what it sends beyond waits unread.
+    /// Bytes of requests in flight per connection. Further input waits unread.
     pub pipeline_bytes_max: u32,
-    /// One request of the Redis protocol; a client that sends a larger one is disconnected.
+    /// The size of one Redis request. A client that exceeds it is disconnected.
     pub request_bytes_max: u32,
-    /// Arguments of one such request; a client that sends more is disconnected.
+    /// Arguments per Redis request. A client that sends more is disconnected.
     pub arguments_max: u32,
-    /// Replies that a client has not read; one that lets them grow beyond is disconnected.
+    /// Bytes of unread replies per client. A client that exceeds this is disconnected.
     pub output_bytes_max: u32,
-    /// Requests and replies that all connections hold together, in bytes, small ones not counted;
-    /// a client whose request finds no room is told that the node is overloaded.
+    /// Total bytes of requests and replies across all connections, excluding small ones. A request
+    /// that does not fit is rejected with an overload error.
     pub memory_bytes_max: u32,
     /// How long a client may leave replies unread before it is disconnected.
     pub stall_timeout_ms: u32,
@@ -136,8 +136,8 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// Lowers the longest key and the longest value, as far as nobody has chosen them, to what the other
-    /// bounds have room for: whoever has set those for an earlier release keeps them.
+    /// Lowers the key and value size limits to fit the other limits, if the two are at their
+    /// defaults. Limits configured for an earlier release thus remain valid.
     #[must_use]
     pub fn with_room(mut self) -> Self {
         let (given, default) = (self, Self::default());
@@ -154,14 +154,14 @@ impl Limits {
         if self.check().is_err() && !is_chosen && room >= FORMER_VALUE_BYTES_MAX {
             self.value_bytes_max = room;
         }
-        // What is wrong all the same is said of what was given.
+        // If the limits are still invalid, the error should refer to the configured values.
         if self.check().is_ok() { self } else { given }
     }
 
-    /// Whether the bounds leave room for the largest values there may be.
+    /// Checks that the limits leave room for values of the maximum size.
     ///
     /// # Errors
-    /// [`BadLimit`] names the first one that does not.
+    /// [`BadLimit`] names the first limit that is too low.
     pub fn check(&self) -> Result<(), BadLimit> {
         let largest = self.value_bytes_max.saturating_add(self.key_bytes_max);
         let least = [
@@ -182,18 +182,18 @@ impl Limits {
         }
     }
 
-    /// Whether a key may be so long.
+    /// Checks the size of a key.
     ///
     /// # Errors
-    /// [`Failure::TooLarge`] when not.
+    /// [`Failure::TooLarge`] if the key exceeds the limit.
     pub fn check_key(&self, key: &[u8]) -> Result<(), Failure> {
         check(SizeOf::Key, key.len(), self.key_bytes_max)
     }
 
-    /// Whether a value may be so long.
+    /// Checks the size of a value.
     ///
     /// # Errors
-    /// [`Failure::TooLarge`] when not.
+    /// [`Failure::TooLarge`] if the value exceeds the limit.
     pub fn check_value(&self, value: &[u8]) -> Result<(), Failure> {
         check(SizeOf::Value, value.len(), self.value_bytes_max)
     }
@@ -205,15 +205,15 @@ impl Limits {
     }
 }
 
-/// A bound too low to work with.
+/// A limit that is too low.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("{name}: {given} is too low, it must be at least {least}")]
 pub struct BadLimit {
     /// Its name.
     pub name: &'static str,
-    /// What it is.
+    /// The configured value.
     pub given: u32,
-    /// What it must be at least, with the other bounds as they are.
+    /// The minimum value, given the other limits.
     pub least: u32,
 }
 

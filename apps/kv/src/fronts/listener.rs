@@ -1,4 +1,4 @@
-//! Letting clients in: a bounded number at once, each on one of the node's threads.
+//! Accepts a bounded number of concurrent connections, each served on one of the node's threads.
 
 use std::io;
 use std::net::SocketAddr;
@@ -14,33 +14,34 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use super::closing;
 use super::metrics::{Metrics, Open};
 
-/// How long to wait when no connection can be taken, for want of file descriptors mostly.
+/// The delay after a failed accept. The usual cause is a lack of file descriptors.
 const PAUSE: Duration = Duration::from_millis(100);
-/// A peer that says nothing for so long is asked whether it is there, thrice.
+/// The idle time after which TCP sends up to three keepalive probes.
 pub(crate) const KEEPALIVE_AFTER: Duration = Duration::from_secs(60);
 const KEEPALIVE_EVERY: Duration = Duration::from_secs(10);
 const KEEPALIVE_TIMES: u32 = 3;
-/// So many that were turned away are given the time to read why, or an eighth of those that are let
-/// in: each takes a file. Others are closed at once.
+/// The maximum number of rejected connections that stay open so that their clients can read the
+/// error. Each uses a file descriptor, so the actual number is an eighth of the connection limit,
+/// clamped to these bounds. Others are closed immediately.
 const LEAVING_MAX: usize = 64;
 const LEAVING_MIN: usize = 4;
-/// How often it is said that no connection can be taken.
+/// The minimum interval between log messages about failed accepts.
 const SAY_EVERY: Duration = Duration::from_secs(10);
 
-/// A client that was let in.
+/// An accepted connection.
 pub(crate) struct Arrival {
     stream: std::net::TcpStream,
-    /// Where it comes from.
+    /// The client's address.
     pub address: SocketAddr,
     /// Turns true when the front stops.
     pub stop: watch::Receiver<bool>,
-    /// Its place among those that are let in, and in the counters.
+    /// Counts the connection against the limit and in the metrics.
     pub place: Place,
-    /// Whether all places for clients are taken, and it has one of those that are kept.
+    /// Whether the connection uses a reserved place because all regular places are taken.
     pub is_extra: bool,
 }
 
-/// One of the places that a front has for connections; free again when it is dropped.
+/// A permit for one connection to a front, released on drop.
 pub(crate) struct Place {
     _permit: OwnedSemaphorePermit,
     _open: Open,
@@ -50,20 +51,20 @@ impl Arrival {
     /// The connection, registered with this thread.
     ///
     /// # Errors
-    /// When it is gone already.
+    /// If the connection is already closed.
     pub(crate) fn into_stream(self) -> io::Result<(TcpStream, Place)> {
         Ok((TcpStream::from_std(self.stream)?, self.place))
     }
 }
 
-/// A door: who may come in, and how many.
+/// A listener with its connection limits.
 pub(crate) struct Door {
     pub listener: std::net::TcpListener,
     pub places: Arc<Semaphore>,
-    /// Places that are kept for probes and operators, when there are no others.
+    /// Places reserved for probes and operators when all others are taken.
     pub kept: Arc<Semaphore>,
     pub metrics: Arc<Metrics>,
-    /// What one too many is told.
+    /// The response to a client above the connection limit.
     pub full: &'static [u8],
     pub stop: watch::Receiver<bool>,
     /// How long a client may leave replies unread.
@@ -71,7 +72,7 @@ pub(crate) struct Door {
 }
 
 impl Door {
-    /// Lets clients in until the front stops, and hands each over to `serve`.
+    /// Accepts connections until the front stops, and passes each to `serve`.
     pub(crate) async fn open(mut self, serve: impl Fn(Arrival)) -> io::Result<()> {
         let listener = TcpListener::from_std(self.listener.try_clone()?)?;
         let leaving_max = (self.places.available_permits() / 8).clamp(LEAVING_MIN, LEAVING_MAX);
@@ -103,14 +104,14 @@ impl Door {
             };
             let place = Place { _permit: permit, _open: self.metrics.open() };
             let stop = self.stop.clone();
-            // A client may be gone again by now.
+            // The client may already have disconnected.
             if let Ok(stream) = prepare(stream, self.stall_timeout) {
                 serve(Arrival { stream, address, stop, place, is_extra });
             }
         }
     }
 
-    /// A place, and whether it is one of those that are kept.
+    /// Acquires a permit, and returns whether it is a reserved one.
     fn permit(&self) -> Option<(OwnedSemaphorePermit, bool)> {
         let take = |places: &Arc<Semaphore>| Arc::clone(places).try_acquire_owned().ok();
         let ordinary = take(&self.places).map(|permit| (permit, false));
@@ -119,12 +120,13 @@ impl Door {
 
     fn turn_away(&self, stream: &TcpStream) {
         self.metrics.refuse();
-        // Its buffer is empty, so this fits; and if it is gone already, nothing is lost.
+        // The send buffer is empty, so this fits. If the client has disconnected, the error is
+        // harmless.
         let _ = stream.try_write(self.full);
     }
 }
 
-/// Connections that could not be taken since that was last said.
+/// Failed accepts since the last log message.
 #[derive(Default)]
 struct Failures {
     times: u64,
@@ -132,7 +134,7 @@ struct Failures {
 }
 
 impl Failures {
-    /// Counts one more; how many there are, when it is time to say so.
+    /// Counts a failure. Returns the count when a log message is due.
     fn count(&mut self, now: Instant) -> Option<u64> {
         self.times += 1;
         if self.said_at.is_some_and(|at| now.duration_since(at) < SAY_EVERY) {
@@ -143,15 +145,16 @@ impl Failures {
     }
 }
 
-/// How long the system may keep what a client does not take.
+/// The TCP user timeout: how long the kernel keeps data that a client does not accept.
 ///
-/// The system ends connections by this even when the client answers that it is still there, and it
-/// ends idle ones by it, not by the number of questions. So it is as long as the longest of both.
+/// The kernel applies this timeout even if the client responds to probes. It also applies it to
+/// idle connections, in place of the keepalive probe count. So the value is the longer of the stall
+/// timeout and the total keepalive time.
 fn unsent_for(stall_timeout: Duration) -> Duration {
     stall_timeout.max(KEEPALIVE_AFTER + KEEPALIVE_EVERY * KEEPALIVE_TIMES)
 }
 
-/// Makes half-open connections end, and takes the stream off this thread.
+/// Enables detection of half-open connections, and deregisters the stream from this thread.
 fn prepare(stream: TcpStream, stall_timeout: Duration) -> io::Result<std::net::TcpStream> {
     stream.set_nodelay(true)?;
     let socket = SockRef::from(&stream);

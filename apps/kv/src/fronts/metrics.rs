@@ -1,7 +1,7 @@
-//! What a front counts: connections, bytes, commands by name and outcome, and how long they took.
+//! A front's metrics: connections, bytes, commands by name and outcome, and latency.
 //!
-//! Connections count for themselves, in a [`Tally`], and hand over what they counted once a turn:
-//! the counters here are shared by all threads, and a touch of theirs costs as much as a lookup.
+//! Each connection counts in its own [`Tally`] and flushes it once per turn. All threads share the
+//! counters here, so an update costs as much as a lookup.
 
 mod shown;
 
@@ -15,32 +15,32 @@ pub(crate) use shown::Shown;
 
 const BUCKETS: usize = LATENCY_BOUNDS_US.len() + 1;
 
-/// What became of a command.
+/// The outcome of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
-    /// It was done.
+    /// The command succeeded.
     Done,
-    /// The client had asked for something that cannot be.
+    /// The request was invalid.
     Refused,
-    /// The cluster could not do it.
+    /// The cluster could not execute the command.
     Failed,
 }
 
-/// What a command is to the cluster.
+/// The kind of work that a command causes in the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Class {
     /// It reads one or more keys.
     Read,
     /// It writes one or more keys.
     Write,
-    /// It is about every key there is.
+    /// It covers all keys.
     Sweep,
     /// It never leaves the front.
     Local,
 }
 
 impl Class {
-    /// All of them, in their order.
+    /// All classes, in order.
     const ALL: [Self; 4] = [Self::Read, Self::Write, Self::Sweep, Self::Local];
 
     fn as_str(self) -> &'static str {
@@ -71,7 +71,7 @@ pub(crate) struct Metrics {
     bytes_out: AtomicU64,
 }
 
-/// What became of the calls of one command, and how long they took.
+/// The outcome and latency counters of one command.
 #[derive(Default)]
 struct Command {
     outcomes: [AtomicU64; 3],
@@ -79,20 +79,20 @@ struct Command {
     sum_us: AtomicU64,
 }
 
-/// The same, at one moment.
+/// A snapshot of one command's counters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Counts {
     pub done: u64,
     pub refused: u64,
     pub failed: u64,
-    /// How many took so long: see [`LATENCY_BOUNDS_US`].
+    /// The latency histogram: see [`LATENCY_BOUNDS_US`].
     pub buckets: [u64; BUCKETS],
     pub sum_us: u64,
 }
 
 impl Counts {
-    /// Within how many microseconds this part of the calls was answered, as far as the buckets tell;
-    /// `None` when there were none.
+    /// The latency in microseconds at quantile `part`, at bucket resolution; `None` if there were
+    /// no calls.
     pub(crate) fn quantile_us(&self, part: f64) -> Option<u64> {
         let count: u64 = self.buckets.iter().sum();
         let wanted = ((count as f64 * part).ceil() as u64).max(1);
@@ -106,7 +106,7 @@ impl Counts {
 }
 
 impl Metrics {
-    /// Counters for these commands, which are known by their place in the list.
+    /// Counters for `commands`. A command is identified by its index in that list.
     pub(crate) fn new(front: &'static str, commands: Vec<Named>) -> Self {
         let counts = commands.iter().map(|_| Command::default()).collect();
         Self {
@@ -124,19 +124,19 @@ impl Metrics {
         }
     }
 
-    /// Counts a connection for as long as the answer lives.
+    /// Counts a connection as open until the returned guard is dropped.
     pub(crate) fn open(self: &Arc<Self>) -> Open {
         self.open.fetch_add(1, Ordering::Relaxed);
         self.opened.fetch_add(1, Ordering::Relaxed);
         Open(Arc::clone(self))
     }
 
-    /// Counts a connection that there was no room for.
+    /// Counts a connection that was rejected at the limit.
     pub(crate) fn refuse(&self) {
         self.refused.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Counts a connection that was closed for what its client did, or did not do.
+    /// Counts a connection that was closed because its client misbehaved or was inactive.
     pub(crate) fn dropped(&self) {
         self.dropped.fetch_add(1, Ordering::Relaxed);
     }
@@ -147,28 +147,28 @@ impl Metrics {
         self.bytes_out.fetch_add(bytes_out as u64, Ordering::Relaxed);
     }
 
-    /// How many connections there are.
+    /// The number of open connections.
     pub(crate) fn connections(&self) -> u64 {
         self.open.load(Ordering::Relaxed)
     }
 
-    /// How many connections there have been.
+    /// The total number of connections opened.
     pub(crate) fn connections_so_far(&self) -> u64 {
         self.opened.load(Ordering::Relaxed)
     }
 
-    /// How many connections there was no room for.
+    /// The total number of connections rejected at the limit.
     pub(crate) fn refused_so_far(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
     }
 
-    /// How many commands there have been.
+    /// The total number of commands.
     pub(crate) fn commands_so_far(&self) -> u64 {
         let outcomes = self.counts.iter().flat_map(|command| &command.outcomes);
         outcomes.map(|count| count.load(Ordering::Relaxed)).sum()
     }
 
-    /// The names of all commands, and what became of their calls.
+    /// The name and counters of each command.
     pub(crate) fn by_command(&self) -> impl Iterator<Item = (&'static str, Counts)> {
         self.commands.iter().zip(&self.counts).map(|((name, _), command)| {
             let [done, refused, failed] =
@@ -179,7 +179,7 @@ impl Metrics {
         })
     }
 
-    /// How many reads of a key have found one so far, and how many have not.
+    /// The total numbers of key hits and misses.
     pub(crate) fn reads_so_far(&self) -> (u64, u64) {
         (self.hits.load(Ordering::Relaxed), self.misses.load(Ordering::Relaxed))
     }
@@ -204,7 +204,7 @@ impl Metrics {
     }
 }
 
-/// A connection, while it is open.
+/// A guard that counts a connection as open.
 pub(crate) struct Open(Arc<Metrics>);
 
 impl Drop for Open {
@@ -213,7 +213,7 @@ impl Drop for Open {
     }
 }
 
-/// What one connection has counted in this turn: the last run of like commands, and its reads.
+/// One connection's counts in this turn: the latest run of similar commands, and the reads.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
     run: Option<Run>,
@@ -263,7 +263,7 @@ impl Tally {
         }
     }
 
-    /// Adds what was counted to what all others have.
+    /// Flushes the counts to the shared counters.
     pub(crate) fn hand_over(&mut self, metrics: &Metrics) {
         self.hand_over_run(metrics);
         for (count, all) in [(&mut self.hits, &metrics.hits), (&mut self.misses, &metrics.misses)] {

@@ -1,9 +1,9 @@
-//! Conditions: requests that are to be done only if a value is, or is not, what the client thinks.
+//! Conditional requests, which run only if a value does or does not match the client's expectation.
 //!
-//! A read heeds them as RFC 9110 has it, by the `ETag` that it gives: a value's version. A write
-//! cannot yet, and is refused: done without its condition, it might undo what somebody else wrote.
-//! `If-Modified-Since` and `If-Range` say nothing about writes. Values have no date of
-//! modification, so reads need not look at dates.
+//! Reads follow RFC 9110, with the value's version as the `ETag`. Conditional writes are not
+//! supported yet and are rejected: ignoring the condition could undo another client's write.
+//! `If-Modified-Since` and `If-Range` do not apply to writes. Values have no modification date, so
+//! reads ignore dates.
 
 use axum::http::header::{self, HeaderName};
 use axum::http::{HeaderMap, Method, StatusCode};
@@ -15,7 +15,7 @@ use super::problem::Problem;
 const OF_WRITES: [HeaderName; 3] =
     [header::IF_MATCH, header::IF_NONE_MATCH, header::IF_UNMODIFIED_SINCE];
 
-/// Refuses a write that is to be done under a condition, or to a part of the value only.
+/// Rejects conditional and partial writes.
 pub(super) fn check_write(method: &Method, headers: &HeaderMap) -> Result<(), Problem> {
     if let Some(header) = OF_WRITES.iter().find(|name| headers.contains_key(*name)) {
         return Err(Problem::ConditionalWrite { header: header.clone() });
@@ -26,7 +26,8 @@ pub(super) fn check_write(method: &Method, headers: &HeaderMap) -> Result<(), Pr
     Ok(())
 }
 
-/// What a read is answered with instead of the value that has this tag, if its conditions say so.
+/// Evaluates a read's conditions against `etag`. Returns the response to send instead of the value,
+/// if any.
 pub(super) fn check_read(etag: &str, headers: &HeaderMap) -> Result<Option<Response>, Problem> {
     if names(headers, &header::IF_MATCH, |tag| tag == etag) == Some(false) {
         return Err(Problem::ConditionFailed);
@@ -36,7 +37,7 @@ pub(super) fn check_read(etag: &str, headers: &HeaderMap) -> Result<Option<Respo
     Ok(is_held.then(|| StatusCode::NOT_MODIFIED.into_response()))
 }
 
-/// Whether a list of tags names the one that is meant, or any; `None` when there is no list.
+/// Whether the header `list` contains a matching tag or `*`; `None` if the header is absent.
 fn names(headers: &HeaderMap, list: &HeaderName, is_meant: impl Fn(&str) -> bool) -> Option<bool> {
     headers.contains_key(list).then(|| {
         let texts = headers.get_all(list).iter().filter_map(|value| value.to_str().ok());

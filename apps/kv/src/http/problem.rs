@@ -1,4 +1,4 @@
-//! What an HTTP client is told that does not get what it asked for.
+//! HTTP error responses.
 
 use axum::Json;
 use axum::http::{HeaderName, StatusCode, header};
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::client::UnknownNamespace;
 
-/// Why a request was not answered with what it asked for.
+/// Why a request failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Problem {
     /// There is no such key.
@@ -17,50 +17,51 @@ pub(super) enum Problem {
     NoSuchNamespace(UnknownNamespace),
     /// There is no such route.
     NoSuchRoute,
-    /// The route does not know this method.
+    /// The route does not support this method.
     NoSuchMethod,
-    /// The path is not percent-encoded as it should be.
+    /// The path has invalid percent-encoding.
     BadPath,
-    /// A parameter of the query is unknown, twice there, or not what it should be.
+    /// A query parameter is unknown, repeated or invalid.
     BadParameter {
         /// Its name.
         name: String,
         /// What is wrong with it.
         problem: String,
     },
-    /// The key stands in more than one place.
+    /// The key is specified in more than one place.
     KeyNamedTwice,
-    /// The key is not in the header where the query says so, or the other way round.
+    /// The query announces a key header that is missing, or the header is present but not
+    /// announced.
     BadKeyHeader,
-    /// The value is not the one that the client asked for.
+    /// The value does not match the request's condition.
     ConditionFailed,
-    /// A write is to be done under a condition.
+    /// The write is conditional.
     ConditionalWrite {
-        /// The header that says so.
+        /// The header that contains the condition.
         header: HeaderName,
     },
-    /// A part of a value is to be written.
+    /// The write covers only part of a value.
     PartialWrite,
-    /// A page of another site wants to write.
+    /// The write is a cross-origin request from a browser.
     CrossOrigin,
-    /// The body has not come in time, or broke off.
+    /// The body timed out or was truncated.
     NoBody {
-        /// How long it may take.
+        /// The body timeout.
         timeout_ms: u128,
     },
-    /// There is no room for the connection.
+    /// The connection limit is reached.
     TooManyConnections,
-    /// The cluster could not do it.
+    /// The cluster could not execute the request.
     Failed(Failure),
 }
 
 impl Problem {
-    /// What is wrong with a parameter of the query.
+    /// The error for an invalid query parameter.
     pub(super) fn bad_parameter(name: &str, problem: &str) -> Self {
         Self::BadParameter { name: name.to_owned(), problem: problem.to_owned() }
     }
 
-    /// Whether the client is to blame.
+    /// Whether this is a client error.
     pub(super) fn is_refusal(&self) -> bool {
         match self {
             Self::NoSuchKey
@@ -81,7 +82,7 @@ impl Problem {
         }
     }
 
-    /// What the client reads.
+    /// The response body.
     pub(super) fn json(&self) -> Value {
         let error = json!({
             "code": self.code(),

@@ -1,4 +1,4 @@
-//! The query of a request: its parameters, each at most once, and none that is not known.
+//! Parses a request's query. Unknown and repeated parameters are rejected.
 
 use std::num::NonZeroU8;
 use std::time::Duration;
@@ -13,27 +13,27 @@ use crate::namespace::Settings;
 use crate::time;
 use crate::ttl::Ttl;
 
-/// The most keys of one listing, and how many when the client does not say.
+/// The maximum and default numbers of keys in one listing.
 pub(super) const KEYS_MAX: u32 = 10_000;
 pub(super) const KEYS: u32 = 1_000;
 
-/// What a query says.
+/// A parsed query.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Query {
-    /// On how many nodes.
+    /// The number of replicas.
     pub n: Option<NonZeroU8>,
-    /// How many of them must answer: `r` of a read, `w` of a write.
+    /// The number of replicas that must respond: `r` for a read, `w` for a write.
     pub q: Option<NonZeroU8>,
-    /// How long a value lives.
+    /// The value's time to live.
     pub ttl: Ttl,
-    /// Where a listing goes on.
+    /// The cursor at which a listing resumes.
     pub after: Option<Cursor>,
-    /// How many keys it has.
+    /// The number of keys to list.
     pub limit: Option<u32>,
 }
 
 impl Query {
-    /// Reads a query that may have parameters of these names.
+    /// Parses a query that may contain only the parameters in `known`.
     pub(super) fn read(query: Option<&str>, known: &[&str]) -> Result<Self, Problem> {
         let mut found = Self::default();
         let mut seen: Vec<&str> = Vec::new();
@@ -54,7 +54,7 @@ impl Query {
                 "n" => found.n = Some(replicas(name, value)?),
                 "r" | "w" => found.q = Some(replicas(name, value)?),
                 "ttl" => found.ttl = ttl(value)?,
-                // It is read with the rest of what the request is about.
+                // These are parsed with the request's target.
                 KEY | KEY_IN => {}
                 "after" => {
                     let number =
@@ -73,8 +73,8 @@ impl Query {
         Ok(found)
     }
 
-    /// Whether as many can answer as must, in a namespace with these settings and a ring that keeps
-    /// so many replicas. More nodes than that mean all of them.
+    /// Checks that the quorum is reachable, given the namespace's settings and the ring's replica
+    /// count. An `n` above that count means all replicas.
     pub(super) fn check(
         self,
         name: &str,
@@ -99,7 +99,7 @@ fn replicas(name: &str, value: &str) -> Result<NonZeroU8, Problem> {
 }
 
 fn ttl(value: &str) -> Result<Ttl, Problem> {
-    // There may be blanks between the parts of a time.
+    // Spaces may separate the parts of a duration.
     let text = percent_decoded(&value.replace('+', " ")).and_then(|it| String::from_utf8(it).ok());
     let millis = text.and_then(|text| time::millis(&text)).filter(|ttl| *ttl > 0);
     let problem = || {

@@ -1,4 +1,4 @@
-//! The routes of the key-value store, and what each of them does.
+//! The routes of the key-value store and their handlers.
 
 use std::num::NonZeroU8;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ use crate::fronts::budget::{Budget, NoRoom, Share};
 use crate::fronts::config::Limits;
 use crate::fronts::metrics::{Class, Metrics, Named, Outcome};
 
-/// What the routes work with.
+/// The state that the handlers share.
 pub(super) struct Api {
     pub client: KvClient,
     pub limits: Limits,
@@ -37,7 +37,7 @@ pub(super) struct Api {
     pub budget: Arc<Budget>,
 }
 
-/// What is counted, in the order of [`counted`].
+/// The routes in the metrics, in the order of [`counted`].
 #[derive(Clone, Copy)]
 enum Route {
     Get,
@@ -46,7 +46,7 @@ enum Route {
     List,
 }
 
-/// The names of what is counted.
+/// The routes' names in the metrics.
 pub(super) fn counted() -> Vec<Named> {
     vec![
         ("get", Class::Read),
@@ -66,14 +66,15 @@ pub(super) fn router(api: Api) -> Router {
         .with_state(Arc::new(api))
 }
 
-/// The same router, with JSON for what it does not know.
+/// Adds JSON errors for unknown routes and methods.
 pub(super) fn with_fallbacks(router: Router) -> Router {
     router
         .fallback(|| async { Problem::NoSuchRoute })
         .method_not_allowed_fallback(|| async { Problem::NoSuchMethod })
 }
 
-/// Where the path ends with the namespace, the keys are meant, unless the query names one.
+/// Handles a path that ends with the namespace: lists the keys, unless the query names a key to
+/// read.
 async fn list_or_read(api: State<Arc<Api>>, uri: Uri, headers: HeaderMap) -> Response {
     if names_key(&uri) { read(api, uri, headers).await } else { list(api, uri).await }
 }
@@ -86,7 +87,7 @@ async fn delete_named(api: State<Arc<Api>>, uri: Uri, headers: HeaderMap) -> Res
     if names_key(&uri) { delete(api, uri, headers).await } else { only_to_be_read() }
 }
 
-/// What is said to who writes to a namespace as a whole.
+/// The response to a write that targets a whole namespace.
 fn only_to_be_read() -> Response {
     ([(header::ALLOW, "GET,HEAD")], Problem::NoSuchMethod).into_response()
 }
@@ -199,11 +200,11 @@ impl Api {
         Ok(client.replicas(query.n).quorum(query.q))
     }
 
-    /// The body of a request that declared so many bytes, and the share of memory that it takes.
+    /// Reads a request body of `declared` bytes. Returns it with its share of the memory budget.
     async fn value(&self, declared: Option<u64>, body: Body) -> Result<(Bytes, Share), Problem> {
         let bytes_max = u64::from(self.limits.value_bytes_max);
         let too_large = |bytes| Failure::TooLarge { what: SizeOf::Value, bytes, bytes_max };
-        // A body of undeclared length is expected to be of the greatest.
+        // A body of undeclared length is assumed to have the maximum size.
         let expected = declared.unwrap_or(bytes_max);
         if expected > bytes_max {
             return Err(too_large(expected).into());
@@ -213,7 +214,7 @@ impl Api {
         let whole = axum::body::to_bytes(body, in_memory(bytes_max));
         match tokio::time::timeout(self.body_timeout, whole).await {
             Ok(Ok(value)) => Ok((value, share)),
-            // It is cut off one byte beyond.
+            // The body is cut off one byte past the limit.
             Ok(Err(_)) if declared.is_none() => Err(too_large(bytes_max + 1).into()),
             Ok(Err(_)) | Err(_) => {
                 Err(Problem::NoBody { timeout_ms: self.body_timeout.as_millis() })
@@ -222,17 +223,17 @@ impl Api {
     }
 }
 
-/// Refuses a write that a page of another site has its visitor's browser send.
+/// Rejects a cross-origin write from a browser.
 fn check_origin(headers: &HeaderMap) -> Result<(), Problem> {
     if is_cross_origin(headers) { Err(Problem::CrossOrigin) } else { Ok(()) }
 }
 
-/// A number of bytes that fit in memory.
+/// Converts a byte count that is known to fit in memory.
 fn in_memory(bytes: u64) -> usize {
     usize::try_from(bytes).unwrap_or(usize::MAX)
 }
 
-/// How many bytes a request's body has by its own account, if it says.
+/// The declared length of the request body, if any.
 fn declared_bytes(headers: &HeaderMap) -> Option<u64> {
     let length = headers.get(header::CONTENT_LENGTH).and_then(|length| length.to_str().ok());
     length.and_then(|length| length.parse().ok())
@@ -243,7 +244,7 @@ fn version_text(version: Version) -> String {
     format!("{:016x}-{}", version.stamp.0, version.node)
 }
 
-/// Says which version there is and when it expires.
+/// Sets the version and expiry headers.
 fn describe(headers: &mut HeaderMap, version: Version, expires: Option<Expiry>) {
     let version = HeaderValue::try_from(version_text(version)).expect("digits and a dash");
     headers.insert("peer-ring-version", version);

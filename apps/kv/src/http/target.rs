@@ -1,9 +1,9 @@
-//! What a request is about: a namespace, or a key in one. Keys are any bytes, percent-encoded.
+//! The target of a request: a namespace, or a key in it. Keys are arbitrary bytes, percent-encoded.
 //!
-//! A key stands in the path mostly. But clients take `.` and `..` there for steps, and leave them
-//! out, and a URL has 64 KiB at most. So a key may be given as the parameter `key` of the query, or
-//! in a header, too; the path then ends behind the namespace, with or without a slash. That the key is
-//! in the header is said in the query: where the header gets lost, the path would name the empty key.
+//! The key is usually in the path. But clients treat `.` and `..` as relative segments and remove
+//! them, and a URL is limited to 64 KiB. So the key may also be passed in the query parameter `key`
+//! or in a header. The path then ends after the namespace, with or without a slash. The query must
+//! announce a key header: otherwise a request that lost its header would address the empty key.
 
 use axum::http::{HeaderMap, Uri};
 use bytes::Bytes;
@@ -11,19 +11,19 @@ use peer_ring::admin::{parameter, percent_decoded, query_decoded};
 
 use super::problem::Problem;
 
-/// What all paths of the key-value store begin with.
+/// The prefix of all key-value paths.
 const PREFIX: &str = "/v1/kv/";
 
-/// The parameter of the query that is a key.
+/// The query parameter that contains a key.
 pub(super) const KEY: &str = "key";
 
-/// The parameter of the query that says where else the key is: in [`KEY_HEADER`].
+/// The query parameter that announces a key in [`KEY_HEADER`].
 pub(super) const KEY_IN: &str = "key_in";
 
-/// The header that is a key, where the query says so.
+/// The header that contains the key, if the query announces it.
 const KEY_HEADER: &str = "peer-ring-key";
 
-/// What a request is about.
+/// The target of a request.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Target {
     /// The namespace.
@@ -33,7 +33,7 @@ pub(super) struct Target {
 }
 
 impl Target {
-    /// Reads what a request says that was routed here.
+    /// Parses the target of a request to a key-value route.
     pub(super) fn read(uri: &Uri, headers: &HeaderMap) -> Result<Self, Problem> {
         let rest = uri.path().strip_prefix(PREFIX).ok_or(Problem::NoSuchRoute)?;
         let (namespace, key) = rest.split_once('/').unwrap_or((rest, ""));
@@ -50,12 +50,12 @@ impl Target {
     }
 }
 
-/// Whether a path is one of the key-value store.
+/// Whether a path belongs to the key-value store.
 pub(super) fn is_about_keys(uri: &Uri) -> bool {
     uri.path().starts_with(PREFIX)
 }
 
-/// Whether the query says which key is meant, or where it stands.
+/// Whether the query specifies a key or its location.
 pub(super) fn names_key(uri: &Uri) -> bool {
     [KEY, KEY_IN].into_iter().any(|name| parameter(uri, name).is_some())
 }
@@ -76,7 +76,7 @@ fn in_header(uri: &Uri, headers: &HeaderMap) -> Option<Result<Vec<u8>, Problem>>
     Some(key.ok_or(Problem::BadKeyHeader))
 }
 
-/// A key as it stands in a URL behind its namespace and a slash.
+/// Encodes a key for use in a URL, after the namespace and a slash.
 pub(super) fn in_url(key: &[u8]) -> String {
     let text = percent_encoded(key);
     match key {

@@ -1,4 +1,4 @@
-//! `COMMAND`: what clients and proxies may know of the commands there are.
+//! `COMMAND`: command metadata for clients and proxies.
 
 use super::command::{ALL, Group, Keys, Name, Row};
 use super::glob;
@@ -8,7 +8,7 @@ use super::reply::Writer;
 use super::request::Request;
 use crate::fronts::metrics::Class;
 
-/// How much of a client's words is repeated in an error.
+/// The maximum length of client input quoted in an error.
 const REPEATED_BYTES_MAX: usize = 128;
 
 const HELP: [Usage; 9] = [
@@ -26,7 +26,7 @@ const HELP: [Usage; 9] = [
 /// Answers `COMMAND`.
 ///
 /// # Errors
-/// [`Refusal`] when nothing was written.
+/// [`Refusal`] if the request is rejected. No reply has been written.
 pub(super) fn say_command(request: &Request, writer: &mut Writer<'_>) -> Result<(), Refusal> {
     let Some(given) = request.get(1) else {
         say_rows(&asked_for(request), writer);
@@ -162,10 +162,10 @@ fn say_row(name: Name, writer: &mut Writer<'_>) {
         writer.set(0);
     } else {
         writer.set(1);
-        // Counted from the first key on, where the whole list counts from the name on.
+        // A key specification counts from the first key; the command's entry counts from the name.
         say_key_specification(access(name), last.min(0), step, writer);
     }
-    // Subcommands are told by HELP.
+    // HELP lists the subcommands.
     writer.set(0);
 }
 
@@ -176,7 +176,7 @@ fn say_set(words: &[&str], writer: &mut Writer<'_>) {
     }
 }
 
-/// Where the keys are, in the form that Redis 7 has for it.
+/// Writes the key positions as a Redis 7 key specification.
 fn say_key_specification(access: &[&str], last: i64, step: i64, writer: &mut Writer<'_>) {
     writer.map(3);
     writer.bulk(b"flags");
@@ -210,7 +210,7 @@ fn access(name: Name) -> &'static [&'static str] {
     }
 }
 
-/// How a command behaves, in Redis's words.
+/// A command's Redis flags.
 fn flags(name: Name) -> Vec<&'static str> {
     let mut flags = match name.row().class {
         Class::Read | Class::Sweep => vec!["readonly"],
@@ -236,7 +236,7 @@ fn flags(name: Name) -> Vec<&'static str> {
     flags
 }
 
-/// To which of Redis's categories a command belongs.
+/// A command's Redis categories.
 fn categories(name: Name) -> impl Iterator<Item = &'static str> {
     let Row { class, group, .. } = *name.row();
     let is_flush = matches!(name, Name::Flushall | Name::Flushdb);
@@ -256,7 +256,7 @@ fn categories(name: Name) -> impl Iterator<Item = &'static str> {
     .filter_map(|(category, is_in)| is_in.then_some(category))
 }
 
-/// How a request about many keys can be cut into several, and whose reply changes by itself.
+/// A command's tips: how to split a multi-key request, and whether the reply is nondeterministic.
 fn tips(name: Name) -> &'static [&'static str] {
     match name {
         Name::Del | Name::Unlink | Name::Exists => {

@@ -1,9 +1,9 @@
-//! A request that reads a key, then writes what follows from it: `EXPIRE`, `PERSIST`, `GETDEL` and
+//! A request that reads a key, then writes based on the result: `EXPIRE`, `PERSIST`, `GETDEL` and
 //! `SET` with `KEEPTTL`.
 //!
-//! Nobody else's write is undone by the second step: a touch is for the very version that was
-//! read, and does nothing when there is a later one. `KEEPTTL` alone writes a new value, with the
-//! expiry that was read.
+//! The second step does not undo another client's write: a touch applies only to the version that
+//! was read, and has no effect if a later version exists. Only `KEEPTTL` writes a new value, with
+//! the expiry that was read.
 
 use bytes::Bytes;
 use peer_ring_core::failure::Failure;
@@ -23,27 +23,27 @@ pub(super) struct Chain {
     held_bytes: usize,
 }
 
-/// What follows from what was read.
+/// The step that follows the read.
 pub(super) enum Then {
-    /// The value expires at that instant, or is gone at once.
+    /// Expires the value at this instant, or immediately if `None`.
     Expire(Option<Expiry>),
-    /// The value lives for ever.
+    /// Removes the value's expiry.
     Persist,
-    /// The value is returned, and gone.
+    /// Returns and removes the value.
     Take,
-    /// Another value takes its place and keeps its expiry.
+    /// Replaces the value and keeps its expiry.
     Replace {
-        /// That value.
+        /// The new value.
         value: Bytes,
-        /// When it expires if there was none before.
+        /// The expiry to use if the key had no value.
         fresh: Option<Expiry>,
     },
 }
 
-/// How far it is: first the key is read, then it may be written, then all is known.
+/// The request's progress: reading, then optionally writing, then done.
 enum ChainStep {
     Reading,
-    /// What is to be said when the write succeeds.
+    /// Holds the reply to send if the write succeeds.
     Writing(StepReply),
     Known(Result<StepReply, Failure>),
 }
@@ -60,12 +60,12 @@ impl Chain {
         Self { key, then, step: ChainStep::Reading, held_bytes: 0 }
     }
 
-    /// Asks for the first step.
+    /// Sends the first step.
     pub(super) fn ask(&self, requests: &mut NodeRequests<'_>) {
         requests.ask(0, Action::Get { key: self.key.clone() });
     }
 
-    /// Takes the answer to a step, and asks for the next one.
+    /// Handles the response to a step, and sends the next step.
     pub(super) fn answer(&mut self, answer: Answer, requests: &mut NodeRequests<'_>) {
         let step = std::mem::replace(&mut self.step, ChainStep::Reading);
         self.step = match (step, answer) {
@@ -76,12 +76,12 @@ impl Chain {
         };
     }
 
-    /// Whether there is a step that will be asked for later.
+    /// Whether a step remains to be sent.
     pub(super) fn has_more(&self) -> bool {
         matches!(self.step, ChainStep::Reading)
     }
 
-    /// Whether all is known.
+    /// Whether the reply is ready.
     pub(super) fn is_done(&self) -> bool {
         matches!(self.step, ChainStep::Known(_))
     }

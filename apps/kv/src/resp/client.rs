@@ -1,7 +1,8 @@
-//! `CLIENT`: what clients say of themselves, and what they are told of each other.
+//! `CLIENT`: sets a client's attributes and reports on other clients.
 //!
-//! Nothing is ever blocked or paused here. So whatever ends that succeeds, and whatever begins it is
-//! refused: a client that believed in it would rely on what never comes.
+//! This front never blocks or pauses a client. Subcommands that end such a state succeed.
+//! Subcommands that start one are rejected, so that no client relies on an effect that never
+//! happens.
 
 use super::clients::{Client, Clients, checked_name};
 use super::help::{Usage, say_help};
@@ -12,11 +13,11 @@ use super::request::Request;
 use super::times::integer;
 use super::tracking::Tracking;
 
-/// How much of a client's words is repeated in an error.
+/// The maximum length of client input quoted in an error.
 const REPEATED_BYTES_MAX: usize = 128;
 
-/// Subcommands, as Redis names them in errors, and their arguments, both names included; at least
-/// so many when negative.
+/// The subcommands, with their names in Redis's errors and their arity. The arity counts the
+/// command and subcommand names; a negative arity is a minimum.
 pub(super) const SUBCOMMANDS: [(&str, &str, i8); 18] = [
     ("ID", "client|id", 2),
     ("GETNAME", "client|getname", 2),
@@ -57,7 +58,7 @@ const HELP: [Usage; 13] = [
 /// Answers `CLIENT`.
 ///
 /// # Errors
-/// [`Refusal`] when nothing was written.
+/// [`Refusal`] if the request is rejected. No reply has been written.
 pub(super) fn say_client(
     request: &Request,
     client: &Client,
@@ -118,7 +119,7 @@ pub(super) fn say_client(
             client.tracking().check_caching(argument)?;
             writer.simple("OK");
         }
-        // KILL is all that is left.
+        // Only KILL remains.
         _ => say_kill(request, client, clients, writer)?,
     }
     Ok(())

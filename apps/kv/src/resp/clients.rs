@@ -1,4 +1,4 @@
-//! Who is connected, and what each client has said of itself.
+//! The registry of connected clients and their attributes.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -28,18 +28,18 @@ pub(super) struct Client {
     address: SocketAddr,
     local_address: SocketAddr,
     since: Instant,
-    /// When it last asked, in seconds since then.
+    /// The time of the last request, in seconds since the client connected.
     asked_s: AtomicU64,
-    /// What it last asked: a place in [`ALL`], or behind those in [`SUBCOMMANDS`].
+    /// The last command: an index into [`ALL`] followed by [`SUBCOMMANDS`].
     asked: AtomicUsize,
     said: Mutex<Said>,
-    /// Whether it keeps what it reads, to be looked at with each request.
+    /// Whether the client caches reads. Checked on every request.
     keeps: AtomicBool,
     /// Ends the connection.
     end: Mutex<Option<oneshot::Sender<()>>>,
 }
 
-/// What a client has said of itself.
+/// The attributes that a client has set.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Said {
     name: String,
@@ -50,7 +50,7 @@ struct Said {
 }
 
 impl Clients {
-    /// Enters a client that has just connected.
+    /// Registers a new client.
     pub(super) fn enter(&self, address: SocketAddr, local_address: SocketAddr) -> Arc<Client> {
         let id = self.last_id.fetch_add(1, atomic::Ordering::Relaxed) + 1;
         let client = Client {
@@ -69,12 +69,12 @@ impl Clients {
         client
     }
 
-    /// Takes a client out that has gone.
+    /// Removes a disconnected client.
     pub(super) fn leave(&self, client: &Client) {
         lock(&self.connected).remove(&client.id);
     }
 
-    /// Ends the connections of those clients that are wanted; how many there are.
+    /// Closes the connections of the clients that match `is_wanted`, and returns their number.
     pub(super) fn end(&self, is_wanted: impl Fn(&Client) -> bool) -> i64 {
         let connected = lock(&self.connected);
         let wanted = connected.values().filter(|client| is_wanted(client));
@@ -82,7 +82,7 @@ impl Clients {
         i64::try_from(ended.count()).unwrap_or(i64::MAX)
     }
 
-    /// A line about each client that is wanted.
+    /// One line for each client that matches `is_wanted`.
     pub(super) fn list(&self, is_wanted: impl Fn(&Client) -> bool) -> String {
         let connected = lock(&self.connected);
         connected.values().filter(|client| is_wanted(client)).map(|client| client.line()).collect()
@@ -90,29 +90,29 @@ impl Clients {
 }
 
 impl Client {
-    /// Its number, never given to another one.
+    /// The client's ID, which is never reused.
     pub(super) fn id(&self) -> u64 {
         self.id
     }
 
-    /// Where it comes from.
+    /// The remote address.
     pub(super) fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Where it has come to.
+    /// The local address.
     pub(super) fn local_address(&self) -> SocketAddr {
         self.local_address
     }
 
-    /// Says when its connection is to end.
+    /// Returns a receiver that fires when the connection must close.
     pub(super) fn ended(&self) -> oneshot::Receiver<()> {
         let (end, ended) = oneshot::channel();
         *lock(&self.end) = Some(end);
         ended
     }
 
-    /// Takes note of what it asks now.
+    /// Records the current command.
     #[inline]
     pub(super) fn asks(&self, name: Name, now: Instant) {
         let asked_s = now.saturating_duration_since(self.since).as_secs();
@@ -120,7 +120,7 @@ impl Client {
         self.asked.store(name as usize, atomic::Ordering::Relaxed);
     }
 
-    /// Takes note of which subcommand of `CLIENT` it asks for.
+    /// Records the current `CLIENT` subcommand.
     pub(super) fn asks_for(&self, subcommand: usize) {
         self.asked.store(ALL.len() + subcommand, atomic::Ordering::Relaxed);
     }
@@ -130,50 +130,50 @@ impl Client {
         lock(&self.said).name.clone()
     }
 
-    /// Takes note of its name.
+    /// Sets the client's name.
     pub(super) fn set_name(&self, name: String) {
         lock(&self.said).name = name;
     }
 
-    /// Takes note of the library that it uses.
+    /// Sets the name of the client's library.
     pub(super) fn set_library(&self, library: String) {
         lock(&self.said).library = library;
     }
 
-    /// Takes note of that library's version.
+    /// Sets the version of the client's library.
     pub(super) fn set_library_version(&self, version: String) {
         lock(&self.said).library_version = version;
     }
 
-    /// Which language it is spoken to in.
+    /// Sets the protocol version.
     pub(super) fn set_protocol(&self, protocol: Protocol) {
         lock(&self.said).protocol = protocol;
     }
 
-    /// Whether it keeps what it reads, and when.
+    /// The tracking mode.
     pub(super) fn tracking(&self) -> Tracking {
         lock(&self.said).tracking
     }
 
-    /// Takes note of whether it keeps what it reads.
+    /// Sets the tracking mode.
     pub(super) fn set_tracking(&self, tracking: Tracking) {
         lock(&self.said).tracking = tracking;
         self.keeps.store(tracking != Tracking::Off, atomic::Ordering::Relaxed);
     }
 
-    /// Whether it may keep what it reads.
+    /// Whether the client may cache reads.
     #[inline]
     pub(super) fn keeps(&self) -> bool {
         self.keeps.load(atomic::Ordering::Relaxed)
     }
 
-    /// Forgets what it has said of itself.
+    /// Clears the client's attributes.
     pub(super) fn reset(&self) {
         self.set_tracking(Tracking::Off);
         *lock(&self.said) = Said::default();
     }
 
-    /// All that is known of it, in the fields that Redis has; what a node does not measure is 0.
+    /// Describes the client with Redis's fields. Fields that a node does not measure are 0.
     pub(super) fn line(&self) -> String {
         let Said { name, library, library_version, protocol, tracking } = lock(&self.said).clone();
         let Self { id, address, local_address, .. } = self;
@@ -194,7 +194,7 @@ impl Client {
         );
         for (field, value) in [("lib-name", library), ("lib-ver", library_version)] {
             if !value.is_empty() {
-                // Memory is all that appending can lack.
+                // Appending can fail only for lack of memory.
                 let _ = write!(line, " {field}={value}");
             }
         }
@@ -210,7 +210,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 /// Checks a name that a client gives itself.
 ///
 /// # Errors
-/// [`Refusal::ClientName`] when it could not be told apart in a list.
+/// [`Refusal::ClientName`] if the name would make the client list ambiguous.
 pub(super) fn checked_name(bytes: &[u8]) -> Result<String, Refusal> {
     let is_plain = bytes.iter().all(u8::is_ascii_graphic);
     let name = std::str::from_utf8(bytes).ok().filter(|_| is_plain);

@@ -1,25 +1,23 @@
-//! The commands a Redis client may send: their names, how many arguments they take, and what
-//! clients may know of them.
+//! The supported Redis commands: their names, arities and metadata.
 //!
-//! One list says it all; the enum, the look-up by name and the answers to `COMMAND` are made from
-//! it.
+//! The enum, the look-up by name and the replies to `COMMAND` are all generated from one list.
 
 use crate::fronts::metrics::{Class, Named};
 
-/// What `COMMAND` tells about a command.
+/// The metadata that `COMMAND` reports for a command.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Row {
     /// Its name in lower case, as Redis writes it in errors.
     pub name: &'static str,
-    /// How many arguments it takes, its name included; at least so many when negative.
+    /// The number of arguments, including the name. A negative arity is a minimum.
     pub arity: i8,
-    /// What it is to the cluster.
+    /// The kind of work that the command causes in the cluster.
     pub class: Class,
     /// Which of its arguments are keys.
     pub keys: Keys,
-    /// The Redis that had it first.
+    /// The Redis version that introduced the command.
     pub since: &'static str,
-    /// What it is about.
+    /// The command's group.
     pub group: Group,
     /// What it does, in a sentence.
     pub summary: &'static str,
@@ -34,11 +32,11 @@ pub(super) enum Keys {
     First,
     /// All of them.
     All,
-    /// Every other one, from the first on.
+    /// Every second argument, starting with the first.
     Pairs,
 }
 
-/// What a command is about, in Redis's division.
+/// Redis's command groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Group {
     /// The connection.
@@ -146,7 +144,7 @@ commands! {
 const NAME_BYTES_MAX: usize = 11;
 
 impl Name {
-    /// The command of this name, in whatever case.
+    /// Looks up a command by name, ignoring case.
     #[inline]
     pub(super) fn find(name: &[u8]) -> Option<Self> {
         let mut upper = [0; NAME_BYTES_MAX];
@@ -157,12 +155,12 @@ impl Name {
         find_upper(upper)
     }
 
-    /// What is known of it.
+    /// The command's metadata.
     pub(super) fn row(self) -> &'static Row {
         &ROWS[self as usize]
     }
 
-    /// Whether it may have so many arguments, its name included.
+    /// Whether the command accepts `count` arguments, including its name.
     #[inline]
     pub(super) fn takes(self, count: usize) -> bool {
         let arity = self.row().arity;
@@ -171,16 +169,16 @@ impl Name {
     }
 }
 
-/// The names and classes of all commands, and of those there are not, for counting.
+/// The names and classes for the metrics: all commands, plus an entry for unknown commands.
 pub(super) fn counted() -> Vec<Named> {
     let known = ROWS.iter().map(|row| (row.name, row.class));
     known.chain([UNKNOWN]).collect()
 }
 
-/// What is counted for a command that does not exist.
+/// The metrics entry for unknown commands.
 const UNKNOWN: Named = ("unknown", Class::Local);
 
-/// The place of [`UNKNOWN`] in [`counted`].
+/// The index of [`UNKNOWN`] in [`counted`].
 pub(super) const UNKNOWN_AT: usize = ROWS.len();
 
 #[cfg(test)]

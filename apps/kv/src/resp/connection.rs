@@ -1,4 +1,4 @@
-//! One client's connection: performs what its [`Session`] decides.
+//! One client's connection: performs the I/O for its [`Session`].
 
 use std::io;
 use std::sync::Arc;
@@ -22,18 +22,18 @@ use crate::fronts::budget::Share;
 use crate::fronts::closing;
 use crate::fronts::listener::Arrival;
 
-/// Room for incoming bytes at first, and at most: it doubles each time that it is filled.
+/// The initial and maximum read sizes. The size doubles whenever a read fills the buffer.
 const READ_BYTES_MIN: usize = 4 * 1024;
 const READ_BYTES_MAX: usize = 256 * 1024;
-/// An empty outgoing buffer with more room than this is given back.
+/// An empty output buffer with a larger capacity is freed.
 const OUTPUT_BYTES_KEPT: usize = 64 * 1024;
-/// An inline command, as people type it, may have so many bytes: Redis's own bound.
+/// The maximum size of an inline command, the same as in Redis.
 const INLINE_BYTES_MAX: u32 = 64 * 1024;
 
-/// Serves a client until one of the two goes away.
+/// Serves a client until either side closes the connection.
 pub(super) async fn run(front: Arc<Front>, handle: Handle<Kv>, arrival: Arrival) {
     let (address, mut stop) = (arrival.address, arrival.stop.clone());
-    // A client may be gone before it is served.
+    // The client may already have disconnected.
     let Ok((stream, _place)) = arrival.into_stream() else {
         return;
     };
@@ -42,7 +42,7 @@ pub(super) async fn run(front: Arc<Front>, handle: Handle<Kv>, arrival: Arrival)
     let ended = client.ended();
     let stopping = async move {
         tokio::select! {
-            // An error means that the front is gone, which is a way to stop.
+            // An error means that the front was dropped, which also counts as a stop.
             _ = stop.wait_for(|stops| *stops) => {}
             Ok(()) = ended => {}
         }
@@ -57,11 +57,11 @@ pub(super) async fn run(front: Arc<Front>, handle: Handle<Kv>, arrival: Arrival)
     front.clients.leave(&client);
 }
 
-/// How a connection ends without a last word.
+/// Why a connection ends without a final reply.
 enum Closed {
     /// The client has closed it, or it broke.
     Gone,
-    /// The client left no other choice.
+    /// The server dropped the client for this reason.
     Dropped(&'static str),
 }
 
@@ -71,11 +71,11 @@ impl From<io::Error> for Closed {
     }
 }
 
-/// How far a connection is.
+/// The state of a connection.
 ///
-/// It is *open* until the client has sent its last byte, which is *heard* then: what it has asked
-/// is still answered. A connection that is *closing* begins nothing more, and only says what was
-/// begun.
+/// A connection is *open* until the client has sent its last byte. It is then *heard*: the requests
+/// already received are still answered. A *closing* connection starts no more requests, and replies
+/// only to those in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
     Open,
@@ -90,21 +90,21 @@ struct Connection {
     parser: RequestParser,
     phase: Phase,
     input: BytesMut,
-    /// How much room the next read is given.
+    /// The size of the next read.
     read_bytes: usize,
-    /// A request that is begun when some of those before it have been answered.
+    /// A request that cannot start until some earlier requests have completed.
     waiting: Option<Request>,
     heard_at: Instant,
-    /// Since when the client has taken nothing of what there is to send.
+    /// When the client stopped accepting pending output.
     stalled_since: Option<Instant>,
-    /// When the connection ends, whatever there is left to say.
+    /// The deadline for closing the connection, even if replies are pending.
     ends_at: Option<Instant>,
     share: Share,
     bytes_in: usize,
     bytes_out: usize,
 }
 
-/// What a connection waits for.
+/// An event that a connection waits for.
 enum Event {
     Answer(u64, Answer),
     Read(usize),
@@ -113,12 +113,12 @@ enum Event {
     Stop,
 }
 
-/// Whether what was read has been begun.
+/// Whether the buffered requests have been started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Input {
-    /// All of it, or as much as can be before something is answered.
+    /// All have started, or the rest must wait for a response.
     Used,
-    /// There was no room for all of it.
+    /// There was no room to start all of them.
     Left,
 }
 
@@ -142,7 +142,7 @@ impl Connection {
         }
     }
 
-    /// Takes turns until there is nothing left to say.
+    /// Runs turns until the last reply has been sent.
     async fn serve(mut self, stopping: impl Future<Output = ()>) -> Result<(), Closed> {
         let mut stopping = std::pin::pin!(stopping);
         let mut watch = std::pin::pin!(tokio::time::sleep(self.watch_pause()));
@@ -186,7 +186,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Takes what has been answered, begins what has been read, and sends what is to be said.
+    /// Handles responses, starts buffered requests, and sends ready replies.
     async fn turn(&mut self) -> Result<(), Closed> {
         while let Some((tag, answer)) = self.session.node().client.try_next() {
             self.session.answer(Tag(tag), answer);
@@ -199,7 +199,7 @@ impl Connection {
             }
             self.send()?;
             self.check_memory();
-            // What was sent has perhaps made room for what was read long ago.
+            // Sending may have made room for requests that are still buffered.
             if input == Input::Used || !self.session.has_room() {
                 break;
             }
@@ -210,7 +210,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Begins the requests that were read, as long as there is room.
+    /// Starts buffered requests while there is room.
     async fn start_requests(&mut self) -> Result<Input, Closed> {
         while self.phase != Phase::Closing && self.session.has_room() {
             let request = match self.waiting.take() {
@@ -239,7 +239,7 @@ impl Connection {
         Ok(if self.phase == Phase::Closing { Input::Used } else { Input::Left })
     }
 
-    /// Ends the conversation when all clients together want more than there is room for.
+    /// Closes the connection if the shared memory budget is exceeded.
     fn check_memory(&mut self) {
         let held = self.input.len() + self.session.reply_bytes();
         if self.share.resize(held).is_err() && self.phase != Phase::Closing {
@@ -249,14 +249,15 @@ impl Connection {
         }
     }
 
-    /// Whether the client hung up while the node slept: then nothing of what it has sent is begun.
+    /// Whether the client disconnected while the node was suspended. If so, none of its requests
+    /// start.
     fn has_given_up(&self) -> bool {
-        // Nothing is waited for: that the client has hung up is known when its bytes are read.
+        // No need to wait: the disconnect is already visible when the client's bytes are read.
         let is_closed = || self.stream.ready(Interest::READABLE).now_or_never()?.ok();
         self.front.awake.has_just_woken() && is_closed().is_some_and(|it| it.is_read_closed())
     }
 
-    /// Takes note of so many bytes that were read; none is the client's end.
+    /// Records a read of `bytes` bytes. Zero means end of input.
     fn read(&mut self, bytes: usize) {
         if bytes == 0 {
             self.phase = Phase::Heard;
@@ -300,19 +301,19 @@ impl Connection {
         Ok(())
     }
 
-    /// Whether everything that will be said has been sent.
+    /// Whether the last reply has been sent.
     fn is_over(&mut self) -> bool {
         self.phase != Phase::Open && self.session.is_idle() && self.session.output().is_empty()
     }
 
-    /// Whether there is room for more of the client's bytes; if so, makes it.
+    /// Whether there is room for more input. If so, reserves buffer space.
     fn wants_input(&mut self) -> bool {
         let wants_input =
             self.phase == Phase::Open && self.waiting.is_none() && self.session.has_room();
         if !wants_input {
             return false;
         }
-        // What a large request has left behind is not kept.
+        // Free a buffer that grew for a large request.
         if self.input.is_empty() && self.input.capacity() > READ_BYTES_MAX {
             self.input = BytesMut::new();
         }
@@ -330,12 +331,12 @@ impl Connection {
         (shortest / 4).clamp(Duration::from_millis(10), Duration::from_secs(10))
     }
 
-    /// Whether the client has stalled, or asked nothing, for longer than it may.
+    /// Checks the stall and idle timeouts.
     fn check_patience(&mut self) -> Result<(), Closed> {
         let now = self.session.now();
         let is_past = |since: Instant, timeout| now.saturating_duration_since(since) >= timeout;
         if self.ends_at.is_some_and(|end| now >= end) {
-            return Err(Closed::Dropped("it was too slow to hear all before the end"));
+            return Err(Closed::Dropped("its replies were pending at the close deadline"));
         }
         let stall_timeout = self.front.limits.stall_timeout();
         if self.stalled_since.is_some_and(|since| is_past(since, stall_timeout)) {
@@ -343,7 +344,7 @@ impl Connection {
         }
         let idle_timeout = self.front.idle_timeout.filter(|_| self.session.is_idle());
         if idle_timeout.is_some_and(|timeout| is_past(self.heard_at, timeout)) {
-            return Err(Closed::Dropped("it has asked nothing for long"));
+            return Err(Closed::Dropped("it exceeded the idle timeout"));
         }
         Ok(())
     }
@@ -353,7 +354,7 @@ impl Connection {
         let (view, stats) = (handle.view(), handle.stats().await);
         let uptime_s = handle.started().elapsed().as_secs();
         let commands = self.front.metrics.commands_so_far();
-        // A node that stops is not loading: nothing would come of waiting for it.
+        // A stopping node does not report loading, because waiting for it would be useless.
         let is_loading =
             handle.ready().is_err_and(|why| !matches!(why, NotYet::Stopping | NotYet::Stopped));
         let facts = Facts {
@@ -376,7 +377,7 @@ impl Connection {
         self.session.say_info(&text);
     }
 
-    /// Ends the conversation, unless the client has.
+    /// Closes the connection, unless the client already has.
     async fn close(mut self) {
         if self.phase != Phase::Heard {
             closing::close(&mut self.stream).await;

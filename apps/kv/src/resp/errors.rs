@@ -1,8 +1,8 @@
-//! How often each error was said, by its code: what `INFO errorstats` tells.
+//! Counts error replies by code, for `INFO errorstats`.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Every code there is, in the order of the alphabet.
+/// All error codes, in alphabetical order.
 const CODES: [&str; 12] = [
     "ERR",
     "EXECABORT",
@@ -18,7 +18,7 @@ const CODES: [&str; 12] = [
     "WRONGPASS",
 ];
 
-/// How often each error was said.
+/// The number of error replies for each code.
 #[derive(Default)]
 pub(super) struct Errors([AtomicU64; CODES.len()]);
 
@@ -34,7 +34,7 @@ impl Errors {
         }
     }
 
-    /// The codes of errors that were said, and how often.
+    /// The codes that have occurred, with their counts.
     pub(super) fn so_far(&self) -> impl Iterator<Item = (&'static str, u64)> {
         let counts = self.0.iter().map(|count| count.load(Ordering::Relaxed));
         CODES.into_iter().zip(counts).filter(|(_, count)| *count > 0)

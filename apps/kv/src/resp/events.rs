@@ -1,11 +1,12 @@
-//! `notify-keyspace-events`: the one setting that clients change as a matter of course.
+//! `notify-keyspace-events`: the only setting that clients routinely change.
 //!
-//! Session stores and caches set it before they subscribe, and some end when they may not. There are no
-//! subscriptions here, so nobody misses an event: it is kept as it was given, until the node restarts.
+//! Session stores and caches set it before they subscribe, and some exit if that fails. This store
+//! has no subscriptions, so no client misses an event. The value is only stored, until the node
+//! restarts.
 
 use std::sync::atomic::{AtomicU16, Ordering};
 
-/// Its name.
+/// The setting's name.
 pub(super) const NAME: &str = "notify-keyspace-events";
 
 /// The classes of events in the order in which Redis lists them; `A` stands for the first ten.
@@ -14,12 +15,12 @@ const ALL: u16 = (1 << 10) - 1;
 /// Not listed beside `A`, as in Redis.
 const NEW: u16 = 1 << 10;
 
-/// Which events are asked for.
+/// The enabled event classes.
 #[derive(Default)]
 pub(super) struct Events(AtomicU16);
 
 impl Events {
-    /// Asks for these classes; false when one of them is none, and then nothing changes.
+    /// Sets the classes. Returns false and changes nothing if any class is invalid.
     pub(super) fn set(&self, classes: &[u8]) -> bool {
         let bit = |class: &u8| match class {
             b'A' => Some(ALL),
@@ -29,7 +30,7 @@ impl Events {
         asked.inspect(|asked| self.0.store(*asked, Ordering::Relaxed)).is_some()
     }
 
-    /// The classes, in Redis's order and words.
+    /// The classes, in Redis's order and notation.
     pub(super) fn text(&self) -> String {
         let asked = self.0.load(Ordering::Relaxed);
         let has_all = asked & ALL == ALL;

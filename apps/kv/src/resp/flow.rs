@@ -1,18 +1,18 @@
-//! How much one connection may have under way.
+//! Flow control: limits the work that one connection has in flight.
 //!
-//! Three things are bounded: commands, the bytes of requests, and the bytes of replies. Those of
-//! reads are not known beforehand, so they are expected to be like the largest of the recent ones;
-//! at first a connection is taken to read the largest values there can be, and is given more room
-//! as they turn out smaller. What finds no room stays unread in the socket.
+//! Three things are bounded: commands, request bytes and reply bytes. The size of a read's reply is
+//! not known in advance, so it is estimated from the largest recent reply. The estimate starts at
+//! the maximum value size and falls as smaller replies arrive. Requests that do not fit stay unread
+//! in the socket.
 
 use crate::fronts::config::Limits;
 
-/// What is under way for one connection.
+/// The work in flight on one connection.
 #[derive(Clone, Debug)]
 pub(super) struct FlowControl {
     limits: Limits,
     commands: usize,
-    /// Those of them that read values.
+    /// The number of commands in flight that read values.
     reads: usize,
     request_bytes: usize,
     held_bytes: usize,
@@ -20,7 +20,7 @@ pub(super) struct FlowControl {
 }
 
 impl FlowControl {
-    /// Nothing is under way.
+    /// Starts with nothing in flight.
     pub(super) fn new(limits: Limits) -> Self {
         let expected_reply_bytes = limits.value_bytes_max as usize;
         Self {
@@ -33,14 +33,14 @@ impl FlowControl {
         }
     }
 
-    /// A command was asked.
+    /// Records that a command was sent.
     #[inline]
     pub(super) fn asked(&mut self, reads_values: bool) {
         self.commands += 1;
         self.reads += usize::from(reads_values);
     }
 
-    /// A command was answered.
+    /// Records the response to a command.
     #[inline]
     pub(super) fn answered(&mut self, reads_values: bool, reply_bytes: usize) {
         self.commands -= 1;
@@ -52,32 +52,32 @@ impl FlowControl {
         self.expected_reply_bytes = reply_bytes.max(forgotten);
     }
 
-    /// A request of so many bytes begins.
+    /// Records the start of a request of `request_bytes` bytes.
     #[inline]
     pub(super) fn begin(&mut self, request_bytes: usize) {
         self.request_bytes += request_bytes;
     }
 
-    /// A request of so many bytes has ended.
+    /// Records the end of a request of `request_bytes` bytes.
     #[inline]
     pub(super) fn end(&mut self, request_bytes: usize) {
         self.request_bytes -= request_bytes;
     }
 
-    /// So many bytes of replies wait for the replies before them.
+    /// Adds `reply_bytes` to the bytes queued behind earlier replies.
     pub(super) fn hold(&mut self, reply_bytes: usize) {
         self.held_bytes += reply_bytes;
     }
 
-    /// So many bytes of replies wait no more.
+    /// Subtracts `reply_bytes` from the bytes queued behind earlier replies.
     pub(super) fn release(&mut self, reply_bytes: usize) {
         self.held_bytes -= reply_bytes;
     }
 
-    /// Whether one more command fits beside those under way and the replies not yet sent.
+    /// Whether another command fits, given the commands in flight and the unsent replies.
     #[inline]
     pub(super) fn has_room(&self, output_bytes: usize) -> bool {
-        // The next command may be a read as well; a single one may be as large as it likes.
+        // The next command may also be a read. A single read is allowed regardless of its size.
         let expected = match self.reads {
             0 => 0,
             reads => (reads + 1).saturating_mul(self.expected_reply_bytes),
@@ -88,23 +88,23 @@ impl FlowControl {
                 <= self.limits.output_bytes_max as usize / 2
     }
 
-    /// Whether nothing is under way, and nothing is held.
+    /// Whether nothing is in flight or queued.
     #[cfg(test)]
     pub(super) fn is_empty(&self) -> bool {
         self.commands == 0 && self.request_bytes == 0 && self.held_bytes == 0
     }
 
-    /// Whether more replies wait than a connection may leave unread.
+    /// Whether the unread replies exceed the connection's limit.
     pub(super) fn is_overfull(&self, output_bytes: usize) -> bool {
         output_bytes + self.held_bytes > self.limits.output_bytes_max as usize
     }
 
-    /// How many bytes of replies wait for the replies before them.
+    /// The reply bytes queued behind earlier replies.
     pub(super) fn held_bytes(&self) -> usize {
         self.held_bytes
     }
 
-    /// Most bytes that the values of one reply may have.
+    /// The maximum total size of the values in one reply.
     pub(super) fn values_bytes_max(&self) -> u32 {
         self.limits.output_bytes_max / 2
     }

@@ -1,8 +1,8 @@
-//! A request about many keys, each a command of its own: `MGET`, `MSET`, `DEL` and `EXISTS`.
+//! A multi-key request that runs one command per key: `MGET`, `MSET`, `DEL` and `EXISTS`.
 //!
-//! Its commands are asked in the order of the keys, as many at once as there is room for, and
-//! answered in any. One that fails stops those not yet asked, and the whole request fails: it is
-//! no transaction, so the error says how far it has come.
+//! The commands are sent in argument order, as many at once as flow control allows, and complete in
+//! any order. If one fails, no more are sent and the whole request fails. The request is not a
+//! transaction, so the error reports its progress.
 
 use bytes::Bytes;
 use peer_ring_core::failure::Failure;
@@ -15,10 +15,10 @@ use super::request::Request;
 use crate::app::{Action, Expiry, Reply};
 use crate::fronts::metrics::Outcome;
 
-/// A request about many keys.
+/// A multi-key request.
 pub(super) struct Gather {
     wants: Wants,
-    /// Its keys and values lie in here.
+    /// Holds the keys and values.
     request: Request,
     total: u32,
     asked: u32,
@@ -30,16 +30,16 @@ pub(super) struct Gather {
     problem: Option<Problem>,
 }
 
-/// What is done with each key.
+/// The operation on each key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Wants {
-    /// `MGET`: its value is read.
+    /// `MGET`: reads the value.
     Values,
-    /// `EXISTS`: it is counted when it is there.
+    /// `EXISTS`: counts the key if it exists.
     Exist,
-    /// `DEL`: it is deleted, and counted when it was there.
+    /// `DEL`: deletes the key, and counts it if it existed.
     Delete,
-    /// `MSET`: the argument after it is written under it, until then.
+    /// `MSET`: writes the next argument as the value, with this expiry.
     Put(Option<Expiry>),
 }
 
@@ -49,7 +49,7 @@ enum Problem {
 }
 
 impl Gather {
-    /// The request, of which every argument is known to be small enough.
+    /// Wraps a request whose argument sizes have already been checked.
     pub(super) fn new(wants: Wants, request: Request) -> Self {
         let arguments = request.count() - 1;
         let total = match wants {
@@ -74,7 +74,7 @@ impl Gather {
         }
     }
 
-    /// Asks for as many keys as there is room for, and for one at least when none is under way.
+    /// Sends as many commands as there is room for, and at least one if none is in flight.
     pub(super) fn ask(&mut self, requests: &mut NodeRequests<'_>) {
         while self.has_more() && (self.asked == self.answered || requests.has_room()) {
             let action = self.action(self.asked);
@@ -86,7 +86,7 @@ impl Gather {
         }
     }
 
-    /// Takes the answer about key number `part`, and asks for more.
+    /// Handles the response for key number `part`, and sends more commands.
     pub(super) fn answer(&mut self, part: u32, answer: Answer, requests: &mut NodeRequests<'_>) {
         self.answered += 1;
         match answer {
@@ -107,12 +107,12 @@ impl Gather {
         self.ask(requests);
     }
 
-    /// Whether there are keys that will be asked for later.
+    /// Whether commands remain to be sent.
     pub(super) fn has_more(&self) -> bool {
         self.asked < self.total && self.problem.is_none()
     }
 
-    /// Whether all is known.
+    /// Whether the reply is ready.
     pub(super) fn is_done(&self) -> bool {
         self.asked == self.answered && !self.has_more()
     }

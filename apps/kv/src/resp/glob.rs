@@ -1,13 +1,14 @@
 //! The patterns of `SCAN MATCH` and `CONFIG GET`: Redis's globs.
 //!
-//! `*` stands for any bytes, `?` for any one, `[abc]`, `[a-z]` and `[^a]` for one of those listed,
-//! or not listed, and a backslash takes the next byte as it is. It takes time in proportion to the
-//! pattern times the text at worst, whatever the pattern: Redis's own recursion does not.
+//! `*` matches any bytes, and `?` any single byte. `[abc]` and `[a-z]` match a listed byte, and
+//! `[^a]` an unlisted one. A backslash escapes the next byte. For any pattern, matching takes at
+//! worst time proportional to the pattern length times the text length. Redis's recursive matcher
+//! has no such bound.
 
-/// Whether all of `text` is as `pattern` says.
+/// Whether all of `text` matches `pattern`.
 pub(super) fn matches(pattern: &[u8], text: &[u8]) -> bool {
     let (mut at, mut seen) = (0, 0);
-    // Where to go back to when nothing fits: behind the last star, and how far it had reached.
+    // The backtracking point: the pattern position after the last star, and the end of its match.
     let mut star: Option<(usize, usize)> = None;
     loop {
         if pattern.get(at) == Some(&b'*') {
@@ -37,7 +38,7 @@ pub(super) fn matches(pattern: &[u8], text: &[u8]) -> bool {
     }
 }
 
-/// Whether the first item of `pattern` stands for `byte`, and how many bytes that item has.
+/// Whether the first item of `pattern` matches `byte`, and the item's length in bytes.
 fn one(pattern: &[u8], byte: u8) -> (bool, usize) {
     match pattern {
         [b'?', ..] => (true, 1),
@@ -51,7 +52,7 @@ fn one(pattern: &[u8], byte: u8) -> (bool, usize) {
     }
 }
 
-/// Whether `byte` is in the list that ends with `]`, or with the pattern, and how long that is.
+/// Whether `byte` is in the list, and the list's length. The list ends at `]` or with the pattern.
 fn one_of(list: &[u8], byte: u8) -> (bool, usize) {
     let is_negated = list.first() == Some(&b'^');
     let mut at = usize::from(is_negated);
@@ -126,7 +127,7 @@ mod tests {
         assert!(!matches(&[&pattern[..], b"b"].concat(), &text));
     }
 
-    /// The definition itself, as slow as it is plain.
+    /// A simple, slow reference implementation.
     fn by_the_book(pattern: &[u8], text: &[u8]) -> bool {
         match (pattern, text) {
             ([], []) => true,

@@ -1,31 +1,30 @@
-//! `HELLO`: a client chooses its language and learns whom it talks to.
+//! `HELLO`: selects the protocol version and returns server information.
 
 use super::clients::checked_name;
 use super::refusal::{Refusal, text};
 use super::reply::{Protocol, Writer};
 use super::request::Request;
 
-/// The Redis whose commands are spoken here, as far as there are such commands: clients decide by
-/// it what to use.
+/// The Redis version that the supported commands follow. Clients use it to select features.
 pub(super) const REDIS_VERSION: &str = "7.2.0";
 
-/// How much of an odd option is repeated in the error.
+/// The maximum length of an invalid option quoted in the error.
 const REPEATED_BYTES_MAX: usize = 128;
 
-/// What a client says with `HELLO`.
+/// The arguments of `HELLO`.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Hello {
-    /// The language it wants from now on, if it wants another.
+    /// The protocol version to switch to, if any.
     pub protocol: Option<Protocol>,
-    /// The name it gives itself.
+    /// The client name to set.
     pub name: Option<String>,
 }
 
 impl Hello {
-    /// Reads what a client says.
+    /// Parses the arguments.
     ///
     /// # Errors
-    /// [`Refusal`] when it cannot be so; nothing is changed then.
+    /// [`Refusal`] if they are invalid. Nothing is changed in that case.
     pub(super) fn read(request: &Request) -> Result<Self, Refusal> {
         let protocol = request.get(1).map(protocol).transpose()?;
         let mut name = None;
@@ -49,7 +48,7 @@ impl Hello {
     }
 }
 
-/// Lets a user in, whatever the password: as in a Redis without one, there is only `default`.
+/// Accepts the user `default` with any password, like a Redis server that has no password set.
 ///
 /// # Errors
 /// [`Refusal::WrongPassword`] for any other user.
@@ -66,7 +65,7 @@ fn protocol(version: &[u8]) -> Result<Protocol, Refusal> {
     }
 }
 
-/// Answers `HELLO`, in the language that was chosen.
+/// Answers `HELLO` in the selected protocol version.
 pub(super) fn say_hello(client_id: u64, writer: &mut Writer<'_>) {
     let version = writer.protocol().number();
     writer.map(7);

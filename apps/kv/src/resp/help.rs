@@ -1,17 +1,16 @@
-//! `CLIENT HELP`, `COMMAND HELP` and `CONFIG HELP`: what follows the command's name, and what it
-//! does.
+//! `CLIENT HELP`, `COMMAND HELP` and `CONFIG HELP`: list and describe the subcommands.
 
 use super::refusal::Refusal;
 use super::reply::Writer;
 use super::request::Request;
 
-/// What may follow a command's name, and what it does then.
+/// A subcommand's syntax and description.
 pub(super) type Usage = (&'static str, &'static str);
 
-/// Answers `HELP` after the name of `command`.
+/// Answers the `HELP` subcommand of `command`.
 ///
 /// # Errors
-/// [`Refusal`] when nothing was written.
+/// [`Refusal`] if the request is rejected. No reply has been written.
 pub(super) fn say_help(
     request: &Request,
     command: &'static str,

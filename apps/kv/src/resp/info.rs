@@ -1,7 +1,7 @@
-//! `INFO`: what a node tells about itself, in the form that Redis's tools read.
+//! `INFO`: node information in the format that Redis tools read.
 //!
-//! Names that Redis has mean what they mean there, as far as that can be here; the keyspace is
-//! that of this node's own replicas, since counting a cluster's keys means looking at each.
+//! Fields keep their Redis meaning as far as possible. The keyspace covers only this node's
+//! replicas, because counting the cluster's keys requires a full scan.
 
 use std::fmt::{self, Write};
 
@@ -14,7 +14,7 @@ use super::process::{self, Cpu, Memory};
 use super::request::Request;
 use crate::fronts::metrics::{Counts, Metrics};
 
-/// What there is to tell.
+/// The data that `INFO` reports.
 pub(super) struct Facts<'a> {
     pub node: &'a str,
     pub id: String,
@@ -51,7 +51,7 @@ const SECTIONS: [Section; 13] = [
     ("Keyspace", keyspace),
 ];
 
-// Told only to those who ask for them, or for everything.
+// Reported only if the client requests them by name, or requests everything.
 const COMMANDS: &str = "Commandstats";
 const LATENCIES: &str = "Latencystats";
 
@@ -105,7 +105,7 @@ fn clients(facts: &Facts<'_>, text: &mut String) -> fmt::Result {
 }
 
 fn memory(facts: &Facts<'_>, text: &mut String) -> fmt::Result {
-    // Keys and values; what holds them comes on top.
+    // Keys and values only, without the overhead of the data structures.
     let table = facts.stats.shards.table;
     let used = table.bytes - table.evicted_bytes;
     line(text, "used_memory", used)?;
@@ -125,7 +125,7 @@ fn memory(facts: &Facts<'_>, text: &mut String) -> fmt::Result {
     line(text, "maxmemory_policy", "noeviction")
 }
 
-/// A number of bytes for people.
+/// Formats a byte count in human-readable units.
 fn human(bytes: u64) -> String {
     let units = [("G", 1_u64 << 30), ("M", 1 << 20), ("K", 1 << 10)];
     match units.into_iter().find(|(_, unit)| bytes >= *unit) {
@@ -134,7 +134,7 @@ fn human(bytes: u64) -> String {
     }
 }
 
-/// Nothing is ever saved, so nothing fails to be; what there is comes from the peers.
+/// A node writes no RDB or AOF files, so no failed save is ever reported.
 fn persistence(facts: &Facts<'_>, text: &mut String) -> fmt::Result {
     line(text, "loading", u8::from(facts.is_loading))?;
     line(text, "async_loading", 0)?;

@@ -1,4 +1,4 @@
-//! A request under way: what it waits for, and what it will say.
+//! A request in flight: its pending commands and its reply.
 
 use bytes::{Bytes, BytesMut};
 use peer_ring_core::actor::Wall;
@@ -12,9 +12,9 @@ use super::sweep::{Scan, Sweep};
 use crate::app::Action;
 use crate::fronts::metrics::Outcome;
 
-/// A request, as it was understood.
+/// A parsed request.
 pub(super) enum Plan {
-    /// One command; its reply says all.
+    /// One command, whose response determines the reply.
     Single(ReplyFormat, Action),
     /// Several commands.
     Many(Box<Many>),
@@ -32,22 +32,22 @@ pub(super) enum Many {
     Sweep(Sweep),
 }
 
-/// A request under way.
+/// A request in flight.
 ///
-/// A request that needs nothing of the store is *said* at once, but its reply waits for those
-/// before it. A *single* one waits for its answer, and then perhaps for others' before it. One of
-/// *many* commands asks for more as answers come, until all is known.
+/// A request that does not need the store is *answered* immediately, but its reply waits for
+/// earlier replies. A *single* command waits for its response, and then possibly for earlier
+/// replies. A request of *many* commands sends more as responses arrive, until its reply is ready.
 pub(super) enum Job {
-    /// Its reply is written.
+    /// The encoded reply.
     Answered(Bytes),
-    /// It has one command under way, or its answer.
+    /// One command, with its response if that has arrived.
     Single(ReplyFormat, Option<Answer>),
-    /// It has several.
+    /// Several commands.
     Many(Box<Many>),
 }
 
 impl Job {
-    /// Takes an answer; whether all is known then.
+    /// Handles a response. Returns whether the reply is ready.
     pub(super) fn answer(
         &mut self,
         part: u32,
@@ -68,7 +68,7 @@ impl Job {
         }
     }
 
-    /// Whether all is known.
+    /// Whether the reply is ready.
     pub(super) fn is_done(&self) -> bool {
         match self {
             Self::Answered(_) => true,
@@ -86,7 +86,7 @@ impl Job {
         }
     }
 
-    /// Writes the reply, if all is known; what came of the request, if that is to be counted.
+    /// Writes the reply if it is ready. Returns the outcome if it still needs to be counted.
     pub(super) fn say(
         self,
         wall: Wall,
@@ -107,7 +107,7 @@ impl Job {
 }
 
 impl Many {
-    /// Asks for what comes first.
+    /// Sends the first commands.
     pub(super) fn ask(&mut self, requests: &mut NodeRequests<'_>) {
         match self {
             Self::Gather(gather) => gather.ask(requests),
@@ -117,7 +117,8 @@ impl Many {
         }
     }
 
-    /// Whether requests behind it must not begin yet, lest they overtake what it has still to ask.
+    /// Whether later requests must wait, so that they do not overtake this request's unsent
+    /// commands.
     pub(super) fn holds_back(&self) -> bool {
         match self {
             Self::Gather(gather) => gather.has_more(),
@@ -127,7 +128,7 @@ impl Many {
         }
     }
 
-    /// Whether all is known.
+    /// Whether the reply is ready.
     pub(super) fn is_done(&self) -> bool {
         match self {
             Self::Gather(gather) => gather.is_done(),

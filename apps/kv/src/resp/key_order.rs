@@ -1,7 +1,8 @@
-//! The keys that one connection is reading or writing. Only reads of a key may be under way together.
+//! The keys that one connection is reading or writing. Only reads of a key may run concurrently.
 //!
-//! The store keeps no order among commands under way. A read may ask one more replica, or wait for the disk. A
-//! write may wait for a new ring; a large one is passed by small ones, and then stamped again.
+//! The store does not order commands in flight. A read may query an extra replica, or wait for the
+//! disk. A write may wait for a new ring. Small writes overtake a large write, which is then
+//! stamped again.
 
 use std::collections::hash_map::Entry;
 
@@ -16,16 +17,16 @@ pub(super) enum Access {
     Write,
 }
 
-/// The commands under way that have a key. Two keys of one hash are taken for one, which costs a wait.
+/// The keyed commands in flight. Keys with the same hash count as one key, which only costs a wait.
 pub(super) struct KeyOrder {
     /// The hash of each command's key, by its tag.
     commands: AHashMap<u64, u64>,
-    /// By hash: what is done to the key, and by how many commands.
+    /// For each key hash: the kind of access and the number of commands.
     keys: AHashMap<u64, (Access, u32)>,
 }
 
 impl KeyOrder {
-    /// Nothing is under way.
+    /// Starts with nothing in flight.
     pub(super) fn new() -> Self {
         let (commands, keys) = (RandomState::new(), RandomState::new());
         Self { commands: AHashMap::with_hasher(commands), keys: AHashMap::with_hasher(keys) }
@@ -43,7 +44,7 @@ impl KeyOrder {
         self.keys.values().any(|(access, _)| *access == Access::Write)
     }
 
-    /// A command begins that need not wait.
+    /// Records the start of a command that does not have to wait.
     #[inline]
     pub(super) fn begin(&mut self, tag: Tag, key: &[u8], access: Access) {
         let hash = self.hash(key);
@@ -51,7 +52,7 @@ impl KeyOrder {
         self.keys.entry(hash).or_insert((access, 0)).1 += 1;
     }
 
-    /// A command is answered.
+    /// Records that a command has completed.
     #[inline]
     pub(super) fn end(&mut self, tag: Tag) {
         if let Some(hash) = self.commands.remove(&tag.0)

@@ -1,4 +1,4 @@
-//! `CLIENT KILL`: ends connections, each after what it has begun.
+//! `CLIENT KILL`: closes connections after their requests in flight have completed.
 
 use super::clients::{Client, Clients};
 use super::refusal::{Refusal, text};
@@ -6,23 +6,23 @@ use super::reply::Writer;
 use super::request::Request;
 use super::times::integer;
 
-/// How much of a client's words is repeated in an error.
+/// The maximum length of client input quoted in an error.
 const REPEATED_BYTES_MAX: usize = 128;
 
-/// Whose connections are to end: those that all of it is true of.
+/// The filters. A connection is closed if it matches all of them.
 struct Wanted<'a> {
     id: Option<u64>,
     address: Option<&'a [u8]>,
     local_address: Option<&'a [u8]>,
-    /// Whether it is for ordinary clients, as all of them are here.
+    /// Whether the type filter matches normal clients, the only type here.
     is_for_normal: bool,
     spares_own: bool,
 }
 
-/// Answers `CLIENT KILL`: with `OK` to an address, else with how many connections end.
+/// Answers `CLIENT KILL`: `OK` for the address form, otherwise the number of connections closed.
 ///
 /// # Errors
-/// [`Refusal`] when none does.
+/// [`Refusal`] if a filter is invalid or the address form matches no client. Nothing is closed.
 pub(super) fn say_kill(
     request: &Request,
     own: &Client,

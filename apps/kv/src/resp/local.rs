@@ -1,4 +1,4 @@
-//! What a front answers by itself in a line or two: `AUTH`, `PING`, `TIME` and `SELECT`.
+//! Simple commands that the front answers locally: `AUTH`, `PING`, `TIME` and `SELECT`.
 
 use peer_ring_core::actor::Wall;
 
@@ -18,7 +18,7 @@ pub(super) fn say_ping(request: &Request, writer: &mut Writer<'_>) -> Result<(),
     Ok(())
 }
 
-/// Answers `AUTH`. A password by itself is an error: the client is told that none is needed.
+/// Answers `AUTH`. A password without a user name returns the error that no password is configured.
 pub(super) fn say_auth(request: &Request, writer: &mut Writer<'_>) -> Result<(), Refusal> {
     match (request.count(), request.get(1)) {
         (2, _) => return Err(Refusal::NoPassword),
@@ -29,7 +29,7 @@ pub(super) fn say_auth(request: &Request, writer: &mut Writer<'_>) -> Result<(),
     Ok(())
 }
 
-/// Answers `TIME`: seconds, and microseconds as far as the clock shows them.
+/// Answers `TIME`: seconds and microseconds, at the clock's resolution.
 pub(super) fn say_time(wall: Wall, writer: &mut Writer<'_>) {
     writer.array(2);
     for number in [wall.0 / 1_000, wall.0 % 1_000 * 1_000] {

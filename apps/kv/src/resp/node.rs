@@ -1,4 +1,4 @@
-//! What a session asks of the node beneath it: a port, so that sessions can be tested without one.
+//! A session's interface to its node. It is a port, so that sessions can be tested without a node.
 
 use peer_ring_core::actor::Wall;
 use peer_ring_core::key::Partitions;
@@ -14,7 +14,7 @@ use crate::namespace::Namespace;
 
 /// The node, as a session sees it.
 pub(super) trait Node {
-    /// Asks the store; the reply comes under `tag`.
+    /// Sends a command to the store. The response carries `tag`.
     fn ask(&mut self, tag: Tag, command: &Command);
 
     /// The node's wall clock.
@@ -24,21 +24,21 @@ pub(super) trait Node {
     fn partitions(&self) -> Option<Partitions>;
 }
 
-/// What all requests of a session ask with.
+/// The state that a session's requests share for sending commands.
 pub(super) struct Asking<N> {
-    /// Whom.
+    /// The node that receives the commands.
     pub node: N,
-    /// How much is under way.
+    /// The work in flight.
     pub flow: FlowControl,
     /// Which keys are being read or written.
     pub order: KeyOrder,
-    /// All of the session's commands in turn: its namespace is not copied for each.
+    /// Reused for every command of the session, to avoid copying the namespace.
     command: Command,
 }
 
-/// Asks on behalf of one request.
+/// Sends the commands of one request.
 pub(super) struct NodeRequests<'a> {
-    /// How much is under way.
+    /// The work in flight.
     pub flow: &'a mut FlowControl,
     node: &'a mut dyn Node,
     order: &'a mut KeyOrder,
@@ -48,20 +48,20 @@ pub(super) struct NodeRequests<'a> {
 }
 
 impl<N: Node> Asking<N> {
-    /// Nothing is asked yet, of `node`.
+    /// Starts with no commands in flight to `node`.
     pub(super) fn new(node: N, namespace: Namespace, limits: Limits) -> Self {
         let command = Command { namespace, quorum: Quorum::default(), action: NOTHING };
         Self { node, flow: FlowControl::new(limits), order: KeyOrder::new(), command }
     }
 
-    /// Asks on behalf of request number `sequence`, while so many bytes wait to be sent.
+    /// The sender for request number `sequence`. `output_bytes` is the size of the unsent output.
     #[inline]
     pub(super) fn for_request(&mut self, sequence: u64, output_bytes: usize) -> NodeRequests<'_> {
         let Self { node, flow, order, command } = self;
         NodeRequests { flow, node, order, command, output_bytes, sequence }
     }
 
-    /// Takes note that what was asked under `tag` has been answered.
+    /// Records the response to the command with `tag`.
     #[inline]
     pub(super) fn answered(&mut self, tag: Tag, answer: &Answer) {
         let reads = tag.reads();
@@ -71,13 +71,13 @@ impl<N: Node> Asking<N> {
 }
 
 impl NodeRequests<'_> {
-    /// Asks for one part of the request.
+    /// Sends one part of the request.
     #[inline]
     pub(super) fn ask(&mut self, part: u32, action: Action) {
         self.ask_in(part, long_key::is_long(&action), action);
     }
 
-    /// Asks for it in the way in which long keys are kept already.
+    /// Sends a part whose key is already in stored form, without converting long keys.
     pub(super) fn ask_as_kept(&mut self, part: u32, action: Action) {
         self.ask_in(part, false, action);
     }
@@ -103,16 +103,16 @@ impl NodeRequests<'_> {
         self.command.action = NOTHING;
     }
 
-    /// Whether this writes a key that is being written: a request may name one twice.
+    /// Whether `action` writes a key that has a write in flight. A request may name a key twice.
     pub(super) fn writes_again(&self, action: &Action) -> bool {
         matches!(action, Action::Put { key, .. } | Action::Delete { key } if self.order.must_wait(key, Access::Write))
     }
 
-    /// Whether there is room for one part more, beyond the first.
+    /// Whether there is room for another part after the first.
     pub(super) fn has_room(&self) -> bool {
         self.flow.has_room(self.output_bytes)
     }
 }
 
-/// Stands in a session's command between two askings, and keeps no memory alive.
+/// A placeholder in the session's command between sends. It holds no allocation.
 const NOTHING: Action = Action::Count { at: 0 };

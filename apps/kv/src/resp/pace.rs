@@ -1,12 +1,12 @@
-//! How many commands there are in a second, measured from one `INFO` to the next.
+//! Commands per second, measured from one `INFO` to the next.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-/// The shortest time over which it is measured; sooner, the last figure is told again.
+/// The minimum measurement interval. An earlier call returns the previous rate.
 const SPAN_MIN: Duration = Duration::from_secs(1);
 
-/// How many commands there are in a second.
+/// Measures commands per second.
 pub(super) struct Pace(Mutex<Sample>);
 
 struct Sample {
@@ -21,7 +21,7 @@ impl Pace {
         Self(Mutex::new(Sample { at: Instant::now(), commands: 0, per_second: 0 }))
     }
 
-    /// The figure at `now`, when there have been so many commands.
+    /// The rate at `now`, given the total count `commands`.
     pub(super) fn per_second(&self, now: Instant, commands: u64) -> u64 {
         let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let span = now.saturating_duration_since(last.at);

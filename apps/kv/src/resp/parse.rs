@@ -1,4 +1,4 @@
-//! What a request to the store asks for: its arguments checked, its times turned into instants.
+//! Interprets a request to the store: validates its arguments and converts its times to instants.
 
 use bytes::Bytes;
 use peer_ring_core::actor::Wall;
@@ -21,14 +21,14 @@ use crate::fronts::config::Limits;
 use crate::namespace::Settings;
 use crate::ttl::Ttl;
 
-/// The greatest `COUNT` of `SCAN`; greater ones mean this.
+/// The maximum `COUNT` of `SCAN`; larger values are clamped to it.
 const SCAN_KEYS_MAX: u32 = 10_000;
 /// The default of `COUNT`: more than Redis's ten, since each call asks other nodes.
 const SCAN_KEYS: u32 = 512;
-/// How much of an odd option is repeated in the error.
+/// The maximum length of an invalid option quoted in the error.
 const OPTION_BYTES_MAX: usize = 128;
 
-/// What a request is understood by.
+/// The context for parsing a request.
 pub(super) struct Terms<'a> {
     pub limits: &'a Limits,
     pub settings: &'a Settings,
@@ -37,9 +37,9 @@ pub(super) struct Terms<'a> {
     pub node: &'a dyn Node,
 }
 
-/// Why a request cannot be begun.
+/// Why a request cannot start.
 pub(super) enum Obstacle {
-    /// The client is to blame.
+    /// A client error.
     Refused(Refusal),
     /// A key or value is too large, or the node is not ready.
     Failed(Failure),
@@ -57,7 +57,7 @@ impl From<Failure> for Obstacle {
     }
 }
 
-/// What `request` asks of the store; `None` when that is none of the store's business.
+/// Parses `request` into a plan; `None` if the request does not involve the store.
 pub(super) fn parse(
     name: Name,
     request: &Request,
@@ -172,7 +172,7 @@ fn set(request: &Request, terms: &Terms<'_>) -> Result<Plan, Obstacle> {
     Ok(put(request, value, expires))
 }
 
-/// What follows the value in a `SET`.
+/// The options of `SET`.
 #[derive(Debug, Default)]
 struct SetOptions {
     ttl: Ttl,
@@ -205,7 +205,7 @@ impl SetOptions {
                 && !options.keeps_ttl
                 && let Some(given) = arguments.next()
             {
-                // Of the same option given twice the last one counts.
+                // If an option is repeated, the last occurrence wins.
                 time = Some((unit, given));
             } else {
                 return Err(Refusal::Syntax);
@@ -307,7 +307,7 @@ fn scan(request: &Request, terms: &Terms<'_>) -> Result<Plan, Obstacle> {
     Ok(many(Many::Scan(Scan::new(partitions(terms)?, cursor, keys, pattern))))
 }
 
-/// Reads a cursor as Redis does: no digits are the beginning, and below zero is behind the end.
+/// Parses a cursor as Redis does: an empty string is the start, and a negative number wraps around.
 fn cursor(text: &[u8]) -> Option<Cursor> {
     let (is_negative, digits) = match text {
         [] => return Some(Cursor::START),

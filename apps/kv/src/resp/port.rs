@@ -8,11 +8,11 @@ use super::node::Node;
 use super::tag::Tag;
 use crate::app::{Command, Kv};
 
-/// A running node, and what one session has under way there.
+/// A running node, and one session's commands in flight to it.
 pub(super) struct Port {
     /// The node.
     pub handle: Handle<Kv>,
-    /// What is under way; what was asked is handed over with `flush`.
+    /// The commands in flight. `flush` submits the queued commands.
     pub client: Client<Kv>,
 }
 

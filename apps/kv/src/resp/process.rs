@@ -1,25 +1,25 @@
-//! What the operating system knows of this process, where it says so: on Linux.
+//! Process statistics from the operating system. Available only on Linux.
 
 use std::fs::read_to_string;
 
-/// In `/proc`, times of the processor are counted in hundredths of a second.
+/// `/proc` reports CPU time in hundredths of a second.
 const TICKS_PER_S: f64 = 100.0;
 
 /// Memory that the process holds, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Memory {
-    /// Now.
+    /// The current resident size.
     pub resident: u64,
-    /// At most, so far.
+    /// The peak resident size.
     pub peak: u64,
 }
 
-/// Time that the process has spent on processors, in seconds.
+/// The CPU time of the process, in seconds.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Cpu {
-    /// In its own code.
+    /// User time.
     pub user_s: f64,
-    /// In the system's.
+    /// System time.
     pub system_s: f64,
 }
 

@@ -1,6 +1,6 @@
-//! Every error a Redis client is told, in one table: a code for programs, words for people.
+//! All errors sent to Redis clients, each with a machine-readable code and a message.
 //!
-//! What Redis has words for is said in Redis's; the tests compare them with a real one's.
+//! Errors that Redis also has use its wording. Tests compare them with a real Redis server.
 
 use peer_ring_core::failure::Failure;
 use thiserror::Error;
@@ -10,7 +10,7 @@ use super::request::Request;
 /// Bytes of an unknown command's name, and of its arguments, that are repeated in the error.
 const REPEATED_BYTES_MAX: usize = 128;
 
-/// What a client asked for cannot be.
+/// Why a client's request is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub(super) enum Refusal {
     #[error("unknown subcommand '{given}'. Try {command} HELP.")]
@@ -155,7 +155,7 @@ impl Refusal {
     }
 }
 
-/// That there is no such command, with the client's own bytes in it, as Redis has them.
+/// The error for an unknown command. It quotes the client's raw bytes, as Redis does.
 pub(super) fn unknown_command(request: &Request) -> Vec<u8> {
     let mut message = b"unknown command '".to_vec();
     message.extend_from_slice(repeated(request.name(), REPEATED_BYTES_MAX));
@@ -173,25 +173,25 @@ pub(super) fn unknown_command(request: &Request) -> Vec<u8> {
     message
 }
 
-/// Bytes as C repeats them: up to so many, or to the first zero.
+/// Truncates bytes as C does: at `bytes_max` or at the first zero byte.
 fn repeated(bytes: &[u8], bytes_max: usize) -> &[u8] {
     let end = bytes.iter().take(bytes_max).take_while(|byte| **byte != 0).count();
     &bytes[..end]
 }
 
-/// A client's bytes for people to read, cut after so many.
+/// Converts a client's bytes to readable text, truncated at `bytes_max`.
 pub(super) fn text(bytes: &[u8], bytes_max: usize) -> String {
     String::from_utf8_lossy(&bytes[..bytes.len().min(bytes_max)]).into_owned()
 }
 
-/// The first word of the error that a failure becomes; the words after it are the failure's own.
+/// The error code for a failure. The failure's own message follows the code.
 pub(super) fn code(failure: &Failure) -> &'static str {
     match failure {
         Failure::QuorumNotMet { .. } => "NOQUORUM",
         Failure::TimedOut { .. } => "TIMEOUT",
         Failure::Overloaded => "OVERLOADED",
         Failure::PrimaryDown { .. } | Failure::OwnersDown { .. } => "UNREACHABLE",
-        // What Redis says while it reads its file: clients wait, and try again.
+        // Redis returns this code while it loads its data file, so clients wait and retry.
         Failure::NotReady | Failure::PrimaryBlank { .. } => "LOADING",
         Failure::TooLarge { .. } => "TOOLARGE",
         Failure::WrongEpoch { .. } => "RINGCHANGED",
@@ -203,7 +203,7 @@ pub(super) fn code(failure: &Failure) -> &'static str {
     }
 }
 
-/// Whether a failure is the client's own doing.
+/// Whether a failure is a client error.
 pub(super) fn is_refusal(failure: &Failure) -> bool {
     match failure {
         Failure::TooLarge { .. } => true,

@@ -1,8 +1,8 @@
-//! What a Redis client is told, written straight into the bytes that will be sent.
+//! Encodes Redis replies directly into the output buffer.
 //!
-//! One call writes one value, or the header of a container whose elements the next calls write.
-//! RESP3 has a type for everything said here; to a client that never sent `HELLO 3` the same call
-//! writes what RESP2 has always used instead.
+//! Each call writes one value, or the header of a container whose elements the next calls write.
+//! RESP3 has a type for each method. If the client has not sent `HELLO 3`, the same call writes the
+//! RESP2 equivalent.
 
 #[cfg(test)]
 mod tests;
@@ -11,18 +11,18 @@ use std::fmt::{self, Write};
 
 use bytes::BytesMut;
 
-/// Which of Redis's two reply languages a connection speaks; every connection starts with RESP2.
+/// A connection's protocol version. Every connection starts with RESP2.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Protocol {
-    /// The language of before Redis 6: strings, errors, integers and arrays.
+    /// The protocol before Redis 6: strings, errors, integers and arrays.
     #[default]
     Resp2,
-    /// The language after `HELLO 3`.
+    /// The protocol after `HELLO 3`.
     Resp3,
 }
 
 impl Protocol {
-    /// The number by which clients call it.
+    /// The version number that clients use.
     pub fn number(self) -> u8 {
         match self {
             Self::Resp2 => 2,
@@ -44,27 +44,28 @@ impl<'a> Writer<'a> {
         Self { buffer, protocol }
     }
 
-    /// The language this writes.
+    /// The writer's protocol version.
     pub fn protocol(&self) -> Protocol {
         self.protocol
     }
 
-    /// A status such as `OK`; a line ending in it becomes a blank.
+    /// A status such as `OK`. Line endings are replaced with spaces.
     #[inline]
     pub fn simple(&mut self, text: &str) {
         self.line(b'+', |buffer| buffer.extend_from_slice(text.as_bytes()));
     }
 
-    /// An error: a code that programs read (`ERR`, `WRONGTYPE`) and a message that people read; a
-    /// line ending in either becomes a blank.
+    /// An error: a machine-readable code (`ERR`, `WRONGTYPE`) and a message. Line endings in either
+    /// are replaced with spaces.
     pub fn error(&mut self, code: &str, message: impl fmt::Display) {
-        // Memory is all that appending can lack; a message that fails by itself is cut there.
+        // Appending can fail only for lack of memory. A message whose formatting fails is
+        // truncated.
         self.line(b'-', |buffer| {
             let _ = write!(buffer, "{code} {message}");
         });
     }
 
-    /// An error whose message has a client's bytes in it, which need be no text.
+    /// An error whose message contains a client's bytes, which may not be valid text.
     pub fn error_bytes(&mut self, code: &str, message: &[u8]) {
         self.line(b'-', |buffer| {
             buffer.extend_from_slice(code.as_bytes());
@@ -120,7 +121,7 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// The header of something the client did not ask for; its `elements` follow. RESP2: an array.
+    /// The header of a push message; its `elements` follow. RESP2: an array.
     pub fn push(&mut self, elements: usize) {
         match self.protocol {
             Protocol::Resp2 => self.array(elements),
@@ -128,7 +129,7 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// A truth value. RESP2: 1 or 0.
+    /// A boolean. RESP2: 1 or 0.
     pub fn boolean(&mut self, is_true: bool) {
         match (self.protocol, is_true) {
             (Protocol::Resp2, _) => self.integer(i64::from(is_true)),
@@ -137,7 +138,7 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// A floating-point number, in as few digits as read back to the same one. RESP2: a bulk.
+    /// A floating-point number, with the fewest digits that round-trip. RESP2: a bulk.
     pub fn double(&mut self, number: f64) {
         let text = DoubleText::of(number);
         match self.protocol {
@@ -146,7 +147,7 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// Text for people, such as `INFO`'s, that clients show with its line endings. RESP2: a bulk.
+    /// Text that clients display with its line endings, such as `INFO` output. RESP2: a bulk.
     pub fn verbatim(&mut self, text: &str) {
         const FORMAT: &[u8] = b"txt:";
         match self.protocol {
@@ -203,14 +204,14 @@ const CRLF: &[u8] = b"\r\n";
 /// A type byte, a sign, the twenty digits of the largest `u64` and a line ending.
 const HEADER_BYTES_MAX: usize = 24;
 
-/// A double written out, on the stack since RESP2 wants its length first.
+/// A formatted double, buffered on the stack because RESP2 needs its length first.
 struct DoubleText {
     bytes: [u8; Self::BYTES_MAX],
     filled: usize,
 }
 
 impl DoubleText {
-    /// A sign, `0.0000`, seventeen digits and more than that for an exponent.
+    /// Enough for a sign, `0.0000`, seventeen digits and an exponent.
     const BYTES_MAX: usize = 32;
 
     fn of(number: f64) -> Self {
@@ -220,8 +221,8 @@ impl DoubleText {
         } else if number == 0.0 || (1e-5..1e17).contains(&number.abs()) {
             write!(text, "{number}")
         } else {
-            // Without an exponent the far ones take hundreds of digits, and hiredis reads no more
-            // than 325 of a double.
+            // Without an exponent, very large or small numbers take hundreds of digits. hiredis
+            // reads at most 325 for a double.
             write!(text, "{number:e}")
         };
         written.expect("the text of any double fits");

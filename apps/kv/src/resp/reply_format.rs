@@ -1,4 +1,4 @@
-//! What one reply of the store becomes in the words of the Redis protocol.
+//! Converts a reply from the store to a Redis reply.
 
 use peer_ring_core::actor::Wall;
 use peer_ring_core::failure::Failure;
@@ -9,32 +9,33 @@ use super::times::Unit;
 use crate::app::{Found, Reply};
 use crate::fronts::metrics::Outcome;
 
-/// A reply of the store, or why there is none.
+/// A reply from the store, or a failure.
 pub(super) type Answer = Result<Reply, Failure>;
 
-/// How the answer to a single command is said.
+/// The format of the reply to a single command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ReplyFormat {
-    /// `SET`: that it was done.
+    /// `SET`: `OK`.
     Ok,
-    /// `DEL` of one key: 1 if there was one.
+    /// `DEL` of one key: 1 if the key existed.
     Existed,
-    /// Something about the value that was found.
+    /// A property of the value that was read.
     Found(About),
 }
 
-/// What is said of a value that was found, or of there being none.
+/// The property to report for a value, which may be missing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum About {
     /// `GET`: the value itself.
     Value,
-    /// `EXISTS` of one key: 1 if there is one.
+    /// `EXISTS` of one key: 1 if the key exists.
     Exists,
-    /// `STRLEN`: how long it is.
+    /// `STRLEN`: the length.
     Length,
-    /// `TYPE`: what it is.
+    /// `TYPE`: the type.
     Type,
-    /// `TTL` and its like: -2 for no key, -1 for no end, else when or how long.
+    /// `TTL` and related commands: -2 for no key, -1 for no expiry, otherwise the expiry time or
+    /// the remaining time.
     Expiry(Unit),
 }
 
@@ -48,7 +49,7 @@ impl ReplyFormat {
                 about.say(found.as_ref(), wall, writer);
             }
             (_, Err(failure)) => return fail(failure, writer),
-            // Another version of the app has answered something else than was asked.
+            // Another version of the app sent a reply that does not match the command.
             (_, Ok(_)) => return fail(&Failure::BadCommand, writer),
         }
         Outcome::Done
@@ -74,7 +75,7 @@ impl About {
     }
 }
 
-/// Writes a value, or that there is none.
+/// Writes a value, or null.
 pub(super) fn say_value(value: Option<&[u8]>, writer: &mut Writer<'_>) {
     match value {
         Some(value) => writer.bulk(value),

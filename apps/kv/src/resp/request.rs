@@ -1,10 +1,10 @@
-//! What a Redis client asks, read from its bytes as they come.
+//! An incremental parser for Redis requests.
 //!
-//! A server is only ever sent flat arrays of bulk strings (`*2\r\n$3\r\nGET\r\n$1\r\nk\r\n`) and,
-//! by people with telnet, plain lines (`GET k\r\n`). So this reads those two shapes and nothing
-//! else: no nesting, hence no recursion and no depth to limit. However small the pieces a request
-//! comes in, what has been read of it is not read again; nothing is set aside on the word of a
-//! declared length; and what is refused is refused in Redis's own words.
+//! A server receives only flat arrays of bulk strings (`*2\r\n$3\r\nGET\r\n$1\r\nk\r\n`) and, from
+//! telnet users, plain lines (`GET k\r\n`). The parser accepts only these two forms. There is no
+//! nesting, so it needs no recursion or depth limit. Parsed input is not read again, however
+//! fragmented the request is. No memory is allocated based on a declared length. Errors use Redis's
+//! wording.
 
 mod inline;
 #[cfg(test)]
@@ -25,27 +25,29 @@ use super::stranger::TLS_GREETING;
 #[derive(Debug)]
 pub struct RequestParser {
     limits: Limits,
-    /// Bytes at the front of the buffer never to be looked at again: of an array its length and the
-    /// arguments in `arguments`, of a line what has no newline in it.
+    /// The number of bytes already parsed at the front of the buffer. For an array, these are its
+    /// length and the arguments in `arguments`. For a line, they are the prefix known to have no
+    /// newline.
     position: usize,
     /// Arguments the array still lacks; 0 while its length is unread.
     missing: usize,
-    /// Where in the buffer the arguments read so far lie.
+    /// The buffer positions of the arguments parsed so far.
     arguments: Spans,
 }
 
 impl RequestParser {
     /// A parser at the start of a connection.
     ///
-    /// It holds nothing between two requests, so limits change by making a new one there.
+    /// The parser has no state between requests. To change the limits, create a new parser at that
+    /// point.
     pub fn new(limits: Limits) -> Self {
         Self { limits, position: 0, missing: 0, arguments: Spans::new() }
     }
 
     /// The next request, taken off the front of `buffer`, or `None` until more bytes arrive.
     ///
-    /// `buffer` is then shorter than `request_bytes_max`. An error is final: nothing is taken, and
-    /// the next call says the same.
+    /// After `None`, `buffer` is shorter than `request_bytes_max`. An error is final: no input is
+    /// consumed, and the next call returns the same error.
     #[inline]
     pub fn next(&mut self, buffer: &mut BytesMut) -> Result<Option<Request>, ProtocolError> {
         while let Some(first) = buffer.first() {
@@ -65,7 +67,7 @@ impl RequestParser {
         Ok(None)
     }
 
-    // Forced, as the two of them out of line cost a fifth of a request's time.
+    // Inlining is forced: out of line, the two functions cost a fifth of a request's time.
     #[inline(always)]
     fn read_array(&mut self, buffer: &mut BytesMut) -> Result<FrontOfBuffer, ProtocolError> {
         let request_bytes_max = self.limits.request_bytes_max as usize;
@@ -86,7 +88,7 @@ impl RequestParser {
             self.position = header.bytes;
         }
         while self.missing > 0 {
-            // Not before: what was announced may be no request at all, and is told so then.
+            // Checked here, not at the header, so that malformed input gets its own error first.
             if self.arguments.len() == self.limits.arguments_max as usize {
                 return Err(ProtocolError::InvalidMultibulkLength);
             }
@@ -108,7 +110,7 @@ impl RequestParser {
             if end + CRLF.len() > request_bytes_max {
                 return Err(ProtocolError::RequestTooBig);
             }
-            // Whatever these two are, they are skipped, as in Redis.
+            // These two bytes are skipped unchecked, as in Redis.
             if end + CRLF.len() > bytes.len() {
                 return Ok(FrontOfBuffer::Partial);
             }
@@ -127,7 +129,7 @@ impl RequestParser {
         if bytes.starts_with(TLS_GREETING) {
             return Err(ProtocolError::Tls);
         }
-        // A line that has a zero byte never ends, as in Redis: this is no text, and none of it is run.
+        // As in Redis, a line with a zero byte never ends. It is not text, and none of it runs.
         let ends = |byte: &u8| matches!(byte, b'\n' | 0);
         let unseen = bytes[self.position..].iter().position(ends);
         let newline = self.position + unseen.unwrap_or(bytes.len() - self.position);
@@ -138,7 +140,7 @@ impl RequestParser {
             self.position = newline;
             return Ok(FrontOfBuffer::Partial);
         }
-        // A carriage return before the newline is but another blank.
+        // A carriage return before the newline counts as whitespace.
         let line = inline::split(&bytes[..newline]).ok_or(ProtocolError::UnbalancedQuotes)?;
         if line.arguments.len() > self.limits.arguments_max as usize {
             return Err(ProtocolError::InvalidMultibulkLength);
@@ -155,10 +157,10 @@ impl RequestParser {
     }
 }
 
-/// The most a client may send in one request, whatever it declares.
+/// The limits on one request, regardless of the lengths it declares.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
-    /// Arguments of one request, its name included; one costs up to 16 bytes beside its own.
+    /// Arguments per request, including the name. Each has up to 16 bytes of overhead.
     pub arguments_max: u32,
     /// Bytes of one argument.
     pub bulk_bytes_max: u32,
@@ -168,7 +170,7 @@ pub struct Limits {
     pub request_bytes_max: u32,
 }
 
-/// One request: a name and what follows it, in the bytes they came in.
+/// One request: a command name and its arguments, backed by the received bytes.
 #[derive(Clone)]
 pub struct Request {
     frame: Bytes,
@@ -181,33 +183,33 @@ impl Request {
         self.get(0).expect("the parser makes no request without a name")
     }
 
-    /// How many arguments there are; the name is the first, so never 0.
+    /// The number of arguments. It includes the name, so it is never 0.
     pub fn count(&self) -> usize {
         self.arguments.len()
     }
 
-    /// How many bytes of memory it keeps alive at least.
+    /// A lower bound on the bytes of memory that the request keeps alive.
     #[inline]
     pub fn frame_bytes(&self) -> usize {
         self.frame.len()
     }
 
-    /// One argument to look at; the name is number 0.
+    /// Borrows an argument. The name has index 0.
     #[inline]
     pub fn get(&self, index: usize) -> Option<&[u8]> {
         self.arguments.get(index).map(|span| &self.frame[span.range()])
     }
 
-    /// One argument to keep, uncopied; the name is number 0.
+    /// Returns an owned argument without copying. The name has index 0.
     ///
-    /// It keeps the whole chunk of memory it was received in alive: what outlives the request by
-    /// long is better copied.
+    /// The result keeps its whole receive buffer alive. Copy data that will long outlive the
+    /// request.
     #[inline]
     pub fn bytes(&self, index: usize) -> Option<Bytes> {
         self.arguments.get(index).map(|span| self.frame.slice(span.range()))
     }
 
-    /// All arguments to look at, the name first.
+    /// Iterates over all arguments, starting with the name.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &[u8]> {
         self.arguments.iter().map(|span| &self.frame[span.range()])
     }
@@ -219,44 +221,44 @@ impl fmt::Debug for Request {
     }
 }
 
-/// Why a client's bytes are no request; its text is what Redis would have answered after `-ERR `.
+/// Why a client's input is not a valid request. The message is what Redis sends after `-ERR `.
 ///
-/// The stream cannot be followed any further: answer, then close the connection.
+/// The rest of the stream cannot be parsed: send the error, then close the connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ProtocolError {
-    /// The array's length is no number, or there are more arguments than `arguments_max`.
+    /// The array's length is not a number, or there are more arguments than `arguments_max`.
     #[error("Protocol error: invalid multibulk length")]
     InvalidMultibulkLength,
-    /// The array's length has more digits than any number.
+    /// The array's length has too many digits.
     #[error("Protocol error: too big mbulk count string")]
     MultibulkLengthTooLong,
-    /// An argument's length is no number, negative, or beyond `bulk_bytes_max`.
+    /// An argument's length is not a number, is negative, or exceeds `bulk_bytes_max`.
     #[error("Protocol error: invalid bulk length")]
     InvalidBulkLength,
-    /// An argument's length has more digits than any number.
+    /// An argument's length has too many digits.
     #[error("Protocol error: too big bulk count string")]
     BulkLengthTooLong,
-    /// An element of the array is no bulk string.
+    /// An element of the array is not a bulk string.
     #[error("Protocol error: expected '$', got '{}'", Printable(*got))]
     ExpectedBulk {
-        /// The byte that stood where `$` should.
+        /// The byte found instead of `$`.
         got: u8,
     },
     /// The line is longer than `inline_bytes_max`.
     #[error("Protocol error: too big inline request")]
     InlineTooBig,
-    /// The line ends inside quotes, or goes on right after a closing one.
+    /// The line ends inside quotes, or text directly follows a closing quote.
     #[error("Protocol error: unbalanced quotes in request")]
     UnbalancedQuotes,
     /// The client speaks TLS.
     #[error("Protocol error: this port does not speak TLS")]
     Tls,
-    /// The request is longer than `request_bytes_max`; Redis closes without a word here.
+    /// The request is longer than `request_bytes_max`. Redis closes without a reply in this case.
     #[error("Protocol error: too big request")]
     RequestTooBig,
 }
 
-/// A byte for people to read.
+/// Displays a byte in readable form.
 struct Printable(u8);
 
 impl fmt::Display for Printable {
@@ -270,9 +272,9 @@ impl fmt::Display for Printable {
 
 /// What the front of the buffer holds.
 enum FrontOfBuffer {
-    /// A request's beginning.
+    /// An incomplete request.
     Partial,
-    /// Bytes that ask for nothing.
+    /// An empty request.
     Empty { bytes: usize },
     /// A request.
     Whole(Request),
@@ -281,7 +283,7 @@ enum FrontOfBuffer {
 /// Six arguments without an allocation: as many as `SET key value NX PX 100`.
 type Spans = SmallVec<[Span; 6]>;
 
-/// Where in its frame an argument lies.
+/// An argument's position in its frame.
 #[derive(Debug, Clone, Copy)]
 struct Span {
     start: u32,
@@ -289,7 +291,7 @@ struct Span {
 }
 
 impl Span {
-    /// A place in a frame, which `request_bytes_max` keeps within `u32`.
+    /// A range in a frame. `request_bytes_max` keeps it within `u32`.
     fn of(range: Range<usize>) -> Self {
         Self { start: range.start as u32, end: range.end as u32 }
     }
@@ -301,23 +303,23 @@ impl Span {
 
 const CRLF: &[u8] = b"\r\n";
 
-/// Arguments that a request may announce, as in Redis; how many may come is the limits' business.
+/// The maximum declared argument count, as in Redis. The limits bound the actual count.
 const DECLARED_MAX: usize = i32::MAX as usize;
 
-/// Digits that any length fits in, and that always fit in an `i64`.
+/// Enough digits for any length, and few enough to always fit in an `i64`.
 const HEADER_DIGITS_MAX: usize = 18;
 
-/// Bytes of a line that says how many or how long; Redis's own bound.
+/// The maximum size of a count or length line, the same as in Redis.
 const HEADER_BYTES_MAX: usize = 64 * 1024;
 
-/// The line that says how many or how long, read.
+/// A parsed count or length line.
 struct Header {
     number: i64,
-    /// Its type byte and its line ending included.
+    /// The line's size, including its type byte and line ending.
     bytes: usize,
 }
 
-/// What to say of a header that cannot be read.
+/// The errors to return for an invalid header.
 struct HeaderErrors {
     invalid: ProtocolError,
     too_long: ProtocolError,
@@ -336,8 +338,8 @@ const BULK: HeaderErrors = HeaderErrors {
 /// Reads a type byte, a number and a line ending from the front of `bytes`, or `None` while they
 /// are not all there.
 ///
-/// It judges byte by byte, so the verdict does not hang on how the bytes were cut into pieces. As
-/// in Redis a number has no plus, no blanks and no zeros before it.
+/// Validation is byte by byte, so the result does not depend on how the input was fragmented. As in
+/// Redis, a number has no plus sign, spaces or leading zeros.
 #[inline(always)]
 fn read_header(bytes: &[u8], errors: &HeaderErrors) -> Result<Option<Header>, ProtocolError> {
     let is_negative = bytes.get(1) == Some(&b'-');
@@ -357,7 +359,7 @@ fn read_header(bytes: &[u8], errors: &HeaderErrors) -> Result<Option<Header>, Pr
             None => return Ok(None),
         }
     }
-    // What stands for the newline is skipped unread, as in Redis.
+    // The byte in the newline's position is skipped unchecked, as in Redis.
     if end + 1 >= bytes.len() {
         return Ok(None);
     }
@@ -370,8 +372,8 @@ fn read_header(bytes: &[u8], errors: &HeaderErrors) -> Result<Option<Header>, Pr
     }
 }
 
-/// What is said of a line that has a newline before its carriage return: as in Redis nothing until one
-/// comes, and then that no number stands before it.
+/// Handles a line with a newline before its carriage return. Like Redis, waits for the carriage
+/// return, then reports an invalid number.
 #[cold]
 fn endless(rest: &[u8], errors: &HeaderErrors) -> Result<Option<Header>, ProtocolError> {
     let rest = &rest[..rest.len().min(HEADER_BYTES_MAX)];

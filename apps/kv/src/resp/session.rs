@@ -1,11 +1,12 @@
-//! One client's session: takes requests, asks the store, and says the replies in order.
+//! One client's session: accepts requests, sends commands to the store, and writes replies in
+//! order.
 //!
-//! It does no I/O: requests and answers are handed to it, what it asks goes to a [`Node`], and
-//! what it says is appended to its output. Requests are begun in the order they came, many at
-//! once, and their commands are answered in any order; each request has a place in a queue, and
-//! the replies at the front of the queue are said as soon as they are known. A request of several
-//! steps holds those behind it back until it has nothing more to ask, and commands on one key
-//! wait for each other unless they only read: so a pipeline is answered as if one by one.
+//! The session does no I/O. The caller passes in requests and responses; commands go to a [`Node`],
+//! and replies are appended to the output buffer. Requests start in arrival order and run
+//! concurrently, so their commands complete in any order. Each request has an entry in a queue, and
+//! replies at the front are written as soon as they are ready. A multi-step request blocks later
+//! requests until it has sent its last command. Commands on the same key wait for each other unless
+//! they only read. A pipeline therefore gets the same replies as sequential requests.
 
 mod own;
 #[cfg(test)]
@@ -47,7 +48,7 @@ pub(super) struct Session<N> {
     queue: VecDeque<QueuedRequest>,
     /// The number of the request at the front of the queue, counted from the connection's start.
     first: u64,
-    /// Whether the last request in the queue has something more to ask.
+    /// Whether the last request in the queue still has commands to send.
     is_held_back: bool,
     output: BytesMut,
     tally: Tally,
@@ -57,24 +58,24 @@ pub(super) struct Session<N> {
 
 /// A request in the queue.
 struct QueuedRequest {
-    /// Its command's place in the list of those that are counted.
+    /// The command's index in the metrics.
     command: usize,
     since: Instant,
     request_bytes: usize,
     job: Job,
 }
 
-/// What comes after a request was begun.
+/// What the caller must do after starting a request.
 pub(super) enum Next {
-    /// The next one.
+    /// Continue with the next request.
     Go,
-    /// This one again, when some of those before it have been answered.
+    /// Retry this request after some earlier requests have completed.
     Wait(Request),
-    /// The node's facts, to be said with [`Session::say_info`].
+    /// Collect the node's information and pass it to [`Session::say_info`].
     Info(Request),
-    /// The end of the connection, when everything has been sent.
+    /// Close the connection after all output has been sent.
     Close,
-    /// The end of the connection at once: whoever it is speaks HTTP.
+    /// Close the connection immediately: the client speaks HTTP.
     HangUp,
 }
 
@@ -98,7 +99,7 @@ impl<N: Node> Session<N> {
         }
     }
 
-    /// Looks at the clocks, once for all that happens in a turn.
+    /// Reads the clocks once for the whole turn.
     pub(super) fn begin_turn(&mut self) {
         self.now = Instant::now();
         self.wall = self.asking.node.wall();
@@ -109,17 +110,17 @@ impl<N: Node> Session<N> {
         self.now
     }
 
-    /// Hands over what was counted in a turn.
+    /// Flushes the turn's metrics.
     pub(super) fn end_turn(&mut self) {
         self.tally.hand_over(&self.front.metrics);
     }
 
-    /// The node it asks.
+    /// The session's node.
     pub(super) fn node(&mut self) -> &mut N {
         &mut self.asking.node
     }
 
-    /// What is to be sent to the client.
+    /// The output buffer.
     pub(super) fn output(&mut self) -> &mut BytesMut {
         &mut self.output
     }
@@ -131,7 +132,7 @@ impl<N: Node> Session<N> {
             && self.asking.flow.has_room(self.output.len())
     }
 
-    /// How many bytes of replies it keeps.
+    /// The number of buffered reply bytes.
     pub(super) fn reply_bytes(&self) -> usize {
         self.asking.flow.held_bytes() + self.output.len()
     }
@@ -141,7 +142,7 @@ impl<N: Node> Session<N> {
         self.queue.is_empty()
     }
 
-    /// Whether more replies wait than a client may leave unread.
+    /// Whether the unread replies exceed the client's limit.
     pub(super) fn is_overfull(&self) -> bool {
         self.asking.flow.is_overfull(self.output.len())
     }
@@ -158,7 +159,7 @@ impl<N: Node> Session<N> {
         self.client.asks(name, self.now);
         if !name.takes(request.count()) {
             if name == Name::Exec {
-                // The client takes its transaction for ended.
+                // The client assumes that its transaction has ended.
                 self.transaction = Transaction::default();
                 self.refuse(name as usize, &Refusal::ExecArity);
             } else {
@@ -191,7 +192,7 @@ impl<N: Node> Session<N> {
         Next::Go
     }
 
-    /// Takes the answer to a command.
+    /// Handles the response to a command.
     pub(super) fn answer(&mut self, tag: Tag, answer: Answer) {
         self.asking.answered(tag, &answer);
         let answer = match tag.reads() {
@@ -261,7 +262,7 @@ impl<N: Node> Session<N> {
             (Class::Read | Class::Write, Keys::First) => keys.next().is_some_and(waits),
             (Class::Read | Class::Write, Keys::All) => keys.any(waits),
             (Class::Read | Class::Write, Keys::Pairs) => keys.step_by(2).any(waits),
-            // What changes the session, or every key, comes after all else.
+            // A command that changes the session or every key waits for all earlier requests.
             (Class::Write, Keys::None) => true,
             (Class::Local, _) => {
                 matches!(name, Name::Hello | Name::Reset | Name::Quit | Name::Info)
@@ -270,7 +271,7 @@ impl<N: Node> Session<N> {
         }
     }
 
-    /// Says the replies at the front of the queue that are known.
+    /// Writes the ready replies at the front of the queue.
     fn say_known(&mut self) {
         while let Some(place) = self.queue.front_mut()
             && place.job.is_done()
@@ -286,7 +287,7 @@ impl<N: Node> Session<N> {
         }
     }
 
-    /// Takes the first request off the queue, and counts what came of it.
+    /// Removes the first request from the queue, and counts its outcome.
     fn leave_queue(&mut self, outcome: Option<Outcome>) {
         let Some(QueuedRequest { command, since, request_bytes, .. }) = self.queue.pop_front()
         else {
@@ -304,7 +305,7 @@ impl<N: Node> Session<N> {
     }
 }
 
-/// Whether this place in the list of those that are counted is that of a command that reads.
+/// Whether the command with this metrics index is a read.
 fn is_read(command: usize) -> bool {
     ALL.get(command).is_some_and(|name| name.row().class == Class::Read)
 }

@@ -1,7 +1,7 @@
-//! `CONFIG`: what tools ask a Redis for before they start, and what is true of this front.
+//! `CONFIG`: the settings that Redis tools query at startup, with this front's values.
 //!
-//! A node is configured by its file, so nothing can be changed here but what makes no difference: which
-//! [events] clients ask for.
+//! A node is configured by its file. Clients can change only the [events] setting, which has no
+//! effect.
 
 use std::borrow::Cow;
 
@@ -13,7 +13,7 @@ use super::refusal::{Refusal, text};
 use super::reply::Writer;
 use super::request::Request;
 
-/// How much of a client's words is repeated in an error.
+/// The maximum length of client input quoted in an error.
 const REPEATED_BYTES_MAX: usize = 128;
 
 const HELP: [Usage; 2] =
@@ -22,7 +22,7 @@ const HELP: [Usage; 2] =
 /// Answers `CONFIG`.
 ///
 /// # Errors
-/// [`Refusal`] when nothing was written.
+/// [`Refusal`] if the request is rejected. No reply has been written.
 pub(super) fn say_config(
     request: &Request,
     front: &Front,
@@ -69,7 +69,7 @@ fn is_about_events(request: &Request) -> bool {
     request.get(2).is_some_and(|name| name.eq_ignore_ascii_case(events::NAME.as_bytes()))
 }
 
-/// The name of a setting that a pattern asks for: as it was asked, when it was asked by its name.
+/// The name to report if `pattern` matches the setting. A literal name keeps the client's spelling.
 fn named<'a>(name: &'static str, pattern: &'a [u8]) -> Option<&'a [u8]> {
     if pattern.eq_ignore_ascii_case(name.as_bytes()) {
         return Some(pattern);
@@ -77,7 +77,7 @@ fn named<'a>(name: &'static str, pattern: &'a [u8]) -> Option<&'a [u8]> {
     glob::matches(&pattern.to_ascii_lowercase(), name.as_bytes()).then_some(name.as_bytes())
 }
 
-/// The settings of a Redis that mean something here, by name.
+/// The Redis settings that apply here, by name.
 fn settings(front: &Front) -> [(&'static str, Cow<'static, str>); 16] {
     let limits = &front.limits;
     let idle_s = front.idle_timeout.map_or(0, |timeout| timeout.as_secs().max(1));

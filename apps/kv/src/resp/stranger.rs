@@ -1,17 +1,17 @@
-//! Clients of other protocols, who must not be taken for clients of this one.
+//! Detects clients of other protocols, which must not be treated as Redis clients.
 //!
-//! A web page may send a request with a body to any address that its visitor's browser reaches. Its
-//! lines would be inline commands, and so the page would write. Every HTTP request that has a body
-//! says `POST`, or has a line that begins with `Host:` before it: at these words Redis closes, and
-//! so does this front, before anything else is begun or answered.
+//! A web page can send a request with a body to any address that the browser can reach. The lines
+//! would parse as inline commands, so the page could write to the store. Every HTTP request with a
+//! body has `POST` or a `Host:` line before the body. Like Redis, this front closes the connection
+//! on either word, before it starts or answers anything else.
 //!
-//! A client that speaks TLS waits for an answer to a greeting in which there may be no line ending.
-//! It is told at once that it will get none.
+//! A TLS client waits for a response to its handshake, which may contain no line ending. The front
+//! rejects it immediately.
 
 /// Whether a request of this name is a line of an HTTP request.
 pub(super) fn is_http(name: &[u8]) -> bool {
     name.eq_ignore_ascii_case(b"post") || name.eq_ignore_ascii_case(b"host:")
 }
 
-/// The first bytes of a client that speaks TLS: a record of a handshake.
+/// The first bytes from a TLS client: a handshake record.
 pub(super) const TLS_GREETING: &[u8] = &[0x16, 0x03];

@@ -14,10 +14,10 @@ use crate::cursor::Cursor;
 use crate::fronts::metrics::Outcome;
 use crate::listing::Listing;
 
-/// Partitions under way at once for one request.
+/// The maximum number of partitions in flight for one request.
 const PARALLEL_MAX: u32 = 32;
 
-/// `SCAN`: some keys from a cursor on, one page of one partition after the other.
+/// `SCAN`: lists keys from a cursor, fetching one partition page at a time.
 pub(super) struct Scan {
     listing: Listing,
     pattern: Option<Bytes>,
@@ -36,7 +36,7 @@ pub(super) struct Sweep {
     failure: Option<Failure>,
 }
 
-/// What is done with each partition.
+/// The operation on each partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum What {
     /// Its keys are counted.
@@ -46,7 +46,7 @@ pub(super) enum What {
 }
 
 impl Scan {
-    /// About `keys` keys from `cursor` on, those of which are said that match `pattern`.
+    /// Scans about `keys` keys from `cursor`. The reply contains those that match `pattern`.
     pub(super) fn new(
         partitions: Partitions,
         cursor: Cursor,
@@ -57,7 +57,7 @@ impl Scan {
         Self { listing, pattern, failure: None, is_done: false, held_bytes: 0 }
     }
 
-    /// Asks for the next page, if any is wanted.
+    /// Requests the next page, if one is needed.
     pub(super) fn ask(&mut self, requests: &mut NodeRequests<'_>) {
         match self.listing.next() {
             Some(action) => requests.ask_as_kept(0, action),
@@ -65,7 +65,7 @@ impl Scan {
         }
     }
 
-    /// Takes a page, and asks for the next.
+    /// Handles a page, and requests the next.
     pub(super) fn answer(&mut self, answer: Answer, requests: &mut NodeRequests<'_>) {
         match answer {
             Ok(reply) => match self.listing.answer(reply) {
@@ -76,14 +76,14 @@ impl Scan {
                 }
                 None => self.failure = Some(Failure::BadCommand),
             },
-            // What was found is said now; the next SCAN will meet the failure.
+            // Return the keys found so far. The next SCAN will hit the failure.
             Err(_) if self.listing.has_moved() => {}
             Err(failure) => self.failure = Some(failure),
         }
         self.is_done = true;
     }
 
-    /// Whether all is known.
+    /// Whether the reply is ready.
     pub(super) fn is_done(&self) -> bool {
         self.is_done
     }
@@ -107,7 +107,7 @@ impl Scan {
     }
 }
 
-/// Writes what `SCAN` answers; zero is the cursor of the end.
+/// Writes a `SCAN` reply. Cursor zero marks the end.
 pub(super) fn say_page(next: Option<Cursor>, keys: &[Bytes], writer: &mut Writer<'_>) {
     writer.array(2);
     writer.bulk(next.map_or(0, Cursor::number).to_string().as_bytes());
@@ -123,7 +123,7 @@ impl Sweep {
         Self { partitions, what, next: 0, under_way: 0, sum: 0, failure: None }
     }
 
-    /// Asks for as many partitions as may be under way.
+    /// Sends commands to as many partitions as may be in flight.
     pub(super) fn ask(&mut self, requests: &mut NodeRequests<'_>) {
         while self.has_more()
             && self.under_way < PARALLEL_MAX
@@ -134,7 +134,7 @@ impl Sweep {
         }
     }
 
-    /// Takes the answer about a partition, and asks for more.
+    /// Handles a partition's response, and sends more commands.
     pub(super) fn answer(
         &mut self,
         partition: u32,
@@ -145,8 +145,8 @@ impl Sweep {
         match answer {
             Ok(Reply::Count(count)) => {
                 self.sum += count;
-                // As many as are deleted at once: there are more, unless others keep writing
-                // faster than that.
+                // A full batch means that more keys may remain. Repeating ends unless other clients
+                // write faster than this deletes.
                 let is_cut = self.what == What::Clear && count >= CLEAR_KEYS_MAX as u64;
                 if is_cut && self.failure.is_none() {
                     self.ask_one(partition, requests);
@@ -158,12 +158,12 @@ impl Sweep {
         self.ask(requests);
     }
 
-    /// Whether there are partitions that will be asked for later.
+    /// Whether commands remain to be sent.
     pub(super) fn has_more(&self) -> bool {
         self.next < self.partitions.count() && self.failure.is_none()
     }
 
-    /// Whether all is known.
+    /// Whether the reply is ready.
     pub(super) fn is_done(&self) -> bool {
         self.under_way == 0 && !self.has_more()
     }

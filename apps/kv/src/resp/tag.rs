@@ -1,9 +1,10 @@
-//! A number by which an answer finds its request, and what must be known of it at once.
+//! A number that matches a response to its request and identifies the kind of read.
 
-/// Tells to which part of which request an answer belongs, and what that part reads.
+/// Identifies the request and part that a response belongs to, and what that part reads.
 ///
-/// From the top: the request's number in 40 bits, which wrap around since there are never so many
-/// at once; two bits for the kind of read; the part in 22.
+/// From the most significant bit: 40 bits for the request number, 2 for the kind of read, and 22
+/// for the part. The request number wraps around, which is safe because far fewer requests are in
+/// flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Tag(pub u64);
 
@@ -20,7 +21,7 @@ pub(super) enum Reads {
     Keys,
 }
 
-/// Parts of one request at most.
+/// The maximum number of parts per request.
 pub(super) const PARTS_MAX: u32 = 1 << PART_BITS;
 
 const PART_BITS: u32 = 22;
@@ -43,18 +44,18 @@ impl Tag {
         Self(sequence << SEQUENCE_SHIFT | reads | u64::from(part))
     }
 
-    /// The number of its request, counted from request number `first`.
+    /// The request number, relative to request number `first`.
     #[inline]
     pub(super) fn requests_after(self, first: u64) -> u64 {
         (self.0 >> SEQUENCE_SHIFT).wrapping_sub(first) & SEQUENCE_MASK
     }
 
-    /// Which part of it.
+    /// The part number.
     pub(super) fn part(self) -> u32 {
         u32::try_from(self.0 % u64::from(PARTS_MAX)).expect("less than PARTS_MAX")
     }
 
-    /// What it reads.
+    /// The kind of read.
     #[inline]
     pub(super) fn reads(self) -> Reads {
         if self.0 & KEY_BIT != 0 {

@@ -1,11 +1,11 @@
-//! The times in a client's command, and those in an answer, counted as Redis counts them.
+//! Times in commands and replies, computed as Redis computes them.
 
 use peer_ring_core::actor::Wall;
 
 use super::refusal::Refusal;
 use crate::app::Expiry;
 
-/// How a time is given: from when it counts, and in what.
+/// The unit and origin of a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Unit {
     /// In seconds from now.
@@ -18,7 +18,7 @@ pub(super) enum Unit {
     AtMillis,
 }
 
-/// Reads an integer as Redis does: no blanks, no plus, no zeros before it.
+/// Parses an integer as Redis does: no spaces, plus sign or leading zeros.
 pub(super) fn integer(bytes: &[u8]) -> Result<i64, Refusal> {
     let digits = bytes.strip_prefix(b"-").unwrap_or(bytes);
     let is_plain = match digits {
@@ -31,10 +31,10 @@ pub(super) fn integer(bytes: &[u8]) -> Result<i64, Refusal> {
 }
 
 impl Unit {
-    /// When something expires that is to live for `time`, or until then; `None` when that is past.
+    /// Converts a relative or absolute `time` to an expiry; `None` if it has already passed.
     ///
     /// # Errors
-    /// [`Refusal::InvalidExpireTime`] when no clock will ever show it.
+    /// [`Refusal::InvalidExpireTime`] if the time is out of range.
     pub(super) fn instant(
         self,
         time: i64,
@@ -54,7 +54,7 @@ impl Unit {
         Ok(future.map(Expiry))
     }
 
-    /// What is left until `expires`, or when that is.
+    /// Converts `expires` to the remaining time or to an absolute time, in this unit.
     pub(super) fn of(self, expires: Expiry, now: Wall) -> i64 {
         let at = i64::try_from(expires.0).unwrap_or(i64::MAX);
         let left = i64::try_from(expires.0.saturating_sub(now.0)).unwrap_or(i64::MAX);

@@ -1,34 +1,34 @@
-//! `CLIENT TRACKING`: a client keeps what it has read, and is told when that may have changed.
+//! `CLIENT TRACKING`: client-side caching with invalidation messages.
 //!
-//! A node does not hear of writes through other nodes. So it takes nothing for unchanged: behind each
-//! reply to a read it says that every key may have changed, as a Redis does that has emptied its table
-//! of tracked keys. No client keeps an old value then, and those that turn tracking on whenever they
-//! connect are served.
+//! A node is not notified of writes through other nodes, so it cannot assume that any key is
+//! unchanged. After each reply to a read, it invalidates all keys, as Redis does after flushing its
+//! tracking table. No client keeps a stale value, and clients that always enable tracking still
+//! work.
 
 use super::refusal::Refusal;
 use super::reply::{Protocol, Writer};
 use super::request::Request;
 
-/// Whether a client keeps what it reads.
+/// Whether a client caches reads.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Tracking {
-    /// It does not.
+    /// No caching.
     #[default]
     Off,
-    /// It does.
+    /// The client caches all reads.
     On,
-    /// It keeps what it reads after `CLIENT CACHING YES`.
+    /// The client caches only reads that follow `CLIENT CACHING YES`.
     OptIn,
-    /// It does not keep what it reads after `CLIENT CACHING NO`.
+    /// The client caches all reads except those that follow `CLIENT CACHING NO`.
     OptOut,
 }
 
 impl Tracking {
-    /// Reads what follows `CLIENT TRACKING`.
+    /// Parses the arguments of `CLIENT TRACKING`.
     ///
     /// # Errors
-    /// [`Refusal`] also for what would take news of writes: `BCAST`, and `REDIRECT` to a connection
-    /// that reads nothing.
+    /// [`Refusal`] for invalid arguments, and for options that need write notifications: `BCAST`,
+    /// and `REDIRECT` to a connection that reads nothing.
     pub(super) fn read(request: &Request) -> Result<Self, Refusal> {
         let (mut is_opt_in, mut is_opt_out, mut unsupported) = (false, false, None);
         let mut options = request.iter().skip(3);
@@ -56,10 +56,11 @@ impl Tracking {
         }
     }
 
-    /// Checks what follows `CLIENT CACHING`. It changes nothing: what is told too often does no harm.
+    /// Validates the argument of `CLIENT CACHING`. The command has no effect, because extra
+    /// invalidations are harmless.
     ///
     /// # Errors
-    /// [`Refusal`] when it has no meaning for this client.
+    /// [`Refusal`] if the argument is not valid in this client's mode.
     pub(super) fn check_caching(self, answer: &[u8]) -> Result<(), Refusal> {
         let is = |word: &[u8]| answer.eq_ignore_ascii_case(word);
         match self {
@@ -72,7 +73,7 @@ impl Tracking {
         }
     }
 
-    /// To which connection changes are told: 0 is this one, and -1 none.
+    /// The connection that receives invalidations: 0 for this one, -1 for none.
     pub(super) fn redirection(self) -> i64 {
         if self == Self::Off { -1 } else { 0 }
     }
@@ -98,7 +99,7 @@ impl Tracking {
     }
 }
 
-/// Says that every key may have changed; with RESP2 there are no words for it.
+/// Writes an invalidation of all keys. RESP2 has no such message.
 pub(super) fn say_changed(writer: &mut Writer<'_>) {
     if writer.protocol() == Protocol::Resp3 {
         writer.push(2);

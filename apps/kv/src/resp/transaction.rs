@@ -1,10 +1,10 @@
-//! `MULTI` and what follows it: a transaction in which every command is refused, as there are no
-//! transactions yet.
+//! `MULTI` and related commands. Transactions are not supported yet, so every command inside one is
+//! rejected.
 //!
-//! A client sends `MULTI`, its commands and `EXEC`, often all at once, and takes the answer to
-//! `EXEC` for the outcome. So nothing in between may run. `MULTI` itself succeeds: a client that is
-//! refused it thinks that no transaction is open, and never ends the one in which its next commands
-//! are refused. So this is what a Redis does that refuses each command as it is queued, and client
+//! A client sends `MULTI`, its commands and `EXEC`, often together, and treats the reply to `EXEC`
+//! as the outcome. So no command in between may run. `MULTI` itself succeeds. Otherwise the client
+//! would assume that no transaction is open and never end it, and its later commands would be
+//! rejected. Redis behaves the same way when it rejects each command at queue time, and client
 //! libraries know how to report that.
 
 use super::command::Name;
@@ -14,19 +14,20 @@ use super::reply::Writer;
 /// Whether a client is between `MULTI` and `EXEC`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Transaction {
-    /// It is not.
+    /// No transaction is open.
     #[default]
     None,
-    /// It is not, and wants its next one to run only if some keys stay as they are.
+    /// No transaction is open, but the client is watching keys for the next one.
     Watching,
-    /// It is, and has asked for nothing since.
+    /// A transaction is open and has no commands yet.
     Open,
-    /// It is, and has been refused something since, or whether its keys have changed is not known.
+    /// A transaction is open, but a command was rejected or watched keys may have changed.
     Aborted,
 }
 
 impl Transaction {
-    /// Whether this command may run now: in a transaction, only one that ends it or is about it.
+    /// Whether this command may run now. In a transaction, only commands that end or control it may
+    /// run.
     #[inline]
     pub(super) fn admits(self, name: Name) -> bool {
         matches!(self, Self::None | Self::Watching)
@@ -36,7 +37,7 @@ impl Transaction {
             )
     }
 
-    /// Takes note that a command was refused.
+    /// Records that a command was rejected.
     pub(super) fn abort(&mut self) {
         if *self == Self::Open {
             *self = Self::Aborted;
@@ -46,7 +47,7 @@ impl Transaction {
     /// Answers `MULTI`, `EXEC`, `DISCARD`, `WATCH` and `UNWATCH`.
     ///
     /// # Errors
-    /// [`Refusal`] when nothing was written.
+    /// [`Refusal`] if the request is rejected. No reply has been written.
     pub(super) fn say(&mut self, name: Name, writer: &mut Writer<'_>) -> Result<(), Refusal> {
         let is_open = matches!(self, Self::Open | Self::Aborted);
         *self = match name {
@@ -66,7 +67,7 @@ impl Transaction {
             Name::Discard if !is_open => return Err(Refusal::WithoutMulti { command: "DISCARD" }),
             Name::Watch if is_open => return Err(Refusal::WatchInsideMulti),
             Name::Watch => Self::Watching,
-            // DISCARD and UNWATCH are all that is left.
+            // Only DISCARD and UNWATCH remain.
             _ => Self::None,
         };
         writer.simple("OK");

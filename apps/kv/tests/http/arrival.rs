@@ -1,4 +1,4 @@
-//! Whatever is answered arrives, also when the client was not heard to its end.
+//! Every response reaches the client, even if the request was not read completely.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -12,7 +12,7 @@ use super::world::{World, fronts};
 
 const MIB: usize = 1024 * 1024;
 
-/// Sends a whole request before it reads, as many clients do, and lets a while pass in between.
+/// Sends the whole request before reading, as many clients do, and pauses in between.
 fn ask_stubbornly(address: SocketAddr, head: &str, body_bytes: usize) -> Told {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();

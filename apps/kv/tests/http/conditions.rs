@@ -1,4 +1,4 @@
-//! A write is never done without the condition that it came with.
+//! A write's condition is never ignored.
 
 use super::world::World;
 use super::world::http::{Told, ask, get, send};

@@ -1,5 +1,5 @@
-//! A page of another site can neither write nor give orders by its visitor's browser; whoever is no
-//! browser can.
+//! Cross-origin writes and admin commands from browsers are rejected. Other clients are not
+//! affected.
 
 use super::world::World;
 use super::world::http::{Told, get, send};

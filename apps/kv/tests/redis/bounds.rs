@@ -1,4 +1,4 @@
-//! No client can take more than its share, whatever it does or leaves undone.
+//! No client can exceed its resource limits, regardless of its behaviour.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! A node that cannot do its part yet says so in the word upon which clients try again.
+//! A node that is not ready returns the error code that makes clients retry.
 
 use std::net::SocketAddr;
 

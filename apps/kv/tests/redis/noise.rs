@@ -1,4 +1,4 @@
-//! Whatever bytes come, the node stays well.
+//! The node survives arbitrary input.
 
 use std::sync::OnceLock;
 
@@ -84,7 +84,7 @@ fn odd_requests() -> impl Strategy<Value = Vec<u8>> {
 /// Sends bytes, and reads until the node closes or falls silent.
 fn shout(bytes: &[u8]) {
     let mut redis = Redis::to(world().redis[0]);
-    // The node may close before it has heard everything.
+    // The node may close before it has read everything.
     let _ = redis.try_send(bytes);
     redis.hang_up();
     while redis.try_told().is_ok() {}

@@ -1,4 +1,5 @@
-//! Clients of other protocols that come to the Redis port by mistake, or by a web page's order.
+//! Clients of other protocols that connect to the Redis port by mistake, or on behalf of a web
+//! page.
 
 use super::world::World;
 use super::world::redis::Redis;
@@ -14,7 +15,7 @@ fn a_web_page_cannot_write_through_the_redis_port() {
         let head = format!("{head}\r\nHost: 127.0.0.1\r\nContent-Length: {length}\r\n\r\n");
         page.send(format!("{head}{body}").as_bytes());
         assert!(page.is_closed(), "{head}");
-        // The head by itself, and the body behind it.
+        // Send the head first, then the body separately.
         let mut page = Redis::to(world.redis[0]);
         page.send(head.as_bytes());
         let _ = page.try_send(body.as_bytes());

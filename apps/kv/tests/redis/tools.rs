@@ -1,4 +1,4 @@
-//! Redis's own programs take this for a Redis.
+//! Redis's own tools work with this store.
 
 use std::io::Write;
 use std::process::{Command, Stdio};
@@ -234,7 +234,7 @@ const COMMANDS: &[&str] = &[
     "TTL k",
     "SET k v KEEPTTL KEEPTTL",
     "SET k v PX 1 EX 1",
-    // From this cursor on a Redis may list a key or not, so there is none.
+    // From this cursor, Redis may or may not list the key, so delete it first.
     "DEL k",
     "SCAN -1",
     "SCAN +0",

@@ -1,10 +1,10 @@
-//! An HTTP client that shows everything it is told.
+//! An HTTP client that exposes the whole response.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-/// What came back.
+/// A response.
 #[derive(Debug)]
 pub struct Told {
     pub status: u16,
@@ -53,7 +53,7 @@ pub fn send(address: SocketAddr, bytes: &[u8]) -> Told {
     read(&told)
 }
 
-/// Reads an answer.
+/// Parses a response.
 pub fn read(told: &[u8]) -> Told {
     let end = told.windows(4).position(|four| four == b"\r\n\r\n").expect("an answer has a head");
     let head = String::from_utf8(told[..end].to_vec()).unwrap();

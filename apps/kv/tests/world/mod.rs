@@ -1,4 +1,4 @@
-//! Nodes in this process, with real sockets, for tests that are clients of them.
+//! In-process nodes with real sockets, for tests that act as clients.
 #![allow(dead_code)]
 
 pub mod http;
@@ -17,7 +17,7 @@ use peer_ring_kv::Kv;
 use peer_ring_kv::fronts::{FrontConfig, HttpConfig, RedisConfig, Serving, serve};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
-/// Some nodes of one cluster, until it is dropped.
+/// The nodes of one cluster. They stop on drop.
 pub struct World {
     /// Where each node's Redis front listens.
     pub redis: Vec<SocketAddr>,
@@ -28,12 +28,12 @@ pub struct World {
 }
 
 enum Order {
-    /// Stop this node, as an operator does, and say when it is done.
+    /// Stop this node as an operator would, and signal completion.
     Stop(usize, mpsc::Sender<()>),
 }
 
 impl World {
-    /// A cluster of so many nodes, ready to be used.
+    /// A ready cluster of `nodes` nodes.
     pub fn start(nodes: usize, fronts: FrontConfig) -> Self {
         Self::with(nodes, Kv::default(), fronts)
     }
@@ -43,13 +43,13 @@ impl World {
         Self::start(1, fronts())
     }
 
-    /// A cluster of so many nodes that run this app.
+    /// A cluster of `nodes` nodes that run `kv`.
     pub fn with(nodes: usize, kv: Kv, fronts: FrontConfig) -> Self {
         // Redis's benchmark asks for 50,000 records at once, and waits for as long as it takes.
         Self::within(Duration::from_secs(20), nodes, kv, fronts)
     }
 
-    /// The same where requests have so much time.
+    /// Like `with`, with a request timeout of `timeout`.
     pub fn within(timeout: Duration, nodes: usize, kv: Kv, fronts: FrontConfig) -> Self {
         let (orders, received) = unbounded_channel();
         let (started, ready) = mpsc::channel();
@@ -66,7 +66,7 @@ impl World {
         self.begin_stop(node).recv_timeout(Duration::from_secs(20)).expect("it stops");
     }
 
-    /// Begins to stop one node; something comes when it is done.
+    /// Starts to stop one node. The receiver signals completion.
     pub fn begin_stop(&self, node: usize) -> mpsc::Receiver<()> {
         let (done, wait) = mpsc::channel();
         self.orders.send(Order::Stop(node, done)).expect("the world still turns");
@@ -84,7 +84,7 @@ impl Drop for World {
     }
 }
 
-/// Both fronts, anywhere.
+/// Both fronts, on any free ports.
 pub fn fronts() -> FrontConfig {
     let listen = "127.0.0.1:0".to_owned();
     let redis = RedisConfig { listen: listen.clone(), allow_flush: true, ..RedisConfig::default() };
@@ -92,7 +92,7 @@ pub fn fronts() -> FrontConfig {
     FrontConfig { redis: Some(redis), http: Some(http), ..FrontConfig::default() }
 }
 
-/// An address where nobody listens.
+/// An unused address.
 pub fn free_address() -> SocketAddr {
     TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap().local_addr().unwrap()
 }
@@ -107,7 +107,7 @@ async fn run(
     mut orders: UnboundedReceiver<Order>,
 ) {
     let mut running = Vec::new();
-    // Together: they found the cluster when all of them are there.
+    // Start the nodes concurrently: the cluster forms only when all are up.
     let start = |config| Node::builder().config(config).app(kv.clone()).start();
     for node in join_all(configs.into_iter().map(start)).await {
         let node = node.unwrap();

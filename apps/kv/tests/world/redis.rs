@@ -1,4 +1,4 @@
-//! A Redis client that shows everything it is told.
+//! A Redis client that exposes every reply.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -19,13 +19,13 @@ impl Redis {
         Self { reader: BufReader::new(stream) }
     }
 
-    /// Sends words as one request, and reads what is told.
+    /// Sends words as one request, and reads the reply.
     pub fn ask(&mut self, words: &str) -> String {
         let arguments: Vec<_> = words.split(' ').map(str::as_bytes).collect();
         self.ask_bytes(&arguments)
     }
 
-    /// Sends arguments as one request, and reads what is told.
+    /// Sends arguments as one request, and reads the reply.
     pub fn ask_bytes(&mut self, arguments: &[&[u8]]) -> String {
         self.send(&request(arguments));
         self.told()
@@ -36,22 +36,22 @@ impl Redis {
         self.try_send(bytes).unwrap();
     }
 
-    /// Sends bytes, if they are still taken.
+    /// Sends bytes, or returns the socket error.
     pub fn try_send(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.reader.get_mut().write_all(bytes)
     }
 
-    /// Says that nothing more will be sent.
+    /// Shuts down the write side.
     pub fn hang_up(&mut self) {
         self.reader.get_mut().shutdown(std::net::Shutdown::Write).unwrap();
     }
 
-    /// What is told next, for people: `+OK`, `-ERR..`, `:1`, `value`, `nil`, `[a b]`, `{a b}`.
+    /// The next reply, in readable form: `+OK`, `-ERR..`, `:1`, `value`, `nil`, `[a b]`, `{a b}`.
     pub fn told(&mut self) -> String {
         self.try_told().unwrap()
     }
 
-    /// What is told next, if anything is.
+    /// The next reply, or the read error.
     pub fn try_told(&mut self) -> io::Result<String> {
         let mut line = String::new();
         self.reader.read_line(&mut line)?;
@@ -75,7 +75,7 @@ impl Redis {
         }
     }
 
-    /// How long the value is that is told next, which may be a large one; what else is told.
+    /// The length of the next value, which may be large. Any other reply is returned as the error.
     pub fn told_bytes(&mut self) -> Result<usize, String> {
         let mut line = String::new();
         self.reader.read_line(&mut line).unwrap();
@@ -108,7 +108,7 @@ pub fn request(arguments: &[&[u8]]) -> Vec<u8> {
 }
 
 impl Redis {
-    /// The same connection once more, to send from another thread.
+    /// Clones the connection, to send from another thread.
     pub fn another_end(&self) -> Self {
         Self { reader: BufReader::new(self.reader.get_ref().try_clone().unwrap()) }
     }

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use super::free_address;
 use super::redis::Redis;
 
-/// Whether a program is there.
+/// Whether a program is installed.
 pub fn has(program: &str) -> bool {
     let found = Command::new(program).arg("--version").stdout(Stdio::null()).status();
     if found.is_ok_and(|status| status.success()) {
@@ -36,7 +36,7 @@ pub fn cli(address: SocketAddr, arguments: &[&str]) -> String {
     String::from_utf8(output.stdout).unwrap().trim_end().to_owned()
 }
 
-/// A real Redis, until it is dropped.
+/// A real Redis server that stops on drop.
 pub struct RealRedis {
     /// Where it listens.
     pub address: SocketAddr,
@@ -44,7 +44,7 @@ pub struct RealRedis {
 }
 
 impl RealRedis {
-    /// Starts one that keeps nothing.
+    /// Starts a server without persistence.
     pub fn start() -> Self {
         let address = free_address();
         let port = address.port().to_string();

@@ -1,4 +1,4 @@
-//! How the fronts' counters look to a monitoring system.
+//! The export format of the fronts' metrics.
 
 use std::fmt;
 use std::sync::Arc;
@@ -11,11 +11,11 @@ use prometheus_client::metrics::MetricType;
 
 use super::{BUCKETS, Class, Counts, Metrics};
 
-/// Shows the counters of the fronts to a monitoring system.
+/// Exports the fronts' counters to a monitoring system.
 #[derive(Clone)]
 pub(crate) struct Shown(pub Vec<Arc<Metrics>>);
 
-/// A number of a front's own: its name, what it says, what kind it is, and where it stands.
+/// A per-front metric: its name, help text, type and accessor.
 type Line = (&'static str, &'static str, MetricType, fn(&Metrics) -> &AtomicU64);
 
 impl fmt::Debug for Shown {
@@ -73,7 +73,8 @@ impl Shown {
         Ok(())
     }
 
-    /// Every outcome of every command, since one that appears with its first event shows no increase.
+    /// Exports every outcome of every command, even at zero. A series that first appears with its
+    /// first event would show no increase.
     fn encode_commands(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         let help = "Commands, and what became of them";
         let mut family =

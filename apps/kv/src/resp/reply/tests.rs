@@ -18,7 +18,7 @@ fn text(protocol: Protocol, write: impl FnOnce(&mut Writer<'_>)) -> String {
     written(protocol, write).escape_ascii().to_string()
 }
 
-/// What another implementation reads from RESP2 that must be one value and no more.
+/// Decodes exactly one RESP2 value with an independent implementation.
 fn read2(write: impl FnOnce(&mut Writer<'_>)) -> Frame2 {
     let bytes = written(Protocol::Resp2, write).freeze();
     let (frame, read) = resp2::decode::decode_bytes(&bytes).unwrap().unwrap();
@@ -26,7 +26,7 @@ fn read2(write: impl FnOnce(&mut Writer<'_>)) -> Frame2 {
     frame
 }
 
-/// What another implementation reads from RESP3 that must be one value and no more.
+/// Decodes exactly one RESP3 value with an independent implementation.
 fn read3(write: impl FnOnce(&mut Writer<'_>)) -> Frame3 {
     let bytes = written(Protocol::Resp3, write).freeze();
     let (frame, read) = resp3::decode::complete::decode_bytes(&bytes).unwrap().unwrap();

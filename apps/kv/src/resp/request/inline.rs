@@ -1,8 +1,9 @@
-//! A line typed by hand, cut into arguments: the quoting of Redis's `sdssplitargs`.
+//! Splits an inline command into arguments, with the quoting rules of Redis's `sdssplitargs`.
 //!
-//! Blanks separate. Within double quotes `\n`, `\r`, `\b`, `\a`, `\t` and `\xHH` stand for one byte
-//! and a backslash takes any other byte as it is; within single quotes only `\'` is special. Quotes
-//! may open anywhere in an argument, but a closing one ends it.
+//! Whitespace separates arguments. Within double quotes, `\n`, `\r`, `\b`, `\a`, `\t` and `\xHH`
+//! each encode one byte, and any other byte after a backslash is literal. Within single quotes,
+//! only `\'` is special. A quote may open anywhere in an argument, but a closing quote ends the
+//! argument.
 
 use bytes::Bytes;
 
@@ -10,7 +11,7 @@ use super::{Request, Span, Spans};
 
 /// The arguments of `line`, possibly none, or `None` when its quotes are not balanced.
 pub(super) fn split(line: &[u8]) -> Option<Request> {
-    // What was quoted is shorter unquoted, so the arguments fit in as many bytes as the line.
+    // Unquoting only shortens text, so the arguments fit in the line's length.
     let mut unquoted = Vec::with_capacity(line.len());
     let mut arguments = Spans::new();
     let mut rest = skip_blanks(line);
@@ -23,7 +24,7 @@ pub(super) fn split(line: &[u8]) -> Option<Request> {
     Some(Request { frame: Bytes::from(unquoted), arguments })
 }
 
-/// Which quotes the next byte stands in.
+/// The quoting state at the next byte.
 #[derive(Clone, Copy)]
 enum Quotes {
     None,
@@ -31,13 +32,13 @@ enum Quotes {
     Double,
 }
 
-/// Appends the argument at the front of `rest` to `unquoted`; what comes after it is returned.
+/// Appends the first argument of `rest` to `unquoted`, and returns the remaining input.
 fn read_argument<'line>(mut rest: &'line [u8], unquoted: &mut Vec<u8>) -> Option<&'line [u8]> {
     let mut quotes = Quotes::None;
     loop {
         rest = match (quotes, rest) {
             (Quotes::None, []) => return Some(rest),
-            // Not every blank: in Redis a vertical tab or form feed separates nothing by itself.
+            // Not all whitespace: in Redis, a vertical tab or form feed does not end an argument.
             (Quotes::None, [b' ' | b'\t' | b'\r' | b'\n', ..]) => return Some(rest),
             (Quotes::None, [b'\'', rest @ ..]) => {
                 quotes = Quotes::Single;
@@ -68,7 +69,7 @@ fn read_argument<'line>(mut rest: &'line [u8], unquoted: &mut Vec<u8>) -> Option
     }
 }
 
-/// The byte that stands behind a backslash in double quotes, and what comes after it.
+/// Decodes a backslash escape in double quotes. Returns the byte and the remaining input.
 fn read_escape(escaped: &[u8]) -> Option<(u8, &[u8])> {
     if let [b'x', high, low, rest @ ..] = escaped
         && let (Some(high), Some(low)) = (hex(*high), hex(*low))
@@ -101,7 +102,7 @@ fn skip_blanks(line: &[u8]) -> &[u8] {
     &line[blanks..]
 }
 
-/// What C's `isspace` says, which unlike Rust's counts the vertical tab.
+/// C's `isspace`, which unlike Rust's equivalent includes the vertical tab.
 fn is_blank(byte: u8) -> bool {
     byte.is_ascii_whitespace() || byte == 0x0b
 }

@@ -13,13 +13,13 @@ const LIMITS: Limits = Limits {
     request_bytes_max: 1 << 24,
 };
 
-/// Small enough for random bytes to run into every one of them.
+/// Limits so low that random input hits each of them.
 const TIGHT: Limits =
     Limits { arguments_max: 4, bulk_bytes_max: 12, inline_bytes_max: 20, request_bytes_max: 40 };
 
 type Arguments = Vec<Vec<u8>>;
 
-/// What `stream` asks when it arrives in pieces of the given sizes, repeated for as long as needed.
+/// Parses `stream` in chunks, cycling through the given sizes.
 fn read(
     limits: Limits,
     stream: &[u8],
@@ -58,7 +58,7 @@ fn asks(stream: &[u8]) -> Vec<String> {
     requests.iter().map(text).collect()
 }
 
-/// Claims that `stream` is refused with this text, in whatever pieces it comes.
+/// Asserts that `stream` is rejected with `text`, however it is fragmented.
 fn refuses_within(limits: Limits, stream: &[u8], text: &str) {
     for piece_bytes in [stream.len(), 1] {
         let error = read(limits, stream, &[piece_bytes]).1;
@@ -252,7 +252,7 @@ fn valid_streams() -> impl Strategy<Value = (Vec<Arguments>, Vec<u8>)> {
     })
 }
 
-/// Streams of what looks like a protocol and mostly is none.
+/// Streams that resemble the protocol but are mostly invalid.
 fn wild_streams() -> impl Strategy<Value = Vec<u8>> {
     const TOKENS: [&[u8]; 22] = [
         b"*",

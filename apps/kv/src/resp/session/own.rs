@@ -1,4 +1,4 @@
-//! What a session answers by itself.
+//! Requests that a session answers locally.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,7 @@ use crate::resp::settings::say_config;
 use crate::resp::transaction::Transaction;
 
 impl<N: Node> Session<N> {
-    /// Begins a request that is none of the store's business.
+    /// Starts a request that does not involve the store.
     pub(super) fn start_local(&mut self, name: Name, request: Request) -> Next {
         match name {
             Name::Info => return Next::Info(request),
@@ -45,7 +45,7 @@ impl<N: Node> Session<N> {
         if name == Name::Quit { Next::Close } else { Next::Go }
     }
 
-    /// Says what `INFO` asked for.
+    /// Writes the reply to `INFO`.
     pub(in crate::resp) fn say_info(&mut self, text: &str) {
         self.say_now(Name::Info as usize, |writer| {
             writer.verbatim(text);
@@ -53,7 +53,7 @@ impl<N: Node> Session<N> {
         });
     }
 
-    /// Says, after all other replies, why the client cannot be understood any more.
+    /// Writes a protocol error after all other replies.
     pub(in crate::resp) fn say_protocol_error(&mut self, error: ProtocolError) {
         self.say_now(UNKNOWN_AT, |writer| {
             writer.error("ERR", error);
@@ -61,12 +61,12 @@ impl<N: Node> Session<N> {
         });
     }
 
-    /// Says, after all other replies, that there is no room for what the client wants.
+    /// Writes an overload error after all other replies.
     pub(in crate::resp) fn say_overloaded(&mut self) {
         self.say_now(UNKNOWN_AT, |writer| fail(&Failure::Overloaded, writer));
     }
 
-    /// Says that a request cannot be; a transaction of which it is a part is aborted.
+    /// Rejects a request, and aborts the open transaction, if any.
     pub(super) fn refuse(&mut self, command: usize, refusal: &Refusal) {
         self.transaction.abort();
         self.say_now(command, |writer| {
@@ -75,7 +75,7 @@ impl<N: Node> Session<N> {
         });
     }
 
-    /// Says that there is no such command.
+    /// Rejects an unknown command.
     pub(super) fn refuse_unknown(&mut self, request: &Request) {
         self.transaction.abort();
         self.say_now(UNKNOWN_AT, |writer| {
@@ -121,7 +121,7 @@ impl<N: Node> Session<N> {
                     local::say_time(wall, writer);
                     Ok(())
                 }
-                // QUIT is all that is left: the others are the store's, or were seen to before.
+                // Only QUIT remains: the other commands go to the store or were handled earlier.
                 _ => {
                     writer.simple("OK");
                     Ok(())
@@ -138,7 +138,7 @@ impl<N: Node> Session<N> {
         self.transaction = transaction;
     }
 
-    /// Says what needs no answer from the store, when its turn comes.
+    /// Writes a local reply, in request order.
     pub(super) fn say_now(
         &mut self,
         command: usize,

@@ -1,4 +1,4 @@
-//! Sessions over a node that answers when, and in the order in which, a test says.
+//! Session tests with a fake node. Each test controls the timing and order of responses.
 
 mod one_by_one;
 mod order;
@@ -23,7 +23,7 @@ use crate::namespace::{Namespace, Settings};
 
 const NOW: u64 = 1_000_000;
 
-/// A node that keeps what it is asked.
+/// A node that records the commands it receives.
 struct Fake {
     asked: Vec<(Tag, Action)>,
     partitions: Option<Partitions>,
@@ -43,7 +43,7 @@ impl Node for Fake {
     }
 }
 
-/// A client that types, and a store that is played by the test.
+/// A client and a store, both driven by the test.
 struct World {
     session: Session<Fake>,
     waiting: Option<Request>,
@@ -65,7 +65,7 @@ impl World {
         Self { session: Session::new(Arc::new(front), client, node), waiting: None }
     }
 
-    /// Types a line, and lets the session begin it if it will.
+    /// Sends a line, which the session starts if it can.
     fn types(&mut self, line: &str) -> &mut Self {
         self.sends(request(line))
     }
@@ -77,7 +77,7 @@ impl World {
         self
     }
 
-    /// Begins what waits, if there is room now.
+    /// Starts waiting requests if there is room now.
     fn goes_on(&mut self) {
         while self.session.has_room()
             && let Some(request) = self.waiting.take()
@@ -93,12 +93,12 @@ impl World {
         }
     }
 
-    /// What the store was asked and has not answered yet.
+    /// The commands in flight to the store.
     fn asked(&mut self) -> Vec<Action> {
         self.session.asking.node.asked.iter().map(|(_, action)| action.clone()).collect()
     }
 
-    /// Answers the `at`-th of what was asked.
+    /// Responds to the pending command at index `at`.
     fn answers(&mut self, at: usize, answer: Answer) -> &mut Self {
         let (tag, _) = self.session.asking.node.asked.remove(at);
         self.session.answer(tag, answer);
@@ -106,13 +106,13 @@ impl World {
         self
     }
 
-    /// What the client has been told since it was last looked at.
+    /// The output since the last call.
     fn told(&mut self) -> String {
         self.session.output.split().escape_ascii().to_string().replace("\\r\\n", " ")
     }
 }
 
-/// Limits under which values are taken to be small, so that many may be read at once.
+/// Limits with a small value size, which allow many concurrent reads.
 fn roomy() -> Limits {
     Limits { value_bytes_max: 1_000, ..Limits::default() }
 }

@@ -1,6 +1,6 @@
 //! A pipeline is answered as if its requests had been made one by one.
 //!
-//! The store played here does the commands that are under way in any order, as the real one may.
+//! The fake store executes commands in flight in any order, as the real store may.
 
 use std::collections::BTreeMap;
 
@@ -52,7 +52,7 @@ impl Store {
     }
 }
 
-/// What a Redis with these keys would say.
+/// A model that gives Redis's replies for these keys.
 #[derive(Default)]
 struct Model(BTreeMap<String, (String, bool)>);
 

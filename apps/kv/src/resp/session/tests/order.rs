@@ -1,4 +1,4 @@
-//! Replies come in the order of requests, whatever comes in between.
+//! Replies are always in request order.
 
 use proptest::prelude::*;
 
@@ -112,7 +112,7 @@ fn a_client_that_leaves_too_much_unread_is_found_out() {
     assert!(!world.session.has_room() && world.session.is_overfull());
 }
 
-/// A request and what it is told when key `a` holds `A` and all else is missing.
+/// A request and its expected reply when the only key is `a`, with value `A`.
 fn cases() -> impl Strategy<Value = (&'static str, &'static str)> {
     prop::sample::select(vec![
         ("GET a", "$1 A "),

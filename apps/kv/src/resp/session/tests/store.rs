@@ -1,4 +1,4 @@
-//! What each command asks of the store.
+//! The store actions that each command produces.
 
 use super::*;
 use crate::page::{Page, SLOTS};
@@ -213,7 +213,7 @@ fn page(keys: &[&'static str], next: Option<u64>) -> Answer {
 #[test]
 fn scan_goes_from_partition_to_partition_until_there_are_enough_keys() {
     let mut world = World::new();
-    // Behind the slots of these keys.
+    // Higher than the slots of these keys.
     let behind = SLOTS - (1 << 40);
     world.types("SCAN 0 MATCH u* COUNT 5");
     let [Action::Keys { at: 0, from: 0, limit: 5 }] = world.asked()[..] else { panic!() };

@@ -1,8 +1,8 @@
-//! Nothing runs between `MULTI` and `EXEC`, and the client is told so.
+//! Nothing runs between `MULTI` and `EXEC`, and the client receives errors.
 
 use super::*;
 
-/// What every command in a transaction is told.
+/// The reply to every command in a transaction.
 const REFUSED: &str = "-ERR nothing between MULTI and EXEC is run: this store has no transactions \
                        yet; ask without one ";
 const ABORTED: &str = "-EXECABORT Transaction discarded because of previous errors. ";

@@ -1,4 +1,4 @@
-//! Every error in its own words. Those of Redis are compared with a real one's in `tests/redis.rs`.
+//! The wording of every error. `tests/redis.rs` compares Redis's errors with a real server.
 
 use super::*;
 
