@@ -1,136 +1,137 @@
-# A node of peer-ring, with every field at its default, but for the name and the members.
+# The configuration of a peer-ring node. Every field has its default, except the name and members.
 #
-# Whatever is left out has the value that stands here. Every field has a variable in the
-# environment, which goes before this file: PEER_RING_ and the field's path in capitals, joined by
-# "_", so listen.peers is PEER_RING_LISTEN_PEERS. Text is taken as it is. Anything else is YAML: a list
-# is [a, b], nothing is null, and a whole block can be given as one value, such as
-# PEER_RING_NAMESPACES. PEER_RING_NAMESPACES_DEFAULT_N is n of one namespace, which this file must have
-# unless it is default; - and . in its name are _ there.
+# Omitted fields have the values shown here. Environment variables override this file. A field's
+# variable is PEER_RING_ plus its path in upper case, joined by "_", so listen.peers is
+# PEER_RING_LISTEN_PEERS. Strings are taken literally. Other values are parsed as YAML: a list is
+# [a, b], no value is null, and one variable can hold a whole block, such as PEER_RING_NAMESPACES.
+# PEER_RING_NAMESPACES_DEFAULT_N sets n of one namespace. Any namespace other than default must be
+# defined in this file. In the variable, - and . in its name become _.
 #
-# A time, whose field ends in _ms, may have units (60s, 1h30m), and so may a size in bytes (64MiB).
-# Blocks whose names begin with x- are yours, to hold YAML anchors.
+# Durations (fields ending in _ms) and sizes in bytes accept units, such as 60s, 1h30m or 64MiB.
+# Blocks whose names begin with x- are ignored, so you can use them for YAML anchors.
 #
-#   peer-ring node --config node.yml --check          says whether a file is right, and whether this
+#   peer-ring node --config node.yml --check          validates the file, and checks that this
 #                                                     machine has the addresses and directories
-#   peer-ring node --config node.yml --print-config   prints what takes effect
+#   peer-ring node --config node.yml --print-config   prints the effective configuration
 
-# The cluster's name; nodes of another one are refused.
+# The cluster's name. Nodes of another cluster are rejected.
 cluster: peer-ring
 
 node:
-  # The name of its seat, for ever: who starts under it takes over its place in the ring. The
-  # host's name when not given.
+  # The permanent name of the node's seat. Any node that starts under this name takes over that place
+  # in the ring. Defaults to the host name.
   name: n1
-  # Where it stands: owners of a partition are spread over zones. And its share of partitions in
-  # proportion to the others', 1 when not given; 0 owns nothing. Its entry in discovery.static may
-  # say both instead.
+  # A partition's owners are spread over zones. The weight is the node's relative share of partitions,
+  # 1 by default. Weight 0 owns nothing. Both can be set in the node's entry in discovery.static
+  # instead.
   zone: null
   weight: null
-  # How many threads it uses, one shard each; 0 for one per core.
+  # Number of threads, one shard each. 0 means one per core.
   threads: 0
 
 listen:
-  # For its peers. Those on other machines do not reach 127.0.0.1: 0.0.0.0 is all addresses.
+  # For peers. Other machines cannot reach 127.0.0.1. Use 0.0.0.0 to listen on all addresses.
   peers: 127.0.0.1:7601
-  # For clients that speak the Redis protocol; null for nowhere.
+  # For Redis clients. null disables it.
   resp: 127.0.0.1:7401
-  # For clients that speak HTTP, for probes and for metrics; null for nowhere.
+  # For HTTP clients, probes and metrics. null disables it.
   http: 127.0.0.1:7501
 
-# Where its peers reach it, host:port, if that is not where it listens; as its entry in
-# discovery.static says, if it has one.
+# The host:port at which peers reach this node, if it differs from the listen address. If the node has
+# an entry in discovery.static, that entry's address applies.
 advertise: null
 
-# Where it finds its peers: one block, named after the source.
+# How the node finds its peers. Give one block, named after the source.
 discovery:
-  # Nodes of the cluster, this one among them. A node joins when it lists one that is a member; the
-  # others learn of it. SIGHUP lets the node read this list again.
+  # Nodes of the cluster, including this one. A node joins if it lists at least one member, and the
+  # other members then learn of it. SIGHUP reloads this list.
   static:
     members:
       - name: n1
-        # Where its peers reach it.
+        # The address at which peers reach this member.
         address: 127.0.0.1:7601
-        # What a node says of itself here need not be said as node.zone and node.weight.
+        # In a node's own entry, these are an alternative to node.zone and node.weight.
         zone: null
         weight: null
-  # Instead of static, one of these blocks: take the first # of its lines away. Each field stands at its
-  # default. They find nodes, and do not say how many there are to be: ring.bootstrap_expect must. What a
-  # node says of itself to others is node.name, node.zone, node.weight and advertise, which swim, etcd
-  # and zookeeper need where listen.peers is no address that others reach, such as 0.0.0.0:7601.
+  # To use one of the blocks below instead of static, remove the first # from its lines. Each field
+  # shows its default. These sources find nodes but do not know how many to expect, so
+  # ring.bootstrap_expect is required. A node announces node.name, node.zone, node.weight and
+  # advertise. swim, etcd and zookeeper require advertise if peers cannot connect to the address in
+  # listen.peers, such as 0.0.0.0:7601.
   #
-  # The records of a name. Either srv, whose hosts' first labels are the names of nodes; or host and
-  # port, where whoever answers at an address says which node it is.
+  # DNS records. Set either srv, or host and port. With srv, the first label of each host is the
+  # node's name. With host and port, the node at each address reports its own name.
   #dns:
   #  # Such as _peers._tcp.peer-ring.prod.svc.cluster.local.
   #  srv: null
   #  host: null
   #  port: null
-  #  # The servers to ask, ip:port each; those of the system when there are none. With srv they are
-  #  # asked for the addresses of hosts, too, and the system for those that they do not know.
+  #  # DNS servers, as ip:port. If empty, the system's servers are used. With srv, these servers also
+  #  # resolve the hosts, and the system resolves any host that they do not know.
   #  servers: []
-  #  # Records are asked for again when their time to live is over, within these bounds.
+  #  # Records are queried again when their TTL expires. The TTL is clamped to this range.
   #  ttl_min_ms: 1000
   #  ttl_max_ms: 30000
-  #  # How long a server may take to answer.
+  #  # Query timeout.
   #  timeout_ms: 2000
-  #  # The pause after the first failure; it doubles with each up to the second figure.
+  #  # The retry delay starts at min_ms and doubles with each failure, up to max_ms.
   #  backoff:
   #    min_ms: 100
   #    max_ms: 5000
-  #  # A node that answers leave out for so long does not exist any more.
+  #  # A node that is missing from the responses for this long is forgotten.
   #  forget_after_ms: 30000
-  #  # How long there may be no record at all, or addresses at which nobody answers, before this node
-  #  # takes what it has found for all that there is.
+  #  # If there are no records, or some addresses do not respond, the node waits this long before it
+  #  # treats the nodes found so far as complete.
   #  settle_after_ms: 3000
   #
   # Gossip among the nodes themselves (SWIM), by UDP; no registry is needed.
   #swim:
   #  # Where this node listens for gossip.
   #  listen: 0.0.0.0:7946
-  #  # Where peers send gossip to it, host:port; when null, the host of advertise, or of
-  #  # listen.peers, and the port of listen.
+  #  # The host:port to which peers send gossip. Defaults to the host of advertise or listen.peers,
+  #  # with the port of listen.
   #  advertise: null
-  #  # Nodes to join by, host:port each. Two are enough; this node may be one of them.
+  #  # Nodes to contact when joining, as host:port. Two are enough, and one may be this node.
   #  seeds: []
-  #  # Shared secrets of at least 16 bytes, and at least one. The first signs, each of them verifies:
-  #  # to change the key without a pause, give all nodes [old, new], then [new, old], then [new].
+  #  # One or more shared secrets of at least 16 bytes. The first signs, and all verify. To rotate the
+  #  # key without downtime, give all nodes [old, new], then [new, old], then [new].
   #  keys: []
-  #  # Instead of keys, a file with one on each line. It is looked at every few seconds, so that the
-  #  # key changes without a restart; what cannot be used is complained of, and the keys stay.
+  #  # Instead of keys, a file with one key per line. It is checked every few seconds, so keys can
+  #  # change without a restart. An unusable file is reported, and the current keys stay in use.
   #  keys_file: null
-  #  # Most bytes in a datagram, the same on all nodes.
+  #  # Maximum datagram size. Must be the same on all nodes.
   #  datagram_bytes_max: 1400
   #  # How often this node probes another one, and how long it waits for the answer before it asks
   #  # others to probe.
   #  probe_interval_ms: 1000
   #  probe_timeout_ms: 400
-  #  # How often news are passed on.
+  #  # How often updates are gossiped.
   #  gossip_interval_ms: 200
-  #  # How often nodes that are down are asked whether they are back.
+  #  # How often down nodes are contacted to see whether they are back.
   #  heal_interval_ms: 10000
-  #  # A node that was down for so long does not exist any more.
+  #  # A node that is down for this long is forgotten.
   #  forget_after_ms: 600000
-  #  # How long a node that hears of nobody waits before it takes itself for the first one.
+  #  # How long a node that finds no peers waits before it assumes that it is the first.
   #  settle_after_ms: 3000
-  #  # How far two nodes' clocks may lie apart; older datagrams are taken for replayed ones.
+  #  # Maximum clock skew between two nodes. Older datagrams are treated as replays.
   #  clock_skew_max_ms: 60000
   #
-  # A key of each node in etcd, for as long as its lease lives. Only in a build with the feature
-  # `etcd`.
+  # Each node registers a key in etcd, which lasts as long as its lease. Requires a build with the
+  # feature `etcd`.
   #etcd:
   #  # http://host:port or https://host:port each, at least one.
   #  endpoints: []
-  #  # What the keys begin with; each cluster of peer-ring needs one of its own.
+  #  # The key prefix. Each peer-ring cluster needs its own.
   #  prefix: /peer-ring/nodes/
-  #  # After how long the key of a node that was killed goes: whole seconds.
+  #  # The key of a killed node expires after this time. Must be whole seconds.
   #  lease_ttl_ms: 10000
-  #  # How long an answer may take.
+  #  # Request timeout.
   #  timeout_ms: 3000
-  #  # The user, and the file with its password, when etcd wants one.
+  #  # User name and password file, if etcd requires authentication.
   #  user: null
   #  password_file: null
-  #  # In PEM: the authority of etcd's certificate, needed for https; this node's certificate and key,
-  #  # when etcd wants one.
+  #  # PEM files. https requires the CA of etcd's certificate. Set this node's certificate and key if
+  #  # etcd requires a client certificate.
   #  ca_file: null
   #  cert_file: null
   #  key_file: null
@@ -139,19 +140,20 @@ discovery:
   #    min_ms: 100
   #    max_ms: 5000
   #
-  # An ephemeral znode of each node in ZooKeeper, 3.6 or later, for as long as its session lives.
+  # Each node registers an ephemeral znode in ZooKeeper (3.6 or later), which lasts as long as its
+  # session.
   #zookeeper:
   #  # host:port each, at least one.
   #  servers: []
-  #  # Below which path; each cluster of peer-ring needs one of its own.
+  #  # The parent path. Each peer-ring cluster needs its own.
   #  path: /peer-ring/nodes
-  #  # After how long the znode of a node that was killed goes.
+  #  # The znode of a killed node expires after this time.
   #  session_timeout_ms: 10000
-  #  # The user of the scheme digest, and the file with its password, if one is wanted.
+  #  # User name and password file for the digest scheme, if required.
   #  user: null
   #  password_file: null
-  #  # Who else may read and change what this node creates: open, creator or creator_and_readers;
-  #  # creator when null and there is a user, else open.
+  #  # Access to the znodes that this node creates: open, creator or creator_and_readers. Defaults to
+  #  # creator if a user is set, and to open otherwise.
   #  access: null
   #  # As for dns.
   #  backoff:
@@ -163,18 +165,18 @@ discovery:
   #  # The headless service whose pods are the nodes, or their labels, such as app=peer-ring.
   #  service: null
   #  selector: null
-  #  # The namespace of both; this pod's own when null.
+  #  # The namespace of the service or pods. Defaults to this pod's namespace.
   #  namespace: null
   #  # The port for peers: a number, or its name in the service or the pod.
   #  port: 7601
   #  # How nodes are reached: by ip or by hostname.
   #  address: ip
-  #  # The API server, its authority's certificate, and the file with the token; what a pod is given
-  #  # when null.
+  #  # The API server, its CA certificate, and the token file. The defaults are those that Kubernetes
+  #  # provides to the pod.
   #  api_url: null
   #  ca_file: null
   #  token_file: null
-  #  # How long an answer may take, and after how long a watch is renewed: whole seconds.
+  #  # The request timeout, and the interval at which a watch is renewed (whole seconds).
   #  timeout_ms: 10000
   #  watch_ms: 60000
   #  # As for dns.
@@ -182,181 +184,187 @@ discovery:
   #    min_ms: 100
   #    max_ms: 5000
 
-# How the key space is divided, and when that changes. The first three are what a cluster is founded
-# with; a node that joins takes the ring as it is, and must have the same number of partitions.
+# How the key space is divided, and when that changes. The first three fields apply when the cluster
+# is founded. A joining node adopts the existing ring, and must have the same number of partitions.
 ring:
   # How partitions are placed on members:
-  #   balanced    as even as whole numbers allow, with next to the fewest moves
+  #   balanced    as even as whole numbers allow, with close to the fewest moves
   #   tokens      consistent hashing with 64 virtual nodes for each unit of weight
-  #   rendezvous  the highest random weight: the fewest moves, as even as chance
-  #   modulo      shards dealt to members in turn, for sets of members that do not change
-  #   full        every member that has a weight owns everything; 16 members at most
+  #   rendezvous  highest random weight: the fewest moves, statistically even
+  #   modulo      round-robin, for a fixed set of members
+  #   full        every member with a non-zero weight owns everything; 16 members at most
   strategy: balanced
   # How many partitions there are, fixed when the cluster is created: a power of two up to 32768;
   # for modulo, any number.
   partitions: 256
-  # How many owners each partition has, when there are so many members: 1 to 16. full goes by the
-  # number of members instead.
+  # Number of owners per partition (1 to 16), if there are enough members. full uses the number of
+  # members instead.
   replicas: 3
-  # A cluster is founded when so many nodes see each other, none of whom has a ring: all that
-  # discovery.static lists when not given; with another source it must be given. They must be more
-  # than half of those that discovery names. A node that is to found a cluster by itself waits a
-  # little longer than links.backoff_max_ms first: members of a cluster that it has forgotten come
-  # to it meanwhile. Two clusters that were founded apart never become one.
+  # A cluster is founded when this many nodes without a ring see each other. They must also be a
+  # majority of the nodes that discovery reports. Defaults to the number of members in
+  # discovery.static, and is required with any other source. A node that would found a cluster alone
+  # first waits slightly longer than links.backoff_max_ms, so that members of a cluster it has
+  # forgotten can reconnect. Clusters that were founded separately never merge.
   bootstrap_expect: null
-  # Who lets nodes join and go: automatic, the cluster itself; or manual, an operator, with
-  # `peer-ring ring apply`. Both replace a node that lost its data, and pass on what a dead node led.
+  # How members are added and removed: automatic (by the cluster) or manual (by an operator, with
+  # `peer-ring ring apply`). Both modes replace a node that lost its data, and reassign a dead node's
+  # role as primary.
   change: automatic
-  # How long nothing may have come or gone before the ring changes: ten nodes that start together
-  # make one change.
+  # How long membership must be stable before the ring changes, so that ten nodes starting together
+  # cause one change.
   settle_delay_ms: 2000
-  # A member that is down for so long is evicted, and others get its partitions; 0 for never.
+  # A member that is down for this long is evicted, and its partitions are reassigned. 0 disables
+  # eviction.
   evict_after_ms: 600000
   # How long the others wait for the node whose turn it is to propose a change.
   patience_ms: 1000
-  # Whether a node that is told to stop hands over first what it owns, and how long that may take.
-  # A node that does not is thought to be back soon: a rolling restart moves nothing.
+  # Whether a node hands off its partitions before it shuts down, and the timeout for that. Otherwise
+  # a stopped node is expected back soon, so a rolling restart moves no data.
   leave_on_stop: false
   leave_timeout_ms: 600000
 
-# The bounds within which each shard of a node moves data when the ring changes.
+# Per-shard limits on data transfers when the ring changes.
 transfers:
-  # Most pages (of up to 256 KB) that are asked for, or offered, at once.
+  # Maximum number of pages (up to 256 KB each) requested or offered at a time.
   pages_max: 64
-  # Most bytes of records in a second, in and out. Pages that commands wait for come at once, and
-  # the others wait longer for it.
+  # Maximum bytes of records per second, in and out. Pages that commands are waiting for are
+  # transferred immediately, and other pages are delayed to compensate.
   bytes_per_second: 67108864
-  # How long a peer may be silent before what was asked of it is given up and asked again.
+  # A request is retried if the peer is silent for this long.
   timeout_ms: 2000
-  # While more requests than this are under way, data waits for them.
+  # Transfers wait while more than this many requests are in flight.
   foreground_max: 1024
 
 data:
-  # The directory in which the node keeps its records, and what it must not forget of its votes on the
-  # ring, for itself alone. Without one all is in memory: what all owners of a partition lose at once is
-  # lost, and nobody says so; and the node is a new one at each start, whose seat the others keep, so that
-  # a cluster that loses more than half of its voters at once needs `peer-ring ring recover`.
+  # The directory in which the node persists its records and its votes on the ring. It must not be
+  # shared. Without a directory, all state is in memory. Data that all owners of a partition lose at
+  # once is then lost without notice. The node also counts as new at each start, although the others
+  # keep its seat, so a cluster that loses a majority of its voters at once needs
+  # `peer-ring ring recover`.
   directory: null
-  # When the disk has what was written: always (before it is acknowledged), interval (a second later at
-  # most) or never (when the operating system sees fit). With each, the end of a process loses nothing.
-  # When null it is interval, and a node whose disk takes no more goes on in memory, and says so.
+  # When writes are synced to disk: always (before the acknowledgement), interval (within one second)
+  # or never (left to the operating system). No mode loses data when only the process dies. null is
+  # like interval, but if the disk stops accepting writes, the node reports it and continues in
+  # memory.
   durability: null
-  # Most bytes of values in memory, such as 512MiB. The others are read from the disk when they are
-  # needed; keys stay in memory. When null, all values do. A node with this bound never goes on
+  # Maximum bytes of values in memory, such as 512MiB. Other values are read from disk on demand. Keys
+  # always stay in memory. null keeps all values in memory. A node with this limit never continues
   # without its disk.
   cache_bytes_max: null
 
 requests:
-  # How long a request may take when the client does not say. One that writes much has a second more for
-  # each 4 MiB.
+  # The request timeout, unless the client sets one. Large writes get one extra second per 4 MiB.
   timeout_ms: 2000
-  # Most requests under way in one shard, and most bytes of them; what exceeds it is refused.
+  # Maximum number and bytes of in-flight requests per shard. Further requests are rejected.
   inflight_max: 16384
   inflight_bytes_max: 268435456
-  # When a read turns to a spare replica because another one is late: the time follows what that
-  # one usually takes, within these bounds.
+  # If a replica is slow, a read is also sent to a spare replica. The delay follows the slow replica's
+  # usual latency, within this range.
   hedge_after_min_ms: 5
   hedge_after_max_ms: 250
 
 membership:
   # How often each peer is probed.
   probe_interval_ms: 500
-  # A peer that has not answered for so long is suspect, and then down. One whose link breaks is
-  # down at once.
+  # An unresponsive peer is marked suspect, and then down, after these times. A peer whose link breaks
+  # is marked down immediately.
   suspect_after_ms: 1500
   down_after_ms: 5000
 
 links:
-  # Most bytes that wait to be sent over one link; what exceeds it is refused at once. Large messages,
-  # those of more than 256 KiB, wait for their turn, and small ones pass them.
+  # Maximum bytes queued for sending on one link. Further messages are rejected immediately. Large
+  # messages (over 256 KiB) have their own queue, and small messages overtake them.
   queue_bytes_max: 67108864
   large_queue_bytes_max: 268435456
   # How long a connection or handshake may take.
   connect_timeout_ms: 3000
-  # The pause before a link is tried again; it doubles up to the second figure.
+  # The delay before reconnecting. It doubles from the minimum up to the maximum.
   backoff_min_ms: 50
   backoff_max_ms: 2000
   # How often an idle link is checked.
   keepalive_ms: 5000
-  # How long another node may bear this node's name, or all peers that it reaches say that it is of
-  # another cluster, before it gives up with an error.
+  # The node exits with an error if, for this long, another node uses its name or all reachable peers
+  # report that it belongs to another cluster.
   conflict_timeout_ms: 10000
-  # The newest version of the wire that is spoken: two nodes speak the newest that both know, which
-  # `peer-ring status` shows. The old release's number keeps the way back open while a cluster is
-  # upgraded.
+  # The highest wire protocol version to use. Two nodes use the highest version that both support,
+  # which `peer-ring status` shows. During an upgrade, set the old release's version to keep a
+  # rollback possible.
   wire_max: 3
 
-# How the records of each namespace are kept. `default` is always there.
+# Replication and expiry for each namespace. `default` always exists.
 namespaces:
   default:
-    # On how many nodes; on ring.replicas when not given, or all of a full ring's.
+    # Number of replicas. Defaults to ring.replicas, or to all owners in a full ring.
     n: 3
-    # How many must answer a read, and acknowledge a write; a majority of n when not given.
+    # How many replicas must answer a read (r) and acknowledge a write (w). Both default to a majority
+    # of n.
     r: null
     w: null
-    # For how long records live when their writer does not say; for ever when not given.
+    # The time to live of records written without one. null means that they never expire.
     ttl_ms: null
 
 fronts:
-  # The bounds, for each front by itself.
+  # Limits, applied to each front separately.
   limits:
-    # A key, and a value.
+    # Maximum size of a key and of a value.
     key_bytes_max: 1048576
     value_bytes_max: 33554432
-    # Connections at once; one more is told so and closed. Fewer where the process may not open so
-    # many files (ulimit -Hn), which the log says. HTTP still answers probes and operators then.
+    # Maximum concurrent connections. Further connections get an error and are closed, but HTTP still
+    # answers probes and operators. If the open-file limit (ulimit -Hn) is too low, the node lowers
+    # this limit. It logs that if you changed the limit or fewer than 1000 connections remain.
     connections_max: 10000
-    # Commands under way at once for one connection, and their bytes; what it sends beyond waits.
+    # Maximum number and bytes of in-flight commands per connection. Further commands wait.
     pipeline_max: 1024
     pipeline_bytes_max: 33554432
-    # One request of the Redis protocol, and its arguments; who sends more is disconnected.
+    # Maximum size and argument count of a Redis request. A client that exceeds either is
+    # disconnected.
     request_bytes_max: 67108864
     arguments_max: 1048576
-    # Replies that a client has not read, and for how long it may leave them unread; who exceeds
-    # either is disconnected.
+    # Maximum bytes of replies that a client has not read, and how long they may stay unread. A client
+    # that exceeds either is disconnected.
     output_bytes_max: 134217728
     stall_timeout_ms: 30000
-    # Requests and replies that all connections of a front hold together, in bytes, small ones not
-    # counted; a request that finds no room is told that the node is overloaded. Records have no bound:
-    # leave room for them. Where a control group limits memory, this, requests.inflight_bytes_max and
-    # both bounds of links are lowered to fit into half of it, as far as they stand at their defaults;
-    # the log says so.
+    # Maximum total bytes of requests and replies across a front's connections, not counting small
+    # ones. A request that does not fit gets an overload error. Records have no limit, so leave room
+    # for them. If a control group limits memory, the node lowers this limit,
+    # requests.inflight_bytes_max and both queue limits of links to fit into half of that memory, and
+    # logs it. Only limits at their defaults are lowered.
     memory_bytes_max: 1073741824
   resp:
     # The one namespace that the Redis protocol serves.
     namespace: default
-    # Whether FLUSHALL and FLUSHDB may delete every key of it.
+    # Whether FLUSHALL and FLUSHDB may delete every key of that namespace.
     allow_flush: false
-    # After how long a connection that asks nothing is closed; never when null.
+    # An idle connection is closed after this time. null disables the timeout.
     idle_timeout_ms: null
   http:
-    # How long a new client may take to send the head of its first request. Between two requests it may
-    # pause for eleven minutes, or for as long as this, if this is longer.
+    # How long a new client may take to send the head of its first request. Between requests, a client
+    # may be idle for this time or eleven minutes, whichever is longer.
     head_timeout_ms: 60000
     # How long a client may take to send a request's body.
     body_timeout_ms: 30000
 
 stop:
-  # How long requests under way may take to finish after SIGTERM or SIGINT. A second signal stops
-  # at once.
+  # How long in-flight requests may take to finish after SIGTERM or SIGINT. A second signal stops the
+  # node immediately.
   grace_ms: 5000
 
 log:
-  # How much is said on standard error: off, error, warn, info, debug, trace, or a filter such as
-  # warn,peer_ring=debug. Other programs' words for a level are understood, such as warning, and verbose
-  # for debug. The variable PEER_RING_LOG is such a filter and goes before. What clients of discovery's
-  # servers say of each attempt is left out unless it is named: kube_client=info.
+  # The level of the log on standard error: off, error, warn, info, debug, trace, or a filter such as
+  # warn,peer_ring=debug. Level names of other programs are accepted, such as warning, or verbose for
+  # debug. A filter in PEER_RING_LOG takes precedence. The discovery client libraries log every
+  # attempt, so they are silenced unless the filter names them, as in kube_client=info.
   level: info
   # text for people, json for programs.
   format: text
 
-# Records what the node's actors are given, so that `peer-ring flight replay` can put them through
-# the same again. Whoever can read a recording can read everything that clients wrote.
+# Records the inputs of the node's actors for `peer-ring flight replay`. Anyone who can read a
+# recording can read everything that clients wrote.
 flight:
-  # The directory of the recordings, one for each start of a node; none is made when null.
+  # The directory for recordings, one per node start. null disables recording.
   directory: null
-  # Most bytes of one recording. A replay needs all since the start, so it ends when it has them:
-  # after some 300,000 small requests of clients.
+  # Maximum size of a recording. A replay needs every input since startup, so recording stops at this
+  # size, after about 300,000 small client requests.
   bytes_max: 67108864
-  # Most recordings of a node in the directory; a start removes the oldest to make room.
+  # Maximum number of recordings per node in the directory. The oldest are removed at startup.
   recordings_max: 4

@@ -1,4 +1,4 @@
-//! `peer-ring bench`: puts load on a cluster through the Redis protocol, and says how it fared.
+//! `peer-ring bench`: puts load on a cluster over the Redis protocol and reports the results.
 
 mod clockwork;
 mod connection;
@@ -28,15 +28,15 @@ use report::Report;
 use run::{EndOfRun, Load, Run};
 use workload::Values;
 
-/// Operations that each client has under way, at least, while keys are written beforehand.
+/// The minimum pipeline depth of each client while the keys are prefilled.
 const FILL_PIPELINE_MIN: u64 = 16;
 
 /// Runs the load generator.
 ///
 /// # Errors
-/// When nobody answers at an address, or the keys cannot be written beforehand.
+/// An address does not respond, or the keys cannot be prefilled.
 pub fn bench(options: &Options) -> Result<Exit, Failure> {
-    // Each client is an open file.
+    // Each client needs a file descriptor.
     descriptors::raise();
     for address in &options.address {
         knock(address, options.timeout).or_exit(Exit::Unavailable)?;
@@ -94,7 +94,7 @@ fn fill(run: &Run) -> anyhow::Result<()> {
     }
 }
 
-/// Looks whether anybody answers, and in the protocol that is spoken here.
+/// Checks that a server responds at `address` and speaks the Redis protocol.
 fn knock(address: &str, timeout: Duration) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let ping = async {

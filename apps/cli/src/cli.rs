@@ -27,7 +27,7 @@ enum Command {
     Bench(bench::options::Options),
     Sim(sim::Options),
     Flight(flight::Options),
-    /// Prints a script that completes this program's commands in a shell.
+    /// Prints a shell completion script.
     #[command(after_help = "\
 Examples:
   peer-ring completions bash > /etc/bash_completion.d/peer-ring
@@ -40,10 +40,10 @@ Examples:
 }
 
 impl Cli {
-    /// Does what it says.
+    /// Runs the subcommand.
     ///
     /// # Errors
-    /// Says why it could not, and how the process ends for it.
+    /// The cause of the failure, with the exit code.
     pub fn run(self) -> Result<Exit, Failure> {
         match self.command {
             Command::Dev(options) => dev::dev(&options),
@@ -76,10 +76,10 @@ mod tests {
         Cli::command().debug_assert();
     }
 
-    /// The commands of this program among the lines of a shell.
+    /// Extracts the `peer-ring` commands from shell text.
     fn commands(text: &str) -> Vec<Vec<&str>> {
         let lines = text.lines().map(str::trim).filter(|line| line.starts_with("peer-ring "));
-        // What a shell would do with the rest of a line is not ours.
+        // The shell interprets the rest of the line.
         let ours =
             lines.map(|line| line.split(['#', '>', '|', '&', ';']).next().unwrap_or_default());
         ours.map(|line| line.split_whitespace().collect()).collect()

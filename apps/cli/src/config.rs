@@ -1,8 +1,8 @@
-//! A node's configuration: one YAML file, every field of which the environment can override.
+//! A node's configuration: one YAML file. Environment variables can override every field.
 //!
-//! The structs here are the file, block by block, and each field is documented as an operator
-//! reads it. What a type cannot refuse, [`check`] does; [`settings`] turns the whole into what the
-//! crates take. Where values come from is [`load`] and [`environment`].
+//! The structs mirror the blocks of the file, and their fields are documented for operators.
+//! [`check`] validates what the types cannot. [`settings`] converts the configuration into the
+//! settings of the library crates. [`load`] and [`environment`] read the values.
 
 pub mod address;
 pub mod check;
@@ -41,42 +41,42 @@ use namespaces::Namespace;
 use requests::Requests;
 use ring::Ring;
 
-/// Everything a node is told.
+/// The complete configuration of a node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct NodeConfig {
-    /// The cluster's name; nodes of another one are refused.
+    /// The cluster's name. Nodes of another cluster are rejected.
     pub cluster: String,
     /// This node.
     pub node: Node,
-    /// Where it listens.
+    /// The listen addresses.
     pub listen: Listen,
-    /// Where its peers reach it, `host:port`, if that is not where it listens. What its own entry
-    /// in a list of members says must not contradict this.
+    /// The `host:port` at which peers reach the node, if it differs from the listen address. The
+    /// node's own entry in a member list must not contradict it.
     pub advertise: Option<String>,
-    /// Where it finds its peers: one source, named by its block.
+    /// How the node finds its peers: one block, named after the source.
     pub discovery: Option<Discovery>,
     /// How the key space is divided, and when that changes.
     pub ring: Ring,
-    /// The bounds within which data is moved.
+    /// Limits on data transfers.
     pub transfers: transfer::Settings,
-    /// What the node keeps on its disk.
+    /// Persistence.
     pub data: Data,
-    /// The bounds within which requests are served.
+    /// Limits on requests.
     pub requests: Requests,
-    /// How peers are watched.
+    /// Failure detection.
     pub membership: membership::Settings,
-    /// How links to peers are kept.
+    /// Links to peers.
     pub links: LinkSettings,
-    /// How the records of each namespace are kept; `default` is always there.
+    /// Replication and expiry for each namespace. `default` always exists.
     pub namespaces: BTreeMap<String, Namespace>,
-    /// What clients talk to.
+    /// The client interfaces.
     pub fronts: Fronts,
     /// How the node stops.
     pub stop: Stop,
-    /// What the node says on its standard error.
+    /// Logging to standard error.
     pub log: Log,
-    /// Whether and where the node records what its actors are given.
+    /// Whether and where the node records its actors' inputs.
     pub flight: Flight,
 }
 
@@ -84,14 +84,15 @@ pub struct NodeConfig {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Node {
-    /// The name of its seat; the host's name when not given.
+    /// The name of the node's seat. Defaults to the host name.
     pub name: Option<String>,
-    /// Where it stands: owners of a partition are spread over zones. What its own entry in a list
-    /// of members says must not contradict this.
+    /// The node's zone. A partition's owners are spread over zones. The node's own entry in a
+    /// member list must not contradict it.
     pub zone: Option<String>,
-    /// Its share of partitions in proportion to the others', 1 when not given; as for the zone.
+    /// The node's relative share of partitions, 1 by default. The node's own entry in a member list
+    /// must not contradict it.
     pub weight: Option<u32>,
-    /// How many threads it uses, one shard each; 0 for one per core.
+    /// The number of threads, one shard each. 0 means one per core.
     pub threads: u8,
 }
 
@@ -99,11 +100,11 @@ pub struct Node {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Listen {
-    /// For its peers.
+    /// The address for peers.
     pub peers: SocketAddr,
-    /// For clients that speak the Redis protocol; nowhere when null.
+    /// The address for Redis clients. Null disables it.
     pub resp: Option<SocketAddr>,
-    /// For clients that speak HTTP, for probes and for metrics; nowhere when null.
+    /// The address for HTTP clients, probes and metrics. Null disables it.
     pub http: Option<SocketAddr>,
 }
 
@@ -111,7 +112,7 @@ pub struct Listen {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Stop {
-    /// How long requests under way may take to finish.
+    /// How long in-flight requests may take to finish.
     pub grace_ms: u64,
 }
 

@@ -1,4 +1,4 @@
-//! Open files: each connection is one, and the system bounds them.
+//! The limit on open files. Each connection needs a file descriptor.
 
 use peer_ring_kv::fronts::Limits;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -6,22 +6,22 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use crate::config::NodeConfig;
 use crate::config::check::Problem;
 
-/// Files that are kept for peers, probes, discovery and the disk, beside an eighth of all.
+/// Descriptors reserved for peers, probes, discovery and storage, on top of an eighth of the limit.
 const RESERVE: u64 = 64;
 
-/// Fewer connections to each front than this are worth a warning, whoever chose the bound.
+/// Lowering a front's connection limit below this causes a warning, even if it was the default.
 const FEW: u32 = 1_000;
 
-/// Lets this process open as many files as it may, and says how many that are. The system gives a
-/// process fewer than it may have, for the sake of old programs.
+/// Raises the soft limit on open files to the hard limit, and returns the limit in effect. The
+/// system sets a lower soft limit for the sake of old programs.
 pub fn raise() -> u64 {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let raised = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
     raised.map_or(current, |()| maximum).unwrap_or(u64::MAX)
 }
 
-/// Lowers the bound of connections to what fits into so many open files. What an operator ought to know of that:
-/// the default is nobody's wish, and leaves enough mostly.
+/// Lowers the connection limit to fit into `files` descriptors. Returns a warning if the operator
+/// had set the limit, or if few connections remain. A lowered default is usually still enough.
 pub fn fit(config: &mut NodeConfig, files: u64) -> Option<Problem> {
     let fronts = [config.listen.resp, config.listen.http].iter().flatten().count() as u64;
     let room = files.saturating_sub(files / 8 + RESERVE) / fronts.max(1);

@@ -1,5 +1,5 @@
-//! `peer-ring dev`: a whole cluster in one process, to try things on. It grows and shrinks while it
-//! runs.
+//! `peer-ring dev`: a whole cluster in one process, for experiments. Nodes can be added and removed
+//! while it runs.
 
 mod cluster;
 mod command;
@@ -27,21 +27,21 @@ use cluster::Cluster;
 use command::{Command, HELP};
 use watch::Watch;
 
-/// What is said unless `PEER_RING_LOG` says otherwise. The first nodes cannot link to the last ones
-/// yet, which is no news here.
+/// The log filter, unless `PEER_RING_LOG` is set. It hides dial warnings, which are expected here:
+/// the first nodes start before the last ones listen.
 const LOG_LEVEL: &str = "warn,peer_ring::links::dial=error";
 
-/// How often it is looked whether the ring has changed.
+/// How often the ring is polled for changes.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
-/// How long the ring waits for more of the same before it changes: nobody types ten nodes at once.
+/// How long membership must be stable before the ring changes. Short, because nodes are added by
+/// hand, one at a time.
 const SETTLE_DELAY_MS: u64 = 300;
 
-/// Runs a whole cluster in this process, which grows and shrinks as you type.
+/// Runs a whole cluster in this process, with interactive commands to add and remove nodes.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-While it runs it reads commands from its standard input, from a terminal or a pipe: add, remove n2,
-kill n2, ring, help.
+Reads commands from standard input (a terminal or a pipe): add, remove n2, kill n2, ring, help.
 
 Examples:
   peer-ring dev
@@ -50,22 +50,22 @@ Examples:
   (sleep 5; echo add; sleep 5; echo remove n1; cat) | peer-ring dev
   PEER_RING_LOG=info peer-ring dev --resp-port 6379")]
 pub struct Options {
-    /// How many nodes.
+    /// Number of nodes.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=100))]
     pub nodes: u16,
-    /// On how many of them each record is kept, when there are so many.
+    /// Number of replicas of each record, if there are enough nodes.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=16))]
     pub replicas: u8,
-    /// The first node's port for the Redis protocol; each node takes the next one.
+    /// The first node's Redis port. Each further node uses the next port.
     #[arg(long, value_name = "PORT", default_value_t = 7401)]
     pub resp_port: u16,
-    /// The first node's port for HTTP.
+    /// The first node's HTTP port.
     #[arg(long, value_name = "PORT", default_value_t = 7501)]
     pub http_port: u16,
-    /// The first node's port for its peers.
+    /// The first node's peer port.
     #[arg(long, value_name = "PORT", default_value_t = 7601)]
     pub peer_port: u16,
-    /// Where the nodes keep their records, each in a directory of its name; without it all is in memory.
+    /// Persist records here, in one subdirectory per node. By default, records are in memory only.
     #[arg(long, value_name = "DIR")]
     pub data: Option<PathBuf>,
     /// The address to listen on.
@@ -76,7 +76,7 @@ pub struct Options {
 /// Runs the cluster until it is told to stop.
 ///
 /// # Errors
-/// When it cannot start, or a node stops by itself.
+/// The cluster cannot start, or a node stops unexpectedly.
 pub fn dev(options: &Options) -> Result<Exit, Failure> {
     logging::start(&Log { level: LOG_LEVEL.to_owned(), ..Log::default() }).or_exit(Exit::Usage)?;
     let mut configs = options.configs().or_exit(Exit::Usage)?;
@@ -103,7 +103,7 @@ async fn run(options: &Options, configs: Vec<NodeConfig>) -> Result<Exit, Failur
         () = cluster.ready() => false,
     };
     if !is_interrupted {
-        // A terminal that is held must not hold up who types and who stops.
+        // A blocked terminal must not delay commands or shutdown.
         let screen = Output::beside(&std::io::stdout(), |lost| format!("{lost} lines are lost\n"))?;
         screen.say(welcome);
         let served = serve(&mut cluster, &mut signals, &screen).await;
@@ -113,7 +113,7 @@ async fn run(options: &Options, configs: Vec<NodeConfig>) -> Result<Exit, Failur
     node::stop(cluster.into_servers(), signals, grace, Duration::ZERO).await
 }
 
-/// Lets the cluster grow and shrink as it is told, until it is told to stop.
+/// Executes the user's commands until shutdown is requested.
 async fn serve(
     cluster: &mut Cluster,
     signals: &mut Signals,
@@ -156,25 +156,25 @@ async fn serve(
     }
 }
 
-/// A node of the list, as a configuration has it.
+/// Converts a sighting into a member entry of the configuration.
 fn member(sighting: &Sighting) -> Member {
     let Sighting { name, address, .. } = sighting;
     Member { name: name.to_string(), address: address.clone(), zone: None, weight: None }
 }
 
 impl Options {
-    /// With what a node comes back that was killed.
+    /// Describes what data a killed node restarts with.
     fn with_what(&self) -> &'static str {
         if self.data.is_some() { "with its records" } else { "with nothing" }
     }
 
-    /// The configuration of each node that there is from the start.
+    /// The configurations of the initial nodes.
     fn configs(&self) -> anyhow::Result<Vec<NodeConfig>> {
         let members = (0..self.nodes).map(|at| self.member(at)).collect::<Result<Vec<_>, _>>()?;
         (0..self.nodes).map(|at| self.config(at, members.clone())).collect()
     }
 
-    /// The configuration of the node of this number, which knows these and itself.
+    /// The configuration of node number `at`, which lists `members` and the node itself.
     fn config(&self, at: u16, mut members: Vec<Member>) -> anyhow::Result<NodeConfig> {
         let own = self.member(at)?;
         let mut config = NodeConfig::default();
@@ -211,7 +211,7 @@ impl Options {
         Ok(SocketAddr::new(self.listen, port))
     }
 
-    /// Where nodes listen.
+    /// Formats the nodes' listen addresses.
     fn shown(configs: &[&NodeConfig]) -> String {
         let heading = ["NODE", "REDIS", "HTTP", "PEERS"].map(|name| (name, Side::Left));
         let mut table = Table::new(heading);
@@ -252,7 +252,7 @@ impl Options {
         )
     }
 
-    /// An address at which whoever is on this host reaches the nodes.
+    /// An address at which local clients can reach the nodes.
     fn reachable(&self) -> IpAddr {
         match self.listen {
             IpAddr::V4(ip) if ip.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),

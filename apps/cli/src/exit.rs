@@ -12,24 +12,24 @@ use crate::logging;
 /// The exit codes, for `--help`.
 pub const HELP: &str = "\
 Exit codes:
-  0    all is well
-  1    the command failed, or the node refused; `wait`: it is not so yet; `sim`: a node did
-       something wrong
+  0    success
+  1    the command failed, or the node rejected it; `wait`: the condition is not met yet;
+       `sim`: a node violated a guarantee
   2    `sim`: a node crashed
   3    `sim`: a cluster did not recover after the faults ended
-  4    `flight replay`: the replay did otherwise than the node
-  64   the command line is wrong
-  65   a file is not what it should be
-  69   nobody answers at the address
-  70   the node stopped by itself
-  71   an address or a data directory is in use, or the system refused something else
-  78   the configuration is wrong
-  130, 143   a second SIGINT or SIGTERM cut a stop short";
+  4    `flight replay`: the replay diverged from the recording
+  64   invalid command line
+  65   invalid input file
+  69   no response from the address
+  70   the node stopped unexpectedly
+  71   an address or a data directory is in use, or another operating system error
+  78   invalid configuration
+  130, 143   a second SIGINT or SIGTERM interrupted the shutdown";
 
-/// How the process ends.
+/// The exit status of the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exit {
-    /// All is well.
+    /// Success.
     Ok,
     /// The command failed, or a simulated node did something wrong.
     Failed,
@@ -37,24 +37,24 @@ pub enum Exit {
     Crash,
     /// A simulated cluster did not recover.
     Liveness,
-    /// A replayed node did otherwise than the recorded one.
+    /// A replay diverged from the recording.
     Diverged,
     /// The command line is wrong.
     Usage,
-    /// A file is not what it should be.
+    /// An input file is invalid.
     Data,
-    /// Nobody answers.
+    /// The node does not respond.
     Unavailable,
-    /// The node stopped by itself.
+    /// The node stopped unexpectedly.
     NodeDied,
-    /// The system refused something, most likely an address that is in use.
+    /// An operating system error, most likely an address in use.
     System,
     /// The configuration is wrong.
     Config,
 }
 
 impl Exit {
-    /// Its number, by `sysexits.h` where that has one.
+    /// The exit code, from `sysexits.h` where that defines one.
     #[must_use]
     pub fn code(self) -> u8 {
         match self {
@@ -79,12 +79,12 @@ impl From<Exit> for ExitCode {
     }
 }
 
-/// Why a command failed, and how the process ends for it.
+/// The cause of a command's failure, with the exit status.
 #[derive(Debug)]
 pub struct Failure {
-    /// How the process ends.
+    /// The exit status.
     pub exit: Exit,
-    /// Why.
+    /// The cause.
     pub cause: anyhow::Error,
 }
 
@@ -94,7 +94,7 @@ impl<E: Into<anyhow::Error>> From<E> for Failure {
     }
 }
 
-/// Says how the process ends when this fails.
+/// Attaches an exit status to an error.
 pub trait OrExit<T> {
     /// The value, or a failure that ends the process with `exit`.
     fn or_exit(self, exit: Exit) -> Result<T, Failure>;
@@ -106,10 +106,10 @@ impl<T, E: Into<anyhow::Error>> OrExit<T> for Result<T, E> {
     }
 }
 
-/// Why something that was to be said on the standard output is not there.
+/// The error from a failed write to standard output.
 static UNSAID: OnceLock<Error> = OnceLock::new();
 
-/// Ends the process: a failure is said on the standard error first.
+/// Returns the exit code, after printing any failure to standard error.
 pub fn conclude(outcome: Result<Exit, Failure>) -> ExitCode {
     let exit = match outcome.and_then(all_is_said) {
         Ok(exit) => exit,
@@ -122,7 +122,7 @@ pub fn conclude(outcome: Result<Exit, Failure>) -> ExitCode {
     exit.into()
 }
 
-/// An error and its causes, each once: some say those behind them themselves.
+/// Formats an error and its causes without repetition: some errors already include their causes.
 pub fn in_full(error: &anyhow::Error) -> String {
     let mut text = String::new();
     for cause in error.chain().map(ToString::to_string) {
@@ -134,7 +134,7 @@ pub fn in_full(error: &anyhow::Error) -> String {
     text
 }
 
-/// A command whose answer is lost has not done what it was asked to.
+/// Fails the command if its output could not be written.
 fn all_is_said(exit: Exit) -> Result<Exit, Failure> {
     match UNSAID.get() {
         Some(error) if exit == Exit::Ok => {
@@ -144,7 +144,7 @@ fn all_is_said(exit: Exit) -> Result<Exit, Failure> {
     }
 }
 
-/// Says something on the standard output. Whoever closed it does not want to hear more.
+/// Prints a line to standard output. A closed pipe is not an error.
 pub fn say(what: impl Display) {
     if let Err(error) = writeln!(stdout(), "{what}")
         && error.kind() != ErrorKind::BrokenPipe
@@ -153,7 +153,7 @@ pub fn say(what: impl Display) {
     }
 }
 
-/// Says something on the standard error, in the program's name.
+/// Prints a line to standard error, prefixed with the program's name.
 pub fn complain(what: impl Display) {
     logging::say(&format!("peer-ring: {what}"));
 }

@@ -1,4 +1,4 @@
-//! `peer-ring flight`: what a node went through, once more.
+//! `peer-ring flight`: replays a node's recorded inputs.
 
 mod find;
 mod show;
@@ -16,7 +16,7 @@ use peer_ring_sim::story::flight::{Halt, Replay};
 use crate::exit::{Exit, Failure, say};
 use show::Show;
 
-/// Replays what a node's flight recorder kept.
+/// Replays a node's flight recording.
 #[derive(Clone, Debug, Args)]
 pub struct Options {
     #[command(subcommand)]
@@ -28,11 +28,10 @@ enum Command {
     Replay(ReplayOptions),
 }
 
-/// Puts a node's actors through everything that a recording says it was given, and prints what
-/// they did.
+/// Feeds a node's recorded inputs to its actors and prints what they do.
 ///
-/// A node records when its configuration has a `flight.directory`. The actors are those of this
-/// build; as long as they do what the node's did they are where the node was.
+/// A node records if `flight.directory` is configured. The replay uses the actors of this build. As
+/// long as their outputs match the recording, their state matches the node's.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -40,35 +39,35 @@ Examples:
   peer-ring flight replay n1-1764201600000.flight --key user:7 --state
   peer-ring flight replay n1-1764201600000.flight --from 1200 --to 1250 --actor shard-0 --json
 
-Ends with 0 when the actors did all that the node's did, 4 when they did otherwise, 1 when the
-recording cannot be read.")]
+Exits with 0 if the replay matches the recording, 4 if it diverges, 1 if the recording cannot be
+read.")]
 struct ReplayOptions {
-    /// A recording, or a directory of which the last one that began is taken.
+    /// A recording, or a directory to take the most recently started recording from.
     path: PathBuf,
-    /// Print no entry before this one; all are replayed.
+    /// Start printing at this entry. Earlier entries are still replayed.
     #[arg(long, value_name = "N", default_value_t = 0)]
     from: usize,
     /// Stop after this entry.
     #[arg(long, value_name = "N")]
     to: Option<usize>,
-    /// Print only what this client's key had to do with.
+    /// Print only the entries related to this client key.
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
     /// Print only the turns of this actor: `control`, or `shard-` and its number.
     #[arg(long, alias = "desk", value_name = "ACTOR", value_parser = actor)]
     actor: Option<ActorId>,
-    /// Print no entries, only how the replay went.
+    /// Print only the result of the replay, without entries.
     #[arg(long)]
     quiet: bool,
-    /// Print at the end what the node believed: ring, peers, what was under way, records of --key.
+    /// Print the node's final state: ring, peers, work in flight, and the records of --key.
     #[arg(long)]
     state: bool,
-    /// Print JSON, an object a line.
+    /// Print JSON, one object per line.
     #[arg(long)]
     json: bool,
 }
 
-/// Does what it says.
+/// Runs the subcommand.
 ///
 /// # Errors
 /// When a recording cannot be read.
@@ -84,7 +83,7 @@ fn replay(options: &ReplayOptions) -> Result<Exit, Failure> {
     let file = std::fs::read(&path).map_err(|error| anyhow!("cannot read {name}: {error}"))?;
     let recording = Recording::read(file.into()).map_err(|error| anyhow!("{name}: {error}"))?;
     let mut apps = Apps::new();
-    // How a namespace's records are kept decides how a command runs before any actor sees it.
+    // A namespace's settings determine a command's plan before any actor sees the command.
     apps.add(Kv::default()).expect("it is the first");
     let mut show = Show::new(options, &recording);
     say(show.head(&path, &recording));

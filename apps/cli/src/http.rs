@@ -1,7 +1,7 @@
-//! Asks a running node over HTTP: one request, one bounded answer.
+//! An HTTP client for querying a running node: one request, one response of limited size.
 //!
-//! HTTP/1.0, so that the answer ends where the connection does and is never cut into chunks. For
-//! what operators ask that is all a client needs to be.
+//! It uses HTTP/1.0, so the response ends with the connection and is never chunked. That is enough
+//! for operator commands.
 
 use std::time::Duration;
 
@@ -12,13 +12,13 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::exit::{Exit, Failure};
 
-/// The largest answer that is read.
+/// The maximum size of a response.
 const ANSWER_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
-/// How long the whole exchange may take when it is not said.
+/// The default timeout for the whole exchange.
 pub const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A node's answer.
+/// A node's response.
 #[derive(Debug, PartialEq, Eq)]
 pub struct NodeAnswer {
     /// The status code.
@@ -27,17 +27,17 @@ pub struct NodeAnswer {
     pub body: String,
 }
 
-/// Why there is no answer.
+/// Why a request failed.
 #[derive(Debug)]
 pub enum AskError {
-    /// Nobody listens at the address, it cannot be reached, or no answer comes in time.
+    /// The connection is refused, the address is unreachable, or the request times out.
     Nobody(anyhow::Error),
-    /// Somebody answers, but not as a node would.
+    /// A server responds, but not like a node.
     Odd(anyhow::Error),
 }
 
 impl AskError {
-    /// The failure of a command that had to ask.
+    /// Converts the error into a command failure.
     #[must_use]
     pub fn into_failure(self) -> Failure {
         match self {
@@ -47,15 +47,15 @@ impl AskError {
     }
 }
 
-/// Asks the node at `address`, `host:port`, for `path`.
+/// Sends a GET for `path` to the node at `address` (`host:port`).
 ///
 /// # Errors
-/// [`AskError`] says whether there is anybody.
+/// [`AskError`] distinguishes no response from an invalid response.
 pub async fn get(address: &str, path: &str) -> Result<NodeAnswer, AskError> {
     get_within(address, path, TIMEOUT).await
 }
 
-/// The same, in a time that is given.
+/// Like [`get`], with an explicit timeout.
 ///
 /// # Errors
 /// As [`get`].
@@ -67,7 +67,7 @@ pub async fn get_within(
     ask(address, path, request("GET", address, path, ""), limit).await
 }
 
-/// Orders something of the node at `address`, with a body of JSON, which may be empty.
+/// Sends a POST to the node at `address`. The body is JSON or empty.
 ///
 /// # Errors
 /// As [`get`].
@@ -99,7 +99,7 @@ async fn ask(
     }
 }
 
-/// Why a connection could not be made, and what may be the reason.
+/// Describes a connection failure and its likely cause.
 #[must_use]
 pub fn unreachable(address: &str, error: &std::io::Error) -> anyhow::Error {
     let hint = match error.kind() {
@@ -119,12 +119,12 @@ fn request(method: &str, host: &str, path: &str, body: &str) -> String {
     request + "\r\n" + body
 }
 
-/// All that comes back, which is something.
+/// Sends the request and returns the whole response, which is never empty.
 async fn exchange(mut connection: TcpStream, request: String) -> anyhow::Result<Vec<u8>> {
     let sent = connection.write_all(request.as_bytes()).await;
     let mut answer = Vec::new();
     let received = connection.take(ANSWER_BYTES_MAX + 1).read_to_end(&mut answer).await;
-    // Whoever answers before it has heard all may close the connection then.
+    // A server that responds before reading the whole request may then close the connection.
     if answer.is_empty() {
         sent.and(received)?;
         return Err(anyhow!(
@@ -149,7 +149,7 @@ fn parse(answer: &[u8]) -> anyhow::Result<NodeAnswer> {
     Ok(NodeAnswer { status, body: body.to_owned() })
 }
 
-/// Says which port this may be.
+/// Guesses from a non-HTTP response which port was reached.
 fn not_http(answer: &[u8]) -> &'static str {
     match answer {
         [b'-' | b'+', ..] => {
@@ -163,7 +163,7 @@ fn not_http(answer: &[u8]) -> &'static str {
     }
 }
 
-/// A path segment as it may stand in a request: whatever is not harmless becomes `%xx`.
+/// Percent-encodes a path segment: unsafe bytes become `%xx`.
 #[must_use]
 pub fn segment(text: &str) -> String {
     let mut safe = String::new();
@@ -220,7 +220,7 @@ mod tests {
     async fn who_does_not_answer_is_nobody() {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        // The system takes the connection, as it does for a process that is stopped.
+        // The kernel accepts the connection, as it does for a suspended process.
         let answer = get_within(&address, "/healthz", Duration::from_millis(50)).await;
         let Err(AskError::Nobody(error)) = answer else { panic!("{answer:?}") };
         assert_eq!(error.to_string(), format!("{address}/healthz: no answer in 50ms"));

@@ -1,4 +1,4 @@
-//! `peer-ring leave`: a node hands over what it owns, and goes.
+//! `peer-ring leave`: a node hands off its partitions and leaves the ring.
 
 use std::time::Duration;
 
@@ -10,34 +10,34 @@ use crate::exit::{Exit, Failure, complain, say};
 use crate::transfers::{self, Shown};
 use crate::whom::{Whom, read, runtime};
 
-/// How often is asked again whether the node has left.
+/// How often to poll whether the node has left.
 const PAUSE: Duration = Duration::from_millis(250);
-/// How often it is looked whether a process of this machine has ended.
+/// How often to poll whether a local process has exited.
 const ENDED_PAUSE: Duration = Duration::from_millis(20);
-/// How long its process may take to end then.
+/// How long the process may take to exit after the node has left.
 const ENDS_WITHIN: Duration = Duration::from_secs(30);
 
-/// Lets a node hand over what it owns; it stops when others have it all.
+/// Makes a node hand off its partitions and leave. The node stops when the handoff is complete.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-Nobody suspects a node that leaves, and it serves until it has left. One that is to be back soon
-need not leave: it is only stopped.
+A leaving node is not suspected of failure, and serves requests until it has left. A node that will
+be back soon does not need to leave: just stop it.
 
 Examples:
   peer-ring leave
   peer-ring leave --wait --address 127.0.0.1:7502")]
 pub struct Options {
-    /// Wait until it has left and its process has ended, and show how far it is.
+    /// Show progress until the node has left and its process has exited.
     #[arg(long)]
     wait: bool,
     #[command(flatten)]
     whom: Whom,
 }
 
-/// Lets a node leave.
+/// Asks a node to leave.
 ///
 /// # Errors
-/// When nobody answers, or the node has to stay.
+/// The node does not respond, or cannot leave.
 pub fn leave(options: &Options) -> Result<Exit, Failure> {
     runtime()?.block_on(async {
         let whom = &options.whom;
@@ -64,8 +64,8 @@ pub fn leave(options: &Options) -> Result<Exit, Failure> {
     })
 }
 
-/// Waits until nobody answers any more, or somebody does who has not left: a node that was started again. A
-/// process of this machine is waited for itself: it holds its ports and its directory until it ends.
+/// Waits until the address stops responding, or a restarted node responds that has not left. For a
+/// local node, waits for the process itself, which holds its ports and directory until it exits.
 async fn until_it_ends(whom: &Whom, process: Option<ProcessId>) {
     let ends = async {
         while let Ok(answer) = whom.get("/v1/leave").await {

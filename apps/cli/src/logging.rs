@@ -1,5 +1,5 @@
-//! What the process says on its standard error while it runs. Nobody who logs waits for it, and a log
-//! that cannot be written costs lines only.
+//! Logging to standard error. Logging never blocks the caller. If the log cannot be written, lines
+//! are dropped and nothing else is affected.
 
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::io::{IsTerminal, Write, stderr};
@@ -16,21 +16,22 @@ use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 use crate::config::log::{self, Format, Log};
 use crate::output::Output;
 
-/// The variable that goes before the configuration's level: a filter, such as
+/// The variable that overrides the configured level. It holds a filter, such as
 /// `warn,peer_ring=debug`.
 pub const VARIABLE: &str = "PEER_RING_LOG";
 
-/// What clients of discovery's servers say of each attempt that fails; the source tells the same,
-/// once when it begins, now and then, and once when it is over. A filter that names them hears them.
+/// Silences the discovery client libraries, which log every failed attempt. The source itself logs
+/// an outage at its start, periodically, and at its end. A filter that names a library enables it
+/// again.
 const REPEATED: &str = "kube_client=off,zookeeper_client=off";
 
 /// Where the log goes, once logging has been started.
 static LOG: OnceLock<Output> = OnceLock::new();
 
-/// Starts logging, for the whole process and once.
+/// Initialises logging for the whole process. Call it once.
 ///
 /// # Errors
-/// When the filter is none, or logging has been started before.
+/// The filter is invalid, or logging is already initialised.
 pub fn start(log: &Log) -> anyhow::Result<()> {
     let filter = EnvFilter::try_new(format!("{REPEATED},{}", filter(log)?))?;
     let format = log.format;
@@ -50,10 +51,10 @@ pub fn start(log: &Log) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What is let through: as the variable says, or else the configuration.
+/// The log filter: from the variable if set, otherwise from the configuration.
 ///
 /// # Errors
-/// Says which of them is no filter.
+/// The filter is invalid. The error names its origin.
 pub fn filter(log: &Log) -> anyhow::Result<String> {
     let (from, text) = match std::env::var(VARIABLE) {
         Ok(text) if !text.is_empty() => (VARIABLE, text),
@@ -62,23 +63,23 @@ pub fn filter(log: &Log) -> anyhow::Result<String> {
     log::filter(&text).map_err(|problem| anyhow!("{from}: {problem}"))
 }
 
-/// Says a line on the standard error: after what was logged, if anything was.
+/// Prints a line to standard error, after any queued log lines.
 pub fn say(line: &str) {
     match LOG.get() {
         Some(log) => log.say(line),
-        // There is nobody to tell when this fails.
+        // There is nowhere to report a failure.
         None => drop(writeln!(stderr(), "{line}")),
     }
 }
 
-/// Waits for a moment until the log is written.
+/// Waits briefly for the log to be flushed.
 pub fn finish() {
     if let Some(log) = LOG.get() {
         log.finish();
     }
 }
 
-/// Writes each event that is logged as a whole.
+/// Writes each log event in one piece.
 struct Lines(Output);
 
 impl<'a> MakeWriter<'a> for Lines {
@@ -100,10 +101,10 @@ impl Write for &Lines {
     }
 }
 
-/// The line that stands for lines that were lost, whatever the filter lets through.
+/// The notice that replaces dropped lines. The filter does not apply to it.
 fn notice(format: Format, lost: u64) -> String {
     let mut time = String::new();
-    // A string takes everything.
+    // Writing to a string cannot fail.
     let _ = SystemTime.format_time(&mut Writer::new(&mut time));
     let message = "lines of this log are lost, as it could not be written";
     match format {
@@ -121,7 +122,7 @@ fn notice(format: Format, lost: u64) -> String {
     }
 }
 
-/// Logs a panic, as writing it to the standard error may stand still.
+/// Logs a panic, because a direct write to standard error may block.
 fn log_panic(panic: &PanicHookInfo<'_>) {
     let thread = std::thread::current();
     let thread = thread.name().unwrap_or("without a name");

@@ -1,9 +1,9 @@
 //! The binary `peer-ring`: a server, a whole cluster for a laptop, a load generator and the
 //! simulator.
 //!
-//! Each command is a file: `dev`, `node`, `status`, `ring`, `transfers`, `wait`, `leave`, `bench`,
-//! `sim`, `flight`. What they share is the configuration (`config`), a node with its fronts
-//! (`server`), asking a running node (`whom`, `http`), and how the process ends (`exit`).
+//! Each command has a file: `dev`, `node`, `status`, `ring`, `transfers`, `wait`, `leave`, `bench`,
+//! `sim`, `flight`. They share the configuration (`config`), a node with its fronts (`server`),
+//! requests to a running node (`whom`, `http`), and exit codes (`exit`).
 
 mod bench;
 mod cli;
@@ -43,7 +43,7 @@ fn main() -> ExitCode {
     match Cli::try_parse() {
         Ok(cli) => exit::conclude(cli.run()),
         Err(error) => {
-            // There is nobody to tell when this fails.
+            // There is nowhere to report a failure.
             let _ = error.print();
             match error.kind() {
                 ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => Exit::Ok.into(),

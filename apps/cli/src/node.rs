@@ -1,4 +1,4 @@
-//! `peer-ring node`: one node, as its configuration says.
+//! `peer-ring node`: runs one node from its configuration.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -17,21 +17,21 @@ use crate::server::Server;
 use crate::signals::{Hangups, Signals};
 use crate::{descriptors, logging};
 
-/// How much longer than the graces of its fronts and of itself a node's stop may take before the
-/// process ends all the same.
+/// How long shutdown may exceed the grace periods of the fronts and the node before the process
+/// exits anyway.
 const STOP_SLACK: Duration = Duration::from_secs(5);
 
-/// For how long a node that has left the ring still answers those who wait for that.
+/// How long a node still responds after leaving the ring, so that waiting clients see the result.
 const LINGER: Duration = Duration::from_secs(2);
 
-/// Runs one node, as its configuration says.
+/// Runs one node from its configuration.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-Every field of the configuration has a variable, which goes before the file: PEER_RING_ and the
-field's path in capitals, joined by _: PEER_RING_NAMESPACES_DEFAULT_N is namespaces.default.n. Text is
-taken as it is, and anything else is YAML.
+Environment variables override the file. A field's variable is PEER_RING_ plus its path in upper
+case, joined by _: PEER_RING_NAMESPACES_DEFAULT_N sets namespaces.default.n. Strings are taken
+literally. Other values are parsed as YAML.
 
-SIGHUP lets the node read discovery.static.members of its file again, and nothing else.
+SIGHUP reloads only discovery.static.members from the file.
 
 Examples:
   peer-ring node --config node.yml
@@ -40,25 +40,25 @@ Examples:
     PEER_RING_DISCOVERY_STATIC_MEMBERS='[{name: n1, address: 127.0.0.1:7601}]' peer-ring node
   peer-ring node --config node.yml --print-config")]
 pub struct Options {
-    /// The configuration, which the variable PEER_RING_CONFIG may name as well; without one, the
-    /// defaults and the environment's variables are it.
+    /// The configuration file, also settable with PEER_RING_CONFIG. Without a file, the node uses
+    /// the defaults and environment variables.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// Only say whether the configuration is right, and whether this machine has what it names. A port
-    /// that is in use is remarked on, as it may be this node that runs.
+    /// Only validate the configuration, and check its addresses and directories on this machine. A
+    /// port in use is only a warning, because this node may already be running.
     #[arg(long, conflicts_with = "print_config")]
     pub check: bool,
-    /// Print the configuration as it takes effect, as YAML that can be read back. Where there are
-    /// secrets, that takes --with-secrets.
+    /// Print the effective configuration as YAML that can be loaded again. If it contains secrets,
+    /// loadable output requires --with-secrets.
     #[arg(long)]
     pub print_config: bool,
-    /// Print the secrets, too, which are keys of swim.
+    /// Also print the secrets (the swim keys).
     #[arg(long, requires = "print_config")]
     pub with_secrets: bool,
 }
 
 impl Options {
-    /// The file with the configuration. A variable that is set to nothing names none.
+    /// The configuration file. An empty variable counts as unset.
     fn file(&self) -> Option<PathBuf> {
         let named = || std::env::var_os("PEER_RING_CONFIG").filter(|name| !name.is_empty());
         self.config.clone().or_else(|| named().map(PathBuf::from))
@@ -68,7 +68,7 @@ impl Options {
 /// Runs a node until it is told to stop.
 ///
 /// # Errors
-/// When its configuration is wrong, it cannot start, or it stops by itself.
+/// The configuration is invalid, or the node cannot start or stops unexpectedly.
 pub fn node(options: &Options) -> Result<Exit, Failure> {
     let surroundings = Surroundings::of_this_process().or_exit(Exit::Config)?;
     let file = options.file();
@@ -86,7 +86,7 @@ pub fn node(options: &Options) -> Result<Exit, Failure> {
     let doubts = [files, memory::doubts(&config, memory), reach::doubts(&config)];
     if options.check {
         say("the configuration is right");
-        // The node itself tells when it cannot record.
+        // The node itself reports when it cannot record.
         for doubt in doubts.into_iter().flatten().chain(machine::doubts(&config)) {
             complain(format_args!("but look at {doubt}"));
         }
@@ -113,7 +113,7 @@ async fn run(options: &Options, config: &NodeConfig) -> Result<Exit, Failure> {
     }
 }
 
-/// Runs a node until it is to be stopped.
+/// Runs a node until it must stop.
 async fn serve(
     config: &NodeConfig,
     listed: watch::Receiver<Vec<Sighting>>,
@@ -154,7 +154,7 @@ async fn serve(
     }
 }
 
-/// Reads the list of nodes in the configuration again whenever SIGHUP comes.
+/// Reloads the member list from the configuration on every SIGHUP.
 async fn reread_when_told(
     options: &Options,
     list: &watch::Sender<Vec<Sighting>>,
@@ -194,10 +194,11 @@ fn relist(list: &watch::Sender<Vec<Sighting>>, members: Vec<Sighting>) {
     }
 }
 
-/// Stops nodes, which may take this long to leave; a second signal, or a stop that takes too long, ends the process at once.
+/// Stops nodes, allowing them the given time to leave. A second signal or a shutdown timeout ends
+/// the process immediately.
 ///
 /// # Errors
-/// When they did not stop in time.
+/// The nodes did not stop in time.
 pub async fn stop(
     servers: Vec<Server>,
     mut signals: Signals,

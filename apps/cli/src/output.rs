@@ -1,7 +1,8 @@
-//! Output for which nobody waits: one thread writes it, and lines that find no room are lost.
+//! Non-blocking output: a dedicated thread writes it, and lines are dropped when the buffer is
+//! full.
 //!
-//! Whoever logs serves clients as well. A full disk, a closed pipe or a reader that stands still may
-//! cost lines, and nothing else.
+//! Threads that log also serve clients. A full disk, a closed pipe or a stalled reader may lose
+//! lines, but must have no other effect.
 
 use std::fmt::Display;
 use std::fs::File;
@@ -11,16 +12,16 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-/// Most bytes that wait to be written.
+/// The maximum number of buffered bytes.
 const WAITING_BYTES_MAX: usize = 1024 * 1024;
 
-/// How long whoever ends waits for an output that stands still.
+/// How long shutdown waits for a stalled output.
 const FINISH_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The pause before a write that failed is tried again.
+/// The delay before a failed write is retried.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Takes text, and lets a thread write it.
+/// Buffers text for a writer thread.
 #[derive(Clone)]
 pub struct Output(Arc<Shared>);
 
@@ -33,16 +34,17 @@ struct Shared {
 #[derive(Default)]
 struct Content {
     waiting: Vec<u8>,
-    /// Lines that came when there was no room, after those that wait.
+    /// The number of lines dropped after the buffered ones because the buffer was full.
     lost: u64,
     is_writing: bool,
 }
 
 impl Output {
-    /// Writes to `to` from now on. When lines were lost, `notice` says how many, in their place.
+    /// Starts writing to `to`. `notice` formats the line that replaces dropped lines, given their
+    /// count.
     ///
     /// # Errors
-    /// When the system gives no thread.
+    /// The thread cannot be spawned.
     pub fn start(
         mut to: impl Write + Send + 'static,
         notice: impl Fn(u64) -> String + Send + 'static,
@@ -62,7 +64,7 @@ impl Output {
         Ok(output)
     }
 
-    /// Writes to where `to` goes, and never holds its lock.
+    /// Writes to the same destination as `to`, without ever holding the lock of `to`.
     ///
     /// # Errors
     /// As [`Output::start`].
@@ -73,12 +75,12 @@ impl Output {
         Self::start(File::from(to.as_fd().try_clone_to_owned()?), notice)
     }
 
-    /// Lets a line be written, as [`Output::put`] does.
+    /// Queues one line, like [`Output::put`].
     pub fn say(&self, what: impl Display) {
         self.put(format!("{what}\n").as_bytes());
     }
 
-    /// Lets whole lines be written, unless too much waits already.
+    /// Queues whole lines, or drops them if the buffer is full.
     pub fn put(&self, lines: &[u8]) {
         let mut content = self.0.content();
         let has_room = content.lost == 0
@@ -93,7 +95,7 @@ impl Output {
         self.0.changed.notify_all();
     }
 
-    /// Waits until all is written, for a second at the most.
+    /// Waits up to one second for the buffer to be flushed.
     pub fn finish(&self) {
         self.finish_within(FINISH_TIMEOUT);
     }
@@ -110,7 +112,7 @@ impl Shared {
         self.content.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits for text; with it, how many lines were lost after it.
+    /// Waits for text, and returns it with the number of lines dropped after it.
     fn take(&self) -> (Vec<u8>, u64) {
         let mut content = self.content();
         content.is_writing = false;
@@ -123,14 +125,14 @@ impl Shared {
     }
 }
 
-/// Writes all of it, however long that takes, and no byte twice.
+/// Writes all of `text`, retrying indefinitely. No byte is written twice.
 fn write_whole(to: &mut impl Write, mut text: &[u8]) {
     while !text.is_empty() {
         match to.write(text) {
             Ok(0) => thread::sleep(PAUSE),
             Ok(written) => text = &text[written..],
             Err(error) if error.kind() == ErrorKind::Interrupted => {}
-            // The disk may have room again, or the pipe a reader.
+            // The disk may get free space again, or the pipe a reader.
             Err(_) => thread::sleep(PAUSE),
         }
     }
@@ -144,7 +146,8 @@ mod tests {
 
     const SOON: Duration = Duration::from_secs(10);
 
-    /// A file on a disk that is full until it is told otherwise, and then takes a few bytes at once.
+    /// A file on a disk that is full until the test frees it. It then accepts a few bytes per
+    /// write.
     #[derive(Clone, Default)]
     struct Disk(Arc<Mutex<(bool, Vec<u8>)>>);
 
@@ -203,7 +206,7 @@ mod tests {
         let text = disk.text();
         let kept = text.lines().filter(|line| line.starts_with('x')).count();
         assert!(kept >= WAITING_BYTES_MAX / line.len(), "{kept}");
-        // More than once, if some had been taken to be written by then.
+        // There are several notices if the writer thread had already taken some lines.
         let counts = text.lines().filter_map(|line| line.strip_suffix(" lost"));
         let lost: usize = counts.map(|count| count.parse::<usize>().unwrap()).sum();
         assert_eq!(kept + lost, lines);

@@ -1,4 +1,4 @@
-//! `peer-ring ring`: who owns what, as a running node sees it, and how to change it.
+//! `peer-ring ring`: shows partition ownership as a running node sees it, and changes the ring.
 
 mod change;
 mod history;
@@ -12,7 +12,7 @@ use crate::http;
 use crate::table::{Side, Table, thousands};
 use crate::whom::{WhomAndHow, read, runtime};
 
-/// Shows who owns what, as a running node sees it, and changes it.
+/// Shows partition ownership as a running node sees it, or changes the ring.
 #[derive(Clone, Debug, Args)]
 #[command(
     args_conflicts_with_subcommands = true,
@@ -32,10 +32,10 @@ pub struct Options {
     whom: WhomAndHow,
 }
 
-/// What is asked instead of the whole ring, or ordered.
+/// A subcommand. Without one, the whole ring is shown.
 #[derive(Clone, Debug, Subcommand)]
 enum Question {
-    /// Shows who owns a key, the primary first.
+    /// Shows the owners of a key, primary first.
     Owners {
         /// The key.
         key: String,
@@ -49,10 +49,10 @@ enum Question {
     History(history::Options),
 }
 
-/// Asks a node about the ring, or to change it.
+/// Queries or changes the ring through a node.
 ///
 /// # Errors
-/// When nobody answers, or the node refuses.
+/// The node does not respond, or rejects the request.
 pub fn ring(options: &Options) -> Result<Exit, Failure> {
     let runtime = runtime()?;
     match &options.question {

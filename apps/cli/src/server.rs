@@ -22,7 +22,7 @@ impl Server {
     /// Starts a node and its fronts, and waits until it has a ring; see [`Server::launch`].
     ///
     /// # Errors
-    /// Says what is in the way, such as an address that is in use.
+    /// The node cannot start, for example because an address is in use.
     pub async fn start(
         config: &NodeConfig,
         listed: watch::Receiver<Vec<Sighting>>,
@@ -32,8 +32,8 @@ impl Server {
         Ok(server)
     }
 
-    /// Starts a node and its fronts, and does not wait for a ring. With the source `static` it
-    /// follows this list of nodes, which may be written anew.
+    /// Starts a node and its fronts without waiting for a ring. The `static` source follows the
+    /// given member list, which may be updated.
     ///
     /// # Errors
     /// As [`Server::start`].
@@ -49,7 +49,7 @@ impl Server {
         match serve(node.handle(), settings.fronts).await {
             Ok(fronts) => Ok(Self { node, fronts }),
             Err(error) => {
-                // Its source may have told of it already.
+                // The discovery source may have announced the node already.
                 node.stop_for_a_while().await;
                 Err(no_fronts(error, name.as_str()))
             }
@@ -59,27 +59,27 @@ impl Server {
     /// Waits until the node has a ring.
     ///
     /// # Errors
-    /// Says why there will be none.
+    /// The reason why the node will never get a ring.
     pub async fn until_ring(&self) -> Result<(), Failure> {
         self.node.until_ring().await.map_err(of_node)
     }
 
-    /// Where it listens for its peers.
+    /// The listen address for peers.
     pub fn peers(&self) -> SocketAddr {
         self.node.listens_at()
     }
 
-    /// Where it listens for clients that speak the Redis protocol.
+    /// The listen address for Redis clients.
     pub fn resp(&self) -> Option<SocketAddr> {
         self.fronts.redis()
     }
 
-    /// Where it listens for clients that speak HTTP.
+    /// The listen address for HTTP clients.
     pub fn http(&self) -> Option<SocketAddr> {
         self.fronts.http()
     }
 
-    /// What talks to the node.
+    /// A handle to the node.
     pub fn handle(&self) -> Handle<Kv> {
         self.node.handle()
     }
@@ -97,10 +97,10 @@ impl Server {
         }
     }
 
-    /// Stops nodes of one cluster, which hand over first what they own if they are configured to,
-    /// and serve meanwhile. Then their fronts let nobody in any more and finish what clients
-    /// have begun, for as long as the configuration says; only then the nodes stop, since any of
-    /// them may be needed for a request to any other.
+    /// Stops nodes of one cluster. First, nodes that are configured to leave hand off their
+    /// partitions while still serving. Next, the fronts stop accepting connections and finish
+    /// in-flight requests within the configured grace period. The nodes stop last, because a
+    /// request to one node may need any other.
     pub async fn stop(servers: Vec<Self>) {
         join_all(servers.iter().map(|server| server.node.hand_over())).await;
         let close = async |Self { node, fronts }: Self| {
@@ -140,7 +140,7 @@ fn of_data(error: &DataError) -> Exit {
     }
 }
 
-/// Says it in the words of the configuration.
+/// Describes a front's error in terms of the configuration's fields.
 fn no_fronts(error: FrontError, name: &str) -> Failure {
     match error {
         FrontError::Listen { field, address, source } => {
@@ -158,7 +158,7 @@ fn no_fronts(error: FrontError, name: &str) -> Failure {
     }
 }
 
-/// A node that stops by itself has met a bug, or has been told something wrong.
+/// A node stops by itself because of a bug or a wrong configuration.
 fn of_node(failure: NodeFailure) -> Failure {
     let exit = match &failure {
         NodeFailure::Panicked { .. } => Exit::NodeDied,
@@ -168,6 +168,6 @@ fn of_node(failure: NodeFailure) -> Failure {
         | NodeFailure::NameInUse { .. }
         | NodeFailure::Refused { .. } => Exit::Config,
     };
-    // The text has all that its causes say.
+    // The message already includes its causes.
     Failure { exit, cause: anyhow!("{failure}") }
 }

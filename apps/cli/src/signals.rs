@@ -1,21 +1,21 @@
-//! SIGINT and SIGTERM: the first asks to stop, the second stops at once. SIGHUP asks to read the
-//! configuration again.
+//! Signal handling. The first SIGINT or SIGTERM requests a graceful stop, and the second stops
+//! immediately. SIGHUP requests a configuration reload.
 
 use std::io;
 use std::time::{Duration, Instant};
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// Signals of one kind within this time are one: `timeout` and some service managers send theirs to the
-/// process, and then to its group.
+/// Signals of the same kind within this interval count as one: `timeout` and some service managers
+/// signal the process and then its group.
 const ONE: Duration = Duration::from_millis(250);
 
-/// A stop that was asked for.
+/// A stop signal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Asked {
     /// Ctrl-C.
     Interrupt,
-    /// What service managers send.
+    /// SIGTERM, which service managers send.
     Terminate,
 }
 
@@ -30,19 +30,19 @@ impl Asked {
     }
 }
 
-/// Waits for the signals. From its creation on, neither ends the process by itself.
+/// Receives SIGINT and SIGTERM. Once it is created, they no longer terminate the process.
 pub struct Signals {
     interrupt: Signal,
     terminate: Signal,
     last: Last,
 }
 
-/// The signal that came last, and when.
+/// The last signal and its arrival time.
 #[derive(Default)]
 struct Last(Option<(Asked, Instant)>);
 
 impl Last {
-    /// Whether a signal is another one than the last, which is remembered then.
+    /// Returns whether a signal is distinct from the last one, and records it if so.
     fn differs(&mut self, asked: Asked, now: Instant) -> bool {
         let is_same = self.0.is_some_and(|(last, at)| last == asked && now - at < ONE);
         if !is_same {
@@ -53,10 +53,10 @@ impl Last {
 }
 
 impl Signals {
-    /// Takes the signals over.
+    /// Installs the signal handlers.
     ///
     /// # Errors
-    /// When the system does not let it.
+    /// The handlers cannot be installed.
     pub fn new() -> io::Result<Self> {
         Ok(Self {
             interrupt: signal(SignalKind::interrupt())?,
@@ -65,7 +65,7 @@ impl Signals {
         })
     }
 
-    /// Waits for the next one.
+    /// Waits for the next signal.
     pub async fn next(&mut self) -> Asked {
         loop {
             let asked = tokio::select! {
@@ -80,21 +80,21 @@ impl Signals {
     }
 }
 
-/// Waits for SIGHUP. From its creation on, that does not end the process.
+/// Receives SIGHUP. Once it is created, SIGHUP no longer terminates the process.
 pub struct Hangups(Signal);
 
 impl Hangups {
-    /// Takes the signal over.
+    /// Installs the signal handler.
     ///
     /// # Errors
-    /// When the system does not let it.
+    /// The handler cannot be installed.
     pub fn new() -> io::Result<Self> {
         Ok(Self(signal(SignalKind::hangup())?))
     }
 
-    /// Waits for the next one.
+    /// Waits for the next SIGHUP.
     pub async fn next(&mut self) {
-        // There is always a next one: the signal is not given back.
+        // The stream never ends, because the handler is never removed.
         let _ = self.0.recv().await;
     }
 }

@@ -1,4 +1,4 @@
-//! `peer-ring sim`: clusters that never were, each with its own bad luck.
+//! `peer-ring sim`: simulated clusters, each under different faults.
 
 mod choices;
 mod draw;
@@ -14,11 +14,11 @@ use crate::exit::{Exit, Failure};
 
 /// Runs whole clusters in a deterministic simulator, under faults.
 ///
-/// What happens in a run is a function of its seed, or of its schedule, and of the code alone.
+/// A run depends only on the code and on its seed or schedule.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-All of these end with 0 when all promises were kept, 1 when something wrong was said or kept, 2
-when a node panicked, 3 when a cluster did not recover in time; 65 when a schedule is not one.")]
+All subcommands exit with 0 if all guarantees held, 1 if a response or stored state was wrong, 2 if
+a node panicked, 3 if a cluster did not recover in time, 65 if a schedule is invalid.")]
 pub struct Options {
     #[command(subcommand)]
     command: Command,
@@ -37,7 +37,7 @@ enum Command {
 /// Runs the simulator.
 ///
 /// # Errors
-/// A file cannot be read or written, or is not a schedule. What the simulator finds is an outcome.
+/// A file cannot be read or written, or is not a schedule. A violation is an outcome, not an error.
 pub fn sim(options: &Options) -> Result<Exit, Failure> {
     match &options.command {
         Command::Run(swarm) => run::run(swarm),
@@ -49,7 +49,7 @@ pub fn sim(options: &Options) -> Result<Exit, Failure> {
     }
 }
 
-/// The exit code of the gravest violation.
+/// The exit code of the most severe violation.
 fn exit<'a>(violations: impl Iterator<Item = &'a Violation> + Clone) -> Exit {
     let has = |class| violations.clone().any(|violation| violation.class == class);
     let of = |class| match class {

@@ -16,8 +16,7 @@ use crate::http::{self, AskError, NodeAnswer};
 use crate::table::{Side, Table, thousands};
 use crate::whom::read;
 
-/// How long a node may take to say that it lives. It looks at nothing for that, so one that takes
-/// longer hangs.
+/// The timeout of the liveness check. The check needs no work, so a node that takes longer is hung.
 const LIFE_WITHIN: Duration = Duration::from_secs(2);
 
 /// Shows the status of running nodes.
@@ -27,55 +26,55 @@ Examples:
   peer-ring status --address 127.0.0.1:7501
   peer-ring status --address 127.0.0.1:7501,127.0.0.1:7502,127.0.0.1:7503
   peer-ring status --json
-  peer-ring status --alive    # for who starts again what is dead, such as Docker
+  peer-ring status --alive    # for supervisors that restart dead nodes, such as Docker
 
-Ends with 0 when all are ready, 69 when one does not answer, 1 when one is not ready. With --alive, one
-that is not ready yet, or has no room for clients, is as good as any.")]
+Exits with 0 if all nodes are ready, 69 if a node does not respond, 1 if a node is not ready. With
+--alive, a node passes even if it is not ready yet or cannot accept more clients.")]
 pub struct Options {
-    /// A node's address for HTTP; several, separated by commas.
+    /// HTTP addresses of the nodes, separated by commas.
     #[arg(long, value_name = "HOST:PORT", value_parser = address::of_node, default_value = "127.0.0.1:7501", value_delimiter = ',')]
     address: Vec<String>,
     /// Print JSON.
     #[arg(long)]
     json: bool,
-    /// Only ask whether the nodes live.
+    /// Only check that the nodes are alive.
     #[arg(long, conflicts_with = "json")]
     alive: bool,
 }
 
-/// How a node fares.
+/// The status of one node.
 #[derive(Clone, Debug, Serialize)]
 struct Status {
     address: String,
     is_ready: bool,
     /// Why it is not ready.
     reason: Option<String>,
-    /// Why its ring cannot change, and what to order then.
+    /// Why the ring cannot change, and the command that resolves it.
     stuck: Option<String>,
     cluster: String,
     epoch: u64,
     fingerprint: String,
-    /// Members that it can reach, itself among them.
+    /// The number of members that the node can reach, including itself.
     alive: usize,
     members: usize,
     records: u64,
     records_bytes: u64,
     requests_inflight: u64,
     replicas_pending: u64,
-    /// Partitions with owners that may miss writes which it has acknowledged.
+    /// Partitions whose owners may be missing writes that this node acknowledged.
     partitions_under_replicated: u64,
-    /// Partitions whose records were lost while it was away.
+    /// Partitions whose records were lost while the node was down.
     partitions_lost: u64,
-    /// Partitions of which a minority of the owners had records left then.
+    /// Partitions for which only a minority of the owners still had records at that time.
     partitions_in_doubt: u64,
-    /// The versions of the wire that it speaks with its peers, the oldest first.
+    /// The wire protocol versions in use with peers, oldest first.
     wire: Vec<u64>,
 }
 
-/// Asks nodes how they fare.
+/// Queries and prints the status of nodes.
 ///
 /// # Errors
-/// When the process cannot ask at all.
+/// The process cannot send requests at all.
 pub fn status(options: &Options) -> Result<Exit, Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     if options.alive {
@@ -118,7 +117,7 @@ fn worse(one: Exit, other: Exit) -> Exit {
     if one.code() >= other.code() { one } else { other }
 }
 
-/// Fails when the node does not live.
+/// Fails if the node is not alive.
 async fn life(address: &str) -> Result<(), Failure> {
     let health = http::get_within(address, "/healthz", LIFE_WITHIN).await;
     let health = health.map_err(AskError::into_failure)?;
@@ -128,8 +127,8 @@ async fn life(address: &str) -> Result<(), Failure> {
     Err(anyhow!("{address}/healthz: {}: {}", health.status, health.body).into())
 }
 
-/// Whether a node that answers this lives: one that refuses the question does, and one that has met a
-/// bug does not.
+/// Whether this response shows a live node. A node that rejects the request is alive. A node that
+/// has hit a bug is not.
 fn lives(health: &NodeAnswer) -> bool {
     let refuses =
         || serde_json::from_str::<Value>(&health.body).is_ok_and(|it| it["error"].is_object());
@@ -143,7 +142,7 @@ async fn ask(address: &str) -> Result<Status, Failure> {
     let ring = get("/v1/ring").await?;
     let metrics = get("/metrics").await?;
     let reason = reason(&readiness.body);
-    // A node that has no ring yet says so instead.
+    // A node without a ring responds with an error.
     let ring: Option<RingReport> = if ring.status == 200 { Some(read(&ring.body)?) } else { None };
     let members = ring.as_ref().map_or(&[][..], |ring| &ring.members);
     let count = |name| metric(&metrics.body, name);
@@ -151,7 +150,7 @@ async fn ask(address: &str) -> Result<Status, Failure> {
     Ok(Status {
         address: address.to_owned(),
         is_ready: readiness.status == 200,
-        // It is said once, below the table.
+        // This reason is printed once, below the table.
         reason: reason.filter(|reason| stuck.as_ref() != Some(reason)),
         stuck,
         alive: members.iter().filter(|member| member.state == "alive").count(),
@@ -171,7 +170,7 @@ async fn ask(address: &str) -> Result<Status, Failure> {
 }
 
 impl Status {
-    /// What is wrong with the records, a line each.
+    /// Warnings about the records, one per line.
     fn warnings(&self) -> Vec<String> {
         let Self { address, partitions_under_replicated: under, partitions_lost: lost, .. } = self;
         let mut lines = Vec::new();
@@ -205,7 +204,7 @@ fn reason(readiness: &str) -> Option<String> {
     Some(body["reason"].as_str()?.to_owned())
 }
 
-/// The value of a metric without labels; zero when it is not shown.
+/// The value of a metric without labels, or zero if it is absent.
 fn metric(text: &str, name: &str) -> u64 {
     let value = |line: &str| line.strip_prefix(name)?.strip_prefix(' ')?.trim().parse().ok();
     text.lines().find_map(value).unwrap_or(0)
@@ -229,7 +228,7 @@ fn wire(versions: &[u64]) -> String {
     versions.iter().map(u64::to_string).collect::<Vec<_>>().join(" and ")
 }
 
-/// A line for each node, those last that say nothing.
+/// One row per node, with unresponsive nodes last.
 fn table(found: &[Status], silent: &[&str]) -> String {
     let mut table = Table::new([
         ("ADDRESS", Side::Left),

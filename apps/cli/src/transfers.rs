@@ -1,4 +1,4 @@
-//! `peer-ring transfers`: what moves when the ring changes, and how far it is.
+//! `peer-ring transfers`: the data transfers of a ring change, and their progress.
 
 mod progress;
 
@@ -16,41 +16,42 @@ use crate::whom::{Whom, WhomAndHow, read, runtime};
 pub use progress::Shown;
 
 const PATH: &str = "/v1/transfers";
-/// How often a live display asks.
+/// The polling interval of the live display.
 const PAUSE: Duration = Duration::from_millis(300);
-/// Most stuck transfers that are named one by one.
+/// The maximum number of stuck transfers that are listed individually.
 const STUCK_MAX: usize = 20;
 
-/// Shows what moves to and from a node, how far the cluster is, and why a transfer is stuck.
+/// Shows a node's incoming and outgoing transfers, the cluster's progress, and why a transfer is
+/// stuck.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-In a terminal it shows a progress bar until nothing moves any more; elsewhere, with --once or with
---json it says once how things stand.
+In a terminal, shows a progress bar until all transfers have finished. Otherwise, or with --once or
+--json, prints the current state once.
 
 Examples:
   peer-ring transfers
   peer-ring transfers --once --address 127.0.0.1:7502
   peer-ring transfers --json")]
 pub struct Options {
-    /// Say once how things stand, in a terminal, too.
+    /// Print the current state once, even in a terminal.
     #[arg(long)]
     once: bool,
     #[command(flatten)]
     whom: WhomAndHow,
 }
 
-/// Asks a node what moves.
+/// Queries a node's transfers.
 ///
 /// # Errors
-/// When nobody answers, or not as a node does.
+/// The node does not respond, or the response is invalid.
 pub async fn ask(whom: &Whom) -> Result<Moving, Failure> {
     Ok(read(&whom.get(PATH).await?)?)
 }
 
-/// Shows what moves.
+/// Shows the transfers.
 ///
 /// # Errors
-/// When nobody answers, or not as a node does.
+/// The node does not respond, or the response is invalid.
 pub fn transfers(options: &Options) -> Result<Exit, Failure> {
     let WhomAndHow { whom, json } = &options.whom;
     runtime()?.block_on(async {
@@ -76,7 +77,7 @@ pub fn transfers(options: &Options) -> Result<Exit, Failure> {
     })
 }
 
-/// How things stand, for people.
+/// Formats the current state as text.
 fn shown(moving: &Moving) -> String {
     let mut table = Table::new([
         ("NODE", Side::Left),
@@ -113,7 +114,7 @@ fn shown(moving: &Moving) -> String {
     text
 }
 
-/// What moves to and from the node that was asked, a line for each kind.
+/// Formats the queried node's incoming and outgoing transfers, one line per kind.
 fn of_node(moving: &Moving) -> String {
     let mut kinds: BTreeMap<&str, (u64, u64, u64, Vec<&str>)> = BTreeMap::new();
     for TransferReport { kind, bytes, records, peers, .. } in &moving.transfers {

@@ -1,4 +1,4 @@
-//! Wall-clock time as logs have it.
+//! Wall-clock time in the format of logs.
 
 use std::fmt;
 
@@ -20,7 +20,7 @@ impl fmt::Display for Utc {
     }
 }
 
-/// The civil date so many days after 1 January 1970.
+/// The civil date `days` days after 1 January 1970.
 ///
 /// Hinnant, *chrono-Compatible Low-Level Date Algorithms*: years begin in March, so that a leap
 /// day is the last of one.

@@ -1,4 +1,4 @@
-//! `peer-ring wait`: until all is replicated, or a node may be stopped.
+//! `peer-ring wait`: waits until all data is replicated, or a node is safe to stop.
 
 use std::time::Duration;
 
@@ -12,32 +12,31 @@ use crate::exit::{Exit, Failure, OrExit, complain, say};
 use crate::http::{self, AskError, NodeAnswer};
 use crate::whom::{Whom, read, runtime};
 
-/// How often is asked again.
+/// The polling interval.
 const PAUSE: Duration = Duration::from_millis(250);
-/// How long the last answer may take, however little time is left.
+/// The timeout of the last request, however little time remains.
 const LAST: Duration = Duration::from_secs(1);
-/// How often what is waited for is said again while it does not change.
+/// How often an unchanged reason for waiting is printed again.
 const SAY_EVERY: Duration = Duration::from_secs(5);
 
-/// Waits until all is replicated, or until a node may be stopped.
+/// Waits until all data is replicated, or until a node is safe to stop.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-A node that cannot be reached yet is waited for as well. What is waited for is said on the standard
-error.
+Keeps waiting if the node is not reachable yet. Prints the reason for waiting to standard error.
 
 Examples:
   peer-ring wait --replicated
   peer-ring wait --safe-to-stop --timeout 120 && systemctl restart peer-ring
-  peer-ring wait --safe-to-stop --steady 5    # before a stop, while balancers learn of it
+  peer-ring wait --safe-to-stop --steady 5    # before a stop, while load balancers catch up
 
-Ends with 0 when it is so, 1 when it is not in time, 69 when nobody answered to the end.")]
+Exits with 0 if the condition is met, 1 on timeout, 69 if the node is unreachable at the timeout.")]
 pub struct Options {
     #[command(flatten)]
     what: What,
-    /// For how many seconds, or how long, such as 2m; for ever when not given.
+    /// Timeout, in seconds or with a unit, such as 2m. By default, waits forever.
     #[arg(long, value_name = "SECONDS", value_parser = span)]
     timeout: Option<Duration>,
-    /// For how many seconds in a row it must be so.
+    /// Number of seconds for which the condition must hold without interruption.
     #[arg(long, value_name = "SECONDS", value_parser = span, default_value = "0")]
     steady: Duration,
     #[command(flatten)]
@@ -47,24 +46,24 @@ pub struct Options {
 #[derive(Clone, Debug, Args)]
 #[group(required = true, multiple = false)]
 struct What {
-    /// Until every member has all that it is to have, and nothing is on its way.
+    /// Wait until every member has all its data and no transfer is in progress.
     #[arg(long)]
     replicated: bool,
-    /// Until every partition keeps a majority of its owners without this node.
+    /// Wait until every partition keeps a majority of its owners without this node.
     #[arg(long)]
     safe_to_stop: bool,
 }
 
-/// Why it is not so.
+/// Why the condition does not hold.
 #[derive(Deserialize)]
 struct No {
     reason: String,
 }
 
-/// Waits.
+/// Waits for the condition.
 ///
 /// # Errors
-/// When it is not so in time.
+/// The condition is not met before the timeout.
 pub fn wait(options: &Options) -> Result<Exit, Failure> {
     runtime()?.block_on(async {
         let deadline = options.timeout.map(|timeout| Instant::now() + timeout);
@@ -117,7 +116,7 @@ impl What {
     }
 }
 
-/// Why it is not so at this node; `None` when it is.
+/// Returns why the condition does not hold at this node, or `None` if it holds.
 async fn ask(address: &str, path: &str, limit: Duration) -> Result<Option<String>, Failure> {
     let answer = http::get_within(address, path, limit).await;
     let NodeAnswer { status, body } = answer.map_err(AskError::into_failure)?;
@@ -128,7 +127,7 @@ async fn ask(address: &str, path: &str, limit: Duration) -> Result<Option<String
     }
 }
 
-/// What was said last of what is waited for, and when.
+/// The last printed reason for waiting, and when it was printed.
 #[derive(Default)]
 struct LastLine(Option<(String, Instant)>);
 

@@ -1,4 +1,4 @@
-//! Which running node a command asks, and what it makes of the answer.
+//! Selects the node that a command queries, and interprets the response.
 
 use anyhow::{Context, anyhow};
 use clap::Args;
@@ -9,15 +9,15 @@ use crate::config::address;
 use crate::exit::{Exit, Failure, OrExit};
 use crate::http::{self, AskError, NodeAnswer};
 
-/// Which node is asked.
+/// The node to query.
 #[derive(Clone, Debug, Args)]
 pub struct Whom {
-    /// The node's address for HTTP.
+    /// The node's HTTP address.
     #[arg(long, value_name = "HOST:PORT", value_parser = address::of_node, default_value = "127.0.0.1:7501")]
     pub address: String,
 }
 
-/// Which node is asked, and how its answer is printed.
+/// The node to query, and the output format.
 #[derive(Clone, Debug, Args)]
 pub struct WhomAndHow {
     #[command(flatten)]
@@ -28,19 +28,19 @@ pub struct WhomAndHow {
 }
 
 impl Whom {
-    /// What the node tells at this path.
+    /// Sends a GET for `path` and returns the response body.
     ///
     /// # Errors
-    /// When nobody answers, or the node refuses.
+    /// The node does not respond, or rejects the request.
     pub async fn get(&self, path: &str) -> Result<String, Failure> {
         let answer = http::get(&self.address, path).await;
         self.body(path, answer)
     }
 
-    /// What the node says to an order at this path.
+    /// Sends a POST to `path` and returns the response body.
     ///
     /// # Errors
-    /// When nobody answers, or the node refuses.
+    /// The node does not respond, or rejects the request.
     pub async fn post(&self, path: &str, body: &str) -> Result<String, Failure> {
         let answer = http::post(&self.address, path, body).await;
         self.body(path, answer)
@@ -51,7 +51,7 @@ impl Whom {
         if status == 200 {
             return Ok(body);
         }
-        // A node says what is wrong; anybody else is shown as it is.
+        // A node sends a structured error. Any other response is shown verbatim.
         let cause = match serde_json::from_str::<ErrorBody>(&body) {
             Ok(ErrorBody { error }) => anyhow!("{}", error.message),
             Err(_) => anyhow!("{}{path}: {status}: {body}", self.address),
@@ -60,18 +60,18 @@ impl Whom {
     }
 }
 
-/// Reads what a node has said.
+/// Parses a node's response.
 ///
 /// # Errors
-/// When no node says that.
+/// The body is not a valid response of a node.
 pub fn read<T: DeserializeOwned>(body: &str) -> anyhow::Result<T> {
     serde_json::from_str(body).context("this is not what a peer-ring node answers")
 }
 
-/// A runtime for a command that only asks.
+/// A runtime for a command that only sends requests.
 ///
 /// # Errors
-/// When the system does not let it.
+/// The runtime cannot be created.
 pub fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()
 }

@@ -1,7 +1,7 @@
-//! Wakes clients when their next operation falls due, to some fifty microseconds.
+//! Wakes clients when their next operation is due, to within about fifty microseconds.
 //!
-//! Tokio's timers are a millisecond coarse, which is many times the latency that is measured. So a
-//! thread of its own sleeps from one instant to the next and wakes whose turn it is.
+//! Tokio's timers have a resolution of one millisecond, many times the measured latency. So a
+//! dedicated thread sleeps until each due time and wakes the client.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -14,9 +14,9 @@ use tokio::sync::Notify;
 
 use super::pace::Schedule;
 
-/// The shortest sleep: what falls due meanwhile is woken together.
+/// The shortest sleep. Clients that become due during it are woken together.
 const NAP: Duration = Duration::from_micros(50);
-/// The longest sleep, so that the end of the run is seen.
+/// The longest sleep, so that the thread notices the end of the run.
 const SLEEP_MAX: Duration = Duration::from_millis(50);
 
 /// The running thread; it ends when this is dropped.
@@ -59,7 +59,7 @@ fn run(origin: Instant, mut clients: Vec<(Schedule, Arc<Notify>)>, is_over: &Ato
         {
             let (schedule, alarm) = &mut clients[index];
             alarm.notify_one();
-            // Turns that have passed meanwhile are served by this one waking.
+            // This wake-up also covers the due times that have passed meanwhile.
             while nanos(schedule.first) <= now {
                 schedule.first += schedule.interval;
             }

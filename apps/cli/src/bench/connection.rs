@@ -1,8 +1,7 @@
-//! One client of the load generator: sends what is due, checks every reply.
+//! One client of the load generator. It sends operations when they are due and checks every reply.
 //!
-//! Everything that is due and has room in the pipeline goes out in one write, and everything that
-//! one read brought is handled at once with one look at the clock: that is what keeps the
-//! generator cheap.
+//! Batching keeps the generator cheap. All due operations that fit into the pipeline go out in one
+//! write. All replies from one read are handled together, with one clock reading.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -22,32 +21,33 @@ use super::resp::{self, Encoder, ProtocolError, Reply};
 use super::tally::Tally;
 use super::workload::{Values, Verb, Workload};
 
-/// Bytes of commands beyond which no more are made before these are sent.
+/// No more commands are generated while this many bytes are unsent.
 const OUT_BYTES_MAX: usize = 256 * 1024;
-/// Room for replies to begin with.
+/// The initial size of the reply buffer.
 const IN_BYTES_MIN: usize = 64 * 1024;
-/// Values of other runs may be larger than this one's; up to here they are wrong, not refused.
+/// Other runs may have written larger values. Up to this size they count as wrong values, not as
+/// protocol errors.
 const VALUE_BYTES_MAX_MIN: usize = 64 * 1024;
-/// How often a client looks whether the server has gone silent.
+/// How often a client checks for a reply timeout.
 const WATCH: Duration = Duration::from_millis(100);
-/// The pause before a lost connection is made again; it doubles up to the second.
+/// The initial and maximum delay before reconnecting. The delay doubles each time.
 const BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
 
-/// What the clients of one thread share.
+/// State shared by the clients of one thread.
 pub struct SharedByClients {
-    /// What came of their operations.
+    /// The results of their operations.
     pub tally: RefCell<Tally>,
-    /// What every key's value is.
+    /// The expected value of every key.
     pub values: Arc<Values>,
     /// Writes commands.
     pub encoder: Encoder,
-    /// Most operations under way in each client.
+    /// The maximum number of in-flight operations per client.
     pub pipeline: usize,
     /// How long a reply, or a connection, may take.
     pub reply_timeout: Duration,
-    /// The origin of the run.
+    /// The start time of the run.
     pub origin: Instant,
-    /// Operations that ended, whether or not they count.
+    /// The number of completed operations, measured or not.
     pub ended: Arc<AtomicU64>,
 }
 
@@ -57,15 +57,15 @@ pub struct Client {
     pub address: String,
     /// When its operations are due.
     pub pace: Pace,
-    /// What they are.
+    /// Generates the operations.
     pub workload: Workload,
-    /// Wakes it when one has fallen due.
+    /// Wakes the client when an operation is due.
     pub alarm: Arc<Notify>,
-    /// What it shares with others.
+    /// State shared with other clients.
     pub shared: Rc<SharedByClients>,
 }
 
-/// An operation under way.
+/// An in-flight operation.
 #[derive(Clone, Copy)]
 struct OperationUnderWay {
     since: u64,
@@ -74,14 +74,14 @@ struct OperationUnderWay {
     verb: Verb,
 }
 
-/// Why a connection is of no use any more.
+/// Why a connection became unusable.
 struct Lost {
     kind: &'static str,
     example: String,
 }
 
 impl Client {
-    /// Runs until its pace is over. A lost connection is made again.
+    /// Runs until the pace ends. Reconnects if the connection is lost.
     pub async fn drive(mut self) {
         let mut pause = BACKOFF.0;
         let mut alone_since = self.now();
@@ -154,7 +154,7 @@ impl Client {
         }
     }
 
-    /// Makes commands while there is room; says why it stopped.
+    /// Generates commands while there is room, and returns why it stopped.
     fn fill(&mut self, talk: &mut Talk) -> Due {
         let now = self.now();
         while talk.flights.len() < self.shared.pipeline && talk.out.len() < OUT_BYTES_MAX {
@@ -201,7 +201,7 @@ impl Client {
         Ok(())
     }
 
-    /// Whether a reply is what it must be.
+    /// Checks a reply against the expected one.
     #[inline]
     fn judge(&self, flight: OperationUnderWay, reply: Reply<'_>) -> Result<(), (String, String)> {
         match (flight.verb, reply) {
@@ -260,7 +260,7 @@ impl Talk {
         self.out.is_empty()
     }
 
-    /// Sends what the socket takes.
+    /// Sends as much as the socket accepts.
     fn send(&mut self, stream: &TcpStream) -> Result<(), Lost> {
         while self.sent < self.out.len() {
             match stream.try_write(&self.out[self.sent..]) {
@@ -274,7 +274,7 @@ impl Talk {
         Ok(())
     }
 
-    /// Receives what the socket has, as far as there is room.
+    /// Reads as many available bytes as fit into the buffer.
     fn receive(&mut self, stream: &TcpStream) -> Result<(), Lost> {
         if self.end == self.input.len() {
             self.make_room();

@@ -1,4 +1,4 @@
-//! What the load generator is told on the command line.
+//! The command-line options of the load generator.
 
 use std::time::Duration;
 
@@ -7,10 +7,10 @@ use peer_ring_kv::time;
 
 use crate::config::address;
 
-/// The largest value that the store takes by default.
+/// The maximum of `--size`. The store accepts values of this size by default.
 const SIZE_MAX: u64 = 16 * 1024 * 1024;
 
-/// Puts load on a cluster and says how it fared.
+/// Puts load on a cluster and reports throughput, latency and errors.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -18,56 +18,57 @@ Examples:
   peer-ring bench mixed --ratio 0.9 --pipeline 16 --address 127.0.0.1:7401,127.0.0.1:7402
   peer-ring bench get --rate 20000 --duration 30s --json
 
-The keys are called `bench:` and a number, and stay in the store when it is over.
+Keys are named `bench:` plus a number, and remain in the store after the run.
 
 Every reply is checked: a value is a function of its key. Before `get` and `mixed`, all keys are
-written once. With --rate, operations are due at fixed instants and latencies count from there, so
-that a stall is seen by every operation that fell into it.
+written once. With --rate, operations are scheduled at fixed times and latency counts from the
+scheduled time, so a stall shows in every operation that was due during it.
 
-Ends with 1 when any operation failed.")]
+Exits with 1 if any operation failed.")]
 pub struct Options {
-    /// What to do.
+    /// The workload.
     pub workload: Kind,
-    /// A node's address for the Redis protocol; several, separated by commas, share the clients.
+    /// Redis addresses of the nodes, separated by commas. Clients are distributed over them.
     #[arg(long, value_name = "HOST:PORT", value_parser = address::of_node, default_value = "127.0.0.1:7401", value_delimiter = ',')]
     pub address: Vec<String>,
-    /// How many clients, one connection each.
+    /// Number of clients, one connection each.
     #[arg(long, value_name = "N", default_value_t = 50, value_parser = positive(10_000))]
     pub clients: u64,
-    /// How many operations each client has under way.
+    /// Number of in-flight operations per client.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = positive(10_000))]
     pub pipeline: u64,
     /// The size of values, in bytes.
     #[arg(long, value_name = "BYTES", default_value_t = 100, value_parser = up_to(SIZE_MAX))]
     pub size: u64,
-    /// How many keys.
+    /// Number of keys.
     #[arg(long, value_name = "N", default_value_t = 100_000, value_parser = positive(1_000_000_000))]
     pub keys: u64,
     /// How long to measure: `10s`, `500ms`, `2m`.
     #[arg(long, value_name = "TIME", value_parser = duration, conflicts_with = "requests")]
     pub duration: Option<Duration>,
-    /// How many operations to measure, instead of for how long.
+    /// Number of operations to measure, instead of a duration.
     #[arg(long, value_name = "N", value_parser = positive(u64::MAX))]
     pub requests: Option<u64>,
     /// The share of reads in `mixed`, from 0 to 1.
     #[arg(long, value_name = "SHARE", default_value_t = 0.5, value_parser = share)]
     pub ratio: f64,
-    /// Operations a second, at fixed instants; as many as the cluster takes when not given.
+    /// Operations per second, at fixed intervals. By default, as many as the cluster can handle.
     #[arg(long, value_name = "N", value_parser = positive(10_000_000))]
     pub rate: Option<u64>,
     /// How long to run before measuring.
     #[arg(long, value_name = "TIME", default_value = "1s", value_parser = duration)]
     pub warm_up: Duration,
-    /// How long a reply may take before its connection is given up.
+    /// How long to wait for a reply before closing the connection.
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration)]
     pub timeout: Duration,
-    /// Threads of the generator; half of the cores when not given.
+    /// Number of generator threads. Defaults to half of the cores.
     #[arg(long, value_name = "N", value_parser = positive(256))]
     pub threads: Option<u64>,
-    /// Do not write the keys before `get` and `mixed`: an earlier run with the same size did.
+    /// Do not write the keys before `get` and `mixed`. An earlier run must have written them with
+    /// the same size.
     #[arg(long)]
     pub no_fill: bool,
-    /// The seed of the choice of keys.
+    /// Random seed for choosing keys.
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub seed: u64,
     /// Print JSON.
@@ -75,19 +76,19 @@ pub struct Options {
     pub json: bool,
 }
 
-/// What to do.
+/// The kind of workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Kind {
     /// Write.
     Put,
     /// Read.
     Get,
-    /// Both, by --ratio.
+    /// Read and write, according to --ratio.
     Mixed,
 }
 
 impl Kind {
-    /// The word for it.
+    /// The workload's name.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -109,7 +110,7 @@ impl Options {
         }
     }
 
-    /// How long to measure, if it is time that ends the run.
+    /// How long to measure, if the run is limited by time.
     #[must_use]
     pub fn measured(&self) -> Option<Duration> {
         match (self.duration, self.requests) {
@@ -134,10 +135,10 @@ fn share(text: &str) -> Result<f64, String> {
     }
 }
 
-/// A time of up to seven days.
+/// Parses a duration of up to seven days.
 ///
 /// # Errors
-/// Says how it is written.
+/// A message that shows the expected format.
 pub fn duration(text: &str) -> Result<Duration, String> {
     let span = time::parse(text).ok_or("it must be a number with a unit: 500ms, 10s, 2m, 1h")?;
     let is_bounded = span <= Duration::from_secs(7 * 24 * 3_600);

@@ -1,20 +1,20 @@
 //! When a client's next operation is due.
 //!
-//! In a *closed loop* it is due as soon as there is room for it, so a slow server is asked less.
-//! In an *open loop* it is due at an instant fixed beforehand, and its latency counts from there
-//! whether or not it could be sent then: a stall of the server is then seen by every operation
-//! that fell into it (Tene's "coordinated omission" is left out of nothing).
+//! In a *closed loop*, an operation is due as soon as the pipeline has room, so a slow server gets
+//! fewer requests. In an *open loop*, it is due at a predetermined instant, and its latency counts
+//! from then even if it is sent later. A server stall therefore shows in every operation that was
+//! due during the stall. This avoids Tene's "coordinated omission".
 //!
 //! Instants are nanoseconds since the origin of the run.
 
-/// What a pace says.
+/// When the next operation is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Due {
     /// Now; its latency counts from this instant.
     Since(u64),
     /// Not before this instant.
     At(u64),
-    /// Never any more.
+    /// No operations remain.
     Over,
 }
 
@@ -28,22 +28,22 @@ pub struct Pace {
     counts_from: u64,
     /// No operation is due from here on.
     until: u64,
-    /// How many that count are left.
+    /// The number of measured operations that remain.
     left: u64,
 }
 
 /// Instants of an open loop.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Schedule {
-    /// The first.
+    /// The first instant.
     pub first: f64,
-    /// From one to the next.
+    /// The time between instants.
     pub interval: f64,
 }
 
 impl Pace {
-    /// A pace that counts operations from `counts_from` on, ends before `until`, and has `left`
-    /// operations at the most that count.
+    /// Creates a pace that measures at most `left` operations, starting at `counts_from` and ending
+    /// before `until`.
     #[must_use]
     pub fn new(schedule: Option<Schedule>, counts_from: u64, until: u64, left: u64) -> Self {
         Self { schedule, counts_from, until, left }
@@ -73,13 +73,13 @@ impl Pace {
         Due::Since(at)
     }
 
-    /// Whether nothing is due any more.
+    /// Whether no operations remain.
     #[must_use]
     pub fn is_over(&self, now: u64) -> bool {
         now >= self.until || self.left == 0
     }
 
-    /// Whether it ends by itself, however few operations there were.
+    /// Whether the pace ends regardless of how many operations have run.
     #[must_use]
     pub fn has_end(&self) -> bool {
         self.until < u64::MAX

@@ -1,4 +1,4 @@
-//! What a run is reported as: text for people, JSON for programs.
+//! The report of a run, as text and as JSON.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,7 +10,7 @@ use super::options::Options;
 use super::tally::Tally;
 use crate::table::{Side, Table, thousands};
 
-/// What a run is reported as.
+/// The report of a run.
 #[derive(Clone, Debug, Serialize)]
 pub struct Report {
     /// `put`, `get` or `mixed`.
@@ -19,38 +19,38 @@ pub struct Report {
     pub addresses: Vec<String>,
     /// How many clients.
     pub clients: u64,
-    /// Operations that each had under way.
+    /// In-flight operations per client.
     pub pipeline: u64,
     /// The size of values, in bytes.
     pub value_bytes: u64,
     /// How many keys.
     pub keys: u64,
-    /// Operations a second that were due, in an open loop.
+    /// The target operations per second, in an open loop.
     pub rate: Option<u64>,
-    /// How long was measured.
+    /// The duration of the measurement.
     pub seconds: f64,
     /// Operations that succeeded.
     pub operations: u64,
-    /// Those a second.
+    /// Successful operations per second.
     pub operations_per_second: f64,
     /// Operations that did not succeed.
     pub errors: u64,
-    /// Those by kind.
+    /// Failed operations by kind of error.
     pub errors_by_kind: BTreeMap<String, KindOfError>,
     /// Latencies of reads and writes together.
     pub latency: Latency,
-    /// Latencies of reads, if there were any beside writes.
+    /// Read latencies, if the run had both reads and writes.
     pub gets: Option<Latency>,
-    /// Latencies of writes, if there were any beside reads.
+    /// Write latencies, if the run had both reads and writes.
     pub puts: Option<Latency>,
 }
 
 /// Errors of one kind.
 #[derive(Clone, Debug, Serialize)]
 pub struct KindOfError {
-    /// How many.
+    /// The number of errors.
     pub count: u64,
-    /// What the first one said.
+    /// The message of the first error.
     pub example: String,
 }
 
@@ -61,15 +61,15 @@ pub struct Latency {
     pub operations: u64,
     /// The average.
     pub mean_us: f64,
-    /// Half of all are at most this.
+    /// The median.
     pub p50_us: f64,
-    /// 90 of a hundred.
+    /// The 90th percentile.
     pub p90_us: f64,
-    /// 99 of a hundred.
+    /// The 99th percentile.
     pub p99_us: f64,
-    /// 999 of a thousand.
+    /// The 99.9th percentile.
     pub p99_9_us: f64,
-    /// The slowest.
+    /// The maximum.
     pub max_us: f64,
 }
 
@@ -161,7 +161,7 @@ impl fmt::Display for Report {
     }
 }
 
-/// Microseconds in a unit that suits them.
+/// Formats microseconds in a suitable unit.
 fn micros(micros: f64) -> String {
     match micros {
         m if m < 1_000.0 => format!("{m:.0} us"),

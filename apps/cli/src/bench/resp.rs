@@ -1,15 +1,14 @@
-//! The Redis protocol from a client's side: two commands out, their replies in.
+//! The client side of the Redis protocol: encodes two commands and parses their replies.
 //!
-//! A reply is a line or one bulk string. Nested replies do not occur, so they are refused like
-//! everything else that a server has no business to send; nothing is set aside on the word of a
-//! declared length.
+//! A reply is a line or one bulk string. These commands have no nested replies, so those are
+//! rejected like any other unexpected input. No memory is allocated based on a declared length.
 
 use thiserror::Error;
 
 /// The longest line that a server may send: a status or an error.
 const LINE_BYTES_MAX: usize = 64 * 1024;
 
-/// A server's reply, in the bytes it came in.
+/// A server's reply, borrowed from the received bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reply<'a> {
     /// `+OK`: the text after the plus.
@@ -24,36 +23,36 @@ pub enum Reply<'a> {
     Null,
 }
 
-/// What no well-behaved server sends.
+/// A protocol violation by the server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum ProtocolError {
-    /// A reply begins with a byte that begins none of those we ask for.
+    /// A reply begins with an unexpected type byte.
     #[error("a reply begins with byte {0:#04x}")]
     Kind(u8),
-    /// A line does not end.
+    /// A line exceeds the length limit.
     #[error("a line is longer than {LINE_BYTES_MAX} bytes")]
     LineTooLong,
-    /// A number is none.
+    /// A number is malformed.
     #[error("a number has other characters than digits")]
     Number,
     /// A value is larger than any that was written.
     #[error("a value of {bytes} bytes is larger than {bytes_max}")]
     ValueTooLarge {
-        /// What the server announces.
+        /// The declared length.
         bytes: u64,
-        /// What was expected at most.
+        /// The maximum expected length.
         bytes_max: usize,
     },
-    /// A value does not end where it was announced to.
+    /// A value does not end at its declared length.
     #[error("a value does not end where it was announced to")]
     NoEnd,
 }
 
-/// Reads the reply at the front of `bytes`, and how many of them it takes; `None` while it is not
-/// complete. A value may have `value_bytes_max` bytes.
+/// Parses the reply at the front of `bytes` and returns it with its length, or `None` if it is
+/// incomplete. Values are limited to `value_bytes_max` bytes.
 ///
 /// # Errors
-/// [`ProtocolError`] when no more bytes can make a reply of it.
+/// [`ProtocolError`] if `bytes` is not the start of a valid reply.
 #[inline]
 pub fn parse(
     bytes: &[u8],
@@ -121,7 +120,7 @@ pub struct Encoder {
     value_header: Vec<u8>,
 }
 
-/// What keys begin with, so that they are nobody else's.
+/// The key prefix, which avoids collisions with other keys.
 const KEY_PREFIX: &str = "bench:";
 /// How many digits the number of a key has.
 const KEY_DIGITS: usize = 12;

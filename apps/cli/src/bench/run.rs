@@ -1,4 +1,4 @@
-//! Runs clients on the generator's threads, and joins what came of them.
+//! Runs clients on the generator's threads and merges their results.
 
 use std::cell::RefCell;
 use std::io::IsTerminal;
@@ -20,10 +20,10 @@ use super::resp::Encoder;
 use super::tally::Tally;
 use super::workload::{Mix, Values, Workload};
 
-/// One stretch of load.
+/// One phase of load.
 #[derive(Clone, Debug)]
 pub struct Run {
-    /// What the progress bar calls it.
+    /// The label of the progress bar.
     pub title: &'static str,
     /// The servers; clients are shared out among them.
     pub addresses: Vec<String>,
@@ -31,13 +31,13 @@ pub struct Run {
     pub clients: u64,
     /// How many threads they run on.
     pub threads: u64,
-    /// Most operations that each has under way.
+    /// The maximum number of in-flight operations per client.
     pub pipeline: u64,
     /// The keys that are used.
     pub keys: u64,
     /// Their values.
     pub values: Arc<Values>,
-    /// What is done.
+    /// The workload.
     pub load: Load,
     /// How long the warm-up takes.
     pub warm_up: Duration,
@@ -56,7 +56,7 @@ pub enum Load {
     Random {
         /// The share of reads.
         reads: f64,
-        /// Operations a second of all clients, at fixed instants.
+        /// Operations per second across all clients, at fixed intervals.
         rate: Option<u64>,
         /// When it ends.
         end: EndOfRun,
@@ -66,14 +66,14 @@ pub enum Load {
 /// When a run ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EndOfRun {
-    /// After this time, the warm-up not counted.
+    /// After this time, excluding the warm-up.
     Time(Duration),
-    /// After so many operations, those of the warm-up not counted.
+    /// After this number of operations, excluding the warm-up.
     Operations(u64),
 }
 
 impl Run {
-    /// Runs it to its end: what came of it, and how many seconds were measured.
+    /// Runs to completion. Returns the results and the measured time in seconds.
     ///
     /// # Errors
     /// When a thread cannot be started.
@@ -172,7 +172,7 @@ impl Run {
         Some(Schedule { first: between * client as f64, interval: between * self.clients as f64 })
     }
 
-    /// Shows how far the run is, on a terminal only, until it is over.
+    /// Shows progress until the run ends, on a terminal only.
     fn show_progress(&self, origin: Instant, ended: &AtomicU64, is_over: impl Fn() -> bool) {
         let bar = self.bar();
         let (mut before, mut at) = (0, origin);
@@ -218,7 +218,7 @@ impl Run {
     }
 }
 
-/// What a progress bar is full at.
+/// The value at which the progress bar is full.
 enum Goal {
     Millis(u64),
     Count(u64),

@@ -1,4 +1,4 @@
-//! What came of the operations: latencies, bytes and errors by kind.
+//! The results of operations: latencies, bytes and errors by kind.
 
 use std::collections::BTreeMap;
 
@@ -6,22 +6,22 @@ use hdrhistogram::Histogram;
 
 use super::workload::Verb;
 
-/// Latencies are kept from a microsecond to an hour, to three digits.
+/// Latencies are recorded from a microsecond to an hour, to three significant digits.
 const LATENCY_NS_MIN: u64 = 1_000;
 const LATENCY_NS_MAX: u64 = 3_600_000_000_000;
 const DIGITS: u8 = 3;
 
-/// Most kinds of error that are told apart.
+/// The maximum number of distinct error kinds.
 const KINDS_MAX: usize = 32;
 
-/// What came of some operations.
+/// The results of a set of operations.
 #[derive(Clone, Debug)]
 pub struct Tally {
     /// Latencies of the reads that succeeded, in nanoseconds.
     pub gets: Histogram<u64>,
     /// Latencies of the writes that succeeded, in nanoseconds.
     pub puts: Histogram<u64>,
-    /// What did not succeed, by kind.
+    /// Errors by kind.
     pub errors: BTreeMap<String, Errors>,
     /// When the last reply came, in nanoseconds since the origin of the run.
     pub last_reply_at: u64,
@@ -30,9 +30,9 @@ pub struct Tally {
 /// Errors of one kind.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Errors {
-    /// How many.
+    /// The number of errors.
     pub count: u64,
-    /// What the first one said.
+    /// The message of the first error.
     pub example: String,
 }
 
@@ -60,7 +60,7 @@ impl Tally {
         self.errors.entry(kind.to_owned()).or_insert_with(errors).count += count;
     }
 
-    /// Adds another one.
+    /// Merges `other` into this tally.
     pub fn add(&mut self, other: &Self) {
         let same_bounds = "all histograms have the same bounds";
         self.gets.add(&other.gets).expect(same_bounds);

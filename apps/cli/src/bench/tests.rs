@@ -12,7 +12,7 @@ use super::workload::Values;
 
 const VALUE_BYTES: usize = 10;
 
-/// Runs `count` reads against a server that does this with each connection.
+/// Runs `count` reads against a server that calls `serve` for each connection.
 fn reads(count: u64, serve: impl Fn(TcpStream) + Clone + Send + 'static) -> Tally {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();
@@ -117,7 +117,7 @@ fn an_announced_value_beyond_reason_costs_no_memory() {
 fn more_replies_than_questions_are_an_error() {
     let reply = right();
     let tally = reads(4, move |mut connection| {
-        // Whatever comes after the twelfth reply has nobody to go to.
+        // Nothing reads beyond the twelfth reply.
         let _ = connection.write_all(&reply.repeat(12));
         let _ = connection.read(&mut [0; 64]);
     });

@@ -1,8 +1,8 @@
-//! What a client does next, and what every key's value is.
+//! Generates a client's operations and the value of every key.
 //!
-//! A key's value is a function of the key, so that whoever reads one knows what it must be.
+//! A value is a function of its key, so any reader can verify it.
 
-/// What is asked of a key.
+/// An operation on a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verb {
     /// Its value is read.
@@ -11,19 +11,19 @@ pub enum Verb {
     Put,
 }
 
-/// Which keys are taken, and what is done to them.
+/// How keys and operations are chosen.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Mix {
-    /// Keys at random; this share of them is read, the others are written.
+    /// Random keys. The fraction `reads` is read, and the rest is written.
     Random {
         /// From 0 to 1.
         reads: f64,
     },
-    /// Every so-many-th key once, to be written.
+    /// Writes every `step`th key once.
     Fill {
         /// The first key.
         from: u64,
-        /// How far it is to the next.
+        /// The distance between keys.
         step: u64,
     },
 }
@@ -35,7 +35,7 @@ pub struct Workload {
     keys: u64,
     dice: Dice,
     filled: u64,
-    /// Below this the dice say: read.
+    /// A random number below this threshold selects a read.
     read_below: u64,
 }
 
@@ -52,7 +52,7 @@ impl Workload {
         Self { mix, keys, dice: Dice(seed), filled: 0, read_below }
     }
 
-    /// The next one.
+    /// The next operation.
     #[inline]
     pub fn next(&mut self) -> (Verb, u64) {
         match self.mix {
@@ -98,7 +98,7 @@ impl Values {
         &self.pool[at..at + self.bytes]
     }
 
-    /// The size of each.
+    /// The size of each value.
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.bytes

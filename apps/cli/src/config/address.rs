@@ -1,11 +1,12 @@
-//! Addresses: one to listen on is an IP and a port, one to reach somebody at has a name or an IP.
+//! Addresses. A listen address is an IP and a port. An address to connect to has a host name or an
+//! IP.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-/// Reads an address to listen on.
+/// Parses a listen address.
 ///
 /// # Errors
-/// Says what is wrong with it, and shows right ones.
+/// A message that explains the problem and gives valid examples.
 pub fn to_listen_on(text: &str) -> Result<SocketAddr, String> {
     let trimmed = text.trim();
     if let Ok(address) = trimmed.parse() {
@@ -26,14 +27,13 @@ pub fn to_listen_on(text: &str) -> Result<SocketAddr, String> {
     }
 }
 
-/// The port that a wrong address ends with, for a right one that is shown.
+/// The port of an invalid address, for use in a valid example.
 fn port_in(address: &str) -> &str {
     let port = address.rsplit(':').next().filter(|port| port.parse::<u16>().is_ok());
     port.unwrap_or("PORT")
 }
 
-/// The host and the port of `host:port`, as an address to reach somebody at; an IPv6 address is in
-/// brackets.
+/// Splits a `host:port` to connect to into host and port. An IPv6 address is in brackets.
 pub fn to_reach(address: &str) -> Option<(&str, u16)> {
     let (host, port) = address.rsplit_once(':')?;
     let port = port.parse().ok().filter(|port| *port > 0)?;
@@ -44,10 +44,10 @@ pub fn to_reach(address: &str) -> Option<(&str, u16)> {
     host_is_one.then_some((host, port))
 }
 
-/// Reads the address of a running node from a command line, where it may stand as a URL.
+/// Parses a running node's address from the command line. A URL is also accepted.
 ///
 /// # Errors
-/// Says what is wrong with it, and where a right one stands.
+/// A message that explains the problem and where to find the right address.
 pub fn of_node(text: &str) -> Result<String, String> {
     let address = text.trim().trim_end_matches('/');
     let address = address.trim_start_matches("http://").trim_start_matches("redis://");
@@ -65,11 +65,11 @@ pub fn of_node(text: &str) -> Result<String, String> {
 /// Where an address leads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Leads {
-    /// Nowhere: one listens on it.
+    /// Nowhere: the address is only valid for listening.
     Nowhere,
-    /// Everybody to the own machine.
+    /// To the caller's own machine (loopback).
     Home,
-    /// To one machine, as far as one can tell.
+    /// To one specific machine, as far as the address shows.
     Somewhere,
 }
 
@@ -86,7 +86,7 @@ pub fn leads(address: &str) -> Leads {
     }
 }
 
-/// Whether one machine cannot listen on both.
+/// Whether two listen addresses conflict on one machine.
 pub fn overlap(one: SocketAddr, other: SocketAddr) -> bool {
     let is_all = |address: SocketAddr| address.ip().is_unspecified();
     let is_one_family = one.is_ipv4() == other.is_ipv4();

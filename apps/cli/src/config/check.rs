@@ -1,6 +1,6 @@
-//! What only the whole configuration can show to be wrong.
+//! Validation that needs the whole configuration.
 //!
-//! All of it is said at once, each problem under the path of its field.
+//! All problems are reported together, each with the path of its field.
 
 mod members;
 
@@ -25,16 +25,16 @@ use super::namespaces::Namespace;
 use super::ring::Ring;
 use super::{Listen, Node, NodeConfig, address, leftovers, log};
 
-/// Most shards that a node can have.
+/// The maximum number of shards per node.
 pub const THREADS_MAX: u8 = 254;
 
-/// The longest that anything may be told to take.
+/// The maximum of any configured wait.
 const WAIT_MS_MAX: u64 = 24 * 60 * 60 * 1_000;
 
-/// The longest that a member may be down before it is evicted: a year.
+/// The maximum delay before a down member is evicted: a year.
 const EVICT_AFTER_MS_MAX: u64 = 365 * WAIT_MS_MAX;
 
-/// One thing that is wrong with a configuration.
+/// One problem in a configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
     /// The path of the field.
@@ -49,7 +49,7 @@ impl fmt::Display for Problem {
     }
 }
 
-/// All that is wrong with a configuration; never empty.
+/// All problems in a configuration. Never empty.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Problems(pub Vec<Problem>);
 
@@ -65,7 +65,7 @@ impl std::error::Error for Problems {}
 /// Checks a configuration.
 ///
 /// # Errors
-/// [`Problems`] has all that is wrong with it.
+/// [`Problems`] lists every problem.
 pub fn check(config: &NodeConfig) -> Result<(), Problems> {
     let mut found = Found(Vec::new());
     found.name("cluster", &config.cluster);
@@ -126,7 +126,7 @@ impl Found {
         }
     }
 
-    /// An address to listen on is none to reach somebody at.
+    /// Rejects a wildcard address where an address to connect to is needed.
     fn leads(&mut self, field: &str, address: &str) {
         if address::to_reach(address).is_some() && address::leads(address) == Leads::Nowhere {
             let problem = format!(
@@ -137,7 +137,7 @@ impl Found {
         }
     }
 
-    /// Text that nobody has filled in, where nothing else is wrong with it.
+    /// Reports unexpanded placeholders in fields that have no other problem.
     fn leftovers(&mut self, config: &NodeConfig) {
         let known: Vec<_> = self.0.iter().map(|problem| problem.field.clone()).collect();
         let left = leftovers::find(config);
@@ -202,7 +202,7 @@ impl Found {
         }
     }
 
-    /// A source that finds the nodes elsewhere.
+    /// Checks a discovery source other than `static`.
     fn source(&mut self, config: &NodeConfig, discovery: &Discovery) {
         let name = discovery.name();
         if config.ring.bootstrap_expect.is_none() {
@@ -221,7 +221,7 @@ impl Found {
             );
             return self.add("advertise", problem);
         }
-        // What is wrong with the name is said already.
+        // An invalid name has already been reported.
         let Ok(own) = config.own_sighting() else { return };
         if let Err((field, problem)) = discovery.check(&own) {
             self.add(field, problem);
@@ -331,11 +331,12 @@ impl Found {
         self.wire(config);
     }
 
-    /// What clients may send, peers must take: else a replica that lost it could not get it back.
+    /// Peers must accept any record that clients may send. Otherwise a replica that lost the record
+    /// could not recover it.
     fn wire(&mut self, config: &NodeConfig) {
         let wire = peer_ring_proto::Limits::default();
         let limits = &config.fronts.limits;
-        // What a key has beyond 64 KiB is kept with its value.
+        // The part of a key beyond 64 KiB is stored with its value.
         let extra = long_key::extra_bytes(limits.key_bytes_max as usize);
         let value_bytes_max = wire.value_bytes_max.saturating_sub(extra);
         if limits.value_bytes_max as usize > value_bytes_max {

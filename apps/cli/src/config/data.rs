@@ -1,34 +1,35 @@
-//! What a node keeps on its disk.
+//! Persistence settings.
 
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-/// When the disk has what was written. Nothing is acknowledged before the operating system has it, which
-/// survives the end of the process.
+/// When writes are synced to disk. A write is never acknowledged before the operating system has
+/// it, so it survives the end of the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Durability {
-    /// Before it is acknowledged.
+    /// Before the write is acknowledged.
     Always,
-    /// A second later at most.
+    /// Within one second.
     Interval,
-    /// When the operating system sees fit.
+    /// When the operating system decides.
     Never,
 }
 
-/// What a node keeps on its disk.
+/// A node's persistence settings.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Data {
-    /// The directory in which the node keeps its records, and what it must not forget of its votes on the
-    /// ring; when not given, all is in memory, and it is a new node at each start.
+    /// The directory in which the node persists its records and its votes on the ring. Without one,
+    /// all state is in memory, and the node counts as new at each start.
     pub directory: Option<PathBuf>,
-    /// When the disk has what was written: `always` before it is acknowledged, `interval` a second later at
-    /// most, `never` when the operating system sees fit. Not given is `interval`, and a node whose disk takes
-    /// no more goes on in memory.
+    /// When writes are synced to disk: `always` (before the acknowledgement), `interval` (within
+    /// one second) or `never` (left to the operating system). If unset, the node uses `interval`,
+    /// and continues in memory if the disk stops accepting writes.
     pub durability: Option<Durability>,
-    /// Most bytes of values in memory; the others are read from the disk. When not given, all are in memory.
+    /// The maximum bytes of values in memory. Other values are read from disk. If unset, all values
+    /// are in memory.
     pub cache_bytes_max: Option<u64>,
 }
 

@@ -14,9 +14,9 @@ use tokio::sync::watch;
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Discovery {
-    /// The members stand in the configuration, the same on every node.
+    /// The configuration lists the members, identically on every node.
     Static(Static),
-    /// The records of a name say which nodes there are.
+    /// The DNS records of a name list the nodes.
     #[cfg(feature = "dns")]
     Dns(peer_ring_discovery::dns::Settings),
     /// Nodes find each other by gossip.
@@ -43,7 +43,7 @@ const SOURCES: [(&str, bool); 6] = [
     ("kubernetes", cfg!(feature = "kubernetes")),
 ];
 
-/// What stands for a secret where none is to be seen.
+/// The placeholder for a redacted secret.
 pub const HIDDEN: &str = "(hidden)";
 
 impl Discovery {
@@ -65,7 +65,7 @@ impl Discovery {
         ]
     }
 
-    /// The source's name, as the configuration has it.
+    /// The source's name in the configuration.
     #[must_use]
     pub fn name(&self) -> &'static str {
         match self {
@@ -83,7 +83,7 @@ impl Discovery {
         }
     }
 
-    /// The nodes that stand in the configuration; none when another source tells of them.
+    /// The members listed in the configuration, or `None` for a source other than `static`.
     #[must_use]
     pub fn listed(&self) -> Option<&[Member]> {
         match self {
@@ -101,13 +101,13 @@ impl Discovery {
         }
     }
 
-    /// Whether peers learn from what a node says of itself where to reach it.
+    /// Whether peers learn a node's address from the node's own announcement.
     #[must_use]
     pub fn announces(&self) -> bool {
         matches!(self.name(), "swim" | "etcd" | "zookeeper")
     }
 
-    /// Where the source listens for datagrams of other nodes; nowhere unless it is gossip.
+    /// The listen address for gossip datagrams, or `None` for other sources.
     #[must_use]
     pub fn gossip(&self) -> Option<SocketAddr> {
         match self {
@@ -125,7 +125,7 @@ impl Discovery {
         }
     }
 
-    /// Leaves the secrets out.
+    /// Redacts the secrets.
     #[cfg_attr(not(feature = "swim"), expect(unused_mut, reason = "only swim has any"))]
     #[must_use]
     pub fn without_secrets(mut self) -> Self {
@@ -136,10 +136,10 @@ impl Discovery {
         self
     }
 
-    /// Checks the settings of a source for a node that says this of itself.
+    /// Validates the source's settings for a node that announces itself as `own`.
     ///
     /// # Errors
-    /// The field, as a path below `discovery`, what is wrong with it, and what to do.
+    /// The field's path below `discovery`, and a message with the problem and its remedy.
     #[cfg_attr(not(feature = "swim"), expect(unused_variables, reason = "only swim asks"))]
     pub fn check(&self, own: &Sighting) -> Result<(), (String, String)> {
         #[cfg(feature = "_any")]
@@ -164,10 +164,10 @@ impl Discovery {
         }
     }
 
-    /// The source itself, for a node that says this of itself; `static` follows a list.
+    /// Creates the source for a node with the given sighting. `static` follows a member list.
     ///
     /// # Errors
-    /// When the settings have not been checked, and are wrong.
+    /// The settings were not validated and are invalid.
     #[cfg_attr(not(feature = "_any"), expect(unused_variables, reason = "static asks nothing"))]
     pub fn source(
         self,
@@ -198,8 +198,8 @@ impl Discovery {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Static {
-    /// Nodes of the cluster, this one among them. The others need not all be listed, nor be there:
-    /// one that is linked to any of them learns of the rest. Read again on SIGHUP.
+    /// Nodes of the cluster, including this one. Not all others need to be listed or running: a
+    /// node linked to any of them learns of the rest. Reloaded on SIGHUP.
     pub members: Vec<Member>,
 }
 
@@ -211,21 +211,21 @@ pub struct Member {
     pub name: String,
     /// Where its peers reach it: `host:port`.
     pub address: String,
-    /// Where it stands: owners of a partition are spread over zones. Each node says it of itself,
-    /// here or as `node.zone`.
+    /// The member's zone. A partition's owners are spread over zones. Each node declares its own
+    /// zone, here or in `node.zone`.
     #[serde(default)]
     pub zone: Option<String>,
-    /// Its share of partitions in proportion to the others', 1 when not given; 0 owns nothing. As
-    /// for the zone.
+    /// The member's relative share of partitions, 1 by default. Weight 0 owns nothing. Each node
+    /// declares its own weight, here or in `node.weight`.
     #[serde(default)]
     pub weight: Option<u32>,
 }
 
 impl Member {
-    /// What discovery says of it.
+    /// The member as discovery reports it.
     ///
     /// # Errors
-    /// [`BadName`] when its name cannot be one.
+    /// [`BadName`] if the name is invalid.
     pub fn sighting(&self) -> Result<Sighting, BadName> {
         let mut sighting = Sighting::new(NodeName::new(&self.name)?, self.address.as_str());
         sighting.zone = self.zone.as_deref().map(Into::into);
@@ -240,7 +240,7 @@ impl<'de> Deserialize<'de> for Discovery {
     }
 }
 
-/// Reads a block with one source, and tells whoever asks for another which ones there are.
+/// Deserialises a block with one source. The error for an unknown source lists the available ones.
 struct OneSource;
 
 impl<'de> Visitor<'de> for OneSource {

@@ -1,14 +1,14 @@
 //! The environment as an overlay on a configuration.
 //!
-//! The rule: the variable of a field is `PEER_RING_` and the field's path in capitals, joined by
-//! `_`: `listen.peers` is `PEER_RING_LISTEN_PEERS`. Text is taken as it is, so that `[::1]:7601` needs
-//! no quotes; any other value is YAML, read as if it stood in the file at that place, so a list is
-//! written `[a, b]` and no value at all is `null`. A block can be given as a whole, which replaces the
-//! whole block; its fields are then laid over it. The fields of a namespace have variables when the
-//! configuration has the namespace, or it is `default`; `-` and `.` in its name are `_` there. A variable
-//! with our prefix that is no field is an error, for it is most likely a misspelt one. Two kinds
-//! are not: `PEER_RING_LOG` and `PEER_RING_CONFIG`, which are read elsewhere, and those that
-//! Kubernetes makes up for every service, one called `peer-ring` among them.
+//! A field's variable is `PEER_RING_` plus the field's path in upper case, joined by `_`:
+//! `listen.peers` is `PEER_RING_LISTEN_PEERS`. Strings are taken literally, so `[::1]:7601` needs
+//! no quotes. Any other value is parsed as YAML, as if it were at that place in the file: a list is
+//! `[a, b]`, and no value is `null`. A variable can replace a whole block, and variables for the
+//! block's fields are applied on top. A namespace's fields have variables if the namespace is
+//! configured or is `default`. `-` and `.` in its name become `_`. A variable with the prefix that
+//! matches no field is an error, because it is probably misspelt. The exceptions are
+//! `PEER_RING_LOG` and `PEER_RING_CONFIG`, which are read elsewhere, and the variables that
+//! Kubernetes generates for every service, including one called `peer-ring`.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -21,10 +21,10 @@ use super::discovery::Discovery;
 use super::namespaces::Namespace;
 use super::yaml::{self, YamlError};
 
-/// What the names of our variables begin with.
+/// The prefix of all variable names.
 pub const PREFIX: &str = "PEER_RING_";
 
-/// What the names of variables of fields in namespaces begin with.
+/// The prefix of the variables for namespace fields.
 const OF_NAMESPACES: &str = "PEER_RING_NAMESPACES_";
 
 /// Variables with our prefix that are read elsewhere.
@@ -47,17 +47,17 @@ impl fmt::Display for EnvironmentError {
 
 impl std::error::Error for EnvironmentError {}
 
-/// Lays variables over a configuration.
+/// Applies variables on top of a configuration.
 ///
 /// # Errors
-/// [`EnvironmentError`] names the first variable that is no field or has no fitting value.
+/// [`EnvironmentError`] names the first variable that matches no field or has an invalid value.
 pub fn overlay(
     config: NodeConfig,
     variables: &[(String, String)],
 ) -> Result<NodeConfig, EnvironmentError> {
     let ours = variables.iter().filter(|(name, _)| name.starts_with(PREFIX));
     let ours = ours.filter(|(name, _)| !ELSEWHERE.contains(&name.as_str()));
-    // A variable may say which namespaces there are.
+    // A variable may define which namespaces exist.
     let (of_namespaces, others): (Vec<_>, Vec<_>) =
         ours.partition(|(name, _)| name.starts_with(OF_NAMESPACES));
     let config = lay(config, &FIELDS, others)?;
@@ -68,7 +68,7 @@ pub fn overlay(
     lay(config, &fields, of_namespaces)
 }
 
-/// Lays variables of these fields over a configuration.
+/// Applies the variables of the given fields to a configuration.
 fn lay(
     config: NodeConfig,
     fields: &[Vec<String>],
@@ -156,7 +156,7 @@ fn collect(value: &Value, path: &mut Vec<String>, paths: &mut Vec<Vec<String>>) 
     }
 }
 
-/// What a text says in the field at `path`.
+/// Parses `text` as the value of the field at `path`.
 fn value(path: &[String], text: &str) -> Result<Value, YamlError> {
     let read = |text: &str| -> Result<Value, YamlError> {
         let alone: NodeConfig = yaml::parse(&document(path, text))?;
@@ -169,7 +169,7 @@ fn value(path: &[String], text: &str) -> Result<Value, YamlError> {
     if is_more || is_nothing || text.starts_with(['"', '\'']) || text.contains('\n') {
         return as_yaml;
     }
-    // In JSON's quotes, which YAML has as well, nothing means anything but itself.
+    // JSON quoting is valid YAML, and makes every character literal.
     match (as_yaml, read(&Value::from(text).to_string())) {
         (_, Ok(value)) if value.is_string() => Ok(value),
         (Err(error), as_text) if error.problem.starts_with(yaml::IS_TEXT) => as_text,
@@ -181,7 +181,7 @@ fn value(path: &[String], text: &str) -> Result<Value, YamlError> {
 fn document(path: &[String], text: &str) -> String {
     let mut document = String::new();
     for (depth, name) in path.iter().enumerate() {
-        // A namespace may be called as YAML calls something else.
+        // Quoted, because a namespace's name may have a special meaning in YAML.
         document += &format!("{:1$}{2}:\n", "", 2 * depth, Value::from(name.as_str()));
     }
     for line in text.lines() {
@@ -190,7 +190,7 @@ fn document(path: &[String], text: &str) -> String {
     document
 }
 
-/// The source that the configuration has, when `path` is below another one.
+/// The configured source, if `path` belongs to a different source.
 fn other_source<'a>(tree: &'a Value, path: &[String]) -> Option<&'a String> {
     let [first, source, ..] = path else { return None };
     let block = tree["discovery"].as_object().filter(|_| first == "discovery")?;

@@ -1,4 +1,4 @@
-//! Whether and where a node records what its actors are given.
+//! Whether and where a node records its actors' inputs.
 
 use std::path::PathBuf;
 
@@ -9,16 +9,17 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Flight {
-    /// The directory of the recordings, one for each start of a node; none is made when not given.
+    /// The directory for recordings, one per node start. If unset, nothing is recorded.
     pub directory: Option<PathBuf>,
-    /// Most bytes of one recording; it ends when it has them.
+    /// The maximum size of a recording in bytes. Recording stops at this size.
     pub bytes_max: u64,
-    /// Most recordings of a node in the directory; a start removes the oldest to make room.
+    /// The maximum number of recordings per node in the directory. The oldest are removed at
+    /// startup.
     pub recordings_max: usize,
 }
 
 impl Flight {
-    /// What the node takes.
+    /// Converts to the node's settings.
     #[must_use]
     pub fn settings(&self) -> Option<FlightSettings> {
         let Self { directory, bytes_max, recordings_max } = self;

@@ -1,17 +1,18 @@
-//! What clients talk to: the Redis protocol and HTTP.
+//! The client interfaces: the Redis protocol and HTTP.
 //!
-//! Where they listen stands in `listen`; here is how. Defaults are those of the fronts themselves.
+//! Their addresses are in `listen`, and their other settings are here. The defaults come from the
+//! fronts themselves.
 
 use std::net::SocketAddr;
 
 use peer_ring_kv::fronts::{FrontConfig, HttpConfig, Limits, RedisConfig};
 use serde::{Deserialize, Serialize};
 
-/// What clients talk to.
+/// The client interfaces.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Fronts {
-    /// The bounds, for each front by itself.
+    /// Limits, applied to each front separately.
     pub limits: Limits,
     /// The Redis protocol.
     pub resp: Resp,
@@ -27,7 +28,7 @@ pub struct Resp {
     pub namespace: String,
     /// Whether `FLUSHALL` and `FLUSHDB` may delete every key of the namespace.
     pub allow_flush: bool,
-    /// After how long a connection that asks nothing is closed; never when not given.
+    /// An idle connection is closed after this time. If unset, it stays open.
     pub idle_timeout_ms: Option<u64>,
 }
 
@@ -35,14 +36,15 @@ pub struct Resp {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Http {
-    /// How long a client may take to send a request's head, or to begin the next one.
+    /// How long a new client may take to send the head of its first request. Between requests, a
+    /// client may be idle for this time or eleven minutes, whichever is longer.
     pub head_timeout_ms: u64,
     /// How long a client may take to send a request's body.
     pub body_timeout_ms: u64,
 }
 
 impl Fronts {
-    /// What the fronts take.
+    /// Converts to the fronts' settings.
     #[must_use]
     pub fn settings(
         &self,

@@ -1,4 +1,4 @@
-//! Text that a template or a shell was to fill in, and has not: `${VAR}`, `~/data`, nothing at all.
+//! Values that a template or shell failed to expand: `${VAR}`, `~/data`, or an empty string.
 
 use serde_json::Value;
 
@@ -7,7 +7,7 @@ use super::check::Problem;
 use super::discovery::HIDDEN;
 use super::environment::tree;
 
-/// Finds such text in every field, but for secrets, which may look like anything.
+/// Finds such values in all fields except secrets, which may contain anything.
 pub fn find(config: &NodeConfig) -> Vec<Problem> {
     let mut found = Vec::new();
     each_text(&tree(config), &mut String::new(), &mut |field, text| {
@@ -18,7 +18,7 @@ pub fn find(config: &NodeConfig) -> Vec<Problem> {
     found
 }
 
-/// Calls `see` with the path and the text of every field that has any.
+/// Calls `see` with the path and value of every string field.
 pub fn each_text(value: &Value, path: &mut String, see: &mut impl FnMut(&str, &str)) {
     let length = path.len();
     match value {

@@ -1,4 +1,4 @@
-//! Where a configuration comes from: a file, the environment over it, and the host's name.
+//! Loads a configuration from a file, environment overrides, and the host name.
 
 use std::borrow::Cow;
 use std::path::Path;
@@ -11,7 +11,7 @@ use super::{NodeConfig, check, environment, yaml};
 /// The largest file that is read.
 const FILE_BYTES_MAX: u64 = 1024 * 1024;
 
-/// What surrounds a process that bears on its configuration.
+/// The parts of a process's environment that affect its configuration.
 #[derive(Clone, Debug, Default)]
 pub struct Surroundings {
     /// The environment's variables.
@@ -21,7 +21,7 @@ pub struct Surroundings {
 }
 
 impl Surroundings {
-    /// Those of this process.
+    /// Reads the surroundings of this process.
     ///
     /// # Errors
     /// When one of our variables is not UTF-8.
@@ -40,11 +40,11 @@ impl Surroundings {
     }
 }
 
-/// Reads a configuration: the file, when there is one, then the environment over it. What comes
-/// out has been checked, and says everything that was left open in it.
+/// Loads the file, if any, and applies the environment on top. The result is validated and has all
+/// derived values filled in.
 ///
 /// # Errors
-/// Says what is wrong, and in which field, line or variable.
+/// The problem, with its field, line or variable.
 pub fn load(file: Option<&Path>, surroundings: &Surroundings) -> anyhow::Result<NodeConfig> {
     let config = match file {
         Some(file) => read(file)?,
@@ -74,7 +74,7 @@ fn read(file: &Path) -> anyhow::Result<NodeConfig> {
     })
 }
 
-/// The text of a file in UTF-8, or in the encoding that its byte-order mark says.
+/// Decodes a file as UTF-8, or in the encoding given by its byte-order mark.
 fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, String> {
     let (text, encoding, is_damaged) = encoding_rs::UTF_8.decode(bytes);
     if !is_damaged {
@@ -90,7 +90,7 @@ pub fn settle(mut config: NodeConfig, surroundings: &Surroundings) -> NodeConfig
     if config.node.name.is_none() {
         config.node.name.clone_from(&surroundings.host);
     }
-    // Only a list says how many there are to be.
+    // Only a static list implies the expected number of nodes.
     let listed = config.discovery.as_ref().map(Discovery::listed);
     if let (None, Some(Some(_)) | None) = (config.ring.bootstrap_expect, listed) {
         let count = listed.flatten().unwrap_or_default().len();

@@ -1,18 +1,18 @@
-//! What a node says on its standard error.
+//! Logging to standard error.
 
 use serde::{Deserialize, Serialize};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::LevelFilter;
 
-/// What a node says on its standard error.
+/// A node's log settings.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Log {
-    /// How much: `error`, `warn`, `info`, `debug` or `trace`, or a filter such as
-    /// `warn,peer_ring=debug`. What other programs call a level is understood, such as `verbose` for
-    /// `debug`. The environment's `PEER_RING_LOG` is such a filter and goes before.
+    /// The level: `error`, `warn`, `info`, `debug` or `trace`, or a filter such as
+    /// `warn,peer_ring=debug`. Level names of other programs are accepted, such as `verbose` for
+    /// `debug`. A filter in `PEER_RING_LOG` takes precedence.
     pub level: String,
-    /// In which form.
+    /// The format of log lines.
     pub format: Format,
 }
 
@@ -27,7 +27,7 @@ pub enum Format {
     Json,
 }
 
-/// Levels under the names that other programs have for them.
+/// Other programs' names for the levels.
 const ALIASES: [(&str, &str); 8] = [
     ("warning", "warn"),
     ("notice", "info"),
@@ -39,13 +39,13 @@ const ALIASES: [(&str, &str); 8] = [
     ("silent", "off"),
 ];
 
-/// The filter that a text means: a level under any of its names, or levels of parts of the program.
+/// Parses a log filter: a level or its alias, or levels per target.
 ///
 /// # Errors
-/// Says what is wrong with it. To [`EnvFilter`] a word that is no level is a part of the program, and
-/// all others are silent; so one alone must be a level, or a part of peer-ring.
+/// The filter is invalid. [`EnvFilter`] treats any word that is not a level as a target, and
+/// silences all other targets. So a single word must be a level or a peer-ring target.
 pub fn filter(text: &str) -> Result<String, String> {
-    // Within brackets stand the names of spans and fields.
+    // Brackets contain the names of spans and fields.
     let filter = if text.contains('[') { text.to_owned() } else { with_our_levels(text) };
     let is_level = |word: &str| word.parse::<LevelFilter>().is_ok();
     let is_right = match filter.contains(['=', '[', ',']) {
@@ -63,7 +63,7 @@ pub fn filter(text: &str) -> Result<String, String> {
     }
 }
 
-/// Whether a word can name a part of the program, such as `peer_ring::links`.
+/// Whether a word can be a log target, such as `peer_ring::links`.
 fn is_part(word: &str) -> bool {
     let is_letter = |letter: char| letter.is_alphanumeric() || letter == '_';
     word.split("::").all(|name| !name.is_empty() && name.chars().all(is_letter))

@@ -1,5 +1,5 @@
-//! What only the machine can show to be wrong: an address that is not its own, and a directory that is
-//! not the user's.
+//! Validation that depends on the machine: addresses that are not local, and directories that the
+//! user cannot access.
 
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, UdpSocket};
@@ -12,13 +12,13 @@ use super::NodeConfig;
 use super::check::{Problem, Problems};
 use super::discovery::Discovery;
 
-/// Where nobody can make anything but the system, whatever the rights of a directory say.
+/// Directories in which only the kernel can create files, regardless of permissions.
 const OF_THE_SYSTEM: [&str; 2] = ["/proc", "/sys"];
 
-/// Checks what a start would need, and changes nothing.
+/// Checks what startup needs, without changing anything.
 ///
 /// # Errors
-/// [`Problems`] has all that the start would fail of, but for what is in use now.
+/// [`Problems`] lists everything that would make startup fail, except resources currently in use.
 pub fn check(config: &NodeConfig) -> Result<(), Problems> {
     let failed = not_bound(config).filter(|(.., error)| error.kind() != ErrorKind::AddrInUse);
     let mut found: Vec<_> = failed
@@ -31,8 +31,8 @@ pub fn check(config: &NodeConfig) -> Result<(), Problems> {
     if found.is_empty() { Ok(()) } else { Err(Problems(found)) }
 }
 
-/// Tells of ports that are in use, perhaps by this very node; and when the node could not record in the
-/// directory that it is given, without which it runs.
+/// Warns about ports in use, possibly by this same node, and about an unusable flight directory,
+/// which does not prevent the node from running.
 pub fn doubts(config: &NodeConfig) -> Vec<Problem> {
     let taken = not_bound(config).filter(|(.., error)| error.kind() == ErrorKind::AddrInUse);
     let taken = taken.map(|(field, address, _)| {
@@ -42,7 +42,7 @@ pub fn doubts(config: &NodeConfig) -> Vec<Problem> {
     taken.chain(problem("flight.directory", config.flight.directory.as_deref())).collect()
 }
 
-/// The addresses to listen on that cannot be had, each with its field.
+/// The listen addresses that cannot be bound, each with its field.
 fn not_bound(config: &NodeConfig) -> impl Iterator<Item = (&'static str, SocketAddr, io::Error)> {
     let listen = &config.listen;
     let gossip = config.discovery.as_ref().and_then(Discovery::gossip);
@@ -58,10 +58,10 @@ fn not_bound(config: &NodeConfig) -> impl Iterator<Item = (&'static str, SocketA
     })
 }
 
-/// Takes an address for a moment.
+/// Binds an address briefly.
 type Bind = fn(SocketAddr) -> io::Result<()>;
 
-/// Takes an address for a moment, in which others can listen on it all the same.
+/// Binds an address briefly, without preventing others from listening on it.
 fn bind(address: SocketAddr) -> io::Result<()> {
     let socket = match address {
         SocketAddr::V4(_) => TcpSocket::new_v4()?,
@@ -80,9 +80,9 @@ fn problem(field: &str, directory: Option<&Path>) -> Option<Problem> {
     Some(Problem { field: field.to_owned(), problem })
 }
 
-/// What is in the way of writing in a directory, which is made when there is none.
+/// Returns why a directory could not be written to, or created if it is missing.
 fn unusable(directory: &Path) -> Option<String> {
-    // The last one that there is of those above it.
+    // The nearest ancestor that exists.
     let there = directory.ancestors().find(|path| path.exists()).unwrap_or(Path::new("."));
     let shown = there.display();
     if !there.is_dir() {
@@ -98,7 +98,7 @@ fn unusable(directory: &Path) -> Option<String> {
     if statvfs(there).is_ok_and(|disk| disk.f_blocks > 0 && disk.f_bfree == 0) {
         return Some(format!("{shown}: no space is left on this disk"));
     }
-    // What an earlier node left in it, perhaps as another user.
+    // Files left by an earlier node, which may have run as another user.
     let left = [("lock", Access::WRITE_OK), ("node.kept", Access::READ_OK)];
     let mut left = left.into_iter().map(|(name, wanted)| (directory.join(name), wanted));
     let (file, _) = left.find(|(file, wanted)| file.exists() && access(file, *wanted).is_err())?;
@@ -122,7 +122,7 @@ mod tests {
 
     #[test]
     fn an_address_of_another_machine_is_found() {
-        // A network for documentation, which is nobody's.
+        // A network reserved for documentation, so no machine has the address.
         let said_of = |address: &str| said(|it| it.listen.http = address.parse().ok());
         let other = said_of("192.0.2.1:7501");
         assert!(other.starts_with("listen.http: cannot listen on 192.0.2.1:7501: "), "{other}");

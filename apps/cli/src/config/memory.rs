@@ -1,4 +1,4 @@
-//! The bounds of requests follow the memory that the process may have.
+//! Fits the request limits to the memory limit of the process.
 
 use std::fs;
 use std::path::Path;
@@ -9,14 +9,15 @@ use peer_ring_kv::fronts::Limits;
 use super::NodeConfig;
 use super::check::Problem;
 
-/// Links to each peer: one for requests, one for data that moves.
+/// Links to each peer: one for requests, one for data transfers.
 const LINKS_PER_PEER: u64 = 2;
 
-/// What waits for a link has room at least for so much beside the largest values, which do not count.
+/// The minimum size of a link's send queue. The largest values do not count against that queue.
 const SMALL_QUEUE_MIN: u64 = 8 * 1024 * 1024;
 
-/// Lowers the bounds that nobody has chosen, so that requests leave about half of the memory to records,
-/// and says which. Where the largest values count, there is still room for two of them.
+/// Lowers the limits that are at their defaults, so that requests leave about half of the memory
+/// for records. Returns a message that lists the lowered limits. A limit that applies to the
+/// largest values keeps room for two of them.
 pub fn fit(config: &mut NodeConfig, limit: Option<u64>) -> Option<String> {
     let (room, wanted) = (limit? / 2, bounds(config));
     if wanted <= room {
@@ -74,8 +75,8 @@ pub fn fit(config: &mut NodeConfig, limit: Option<u64>) -> Option<String> {
     })
 }
 
-/// Tells when what clients and peers may make a node hold exceeds the limit of its control group.
-/// Records come on top, and have no bound.
+/// Warns if the memory that clients and peers can tie up exceeds the control group's limit. Records
+/// need additional memory and have no limit.
 pub fn doubts(config: &NodeConfig, limit: Option<u64>) -> Option<Problem> {
     let limit = limit?;
     let bounds = bounds(config);
@@ -87,7 +88,7 @@ pub fn doubts(config: &NodeConfig, limit: Option<u64>) -> Option<Problem> {
     Some(Problem { field: "fronts.limits.memory_bytes_max".to_owned(), problem })
 }
 
-/// The most that requests may hold in all places together.
+/// The maximum total memory that requests can hold.
 fn bounds(config: &NodeConfig) -> u64 {
     let fronts = [config.listen.resp, config.listen.http].iter().flatten().count() as u64;
     let peers = config.ring.bootstrap_expect.unwrap_or(1).saturating_sub(1) as u64;
@@ -103,13 +104,14 @@ fn bounds(config: &NodeConfig) -> u64 {
     .fold(0, u64::saturating_add)
 }
 
-/// The most memory that this process may have, where Linux says it by control groups.
+/// The memory limit of this process, if Linux control groups set one.
 pub fn limit() -> Option<u64> {
     let groups = fs::read_to_string("/proc/self/cgroup").ok()?;
     limit_of(&groups, Path::new("/sys/fs/cgroup"))
 }
 
-/// The least limit of the groups in lines such as `0::/a/b` (version 2) and `4:memory:/a/b` (version 1).
+/// The lowest limit of the groups in lines such as `0::/a/b` (version 2) and `4:memory:/a/b`
+/// (version 1).
 fn limit_of(groups: &str, root: &Path) -> Option<u64> {
     let limits = groups.lines().filter_map(|line| {
         let (kinds, group) = line.split_once(':')?.1.split_once(':')?;
@@ -121,8 +123,8 @@ fn limit_of(groups: &str, root: &Path) -> Option<u64> {
             _ => return None,
         };
         let own = root.join(group.trim_start_matches('/'));
-        // The nearest group bounds the process, and so do all above it. In a container the path may be
-        // the host's, and only the root is there.
+        // The process's own group and all its ancestors apply. In a container, the path may be the
+        // host's, and then only the root exists.
         let above = own.ancestors().take_while(|path| path.starts_with(&root));
         let limits = above.filter_map(|path| fs::read_to_string(path.join(file)).ok());
         limits.filter_map(|limit| limit.trim().parse().ok()).min()

@@ -1,27 +1,26 @@
-//! How the records of a namespace are kept: the file's view of it.
+//! A namespace's settings as they appear in the file.
 
 use std::num::NonZeroU8;
 
 use peer_ring_kv::namespace;
 use serde::{Deserialize, Serialize};
 
-/// How the records of a namespace are kept.
+/// Replication and expiry of a namespace's records.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Namespace {
-    /// On how many nodes; on as many as the ring has owners of a partition when not given.
+    /// The number of replicas. Defaults to the ring's number of owners per partition.
     pub n: Option<u8>,
-    /// How many must answer a read; a majority of `n` when not given.
+    /// How many replicas must answer a read. Defaults to a majority of `n`.
     pub r: Option<u8>,
-    /// How many must acknowledge a write; a majority of `n` when not given.
+    /// How many replicas must acknowledge a write. Defaults to a majority of `n`.
     pub w: Option<u8>,
-    /// For how long, when the writer does not say; for ever when not given.
+    /// The time to live of records written without one. If unset, they never expire.
     pub ttl_ms: Option<u64>,
 }
 
 impl Namespace {
-    /// The settings that the store takes, in a ring with so many replicas; `None` when a count is
-    /// zero.
+    /// The store's settings for a ring with `replicas` replicas, or `None` if a count is zero.
     #[must_use]
     pub fn settings(&self, replicas: u8) -> Option<namespace::Settings> {
         let count = |given: Option<u8>| match given {

@@ -1,5 +1,5 @@
-//! Whether peers can reach a node where it says that it is. A tunnel may lead anywhere, so what looks
-//! wrong is told and not refused.
+//! Checks whether peers can reach a node at its advertised address. A tunnel can make any address
+//! work, so a suspicious address is a warning, not an error.
 
 use super::NodeConfig;
 use super::address::{Leads, leads};
@@ -7,7 +7,7 @@ use super::check::Problem;
 use super::environment::tree;
 use super::leftovers::each_text;
 
-/// What looks as if peers on other machines could not reach this node.
+/// Warns if peers on other machines probably cannot reach this node.
 pub fn doubts(config: &NodeConfig) -> Option<Problem> {
     let listens = config.listen.peers;
     let elsewhere = elsewhere(config)?;
@@ -25,7 +25,7 @@ pub fn doubts(config: &NodeConfig) -> Option<Problem> {
     listens.ip().is_loopback().then(|| Problem { field: "listen.peers".to_owned(), problem })
 }
 
-/// What peers are told, or find, of this node's address, and the field that says it.
+/// The address that peers get for this node, and the field that sets it.
 fn told(config: &NodeConfig) -> (String, String) {
     let listed = config.discovery.as_ref().and_then(|discovery| discovery.listed());
     let is_own = |name: &String| Some(name) == config.node.name.as_ref();
@@ -39,7 +39,7 @@ fn told(config: &NodeConfig) -> (String, String) {
     }
 }
 
-/// What shows that the cluster is on more than one machine.
+/// Evidence that the cluster spans several machines.
 fn elsewhere(config: &NodeConfig) -> Option<String> {
     let discovery = config.discovery.as_ref()?;
     if let Some(members) = discovery.listed() {

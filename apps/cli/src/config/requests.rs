@@ -1,30 +1,31 @@
-//! The block `requests`: the time-out, and the bounds of the coordinator.
+//! The `requests` block: the timeout and the coordinator's limits.
 //!
-//! Defaults are those of the crates that do the work, so that there is one place for each.
+//! The defaults come from the library crates, so that each is defined once.
 
 use std::time::Duration;
 
 use peer_ring_core::{coordinator, millis};
 use serde::{Deserialize, Serialize};
 
-/// The bounds within which requests are served.
+/// Limits on requests.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Requests {
-    /// How long a request may take when the client does not say; longer when it writes much.
+    /// The request timeout, unless the client sets one. Large writes get more time.
     pub timeout_ms: u64,
-    /// Most requests under way in one shard; one more is refused at once.
+    /// The maximum number of in-flight requests per shard. Further requests are rejected
+    /// immediately.
     pub inflight_max: usize,
-    /// Most bytes of requests under way in one shard.
+    /// The maximum bytes of in-flight requests per shard.
     pub inflight_bytes_max: usize,
-    /// A read turns to a spare replica not before this.
+    /// The minimum delay before a read is also sent to a spare replica.
     pub hedge_after_min_ms: u64,
-    /// A read turns to a spare replica at the latest after this.
+    /// The maximum delay before a read is also sent to a spare replica.
     pub hedge_after_max_ms: u64,
 }
 
 impl Requests {
-    /// Within which bounds the node coordinates.
+    /// Converts to the coordinator's settings.
     #[must_use]
     pub fn coordinator(&self) -> coordinator::Settings {
         coordinator::Settings {

@@ -1,6 +1,6 @@
 //! The ring, and when it changes.
 //!
-//! Defaults are those of the crates that do the work, so that there is one place for each.
+//! The defaults come from the library crates, so that each is defined once.
 
 use std::time::Duration;
 
@@ -21,28 +21,28 @@ pub struct Ring {
     /// How many partitions there are, fixed when the cluster is created: a power of two, or any
     /// number for `modulo`.
     pub partitions: u32,
-    /// How many owners each partition has, when there are so many members; `full` makes it their
-    /// number.
+    /// The number of owners per partition, if there are enough members. `full` uses the number of
+    /// members instead.
     pub replicas: u8,
-    /// A cluster is founded when so many nodes see each other, none of whom has a ring; when not
-    /// given, as many as `discovery.static` lists.
+    /// A cluster is founded when this many nodes without a ring see each other. Defaults to the
+    /// number of members in `discovery.static`.
     pub bootstrap_expect: Option<usize>,
-    /// Who lets nodes join and go.
+    /// Whether the cluster or an operator adds and removes members.
     pub change: ChangeMode,
-    /// How long nothing may have come or gone before the ring changes.
+    /// How long membership must be stable before the ring changes.
     pub settle_delay_ms: u64,
-    /// A member that is down for so long is evicted; 0 for never.
+    /// A member that is down for this long is evicted. 0 disables eviction.
     pub evict_after_ms: u64,
     /// How long the others wait for the node whose turn it is to propose a change.
     pub patience_ms: u64,
-    /// Whether a node that is told to stop hands over first what it owns.
+    /// Whether a node hands off its partitions before it shuts down.
     pub leave_on_stop: bool,
-    /// How long that may take.
+    /// The timeout for that handoff.
     pub leave_timeout_ms: u64,
 }
 
 impl Ring {
-    /// When the ring changes.
+    /// The settings for ring changes.
     #[must_use]
     pub fn changes(&self) -> ChangeSettings {
         let evict_after = Duration::from_millis(self.evict_after_ms);
@@ -55,7 +55,7 @@ impl Ring {
         }
     }
 
-    /// For how long a node that is told to stop hands over what it owns; `None` for not at all.
+    /// The timeout for the handoff at shutdown, or `None` if that handoff is disabled.
     #[must_use]
     pub fn leave_on_stop(&self) -> Option<Duration> {
         self.leave_on_stop.then_some(Duration::from_millis(self.leave_timeout_ms))

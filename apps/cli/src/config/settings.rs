@@ -1,4 +1,4 @@
-//! What the crates take, made of a configuration that has been checked.
+//! Converts a validated configuration into the settings of the library crates.
 
 use std::collections::BTreeMap;
 use std::num::NonZero;
@@ -18,7 +18,7 @@ use tokio::sync::watch;
 use super::check::THREADS_MAX;
 use super::{NodeConfig, load};
 
-/// What the crates take.
+/// The settings of the library crates.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// The node.
@@ -30,10 +30,10 @@ pub struct Settings {
 }
 
 impl NodeConfig {
-    /// What the crates take.
+    /// Builds the settings of the library crates.
     ///
     /// # Errors
-    /// When the configuration has not been checked, and is wrong.
+    /// The configuration was not validated and is invalid.
     pub fn settings(&self) -> anyhow::Result<Settings> {
         let Self { listen, stop, .. } = self;
         let fronts = self.fronts.settings(listen.resp, listen.http, stop.grace_ms);
@@ -77,8 +77,8 @@ impl NodeConfig {
         }
     }
 
-    /// How many owners each partition has: of a full ring, all members that own, or that found it
-    /// when they are not listed.
+    /// The number of owners per partition. For a full ring, this is the number of listed members
+    /// with a non-zero weight, or the number of founders if there is no list.
     #[must_use]
     pub fn replicas(&self) -> u8 {
         let Some(discovery) = &self.discovery else { return self.ring.replicas };
@@ -98,7 +98,7 @@ impl NodeConfig {
         }
     }
 
-    /// The nodes that it lists; none when another source tells of them.
+    /// The listed members. Empty for a source other than `static`.
     ///
     /// # Errors
     /// As [`NodeConfig::settings`].
@@ -108,7 +108,7 @@ impl NodeConfig {
         members.iter().map(|member| Ok(member.sighting()?)).collect()
     }
 
-    /// What this node says of itself where sources announce it.
+    /// The sighting that discovery sources announce for this node.
     ///
     /// # Errors
     /// As [`NodeConfig::settings`].
@@ -121,7 +121,7 @@ impl NodeConfig {
         Ok(own)
     }
 
-    /// Where the node finds its peers; `static` follows this list.
+    /// Creates the discovery source. `static` follows the given member list.
     ///
     /// # Errors
     /// As [`NodeConfig::settings`].
@@ -148,7 +148,7 @@ fn cores() -> u8 {
     u8::try_from(cores).unwrap_or(THREADS_MAX).min(THREADS_MAX)
 }
 
-/// Fills in what was left open, for a configuration that comes from no file.
+/// Fills in the derived values of a configuration that was not loaded from a file.
 #[must_use]
 pub fn settled(config: NodeConfig) -> NodeConfig {
     load::settle(config, &load::Surroundings::default())

@@ -1,9 +1,9 @@
-//! Numbers, times, sizes and addresses as people write them.
+//! Parses numbers, durations, sizes and addresses in human-readable form.
 //!
-//! A field's name says what it holds, whichever crate reads it: one that ends in `_ms` is a time, so
-//! `60s` is 60000; one with `bytes` in it is a size, so `64MiB` is 67108864. [`Written`] stands
-//! between the text and the structs, and hands them plain numbers. It also leaves out the blocks of a
-//! file that are the operator's own: those whose names begin with `x-`.
+//! A field's name determines its kind, whichever crate defines the field. A name ending in `_ms` is
+//! a duration, so `60s` is 60000. A name containing `bytes` is a size, so `64MiB` is 67108864.
+//! [`Written`] sits between the text and the structs and passes them plain numbers. It also skips
+//! user-defined blocks, whose names begin with `x-`.
 
 use std::fmt;
 
@@ -16,7 +16,7 @@ use serde::de::{
 
 use super::address;
 
-/// What the names of blocks begin with that a file may have for itself.
+/// The name prefix of user-defined blocks.
 const OWN_PREFIX: &str = "x-";
 
 /// The largest whole number below which a float is exact.
@@ -25,7 +25,7 @@ const FLOAT_MAX: f64 = 9_007_199_254_740_992.0;
 /// Fields that hold an address to listen on.
 const LISTENING: [&str; 4] = ["peers", "resp", "http", "listen"];
 
-/// A value of a configuration, and the field that it stands in; the whole has none.
+/// A configuration value and the name of its field. The root has no field.
 pub struct Written<'f, D> {
     yaml: D,
     field: &'f str,
@@ -141,7 +141,7 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Written<'_, D> {
     }
 }
 
-/// Takes what is in a block, a list or an optional field.
+/// Visits the contents of a block, a list or an optional field.
 struct Block<'f, V> {
     visitor: V,
     field: &'f str,
@@ -180,7 +180,7 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Block<'_, V> {
 struct Fields<A> {
     fields: A,
     is_whole: bool,
-    /// The one that was read last.
+    /// The name of the last field read.
     name: String,
 }
 
@@ -235,7 +235,7 @@ impl<'de, S: DeserializeSeed<'de>> DeserializeSeed<'de> for Value<'_, S> {
     }
 }
 
-/// Takes the text of a number.
+/// Visits the text of a number.
 struct Number<'f, V> {
     visitor: V,
     field: &'f str,
@@ -292,14 +292,14 @@ impl Kind {
     }
 }
 
-/// A whole number in any way that YAML has for it. Templates write large ones as floats.
+/// Parses an integer in any YAML notation. Templates write large integers as floats.
 fn whole(text: &str) -> Option<u64> {
     let float = || text.parse().ok().filter(|it: &f64| it.fract() == 0.0);
     let exact = || float().filter(|it| (0.0..=FLOAT_MAX).contains(it)).map(|it| it as u64);
     serde_saphyr::from_str(text).ok().or_else(exact)
 }
 
-/// Takes the text of an address to listen on.
+/// Visits the text of a listen address.
 struct Listening<V>(V);
 
 impl<'de, V: Visitor<'de>> Visitor<'de> for Listening<V> {

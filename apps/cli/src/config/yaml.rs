@@ -11,19 +11,19 @@ use super::NodeConfig;
 use super::discovery::Discovery;
 use super::written::Written;
 
-/// What is said first of a list or a block in the place of text.
+/// The start of the error message for a list or block where a string is expected.
 pub const IS_TEXT: &str = "must be text";
 
-/// What is wrong with a text.
+/// An error in a YAML text.
 #[derive(Debug)]
 pub struct YamlError {
-    /// The field, as a path with dots; empty when the text is no YAML.
+    /// The field's dotted path. Empty if the text is not valid YAML.
     pub field: String,
-    /// The line, from 1; `None` when the fault is not in one place.
+    /// The 1-based line, or `None` if the error has no single location.
     pub line: Option<u64>,
     /// What is wrong.
     pub problem: String,
-    /// The lines around it, and a mark where it is; empty when they cannot or must not be shown.
+    /// The surrounding lines, with the error marked. Empty if they cannot or must not be shown.
     pub snippet: String,
 }
 
@@ -41,11 +41,10 @@ impl fmt::Display for YamlError {
 
 impl std::error::Error for YamlError {}
 
-/// Reads a text. `true` and `false` are the only booleans, and a field that does not exist is
-/// refused.
+/// Parses YAML. `true` and `false` are the only booleans, and unknown fields are rejected.
 ///
 /// # Errors
-/// [`YamlError`] says where and what is wrong.
+/// [`YamlError`] gives the problem and its location.
 pub fn parse<T: DeserializeOwned>(text: &str) -> Result<T, YamlError> {
     let options = serde_saphyr::options! { strict_booleans: true };
     let field = RefCell::new(String::new());
@@ -64,22 +63,22 @@ pub fn parse<T: DeserializeOwned>(text: &str) -> Result<T, YamlError> {
     })
 }
 
-/// Whether a text, or a part of it, may be shown with what is wrong with it: not if there are
-/// secrets in it, which are `keys` of `swim`. A name may be what is wrong, so either tells.
+/// Whether an error message may quote from `text`. It must not if the text may contain secrets, the
+/// `keys` of `swim`. Either name may be misspelt, so one of them is enough to hide the text.
 #[must_use]
 pub fn may_be_shown(text: &str) -> bool {
     let text = text.to_ascii_lowercase();
     !text.contains("swim") && !text.contains("keys")
 }
 
-/// Writes a configuration, without the secrets in it.
+/// Serialises a configuration with its secrets redacted.
 #[must_use]
 pub fn print(config: &NodeConfig) -> String {
     let discovery = config.discovery.clone().map(Discovery::without_secrets);
     print_whole(&NodeConfig { discovery, ..config.clone() })
 }
 
-/// Writes a configuration, and the secrets in it.
+/// Serialises a configuration including its secrets.
 ///
 /// # Panics
 /// Never: a configuration is made of maps, lists and scalars.
@@ -99,12 +98,12 @@ fn yaml_error(error: &Error, field: String) -> YamlError {
     let rendered = error.render_with_options(RenderOptions::new(&Words));
     // Its first two lines repeat the message and the place.
     let snippet = rendered.lines().skip(2).collect::<Vec<_>>().join("\n");
-    // What has no name yet is a question mark.
+    // A path segment that has no name yet appears as a question mark.
     let field = field.trim_end_matches('?').trim_end_matches('.').to_owned();
     YamlError { field, line, problem, snippet }
 }
 
-/// Says what is wrong as an operator reads it, with a right value where that helps.
+/// Formats errors for operators, with a valid example where that helps.
 struct Words;
 
 impl MessageFormatter for Words {
@@ -127,7 +126,7 @@ impl MessageFormatter for Words {
     }
 }
 
-/// Characters that look like a blank, or like nothing, and are neither to YAML.
+/// Characters that are invisible or look like a space, but are significant in YAML.
 const UNSEEN: [(char, &str); 7] = [
     ('\u{a0}', "a no-break space"),
     ('\u{2007}', "a figure space"),
@@ -138,7 +137,7 @@ const UNSEEN: [(char, &str); 7] = [
     ('\u{2028}', "a line separator"),
 ];
 
-/// Tells of the first such character that stands in no comment.
+/// Reports the first such character outside a comment.
 fn unseen(text: &str) -> Option<String> {
     text.split('\n').zip(1..).find_map(|(line, number)| {
         let line = line.split('#').next().unwrap_or_default();

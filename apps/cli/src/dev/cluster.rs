@@ -21,20 +21,20 @@ use crate::dev::watch::said;
 use crate::exit::{Failure, in_full};
 use crate::server::Server;
 
-/// How long a node may take to have a ring.
+/// How long a node may take to get a ring.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The nodes of a cluster, by the order in which they came, and what is under way with them.
+/// The nodes of a cluster, in the order they were added, and their pending operations.
 pub struct Cluster {
     options: Options,
     nodes: BTreeMap<NodeName, NodePlace>,
-    /// How many there ever were.
+    /// The number of nodes ever created.
     count: u16,
     list: watch::Sender<Vec<Sighting>>,
     under_way: FuturesUnordered<LocalBoxFuture<'static, Done>>,
 }
 
-/// A node's place, which it keeps when it is killed.
+/// A node's slot, which remains when the node is killed.
 struct NodePlace {
     config: NodeConfig,
     state: NodeState,
@@ -47,7 +47,7 @@ enum NodeState {
     Killed,
 }
 
-/// What has come to an end.
+/// A completed operation.
 enum Done {
     Started(NodeName, Result<Box<Server>, Failure>),
     Left(NodeName, anyhow::Result<()>),
@@ -64,7 +64,7 @@ impl Cluster {
         let count = u16::try_from(configs.len()).unwrap_or(u16::MAX);
         let members = configs.first().map(NodeConfig::members).transpose()?.unwrap_or_default();
         let (list, listed) = watch::channel(members);
-        // Together: none has a ring before it sees the others.
+        // Start concurrently: no node gets a ring before it sees the others.
         let starts = configs.iter().map(|config| Server::start(config, listed.clone()));
         let servers = join_all(starts).await.into_iter().collect::<Result<Vec<_>, _>>()?;
         let place = |(config, server): (NodeConfig, _)| {
@@ -85,7 +85,7 @@ impl Cluster {
         join_all(self.servers().map(Server::ready)).await;
     }
 
-    /// What talks to one of the nodes, if any runs.
+    /// A handle to a running node, if there is one.
     pub fn handle(&self) -> Option<Handle<Kv>> {
         self.servers().next().map(Server::handle)
     }
@@ -103,10 +103,10 @@ impl Cluster {
         running(&self.nodes)
     }
 
-    /// Does what was typed, or begins it. What there is to say.
+    /// Executes or starts a command, and returns the message to print.
     ///
     /// # Errors
-    /// Says why it cannot be done.
+    /// The reason why the command cannot be executed.
     pub fn obey(&mut self, command: Command) -> anyhow::Result<String> {
         match command {
             Command::Add(None) => self.add(),
@@ -135,7 +135,7 @@ impl Cluster {
         match place.state {
             NodeState::Killed => {
                 let mut config = place.config.clone();
-                // Others may have come and gone since.
+                // Other nodes may have joined or left since.
                 let listed = self.list.borrow().iter().map(crate::dev::member).collect();
                 config.discovery = Some(Discovery::Static(Static { members: listed }));
                 self.launch(name.clone(), config);
@@ -203,7 +203,7 @@ impl Cluster {
         let what = self.options.with_what();
         let place = self.place(name)?;
         match std::mem::replace(&mut place.state, NodeState::Killed) {
-            // What is dropped stops without a word.
+            // A dropped server stops without notifying its peers.
             NodeState::Runs(server) | NodeState::Leaves(server) => {
                 drop(server);
                 Ok(format!("{name} is gone; `add {name}` brings it back, {what}"))
@@ -232,7 +232,7 @@ impl Cluster {
         self.nodes.get_mut(name).ok_or_else(|| anyhow!("there is no node {name}"))
     }
 
-    /// Waits until something that was begun is done. What there is to say about it.
+    /// Waits for a pending operation to complete, and returns the message to print.
     ///
     /// # Errors
     /// When a node stops by itself.

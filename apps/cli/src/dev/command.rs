@@ -1,34 +1,34 @@
-//! What can be typed while the cluster runs.
+//! The interactive commands of a running cluster.
 
 use peer_ring_core::id::NodeName;
 
-/// What can be typed, for people.
-pub const HELP: &str = "  add          one more node, or bring one back that was killed: add n2
-  remove n2    let a node hand over what it owns, and go; or evict one that was killed
-  kill n2      stop a node at once, as a crash does: what was in its memory is gone
-  ring         who owns how much, and what moves
-  help         this";
+/// The help text of the interactive commands.
+pub const HELP: &str = "  add          add a node, or restart a killed node: add n2
+  remove n2    make a node hand off its partitions and leave, or evict a killed node
+  kill n2      stop a node immediately, as in a crash: its in-memory data is lost
+  ring         show partition ownership and transfers
+  help         show this list";
 
-/// What was typed.
+/// An interactive command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
-    /// One more node, or a certain one again.
+    /// Adds a node, or restarts the named node.
     Add(Option<NodeName>),
-    /// A node goes.
+    /// Removes a node.
     Remove(NodeName),
-    /// A node crashes.
+    /// Crashes a node.
     Kill(NodeName),
-    /// How things stand.
+    /// Shows the state of the ring.
     Ring,
-    /// What can be typed.
+    /// Lists the commands.
     Help,
 }
 
 impl Command {
-    /// What a line says; `None` when it is empty.
+    /// Parses a line. Returns `None` if it is empty.
     ///
     /// # Errors
-    /// Says what is wrong with it.
+    /// A message that explains why the line is invalid.
     pub fn parse(line: &str) -> Result<Option<Self>, String> {
         let name = |name: &str| NodeName::new(name).map_err(|bad| format!("{name:?}: {bad}"));
         let words: Vec<_> = line.split_whitespace().collect();

@@ -1,4 +1,4 @@
-//! Lines from the standard input, as long as it is there and this process may read it.
+//! Reads lines from standard input while it is open and this process may read it.
 
 use std::io::{BufRead, IsTerminal, stdin};
 use std::thread;
@@ -6,23 +6,23 @@ use std::time::Duration;
 
 use tokio::sync::mpsc;
 
-/// Lines that may wait.
+/// The maximum number of queued lines.
 const LINES_MAX: usize = 16;
 
-/// How often a process in the background looks whether it is in the foreground by now.
+/// How often a background process checks whether it is now in the foreground.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Reads lines on a thread of their own, which ends with the process or with the input.
+/// Reads lines on a dedicated thread, which ends with the process or the input.
 ///
 /// # Errors
-/// When there is no such thread.
+/// The thread cannot be spawned.
 pub fn lines() -> std::io::Result<mpsc::Receiver<String>> {
     let (sender, lines) = mpsc::channel(LINES_MAX);
     thread::Builder::new().name("input".to_owned()).spawn(move || {
         let is_terminal = stdin().is_terminal();
         let mut line = String::new();
         loop {
-            // Whoever reads from its terminal in the background is stopped for it.
+            // A background process that reads from its terminal gets suspended.
             while is_terminal && !is_in_foreground() {
                 thread::sleep(PAUSE);
             }
@@ -37,14 +37,13 @@ pub fn lines() -> std::io::Result<mpsc::Receiver<String>> {
     Ok(lines)
 }
 
-/// Whether this process has its terminal; where the system does not say, it is thought to.
+/// Whether this process is in the foreground. Assumes so if the system does not report it.
 fn is_in_foreground() -> bool {
     let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
     foreground_of(&stat).unwrap_or(true)
 }
 
-/// Whether the process of this line, as `proc_pid_stat(5)` has it, is of the group that has the
-/// terminal.
+/// Whether a `proc_pid_stat(5)` line describes a process in the terminal's foreground group.
 fn foreground_of(stat: &str) -> Option<bool> {
     // The name of the program may hold anything, but ends with the last parenthesis.
     let (_, fields) = stat.rsplit_once(')')?;

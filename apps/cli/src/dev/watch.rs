@@ -1,4 +1,4 @@
-//! What is said while the ring of a cluster changes: each new ring, and how much is left to move.
+//! Reports ring changes: each new ring, and how much data is left to move.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,10 +10,10 @@ use tokio::time::Instant;
 
 use crate::table::thousands;
 
-/// How often the progress of a ring that moves is said.
+/// How often the progress of a ring change is printed.
 const PROGRESS_EVERY: Duration = Duration::from_secs(1);
 
-/// What has been said.
+/// Tracks what has been reported.
 #[derive(Default)]
 pub struct Watch {
     epoch: u64,
@@ -21,12 +21,12 @@ pub struct Watch {
 }
 
 impl Watch {
-    /// Takes the ring as known.
+    /// Marks the current ring as reported.
     pub fn know(&mut self, handle: &Handle<Kv>) {
         self.epoch = handle.view().ring.as_ref().map_or(0, |ring| ring.epoch().0);
     }
 
-    /// What is new at this node, if anything is.
+    /// Describes any change at this node since the last report.
     pub async fn news(&mut self, handle: &Handle<Kv>) -> Option<String> {
         let ring = handle.view().ring.clone()?;
         if ring.epoch().0 > self.epoch {
@@ -56,7 +56,7 @@ async fn pending(handle: &Handle<Kv>) -> u64 {
     by_name.values().map(|pending| u64::from(*pending)).sum::<u64>() + u64::from(own)
 }
 
-/// A ring in a line.
+/// Formats a ring as one line.
 pub fn said(ring: &Ring) -> String {
     let loads = ring.balance();
     let owns: Vec<_> = loads.iter().map(|load| format!("{} {}", load.name, load.owned)).collect();

@@ -1,13 +1,13 @@
-//! Which recording is meant.
+//! Resolves a path to a recording.
 
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
 
-/// The recording at `path`; in a directory, the one that began last.
+/// The recording at `path`, or the most recently started recording if `path` is a directory.
 ///
 /// # Errors
-/// When there is none.
+/// No recording is found.
 pub fn recording(path: &Path) -> anyhow::Result<PathBuf> {
     if !path.is_dir() {
         return Ok(path.to_owned());
@@ -24,7 +24,7 @@ pub fn recording(path: &Path) -> anyhow::Result<PathBuf> {
     last.map(|(_, path)| path).ok_or_else(|| anyhow!("{name}: there is no recording in it"))
 }
 
-/// When a recording began, as its name says; `None` for other files.
+/// Parses a recording's start time from its file name. Returns `None` for other files.
 fn began(path: &Path) -> Option<u64> {
     if path.extension()? != "flight" {
         return None;

@@ -1,4 +1,4 @@
-//! A replay on the screen: a line for what an actor was given, one below it for each order.
+//! Prints a replay: one line for an actor's input, then one line for each output.
 
 use std::fmt::Write;
 use std::path::Path;
@@ -14,7 +14,7 @@ use crate::exit::say;
 use crate::flight::ReplayOptions;
 use crate::utc::Utc;
 
-/// Prints a replay, or what of it was asked for.
+/// Prints the selected parts of a replay.
 pub struct Show<'a> {
     options: &'a ReplayOptions,
     words: Words<'a>,
@@ -37,12 +37,12 @@ impl<'a> Show<'a> {
         }
     }
 
-    /// Whether more than the first so many turns are asked for.
+    /// Whether turns beyond the first `replayed` are requested.
     pub fn has_more(&self, replayed: usize) -> bool {
         self.options.to.is_none_or(|to| replayed <= to)
     }
 
-    /// What is replayed.
+    /// The header, which describes the recording.
     pub fn head(&self, path: &Path, recording: &Recording) -> String {
         let header = recording.header();
         let (count, ending) = (recording.len(), recording.ending());
@@ -77,7 +77,7 @@ impl<'a> Show<'a> {
         )
     }
 
-    /// Prints a turn, if it is asked for or did not end as it did at the node.
+    /// Prints a turn if it is selected or diverges from the recording.
     pub fn turn(&mut self, turn: &Turn, agrees: bool) {
         self.words.learn(turn);
         if !self.is_wanted(turn) && agrees {
@@ -89,7 +89,7 @@ impl<'a> Show<'a> {
     }
 
     fn is_wanted(&mut self, turn: &Turn) -> bool {
-        // Whoever follows a key must see every turn.
+        // The key filter must see every turn.
         let is_about = self.follow.as_mut().is_none_or(|follow| follow.is_about(turn));
         let is_there = self.options.actor.is_none_or(|actor| actor == turn.entry.step.actor());
         is_about && is_there && turn.number >= self.options.from && !self.options.quiet
@@ -124,7 +124,7 @@ impl<'a> Show<'a> {
         turn.to_string()
     }
 
-    /// What the node believed when the replay ended.
+    /// The node's state at the end of the replay.
     pub fn state(&self, replay: &Replay) -> String {
         let lines = state::lines(replay, &self.words);
         let key = self.options.key.as_deref();
@@ -142,7 +142,7 @@ impl<'a> Show<'a> {
         text.trim_end().to_owned()
     }
 
-    /// How the replay went.
+    /// The result of the replay.
     pub fn end(&self, replay: &Replay, halt: Option<&Halt>) -> String {
         let (replayed, entries) = (replay.replayed(), replay.recording().len());
         let diverged_at = match halt {

@@ -1,4 +1,4 @@
-//! `peer-ring ring apply`, `cancel` and `recover`: orders that change the ring.
+//! `peer-ring ring apply`, `cancel` and `recover`: commands that change the ring.
 
 use std::io::{BufRead, IsTerminal, Write};
 
@@ -11,11 +11,11 @@ use crate::exit::{Exit, Failure, OrExit, say};
 use crate::ring::plan::Change;
 use crate::whom::{WhomAndHow, read};
 
-/// Makes a change, together with what is due by itself, and lets the ring change again.
+/// Applies a change together with any pending changes, and resumes ring changes after `cancel`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-With --epoch, which `peer-ring ring plan` shows, it is refused if the ring has changed since the
-plan. `peer-ring transfers` shows how far it is, `peer-ring wait --replicated` waits for its end.
+With --epoch, the change is rejected if the ring has changed since `peer-ring ring plan` printed
+that epoch. `peer-ring transfers` shows progress. `peer-ring wait --replicated` waits for the end.
 
 Examples:
   peer-ring ring apply
@@ -24,65 +24,66 @@ Examples:
 pub struct Apply {
     #[command(flatten)]
     change: Change,
-    /// Only if this is still the ring.
+    /// Apply only if the ring still has this epoch.
     #[arg(long, value_name = "E")]
     epoch: Option<u64>,
     #[command(flatten)]
     whom: WhomAndHow,
 }
 
-/// Gives up the change that is under way: all stays where it was, until `apply`.
+/// Cancels the change in progress. All data stays where it was until the next `apply`.
 #[derive(Clone, Debug, Args)]
 pub struct Cancel {
     #[command(flatten)]
     whom: WhomAndHow,
 }
 
-/// Goes on without voters that are gone for good, when too few are left to decide as usual.
+/// Continues without permanently lost voters, when too few remain for a majority.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-The members (seven of them at most) vote on every change of the ring, and more than half of the
-voters must be there. When they are not, and will never be again, the ring cannot change: this
-makes those that are left the voters, on the word of the node that is asked.
+Up to seven members vote on every ring change, and a majority of these voters must be available.
+If that majority is permanently lost, the ring cannot change. This command makes the remaining
+members the voters, on the sole authority of the node that receives it.
 
-It may lose:
-  - changes of the ring that only the lost ones knew; if one of them is alive after all, it must
-    never meet the cluster again with its data directory: empty that first;
-  - records of which all copies were with the lost ones, and acknowledged writes of which a
-    quorum's last copies were: they count for nothing from then on.
-The lost ones stay members that are down, and are evicted as such; those that came back with nothing
-are members again, and vote. Ask one node only, the one with the highest ring that `peer-ring status`
-shows; the others learn it.
+Recovery may lose:
+  - ring changes that only the lost nodes knew of. If a lost node turns out to be alive, you must
+    empty its data directory before it contacts the cluster again.
+  - records whose copies were all on the lost nodes, and acknowledged writes whose quorum had its
+    last copies there. Those copies no longer count.
+The lost nodes remain members, and are evicted like any member that is down. Nodes that came back
+without data are members again, and vote. Run this command on one node only: the node with the
+highest ring in `peer-ring status`. The other nodes learn of it.
 
-Before there is a ring it founds the cluster without nodes for which the others wait, since they are
-named, or may have founded it already. The log, `/readyz` and `peer-ring status` say for whom.
+If there is no ring yet, this command founds the cluster without the nodes that the others wait for
+(because they are listed, or may have founded it already). The log, `/readyz` and
+`peer-ring status` name those nodes.
 
 Examples:
   peer-ring ring recover --lost n2 --lost n3
   peer-ring ring recover --lost n2 n3 --yes")]
 pub struct Recover {
-    /// A voter that is gone for good.
+    /// A voter that is permanently lost.
     #[arg(long, value_name = "NAME", required = true, num_args = 1..)]
     lost: Vec<String>,
-    /// Do not ask whether this is meant.
+    /// Do not ask for confirmation.
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
     whom: WhomAndHow,
 }
 
-/// Makes a change.
+/// Applies a change.
 ///
 /// # Errors
-/// When nobody answers, or the node refuses.
+/// The node does not respond, or rejects the request.
 pub async fn apply(options: &Apply) -> Result<Exit, Failure> {
     order(&options.whom, "/v1/ring/apply", &options.body(), "begun").await
 }
 
-/// Gives up a change.
+/// Cancels a change.
 ///
 /// # Errors
-/// When nobody answers, or the node refuses.
+/// The node does not respond, or rejects the request.
 pub async fn cancel(Cancel { whom }: &Cancel) -> Result<Exit, Failure> {
     order(
         whom,
@@ -93,10 +94,10 @@ pub async fn cancel(Cancel { whom }: &Cancel) -> Result<Exit, Failure> {
     .await
 }
 
-/// Goes on without some.
+/// Continues without the lost voters.
 ///
 /// # Errors
-/// When nobody answers, the node refuses, or the operator does not mean it.
+/// The node does not respond or rejects the request, or the operator does not confirm.
 pub async fn recover(options: &Recover) -> Result<Exit, Failure> {
     let names = options.lost.join(", ");
     if !options.yes {

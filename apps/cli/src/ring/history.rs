@@ -1,4 +1,4 @@
-//! `peer-ring ring history`: which rings there were, and why.
+//! `peer-ring ring history`: past rings and the reason for each.
 
 use clap::Args;
 use peer_ring::admin::api::RingHistory;
@@ -9,17 +9,17 @@ use crate::table::{Side, Table, thousands};
 use crate::utc::Utc;
 use crate::whom::{WhomAndHow, read};
 
-/// Shows which rings there were, why, and how much each moved: as far as the node remembers.
+/// Shows the past rings that the node remembers, the reason for each, and how much each moved.
 #[derive(Clone, Debug, Args)]
 pub struct Options {
     #[command(flatten)]
     whom: WhomAndHow,
 }
 
-/// Shows the rings of the past.
+/// Shows past rings.
 ///
 /// # Errors
-/// When nobody answers, or not as a node does.
+/// The node does not respond, or the response is invalid.
 pub async fn history(options: &Options) -> Result<Exit, Failure> {
     let WhomAndHow { whom, json } = &options.whom;
     let body = whom.get("/v1/ring/history").await?;

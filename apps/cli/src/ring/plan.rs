@@ -1,4 +1,4 @@
-//! `peer-ring ring plan`: what a change would come to, before it is made.
+//! `peer-ring ring plan`: previews a ring change.
 
 use clap::Args;
 use peer_ring::admin::api::{ChangePlan, MemberLoad};
@@ -8,11 +8,11 @@ use crate::http;
 use crate::table::{Side, Table, thousands};
 use crate::whom::{WhomAndHow, read};
 
-/// Shows what a change would come to: moves, bytes, time, balance, and zones.
+/// Previews a change: moves, bytes, time, balance, and zones.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-Without any change it shows what is due by itself: nodes that wait to join, to leave, or to be
-evicted. A change to the ring is made with `peer-ring ring apply`.
+If no change is given, shows the pending changes: nodes waiting to join, leave or be evicted. Use
+`peer-ring ring apply` to change the ring.
 
 Examples:
   peer-ring ring plan
@@ -24,13 +24,13 @@ pub struct Options {
     whom: WhomAndHow,
 }
 
-/// What is changed, besides what is due by itself.
+/// The requested change, in addition to any pending changes.
 #[derive(Clone, Debug, Default, Args)]
 pub struct Change {
-    /// A member that goes; one that runs joins again by itself, so let that one `leave`.
+    /// A member to remove. A running member rejoins automatically, so use `leave` for it instead.
     #[arg(long, value_name = "NAME", num_args = 1..)]
     pub remove: Vec<String>,
-    /// A member that gets another weight; 0 owns nothing.
+    /// A new weight for a member. A member of weight 0 owns nothing.
     #[arg(long, value_name = "NAME=W", value_parser = weight, num_args = 1..)]
     pub weight: Vec<(String, u32)>,
 }
@@ -38,7 +38,7 @@ pub struct Change {
 /// Shows a plan.
 ///
 /// # Errors
-/// When nobody answers, or there can be no such ring.
+/// The node does not respond, or the requested ring is impossible.
 pub async fn plan(options: &Options) -> Result<Exit, Failure> {
     let WhomAndHow { whom, json } = &options.whom;
     let body = whom.get(&options.change.path()).await?;
@@ -68,7 +68,7 @@ impl Change {
     }
 }
 
-/// A plan for people.
+/// Formats a plan as text.
 fn shown(plan: &ChangePlan) -> String {
     let ChangePlan { epoch, join, leave, before, after, moves, crowded, .. } = plan;
     if plan.is_empty {
@@ -126,7 +126,7 @@ fn shown(plan: &ChangePlan) -> String {
     text
 }
 
-/// A time for people: `less than a second`, `12 s`, `3 min`, `2 h`.
+/// Formats a duration: `less than a second`, `12 s`, `3 min`, `2 h`.
 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "for people")]
 fn span(seconds: f64) -> String {
     match seconds.ceil() as u64 {

@@ -1,17 +1,18 @@
-//! What a swarm may be told on the command line: which clusters, which clients, which faults.
+//! The command-line options of a swarm: clusters, clients and faults.
 
 use clap::Args;
 use peer_ring_sim::store::{Mix, Profile, Promise, Store, Topology};
 use peer_ring_sim::world::source::{Source, UnknownSource};
 use peer_ring_sim::{Kind, Swarm};
 
-/// Most nodes of a cluster.
+/// The maximum number of nodes in a cluster.
 const NODES_MAX: u8 = 100;
 
 /// Which clusters, clients and faults a seed draws from.
 #[derive(Clone, Debug, Args)]
 pub(super) struct Choices {
-    /// Which faults: `all`, `none`, a list such as `crash,drop`, or all but some, `-crash,-drop`.
+    /// Faults to inject: `all`, `none`, a list such as `crash,drop`, or exclusions such as
+    /// `-crash,-drop`.
     #[arg(
         long,
         value_name = "LIST",
@@ -20,32 +21,34 @@ pub(super) struct Choices {
         allow_hyphen_values = true
     )]
     faults: Swarm,
-    /// How nodes find each other: `all`, for any of these by chance, or a list of `static`, `dns`,
-    /// `swim`, `etcd`, `zookeeper` and `kubernetes`.
+    /// Discovery sources to pick from at random: `all`, or a list of `static`, `dns`, `swim`,
+    /// `etcd`, `zookeeper` and `kubernetes`.
     #[arg(long, value_name = "LIST", default_value = "all", value_parser = sources)]
     discovery: Sources,
-    /// Which clusters: `default`, `linearizable`, sizes such as `nodes=5,founders=3,n=3,r=2,w=2`,
-    /// where those that do not found the cluster may join it; or `weak`, which promises more than it can keep, so that runs must fail.
+    /// Cluster topology: `default`, `linearizable`, `weak`, or sizes such as
+    /// `nodes=5,founders=3,n=3,r=2,w=2`. Nodes that are not founders may join later. `weak` claims
+    /// guarantees that it cannot meet, so runs are expected to fail.
     #[arg(long, value_name = "SIZES", default_value = "default", value_parser = topology)]
     topology: Profile,
-    /// What clients ask: `drawn`, `hot-key`, `wide`, `reads`, `writes`, `deletes`, `expiring` or `big`.
+    /// Client workload: `drawn`, `hot-key`, `wide`, `reads`, `writes`, `deletes`, `expiring` or
+    /// `big`.
     #[arg(long, value_name = "MIX", default_value = "drawn", value_parser = mix)]
     workload: Mix,
 }
 
 impl Choices {
-    /// The store, as it was chosen.
+    /// The store with the selected options.
     pub(super) fn store(&self) -> Store {
         Store { profile: self.topology, mix: self.workload }
     }
 
-    /// Faults and sources of discovery, as they were chosen.
+    /// The selected faults and discovery sources.
     pub(super) fn swarm(&self) -> Swarm {
         self.faults.clone().by(self.discovery.0.iter().copied())
     }
 }
 
-/// Sources of discovery: one at least.
+/// A non-empty list of discovery sources.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Sources(Vec<Source>);
 
@@ -63,7 +66,7 @@ fn sources(list: &str) -> Result<Sources, String> {
     list.split(',').map(source).collect::<Result<_, String>>().map(Sources)
 }
 
-/// The faults of a list such as `crash,drop`: `all`, `none`, or with a minus sign all but one.
+/// Parses `all`, `none` or a list of faults such as `crash,drop`. A minus sign excludes a fault.
 pub(super) fn faults(list: &str) -> Result<Swarm, String> {
     let kind = |name: &str| {
         let found = Kind::ALL.iter().copied().find(|kind| kind.as_str() == name);
@@ -85,7 +88,7 @@ pub(super) fn faults(list: &str) -> Result<Swarm, String> {
     words.iter().try_fold(Swarm::default(), |swarm, word| Ok(swarm.without(kind(&word[1..])?)))
 }
 
-/// The clusters that a word names, or those of sizes such as `nodes=5,n=3,r=2,w=2`.
+/// Parses a topology name, or sizes such as `nodes=5,n=3,r=2,w=2`.
 pub(super) fn topology(text: &str) -> Result<Profile, String> {
     match text {
         "default" => return Ok(Profile::Default),
@@ -133,7 +136,7 @@ pub(super) fn topology(text: &str) -> Result<Profile, String> {
     Ok(Profile::Only(topology))
 }
 
-/// The mixture of this name.
+/// Parses the name of a workload mix.
 pub(super) fn mix(name: &str) -> Result<Mix, String> {
     let found = Mix::ALL.into_iter().find(|mix| mix.as_str() == name);
     found.ok_or_else(|| {

@@ -1,4 +1,4 @@
-//! `peer-ring sim draw`: what a seed draws, as a schedule to be read and edited.
+//! `peer-ring sim draw`: writes a seed's schedule, for reading and editing.
 
 use std::path::PathBuf;
 
@@ -10,7 +10,7 @@ use peer_ring_sim::schedule::{self, Schedule};
 use crate::exit::{Exit, Failure, say};
 use crate::sim::choices::Choices;
 
-/// Writes down what a seed draws: a schedule to start from.
+/// Writes the schedule that a seed generates, as a starting point for editing.
 #[derive(Clone, Debug, Args)]
 pub struct Draw {
     /// The seed.
@@ -18,7 +18,7 @@ pub struct Draw {
     seed: u64,
     #[command(flatten)]
     choices: Choices,
-    /// Where to write it; to the standard output when not given.
+    /// Output file. Defaults to standard output.
     #[arg(long, short, value_name = "FILE")]
     out: Option<PathBuf>,
 }

@@ -1,4 +1,4 @@
-//! `peer-ring sim replay`, `shrink`, `diagram` and `explain`: work on schedules that are files.
+//! `peer-ring sim replay`, `shrink`, `diagram` and `explain`: commands on schedule files.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -18,7 +18,7 @@ use serde::Serialize;
 use crate::bench::options::duration;
 use crate::exit::{Exit, Failure, OrExit, complain, say};
 
-/// Carries out a schedule.
+/// Runs a schedule.
 #[derive(Clone, Debug, Args)]
 pub struct Replay {
     /// The schedule.
@@ -31,53 +31,53 @@ pub struct Replay {
     json: bool,
 }
 
-/// Makes a schedule as small as it can be while it fails in the same way.
+/// Minimises a schedule while preserving its failure.
 #[derive(Clone, Debug, Args)]
 pub struct Shrink {
     /// The schedule.
     file: PathBuf,
-    /// Where to write what it comes down to; to the standard output when not given.
+    /// Output file for the shrunk schedule. Defaults to standard output.
     #[arg(long, short, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// For how long to try.
+    /// Time limit for shrinking.
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = duration)]
     time_limit: Duration,
 }
 
-/// Carries out a schedule, and draws what happens.
+/// Runs a schedule and draws a diagram of the run.
 ///
-/// Time runs downwards; what clients asked stands on the left, then a lane for each node, then the
-/// faults. What led to the violation is shown, and what has nothing to do with it left out.
+/// Time runs downwards. Client requests are on the left, followed by a lane for each node and then
+/// the faults. The diagram shows the events that led to the violation and omits unrelated events.
 #[derive(Clone, Debug, Args)]
 pub struct Diagram {
     /// The schedule.
     file: PathBuf,
-    /// Where to write the picture, one SVG file; when not given, it is printed as text.
+    /// Output SVG file. By default, the diagram is printed as text.
     #[arg(long, short, value_name = "FILE.svg")]
     out: Option<PathBuf>,
-    /// Show at most so many operations.
+    /// Maximum number of operations to show.
     #[arg(long, value_name = "N", default_value_t = diagram::Options::default().operations_max)]
     operations: usize,
-    /// Show probes and data being moved, too.
+    /// Also show probes and data transfers.
     #[arg(long)]
     background: bool,
 }
 
-/// Carries out a schedule, and tells in words what happens.
+/// Runs a schedule and describes the run in prose.
 #[derive(Clone, Debug, Args)]
 pub struct Explain {
     /// The schedule.
     file: PathBuf,
 }
 
-/// What came of a schedule.
+/// The result of running a schedule.
 #[derive(Clone, Debug, Serialize)]
 struct Replayed {
     hash: String,
     events: u64,
     simulated_seconds: f64,
     violation: Option<Broken>,
-    /// What the schedule says that it breaks.
+    /// The violation that the schedule expects.
     expected: Option<String>,
 }
 

@@ -1,4 +1,4 @@
-//! Progress of long work: a bar in a terminal, a line now and then elsewhere.
+//! Progress of a long run: a bar in a terminal, periodic lines otherwise.
 
 use std::io::IsTerminal;
 use std::time::{Duration, Instant};
@@ -12,7 +12,7 @@ use crate::table::thousands;
 /// How often a line is written where there is no terminal.
 const LINE_EVERY: Duration = Duration::from_secs(10);
 
-/// Shows how far a swarm is.
+/// The progress display of a swarm.
 pub(super) struct Shown {
     bar: ProgressBar,
     is_terminal: bool,
@@ -20,7 +20,7 @@ pub(super) struct Shown {
 }
 
 impl Shown {
-    /// Shows the progress of so many runs.
+    /// Creates a display for `seeds` runs.
     pub(super) fn new(seeds: u64) -> Self {
         let is_terminal = std::io::stderr().is_terminal();
         let target = match is_terminal {
@@ -33,7 +33,7 @@ impl Shown {
         Self { bar, is_terminal, last_line: Instant::now() }
     }
 
-    /// Shows that it is so far now.
+    /// Updates the display.
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "for people")]
     pub(super) fn show(&mut self, progress: &Progress) {
         let Progress { done, seeds, failures, simulated, elapsed } = progress;
@@ -50,7 +50,7 @@ impl Shown {
         }
     }
 
-    /// Shows nothing more.
+    /// Ends the display.
     pub(super) fn finish(self) {
         self.bar.finish_and_clear();
     }

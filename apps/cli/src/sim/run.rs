@@ -19,13 +19,13 @@ use crate::sim::exit;
 use crate::sim::progress::Shown;
 use crate::sim::summary::Summary;
 
-/// Most failures that are shrunk and written to files.
+/// The maximum number of failures that are shrunk and saved.
 const SAVED_MAX: usize = 3;
 
-/// Runs one simulated cluster for each seed and checks everything that it promises.
+/// Runs one simulated cluster per seed and checks all its guarantees.
 ///
-/// The first failures are made as small as they can be and written to files: what happened, what
-/// that comes down to, and a picture of it.
+/// The first failures are shrunk and saved to files: the original schedule, the shrunk schedule,
+/// and a diagram.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -34,27 +34,27 @@ Examples:
   peer-ring sim run --seeds 100000 --until-failure --time-limit 10m --json
   peer-ring sim run --faults crash,partition --topology nodes=5,n=3,r=2,w=2 --workload hot-key")]
 pub struct Swarm {
-    /// How many seeds.
+    /// Number of seeds.
     #[arg(long, value_name = "N", default_value_t = 1_000, value_parser = seeds())]
     pub(super) seeds: u64,
     /// The first seed.
     #[arg(long, value_name = "S", default_value_t = 0)]
     pub(super) seed: u64,
-    /// On how many threads; one for each core when not given.
+    /// Number of threads. Defaults to one per core.
     #[arg(long, value_name = "J")]
     jobs: Option<NonZeroUsize>,
-    /// Begin no more runs after this time.
+    /// Start no new runs after this time.
     #[arg(long, value_name = "TIME", value_parser = duration)]
     time_limit: Option<Duration>,
-    /// Begin no more runs after the first one that fails.
+    /// Start no new runs after the first failure.
     #[arg(long)]
     until_failure: bool,
     #[command(flatten)]
     choices: Choices,
-    /// Where failures are written to.
+    /// Output directory for failures.
     #[arg(long, value_name = "DIR", default_value = "sim-failures")]
     out: PathBuf,
-    /// How long a failure may be made smaller.
+    /// Time limit for shrinking a failure.
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = duration)]
     shrink_limit: Duration,
     /// Print JSON.
@@ -84,7 +84,8 @@ pub(super) fn run(swarm: &Swarm) -> Result<Exit, Failure> {
         ..swarm::Options::default()
     };
     if swarm.seeds > 1 {
-        // A node's panic is a finding, told with all others; the replay of its seed shows where.
+        // A node's panic is reported with the other findings. Replaying the seed shows its
+        // location.
         std::panic::set_hook(Box::new(|_| {}));
     }
     let store = swarm.choices.store();

@@ -1,4 +1,4 @@
-//! What a swarm is reported as, to people and as JSON.
+//! The report of a swarm, as text and as JSON.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,13 +12,13 @@ use serde::Serialize;
 use crate::sim::run::Saved;
 use crate::table::{Side, Table, thousands};
 
-/// Most failures that are printed.
+/// The maximum number of failures to print.
 const SHOWN_MAX: usize = 10;
-/// Most lines of a shrunk schedule that are printed.
+/// The maximum number of lines to print of a shrunk schedule.
 const SCHEDULE_LINES_MAX: usize = 40;
-/// Most rare branches that were missed and are named.
+/// The maximum number of missed rare branches to list.
 const MISSED_SHOWN_MAX: usize = 12;
-/// Most lines of a picture that are printed.
+/// The maximum number of lines to print of a diagram.
 const PICTURE_LINES_MAX: usize = 80;
 
 #[derive(Clone, Debug, Serialize)]
@@ -36,12 +36,12 @@ pub(super) struct Summary {
     marks: BTreeMap<&'static str, u64>,
     /// Rare branches that no run took.
     marks_missed: Vec<&'static str>,
-    /// The hash of the trace, of a single run.
+    /// The trace hash, if there was only one run.
     hash: Option<String>,
     failures: Vec<Failed>,
 }
 
-/// How many operations had which outcome.
+/// Operation counts by outcome.
 #[derive(Clone, Copy, Debug, Serialize)]
 struct Outcomes {
     done: u64,
@@ -49,14 +49,14 @@ struct Outcomes {
     unknown: u64,
 }
 
-/// A run that broke a promise.
+/// A run that violated a guarantee.
 #[derive(Clone, Debug, Serialize)]
 struct Failed {
     seed: u64,
     class: &'static str,
     checker: &'static str,
     text: String,
-    /// What it was shrunk to; only the first failures are.
+    /// The result of shrinking. Only the first failures are shrunk.
     shrunk: Option<Shrunk>,
 }
 

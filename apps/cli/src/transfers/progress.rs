@@ -1,4 +1,4 @@
-//! Progress of a ring that moves: a bar in a terminal, a line now and then elsewhere.
+//! Progress of a ring change: a bar in a terminal, periodic lines otherwise.
 
 use std::io::IsTerminal;
 use std::time::{Duration, Instant};
@@ -12,17 +12,17 @@ use crate::table::thousands;
 /// How often a line is written where there is no terminal.
 const LINE_EVERY: Duration = Duration::from_secs(3);
 
-/// Shows how far a ring is that moves.
+/// The progress display of a ring change.
 pub struct Shown {
     bar: ProgressBar,
     is_terminal: bool,
-    /// The most replicas that were still to be moved.
+    /// The highest number of pending replicas seen so far.
     most: u64,
     last_line: Option<Instant>,
 }
 
 impl Shown {
-    /// Shows nothing yet.
+    /// Creates a display that shows nothing yet.
     pub fn new() -> Self {
         let is_terminal = Self::is_terminal();
         let target = match is_terminal {
@@ -40,7 +40,7 @@ impl Shown {
         std::io::stderr().is_terminal()
     }
 
-    /// Shows that it is so far now.
+    /// Updates the display.
     pub fn show(&mut self, moving: &Moving) {
         let left = moving.pending() + moving.strays();
         self.most = self.most.max(left);
@@ -59,13 +59,13 @@ impl Shown {
         }
     }
 
-    /// Shows nothing more.
+    /// Ends the display.
     pub fn finish(&self) {
         self.bar.finish_and_clear();
     }
 }
 
-/// The ring, who is waited for, and why something is stuck.
+/// Describes the ring, the nodes it waits for, and why a transfer is stuck.
 fn message(moving: &Moving) -> String {
     let state = if moving.is_moving { "moving" } else { "settled" };
     let waits = moving.nodes().filter(|node| node.pending.is_some_and(|pending| pending > 0));

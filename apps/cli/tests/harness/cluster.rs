@@ -1,4 +1,4 @@
-//! Three nodes, each a process of its own with a file for its configuration.
+//! Three nodes, each with its own process and configuration file.
 
 use std::fmt::Write;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -16,13 +16,13 @@ use super::until;
 /// How long a node may take to be ready.
 const READY: Duration = Duration::from_secs(15);
 
-/// How long a node may go unnoticed that is gone.
+/// How long a dead node may go undetected.
 pub const DOWN_AFTER: Duration = Duration::from_millis(1_000);
 
 /// How long a request may take.
 pub const TIMEOUT: Duration = Duration::from_millis(1_000);
 
-/// Three nodes, or as many of them as run.
+/// Three nodes, some of which may be stopped.
 pub struct Cluster {
     folder: TempDir,
     ports: u16,
@@ -38,7 +38,7 @@ impl Cluster {
         cluster
     }
 
-    /// Three nodes of which none runs.
+    /// Three stopped nodes.
     pub fn stopped() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let cluster = Self { folder, ports: ports::free(9), nodes: [None, None, None] };
@@ -78,7 +78,7 @@ impl Cluster {
         self.nodes[at].take().unwrap()
     }
 
-    /// All that a running node said so far.
+    /// A running node's output so far.
     pub fn said(&self, at: usize) -> String {
         self.nodes[at].as_ref().map(Process::said).unwrap_or_default()
     }
@@ -98,12 +98,12 @@ impl Cluster {
         self.address(6 + at)
     }
 
-    /// How many records a node holds; `None` when it does not say.
+    /// The number of records on a node, or `None` if it is not reported.
     pub fn records(&self, at: usize) -> Option<u64> {
         self.metric(at, "records")
     }
 
-    /// A metric of a node that has no labels; `None` when it does not say.
+    /// A node's metric without labels, or `None` if it is not reported.
     pub fn metric(&self, at: usize, name: &str) -> Option<u64> {
         let metrics = self.http(at).get("/metrics")?.body;
         let prefix = format!("peer_ring_{name} ");
@@ -115,7 +115,7 @@ impl Cluster {
         self.folder.path().join(format!("n{}.yml", at + 1))
     }
 
-    /// Writes a node's configuration, with something more at its end.
+    /// Writes a node's configuration, with `more` appended.
     pub fn write_config(&self, at: usize, more: &str) {
         let mut text = format!(
             "cluster: test\nnode: {{name: n{}, threads: 1}}\nlisten: {{peers: '{}', http: '{}', \

@@ -13,18 +13,18 @@ use super::process::{Process, run};
 use super::sources::{Backend, Fault, Place};
 use super::until;
 
-/// Most nodes that there can be.
+/// The maximum number of nodes.
 const NODES_MAX: u16 = 4;
 
 /// How long finding each other, or a change of the ring, may take.
 pub const PATIENCE: Duration = Duration::from_secs(40);
 
-/// How long nodes wait for each other when it is measured whom they miss.
+/// Short timeouts, for tests that measure failure detection.
 const EAGER: &str = "requests: {timeout_ms: 5000}\n\
     membership: {probe_interval_ms: 100, suspect_after_ms: 400, down_after_ms: 1500}\n\
     links: {backoff_max_ms: 200, conflict_timeout_ms: 500}\n";
 
-/// How long they wait when they are to miss nobody, even on a machine that stalls for seconds.
+/// Long timeouts, so that no node is marked down even if the machine stalls for seconds.
 const PATIENT: &str = "requests: {timeout_ms: 30000}\n\
     membership: {probe_interval_ms: 500, suspect_after_ms: 25000, down_after_ms: 30000}\n\
     links: {backoff_max_ms: 200, keepalive_ms: 30000}\n";
@@ -41,12 +41,12 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// A cluster of which no node runs; three found it. They are quick to miss each other.
+    /// A stopped cluster with three founders and fast failure detection.
     pub fn by(backend: impl Backend + 'static) -> Self {
         Self::waiting(backend, EAGER)
     }
 
-    /// The same, of nodes that do not miss each other on a machine that stalls.
+    /// The same cluster, with timeouts that tolerate a stalling machine.
     pub fn patient(backend: impl Backend + 'static) -> Self {
         Self::waiting(backend, PATIENT)
     }
@@ -59,12 +59,12 @@ impl Finding {
         Self { folder, ports, waiting, backend, evict_after, nodes, places }
     }
 
-    /// The same, but who is down is evicted after this.
+    /// Evicts members that are down for `evict_after`.
     pub fn evicting_after(self, evict_after: Duration) -> Self {
         Self { evict_after, ..self }
     }
 
-    /// Starts a node, the first of which is 0; one that was there before returns elsewhere.
+    /// Starts node `at`, counting from 0. A restarted node gets a new address.
     pub fn launch(&mut self, at: u16) {
         let before = self.places.get(&at).map_or(0, |place| place.ip.octets()[2]);
         let ip = Ipv4Addr::new(127, 0, before + 1, u8::try_from(at).unwrap() + 1);
@@ -104,12 +104,12 @@ impl Finding {
         self.nodes.remove(&at);
     }
 
-    /// Stops a node where it is, or lets it go on: `STOP`, `CONT`.
+    /// Suspends (`STOP`) or resumes (`CONT`) a node.
     pub fn signal(&self, at: u16, name: &str) {
         self.nodes[&at].signal(name);
     }
 
-    /// Lets a node leave the ring, and end by itself.
+    /// Makes a node leave the ring and exit.
     pub fn leave(&mut self, at: u16) {
         let http = self.http(at).to_string();
         let (code, said) = run(&["leave", "--wait", "--address", &http]);
@@ -119,8 +119,8 @@ impl Finding {
         self.backend.goes(&self.places[&at]);
     }
 
-    /// Replaces a node's process as an orchestrator does: it is told to stop, and when it has, another
-    /// one starts under its name and elsewhere.
+    /// Replaces a node's process as an orchestrator does: stops it, waits for the exit, and starts
+    /// a new process under the same name at a new address.
     pub fn replace(&mut self, at: u16) {
         let process = self.take(at);
         process.signal("TERM");
@@ -134,7 +134,7 @@ impl Finding {
         self.backend.stops(&self.places[&at]);
     }
 
-    /// Waits until a node is ready, and tells the source; how long that took.
+    /// Waits until a node is ready, and notifies the source. Returns the elapsed time.
     pub fn wait_ready(&mut self, at: u16) -> Duration {
         let since = Instant::now();
         until(&format!("n{} is ready", at + 1), PATIENCE, || {
@@ -145,12 +145,12 @@ impl Finding {
         since.elapsed()
     }
 
-    /// Breaks what stands behind the source.
+    /// Injects a fault into the source's backend.
     pub fn breaks(&mut self, fault: Fault) {
         self.backend.breaks(fault);
     }
 
-    /// Brings it back.
+    /// Restores the backend.
     pub fn mends(&mut self) {
         self.backend.mends();
     }
@@ -170,7 +170,7 @@ impl Finding {
         self.nodes.keys().copied().collect()
     }
 
-    /// The members, as a node has them, and how it finds them: `n1 alive`.
+    /// The members and their states as one node sees them, such as `n1 alive`.
     pub fn members(&self, at: u16) -> Option<Vec<String>> {
         let answer = Client::new(self.http(at)).get("/v1/ring").filter(|it| it.status == 200)?;
         let ring: Value = serde_json::from_str(&answer.body).unwrap();
@@ -179,7 +179,7 @@ impl Finding {
         Some(members.map(|it| text(it, "name") + " " + &text(it, "state")).collect())
     }
 
-    /// Waits until a node sees the members so; how long that took.
+    /// Waits until a node's view of the members satisfies `is_so`. Returns the elapsed time.
     pub fn wait_seen(&self, at: u16, what: &str, is_so: impl Fn(&[String]) -> bool) -> Duration {
         let since = Instant::now();
         let mut seen = None;
@@ -191,7 +191,7 @@ impl Finding {
         since.elapsed()
     }
 
-    /// Waits until all nodes that run are the members, and have all that they are to have.
+    /// Waits until the members are exactly the running nodes, and all data is replicated.
     pub fn wait_replicated(&self) {
         let nodes = self.running();
         until(&format!("{} nodes have all that they are to have", nodes.len()), PATIENCE, || {

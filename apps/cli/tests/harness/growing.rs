@@ -13,13 +13,13 @@ use super::ports;
 use super::process::Process;
 use super::until;
 
-/// Most nodes that there can be.
+/// The maximum number of nodes.
 pub const NODES_MAX: usize = 5;
 
 /// How long a change of the ring may take.
 pub const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Nodes of one cluster, or as many of them as run. Each is told of those before it.
+/// The nodes of one cluster, some of which may be stopped. Each lists the nodes before it.
 pub struct Growing {
     folder: TempDir,
     ports: u16,
@@ -28,15 +28,15 @@ pub struct Growing {
 }
 
 impl Growing {
-    /// A cluster of which no node runs, with something more in each configuration. `{at}` in it
-    /// becomes the node's number, `{folder}` a folder for all of them.
+    /// A stopped cluster with `more` added to each configuration. In `more`, `{at}` becomes the
+    /// node's number and `{folder}` a shared folder.
     pub fn new(more: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let ports = ports::free(u16::try_from(3 * NODES_MAX).unwrap());
         Self { folder, ports, nodes: BTreeMap::new(), more: more.to_owned() }
     }
 
-    /// Starts a node, the first of which is 0.
+    /// Starts node `at`, counting from 0.
     pub fn launch(&mut self, at: usize) {
         let config = self.write_config(at);
         let process = Process::start(&["node", "--config", config.to_str().unwrap()], &[]);
@@ -53,7 +53,7 @@ impl Growing {
         self.nodes.remove(&at).unwrap()
     }
 
-    /// All that a node said so far, since it was launched last.
+    /// A node's output since its last launch.
     pub fn said(&self, at: usize) -> String {
         self.nodes[&at].said()
     }
@@ -73,14 +73,14 @@ impl Growing {
         Client::new(self.http(at))
     }
 
-    /// A metric of a node; `None` when it does not say.
+    /// A node's metric, or `None` if it is not reported.
     pub fn metric(&self, at: usize, name: &str) -> Option<u64> {
         let metrics = self.client(at).get("/metrics")?.body;
         let value = |line: &str| line.strip_prefix(name)?.strip_prefix(' ')?.trim().parse().ok();
         metrics.lines().find_map(value)
     }
 
-    /// Waits until all nodes that run are the members, and have all that they are to have.
+    /// Waits until the members are exactly the running nodes, and all data is replicated.
     pub fn wait_replicated(&self) {
         let nodes = self.running();
         until(&format!("{} nodes have all that they are to have", nodes.len()), PATIENCE, || {
@@ -91,7 +91,7 @@ impl Growing {
         });
     }
 
-    /// Waits until the ring moves and this node has, or misses, something on its way.
+    /// Waits until the ring is moving and this node has data to send or receive.
     pub fn wait_moving(&self, at: usize) {
         until(&format!("n{} is in the middle of a move", at + 1), PATIENCE, || {
             self.metric(at, "peer_ring_ring_moving") == Some(1)

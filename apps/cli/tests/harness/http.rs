@@ -4,8 +4,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-/// How long anything may take that is asked of a node: longer than nodes try, and than a busy
-/// machine stalls.
+/// The request timeout. It exceeds the nodes' own timeouts and the stalls of a busy machine.
 const PATIENCE: Duration = Duration::from_secs(40);
 
 /// A client of one node.
@@ -34,22 +33,22 @@ impl Client {
         self.address
     }
 
-    /// Asks for a path; `None` when nobody answers.
+    /// Sends a GET. Returns `None` if there is no response.
     pub fn get(&mut self, path: &str) -> Option<Answer> {
         self.ask("GET", path, "")
     }
 
-    /// Puts a body at a path; `None` when nobody answers.
+    /// Sends a PUT. Returns `None` if there is no response.
     pub fn put(&mut self, path: &str, body: &str) -> Option<Answer> {
         self.ask("PUT", path, body)
     }
 
-    /// Posts a body to a path; `None` when nobody answers.
+    /// Sends a POST. Returns `None` if there is no response.
     pub fn post(&mut self, path: &str, body: &str) -> Option<Answer> {
         self.ask("POST", path, body)
     }
 
-    /// A connection, to be misused.
+    /// A raw connection, for sending invalid requests.
     pub fn raw(&self) -> TcpStream {
         TcpStream::connect(self.address).unwrap()
     }

@@ -1,4 +1,4 @@
-//! Real processes, talked to from outside: nothing is waited for but by asking again and again.
+//! Drives real processes from outside. All waiting is done by polling.
 
 pub mod cluster;
 pub mod finding;
@@ -10,10 +10,10 @@ pub mod sources;
 
 use std::time::{Duration, Instant};
 
-/// How often is asked again.
+/// The polling interval.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Waits until `is_so`; panics, with what it waited for, when it takes longer than `patience`.
+/// Polls until `is_so` returns true. Panics with `what` after `patience`.
 pub fn until(what: &str, patience: Duration, mut is_so: impl FnMut() -> bool) {
     let since = Instant::now();
     while !is_so() {

@@ -1,7 +1,6 @@
-//! Ports that nobody listens on.
+//! Allocates free ports.
 //!
-//! They lie below those that the system hands out to connections, and no two tests of a process
-//! get the same ones.
+//! The ports are below the ephemeral range, and no two tests in a process get the same ports.
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::sync::atomic::{AtomicU16, Ordering};

@@ -1,4 +1,4 @@
-//! A process of the binary: killed when it is dropped, with all that it said kept.
+//! A process of the binary. Its output is captured, and it is killed on drop.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
@@ -16,17 +16,17 @@ pub struct Process {
 }
 
 impl Process {
-    /// Starts it with these arguments, and none of our variables but these.
+    /// Starts the binary with `arguments`. Only the given peer-ring variables are set.
     pub fn start(arguments: &[&str], variables: &[(&str, &str)]) -> Self {
         Self::spawn(arguments, variables, Stdio::null(), [Stdio::piped(), Stdio::piped()])
     }
 
-    /// Starts it with its standard output and its standard error going elsewhere.
+    /// Starts the binary with standard output and standard error redirected.
     pub fn start_writing_to(arguments: &[&str], outputs: [Stdio; 2]) -> Self {
         Self::spawn(arguments, &[], Stdio::null(), outputs)
     }
 
-    /// Starts it with these arguments, to be told more on its standard input.
+    /// Starts the binary with a pipe to its standard input.
     pub fn start_told(arguments: &[&str]) -> Self {
         Self::spawn(arguments, &[], Stdio::piped(), [Stdio::piped(), Stdio::piped()])
     }
@@ -51,24 +51,24 @@ impl Process {
         Self { child, input, said }
     }
 
-    /// Tells it a line.
+    /// Writes a line to standard input.
     pub fn tell(&mut self, line: &str) {
         writeln!(self.input.as_mut().unwrap(), "{line}").unwrap();
     }
 
-    /// All that it said so far, on both of its outputs.
+    /// The output so far, from both standard output and standard error.
     pub fn said(&self) -> String {
         self.said.lock().unwrap().clone()
     }
 
-    /// Waits until it has ended; its exit code, and all that it said.
+    /// Waits for the process to exit, and returns its exit code and output.
     pub fn ended(mut self, patience: Duration) -> (Option<i32>, String) {
         let mut status: Option<ExitStatus> = None;
         until("a process ends by itself", patience, || {
             status = self.child.try_wait().unwrap();
             status.is_some()
         });
-        // What it said last may still be on its way through the pipe.
+        // The last output may still be in the pipe.
         let said = Arc::clone(&self.said);
         let code = status.and_then(|status| status.code());
         drop(self);
@@ -85,7 +85,7 @@ impl Process {
     }
 }
 
-/// Runs it to its end: its exit code, and all that it said.
+/// Runs the binary to completion, and returns its exit code and output.
 pub fn run(arguments: &[&str]) -> (Option<i32>, String) {
     Process::start(arguments, &[]).ended(Duration::from_secs(30))
 }

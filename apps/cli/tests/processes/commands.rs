@@ -1,4 +1,4 @@
-//! Commands that ask a running node, and those that ask nobody.
+//! Commands that query a running node, and commands that need no node.
 
 use std::time::{Duration, Instant};
 

@@ -23,7 +23,7 @@ fn start() -> (Process, [u16; 3]) {
     (process, bases)
 }
 
-/// A cluster that is told what to do, and the first of its ports for HTTP.
+/// Starts a cluster that reads commands from a pipe. Also returns its first HTTP port.
 fn start_told() -> (Process, u16) {
     let first = ports::free(12);
     let [resp, http, peers] = [first, first + 4, first + 8].map(|port| port.to_string());
@@ -41,7 +41,7 @@ fn client(port: u16) -> Client {
     Client::new(SocketAddr::from((Ipv4Addr::LOCALHOST, port)))
 }
 
-/// Whether these nodes, by their ports for HTTP, say that all is replicated among so many members.
+/// Whether the nodes at these HTTP ports report full replication among `members` members.
 fn is_replicated(http: &[u16], members: usize) -> bool {
     http.iter().all(|port| {
         let mut client = client(*port);
@@ -91,7 +91,7 @@ fn it_grows_and_shrinks_as_it_is_told_and_keeps_what_it_holds() {
     assert_eq!(code, Some(0), "{said}");
 }
 
-/// What `redis-cli` prints; `None` where it is not installed, which is said.
+/// The output of `redis-cli`. If it is not installed, prints a notice and returns `None`.
 fn redis_cli(port: u16, command: &[&str]) -> Option<String> {
     let output = Command::new("redis-cli").args(["-p", &port.to_string()]).args(command).output();
     match output {
@@ -133,7 +133,7 @@ fn what_a_client_has_begun_at_one_node_is_finished_before_any_node_stops() {
     until("nobody is let in any more", Duration::from_secs(5), || {
         TcpStream::connect(("127.0.0.1", http)).is_err()
     });
-    // Time for nodes without clients to go away, if they did.
+    // If nodes without clients stopped, they would do so in this time.
     std::thread::sleep(Duration::from_millis(500));
     client.write_all(b"here").unwrap();
     let mut answer = String::new();

@@ -26,12 +26,12 @@ const KEYS: usize = 100;
 
 static CLUSTERS: RwLock<()> = RwLock::new(());
 
-/// Detection times are measured, so that one cluster at a time is enough.
+/// Detection times are measured, so only one cluster runs at a time.
 fn alone() -> RwLockWriteGuard<'static, ()> {
     CLUSTERS.write().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// For clusters that do not mind others beside them.
+/// For clusters that can run concurrently with others.
 fn together() -> RwLockReadGuard<'static, ()> {
     CLUSTERS.read().unwrap_or_else(PoisonError::into_inner)
 }
@@ -127,14 +127,14 @@ fn nodes_that_find_each_other_by_services_in_dns_come_and_go_and_the_data_follow
     story(Finding::by(Dns::with_services()), "dns, srv");
 }
 
-/// One address refuses, and one takes what it is told and says nothing.
+/// One address refuses connections, and another accepts them but never responds.
 #[test]
 fn nodes_find_each_other_though_nobody_answers_at_other_addresses_of_the_name() {
     let _alone = alone();
     let (nobody, silent) = (Ipv4Addr::new(127, 0, 9, 1), Ipv4Addr::new(127, 0, 9, 2));
     let dns = Dns::with_addresses().and_address(nobody).and_address(silent);
     let mut cluster = Finding::by(dns);
-    // It never accepts: the system does, and that is all.
+    // The listener never calls `accept`. Only the kernel completes the connection.
     let _silent = TcpListener::bind((silent, cluster.peers_port())).unwrap();
     (0..3).for_each(|at| cluster.launch(at));
     cluster.wait_replicated();

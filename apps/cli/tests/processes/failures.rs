@@ -1,4 +1,4 @@
-//! Nodes that die: what was acknowledged stays, what cannot be done is said in time.
+//! Node failures: acknowledged writes survive, and requests that cannot succeed fail in time.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -22,7 +22,7 @@ const PAUSE: Duration = Duration::from_millis(2);
 pub struct Writes {
     /// Numbers of the writes that were acknowledged.
     pub acknowledged: Vec<u64>,
-    /// When others failed, and with which answer.
+    /// The time and response of each failed write.
     failed: Vec<(Instant, Option<Answer>)>,
 }
 
@@ -43,8 +43,7 @@ pub fn write(mut client: Client, node: usize, is_over: &AtomicBool) -> Writes {
     writes
 }
 
-/// Kills the third node and brings it back while others write; when it was
-/// killed.
+/// Kills and restarts the third node during writes. Returns the time of the kill.
 fn kill_and_restart(cluster: &mut Cluster) -> Instant {
     let before = await_more_records(cluster, 300);
     let killed_at = Instant::now();
@@ -58,7 +57,7 @@ fn kill_and_restart(cluster: &mut Cluster) -> Instant {
     killed_at
 }
 
-/// Waits until the first node has so many records more than now; how many that is.
+/// Waits until the first node has `more` additional records. Returns the total.
 fn await_more_records(cluster: &Cluster, more: u64) -> u64 {
     let before = cluster.records(0).unwrap();
     until("some more is written", PATIENCE, || {
@@ -84,7 +83,7 @@ fn no_acknowledged_write_is_lost_when_a_node_is_killed_and_comes_back() {
     });
     for (node, writes) in writes.iter().enumerate() {
         assert!(!writes.acknowledged.is_empty(), "n{}", node + 1);
-        // Whoever talks to the node that was killed has nobody to talk to for a while.
+        // The client of the killed node gets no responses for a while.
         let late = writes.failed.iter().find(|(at, _)| *at > killed_at + DOWN_AFTER);
         assert!(node == 2 || late.is_none(), "n{}, {killed_at:?}: {late:?}", node + 1);
         let mut client = cluster.http(node);
@@ -134,7 +133,7 @@ fn a_node_that_is_told_to_stop_finishes_what_it_has_and_ends_well() {
     let (code, said) = process.ended(PATIENCE);
     assert_eq!(code, Some(0), "{said}");
     assert!(said.contains("stopping") && said.contains("stopped"), "{said}");
-    // It said goodbye, so nothing has to time out.
+    // The node announced its shutdown, so nothing has to time out.
     let since = Instant::now();
     let answer = cluster.http(1).put("/v1/kv/default/a", "1").unwrap();
     assert_eq!(answer.status, 204, "{answer:?}");
@@ -144,7 +143,7 @@ fn a_node_that_is_told_to_stop_finishes_what_it_has_and_ends_well() {
 #[test]
 fn a_second_signal_stops_at_once() {
     let mut cluster = Cluster::start();
-    // A request that has begun and does not end holds a polite stop up.
+    // An unfinished request delays a graceful shutdown.
     let mut endless = cluster.http(0).raw();
     endless.write_all(b"PUT /v1/kv/default/a HTTP/1.1\r\nhost: x\r\n").unwrap();
     endless.write_all(b"content-length: 100\r\nexpect: 100-continue\r\n\r\n").unwrap();
@@ -152,7 +151,7 @@ fn a_second_signal_stops_at_once() {
     let process = cluster.take(0);
     process.signal("TERM");
     until("it stops", PATIENCE, || process.said().contains("stopping"));
-    // Two within a moment are one.
+    // Two signals in quick succession count as one.
     thread::sleep(Duration::from_millis(300));
     let since = Instant::now();
     process.signal("TERM");
@@ -207,7 +206,7 @@ fn records_that_no_owner_has_any_more_are_said_to_be_lost() {
     until("all remember that they hold records", PATIENCE, || {
         (0..3).all(|at| folder.path().join(at.to_string()).join("holds-records").exists())
     });
-    // Two of three lose what they had, and are filled by the third, which may have missed some of it.
+    // Two of three nodes lose their records and recover from the third, which may have missed some.
     [1, 2].into_iter().for_each(|at| lose(&mut cluster, at));
     [1, 2].into_iter().for_each(|at| cluster.launch(at));
     [1, 2].into_iter().for_each(|at| cluster.wait_ready(at));

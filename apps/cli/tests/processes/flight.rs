@@ -1,4 +1,4 @@
-//! The flight recorder: a node that was killed is put through all that it went through again.
+//! The flight recorder: replays the recording of a killed node.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -11,11 +11,11 @@ use crate::harness::until;
 
 const PATIENCE: Duration = Duration::from_secs(15);
 
-/// How long a node takes to write down what it was given, with much to spare.
+/// A generous bound on the time a node takes to write its inputs to the recording.
 const WRITTEN: Duration = Duration::from_millis(500);
 
-/// Three nodes, of which the first records, keeps what it holds on its disk, and has several shards; that
-/// one's process apart.
+/// Starts three nodes. The first has a flight recorder, a data directory and several shards, and
+/// its process is returned separately.
 fn recording_cluster(flight: &Path) -> (Cluster, Process) {
     let mut cluster = Cluster::stopped();
     record_to(&cluster, flight);
@@ -64,7 +64,7 @@ fn only_file(directory: &Path) -> PathBuf {
     files.next().unwrap().unwrap().path()
 }
 
-/// Writes a copy in which the entry that has `part` in it is changed; that entry's number.
+/// Copies a recording and alters the entry that contains `part`. Returns that entry's number.
 fn edit(file: &Path, copy: &Path, part: &[u8]) -> usize {
     let bytes = std::fs::read(file).unwrap();
     let recording = Recording::read(bytes.clone().into()).unwrap();
@@ -76,7 +76,7 @@ fn edit(file: &Path, copy: &Path, part: &[u8]) -> usize {
         at += payload.end;
         if tick.is_none() && entry.windows(part.len()).any(|window| window == part) {
             tick = Some(u64::from_le_bytes(entry[1..9].try_into().unwrap()));
-            // Ten minutes or so by the wall clock: another stamp for what is written.
+            // Shifts the wall clock by about ten minutes, so the write gets a different stamp.
             entry[11] ^= 8;
         }
         record::put(&mut edited, &entry);

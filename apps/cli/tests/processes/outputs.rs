@@ -11,7 +11,7 @@ use crate::harness::until;
 
 const PATIENCE: Duration = Duration::from_secs(15);
 
-/// A device that takes nothing, as a full disk does.
+/// A device that rejects all writes, like a full disk.
 fn full() -> File {
     File::options().write(true).open("/dev/full").unwrap()
 }

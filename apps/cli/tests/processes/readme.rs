@@ -1,4 +1,4 @@
-//! What the README shows works as it is printed.
+//! The README's examples work as printed.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -37,7 +37,7 @@ fn two_nodes_with_the_file_for_two_hosts_form_a_cluster() {
     let folder = tempfile::tempdir().unwrap();
     let mut nodes = Vec::new();
     for (at, host) in HOSTS.iter().enumerate() {
-        // Both hosts are this one, so each has ports of its own.
+        // Both nodes run on this host, so each needs its own ports.
         let mut text = two_hosts().to_owned();
         for (kind, known) in ["7601", "7401", "7501"].iter().enumerate() {
             text =

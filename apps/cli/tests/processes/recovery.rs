@@ -1,4 +1,5 @@
-//! What takes a cluster its founder, or most of its votes, costs no more than an order that it names.
+//! A cluster that loses its founder or a majority of its votes needs at most one command to
+//! recover, and names that command.
 
 use crate::harness::cluster::Cluster;
 use crate::harness::growing::{Growing, PATIENCE};
@@ -68,7 +69,7 @@ fn a_lone_founder_that_restarts_and_is_told_of_nobody_is_found_by_its_cluster() 
     cluster.wait_replicated();
     let founded = cluster_id(&cluster, 1);
     cluster.kill(0);
-    // Its list of members names nobody but itself, and it has forgotten everything.
+    // The node lists only itself as a member, and has lost all its state.
     cluster.launch(0);
     until("it has a ring", PATIENCE, || !cluster_id(&cluster, 0).is_empty());
     assert_eq!(cluster_id(&cluster, 0), founded);

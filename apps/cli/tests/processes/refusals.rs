@@ -1,4 +1,4 @@
-//! What is wrong is refused with a clear error, and hurts nobody else.
+//! Misconfigured nodes are rejected with a clear error, and do not affect other nodes.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::harness::until;
 
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// Starts a node that ought not to be let in: its exit code and what it said.
+/// Starts a node that should be rejected, and returns its exit code and output.
 fn intruder(cluster: &Cluster, at: usize, variables: &[(&str, &str)]) -> (Option<i32>, String) {
     let config = cluster.config(at);
     let arguments = ["node", "--config", config.to_str().unwrap()];
@@ -27,12 +27,12 @@ fn last_two() -> Cluster {
     cluster
 }
 
-/// What a process says of its end: the last line but for what other threads log meanwhile.
+/// A process's exit message: the last line, ignoring log lines from other threads.
 fn complaint(said: &str) -> &str {
     said.lines().rfind(|line| line.starts_with("peer-ring: ")).unwrap_or_default()
 }
 
-/// The others still do what they are for.
+/// Checks that the other nodes still work.
 fn works(cluster: &Cluster, at: usize) {
     let put = cluster.http(at).put("/v1/kv/default/still", "here").unwrap();
     assert_eq!(put.status, 204, "{}", put.body);
@@ -96,7 +96,7 @@ fn a_second_node_of_one_name_ends_with_an_error_and_the_first_goes_on() {
         ("PEER_RING_LISTEN_HTTP", "null"),
         ("PEER_RING_LISTEN_RESP", "null"),
     ];
-    // The first name dials everybody, the last is dialled by everybody.
+    // The node with the first name dials all others. All others dial the node with the last name.
     for (at, name) in [(0, "n1"), (2, "n3")] {
         let (code, said) = intruder(&cluster, at, &variables);
         assert_eq!(code, Some(78), "{said}");
@@ -174,7 +174,7 @@ fn a_data_directory_of_another_ring_or_another_node_is_refused_with_what_to_do()
     assert_eq!(code, Some(78), "{said}");
     let last = complaint(&said);
     assert!(last.contains("/copy is the directory of n1, and this node is n2"), "{said}");
-    // Its own is as it was.
+    // The node's own directory is unchanged.
     cluster.launch(1);
     cluster.wait_replicated();
 }

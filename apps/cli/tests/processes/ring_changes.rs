@@ -15,7 +15,7 @@ use crate::harness::until;
 
 const CLIENTS: usize = 4;
 
-/// How long a client tries until what it wants is done: a request's deadline and a little.
+/// How long a client retries: slightly longer than a request's deadline.
 const TRIES_FOR: Duration = Duration::from_secs(10);
 
 /// Between two tries, or two keys.
@@ -36,7 +36,7 @@ impl Nodes {
     }
 }
 
-/// Asks one node after the other until one does as it should.
+/// Tries the nodes in turn until one gives the expected response.
 fn insist(nodes: &Nodes, what: &str, mut ask: impl FnMut(&mut Client) -> Option<Answer>) -> Answer {
     let since = Instant::now();
     let mut turn = 0;
@@ -50,8 +50,7 @@ fn insist(nodes: &Nodes, what: &str, mut ask: impl FnMut(&mut Client) -> Option<
     }
 }
 
-/// Writes one unique value after the other and reads earlier ones back, until told to stop. How
-/// many it wrote.
+/// Writes unique values and reads earlier ones back until stopped. Returns the number written.
 fn write(nodes: &Nodes, client: usize, from: u64, is_over: &AtomicBool) -> u64 {
     for number in from.. {
         if is_over.load(Ordering::Relaxed) {
@@ -68,7 +67,7 @@ fn write(nodes: &Nodes, client: usize, from: u64, is_over: &AtomicBool) -> u64 {
     from
 }
 
-/// Does something to a cluster while clients write to its nodes; how many keys each wrote by now.
+/// Runs `act` while clients write to the cluster. Returns each client's total of written keys.
 fn while_clients_write(
     cluster: &mut Growing,
     before: [u64; CLIENTS],
@@ -93,8 +92,8 @@ fn while_clients_write(
     })
 }
 
-/// Every key is there, and in the end there are so many copies of each and no more. A copy that was
-/// on its way from a node when that was killed is made by the read, which asks all owners.
+/// Checks that every key exists and eventually has exactly `copies` copies. The read queries all
+/// owners, so it repairs any copy that was in flight from a killed node.
 fn all_is_there(cluster: &Growing, written: [u64; CLIENTS], copies: u64) {
     let nodes = Nodes(Mutex::default());
     nodes.set(cluster, &cluster.running());
@@ -138,11 +137,11 @@ fn a_cluster_grows_to_five_and_shrinks_to_three_under_load_and_nothing_is_lost()
         cluster.launch(1);
         cluster.launch(2);
         settle(cluster);
-        // Writing so much takes a busy machine longer than any answer.
+        // On a busy machine, writing this much takes longer than any single response.
         until("there is something to move", PATIENCE * 4, || {
             cluster.metric(0, "peer_ring_records").is_some_and(|records| records > 2_000)
         });
-        // A source is killed in mid-transfer, and comes back with nothing.
+        // A source is killed in mid-transfer, and restarts without data.
         cluster.launch(3);
         cluster.wait_moving(0);
         nodes.set(cluster, &[0, 2]);
@@ -150,7 +149,7 @@ fn a_cluster_grows_to_five_and_shrinks_to_three_under_load_and_nothing_is_lost()
         thread::sleep(Duration::from_millis(500));
         cluster.launch(1);
         settle(cluster);
-        // A target is.
+        // A target is killed in mid-transfer.
         cluster.launch(4);
         cluster.wait_moving(0);
         cluster.kill(4);
@@ -160,7 +159,7 @@ fn a_cluster_grows_to_five_and_shrinks_to_three_under_load_and_nothing_is_lost()
     });
     all_is_there(&cluster, written, 3);
     let written = while_clients_write(&mut cluster, written, |cluster, nodes| {
-        // One leaves by order.
+        // One node leaves on request.
         nodes.set(cluster, &[1, 2, 3]);
         let (code, said) = run(&["leave", "--wait", "--address", &cluster.http(0).to_string()]);
         assert_eq!(code, Some(0), "{said}");

@@ -1,4 +1,4 @@
-//! What nodes keep on their disks is there when they come back.
+//! Persisted data survives restarts.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,7 +16,7 @@ use crate::harness::until;
 
 const PATIENCE: Duration = Duration::from_secs(15);
 
-/// Three nodes that keep their records in the folder, as `more` says.
+/// Three nodes that persist their records in `folder`, with the extra settings in `more`.
 fn keeping(folder: &TempDir, more: &str) -> Cluster {
     let mut cluster = Cluster::stopped();
     for at in 0..3 {
@@ -91,7 +91,7 @@ fn a_copy_of_a_directory_is_not_believed_for_what_came_after_it() {
     let folder = tempfile::tempdir().unwrap();
     let mut cluster = keeping(&folder, "");
     let put = |cluster: &Cluster, value: &str| {
-        // One that is ready may not be linked with all others yet.
+        // A ready node may not be linked to all others yet.
         until("all owners have it", PATIENCE, || {
             let answer = cluster.http(0).put("/v1/kv/default/k?w=3", value);
             answer.is_some_and(|answer| answer.status == 204)

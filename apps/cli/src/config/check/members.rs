@@ -1,4 +1,4 @@
-//! What is wrong with a list of members.
+//! Validates a member list.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use crate::config::NodeConfig;
 use crate::config::discovery::Member;
 
 impl Found {
-    /// Each member by itself, beside the others, and this node among them.
+    /// Checks each member, conflicts between members, and that this node is listed.
     pub(super) fn members(&mut self, config: &NodeConfig, members: &[Member]) {
         let field = "discovery.static.members";
         let mut names = BTreeMap::new();
@@ -42,7 +42,7 @@ impl Found {
         }
     }
 
-    /// What is said of this node twice must be the same.
+    /// Settings given both for this node and in its member entry must agree.
     fn own_entry(&mut self, config: &NodeConfig, entry: &str, own: &Member) {
         let weight = |weight: Option<u32>| weight.map(|weight| weight.to_string());
         let node = &config.node;

@@ -1,4 +1,4 @@
-//! One wrong field at a time, each named with what is wrong about it.
+//! Each invalid field is reported with its name and its problem.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ fn member(name: &str, address: &str) -> Member {
     Member { name: name.to_owned(), address: address.to_owned(), zone: None, weight: None }
 }
 
-/// What is said of a configuration that is right but for one change.
+/// The error message for a valid configuration after `change` is applied.
 fn said(change: impl Fn(&mut NodeConfig)) -> String {
     let mut config = NodeConfig::default();
     config.node.name = Some("n1".to_owned());
@@ -218,7 +218,7 @@ fn fronts_serve_a_namespace_that_exists_within_their_own_bounds() {
 #[test]
 fn a_long_key_with_its_namespace_and_a_value_with_the_rest_of_the_key_fit_into_what_peers_take() {
     let wire = peer_ring_proto::Limits::default();
-    // The app's id, and the length of the namespace's name, stand before that.
+    // The app's id and the length of the namespace's name come first.
     assert!(5 + NAME_BYTES_MAX + long_key::KEPT_BYTES_MAX <= wire.key_bytes_max);
     let with_value_of = |bytes| {
         said(|config| {

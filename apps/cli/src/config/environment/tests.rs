@@ -1,4 +1,4 @@
-//! What the environment may and may not say.
+//! Valid and invalid environment variables.
 
 use super::*;
 use crate::config::load::{Surroundings, load};
@@ -189,7 +189,7 @@ fn no_two_fields_share_a_variable_and_none_looks_like_kubernetes() {
     let mut names: Vec<_> = FIELDS.iter().map(|path| variable(path)).collect();
     assert!(names.contains(&"PEER_RING_DISCOVERY_STATIC_MEMBERS".to_owned()));
     assert!(names.contains(&"PEER_RING_LOG_LEVEL".to_owned()));
-    // Of a source, a port of its own is worth more than a service that is called after a source.
+    // A source's port field takes precedence over a service that is named after the source.
     let mut others = names.iter().filter(|name| !name.starts_with("PEER_RING_DISCOVERY_"));
     assert!(!others.any(|name| is_service_link(name)));
     let count = names.len();
@@ -241,7 +241,7 @@ fn whatever_stands_in_a_field_is_understood_or_named() {
             let host = Some("n1".to_owned());
             let surroundings = Surroundings { variables: variables.collect(), host };
             if let Err(error) = load(None, &surroundings) {
-                // Two fields that do not go together may be told of under the other one's name.
+                // A conflict between two fields may be reported under either name.
                 let (said, block) = (format!("{error:#}"), path[..path.len() - 1].join("."));
                 let is_named = said.contains(&variable) || said.contains(&field);
                 assert!(is_named || !block.is_empty() && said.contains(&block), "{text}: {said}");

@@ -46,11 +46,11 @@ fn the_file_that_documents_the_defaults_names_every_field() {
     }
 }
 
-/// The block of a source that stands behind # in the file that documents the defaults.
+/// Extracts a source's commented-out block from the file that documents the defaults.
 fn documented(source: &str) -> String {
     let file = include_str!("../../../config/node.yml");
     let behind = file.lines().filter_map(|line| line.strip_prefix("  #"));
-    // Behind a single blank stands text.
+    // A single space after the # marks prose.
     let yaml = behind.filter(|line| line.starts_with("  ") || line.ends_with(':'));
     let block = yaml.skip_while(|line| *line != format!("{source}:"));
     let rest = block.clone().skip(1).take_while(|line| line.starts_with("  "));
@@ -197,7 +197,7 @@ fn the_configuration_of_the_manifests_is_right() {
         ("PEER_RING_NODE_NAME", "peer-ring-0"),
         ("PEER_RING_NODE_ZONE", ""),
         ("PEER_RING_ADVERTISE", "10.0.0.1:7601"),
-        // In a pod, Kubernetes says it.
+        // In a pod, Kubernetes provides this.
         ("PEER_RING_DISCOVERY_KUBERNETES_API_URL", "https://10.96.0.1:443"),
     ];
     let config = load_text(&text.join("\n"), &variables).unwrap();

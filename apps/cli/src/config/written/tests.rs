@@ -1,4 +1,4 @@
-//! What people write, and what it is understood as.
+//! How human-readable values are parsed.
 
 use crate::config::{NodeConfig, yaml};
 

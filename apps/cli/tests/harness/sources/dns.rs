@@ -1,4 +1,4 @@
-//! `dns`: a server of the test's own has the address of each node, or its host and port as well.
+//! `dns`: a test server holds each node's address, and optionally its host and port.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -19,32 +19,32 @@ const TTL: u32 = 1;
 pub struct Dns {
     server: Server,
     has: Has,
-    /// What it has of each node.
+    /// The records of each node.
     records: BTreeMap<String, Vec<Record>>,
     _runtime: Runtime,
 }
 
-/// What the server has of a node.
+/// The kind of records that the server holds for a node.
 #[derive(Clone, Copy)]
 enum Has {
-    /// One of the addresses of a name, and nothing of whose it is.
+    /// One address of a shared name, which does not identify the node.
     Address,
     /// A host, its port, and the address of that host.
     Service,
 }
 
 impl Dns {
-    /// A server without any records, which is to have the addresses of nodes.
+    /// An empty server for the nodes' addresses.
     pub fn with_addresses() -> Self {
         Self::start(Has::Address)
     }
 
-    /// A server without any records, which is to have the hosts and ports of nodes.
+    /// An empty server for the nodes' hosts and ports.
     pub fn with_services() -> Self {
         Self::start(Has::Service)
     }
 
-    /// The same, with one more address of no node.
+    /// Adds an address that belongs to no node.
     pub fn and_address(self, ip: Ipv4Addr) -> Self {
         self.server.zone().records.push(address(HOST, &ip.to_string(), TTL));
         self

@@ -1,9 +1,9 @@
-//! `etcd`: a real one.
+//! `etcd`: a real server.
 
 use super::etcd_server::EtcdServer;
 use super::{Backend, Fault, Place};
 
-/// The server, and how it was broken.
+/// The server and its injected fault.
 pub struct Etcd(EtcdServer, Option<Fault>);
 
 impl Etcd {

@@ -11,7 +11,7 @@ use super::{Backend, Fault, Place, runtime};
 const PATH: &str = "/apis/discovery.k8s.io/v1/namespaces/prod/endpointslices";
 const OF_RING: &str = "kubernetes.io/service-name=ring";
 
-/// The server, and what of a service account a pod has.
+/// The server, and a pod's service account files.
 pub struct Kubernetes {
     server: ApiServer,
     runtime: Runtime,
@@ -21,7 +21,7 @@ pub struct Kubernetes {
 }
 
 impl Kubernetes {
-    /// A server that answers everybody with this status.
+    /// A server that answers every request with `status`.
     pub fn refusing(status: u16) -> Self {
         let kubernetes = Self::start();
         kubernetes.server.set(|it| it.refuse = Some(status));

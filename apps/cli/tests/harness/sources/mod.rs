@@ -1,4 +1,4 @@
-//! What nodes find each other by: real servers, or the test's own, which a test can break.
+//! Discovery backends: real servers or test doubles, with fault injection.
 
 #[allow(dead_code, reason = "the tests of each source use the rest")]
 #[path = "../../../../../discovery/tests/world/api_server.rs"]
@@ -31,12 +31,12 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use tokio::runtime::Runtime;
 
-/// A node, as its source has it.
+/// A node's entry in its discovery source.
 #[derive(Clone, Debug)]
 pub struct Place {
     /// Its name.
     pub name: String,
-    /// Its address for peers; each node has one of its own, and one that returns another one.
+    /// The peer address. Each node has its own, and a restarted node gets a new one.
     pub ip: Ipv4Addr,
     /// Its port for peers, the same for all nodes of a cluster.
     pub port: u16,
@@ -52,18 +52,18 @@ impl Place {
 /// How a source's backend breaks.
 #[derive(Clone, Copy, Debug)]
 pub enum Fault {
-    /// It is gone: nobody listens.
+    /// The backend stops listening.
     Dies,
-    /// It takes what it is asked, and does not answer.
+    /// The backend accepts requests and never responds.
     Hangs,
 }
 
-/// A source and what stands behind it.
+/// A discovery source and its backend.
 pub trait Backend {
     /// Its block in the configuration of a node: `{name: {..}}`.
     fn block(&self, node: &Place) -> String;
 
-    /// A node is about to start. Those who announce themselves need nobody to say so.
+    /// A node is about to start. Not needed where nodes announce themselves.
     fn comes(&mut self, _: &Place) {}
 
     /// A node is ready, and serves.
@@ -75,14 +75,14 @@ pub trait Backend {
     /// A node has left for good.
     fn goes(&mut self, _: &Place) {}
 
-    /// Breaks what stands behind it.
+    /// Injects a fault into the backend.
     fn breaks(&mut self, fault: Fault);
 
-    /// Brings it back.
+    /// Restores the backend.
     fn mends(&mut self);
 }
 
-/// What the test's own servers run on.
+/// The runtime for the test doubles.
 fn runtime() -> Runtime {
     tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap()
 }

@@ -1,5 +1,5 @@
-//! `swim`: nothing stands behind it, so what breaks is the network. All gossip goes through relays,
-//! which may drop it.
+//! `swim`: there is no backend, so faults affect the network. All gossip goes through relays, which
+//! can drop it.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
@@ -9,10 +9,10 @@ use std::thread;
 
 use super::{Backend, Fault, Place};
 
-/// The largest datagram of gossip, and more.
+/// Larger than any gossip datagram.
 const BYTES_MAX: usize = 2_048;
 
-/// The relays before the nodes, and whether they drop all.
+/// The relays in front of the nodes, and whether they drop all datagrams.
 #[derive(Default)]
 pub struct Swim {
     relays: Vec<(String, SocketAddr)>,
@@ -50,7 +50,7 @@ impl Backend for Swim {
     }
 }
 
-/// Passes on what comes for a node, and back what that answers to whoever sent it, for ever.
+/// Forwards datagrams to a node, and its replies back to the sender, forever.
 fn pass_on(front: &UdpSocket, to: SocketAddr, is_cut: &Arc<AtomicBool>) {
     let mut backs: BTreeMap<SocketAddr, UdpSocket> = BTreeMap::new();
     let mut buffer = [0; BYTES_MAX];
@@ -70,7 +70,7 @@ fn pass_on(front: &UdpSocket, to: SocketAddr, is_cut: &Arc<AtomicBool>) {
             back
         });
         if !is_cut.load(Ordering::Relaxed) {
-            // Nobody may listen there.
+            // The node may not be listening.
             let _ = back.send_to(&buffer[..len], to);
         }
     }

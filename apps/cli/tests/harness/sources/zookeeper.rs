@@ -1,9 +1,9 @@
-//! `zookeeper`: a real one.
+//! `zookeeper`: a real server.
 
 use super::zookeeper_server::ZooKeeperServer;
 use super::{Backend, Fault, Place};
 
-/// The server, and how it was broken.
+/// The server and its injected fault.
 pub struct ZooKeeper(ZooKeeperServer, Option<Fault>);
 
 impl ZooKeeper {

@@ -1,5 +1,5 @@
-//! What stands behind a source breaks for a while, under load: nobody notices, and what changed
-//! meanwhile is found afterwards.
+//! A discovery backend fails temporarily under load. Clients are unaffected, and changes made
+//! during the outage are discovered afterwards.
 
 use std::net::SocketAddr;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -21,16 +21,16 @@ use crate::harness::sources::zookeeper::ZooKeeper;
 use crate::harness::sources::zookeeper_server::ZooKeeperServer;
 use crate::harness::sources::{Backend, Fault};
 
-/// How long it is away: many times longer than leases and sessions of these tests live.
+/// The length of the outage: many times the lease and session timeouts of these tests.
 const AWAY: Duration = Duration::from_secs(30);
 
-/// How often clients write and read back meanwhile, at least.
+/// The minimum number of write-and-read rounds during the outage.
 const ASKED_MIN: u64 = 100;
 
-/// Between two requests of a client, of which each cluster has three.
+/// The pause between a client's requests. Each cluster has three clients.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// What clients do, and what they are told.
+/// The clients' progress and stop signal.
 #[derive(Default)]
 struct Asking {
     /// How often they wrote and read back.
@@ -61,7 +61,7 @@ impl Asking {
     }
 }
 
-/// Does something while clients ask three nodes.
+/// Runs `act` while clients send requests to three nodes.
 fn while_clients_ask(cluster: &mut Finding, act: impl FnOnce(&mut Finding, &Asking)) {
     let asking = Asking::default();
     let nodes = [0, 1, 2].map(|at| cluster.http(at));
@@ -86,7 +86,7 @@ fn outage(backend: impl Backend + 'static, fault: Fault) {
         cluster.breaks(fault);
         let since = Instant::now();
         cluster.launch(3);
-        // A busy machine may take longer for so many.
+        // A busy machine may need longer to reach the minimum.
         while since.elapsed() < AWAY || asking.count() < ASKED_MIN {
             let members = cluster.members(0).expect("it answers");
             assert_eq!(members, ["n1 alive", "n2 alive", "n3 alive"], "{:?}", since.elapsed());
@@ -123,15 +123,15 @@ fn kubernetes(fault: Fault) {
     outage(Kubernetes::start(), fault);
 }
 
-/// Nothing stands behind gossip, so all of it is lost.
+/// Gossip has no backend, so the fault drops all gossip.
 fn swim(fault: Fault) {
     outage(Swim::default(), fault);
 }
 
-/// A source, by its name, and how what stands behind it breaks.
+/// A source's name, its test, and the fault of its backend.
 type Outage<'a> = (&'a str, fn(Fault), Fault);
 
-/// Each has a cluster of its own, so that all take no longer than one.
+/// Runs the outages in parallel, each on its own cluster.
 fn at_once(outages: &[Outage<'_>]) {
     let _together = together();
     thread::scope(|scope| {

@@ -12,20 +12,19 @@ use crate::harness::finding::Finding;
 use crate::harness::http::Client;
 use crate::harness::sources::kubernetes::Kubernetes;
 
-/// What the manifest says of the sleep before the stop, and of how long a pod must be ready before it
-/// counts, but shorter.
+/// Shortened versions of the manifest's pre-stop sleep and minimum ready time.
 const PRE_STOP: Duration = Duration::from_millis(300);
 const MIN_READY: Duration = Duration::from_millis(500);
 
 /// A node behind the service for clients.
 struct Endpoint {
     http: SocketAddr,
-    /// Which start of it this is; zero while the service leaves it out.
+    /// The node's start count, or zero while the service excludes the node.
     start: AtomicU32,
 }
 
-/// Writes one key after another, each at some node that the service has, until told to stop; how many.
-/// Every request must succeed.
+/// Writes keys to the service's nodes until stopped, and returns the count. Every request must
+/// succeed.
 fn write(service: &[Endpoint], client: usize, is_over: &AtomicBool) -> usize {
     let mut clients: Vec<_> = service.iter().map(|it| (1, Client::new(it.http))).collect();
     for number in 0.. {
