@@ -1,4 +1,4 @@
-//! Keeps at a backend for as long as the node listens: attempts, pauses, complaints, goodbye.
+//! Drives a backend while the node listens: attempts, backoff, warnings and deregistration.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -11,7 +11,7 @@ use peer_ring_discovery_core::retry::{Retry, Trouble, Verdict};
 
 use crate::{Facts, SourceError};
 
-/// How often a source that is in trouble says so.
+/// How often a failing source logs a warning.
 const COMPLAINT_INTERVAL: Duration = Duration::from_secs(10);
 
 /// How long a goodbye may take.
@@ -25,11 +25,11 @@ pub(crate) trait Backend: Send + 'static {
     /// Connects, announces, lists and watches until that fails. May be dropped half-way.
     fn attempt(&mut self, facts: &Facts, health: &Health) -> impl Future<Output = Trouble> + Send;
 
-    /// Takes back what this node announced. May be dropped half-way.
+    /// Removes this node's announcement. May be dropped half-way.
     fn goodbye(&mut self) -> impl Future<Output = ()> + Send;
 }
 
-/// Tries a backend for ever, and says goodbye to it once nobody listens any more.
+/// Retries a backend indefinitely, and deregisters once the node stops listening.
 pub(crate) async fn keep_at<B: Backend>(
     mut backend: B,
     backoff: &Backoff,
@@ -62,8 +62,8 @@ async fn try_for_ever<B: Backend>(backend: &mut B, facts: &Facts, health: &Healt
 
 /// Whether the backend works, for the log and for the next pause.
 ///
-/// It says once that the backend broke, and once that it is back; while it stays broken it says so
-/// now and then. Of a backend that breaks time and again it says no more than that.
+/// Logs once when the backend fails, periodically while it is down, and once when it recovers. A
+/// flapping backend is logged no more often than that.
 pub(crate) struct Health {
     name: &'static str,
     state: Mutex<State>,
@@ -71,13 +71,13 @@ pub(crate) struct Health {
 
 struct State {
     retry: Retry,
-    /// Since when it works, or does not.
+    /// When the backend last started or stopped working.
     since: Instant,
     /// Why it does not work; `None` while it does.
     reason: Option<String>,
-    /// When it was last said that it does not work.
+    /// When the last warning was logged.
     complained_at: Option<Instant>,
-    /// Whether the last that was said is that it does not work.
+    /// Whether the last log line reported a failure.
     is_told: bool,
 }
 
@@ -88,13 +88,13 @@ impl Health {
             since: Instant::now(),
             reason: Some("it has not answered yet".into()),
             complained_at: None,
-            // When it works for the first time, that is news.
+            // The first success is logged too.
             is_told: true,
         };
         Self { name, state: Mutex::new(state) }
     }
 
-    /// The backend works: all that was asked of it was done.
+    /// Records that the backend works: all requests succeeded.
     pub fn good(&self) {
         let mut state = self.state();
         if state.reason.take().is_none() {
@@ -114,7 +114,7 @@ impl Health {
         self.state().retry.failed(trouble, chance)
     }
 
-    /// The backend does not answer for now, in an attempt that may go on.
+    /// Records that the backend is not responding, although the attempt may continue.
     pub fn bad(&self, reason: &str) {
         let mut state = self.state();
         if state.reason.is_none() {
@@ -233,7 +233,7 @@ mod tests {
             tracing::subscriber::set_default(fmt.with_writer(move || log.clone()).finish())
         }
 
-        /// How many lines say this.
+        /// The number of lines that contain `what`.
         fn lines(&self, what: &str) -> usize {
             let text = String::from_utf8(self.0.lock().unwrap().clone()).unwrap();
             text.lines().filter(|line| line.contains(what)).count()

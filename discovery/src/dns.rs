@@ -1,34 +1,34 @@
-//! `dns`: the records of a name say which nodes there are.
+//! `dns`: discovers nodes from the DNS records of a name.
 //!
-//! A link is made to a node by its name, so an address alone is not enough. There are two ways:
+//! Links are made to nodes by name, so an address alone is not enough. There are two modes:
 //!
-//! - `srv`: each SRV record names a host and a port, and the first label of the host's name is the
-//!   node's. `n1.peers.example.org:7601` is node `n1`. Peers link to the host by its name, which is
-//!   resolved again at each attempt; or, where `servers` are given and know the host, at the address
-//!   that they have of it, since the system may not know it. Names of hosts have no case, those of
-//!   nodes do: where records have capitals in them, the node says its name itself.
-//! - `host`: each A or AAAA record is an address of some node, and who answers there, at `port`, says
-//!   which one. Nothing but addresses is wanted of the server: a headless service, a name with one
-//!   record for each machine, or what Docker has for the containers of a service.
+//! - `srv`: each SRV record gives a host and a port, and the first label of the host name is the
+//!   node name: `n1.peers.example.org:7601` is node `n1`. Peers link to the host name, which is
+//!   resolved on each attempt. If `servers` are set and know the host, peers use the address from
+//!   those servers instead, because the system resolver may not know it. Node names are
+//!   case-sensitive and host names are not, so if a record contains capitals, the node is asked for
+//!   its name.
+//! - `host`: each A or AAAA record is the address of a node, which is asked for its name at `port`.
+//!   The DNS server only has to supply addresses. Examples are a headless service, a name with one
+//!   record per machine, and Docker's records for the containers of a service.
 //!
-//! Records are asked for again when their time to live is over, and so is who is at each address. An
-//! answer without any record, an error, and silence all take nobody away. A node that answers leave
-//! out is lost when they have done so for `forget_after_ms`: some servers tell a part of a long list,
-//! another one each time. One that does not answer at its address is still the node that was there,
-//! and while nobody knows who is at some address nobody is left out; whoever is silent is asked again
-//! after pauses that grow as after failures. A node of another cluster is passed over, and the log
-//! says so.
+//! When the TTL expires, the records and the name at each address are queried again. An empty
+//! response, an error or a timeout removes no node. A node is lost only after responses have
+//! omitted it for `forget_after_ms`, because some servers return a different part of a long list
+//! each time. An address that stops responding keeps its last known node. While the node at any
+//! address is unknown, no node counts as omitted. Unresponsive addresses are retried with the same
+//! backoff as failures. A node of another cluster is skipped and logged.
 //!
-//! [`Directory`](peer_ring_discovery_core::dns::Directory) decides which nodes there are, and when to
-//! ask.
+//! [`Directory`](peer_ring_discovery_core::dns::Directory) tracks the nodes and schedules the
+//! queries.
 //!
 //! | file | what it does |
 //! |---|---|
-//! | `settings` | what a user sets, and what of it cannot work |
-//! | `ask` | asks for the records of a name, and tells "none" from "nobody knows" |
-//! | `lookup` | makes an answer of records, and of names |
-//! | `names` | who is at which address: asks, and remembers |
-//! | `perform` | asks, and keeps the time |
+//! | `settings` | the settings and their validation |
+//! | `ask` | queries records, and distinguishes "no records" from a failure |
+//! | `lookup` | builds the list of nodes from records and names |
+//! | `names` | looks up and caches the node name at each address |
+//! | `perform` | runs the queries and the clock |
 
 mod ask;
 mod lookup;

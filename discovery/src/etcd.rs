@@ -1,20 +1,19 @@
 //! `etcd`: each node keeps a key under a prefix, for as long as its lease lives.
 //!
-//! To learn of the others a node watches the prefix and then lists it, so that nothing falls between
-//! the two. It takes a lease, writes its [`Sighting`] under `<prefix><name>` with it, and keeps the
-//! lease alive. A watch that was too slow, a session that broke and a member of the etcd cluster
-//! without a leader all come to the same: connect to the next endpoint, watch and list again, and say
-//! the difference. A lease that ran out, or was revoked, is replaced by a new one under which the key
-//! is written again.
+//! A node watches the prefix and then lists it, so that it misses no change. It takes a lease,
+//! writes its [`Sighting`] under `<prefix><name>` with that lease, and keeps the lease alive. A
+//! watch that fell behind, a broken session and an etcd member without a leader are all handled
+//! alike: connect to the next endpoint, watch and list again, and report the differences. An
+//! expired or revoked lease is replaced, and the key is rewritten with the new lease.
 //!
-//! While etcd is away nobody is said to be lost: what was said stays true. A node that stops revokes
-//! its lease, so that its key goes at once; one that is killed is gone when its lease runs out,
-//! which is no hurry, since links and probes tell who is alive.
+//! While etcd is unavailable, no node is reported lost and earlier facts stay valid. A stopping
+//! node revokes its lease, which deletes its key immediately. A killed node's key remains until its
+//! lease expires. That delay is harmless, because links and probes detect failures.
 //!
-//! Two nodes of one name: the one that came last has the key, and the other says so in its log.
+//! If two nodes have the same name, the later one holds the key and the other logs the conflict.
 //!
-//! [`Registry`](peer_ring_discovery_core::registry::Registry) decides, `session` performs; `trouble`
-//! says what an error means.
+//! [`Registry`](peer_ring_discovery_core::registry::Registry) makes the decisions, `session`
+//! performs the I/O, and `trouble` classifies errors.
 
 mod session;
 mod settings;
@@ -29,7 +28,7 @@ use crate::{Facts, Source, SourceError};
 
 pub use settings::Settings;
 
-/// Announces a node in etcd, and says who else is there.
+/// Announces a node in etcd and reports the other nodes.
 ///
 /// ```no_run
 /// # use peer_ring_core::{id::NodeName, membership::Sighting};
@@ -55,7 +54,7 @@ pub struct Etcd {
 }
 
 impl Etcd {
-    /// A source that announces `own`. Check the settings before.
+    /// A source that announces `own`. Check the settings first.
     #[must_use]
     pub fn new(settings: Settings, own: Sighting) -> Self {
         Self { settings, own }

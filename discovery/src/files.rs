@@ -1,4 +1,4 @@
-//! Files that settings name: whether they can be read, and are what they are taken for.
+//! Checks that the files named in settings are readable and have the expected content.
 
 use peer_ring_discovery_core::BadSetting;
 

@@ -1,4 +1,4 @@
-//! `static`: the members stand in the configuration, the same on every node.
+//! `static`: the members are listed in the configuration, identically on every node.
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -8,23 +8,23 @@ use tokio::sync::watch;
 
 use crate::{Facts, Source, SourceError};
 
-/// Says which members there are, and what changes when the list is written anew. Host names among
-/// their addresses are resolved anew by each attempt to link, so a host may move: when a link breaks
-/// or cannot be made, the next attempt asks where the host is now.
+/// Reports the listed members, and the changes when the list is updated. Host names are resolved on
+/// each attempt to link, so a host may move: after a link breaks or fails to connect, the next
+/// attempt uses the current address.
 #[derive(Debug)]
 pub struct Static {
     members: watch::Receiver<Vec<Sighting>>,
 }
 
 impl Static {
-    /// These members and no others, for ever.
+    /// A source with a fixed list of members.
     #[must_use]
     pub fn new(members: Vec<Sighting>) -> Self {
         // The list outlives its writer.
         Self { members: watch::channel(members).1 }
     }
 
-    /// The members that stand in this list, which may be written anew.
+    /// A source that follows updates to a list of members.
     #[must_use]
     pub fn following(members: watch::Receiver<Vec<Sighting>>) -> Self {
         Self { members }
@@ -47,7 +47,7 @@ impl Source for Static {
                     biased;
                     () = facts.closed() => return Ok(()),
                     changed = self.members.changed() => if changed.is_err() {
-                        // Nobody writes the list any more, and it stays true.
+                        // The writer is gone, and the last list stays valid.
                         facts.closed().await;
                         return Ok(());
                     },

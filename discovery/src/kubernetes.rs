@@ -1,29 +1,30 @@
 //! `kubernetes`: the pods behind a headless service, or those with certain labels.
 //!
-//! Nobody announces anything: Kubernetes knows its pods. This source lists the `EndpointSlice`s of a
-//! service, or the pods that a label selector finds, and watches them from the listing's version
-//! on; bookmarks keep that version fresh, so that a watch that ends or is cut goes on where it was,
-//! and only `410 Gone` makes it list again. While the API server is away nobody is said to be lost.
+//! Nodes do not announce themselves, because Kubernetes knows its pods. This source lists the
+//! `EndpointSlice`s of a service, or the pods that match a label selector, and watches from the
+//! listing's version. Bookmarks keep that version current, so a watch that ends or is cut resumes
+//! where it stopped. The source lists again only after `410 Gone` or a failed request. While the
+//! API server is unavailable, no node is reported lost.
 //!
-//! A node's name is its pod's: in a `StatefulSet` that is a seat which outlives the pod. Its address
-//! is the pod's IP, or `<hostname>.<service>.<namespace>.svc`, and a port.
+//! A node has the name of its pod. In a `StatefulSet` that name is a seat that outlives the pod.
+//! The node's address is the pod's IP, or `<hostname>.<service>.<namespace>.svc`, and a port.
 //!
 //! | the pod is | the node is | why |
 //! |---|---|---|
 //! | ready | seen | |
-//! | not ready | seen | nodes are ready only after they have found each other, so waiting for it would be waiting for ever; for the same reason the service needs `publishNotReadyAddresses: true` if nodes are reached by host name |
-//! | terminating, and serving | seen | it hands over what it has, and answers meanwhile |
+//! | not ready | seen | nodes are ready only after they have found each other, so waiting for readiness would deadlock; for the same reason the service needs `publishNotReadyAddresses: true` if nodes are reached by host name |
+//! | terminating, and serving | seen | it still serves requests while it hands off its data |
 //! | terminating, and not serving | lost | |
 //! | finished, or without an address | lost | |
 //!
-//! `ready` and `terminating` are in the sighting's metadata. That a node is lost to discovery does
-//! not cut its links: a node that drains while its readiness probe fails is left in peace.
+//! `ready` and `terminating` are in the sighting's metadata. A node that is lost to discovery keeps
+//! its links, so it can go on draining while its readiness probe fails.
 //!
-//! The token of the service account is read again at least once a minute, and at once after the API
-//! server has refused it; so is the certificate of its authority.
+//! The service account's token and CA certificate are reread at least once a minute, and
+//! immediately after the API server rejects the token.
 //!
-//! [`View`](peer_ring_discovery_core::kubernetes::View) decides, `watch` performs; `slices` and `pods`
-//! read what Kubernetes says.
+//! [`View`](peer_ring_discovery_core::kubernetes::View) makes the decisions, `watch` performs the
+//! I/O, and `slices` and `pods` parse the Kubernetes objects.
 
 mod pods;
 mod settings;
@@ -39,7 +40,7 @@ use crate::{Facts, Source, SourceError};
 
 pub use settings::{Address, Port, Settings};
 
-/// Says which pods of a service, or with certain labels, there are.
+/// Reports the pods of a service, or the pods with certain labels.
 ///
 /// ```no_run
 /// # use peer_ring_core::{id::NodeName, membership::Sighting};
@@ -65,8 +66,8 @@ pub struct Kubernetes {
 }
 
 impl Kubernetes {
-    /// A source for the node `own`, which warns when that is not among those it sees. Check the
-    /// settings before.
+    /// A source for the node `own`. It warns if `own` is not among the pods. Check the settings
+    /// first.
     #[must_use]
     pub fn new(settings: Settings, own: Sighting) -> Self {
         Self { settings, own }

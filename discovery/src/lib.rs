@@ -1,24 +1,23 @@
-//! Where nodes find each other: sources of membership facts.
+//! Node discovery: sources of membership facts.
 //!
-//! A [`Source`] says which nodes exist and where ([`Fact`]s), for as long as the node runs. Whether
-//! a node that exists is also alive is none of its business: links and probes tell. Which source a
-//! node uses is one block of its configuration. [`Static`] is always there; each other source has a
-//! feature of this crate.
+//! A [`Source`] reports which nodes exist and where ([`Fact`]s) for as long as the node runs. It
+//! does not report whether a node is alive; links and probes detect that. One block of the node's
+//! configuration selects the source. [`Static`] is always available, and each other source is
+//! behind a feature of this crate.
 //!
-//! A source with a server behind it keeps trying for as long as the node listens. While the server
-//! is away everything it said stays true, and afterwards it says the difference. Here sources perform;
-//! what they decide stands in `peer-ring-discovery-core`, which a simulator runs as well.
-//! One that knows addresses and no names lets the nodes there say who they are:
-//! [`Facts::who_is_at`].
+//! A source backed by a server retries for as long as the node listens. Its facts stay valid during
+//! an outage, and afterwards it reports the differences. This crate performs the I/O. The decision
+//! logic is in `peer-ring-discovery-core`, which the simulator also runs. A source that knows only
+//! addresses asks the nodes for their names with [`Facts::who_is_at`].
 //!
-//! | source | feature | says |
+//! | source | feature | reports |
 //! |---|---|---|
-//! | [`Static`] | | the members that stand in the configuration |
-//! | `dns` | `dns` | whom the records of a name list, or who is at the addresses that they list |
-//! | `swim` | `swim` | whom nodes hear of by gossip among themselves; needs two addresses |
-//! | `etcd` | `etcd` | who holds a key under a prefix |
-//! | `zookeeper` | `zookeeper` | who has an ephemeral znode below a path |
-//! | `kubernetes` | `kubernetes` | which pods a service or a label selector has |
+//! | [`Static`] | | the members listed in the configuration |
+//! | `dns` | `dns` | the nodes in a name's records, by name or by address |
+//! | `swim` | `swim` | the nodes found by gossip; needs two addresses |
+//! | `etcd` | `etcd` | the nodes with a key under a prefix |
+//! | `zookeeper` | `zookeeper` | the nodes with an ephemeral znode below a path |
+//! | `kubernetes` | `kubernetes` | the pods of a service or a label selector |
 //!
 //! ```
 //! use peer_ring_core::id::NodeName;
@@ -73,18 +72,19 @@ pub use peer_ring_discovery_core::{Backoff, BadSetting};
 use who::Nobody;
 pub use who::{NoName, WhoIs};
 
-/// Facts that may wait for the node to take them in.
+/// The maximum number of facts queued for the node.
 const FACTS_MAX: usize = 256;
 
 /// A source of facts about which nodes exist.
 pub trait Source: Send + 'static {
-    /// Says what it knows, then what changes, until the node drops the other end of `facts`.
+    /// Reports the known nodes, then every change, until the node drops the other end of `facts`.
     ///
-    /// A source whose backend fails keeps trying by itself, with backoff: what it said stays true
-    /// meanwhile. It says [`Fact::Settled`] when it has told everything that it knew at its start.
+    /// If the backend fails, the source retries with backoff, and its facts stay valid meanwhile.
+    /// It reports [`Fact::Settled`] after all the nodes that it knew at startup.
     ///
     /// # Errors
-    /// Ends with [`SourceError`] only for what no retry can mend, such as a wrong configuration.
+    /// Returns [`SourceError`] only for failures that retrying cannot fix, such as a wrong
+    /// configuration.
     fn run(self: Box<Self>, facts: Facts) -> BoxFuture<'static, Result<(), SourceError>>;
 }
 
@@ -94,7 +94,7 @@ impl Source for Box<dyn Source> {
     }
 }
 
-/// Where a source says its facts, and asks for the names that it lacks.
+/// The handle through which a source reports facts and looks up node names.
 #[derive(Clone)]
 pub struct Facts {
     said: mpsc::Sender<Fact>,
@@ -102,14 +102,15 @@ pub struct Facts {
 }
 
 impl Facts {
-    /// A sender of facts and its other end. Nobody can be asked for names; see [`Facts::asking`].
+    /// Creates a sender of facts and its receiver. The sender cannot look up names; see
+    /// [`Facts::asking`].
     #[must_use]
     pub fn channel() -> (Self, mpsc::Receiver<Fact>) {
         let (said, receiver) = mpsc::channel(FACTS_MAX);
         (Self { said, who_is: Arc::new(Nobody) }, receiver)
     }
 
-    /// The same, with somebody who asks for names: a running node, or in a test
+    /// Adds name lookup through `who_is`, which is a running node or a test stub:
     ///
     /// ```
     /// use futures::future::{BoxFuture, ready};
@@ -139,25 +140,25 @@ impl Facts {
         Self { who_is: Arc::new(who_is), ..self }
     }
 
-    /// Says a fact, waiting for room. Whether anybody listens still.
+    /// Reports a fact, waiting if the queue is full. Returns whether the node is still listening.
     pub async fn say(&self, fact: Fact) -> bool {
         self.said.send(fact).await.is_ok()
     }
 
-    /// Asks who is at this address, `host:port`, where nodes listen for their peers. This node
-    /// answers as any other does.
+    /// Asks for the name of the node at this peer address, `host:port`. This node responds like any
+    /// other.
     ///
-    /// It takes as long as a link may take to be made, at most, and its turn: a node asks some
-    /// addresses at once and not more, however many its source wants to know. Nothing is
-    /// remembered, since another node may come to have the address.
+    /// The call takes at most the timeout for making a link, plus time in a queue, because a node
+    /// limits its concurrent lookups. Results are not cached, because another node may take over
+    /// the address.
     ///
     /// # Errors
-    /// [`NoName`] says whether a node of the cluster may be there all the same.
+    /// [`NoName`] shows whether a node of this cluster may still be at the address.
     pub async fn who_is_at(&self, address: &str) -> Result<NodeName, NoName> {
         self.who_is.who_is_at(address).await
     }
 
-    /// Waits until nobody listens any more.
+    /// Waits until the node stops listening.
     pub async fn closed(&self) {
         self.said.closed().await;
     }
@@ -169,7 +170,7 @@ impl fmt::Debug for Facts {
     }
 }
 
-/// What no retry of a source can mend.
+/// A failure of a source that retrying cannot fix.
 #[derive(Debug, Error)]
 #[error("discovery by {source_name} cannot work: {reason}")]
 pub struct SourceError {

@@ -1,4 +1,4 @@
-//! Who a node is to a registry: a user, and a file with the user's password.
+//! A node's credentials for a registry: a user and a password file.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use peer_ring_discovery_core::retry::Trouble;
 use crate::BadSetting;
 use crate::files::readable;
 
-/// Checks that there are both or neither, and that the file can be read.
+/// Checks that both or neither are set, and that the file is readable.
 pub(crate) fn check(user: Option<&str>, password_file: Option<&Path>) -> Result<(), BadSetting> {
     match (user, password_file) {
         (Some(_), None) => Err(BadSetting::new("password_file", "is missing; user needs one")),
@@ -16,8 +16,8 @@ pub(crate) fn check(user: Option<&str>, password_file: Option<&Path>) -> Result<
     }
 }
 
-/// The user and the password, if there is a user. The file is read for each session, so that the
-/// password may be changed while the node runs; a newline at its end does not count.
+/// The user and the password, if a user is set. The file is read for each session, so the password
+/// can change while the node runs. A trailing newline is ignored.
 pub(crate) fn read<'a>(
     user: Option<&'a str>,
     password_file: Option<&Path>,

@@ -1,4 +1,4 @@
-//! A registry behind a source: performs what [`Registry`] decides, in one connection after another.
+//! Executes the decisions of [`Registry`] against a registry, reconnecting as needed.
 
 use std::convert::Infallible;
 
@@ -11,37 +11,37 @@ use peer_ring_discovery_core::{Backoff, announcement};
 use crate::backend::{Backend, Health, keep_at};
 use crate::{Facts, SourceError};
 
-/// What keeps entries with leases: etcd, or ZooKeeper.
+/// A store of entries with leases: etcd or ZooKeeper.
 pub(crate) trait Server: Send + 'static {
     /// The source, as the configuration calls it.
     const NAME: &'static str;
 
-    /// What it is asked through.
+    /// The type of its connections.
     type Connection: Connection;
 
     /// Connects. May be dropped half-way.
     fn connect(&mut self) -> impl Future<Output = Result<Self::Connection, Trouble>> + Send;
 
-    /// Takes note that the last connection, or the attempt at one, ended so.
+    /// Records why the last connection or connection attempt ended.
     fn ended(&mut self, trouble: &Trouble);
 
-    /// Gives the lease back, and the own entry with it. May be dropped half-way.
+    /// Releases the lease, which removes this node's entry. May be dropped half-way.
     fn give_back(&mut self, lease: i64) -> impl Future<Output = ()> + Send;
 }
 
 /// A connection to a registry, until it fails.
 pub(crate) trait Connection: Send {
-    /// Has this done, and says what came of it if that is news to who decides.
+    /// Executes a request, and returns the result if the decision logic needs it.
     fn ask(
         &mut self,
         question: Question,
     ) -> impl Future<Output = Result<Option<In>, Trouble>> + Send;
 
-    /// Waits for what happens next.
+    /// Waits for the next event.
     fn next(&mut self) -> impl Future<Output = Result<In, Trouble>> + Send;
 }
 
-/// Keeps `own` in a registry, and says who else is there, until nobody listens.
+/// Keeps `own` registered and reports the other nodes, until the node stops listening.
 pub(crate) async fn keep_in<S: Server>(
     server: S,
     own: Sighting,
@@ -59,7 +59,7 @@ struct Registrar<S> {
 }
 
 impl<S: Server> Registrar<S> {
-    /// Works until something breaks. What was decided and not yet done then is left in `out`.
+    /// Runs until a failure. Orders not yet executed remain in `out`.
     async fn work(
         &mut self,
         out: &mut Outbox<Out>,
@@ -95,7 +95,8 @@ impl<S: Server> Backend for Registrar<S> {
         let mut out = Outbox::new();
         let Err(trouble) = self.work(&mut out, facts, health).await;
         self.server.ended(&trouble);
-        // The next connection asks again, but who decided takes the facts for said.
+        // The next connection repeats the requests, but `Registry` considers the facts already
+        // reported.
         for order in out.drain() {
             if let Out::Say(fact) = order {
                 facts.say(fact).await;
@@ -122,7 +123,7 @@ mod tests {
 
     use super::*;
 
-    /// A registry that has one entry, and takes nothing in, for this reason.
+    /// A registry that has one entry and rejects writes with this error.
     #[derive(Clone)]
     struct Full(Trouble);
 

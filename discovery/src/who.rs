@@ -1,7 +1,7 @@
-//! Asking who is at an address, for sources that know addresses and no names.
+//! Looks up the node name at an address, for sources that know only addresses.
 //!
-//! A link is made to a node by its name, and much of what lists nodes lists addresses alone. Whoever
-//! answers at one says who it is: [`crate::Facts::who_is_at`] asks, and [`WhoIs`] is who asks for it.
+//! Links are made to nodes by name, but many backends list only addresses.
+//! [`crate::Facts::who_is_at`] asks the node at an address for its name, through a [`WhoIs`].
 
 #[cfg(test)]
 #[cfg(feature = "dns")]
@@ -11,8 +11,8 @@ use futures::future::BoxFuture;
 use peer_ring_core::id::NodeName;
 use thiserror::Error;
 
-/// Asks nodes who they are. A running node does so for its source; a test of a source may stand in
-/// for it.
+/// Asks nodes for their names. A running node implements this for its source, and tests may use a
+/// stub.
 pub trait WhoIs: Send + Sync + 'static {
     /// The name of the node at this address, `host:port`; see [`crate::Facts::who_is_at`].
     fn who_is_at<'a>(&'a self, address: &'a str) -> BoxFuture<'a, Result<NodeName, NoName>>;
@@ -21,26 +21,25 @@ pub trait WhoIs: Send + Sync + 'static {
 /// Why an address has no name.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum NoName {
-    /// Nobody answers that can be understood. It may be any node, and the one that was there before
-    /// may be there still.
+    /// There was no valid response. Any node may be at the address, including the previous one.
     #[error("nobody says who is at {address}: {reason}")]
     NoAnswer {
         /// The address.
         address: String,
-        /// Why not.
+        /// The cause.
         reason: String,
     },
-    /// A node of another cluster answers: none of this one's is there.
+    /// A node of another cluster responded, so no node of this cluster is at the address.
     #[error("at {address} is a node of another cluster: {reason}")]
     Foreign {
         /// The address.
         address: String,
-        /// Which ones the two are of.
+        /// A message that names both clusters.
         reason: String,
     },
 }
 
-/// Nobody can be asked.
+/// A lookup that always fails.
 pub(crate) struct Nobody;
 
 impl WhoIs for Nobody {

@@ -1,18 +1,19 @@
 //! `zookeeper`: each node keeps an ephemeral znode below a path, for as long as its session lives.
 //!
 //! A node opens a session, watches the path, lists it, and creates `<path>/<name>` with its
-//! [`Sighting`]: in this order, so that nothing falls between. The watch tells which child to read
-//! again. A session that is lost is replaced by a new one, in which the node registers again; one
-//! that only lost its connection goes on with the next one, and the watch is set and the path listed
-//! again, since ZooKeeper forgets what happened in between (ZOOKEEPER-4698) and the client forgets the
-//! watch.
+//! [`Sighting`]: in this order, so that no change is missed. The watch shows which child to read
+//! again. If the session is lost, the node opens a new one and registers again. If only the
+//! connection is lost, the session continues on the next connection. The node then watches and
+//! lists the path again, because ZooKeeper drops the events in between (ZOOKEEPER-4698) and the
+//! client forgets the watch.
 //!
-//! While ZooKeeper is away nobody is said to be lost. A node that stops deletes its znode; one that
-//! is killed is gone when its session runs out, which is no hurry, since links and probes tell who
-//! is alive. A node that starts while the session of its predecessor lives replaces its znode.
+//! While ZooKeeper is unavailable, no node is reported lost. A stopping node deletes its znode. A
+//! killed node's znode remains until its session expires. That delay is harmless, because links and
+//! probes detect failures. A node that starts while its predecessor's session is alive replaces the
+//! znode.
 //!
-//! Needs ZooKeeper 3.6 or later. [`Registry`](peer_ring_discovery_core::registry::Registry)
-//! decides, `session` performs.
+//! Needs ZooKeeper 3.6 or later. [`Registry`](peer_ring_discovery_core::registry::Registry) makes
+//! the decisions, and `session` performs the I/O.
 
 mod session;
 mod settings;
@@ -26,7 +27,7 @@ use crate::{Facts, Source, SourceError};
 
 pub use settings::{Access, Settings};
 
-/// Announces a node in ZooKeeper, and says who else is there.
+/// Announces a node in ZooKeeper and reports the other nodes.
 ///
 /// ```no_run
 /// # use peer_ring_core::{id::NodeName, membership::Sighting};
@@ -52,7 +53,7 @@ pub struct ZooKeeper {
 }
 
 impl ZooKeeper {
-    /// A source that announces `own`. Check the settings before.
+    /// A source that announces `own`. Check the settings first.
     #[must_use]
     pub fn new(settings: Settings, own: Sighting) -> Self {
         Self { settings, own }

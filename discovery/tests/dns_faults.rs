@@ -1,4 +1,4 @@
-//! The source `dns` against servers that have bad days.
+//! The source `dns` against faulty servers.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
@@ -96,7 +96,7 @@ async fn answers_without_sense_are_an_outage_like_any_other() {
         let mut buffer = [0; 512];
         loop {
             let (len, from) = garbles.recv_from(&mut buffer).await.unwrap();
-            // The number of the question, and then anything.
+            // The query's id, followed by garbage.
             let reply: Vec<u8> =
                 (0..len).map(|at| if at < 2 { buffer[at] } else { 0xc1 }).collect();
             garbles.send_to(&reply, from).await.unwrap();

@@ -208,7 +208,7 @@ async fn who_may_not_is_told_what_to_grant_and_who_may_works() {
     let as_user = |user: &str| {
         let mut settings = settings(vec![endpoint.clone()]);
         settings.user = Some(user.into());
-        // etcd takes its time over a password, and more on a busy machine.
+        // etcd is slow to check a password, especially on a busy machine.
         settings.timeout_ms = 10_000;
         settings.password_file = Some(file.path().to_owned());
         settings
@@ -227,7 +227,7 @@ async fn who_may_not_is_told_what_to_grant_and_who_may_works() {
     n1.listen(Duration::from_secs(1)).await;
     assert_eq!(n1.view(), ["n1=h:1"]);
 
-    // Refused when it has worked already, it waits for its operator.
+    // A source that is refused after it has worked waits for the operator's fix.
     let options = ConnectOptions::new().with_user("root", "r");
     let mut root = Client::connect([server.endpoint()], Some(options)).await.unwrap();
     root.user_revoke_role("ring", "ring").await.unwrap();

@@ -1,4 +1,4 @@
-//! The source `etcd` against a real etcd that has bad days, and operators that have.
+//! The source `etcd` against a real etcd, under faults and operator mistakes.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
@@ -46,7 +46,7 @@ async fn client_of(server: &EtcdServer) -> Client {
     Client::connect([server.endpoint()], None).await.unwrap()
 }
 
-/// Lets in only those with a password, and gives the user `ring` a role with this right.
+/// Enables authentication, and gives the user `ring` a role with this permission.
 async fn with_users(server: &EtcdServer, right: PermissionType) {
     let mut client = client_of(server).await;
     client.user_add("root", "r", None).await.unwrap();
@@ -146,7 +146,7 @@ async fn an_etcd_that_is_restored_from_a_backup_is_followed_from_its_lower_revis
     }
     n1.until(&["n1=h:1"]).await;
     server.back_up();
-    // After the backup, n1's key is written anew, by a revision that is higher than any in it.
+    // After the backup, n1's key is rewritten at a higher revision than any in the backup.
     for round in 0..200 {
         client.put("x", format!("{round}"), None).await.unwrap();
     }
@@ -361,7 +361,7 @@ async fn a_user_may_be_configured_before_etcd_asks_for_one() {
     with_users(&server, PermissionType::Readwrite).await;
     let _n2 = start(&as_ring(&server, &file), "n2", "h:2");
     n1.until(&["n1=h:1", "n2=h:2"]).await;
-    // Its lease is taken away, and another one takes a user.
+    // Its lease is revoked, and getting a new one requires a user.
     let mut root = root_of(&server).await;
     let key = root.get("/peer-ring/nodes/n1", None).await.unwrap();
     root.lease_revoke(key.kvs()[0].lease()).await.unwrap();

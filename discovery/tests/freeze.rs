@@ -1,6 +1,6 @@
-//! A process that is stopped for longer than its leases and sessions live, and goes on.
+//! A process is suspended until its leases and sessions have expired, and then resumes.
 //!
-//! It is this one, so no other test can be in this file.
+//! The test suspends its own process, so this file can hold no other test.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
@@ -22,7 +22,7 @@ use world::program::is_there;
 use world::told::{Told, node};
 use world::zookeeper_server::ZooKeeperServer;
 
-/// Stops this process for so many seconds.
+/// Suspends this process for `seconds`.
 fn stop_for(seconds: u32) {
     let own = std::process::id();
     let script = format!("kill -STOP {own}; sleep {seconds}; kill -CONT {own}");

@@ -61,7 +61,7 @@ impl World {
         }
     }
 
-    /// Waits until n0 watches: only then has all worked that it may be refused later.
+    /// Waits until n0 watches. Only then has every request succeeded that may be refused later.
     async fn is_watched_by(&self, n0: &mut Told) {
         while self.server.set(|it| it.watches.is_empty()) {
             n0.listen(Duration::from_millis(10)).await;

@@ -1,4 +1,4 @@
-//! The source `kubernetes` against an API server that has bad days, and operators that have.
+//! The source `kubernetes` under API server faults and operator mistakes.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
@@ -97,7 +97,7 @@ async fn who_may_watch_no_more_asks_seldom_and_works_once_it_may() {
     let world = World::new().await;
     let mut n0 = world.start();
     n0.until(&TWO).await;
-    // Only then has all worked that it may be refused later.
+    // Only then has every request succeeded that may be refused later.
     while world.asked() != (1, 1) {
         n0.listen(Duration::from_millis(5)).await;
     }

@@ -1,4 +1,5 @@
-//! The manifests of `examples/kubernetes` say what Kubernetes knows, and fit each other.
+//! The manifests of `examples/kubernetes` use only fields that Kubernetes knows, and are
+//! consistent.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
@@ -22,12 +23,12 @@ fn document(file: &str, kind: &str, name: &str) -> Value {
     documents.find(|it| it["kind"] == kind && it["metadata"]["name"] == name).unwrap()
 }
 
-/// The same, read as what it is; what is read must say all that stands there.
+/// The same document, parsed as `T`. Parsing must preserve every field.
 fn typed<T: DeserializeOwned + Serialize>(file: &str, kind: &str, name: &str) -> T {
     let document = document(file, kind, name);
     let typed: T = serde_json::from_value(document.clone()).unwrap();
     let mut back = serde_json::to_value(&typed).unwrap();
-    // What the types add by themselves.
+    // Fields that the types add by themselves.
     if document.get("status").is_none() {
         back.as_object_mut().unwrap().remove("status");
     }

@@ -69,7 +69,7 @@ async fn a_node_replaces_what_its_predecessors_session_left() {
     let _heir = start(&long, "n2", "h:22");
     let replaced = n1.until(&["n1=h:1", "n2=h:22"]).await;
     assert!(replaced < Duration::from_secs(5), "{replaced:?}");
-    // The first one is no fighter, nor does its goodbye take the heir's znode away.
+    // The first n2 neither reclaims the znode nor deletes its successor's when it leaves.
     n2.leave().await;
     n1.listen(Duration::from_secs(2)).await;
     assert_eq!(n1.view(), ["n1=h:1", "n2=h:22"]);

@@ -1,4 +1,4 @@
-//! The source `zookeeper` against a real ZooKeeper that has bad days, and operators that have.
+//! The source `zookeeper` against a real ZooKeeper, under faults and operator mistakes.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
@@ -234,8 +234,8 @@ async fn who_may_create_nothing_above_the_path_needs_not() {
     n1.until(&["n1=h:1"]).await;
 }
 
-/// An operator's client with these passwords of the user `ring`, who lets whoever has one of them do
-/// anything with the path, and anybody read it.
+/// Acts as an operator: gives the user `ring` full access to the path with any of these passwords,
+/// and everyone read access.
 async fn let_in(server: &ZooKeeperServer, passwords: &[&str]) {
     let mut connector = Client::connector();
     for password in passwords {
@@ -276,7 +276,7 @@ async fn a_password_is_changed_node_by_node_and_nobody_is_lost() {
     n1.until(&both).await;
     let_in(&server, &["new"]).await;
 
-    // Who keeps its entry to itself is not read by those with another password, and ends nobody.
+    // Nodes with another password cannot read a private entry, but they keep running.
     ring.access = Some(Access::Creator);
     let _n3 = start(&ring, "n3", "h:3");
     n1.until(&["n1=h:1", "n2=h:2", "n3=h:3"]).await;

@@ -1,13 +1,13 @@
 //! The checksum at the end of a frame, from version 2 of the wire on.
 //!
-//! TCP's own is 16 bits, and what flips a bit in a network card's or a proxy's memory it does not
-//! see. Ours is `xxh3` with 64 bits: faster than memory can be read, so that it costs next to
-//! nothing, and made against accidents only, not against anybody who means harm.
+//! TCP's checksum has only 16 bits and misses bit flips in the memory of a network card or proxy.
+//! This checksum is 64-bit `xxh3`, which runs faster than memory can be read and so costs almost
+//! nothing. It detects accidental corruption, not tampering.
 //!
-//! It is the frame's last field, number 6, in nine bytes, and covers all bytes before it. So it is
-//! written after everything else, in one pass over bytes that were just laid down, and whoever does
-//! not know it steps over it. Whoever does looks at it *before* anything is decoded: no byte of a
-//! damaged frame is ever believed, its length and its kind included.
+//! The checksum is the frame's last field, number 6. It takes nine bytes and covers all preceding
+//! bytes, so the sender computes it in one pass over freshly written data. Receivers that do not
+//! know the field skip it. The others verify it *before* decoding anything, so no byte of a corrupt
+//! frame is trusted, not even its length or kind.
 
 use bytes::BufMut;
 use xxhash_rust::xxh3::xxh3_64;
@@ -16,9 +16,9 @@ use crate::error::WireError;
 
 /// The field of [`crate::wire::Frame`].
 pub(crate) const CHECKSUM: u32 = 6;
-/// The key of that field: a number of eight bytes.
+/// The key of that field, whose type is an eight-byte number.
 const KEY: u8 = 6 << 3 | 1;
-/// What a checksum adds to a frame.
+/// The bytes that a checksum adds to a frame.
 pub(crate) const CHECKSUM_BYTES: usize = 9;
 
 /// Adds the field to a frame that begins at `from`.
@@ -28,7 +28,7 @@ pub(crate) fn put(frame: &mut (impl BufMut + AsRef<[u8]>), from: usize) {
     frame.put_u64_le(checksum);
 }
 
-/// The frame without its checksum, if that is right.
+/// Verifies the checksum and returns the frame without it.
 ///
 /// # Errors
 /// [`WireError`] when it is missing or wrong.

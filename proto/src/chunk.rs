@@ -1,9 +1,9 @@
-//! Big messages in pieces.
+//! Splits large messages into chunks and reassembles them.
 //!
-//! A message whose encoding is longer than a chunk is cut up on one side and put together again
-//! on the other, so that neither a frame nor a queue in between ever holds more than one piece of
-//! it at a time, and small messages find a gap. Only the order of pieces within one message
-//! matters; links keep it.
+//! The sender splits a message whose encoding is longer than a chunk, and the receiver reassembles
+//! it. No frame or intermediate queue holds more than one chunk of the message at a time, and small
+//! messages can pass between chunks. Only the order of chunks within a message matters, and links
+//! preserve it.
 
 use std::collections::BTreeMap;
 
@@ -17,11 +17,12 @@ use crate::wire;
 /// A piece of one encoded message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Chunk {
-    /// Which message of the link it is of: a greater number than that of any begun before.
+    /// Identifies the message on its link. Each new message has a higher number than all earlier
+    /// ones.
     pub stream: u64,
     /// The piece; never empty.
     pub bytes: Bytes,
-    /// Whether the message is complete with it.
+    /// Whether this chunk completes the message.
     pub is_last: bool,
 }
 
@@ -40,7 +41,7 @@ impl Chunk {
     }
 }
 
-/// Puts the chunks of one link together again.
+/// Reassembles the chunks of one link.
 #[derive(Debug)]
 pub struct Reassembler {
     limits: Limits,
@@ -50,18 +51,18 @@ pub struct Reassembler {
 }
 
 impl Reassembler {
-    /// Nothing has come yet.
+    /// An empty reassembler.
     #[must_use]
     pub fn new(limits: &Limits) -> Self {
         Self { limits: *limits, begun: None, open: BTreeMap::new(), held_bytes: 0 }
     }
 
-    /// Takes the next chunk; gives the encoded message that it completes, for
+    /// Adds the next chunk. If it completes a message, returns the encoded message for
     /// [`crate::message::decode`].
     ///
     /// # Errors
-    /// [`WireError`] when the chunk is odd or too much; the link should then be dropped, and the
-    /// reassembler with it.
+    /// [`WireError`] when the chunk is invalid or exceeds a limit. The caller should then drop the
+    /// link and the reassembler.
     pub fn push(&mut self, chunk: Chunk) -> Result<Option<Bytes>, WireError> {
         let Chunk { stream, bytes, is_last } = chunk;
         if bytes.is_empty() {
@@ -101,10 +102,10 @@ impl Reassembler {
     }
 }
 
-/// How many bytes a message has that begins so; none when its beginning does not tell.
+/// The total length of a message with this beginning, or zero if the beginning does not show it.
 ///
-/// What is large is the last field of a message, and says its length at its beginning. To make room
-/// for all of it at once spares copying it each time that the room is doubled.
+/// The large field comes last in a message and starts with its length. Allocating the full size at
+/// once avoids a copy each time the buffer doubles.
 fn whole_len(mut beginning: &[u8]) -> usize {
     let all = beginning.len();
     while let Ok((_, wire_type)) = decode_key(&mut beginning) {

@@ -1,33 +1,33 @@
-//! What can be wrong with bytes from a peer, in numbers.
+//! Errors in the bytes received from a peer.
 
 use peer_ring_core::id::BadName;
 use thiserror::Error;
 
 /// Why bytes from a peer are not a frame or a message.
 ///
-/// A well-behaved peer never causes one, and nothing that follows on the same link can be trusted
-/// to mean what it says: each costs the connection. The same errors tell a sender, before it
-/// sends, that its message would be refused.
+/// A well-behaved peer never causes these errors. Later data on the same link cannot be trusted, so
+/// each error closes the connection. A sender gets the same errors, before sending, for a message
+/// that the peer would reject.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum WireError {
-    /// Something has more bytes than the limit.
+    /// An item has more bytes than the limit.
     #[error("{what} has {bytes} bytes, and may have {bytes_max}")]
     TooLarge {
-        /// What has.
+        /// The item.
         what: &'static str,
-        /// How many it has, as far as it was read.
+        /// Its size, as far as it was read.
         bytes: usize,
-        /// How many it may have.
+        /// The limit.
         bytes_max: usize,
     },
-    /// Something has more elements than the limit.
+    /// A collection has more elements than the limit.
     #[error("{what}: at least {count}, and at most {count_max} are allowed")]
     TooMany {
-        /// What there is too much of.
+        /// The kind of element.
         what: &'static str,
-        /// How many there are, as far as it was read.
+        /// The number of elements read so far.
         count: usize,
-        /// How many there may be.
+        /// The limit.
         count_max: usize,
     },
     /// A number that is not in its range.
@@ -35,11 +35,11 @@ pub enum WireError {
     OutOfRange {
         /// Which number.
         what: &'static str,
-        /// What it is.
+        /// Its value.
         value: u64,
-        /// The least that it may be.
+        /// The minimum.
         min: u64,
-        /// The most that it may be.
+        /// The maximum.
         max: u64,
     },
     /// A value of an enum that is unspecified, or that this version does not know.
@@ -50,49 +50,49 @@ pub enum WireError {
         /// The value.
         value: i32,
     },
-    /// Something without which the rest means nothing.
+    /// A required field is missing.
     #[error("{what} is missing")]
     Missing {
-        /// What is.
+        /// The field.
         what: &'static str,
     },
-    /// A frame that says two things.
+    /// A frame has two bodies.
     #[error("a frame has two bodies, fields {first} and {second}")]
     TwoBodies {
-        /// The field of one.
+        /// The field number of the first body.
         first: u32,
-        /// The field of the other.
+        /// The field number of the second body.
         second: u32,
     },
-    /// A name that is none.
+    /// An invalid name.
     #[error("{what} is no name")]
     BadName {
-        /// Whose name.
+        /// Which name.
         what: &'static str,
         /// What is wrong with it.
         #[source]
         reason: BadName,
     },
-    /// A frame that was changed on its way.
+    /// A frame was corrupted in transit.
     #[error("a frame whose checksum says {said:016x} and whose bytes say {found:016x}")]
     Checksum {
-        /// What the frame says.
+        /// The checksum in the frame.
         said: u64,
-        /// What its bytes say.
+        /// The checksum computed from its bytes.
         found: u64,
     },
-    /// A frame without a checksum, where there must be one.
+    /// A frame lacks a required checksum.
     #[error("a frame without a checksum")]
     NoChecksum,
     /// Not the encoding of any message.
     #[error("{what} cannot be decoded: {detail}")]
     Malformed {
-        /// What it should have been.
+        /// The expected type.
         what: &'static str,
-        /// What the decoder says.
+        /// The decoder's error message.
         detail: String,
     },
-    /// A chunk that begins a stream whose number does not come after those begun before.
+    /// A chunk starts a stream whose number is not higher than those of all earlier streams.
     #[error("a chunk of stream {stream}, which is neither open nor after {begun}, the last begun")]
     StreamNotOpen {
         /// The chunk's stream.
@@ -109,7 +109,7 @@ pub enum WireError {
 }
 
 impl WireError {
-    /// Whether the bytes are not what the peer sent, as far as the checksum can tell.
+    /// Whether the checksum shows that the bytes were corrupted in transit.
     #[must_use]
     pub fn is_damage(&self) -> bool {
         matches!(self, Self::Checksum { .. } | Self::NoChecksum)

@@ -1,30 +1,29 @@
-//! The flight recorder's format: what a node's actors were given, and in short what they said.
+//! The flight recorder's format: the inputs of a node's actors, and digests of their outputs.
 //!
-//! Actors decide by nothing but their inputs and the time they are handed with each. So whoever
-//! has all of those, from the node's start on, can put the same actors through the same turns. A
-//! recording is one file:
+//! An actor's decisions depend only on its inputs and the time passed with each. All inputs since
+//! the node's start are therefore enough to replay the same turns. A recording is one file:
 //!
 //! ```text
 //! "peer-ring flight"  version    16 bytes, then the version as 4
-//! record: header                 which node, and what its actors were built from
-//! record: held                   a record that the node found on its disk, or what a replica was
+//! record: header                 the node's identity and its actors' settings
+//! record: held                   a record that the node found on its disk, or a replica's place
 //! ...
 //! record: entry                  one turn of one actor
 //! ...
-//! record: end                    why there is no more; missing when the process was killed
+//! record: end                    why the recording ended; missing when the process was killed
 //! ```
 //!
-//! A **record** is its payload's length and checksum, 4 bytes each, then the payload: a file that
-//! was cut anywhere is read up to the last record that is whole ([`record`]). An **entry** has the
-//! actor's [`ActorId`](peer_ring_core::id::ActorId), the time, the input, and an [`Outcome`]: how many
-//! orders the actor gave, and a hash of them. A peer's message stands in its wire encoding. A view
-//! that a shard was given does not stand at all, for it is the next one of those that the node's
-//! control actor gave out, which a replay finds out by itself. Numbers are little-endian; bytes and
-//! texts have their length before them, as 4 bytes.
+//! A **record** is the payload's length and checksum, 4 bytes each, then the payload. A truncated
+//! file is read up to its last complete [`record`]. An **entry** has the actor's
+//! [`ActorId`](peer_ring_core::id::ActorId), the time, the input, and an [`Outcome`]: the number of
+//! orders that the actor emitted, and their hash. A peer's message is stored in its wire encoding.
+//! A view passed to a shard is not stored: it is always the next view that the control actor
+//! published, which a replay recomputes. Numbers are little-endian. Byte strings and text have a
+//! 4-byte length prefix.
 //!
-//! Entries of one actor stand in order. Those of several are put in order by their time when a
-//! [`Recording`] is read; at one and the same time control comes first, for only what it says to
-//! shards stays within a node.
+//! Each actor's entries are stored in order. Entries of different actors are sorted by time when a
+//! [`Recording`] is read. On a tie the control actor comes first, because only its messages to
+//! shards stay within a node.
 //!
 //! ```
 //! use std::time::Duration;

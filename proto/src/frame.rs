@@ -1,4 +1,4 @@
-//! What travels as one unit on a link.
+//! Frames: the unit of transmission on a link.
 
 mod single;
 
@@ -27,29 +27,29 @@ const CHUNK: u32 = 5;
 /// The field of [`wire::Batch`].
 pub(crate) const MESSAGES: u32 = 1;
 
-/// The bytes of one frame: what the gRPC stream carries. They may be anything; [`Frame::decode`]
-/// finds out.
+/// The bytes of one frame, as carried by the gRPC stream. They are unchecked until
+/// [`Frame::decode`] validates them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RawFrame(pub Bytes);
 
 /// One frame.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Frame {
-    /// The first word of the side that opened the stream.
+    /// The first message from the side that opened the stream.
     Hello(Hello),
-    /// The answer that accepts.
+    /// Accepts a hello.
     Welcome(Welcome),
-    /// The answer that refuses: the last frame of a stream.
+    /// Rejects a hello. This is the last frame of the stream.
     Goodbye(Goodbye),
-    /// What one turn of the sender queued, in its order. [`crate::Packer`] makes these.
+    /// The messages that the sender queued in one turn, in order. [`crate::Packer`] builds batches.
     Batch(Vec<Message>),
     /// A piece of a big message, for [`crate::Reassembler`].
     Chunk(Chunk),
 }
 
 impl Frame {
-    /// The first frame of either side of a stream, which comes before they agree on a version: its
-    /// checksum counts if there is one.
+    /// Decodes the first frame from either side of a stream. No version is agreed yet, so the
+    /// checksum is verified only if present.
     ///
     /// # Errors
     /// As [`Frame::decode`].
@@ -61,10 +61,10 @@ impl Frame {
         Self::decode(raw, version, limits)
     }
 
-    /// What the bytes say, on a link that speaks `version`.
+    /// Decodes a frame from a link that uses `version`.
     ///
     /// # Errors
-    /// [`WireError`] when they are no frame, one that was changed on its way, or one over `limits`.
+    /// [`WireError`] when the bytes are not a frame, were corrupted in transit, or exceed `limits`.
     pub fn decode(raw: RawFrame, version: WireVersion, limits: &Limits) -> Result<Self, WireError> {
         let (number, body) = opened(raw, version, limits)?;
         Ok(match number {
@@ -76,7 +76,7 @@ impl Frame {
         })
     }
 
-    /// The bytes of it, as `version` writes them.
+    /// Encodes the frame in `version`.
     #[must_use]
     pub fn encode(self, version: WireVersion) -> RawFrame {
         let body = match self {
@@ -116,7 +116,7 @@ fn only_body(bytes: &[u8]) -> Result<(u32, Range<usize>), WireError> {
     body.ok_or(WireError::Missing { what: "a frame's body" })
 }
 
-/// What is in a frame, once its checksum is verified, if it must have one.
+/// A frame's body, after verifying the checksum if `version` requires one.
 fn opened(raw: RawFrame, version: WireVersion, limits: &Limits) -> Result<(u32, Bytes), WireError> {
     let RawFrame(bytes) = raw;
     check_size("a frame", bytes.len(), limits.frame_bytes_max)?;

@@ -1,9 +1,9 @@
 //! The gRPC service between nodes, with the feature `grpc`.
 //!
-//! On the wire it is the service of `proto/peer/v1/peer.proto`, open to any gRPC client. In here a
-//! frame is a [`RawFrame`]: bytes as they came, which [`crate::Frame::decode`] checks against the
-//! configured [`crate::Limits`] before anything is allocated. Set tonic's own limit on both ends
-//! to [`crate::Limits::frame_bytes_max`] with `max_decoding_message_size`.
+//! On the wire this is the service of `proto/peer/v1/peer.proto`, usable by any gRPC client. In
+//! this crate a frame is a [`RawFrame`]: the received bytes, which [`crate::Frame::decode`] checks
+//! against the configured [`crate::Limits`] before any allocation. Set tonic's own limit on both
+//! ends to [`crate::Limits::frame_bytes_max`] with `max_decoding_message_size`.
 
 use bytes::{Buf, BufMut};
 use tonic::Status;

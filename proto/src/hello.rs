@@ -1,12 +1,12 @@
-//! The handshake: who each side is, and whether the two may talk.
+//! The handshake: both sides identify themselves and decide whether to link.
 //!
-//! The side that opened the stream says [`Hello`]. The other decides with [`negotiate`] and says
-//! [`Welcome`], or [`Goodbye`] with a code for programs and a text for the operator. The first
-//! side then makes up its own mind with [`confirm`]: each refuses by itself, and both by the same
+//! The side that opened the stream sends [`Hello`]. The other side calls [`negotiate`] and responds
+//! with [`Welcome`], or with [`Goodbye`], which has a code for programs and a text for the
+//! operator. The first side then calls [`confirm`]. Each side decides independently, by the same
 //! rules.
 //!
-//! A hello may also ask no more than who is there ([`Purpose::Who`]). Then both sides decide with
-//! [`introduce`], which looks at the cluster's name and at nothing that only matters to a link.
+//! A hello may also ask only for the peer's identity ([`Purpose::Who`]). Both sides then call
+//! [`introduce`], which checks the cluster name and skips the checks that matter only to a link.
 //!
 //! ```
 //! use peer_ring_core::id::{ClusterId, Epoch, NodeId, NodeName};
@@ -53,7 +53,7 @@ use crate::version::WireVersion;
 pub use refusal::{HelloRefusal, RefusalCode};
 pub(crate) use wire::{decode_goodbye, decode_hello, decode_welcome};
 
-/// Who a node is.
+/// A node's identity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
     /// The cluster it was configured for: a name as in [`peer_ring_core::id::check_name`].
@@ -62,13 +62,14 @@ pub struct Identity {
     pub name: NodeName,
     /// The identity of its data.
     pub node: NodeId,
-    /// When this run of it started, in milliseconds since the Unix epoch: a later run has more.
+    /// When this run of the node started, in milliseconds since the Unix epoch. A later run has a
+    /// higher value.
     pub incarnation: u64,
     /// The protocols it speaks.
     pub protocols: Protocols,
-    /// What it can do beyond the protocol: names as in [`peer_ring_core::id::check_name`].
+    /// Its features beyond the protocol: names as in [`peer_ring_core::id::check_name`].
     pub capabilities: BTreeSet<String>,
-    /// The number of its ring.
+    /// The epoch of its ring.
     pub ring_epoch: Epoch,
     /// A hash of its ring; zero while it has none.
     pub ring_fingerprint: u64,
@@ -93,18 +94,18 @@ pub struct Protocols {
 }
 
 impl Protocols {
-    /// What this version of peer-ring speaks.
+    /// The protocols that this version of peer-ring supports.
     pub const OURS: Self =
         Self { min: WireVersion::V1.number(), max: WireVersion::NEWEST.number() };
 
-    /// The newest that both speak.
+    /// The newest protocol in both ranges.
     #[must_use]
     pub fn common(self, other: Self) -> Option<u32> {
         let newest = self.max.min(other.max);
         (self.contains(newest) && other.contains(newest)).then_some(newest)
     }
 
-    /// Those of them up to `newest`: at least the oldest.
+    /// The range capped at `newest`. The oldest protocol is always included.
     #[must_use]
     pub fn at_most(self, newest: u32) -> Self {
         Self { max: self.max.min(newest).max(self.min), ..self }
@@ -123,14 +124,14 @@ impl fmt::Display for Protocols {
     }
 }
 
-/// The first word of the side that opened the stream.
+/// The first message from the side that opened the stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hello {
-    /// Who it is.
+    /// The sender's identity.
     pub identity: Identity,
     /// What the stream is for.
     pub purpose: Purpose,
-    /// Whom it expects there; `None` when it takes whoever answers.
+    /// The node that the sender expects to reach; `None` accepts any node.
     pub expects: Option<NodeName>,
 }
 
@@ -139,25 +140,25 @@ pub struct Hello {
 pub enum Purpose {
     /// A link, on this lane.
     Link(Lane),
-    /// To learn who answers: the answer is the last frame of the stream.
+    /// To learn the peer's identity. The response is the last frame of the stream.
     Who,
 }
 
-/// The answer that accepts.
+/// The response that accepts a hello.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Welcome {
-    /// Who the accepting side is.
+    /// The identity of the accepting side.
     pub identity: Identity,
     /// The protocol that both speak from now on.
     pub protocol: u32,
 }
 
-/// The answer that refuses: the last frame of a stream.
+/// The response that rejects a hello. It is the last frame of the stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Goodbye {
-    /// Why, for programs.
+    /// The machine-readable reason.
     pub code: RefusalCode,
-    /// What is wrong and what to do, for the log of whoever is refused.
+    /// The problem and its remedy, for the rejected node's log.
     pub text: String,
 }
 
@@ -166,21 +167,21 @@ pub struct Goodbye {
 pub struct Accepted {
     /// The newest protocol that both speak.
     pub protocol: u32,
-    /// What both can do beyond it.
+    /// The capabilities that both have.
     pub capabilities: BTreeSet<String>,
 }
 
-/// Whether `ours` lets in the node that says `theirs`. A hello that is meant for another node must
-/// change nothing here, so this is asked before a link is entered.
+/// Decides whether `ours` accepts the hello `theirs`. Call this before registering a link, because
+/// a hello meant for another node must not change any state.
 ///
 /// # Errors
-/// [`HelloRefusal`] says why not, and what to do. Names in use elsewhere are for the caller to look
-/// up.
+/// [`HelloRefusal`] gives the reason and the remedy. The caller must check for names in use by
+/// other nodes.
 pub fn negotiate(ours: &Identity, theirs: &Hello) -> Result<Accepted, HelloRefusal> {
     compare(ours, &theirs.identity, theirs.expects.as_ref())
 }
 
-/// Whether `ours`, which said hello, goes on with the node that says `theirs`.
+/// Decides whether `ours`, which sent the hello, accepts the welcome `theirs`.
 ///
 /// # Errors
 /// [`HelloRefusal`], as from [`negotiate`]; and when the chosen protocol is not one of ours.
@@ -192,12 +193,11 @@ pub fn confirm(ours: &Identity, theirs: &Welcome) -> Result<Accepted, HelloRefus
     Ok(Accepted { protocol: theirs.protocol, ..accepted })
 }
 
-/// Whether `ours` tells who it is to the node that says `theirs`, and takes its word for who that
-/// is: the newest protocol that both speak. The two may be one node, and they may be such that one
-/// would refuse a link to the other.
+/// Decides whether `ours` exchanges identities with `theirs`, and returns their newest common
+/// protocol. The two may be the same node, or nodes that would refuse to link.
 ///
 /// # Errors
-/// [`HelloRefusal`] when they are of clusters of different names, or have no protocol in common.
+/// [`HelloRefusal`] when the cluster names differ or there is no common protocol.
 pub fn introduce(ours: &Identity, theirs: &Identity) -> Result<u32, HelloRefusal> {
     if ours.cluster != theirs.cluster {
         return Err(HelloRefusal::ForeignCluster {
@@ -208,8 +208,8 @@ pub fn introduce(ours: &Identity, theirs: &Identity) -> Result<u32, HelloRefusal
     ours.protocols.common(theirs.protocols).ok_or_else(|| incompatible(ours, theirs))
 }
 
-/// Compares the clusters first, then whom `theirs` expects, and only then the names: that a name is
-/// taken says something to nodes of one cluster that have found each other, and to nobody else.
+/// Checks the clusters first, then the node that `theirs` expects, and the names last. A name
+/// conflict is meaningful only within one cluster, and only if the intended node was reached.
 fn compare(
     ours: &Identity,
     theirs: &Identity,

@@ -1,6 +1,6 @@
-//! What a node keeps on its disk, besides its records: who it is, the ring, and what it voted for.
+//! The state that a node persists besides its records: its identity, the ring, and its votes.
 //!
-//! It is one small file, which is replaced as a whole whenever it changes:
+//! The state is one small file, which is replaced as a whole on every change:
 //!
 //! ```text
 //! "peer-ring kept"     14 bytes
@@ -10,9 +10,9 @@
 //! checksum             8    XXH3-64 of everything before it
 //! ```
 //!
-//! What stands around the content stays as it is in all versions: whether a file is whole is known
-//! before its version matters. One that is not whole is an error and never "nothing was kept", for
-//! who forgets a vote could vote otherwise: its node can only go on as somebody else.
+//! The framing is the same in all versions, so integrity is checked before the version matters. A
+//! damaged or incomplete file is an error and is never treated as empty, because a node that
+//! forgets a vote could vote differently. Such a node can only continue under a new identity.
 //!
 //! ```
 //! use peer_ring_core::reconfiguration::paxos::State;
@@ -47,30 +47,30 @@ use crate::wire;
 pub const VERSION: u8 = 1;
 
 const MAGIC: &[u8; 14] = b"peer-ring kept";
-/// What stands before the content.
+/// The size of the header.
 const HEAD_BYTES: usize = MAGIC.len() + 1 + 4;
 const CHECKSUM_BYTES: usize = 8;
 
-/// What is wrong with a file in which a node kept who it is.
+/// Why a node's state file cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum KeptError {
-    /// It does not begin as one.
+    /// The file does not start like a state file.
     #[error("this is no file in which a node keeps who it is")]
     Foreign,
-    /// It was not written to its end.
+    /// The file is incomplete.
     #[error("it was cut: it has {bytes} bytes, and should have at least {expected}")]
     Torn {
-        /// How many it has.
+        /// The actual size.
         bytes: usize,
-        /// How many it should have, as far as that can be read.
+        /// The expected size, as far as it can be determined.
         expected: usize,
     },
-    /// It is not what was written.
+    /// The file is corrupt.
     #[error("it was damaged: its checksum says {said:016x}, and its bytes say {found:016x}")]
     Damaged {
-        /// What the checksum says.
+        /// The checksum in the file.
         said: u64,
-        /// What the bytes say.
+        /// The checksum computed from its bytes.
         found: u64,
     },
     /// Another version of peer-ring wrote it.
@@ -82,12 +82,12 @@ pub enum KeptError {
         /// Its version.
         found: u8,
     },
-    /// Its checksum is right and its content is not.
+    /// The checksum is correct but the content is invalid.
     #[error("its content is not what a node keeps: {0}")]
     Malformed(#[from] WireError),
 }
 
-/// The file in which a node keeps who it is, and what a voter must not forget.
+/// Encodes a node's identity and voter state as a file.
 #[must_use]
 pub fn encode(who: PersistedIdentity, state: &State) -> Bytes {
     let content = to_content(who, state);
@@ -103,10 +103,10 @@ pub fn encode(who: PersistedIdentity, state: &State) -> Bytes {
     file.into()
 }
 
-/// Who kept this file, and what it must not forget.
+/// Decodes a node's identity and voter state from a file.
 ///
 /// # Errors
-/// [`KeptError`] when it is not whole, or cannot be read.
+/// [`KeptError`] when the file is incomplete, corrupt or unreadable.
 pub fn decode(file: Bytes) -> Result<(PersistedIdentity, State), KeptError> {
     let (version, content) = opened(file)?;
     if version != VERSION {
@@ -121,7 +121,7 @@ pub fn decode(file: Bytes) -> Result<(PersistedIdentity, State), KeptError> {
     Ok((who, to_state(content)?))
 }
 
-/// The version and the content of a file that is whole.
+/// Checks a file's integrity and returns its version and content.
 fn opened(mut file: Bytes) -> Result<(u8, Bytes), KeptError> {
     let bytes = file.len();
     let begins_well = MAGIC[..bytes.min(MAGIC.len())] == file[..bytes.min(MAGIC.len())];
@@ -134,7 +134,7 @@ fn opened(mut file: Bytes) -> Result<(u8, Bytes), KeptError> {
     let length = u32::from_le_bytes(head[1..].try_into().expect("four bytes")) as usize;
     let end = bytes.checked_sub(CHECKSUM_BYTES).filter(|end| HEAD_BYTES + length <= *end);
     let end = end.ok_or(torn(HEAD_BYTES + length + CHECKSUM_BYTES))?;
-    // A file that is too long is damaged, and its last bytes are hardly a checksum.
+    // A file that is too long is damaged, and its last bytes are unlikely to be a checksum.
     let (covered, said) = file.split_at(end);
     let said = u64::from_le_bytes(said.try_into().expect("eight bytes"));
     let found = xxh3_64(covered);
@@ -157,7 +157,7 @@ pub(crate) fn to_content(who: PersistedIdentity, state: &State) -> wire::Persist
 }
 
 pub(crate) fn to_state(content: wire::PersistedIdentity) -> Result<State, WireError> {
-    // What is kept was within the limits when it was taken in.
+    // Persisted state was already checked against the limits on receipt.
     let limits = Limits { members_max: usize::MAX, ..Limits::default() };
     let wire::PersistedIdentity { ring, promised, accepted, .. } = content;
     let ring = ring.map(|ring| ring::decode(ring, &limits)).transpose()?;

@@ -1,13 +1,12 @@
-//! peer-ring's wire: what one node says to another, as bytes.
+//! peer-ring's wire protocol: the encoding of messages between nodes.
 //!
-//! `proto/peer/v1/peer.proto` is the format; this crate turns core's messages into it and back,
-//! and trusts nothing that comes in: sizes and counts are checked against [`Limits`] before
-//! anything is allocated for them, ranges and names before core sees them. It is pure: a link
-//! gives a [`Packer`] what it has to send and takes [`RawFrame`]s from it, the other side gives
-//! them to [`Frame::decode`]; who moves the bytes is not its business. Two nodes of different
-//! releases speak the newest [`version`] that both know. What a node [keeps](kept) of all that on its
-//! disk is here, too. With the feature `grpc`
-//! there is also the service, in `grpc`.
+//! `proto/peer/v1/peer.proto` defines the format. This crate converts core's messages to and from
+//! that format and trusts no input: sizes and counts are checked against [`Limits`] before any
+//! allocation, ranges and names before core sees them. The crate does no I/O. A link passes
+//! outgoing messages to a [`Packer`] and takes [`RawFrame`]s from it; the receiver passes those to
+//! [`Frame::decode`]. Nodes of different releases use the newest [`version`] that both support. The
+//! crate also encodes the cluster state that a node [persists](kept). The feature `grpc` adds the
+//! service, in the module `grpc`.
 //!
 //! ```
 //! use peer_ring_core::id::{Epoch, RequestId};

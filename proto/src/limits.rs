@@ -1,4 +1,4 @@
-//! How much of everything a node takes from a peer, and sends to one.
+//! Limits on the sizes and counts that a node accepts from a peer or sends to it.
 
 use bytes::Bytes;
 use peer_ring_core::app::Plan;
@@ -14,12 +14,12 @@ use crate::error::{WireError, check_count, check_size, in_range};
 const KIB: usize = 1024;
 const MIB: usize = 1024 * KIB;
 
-/// Longest address of a member: a host's name, a colon and a port take less.
+/// The maximum length of a member's address. Any `host:port` is shorter.
 pub const ADDRESS_BYTES_MAX: usize = 512;
 
 /// The bounds of the wire; the same on all nodes of a cluster.
 ///
-/// A node that took less than its peers send would drop their links again and again.
+/// A node with lower limits than its peers would repeatedly drop their links.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// One frame, encoded.
@@ -30,9 +30,10 @@ pub struct Limits {
     pub message_bytes_max: usize,
     /// Messages of one batch.
     pub batch_messages_max: usize,
-    /// Messages of which some chunks have come and some have not, on one link.
+    /// Partly received messages on one link.
     pub chunk_streams_max: usize,
-    /// Bytes of all those together. While a buffer grows it takes up to twice its content.
+    /// Total bytes of partly received messages. A growing buffer takes up to twice the size of its
+    /// content.
     pub reassembly_bytes_max: usize,
     /// A command in its app's encoding: a key, a value, and what the app wraps around them.
     pub command_bytes_max: usize,
@@ -48,7 +49,7 @@ pub struct Limits {
     pub records_max: usize,
     /// Members of a ring, and peers that a node may name.
     pub members_max: usize,
-    /// Capabilities that a node may list when it says who it is.
+    /// Capabilities that a node may list in its identity.
     pub capabilities_max: usize,
     /// The text of a refusal.
     pub text_bytes_max: usize,
@@ -66,7 +67,7 @@ impl Default for Limits {
             command_bytes_max: 66 * MIB,
             reply_bytes_max: 66 * MIB,
             seen_bytes_max: 8 * MIB,
-            // An app's id, a namespace's name and its length stand before a client's key.
+            // A client's key is prefixed with an app's id, a namespace's name and its length.
             key_bytes_max: 64 * KIB + 512,
             value_bytes_max: 64 * MIB + 4 * KIB,
             records_max: 64 * 1024,
@@ -78,12 +79,12 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// Whether a peer with these limits takes `message`, its encoded size apart.
+    /// Checks `message` against all limits except the one on its encoded size.
     ///
-    /// Asked by a receiver of what it has decoded, and by a sender before it sends.
+    /// A receiver calls this after decoding, and a sender before sending.
     ///
     /// # Errors
-    /// The first limit that it breaks.
+    /// The first limit that the message exceeds.
     pub fn check(&self, message: &Message) -> Result<(), WireError> {
         match &message.body {
             Body::Request { request, .. } => self.check_request(request),
@@ -220,7 +221,7 @@ pub(crate) fn records_of(message: &Message) -> usize {
     }
 }
 
-/// Refuses a member whose zone is no name, or whose address is none by its length.
+/// Rejects a member with an invalid zone name or address length.
 pub(crate) fn check_member(member: &Member) -> Result<(), WireError> {
     if let Some(zone) = &member.zone {
         let bad_name = |reason| WireError::BadName { what: "a member's zone", reason };

@@ -1,9 +1,9 @@
-//! Core's messages to bytes and back.
+//! Encodes and decodes core's messages.
 //!
-//! Encoding cannot fail and copies no payload until the bytes are laid down. Decoding first
-//! checks the size, then counts what repeats, then decodes, and only then looks at each value;
-//! payloads stay slices of the buffer that they came in. Whoever keeps one for long should copy
-//! it, or it keeps the whole buffer.
+//! Encoding cannot fail and copies no payload until the bytes are written. Decoding checks the
+//! size, counts repeated fields, decodes, and then validates each value. Payloads remain slices of
+//! the receive buffer. Copy a payload before holding it for long, or it keeps the whole buffer
+//! alive.
 
 mod failure;
 mod member;
@@ -29,16 +29,16 @@ use crate::version::WireVersion;
 use crate::walk::fields;
 use crate::wire::{self, message::Body as WireBody};
 
-/// The bytes of `message` as `version` says it, without a frame around them.
+/// Encodes `message` in `version`, without a frame.
 #[must_use]
 pub fn encode(message: &Message, version: WireVersion) -> Bytes {
     to_wire(message.clone(), version).encode_to_vec().into()
 }
 
-/// The message whose bytes these are, in any version: what one does not say is absent.
+/// Decodes a message of any version. Fields that its version lacks are absent.
 ///
 /// # Errors
-/// [`WireError`] when they are none, or one over `limits`.
+/// [`WireError`] when the bytes are not a message or exceed `limits`.
 pub fn decode(bytes: Bytes, limits: &Limits) -> Result<Message, WireError> {
     check_size("a message", bytes.len(), limits.message_bytes_max)?;
     count_elements(&bytes, limits)?;
@@ -49,15 +49,15 @@ pub fn decode(bytes: Bytes, limits: &Limits) -> Result<Message, WireError> {
     Ok(message)
 }
 
-/// How many bytes [`encode`] makes of `message`.
+/// The length of the output of [`encode`] for `message`.
 ///
-/// A [`crate::Packer`] knows what it holds without asking for this.
+/// A [`crate::Packer`] tracks its size without calling this.
 #[must_use]
 pub fn encoded_len(message: &Message, version: WireVersion) -> usize {
     to_wire(message.clone(), version).encoded_len()
 }
 
-/// `message` as `version` says it.
+/// Converts `message` to its wire form in `version`.
 #[inline]
 pub(crate) fn to_wire(message: Message, version: WireVersion) -> wire::Message {
     let mut message = wire::Message::from(message);

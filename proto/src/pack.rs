@@ -1,12 +1,13 @@
-//! Packs what a link has to send into as few frames as the limits allow.
+//! Packs a link's outgoing messages into as few frames as the limits allow.
 //!
-//! Messages are encoded as they come, into one *open* batch, which [`Packer::pop`] closes. So a
-//! link that is written to faster than it sends puts more into each frame by itself, and what it
-//! holds is known to the byte. A large message travels in chunks, with a batch between any two of
-//! them: small messages overtake it, and have room of their own, however many large ones wait.
+//! Messages are encoded on arrival into one *open* batch, which [`Packer::pop`] closes. Frames
+//! therefore grow automatically when messages arrive faster than the link sends them, and the
+//! queued size is known exactly. A large message is sent in chunks, with a batch between any two
+//! chunks. Small messages thus overtake it. They also have their own queue limit, however many
+//! large messages are waiting.
 //!
-//! Large ones go one after the other, and who waits for the last may wait for long. So while an answer
-//! waits or is sent, the asker is told again and again that it is on its way.
+//! Large messages are sent one at a time, so the last one may wait long. While a large response is
+//! queued or being sent, the requester gets repeated notices that it is in flight.
 
 mod large;
 
@@ -27,16 +28,16 @@ use crate::version::WireVersion;
 use crate::wire;
 use large::Large;
 
-/// Room before an open batch for its frame's key and length.
+/// Bytes reserved before an open batch for its frame's key and length.
 const HEAD_BYTES: usize = 11;
-/// Room in a frame for everything but a chunk's, or the only message's, own bytes.
+/// Bytes reserved in a frame for everything except its chunk or single message.
 const OVERHEAD_BYTES: usize = 64;
-/// What an open batch begins with.
+/// The initial capacity of an open batch.
 const OPEN_BYTES: usize = 8 * 1024;
-/// After so many bytes of large messages, those who wait for one are told again that it is on its way.
+/// The in-flight notices are repeated after this many bytes of large messages.
 const NOTICE_BYTES: usize = 4 * 1024 * 1024;
 
-/// Most bytes that may wait to be sent over a link. One message more is taken while they are fewer.
+/// The limits on a link's queued bytes. A message is accepted while the queue is below its limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Room {
     /// In messages that travel in one piece.
@@ -54,18 +55,18 @@ impl Default for Room {
 /// Why a message was not added.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Unsent {
-    /// Too much of its kind waits already.
+    /// The queue for messages of this size is full.
     #[error("{bytes} bytes wait already")]
     Full {
-        /// How much.
+        /// The queued bytes.
         bytes: usize,
     },
-    /// It is over the limits, so that the peer would drop the link for it.
+    /// The message exceeds the limits, so the peer would drop the link.
     #[error(transparent)]
     Wire(#[from] WireError),
 }
 
-/// What one link has to send.
+/// The send queue of one link.
 #[derive(Debug)]
 pub struct Packer {
     limits: Limits,
@@ -78,17 +79,17 @@ pub struct Packer {
     closed_bytes: usize,
     large: VecDeque<Large>,
     large_bytes: usize,
-    /// Bytes of large messages since anybody was told of one on its way.
+    /// Bytes of large messages since the last in-flight notice.
     unnoticed_bytes: usize,
     is_chunk_next: bool,
     last_stream: u64,
 }
 
 impl Packer {
-    /// Nothing to send, on a link that speaks `version` and keeps so much waiting.
+    /// An empty packer for a link that uses `version` and queues up to `room`.
     ///
     /// # Panics
-    /// When a chunk by these limits does not fit into a frame.
+    /// When `limits` allow a chunk that does not fit in a frame.
     #[must_use]
     pub fn new(limits: &Limits, version: WireVersion, room: Room) -> Self {
         let Limits { frame_bytes_max, chunk_bytes_max, .. } = *limits;
@@ -113,10 +114,10 @@ impl Packer {
         }
     }
 
-    /// Speaks another version from now on: what the two sides have agreed on meanwhile.
+    /// Switches to the version that the two sides have negotiated.
     ///
     /// # Panics
-    /// When it holds anything, for that is encoded already.
+    /// When the packer is not empty, because its content is already encoded.
     pub fn speak(&mut self, version: WireVersion) {
         assert!(self.is_empty(), "{} bytes are encoded already", self.pending_bytes());
         self.version = version;
@@ -161,7 +162,7 @@ impl Packer {
             self.open.reserve(OPEN_BYTES);
             self.open.put_bytes(0, HEAD_BYTES);
         }
-        // Writing into a slice of the right length spares a check for room at every byte.
+        // Writing into a slice of the right length avoids a capacity check per byte.
         let began = self.open.len();
         self.open.resize(began + field_bytes, 0);
         let mut slot = &mut self.open[began..];
@@ -179,7 +180,7 @@ impl Packer {
         if takes_chunk { self.pop_chunk() } else { self.pop_batch() }
     }
 
-    /// How many bytes it holds.
+    /// The number of queued bytes.
     #[must_use]
     pub fn pending_bytes(&self) -> usize {
         self.closed_bytes + self.open.len() + self.large_bytes
@@ -223,7 +224,7 @@ impl Packer {
         Some(Frame::Chunk(chunk).encode(self.version))
     }
 
-    /// Tells everybody who waits for a large answer that it is on its way.
+    /// Sends an in-flight notice for each pending large response.
     fn give_notice(&mut self) {
         let large = std::mem::take(&mut self.large);
         for notice in large.iter().filter_map(|large| large.notice.as_ref()) {
@@ -241,8 +242,8 @@ impl Packer {
         Some(frame)
     }
 
-    /// Makes a frame of the open batch by writing its head right before it, and what else belongs
-    /// there right after.
+    /// Turns the open batch into a frame by writing the header directly before it and any trailer
+    /// directly after it.
     fn close(&mut self) {
         if self.open_messages == 0 {
             return;

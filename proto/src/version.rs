@@ -1,28 +1,28 @@
-//! Which version of the wire a link speaks, and what each one adds.
+//! The versions of the wire protocol, and what each adds.
 //!
 //! | version | what is in it |
 //! |---|---|
 //! | 1 | all of `peer.proto` but what is named below |
 //! | 2 | every frame ends with a checksum (`checksum.rs`) of the rest of it, which is verified before anything else is read; a request for pages says which node is recovering |
-//! | 3 | an answer to a probe says what time it is there; who forwards a write chooses its stamp; a quorum may follow the number of owners; refusals and failures tell what went wrong within an app; whoever waits for a large answer is told that it is on its way |
+//! | 3 | a probe response carries the responder's time; the node that forwards a write chooses its stamp; a quorum may follow the number of owners; refusals and failures describe errors within an app; a requester is notified while a large response is in flight |
 //!
-//! Versions 1 and 2 are released: what they say, and under which numbers, is fixed.
+//! Versions 1 and 2 are released, so their fields and field numbers are fixed.
 //!
-//! The versions that a node speaks are in its hello, and the newest that both sides speak is chosen
-//! ([`crate::hello::negotiate`]); so a cluster is upgraded node by node, and each link turns to the
-//! new version when its second end does. Whoever wants to be able to go back tells the new nodes
-//! to speak at most the old version until all of them are in place.
+//! A node's hello lists the versions that it supports, and the newest common version is chosen
+//! ([`crate::hello::negotiate`]). A cluster can therefore be upgraded node by node: a link switches
+//! to the new version once both ends support it. To keep rollback possible, cap the new nodes at
+//! the old version until all nodes are upgraded.
 //!
-//! The handshake comes before there is a version. It is encoded as in version 1, and a node that
-//! speaks version 2 adds the checksum, over which older ones step as over any unknown field.
+//! The handshake happens before a version is agreed, and is encoded as in version 1. A node that
+//! supports version 2 adds the checksum, which older nodes skip like any unknown field.
 //!
-//! **To add version 4**: a variant here, and its number as the end of [`Protocols::OURS`]; fields
-//! under new numbers, each taken out by `WireVersion::leave_out` for those who do not know it, unless
-//! they lose nothing by stepping over it; new kinds of messages are not sent below it at all, and
-//! their sender says what it does instead. Released versions keep their golden files, byte for byte,
-//! and `golden/v4` gets what differs. The oldest version goes only after a release in which it was
-//! the oldest but one: then `OURS` begins later, its variant and golden files are deleted, and what
-//! it lacked is required.
+//! **To add version 4**: add a variant here, and make its number the end of [`Protocols::OURS`].
+//! Give new fields new numbers, and remove them for older peers in `WireVersion::leave_out` unless
+//! those peers can safely skip them. Never send new kinds of messages on older versions; the sender
+//! must state what it does instead. Released versions keep their golden files byte for byte, and
+//! `golden/v4` holds the differences. Remove the oldest version only after a release in which it
+//! was the second oldest. Then raise the start of `OURS`, delete the variant and its golden files,
+//! and make the fields that it lacked required.
 //!
 //! [`Protocols::OURS`]: crate::hello::Protocols::OURS
 
@@ -40,12 +40,12 @@ pub enum WireVersion {
     V1,
     /// With checksums, and with the recovering node in requests for pages.
     V2,
-    /// With wall clocks, quorums that follow the owners there are, and what goes wrong within apps.
+    /// With wall clocks, quorums that follow the number of owners, and errors within apps.
     V3,
 }
 
 impl WireVersion {
-    /// All of them, the oldest first.
+    /// All versions, oldest first.
     pub const ALL: [Self; 3] = [Self::V1, Self::V2, Self::V3];
     /// The newest one.
     pub const NEWEST: Self = Self::V3;
@@ -75,8 +75,8 @@ impl WireVersion {
         }
     }
 
-    /// Whether who waits for a large answer is told, by an `Alive` under its id, that it is on its way.
-    /// Before, that meant that there would be none.
+    /// Whether an `Alive` with a request's id notifies the requester that a large response is in
+    /// flight. In earlier versions it meant that no response would come.
     #[must_use]
     pub fn has_notices(self) -> bool {
         match self {
@@ -85,7 +85,7 @@ impl WireVersion {
         }
     }
 
-    /// Takes out of a message what this version does not say, or says it in its words.
+    /// Removes the parts of a message that this version lacks, or converts them to its equivalents.
     #[inline]
     pub(crate) fn leave_out(self, message: &mut wire::Message) {
         if self < Self::V3

@@ -1,7 +1,7 @@
 //! Walks over an encoded message, field by field, without decoding it.
 //!
-//! Two bytes on the wire can become a hundred in memory: an empty record is `12 00`. So whatever
-//! repeats is counted here, against its limit, before anything is allocated for it.
+//! Two bytes on the wire can become a hundred in memory: an empty record is `12 00`. So repeated
+//! fields are counted here and checked against their limits before any allocation.
 
 use std::ops::Range;
 
@@ -12,7 +12,7 @@ use crate::error::WireError;
 pub(crate) struct Field {
     /// Its number.
     pub(crate) number: u32,
-    /// Where its payload lies: the content of bytes, strings and messages, the bare bytes of
+    /// The payload's range: the content of bytes, strings and messages, or the raw bytes of
     /// numbers.
     pub(crate) at: Range<usize>,
     /// Whether it is of a kind that can hold bytes, a string or a message.
@@ -20,7 +20,7 @@ pub(crate) struct Field {
 }
 
 impl Field {
-    /// Where its payload lies, which must be bytes, a string or a message of `what`.
+    /// The payload's range. The field, part of `what`, must hold bytes, a string or a message.
     pub(crate) fn payload(self, what: &'static str) -> Result<Range<usize>, WireError> {
         if self.is_delimited {
             return Ok(self.at);

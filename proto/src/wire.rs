@@ -1,7 +1,8 @@
-//! What `prost` makes of `proto/peer/v1/peer.proto`; `tests/generated.rs` makes it anew.
+//! The types that `prost` generates from `proto/peer/v1/peer.proto`. `tests/generated.rs`
+//! regenerates them.
 //!
-//! Everything else in this crate speaks core's types; these are for whoever needs the bare wire,
-//! such as tests. The comments of the fields stand in the `.proto` file.
+//! The rest of this crate uses core's types. These types are for code that needs the raw format,
+//! such as tests. The fields are documented in the `.proto` file.
 #![allow(missing_docs, clippy::all, clippy::pedantic)]
 
 include!("generated/messages.rs");

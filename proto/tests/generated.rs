@@ -1,4 +1,5 @@
-//! `src/generated` is what `proto/peer/v1/peer.proto` comes to, so that no build has to generate it.
+//! Checks that `src/generated` matches `proto/peer/v1/peer.proto`, so that no build has to generate
+//! it.
 //!
 //! After a change of the `.proto` file: `UPDATE_GENERATED=1 cargo test -p peer-ring-proto --test generated`.
 

@@ -26,7 +26,7 @@ impl Peer for Echo {
     }
 }
 
-/// What comes back of `sent` until the stream ends, and how it ended if it was not well.
+/// Returns the frames echoed until the stream ends, and the error code if it failed.
 async fn echo(sent: Vec<RawFrame>) -> (Vec<RawFrame>, Option<Code>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = format!("http://{}", listener.local_addr().unwrap());

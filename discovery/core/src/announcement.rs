@@ -1,7 +1,7 @@
-//! What a node writes of itself into a registry, as JSON, for its peers to read.
+//! The JSON announcement that a node writes to a registry for its peers to read.
 //!
-//! The node's name is not in it: the key under which it stands says it. Fields may be added without
-//! a new version; a reader takes no notice of those it does not know.
+//! The node's name comes from the entry's key and is not in the announcement. Fields may be added
+//! without a new version, because readers ignore unknown fields.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use peer_ring_core::id::{NodeId, NodeName};
 use peer_ring_core::membership::Sighting;
 use serde::{Deserialize, Serialize};
 
-/// The one version there is.
+/// The only version so far.
 const VERSION: u32 = 1;
 
 /// The longest announcement that is read.
@@ -19,7 +19,7 @@ pub const BYTES_MAX: usize = 64 * 1024;
 struct Announcement {
     version: u32,
     address: String,
-    /// In hexadecimal, since many readers of JSON spoil large numbers.
+    /// In hexadecimal, because many JSON parsers lose precision on large numbers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     id: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -34,10 +34,10 @@ fn one() -> u32 {
     1
 }
 
-/// Checks that peers will read what a node announces of itself.
+/// Checks that peers will be able to read a node's announcement.
 ///
 /// # Errors
-/// Says what is wrong with it.
+/// A description of the problem.
 pub fn check(node: &Sighting) -> Result<(), String> {
     let bytes = write(node).len();
     if bytes > BYTES_MAX {
@@ -49,7 +49,7 @@ pub fn check(node: &Sighting) -> Result<(), String> {
     Ok(())
 }
 
-/// What a node announces of itself.
+/// Encodes a node's announcement.
 #[must_use]
 pub fn write(node: &Sighting) -> Vec<u8> {
     let announcement = Announcement {
@@ -63,10 +63,10 @@ pub fn write(node: &Sighting) -> Vec<u8> {
     serde_json::to_vec(&announcement).expect("text and numbers are JSON")
 }
 
-/// What a node announced under `name`.
+/// Decodes the announcement stored under `name`.
 ///
 /// # Errors
-/// Says what is wrong with it.
+/// A description of the problem.
 pub fn read(name: &str, bytes: &[u8]) -> Result<Sighting, String> {
     let name = NodeName::new(name).map_err(|error| error.to_string())?;
     if bytes.len() > BYTES_MAX {
@@ -82,7 +82,7 @@ pub fn read(name: &str, bytes: &[u8]) -> Result<Sighting, String> {
     Ok(Sighting { name, id, address, zone: zone.map(Into::into), weight, metadata })
 }
 
-/// What stands in a registry and is no announcement: told in one line, however much it is.
+/// Collects registry entries that are not valid announcements, to report them all in one line.
 #[derive(Debug, Default)]
 pub struct Unread {
     first: Option<(String, String)>,
@@ -90,7 +90,7 @@ pub struct Unread {
 }
 
 impl Unread {
-    /// Takes note of what stands under this name, and what is wrong with it.
+    /// Records an unreadable entry and its problem.
     pub fn note(&mut self, name: &str, problem: String) {
         match self.first {
             Some(_) => self.more += 1,
@@ -98,7 +98,7 @@ impl Unread {
         }
     }
 
-    /// What an operator has to know of it.
+    /// The warning for the operator, if any.
     pub fn warning(self) -> Option<String> {
         let (name, problem) = self.first?;
         let more = match self.more {

@@ -1,7 +1,7 @@
-//! What a node makes of the records of a name: answers and time in, facts and questions out.
+//! The logic of DNS discovery: takes responses and time, and emits facts and queries.
 //!
-//! A node is *listed*, or *left out since* some time. Only an answer that lists others takes it
-//! away, and only when all that came for `forget_after_ms` left it out.
+//! A node is either *listed* or *left out since* some time. Only a response that lists other nodes
+//! can remove it, and only after all responses for `forget_after_ms` have omitted it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -12,29 +12,29 @@ use peer_ring_core::id::NodeName;
 use peer_ring_core::membership::{Fact, Sighting};
 use peer_ring_core::planted;
 
-/// What can happen to a directory.
+/// The inputs of a directory.
 #[derive(Clone, Debug, PartialEq)]
 pub enum In {
-    /// What was asked for was answered, or was not.
+    /// A query completed or failed.
     Answered {
-        /// How.
+        /// The result.
         answer: Answer,
-        /// Drawn at random from a half to one: failures of many nodes are not repeated at once.
+        /// A random factor from 0.5 to 1, so that nodes do not all retry at once.
         jitter: f64,
     },
 }
 
-/// What came of a question.
+/// The result of a query.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
     /// There are these nodes, at one or more addresses each.
     Listed {
         /// The nodes.
         nodes: BTreeMap<NodeName, BTreeSet<String>>,
-        /// How long that holds.
+        /// How long the result is valid.
         ttl: Duration,
-        /// Whether all that was to be looked up for it was found: if not, nobody is left out, and
-        /// it is asked for again as soon as after a failure.
+        /// Whether all lookups succeeded. If not, no node counts as left out, and the query is
+        /// retried with the same backoff as after a failure.
         is_whole: bool,
     },
     /// There are no records.
@@ -43,41 +43,41 @@ pub enum Answer {
     Failed,
 }
 
-/// What a directory asks for.
+/// The outputs of a directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Out {
-    /// Ask, and tell the answer by [`In::Answered`].
+    /// Run the query and report the result with [`In::Answered`].
     Ask,
-    /// Say this.
+    /// Report this fact.
     Fact(Fact),
 }
 
-/// When a directory asks, and how long it believes what it heard.
+/// When a directory queries, and how long results stay valid.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pace {
-    /// Bounds of times to live: records are asked for again within these.
+    /// The bounds on the TTL after which records are queried again.
     pub ttl: RangeInclusive<Duration>,
     /// The shortest and the longest pause after failures.
     pub pauses: (Duration, Duration),
-    /// A node that answers leave out for so long does not exist any more.
+    /// A node is lost after responses have omitted it for this long.
     pub forget_after: Duration,
-    /// For so long there may be no record at all before a node takes itself for the first one.
+    /// After this long without any record, a node assumes that it is the first.
     pub settle_after: Duration,
 }
 
 impl Pace {
-    /// How long to wait with records of this time to live.
+    /// The time until the next query, for records with this TTL.
     #[must_use]
     pub fn within_bounds(&self, ttl: Duration) -> Duration {
         ttl.clamp(*self.ttl.start(), *self.ttl.end())
     }
 }
 
-/// Which nodes there are, and when to ask.
+/// Tracks the known nodes and schedules queries.
 pub struct Directory {
     pace: Pace,
     nodes: BTreeMap<NodeName, Node>,
-    /// When to ask; `None` while an answer is awaited.
+    /// The time of the next query; `None` while a query is in flight.
     ask_at: Option<Instant>,
     pause: Duration,
     started_at: Option<Instant>,
@@ -90,7 +90,7 @@ struct Node {
 }
 
 impl Directory {
-    /// A directory that knows nobody yet.
+    /// An empty directory.
     #[must_use]
     pub fn new(pace: Pace) -> Self {
         Self {
@@ -130,7 +130,7 @@ impl Directory {
         self.ask_at = Some(now + wait);
     }
 
-    /// Takes note of whom a whole list leaves out, and of whom lists have left out for long.
+    /// Marks the nodes that a complete list omits, and removes those omitted for `forget_after`.
     fn leave_out(
         &mut self,
         now: Instant,
@@ -151,7 +151,8 @@ impl Directory {
         });
     }
 
-    /// Takes note of a listed node. Of several addresses the one said before stays right.
+    /// Records a listed node. If it has several addresses, the previously reported one is
+    /// preferred.
     fn see(&mut self, name: NodeName, found: &BTreeSet<String>, out: &mut Outbox<Out>) {
         let Some(first) = found.first() else { return };
         let node = self
@@ -165,7 +166,7 @@ impl Directory {
         }
     }
 
-    /// Settles when more of an answer has been waited for long enough.
+    /// Settles once the wait for a fuller response has lasted `settle_after`.
     fn settle_in_time(&mut self, now: Instant, out: &mut Outbox<Out>) {
         if self.started_at.is_some_and(|start| now >= start + self.pace.settle_after) {
             self.settle(out);

@@ -1,8 +1,9 @@
-//! What a node makes of Kubernetes's answers: who is there, and what to ask next.
+//! The logic of Kubernetes discovery: tracks the nodes and chooses the next request.
 //!
-//! The story: it lists, and watches from the listing's version. A watch that ended goes on from the
-//! last version that was heard of, be it in a bookmark. When that is gone, or asking has failed, it
-//! lists again: an API server that was restored from a backup knows no version of before.
+//! The source lists the objects, then watches from the listing's version. When a watch ends, it
+//! resumes from the last version received, including bookmarks. If that version has expired or a
+//! request has failed, the source lists again, because an API server restored from a backup does
+//! not know the versions that it issued earlier.
 
 use std::collections::BTreeMap;
 
@@ -13,14 +14,14 @@ use peer_ring_core::planted;
 
 use crate::said::Said;
 
-/// What Kubernetes says.
+/// Events from Kubernetes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum In {
-    /// It is asked anew, after a failure or for the first time.
+    /// An attempt starts, for the first time or after a failure.
     Started,
-    /// Everything there is.
+    /// A complete listing.
     Listed {
-        /// The version as of which.
+        /// The version of the listing.
         version: String,
         /// The slices, or pods.
         objects: Vec<Object>,
@@ -31,7 +32,7 @@ pub enum In {
     Removed {
         /// Its name.
         key: String,
-        /// The version as of which.
+        /// The version of the removal.
         version: String,
     },
     /// Nothing has changed up to this version.
@@ -39,16 +40,16 @@ pub enum In {
         /// The version.
         version: String,
     },
-    /// The watch ended, in order or not.
+    /// The watch ended, cleanly or not.
     Ended,
-    /// The version from which was watched is not kept any more.
+    /// The watch's starting version has expired.
     Gone,
 }
 
-/// What is asked of Kubernetes, and said to the node.
+/// Requests to Kubernetes and reports to the node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Out {
-    /// Say this.
+    /// Report this fact.
     Say(Fact),
     /// List everything.
     List,
@@ -57,11 +58,11 @@ pub enum Out {
         /// The last version that is known.
         version: String,
     },
-    /// Tell the operator.
+    /// Warn the operator.
     Warn(String),
 }
 
-/// A slice or a pod, and the nodes that it tells of.
+/// A slice or a pod, and the nodes that it describes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Object {
     /// Its name.
@@ -72,42 +73,43 @@ pub struct Object {
     pub nodes: Vec<Candidate>,
 }
 
-/// A node as one object tells of it.
+/// A node as described by one object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Candidate {
     /// The node.
     pub sighting: Sighting,
-    /// Which to believe when several objects tell of one node; the smallest first.
+    /// The precedence when several objects describe the same node. The lowest rank wins.
     pub rank: Rank,
 }
 
-/// Whom to believe: a pod that stays before one that goes, and IPv4 before IPv6.
+/// The precedence of candidates: non-terminating pods before terminating ones, then IPv4 before
+/// IPv6.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rank {
-    /// Whether the pod is on its way out.
+    /// Whether the pod is terminating.
     pub is_terminating: bool,
-    /// Whether the address is one of IPv6.
+    /// Whether the address is IPv6.
     pub is_ipv6: bool,
 }
 
-/// This node's picture of the pods.
+/// This node's view of the pods.
 #[derive(Debug)]
 pub struct View {
     own: NodeName,
     objects: BTreeMap<String, Vec<Candidate>>,
-    /// `None` until there was a listing.
+    /// `None` until the first listing.
     version: Option<String>,
     said: Said,
 }
 
 impl View {
-    /// The picture of the node of this name: nobody is in it yet.
+    /// An empty view for the node `own`.
     #[must_use]
     pub fn new(own: NodeName) -> Self {
         Self { own, objects: BTreeMap::new(), version: None, said: Said::default() }
     }
 
-    /// Takes note of what is said, and decides what to say and to ask for.
+    /// Handles an event and emits the resulting facts and requests.
     pub fn handle(&mut self, input: In, out: &mut Outbox<Out>) {
         match input {
             In::Started | In::Gone => {
@@ -144,7 +146,7 @@ impl View {
         }
     }
 
-    /// Takes the nodes of an object out of all others, which a mistake that is planted does.
+    /// Removes an object's nodes from all other objects. Used by a planted bug.
     fn take_out(&mut self, key: &str) {
         let had = self.objects.get(key).cloned().unwrap_or_default();
         let has_it = |it: &Candidate| had.iter().any(|was| was.sighting.name == it.sighting.name);
@@ -172,8 +174,8 @@ impl View {
         }
     }
 
-    /// Warns of a node that is not there after a whole watch: when it starts, its pod may have no
-    /// address yet that Kubernetes knows.
+    /// Warns if this node is still not listed after a full watch. At startup, Kubernetes may not
+    /// know the pod's address yet.
     fn look_for_own(&self, out: &mut Outbox<Out>) {
         let all: Vec<_> = self.objects.values().flatten().map(|it| &it.sighting.name).collect();
         if all.contains(&&self.own) {

@@ -1,18 +1,18 @@
-//! What sources of discovery decide: the pure half of each.
+//! The pure decision logic of the discovery sources.
 //!
-//! A source of discovery says which nodes exist ([`Fact`]s). Here is what it makes of the answers of
-//! its backend, and what it asks for next; it knows no socket, clock or thread, and draws nothing at
-//! random that it was not given the seed of. The other half, which asks, is `peer-ring-discovery`. A
-//! simulator stands in for that, and for the backends, and so runs what production runs.
+//! A discovery source reports which nodes exist ([`Fact`]s). This crate interprets the backend's
+//! responses and chooses the next request. It uses no socket, clock or thread, and all its
+//! randomness is seeded by the caller. `peer-ring-discovery` performs the I/O. The simulator
+//! replaces that crate and the backends, and so runs the same logic as production.
 //!
 //! | module | decides |
 //! |---|---|
-//! | [`said`] | what to say of a list of nodes that is written anew, as that of `static` is |
-//! | [`dns`] | when to ask for records, and what to say of those that come |
-//! | `swim` (a feature) | all of gossip: what to say to whom, and whom to take for lost |
-//! | [`registry`] | of etcd and ZooKeeper: what to say of entries, and when to write the own one |
-//! | [`kubernetes`] | what to say of slices or pods, and from where to watch |
-//! | [`retry`] | when a backend that failed is tried again, and when no more |
+//! | [`said`] | what to report when a list of nodes, such as that of `static`, is updated |
+//! | [`dns`] | when to query records, and what to report from them |
+//! | `swim` (a feature) | all of gossip: which messages to send, and which nodes are lost |
+//! | [`registry`] | for etcd and ZooKeeper: what to report, and when to write this node's entry |
+//! | [`kubernetes`] | what to report from slices or pods, and from where to watch |
+//! | [`retry`] | when to retry a failed backend, and when to give up |
 //!
 //! ```
 //! use peer_ring_core::actor::Outbox;

@@ -1,16 +1,16 @@
-//! What a node makes of a registry: who is there, and what to do about its own entry.
+//! The logic of discovery through a registry: tracks the nodes and maintains this node's entry.
 //!
-//! A registry is a list of entries, each of which goes with a lease. Two are known:
+//! A registry is a list of entries, each tied to a lease. Two registries are supported:
 //!
 //! | | etcd | ZooKeeper |
 //! |---|---|---|
 //! | an entry | a key under a prefix | an ephemeral znode below a path |
 //! | its lease | a lease | a session |
 //!
-//! The story of a connection: it watches, lists, and only then sees to the lease and the own entry,
-//! since a registry that takes nothing in, because it is full or may not, can be read all the same.
-//! Whatever breaks the connection changes nothing of what was said; the next one begins by watching
-//! and listing again, and what differs is said.
+//! On each connection the node watches, lists, and only then handles its lease and its own entry. A
+//! registry that rejects writes, for lack of space or permission, can thus still be read. A broken
+//! connection does not change the reported facts. The next connection watches and lists again, and
+//! the differences are reported.
 
 use std::collections::BTreeMap;
 
@@ -22,57 +22,57 @@ use peer_ring_core::planted;
 use crate::announcement::{self, Unread};
 use crate::said::Said;
 
-/// What a registry says.
+/// Events from a registry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum In {
-    /// There is a connection, and nothing of the last one's is left.
+    /// A connection is open. No state of the previous connection remains.
     Connected,
     /// A lease was granted.
     Granted {
         /// Its number.
         lease: i64,
     },
-    /// The own entry was written with the present lease.
+    /// This node's entry was written with the current lease.
     Announced,
     /// The lease ran out, or was revoked.
     LeaseLost,
     /// All entries.
     Listed {
-        /// The revision as of which.
+        /// The revision of the listing.
         revision: i64,
-        /// The entries, by the names that they stand under.
+        /// The entries, by name.
         entries: BTreeMap<String, Entry>,
     },
-    /// What the watch shows, in order.
+    /// The changes from the watch, in order.
     Changed(Vec<Change>),
 }
 
-/// What is to be done.
+/// The actions to perform.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Out {
-    /// Say this to the node.
+    /// Report this fact to the node.
     Say(Fact),
-    /// Tell the operator.
+    /// Warn the operator.
     Warn(String),
-    /// Ask this of the registry.
+    /// Send this request to the registry.
     Ask(Question),
 }
 
-/// What is asked of a registry.
+/// A request to a registry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Question {
-    /// To show all that changes from now on.
+    /// Watch all changes from now on.
     Watch,
-    /// For all entries.
+    /// List all entries.
     List,
-    /// For a lease.
+    /// Grant a lease.
     Grant,
-    /// To keep this lease alive from now on.
+    /// Keep this lease alive from now on.
     KeepAlive {
         /// The lease.
         lease: i64,
     },
-    /// To write the own entry with this lease, in place of one that is there.
+    /// Write this node's entry with this lease, replacing any existing entry.
     Announce {
         /// The lease.
         lease: i64,
@@ -82,30 +82,30 @@ pub enum Question {
 /// An entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// What it says, or why this node cannot read it.
+    /// The value, or why this node cannot read it.
     pub value: Result<Vec<u8>, String>,
-    /// The lease that it goes with; zero for none.
+    /// The entry's lease; zero for none.
     pub lease: i64,
 }
 
-/// What became of an entry.
+/// A change to an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
-    /// The revision by which. `None` where the entry was read after it had changed: that is never
-    /// older than a listing.
+    /// The revision of the change. `None` if the entry was read after the change; such a read is
+    /// never older than a listing.
     pub revision: Option<i64>,
-    /// The name that it stands under.
+    /// The entry's name.
     pub name: String,
-    /// What it is now; `None` when it is gone.
+    /// The new entry; `None` if it was deleted.
     pub entry: Option<Entry>,
 }
 
-/// This node's picture of the entries.
+/// This node's view of the entries.
 #[derive(Debug)]
 pub struct Registry {
     own: NodeName,
     lease: Option<i64>,
-    /// Whether the own entry was written with the present lease.
+    /// Whether this node's entry was written with the current lease.
     is_announced: bool,
     /// The revision of the last listing.
     listed: i64,
@@ -113,19 +113,19 @@ pub struct Registry {
 }
 
 impl Registry {
-    /// The picture of the node of this name: nobody is in it yet.
+    /// An empty view for the node `own`.
     #[must_use]
     pub fn new(own: NodeName) -> Self {
         Self { own, lease: None, is_announced: false, listed: 0, said: Said::default() }
     }
 
-    /// The lease to give back at the end.
+    /// The lease to release at shutdown.
     #[must_use]
     pub fn lease(&self) -> Option<i64> {
         self.lease
     }
 
-    /// Takes note of what is said, and decides what to say and to ask for.
+    /// Handles an event and emits the resulting facts and requests.
     pub fn handle(&mut self, input: In, out: &mut Outbox<Out>) {
         match input {
             In::Connected => self.connected(out),
@@ -137,7 +137,7 @@ impl Registry {
                 }
             }
             In::Announced => self.is_announced = true,
-            // Several questions may be answered with the same bad news.
+            // Several requests may report the same lost lease.
             In::LeaseLost => {
                 if self.lease.take().is_some() && !planted!("lease-not-renewed") {
                     self.is_announced = planted!("not-registered-again");
@@ -197,7 +197,7 @@ impl Registry {
             Some(entry) => {
                 self.read(&name, entry, unread, out).and_then(|node| self.said.seen(node))
             }
-            // Of a name that cannot be one nothing was said.
+            // An invalid name was never reported.
             None => NodeName::new(&name).ok().and_then(|name| self.said.lost(&name)),
         };
         if let Some(fact) = fact {
@@ -208,16 +208,16 @@ impl Registry {
         }
     }
 
-    /// Writes the own entry again, which somebody has deleted while its lease lives.
+    /// Rewrites this node's entry, which was deleted while its lease was still valid.
     fn announce_again(&mut self, out: &mut Outbox<Out>) {
         if let (Some(lease), true) = (self.lease, std::mem::take(&mut self.is_announced)) {
             ask(Question::Announce { lease }, out);
         }
     }
 
-    /// What an entry says. When it cannot be read, what was said of its node before, since a node of
-    /// a later release is there all the same; and so when another node has this one's name, since
-    /// where this one is it knows by itself.
+    /// Decodes an entry. Returns the previously reported sighting in two cases. One is an
+    /// unreadable entry, because a node of a later release still exists. The other is a node that
+    /// uses this node's name, because this node knows its own address.
     fn read(
         &self,
         name: &str,
@@ -228,7 +228,8 @@ impl Registry {
         let value = entry.value.as_deref().map_err(String::clone);
         match value.and_then(|value| announcement::read(name, value)) {
             Ok(node) if node.name == self.own && self.lease != Some(entry.lease) => {
-                // Before, it is what the last start has left.
+                // Until this node has announced itself, the entry is a leftover of its previous
+                // run.
                 if self.is_announced {
                     let warning = format!(
                         "another node announces itself as {}, at {}: two nodes must not have one \

@@ -2,24 +2,24 @@
 
 use std::time::Duration;
 
-/// How many refusals in a row, before anything has worked, end a source.
+/// The number of consecutive refusals that stop a source whose backend has never worked.
 ///
-/// More than one, since rights are often granted a moment after the node has started.
+/// More than one, because permissions are often granted just after the node starts.
 const REFUSALS_MAX: u32 = 3;
 
 /// Why an attempt at a backend ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Trouble {
-    /// The backend does not answer, or no more.
+    /// The backend is not responding.
     Outage(String),
-    /// The backend answers, and will have nothing of us: wrong password, no rights.
+    /// The backend rejects this node: a wrong password or missing permissions.
     Refused(String),
-    /// The attempt could not even be made: a certificate that is none.
+    /// The attempt could not be made, for example because of an invalid certificate.
     Misconfigured(String),
 }
 
 impl Trouble {
-    /// What went wrong, in words.
+    /// A description of the failure.
     #[must_use]
     pub fn reason(&self) -> &str {
         match self {
@@ -31,16 +31,16 @@ impl Trouble {
 /// What to do after a failed attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// Try again after so long.
+    /// Retry after this delay.
     Again(Duration),
-    /// No retry mends this.
+    /// Retrying cannot fix the failure.
     GiveUp,
 }
 
-/// Counts failures, and says after each how long to wait.
+/// Counts failures and computes the delay after each.
 ///
-/// The pause doubles from the least to the longest, and is then made up to a half shorter by
-/// chance, so that nodes which lost their backend together do not come back together.
+/// The delay doubles from the minimum to the maximum. Random jitter shortens it by up to half, so
+/// that nodes that lost their backend together do not reconnect together.
 #[derive(Debug)]
 pub struct Retry {
     pause_min: Duration,
@@ -51,21 +51,21 @@ pub struct Retry {
 }
 
 impl Retry {
-    /// Nothing has worked yet, nor failed. Given are the shortest and the longest pause.
+    /// The initial state, with the given minimum and maximum delay.
     #[must_use]
     pub fn new((pause_min, pause_max): (Duration, Duration)) -> Self {
         Self { pause_min, pause_max, failures: 0, refusals: 0, has_worked: false }
     }
 
-    /// The backend works: all that was asked of it was done.
+    /// Records that the backend works: all requests succeeded.
     pub fn works(&mut self) {
         self.has_worked = true;
     }
 
-    /// The backend has worked for so long, and works no more.
+    /// Records that the backend failed after working for the duration `after`.
     ///
-    /// Only after as long as the longest pause do pauses start over: a backend that takes every
-    /// session and then breaks it would be asked without end otherwise.
+    /// The backoff resets only if the backend worked for at least the maximum delay. Otherwise a
+    /// backend that accepts every session and then breaks it would be retried constantly.
     pub fn broke(&mut self, after: Duration) {
         if after >= self.pause_max {
             self.failures = 0;
@@ -74,8 +74,8 @@ impl Retry {
 
     /// An attempt failed. `chance` is drawn from 0 to 1.
     ///
-    /// Once the backend has worked nothing ends the source any more: a password that is changed or
-    /// a certificate that is swapped badly is mended by an operator while the node runs.
+    /// Once the backend has worked, no failure stops the source. An operator can fix a changed
+    /// password or a bad certificate while the node runs.
     pub fn failed(&mut self, trouble: &Trouble, chance: f64) -> Verdict {
         let is_hopeless = match trouble {
             Trouble::Outage(_) => {

@@ -1,4 +1,4 @@
-//! What a source has said: turns what its backend holds into the difference, as facts.
+//! Tracks what a source has reported, and turns changes in its backend into facts.
 
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use peer_ring_core::id::NodeName;
 use peer_ring_core::membership::{Fact, Sighting};
 
-/// The nodes that a source has said exist, and whether it has settled.
+/// The nodes that a source has reported, and whether it has settled.
 ///
-/// A backend's answer is compared with what was said before, so that what is said twice is no news,
-/// and so that whatever changed during an outage is said after it and nothing else.
+/// Each backend response is compared with the earlier reports. Duplicates produce no facts, and
+/// after an outage exactly the changes are reported.
 #[derive(Debug, Default)]
 pub struct Said {
     nodes: BTreeMap<NodeName, Sighting>,
@@ -17,7 +17,7 @@ pub struct Said {
 }
 
 impl Said {
-    /// One node exists and is so.
+    /// Records that a node exists as described.
     pub fn seen(&mut self, sighting: impl Borrow<Sighting>) -> Option<Fact> {
         let sighting = sighting.borrow();
         if self.nodes.get(&sighting.name) == Some(sighting) {
@@ -27,13 +27,13 @@ impl Said {
         Some(Fact::Seen(sighting.clone()))
     }
 
-    /// One node does not exist any more.
+    /// Records that a node no longer exists.
     pub fn lost(&mut self, name: &NodeName) -> Option<Fact> {
         self.nodes.remove(name).map(|node| Fact::Lost(node.name))
     }
 
-    /// These nodes exist and no others: first what is new or has changed, then what has gone, and
-    /// the first time, that the source has settled.
+    /// Replaces the set of nodes. Reports new and changed nodes, then lost nodes, and then, on the
+    /// first call, that the source has settled.
     pub fn all(&mut self, nodes: BTreeMap<NodeName, impl Borrow<Sighting>>) -> Vec<Fact> {
         let gone: Vec<NodeName> =
             self.nodes.keys().filter(|name| !nodes.contains_key(*name)).cloned().collect();
@@ -47,7 +47,7 @@ impl Said {
         facts
     }
 
-    /// What was said last of a node.
+    /// The last reported sighting of a node.
     #[must_use]
     pub fn get(&self, name: &NodeName) -> Option<&Sighting> {
         self.nodes.get(name)

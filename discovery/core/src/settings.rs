@@ -1,11 +1,11 @@
-//! What the settings of the sources have in common.
+//! Settings shared by the sources.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-/// A setting that cannot work.
+/// An invalid setting.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{field}: {problem}")]
 pub struct BadSetting {
@@ -16,7 +16,7 @@ pub struct BadSetting {
 }
 
 impl BadSetting {
-    /// This field has this problem.
+    /// An error for `field`.
     pub fn new(field: &'static str, problem: impl Into<String>) -> Self {
         Self { field, problem: problem.into() }
     }
@@ -39,7 +39,7 @@ impl Default for Backoff {
 }
 
 impl Backoff {
-    /// Checks that there are pauses, and that they grow.
+    /// Checks that the pauses are positive and that the maximum is not below the minimum.
     ///
     /// # Errors
     /// [`BadSetting`] names the field and what to do.
@@ -59,7 +59,7 @@ impl Backoff {
     }
 }
 
-/// Checks that a span of time, in milliseconds, is one.
+/// Checks that a duration in milliseconds is above zero.
 ///
 /// # Errors
 /// [`BadSetting`] names the field.

@@ -1,7 +1,7 @@
-//! Asks for the records of a name, and tells "there are none" from "nobody knows".
+//! Queries the records of a name, and distinguishes "no records" from a failed query.
 //!
-//! A name without a dot at its end stands for several: the system's search list is gone through. There
-//! are no records only when the servers say so of each of them.
+//! A name without a trailing dot is expanded with the system's search list. It has no records only
+//! if the servers confirm that for every expansion.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,21 +18,21 @@ use hickory_resolver::system_conf::read_system_conf;
 
 use super::settings::Settings;
 
-/// Whom to ask, and for which names.
+/// A resolver and its search list.
 #[derive(Clone)]
 pub(super) struct Asker {
     resolver: TokioResolver,
-    /// What may follow a name that has no dot at its end.
+    /// The suffixes for names without a trailing dot.
     search: Vec<Name>,
-    /// A name with fewer dots is first looked for with what may follow it.
+    /// A name with fewer dots is tried with the suffixes first.
     dots: usize,
     /// Whether there ever was an AAAA record.
     has_seen_v6: Arc<AtomicBool>,
 }
 
 impl Asker {
-    /// Asks the servers of the settings, or else the system's. It keeps no answers: the directory asks
-    /// when their time is over.
+    /// Uses the configured servers, or else the system's. Responses are not cached, because the
+    /// directory queries when they expire.
     pub fn new(settings: &Settings) -> Result<Self, NetError> {
         let (config, mut options) = if settings.servers.is_empty() {
             read_system_conf()?
@@ -52,15 +52,15 @@ impl Asker {
         Ok(Self { resolver, search, dots, has_seen_v6: Arc::default() })
     }
 
-    /// Starts over: the system may ask other servers by now.
+    /// Recreates the resolver, because the system's servers may have changed.
     pub fn renew(&mut self, settings: &Settings) -> Result<(), NetError> {
         let has_seen_v6 = Arc::clone(&self.has_seen_v6);
         *self = Self { has_seen_v6, ..Self::new(settings)? };
         Ok(())
     }
 
-    /// The records of this kind of the first full name that has some. An error that no records were
-    /// found is the servers' word for all of these names.
+    /// The records of this kind for the first expansion of `name` that has any. A "no records"
+    /// error means that the servers confirmed this for every expansion.
     pub async fn records(&self, name: &Name, kind: RecordType) -> Result<Lookup, NetError> {
         let mut worst = None;
         for name in self.full_names(name) {
@@ -80,8 +80,8 @@ impl Asker {
         Err(worst.expect("a name stands for itself at least"))
     }
 
-    /// Whether records may be missing since the question for AAAA records failed. There are servers
-    /// that always fail it: where no such record was ever seen, none is missed.
+    /// Whether a failed AAAA query may hide records. Some servers always fail that query, so the
+    /// failure counts only if an AAAA record was seen before.
     pub fn misses_v6(&self) -> bool {
         self.has_seen_v6.load(Ordering::Relaxed)
     }
@@ -92,7 +92,7 @@ impl Asker {
         if name.is_fqdn() {
             return vec![itself];
         }
-        // One that becomes too long is none.
+        // Skip expansions that are too long.
         let longer = self.search.iter().filter_map(|end| name.clone().append_domain(end).ok());
         let mut names: Vec<Name> = longer.collect();
         let is_first = usize::from(name.num_labels()) > self.dots;
@@ -102,7 +102,8 @@ impl Asker {
     }
 }
 
-/// How much an error leaves open: nothing, whether the name has records of other kinds, or all.
+/// Ranks an error by uncertainty: the name does not exist (0), it may have records of other kinds
+/// (1), or nothing is known (2).
 fn doubt(error: &NetError) -> u8 {
     match (error.is_nx_domain(), error.is_no_records_found()) {
         (true, _) => 0,
@@ -111,7 +112,7 @@ fn doubt(error: &NetError) -> u8 {
     }
 }
 
-/// A server that is asked by UDP, and by TCP for what a datagram has no room for.
+/// A server that is queried over UDP, and over TCP if the response does not fit in a datagram.
 fn server(at: std::net::SocketAddr) -> NameServerConfig {
     let to_port = |mut connection: ConnectionConfig| {
         connection.port = at.port();

@@ -1,4 +1,4 @@
-//! Asks for records, and makes an answer of them.
+//! Queries records and builds the list of nodes from them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -19,19 +19,19 @@ use super::names::{Names, Who};
 use super::settings::Query;
 use crate::NoName;
 
-/// The addresses of so many hosts are asked for at once.
+/// The maximum number of hosts resolved concurrently.
 const HOSTS_AT_ONCE_MAX: usize = 16;
 
-/// How many aliases are followed, one to the next.
+/// The maximum length of an alias chain.
 const ALIASES_MAX: u32 = 4;
 
-/// What came of a question, and what was wrong on the way.
+/// The result of a query, and any problems encountered.
 pub(super) struct Found {
     pub(super) answer: Answer,
     pub(super) problems: Vec<String>,
 }
 
-/// Asks which nodes there are, by records and, where these do not name them, by `names`.
+/// Looks up the nodes. Uses `names` where the records do not give the node names.
 pub(super) async fn look_up(asker: Asker, query: Query, names: Arc<Names>) -> Found {
     match query {
         Query::Srv { name, resolves_hosts } => {
@@ -41,7 +41,7 @@ pub(super) async fn look_up(asker: Asker, query: Query, names: Arc<Names>) -> Fo
     }
 }
 
-/// The nodes of a list, in the making.
+/// A list of nodes under construction.
 #[derive(Default)]
 struct List {
     nodes: BTreeMap<NodeName, BTreeSet<String>>,
@@ -50,8 +50,8 @@ struct List {
 }
 
 impl List {
-    /// Adds the nodes at these addresses. One that has answered at another address is not where it
-    /// was before.
+    /// Adds the nodes at these addresses. A node that has responded at a new address is not listed
+    /// at its old one.
     fn add_named(&mut self, found: impl Iterator<Item = (String, Who)>) {
         let mut silent = Vec::new();
         for (at, who) in found {
@@ -71,7 +71,7 @@ impl List {
         }
     }
 
-    /// Adds the node whose name is the first label of this.
+    /// Adds the node named by the first label of `host`.
     fn add_host(&mut self, host: &Name, address: String) {
         let host = plain(host);
         let label = host.split('.').next().unwrap_or_default();
@@ -81,7 +81,7 @@ impl List {
         }
     }
 
-    /// Takes note of what keeps the list from being whole, if anything does.
+    /// Records any problems that make the list incomplete.
     fn lacks(&mut self, problems: &[String]) {
         self.is_partial |= !problems.is_empty();
         self.problems.extend_from_slice(problems);
@@ -98,13 +98,13 @@ impl List {
     }
 }
 
-/// A name without the dot at its end. Capitals say nothing in DNS, and may come and go.
+/// A name without its trailing dot. Case is not significant in DNS and may vary between responses.
 fn plain(name: &Name) -> String {
     name.to_ascii().trim_end_matches('.').to_lowercase()
 }
 
-/// The nodes of SRV records, at the addresses of their hosts as far as these are asked for and known,
-/// or else at the hosts themselves.
+/// The nodes in SRV records. A node's address is its host's IP address if that was queried and
+/// found, otherwise the host name.
 async fn look_up_srv(asker: &Asker, name: Name, resolves_hosts: bool, names: &Names) -> Found {
     let records = match services(asker, name.clone()).await {
         Ok(records) => records,
@@ -112,7 +112,7 @@ async fn look_up_srv(asker: &Asker, name: Name, resolves_hosts: bool, names: &Na
     };
     let mut services = Vec::new();
     for record in records.answers() {
-        // The root for a target says that there is no such service.
+        // The root as a target means that the service does not exist.
         if let RData::SRV(srv) = &record.data
             && !srv.target.is_root()
         {
@@ -141,7 +141,7 @@ async fn look_up_srv(asker: &Asker, name: Name, resolves_hosts: bool, names: &Na
             }
             Some(Err(_)) | None => vec![format!("{}:{port}", plain(target))],
         };
-        // Names of nodes have capitals and small letters, those of hosts do not: the node knows.
+        // Node names are case-sensitive and host names are not, so ask the node.
         if target.to_ascii().contains(|letter: char| letter.is_ascii_uppercase()) {
             unnamed.extend(reached);
         } else {
@@ -166,15 +166,15 @@ async fn look_up_host(asker: &Asker, name: Name, port: u16, names: &Names) -> Fo
     list.found(ttl)
 }
 
-/// The addresses of a name, of both kinds.
+/// The IPv4 and IPv6 addresses of a name.
 struct Addresses {
     ips: Vec<IpAddr>,
     ttl: Duration,
-    /// Why those of a kind are not among them.
+    /// Why the addresses of one family are missing.
     problems: Vec<String>,
 }
 
-/// The error is that there are none only when there are none of either kind.
+/// Returns a "no records" error only if neither family has addresses.
 async fn addresses_of(asker: &Asker, name: &Name) -> Result<Addresses, NetError> {
     let by_type = |kind| asker.records(name, kind);
     let both = match join(by_type(RecordType::A), by_type(RecordType::AAAA)).await {
@@ -199,8 +199,8 @@ async fn addresses_of(asker: &Asker, name: &Name) -> Result<Addresses, NetError>
     Ok(addresses)
 }
 
-/// The SRV records of a name, or of the one that it is an alias of: the resolver takes the target of
-/// an alias for that of a service, and finds nothing there.
+/// The SRV records of a name, following aliases. The resolver mistakes an alias target for a
+/// service target and finds nothing there.
 async fn services(asker: &Asker, mut name: Name) -> Result<Lookup, NetError> {
     let mut aliases = 0;
     loop {

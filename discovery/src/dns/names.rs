@@ -1,8 +1,8 @@
-//! Who is at which address: asked of those who are there, and remembered.
+//! Looks up and caches the node name at each address.
 //!
-//! A name is as good as the records that had its address: when their time to live is over it is
-//! asked for again, since another node may have the address by then. Who does not answer then keeps
-//! the name for as long as records list the address, and is asked again whenever they are.
+//! A cached name expires with the TTL of the records that listed its address. It is then looked up
+//! again, because another node may have taken the address. An address that does not respond keeps
+//! its name while records list it, and is retried each time the records are queried.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use crate::{Facts, NoName};
 
-/// Who was at each address when it was asked last.
+/// The last lookup result for each address.
 pub(super) struct Names {
     facts: Facts,
     pace: Pace,
@@ -28,14 +28,14 @@ struct AddressesFound {
     listed_at: Instant,
 }
 
-/// Who is at an address.
+/// The node at an address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Who {
-    /// This node is.
+    /// The named node is there.
     Is(NodeName),
-    /// Nobody answers, and this node was there before.
+    /// There is no response, and the named node was there before.
     Was(NodeName),
-    /// No node of this cluster, or nobody knows.
+    /// The node belongs to another cluster or is unknown.
     Nameless(NoName),
 }
 
@@ -44,7 +44,7 @@ impl Names {
         Self { facts, pace, answers: Mutex::default() }
     }
 
-    /// Who is at each of these addresses, which records list whose time to live is `ttl`.
+    /// The node at each of these addresses. `ttl` is the TTL of the records that list them.
     pub(super) async fn of(&self, addresses: &[String], ttl: Duration) -> Vec<Who> {
         self.answers().retain(|_, answer| answer.listed_at.elapsed() < self.pace.forget_after);
         let ttl = self.pace.within_bounds(ttl);

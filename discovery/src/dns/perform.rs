@@ -1,4 +1,4 @@
-//! The performing half: a resolver and a clock around a [`Directory`].
+//! The I/O half: a resolver and a clock around a [`Directory`].
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use super::names::Names;
 use super::settings::{Query, Settings};
 use crate::{BadSetting, Facts, Source, SourceError};
 
-/// How often what lasts is complained of.
+/// How often a persistent problem is logged.
 const COMPLAINT_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The source `dns`.
@@ -26,10 +26,10 @@ pub struct Dns {
 }
 
 impl Dns {
-    /// The nodes of a name's records.
+    /// A source that reports the nodes in a name's records.
     ///
     /// # Errors
-    /// [`BadSetting`] when it cannot work so.
+    /// [`BadSetting`] when the settings are invalid.
     pub fn new(settings: Settings) -> Result<Self, BadSetting> {
         settings.check()?;
         let query = settings.query()?;
@@ -73,7 +73,7 @@ struct Performer {
     asking: Option<BoxFuture<'static, Found>>,
     began: Instant,
     complained_at: Option<Instant>,
-    /// Whether the last that was said is that something is wrong.
+    /// Whether the last log line reported a problem.
     is_in_trouble: bool,
 }
 
@@ -133,8 +133,7 @@ impl Performer {
         Now { tick: actor::Instant(nanos), ..Now::default() }
     }
 
-    /// Says what is wrong, at once and then now and then for as long as it lasts, and when it is
-    /// over.
+    /// Logs a problem when it starts, periodically while it lasts, and when it ends.
     fn complain(&mut self, found: &Found) {
         if found.problems.is_empty() {
             if std::mem::take(&mut self.is_in_trouble) {
@@ -159,7 +158,7 @@ impl Performer {
     }
 }
 
-/// What was asked for, once it is answered; never while nothing is.
+/// Waits for the query in flight. Never completes if there is none.
 async fn finished(asking: &mut Option<BoxFuture<'static, Found>>) -> Found {
     let Some(future) = asking else { return futures::future::pending().await };
     let found = future.await;

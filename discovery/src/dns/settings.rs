@@ -1,4 +1,4 @@
-//! What a user sets of DNS, and what of it cannot work.
+//! The DNS settings and their validation.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -15,28 +15,28 @@ pub struct Settings {
     /// The name whose SRV records name the nodes and their ports, such as
     /// `_peers._tcp.example.org.`: either this or `host`.
     pub srv: Option<String>,
-    /// The name whose A and AAAA records are the nodes' addresses. Whoever answers at one says which
-    /// node it is.
+    /// The name whose A and AAAA records are the nodes' addresses. The node at each address is
+    /// asked for its name.
     pub host: Option<String>,
-    /// With `host`, the port at which each node is linked to.
+    /// With `host`, the peer port of every node.
     pub port: Option<u16>,
-    /// The servers to ask, address and port each; by default those of the system. With `srv` they
-    /// are asked for the addresses of hosts, too, and the system for those that they do not know.
+    /// The DNS servers, each an address and a port; by default the system's. With `srv` they also
+    /// resolve the hosts, and the system resolves any host that they do not know.
     pub servers: Vec<SocketAddr>,
-    /// Records are asked for again after this at the earliest, however short their time to live,
-    /// in milliseconds. Default 1000.
+    /// The minimum time before records are queried again, however short their TTL, in milliseconds.
+    /// Default 1000.
     pub ttl_min_ms: u64,
-    /// Records are asked for again after this at the latest, in milliseconds. Default 30000.
+    /// The maximum time before records are queried again, in milliseconds. Default 30000.
     pub ttl_max_ms: u64,
     /// How long a server may take to answer, in milliseconds. Default 2000.
     pub timeout_ms: u64,
     /// The pauses after failures.
     pub backoff: Backoff,
-    /// A node that answers leave out for so long does not exist any more, and who was at an address
-    /// that they leave out for so long is forgotten, in milliseconds. Default 30000.
+    /// How long responses must omit a node before it is lost, or an address before its cached name
+    /// is dropped, in milliseconds. Default 30000.
     pub forget_after_ms: u64,
-    /// How long there may be no record at all, or addresses at which nobody answers, before this
-    /// node takes what it has found for all that there is, in milliseconds. Default 3000.
+    /// How long this node waits, while there are no records or some addresses do not respond,
+    /// before it treats the nodes found as complete, in milliseconds. Default 3000.
     pub settle_after_ms: u64,
 }
 
@@ -57,11 +57,11 @@ impl Default for Settings {
     }
 }
 
-/// Which records say which nodes there are.
+/// The kind of records that list the nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Query {
-    /// SRV records. Whether the addresses of their hosts are asked for as well: the system may not
-    /// know hosts of servers that are named in the settings.
+    /// SRV records, and whether to resolve their hosts too. The system may not know the hosts that
+    /// the configured servers return.
     Srv {
         name: Name,
         resolves_hosts: bool,
@@ -73,7 +73,7 @@ pub(super) enum Query {
 }
 
 impl Settings {
-    /// Whether nodes can be found so.
+    /// Validates the settings.
     ///
     /// # Errors
     /// [`BadSetting`] names the field and what to do.
@@ -122,7 +122,7 @@ impl Settings {
         Duration::from_millis(self.timeout_ms)
     }
 
-    /// When to ask, and how long to believe what was heard.
+    /// When to query, and how long results stay valid.
     pub(super) fn pace(&self) -> Pace {
         let millis = Duration::from_millis;
         Pace {

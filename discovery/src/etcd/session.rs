@@ -1,4 +1,4 @@
-//! A session with one member of an etcd cluster: what the registry asks for, in etcd's terms.
+//! A session with one etcd member: translates the registry's requests into etcd calls.
 
 use std::io;
 use std::path::Path;
@@ -21,15 +21,15 @@ use super::trouble::{asks_for_no_user, is_lease_gone, is_token_old, trouble};
 use crate::login;
 use crate::registry::{Connection, Server};
 
-/// The longest time between two questions for the lease's life. They show as well that the server
-/// hangs; pings of HTTP/2 would too, but etcd hangs up on who sends more than one in 5 s.
+/// The maximum interval between lease keep-alives, which also detect a hung server. HTTP/2 pings
+/// would too, but etcd disconnects clients that send more than one in 5 s.
 const BEAT_MAX: Duration = Duration::from_secs(5);
 
-/// A token that is invalid sooner is no old one, and getting another does not help.
+/// A token that is rejected sooner than this has not expired, so renewing it does not help.
 const TOKEN_MIN: Duration = Duration::from_secs(1);
 
-/// The longest answer that is taken in: a thousand announcements, each as long as one may be. What
-/// gRPC takes by default is less than three values that somebody else may have put there.
+/// The maximum response size: a thousand announcements of maximum length. Just three values written
+/// by another client could exceed gRPC's default limit.
 const ANSWER_BYTES_MAX: usize = 1_000 * announcement::BYTES_MAX;
 
 /// The members of an etcd cluster, of which one is used at a time.
@@ -62,7 +62,7 @@ impl Server for Members {
             None => anybody.clone(),
         };
         let client = match in_time(&settings, Client::connect([&endpoint], Some(options))).await {
-            // Users can be set up here before etcd asks for them.
+            // A user may be configured before etcd has authentication enabled.
             Err(error) if asks_for_no_user(&error) => {
                 in_time(&settings, Client::connect([&endpoint], Some(anybody))).await
             }
@@ -89,7 +89,7 @@ impl Server for Members {
     }
 }
 
-/// Waits for an answer, whole, for as long as one may take: the client waits so for its beginning.
+/// Applies the timeout to the whole response. The client's own timeout covers only its start.
 async fn in_time<T>(
     settings: &Settings,
     answer: impl Future<Output = Result<T, Error>>,
@@ -103,13 +103,13 @@ async fn in_time<T>(
     }
 }
 
-/// What is open at one member.
+/// A session with one member.
 pub(super) struct Session {
     endpoint: String,
     client: Client,
     settings: Settings,
     own: Sighting,
-    /// Since when the client has its token.
+    /// When the client got its token.
     renewed_at: Instant,
     lease: Option<Kept>,
     watch: Option<WatchStream>,
@@ -120,7 +120,7 @@ struct Kept {
     keeper: LeaseKeeper,
     answers: LeaseKeepAliveStream,
     ticks: Interval,
-    /// When the answer to the last question is due, while there is none.
+    /// The deadline for the response to the keep-alive in flight, if any.
     due: Option<Instant>,
 }
 
@@ -144,9 +144,9 @@ impl Connection for Session {
 }
 
 impl Session {
-    /// Gets another token where the old one has become invalid, as it does after some minutes: what
-    /// was open with it is to be opened anew. The client does so only for what it asks and not for
-    /// what it hears.
+    /// Renews an expired token; tokens expire after a few minutes. Streams opened with the old
+    /// token must be reopened. The client renews automatically only on requests, not on stream
+    /// messages.
     async fn renew(&mut self, error: Error) -> Result<In, Error> {
         if !is_token_old(&error) || self.renewed_at.elapsed() < TOKEN_MIN {
             return Err(error);
@@ -166,13 +166,13 @@ impl Session {
         }
     }
 
-    /// Watches from the member's present revision on, which no listing that follows is older than.
+    /// Watches from the member's current revision. No later listing is older than that revision.
     async fn watch(&mut self) -> Result<(), Error> {
         let prefix = self.settings.prefix.as_str();
         let mut client = self.client.watch_client().max_decoding_message_size(ANSWER_BYTES_MAX);
         let options = WatchOptions::new().with_prefix();
         let mut watch = client.watch(prefix, Some(options)).await?;
-        // The first message says that it watches, or why it does not.
+        // The first message confirms or rejects the watch.
         changes(prefix, watch.message().await?)?;
         self.watch = Some(watch);
         Ok(())
@@ -238,11 +238,11 @@ async fn next_message(watch: &mut Option<WatchStream>) -> Result<Option<WatchRes
     }
 }
 
-/// What a message of a watch shows.
+/// The changes in a watch message.
 fn changes(prefix: &str, message: Option<WatchResponse>) -> Result<Vec<Change>, Error> {
     match message {
         None => Err(Error::WatchError("the watch was closed".into())),
-        // Among other reasons since what it is to show next was compacted away: it was too slow.
+        // One cause is a watch that fell behind, so that its next revision was compacted.
         Some(message) if message.canceled() => {
             Err(Error::WatchError(format!("the watch was cancelled: {}", message.cancel_reason())))
         }
@@ -274,7 +274,7 @@ enum Beat {
     Lost,
 }
 
-/// Asks for the lease's life when it is time, and hears the answer.
+/// Sends a keep-alive when one is due, and receives the response.
 async fn next_beat(lease: &mut Option<Kept>, timeout: Duration) -> Result<Beat, Error> {
     let Some(Kept { keeper, answers, ticks, due }) = lease else {
         return std::future::pending().await;
@@ -285,7 +285,7 @@ async fn next_beat(lease: &mut Option<Kept>, timeout: Duration) -> Result<Beat, 
         answer = answers.message() => {
             *due = None;
             match answer {
-                // A lease that has run out lives for another zero seconds.
+                // An expired lease has a TTL of zero.
                 Ok(Some(answer)) if answer.ttl() > 0 => Ok(Beat::Kept),
                 Ok(Some(_)) => Ok(Beat::Lost),
                 Ok(None) => Err(Error::LeaseKeepAliveError("the stream was closed".into())),
@@ -303,14 +303,14 @@ async fn next_beat(lease: &mut Option<Kept>, timeout: Duration) -> Result<Beat, 
     }
 }
 
-/// How to connect, whoever one is.
+/// The connection options, without the user's credentials.
 fn options(settings: &Settings) -> Result<ConnectOptions, Trouble> {
     let mut options = ConnectOptions::new()
         .with_timeout(settings.timeout())
         .with_connect_timeout(settings.timeout())
-        // A member that has lost its leader cuts the watch, instead of keeping quiet.
+        // A member without a leader then cancels the watch instead of going silent.
         .with_require_leader(true)
-        // Tokens of etcd go stale when nothing is asked for some minutes.
+        // etcd's tokens expire after a few idle minutes.
         .with_auto_token_refresh(true);
     if let Some(ca) = &settings.ca_file {
         let mut tls = TlsOptions::new().ca_certificate(Certificate::from_pem(read("ca_file", ca)?));

@@ -1,4 +1,4 @@
-//! What an operator says about etcd.
+//! The etcd settings.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -16,21 +16,21 @@ pub struct Settings {
     /// The members of the etcd cluster, each `http://host:port` or `https://host:port`. One is used
     /// at a time; when it fails, the next. None by default: at least one is needed.
     pub endpoints: Vec<String>,
-    /// What the keys of this cluster's nodes begin with; another cluster of peer-ring needs another
-    /// prefix. `/peer-ring/nodes/` by default.
+    /// The key prefix for this cluster's nodes. Each peer-ring cluster needs its own.
+    /// `/peer-ring/nodes/` by default.
     pub prefix: String,
-    /// After how long the key of a node that was killed goes, in milliseconds: whole seconds, at
-    /// least two. 10,000 by default.
+    /// The time until a killed node's key expires, in milliseconds: whole seconds, at least two.
+    /// 10,000 by default.
     pub lease_ttl_ms: u64,
     /// How long an answer may take, in milliseconds. 3,000 by default.
     pub timeout_ms: u64,
-    /// The user, when etcd wants one; it needs the right to read and write under `prefix`.
+    /// The user, if etcd requires one. It needs read and write permission under `prefix`.
     pub user: Option<String>,
-    /// The file with the user's password, in which a newline at the end does not count.
+    /// The file with the user's password. A trailing newline is ignored.
     pub password_file: Option<PathBuf>,
     /// The certificate authority of etcd's own certificates, in PEM; needed for `https`.
     pub ca_file: Option<PathBuf>,
-    /// This node's certificate, in PEM, when etcd wants one.
+    /// This node's certificate, in PEM, if etcd requires one.
     pub cert_file: Option<PathBuf>,
     /// The key of this node's certificate, in PEM.
     pub key_file: Option<PathBuf>,
@@ -56,7 +56,7 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// Checks them, the files among them.
+    /// Validates the settings and the files that they name.
     ///
     /// # Errors
     /// [`BadSetting`] names the first field that cannot work, and says what to do.

@@ -1,9 +1,9 @@
-//! What an error of etcd's client means to a session.
+//! Classifies the errors of etcd's client.
 //!
-//! etcd says in words what is wrong, and a code has many of them: `INVALID_ARGUMENT` is a wrong
-//! password, and also a request that is too large. A watch that ends has no code at all. So the words
-//! decide, and whatever they do not name may pass: a member that is a learner, an upgrade, a lack of
-//! space.
+//! One etcd status code covers many errors: `INVALID_ARGUMENT` can be a wrong password or an
+//! oversized request. A watch that ends has no code at all. Errors are therefore classified by
+//! message text. Unrecognized errors count as transient, such as a learner member, an upgrade, or a
+//! lack of space.
 
 use std::error::Error as _;
 
@@ -12,11 +12,11 @@ use peer_ring_discovery_core::retry::Trouble;
 
 /// The lease has run out, or was revoked.
 const LEASE_GONE: [&str; 1] = ["lease not found"];
-/// Nobody is asked for a user.
+/// Authentication is disabled.
 const OPEN: [&str; 1] = ["authentication is not enabled"];
-/// The token's time is over, or users and roles have changed since it was given.
+/// The token has expired, or users and roles have changed since it was issued.
 const TOKEN_OLD: [&str; 2] = ["invalid auth token", "revision of auth store is old"];
-/// The user lacks a right.
+/// The user lacks a permission.
 const NO_RIGHT: [&str; 1] = ["permission denied"];
 /// The password is wrong, or there is no user and etcd wants one.
 const NO_USER: [&str; 2] = ["authentication failed", "user name is empty"];
@@ -26,7 +26,7 @@ pub(super) fn is_lease_gone(error: &Error) -> bool {
     says(error, &LEASE_GONE)
 }
 
-/// Whether etcd has no use for a user.
+/// Whether authentication is disabled in etcd.
 pub(super) fn asks_for_no_user(error: &Error) -> bool {
     says(error, &OPEN)
 }
@@ -36,7 +36,7 @@ pub(super) fn is_token_old(error: &Error) -> bool {
     says(error, &TOKEN_OLD)
 }
 
-/// What it is to whoever keeps at etcd, and to the operator.
+/// Classifies an error for the retry loop and describes it for the operator.
 pub(super) fn trouble(endpoint: &str, error: &Error) -> Trouble {
     let reason = format!("{endpoint}: {}", in_full(error));
     match error {

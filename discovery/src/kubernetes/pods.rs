@@ -8,10 +8,10 @@ use peer_ring_discovery_core::kubernetes::{Candidate, Object, Rank};
 use super::settings::{Address, Port};
 use super::slices::{at, mark};
 
-/// The label by which a pod says in which zone it is.
+/// The label that holds a pod's zone.
 const ZONE_LABEL: &str = "topology.kubernetes.io/zone";
 
-/// What a pod tells.
+/// Extracts the node from a pod.
 pub(super) fn read(pod: &Pod, port: &Port, address: Address) -> Object {
     Object {
         key: pod.metadata.name.clone().unwrap_or_default(),

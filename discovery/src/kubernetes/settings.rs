@@ -1,4 +1,4 @@
-//! What an operator says about Kubernetes.
+//! The Kubernetes settings.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::files::{pem, readable};
 
-/// Where Kubernetes puts what a pod needs to talk to it.
+/// Where Kubernetes mounts a pod's API credentials.
 const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 /// Which pods are nodes, and where the API server is. In a pod, `service` is enough.
@@ -26,7 +26,7 @@ pub struct Settings {
     /// How nodes are reached: by `ip` (the default) or by `hostname`, which the pods of a
     /// `StatefulSet` have in its service.
     pub address: Address,
-    /// The API server, `https://host:port`; in a pod, what its environment says.
+    /// The API server, `https://host:port`; in a pod, taken from the environment.
     pub api_url: Option<String>,
     /// The certificate authority of the API server, in PEM; in a pod, the service account's.
     pub ca_file: Option<PathBuf>,
@@ -81,7 +81,7 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// Checks them, the files among them.
+    /// Validates the settings and the files that they name.
     ///
     /// # Errors
     /// [`BadSetting`] names the first field that cannot work, and says what to do.

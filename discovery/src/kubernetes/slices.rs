@@ -7,10 +7,10 @@ use peer_ring_discovery_core::kubernetes::{Candidate, Object, Rank};
 
 use super::settings::{Address, Port};
 
-/// The label by which a slice says which service it belongs to.
+/// The label that names a slice's service.
 pub(super) const SERVICE_LABEL: &str = "kubernetes.io/service-name";
 
-/// What a slice of this service tells.
+/// Extracts the nodes from a slice of this service.
 pub(super) fn read(slice: &EndpointSlice, service: &str, port: &Port, address: Address) -> Object {
     let meta = &slice.metadata;
     let port = port_of(slice.ports.as_deref().unwrap_or_default(), port);
@@ -19,7 +19,7 @@ pub(super) fn read(slice: &EndpointSlice, service: &str, port: &Port, address: A
     let node = |endpoint| node(endpoint, service, namespace, port?, address, is_ipv6);
     let nodes = match slice.address_type.as_str() {
         "IPv4" | "IPv6" => slice.endpoints.iter().filter_map(node).collect(),
-        // Names of the world outside: no pods.
+        // External names are not pods.
         _ => Vec::new(),
     };
     Object {
@@ -48,7 +48,7 @@ fn node(
     is_ipv6: bool,
 ) -> Option<Candidate> {
     let conditions = endpoint.conditions.clone().unwrap_or_default();
-    // What is not said counts as the API defines it: ready, serving, not going.
+    // Absent conditions take the API's defaults: ready, serving, not terminating.
     let is_ready = conditions.ready.unwrap_or(true);
     let is_serving = conditions.serving.unwrap_or(true);
     let is_terminating = conditions.terminating.unwrap_or(false);
@@ -73,7 +73,7 @@ pub(super) fn at(ip: &str, port: u16, is_ipv6: bool) -> String {
     if is_ipv6 { format!("[{ip}]:{port}") } else { format!("{ip}:{port}") }
 }
 
-/// Says in a sighting's metadata how its pod is.
+/// Records the pod's state in a sighting's metadata.
 pub(super) fn mark(sighting: &mut Sighting, is_ready: bool, is_terminating: bool) {
     sighting.metadata.insert("ready".into(), is_ready.to_string());
     sighting.metadata.insert("terminating".into(), is_terminating.to_string());
@@ -118,7 +118,7 @@ mod tests {
         let serves = r#""ready":false,"serving":true,"terminating":true"#;
         assert_eq!(seen(serves), is("false", "true"));
         assert_eq!(seen(r#""ready":false,"serving":false,"terminating":true"#), None);
-        // Not ready since it goes; whether it serves is not said, and then it does.
+        // The pod is not ready because it is terminating. `serving` is absent and defaults to true.
         assert_eq!(seen(r#""ready":false,"terminating":true"#), is("false", "true"));
     }
 

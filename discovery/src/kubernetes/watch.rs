@@ -1,4 +1,4 @@
-//! Asks the API server: performs what the view asks for.
+//! Sends the view's requests to the API server.
 
 use std::convert::Infallible;
 use std::error::Error as _;
@@ -24,14 +24,14 @@ use super::{pods, slices};
 use crate::Facts;
 use crate::backend::{Backend, Health};
 
-/// A watch that ends sooner has failed, whatever it said: else who ends each at once is asked
-/// without a pause.
+/// A watch that ends sooner than this always counts as failed. Otherwise a server that ends every
+/// watch immediately would be retried without a pause.
 const WATCH_MIN: Duration = Duration::from_millis(500);
 
-/// How often in a row a fresh version may be gone already.
+/// How many times in a row a freshly listed version may already have expired.
 const GONE_MAX: u32 = 2;
 
-/// What asks, attempt by attempt.
+/// The state of the source across attempts.
 pub(super) struct Watching {
     settings: Settings,
     view: View,
@@ -42,8 +42,7 @@ impl Watching {
         Self { settings, view: View::new(own) }
     }
 
-    /// Works until something breaks. Each attempt has a client of its own, so that it reads the
-    /// token anew.
+    /// Runs until a failure. Each attempt creates a new client, so that the token is reread.
     async fn work(&mut self, facts: &Facts, health: &Health) -> Result<Infallible, Trouble> {
         let settings = &self.settings;
         let kinds = Kinds::of(settings)?;
@@ -65,7 +64,8 @@ impl Watching {
                     Out::Watch { version } => {
                         match in_time(settings, kinds.watch(&version)).await {
                             Ok(changes) => {
-                                // Not before: who may list may not be let watch.
+                                // Healthy only now: permission to list does not imply permission to
+                                // watch.
                                 health.good();
                                 stream = Some(Stream { changes, since: Instant::now() });
                             }
@@ -97,7 +97,7 @@ impl Watching {
     }
 }
 
-/// Lists again, unless what was listed just now is gone every time.
+/// Lists again, unless freshly listed versions keep expiring.
 fn list_again(view: &mut View, gone: &mut u32, out: &mut Outbox<Out>) -> Result<(), Trouble> {
     view.handle(In::Gone, out);
     *gone += 1;
@@ -156,7 +156,8 @@ struct Stream {
 }
 
 impl Stream {
-    /// What comes next; `None` when the watch has ended, or hangs: the server ends each by itself.
+    /// The next event; `None` if the watch has ended or hangs. A working server ends every watch
+    /// itself.
     async fn next(&mut self, settings: &Settings) -> Result<Option<In>, Failure> {
         let whole = Duration::from_millis(settings.watch_ms) + settings.timeout();
         let left = whole.saturating_sub(self.since.elapsed());
@@ -176,7 +177,7 @@ enum Kinds {
     Pods { api: Api<Pod>, query: Query },
 }
 
-/// What is the same for both kinds.
+/// The parameters common to both kinds.
 struct Query {
     settings: Settings,
     labels: String,
@@ -326,7 +327,7 @@ fn refusal(code: u16, message: &str, verb: &str, resource: &str, namespace: &str
             "403 {message}: may not {verb} {resource} in {namespace}; grant the service account a \
              Role with the verbs list and watch on it, as examples/kubernetes/rbac.yml does"
         )),
-        // What kube makes of a line that is neither a change nor a status.
+        // kube's code for a line that is neither a change nor a status.
         0 => Trouble::Outage(format!("cannot read the answer to {verb} {resource}: {message}")),
         _ => Trouble::Outage(format!("{code} {message}")),
     })
@@ -339,7 +340,7 @@ fn client(settings: &Settings, namespace: &str) -> Result<Client, Trouble> {
     let mut config = Config::new(url);
     namespace.clone_into(&mut config.default_namespace);
     config.connect_timeout = Some(settings.timeout());
-    // Pauses are this source's own business.
+    // This source does its own backoff.
     config.default_retry = false;
     if config.cluster_url.scheme_str() == Some("https") {
         config.root_cert_file = Some(settings.ca_path());

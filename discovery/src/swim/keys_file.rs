@@ -1,8 +1,9 @@
-//! The file with the keys: read at the start, and looked at for as long as the node runs.
+//! The key file, which is read at startup and polled while the node runs.
 //!
-//! It is looked at, and no signal waited for, since who renews a mounted secret seldom knows whom to
-//! tell. The text is compared, and not when it was written, which a copy may keep. And what is new
-//! counts when two looks in a row have seen it: the first may have met half of what is being written.
+//! Polling is used instead of a signal, because whatever updates a mounted secret rarely knows
+//! which process to notify. The content is compared, not the modification time, which a copy may
+//! preserve. New content takes effect after two consecutive polls have read it, because the first
+//! may have seen a partial write.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -17,7 +18,7 @@ use peer_ring_discovery_core::swim::Keys;
 
 use crate::BadSetting;
 
-/// How often the file is looked at.
+/// How often the file is polled.
 const LOOK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The largest file that is read.
@@ -39,7 +40,7 @@ impl KeysFile {
         Ok((keys, Self { path, looks: Looks::since(look) }))
     }
 
-    /// Tells whenever there are other keys in it, until nobody listens.
+    /// Sends the keys whenever they change, until the receiver is dropped.
     pub(super) fn follow(self) -> mpsc::Receiver<Keys> {
         let (tell, told) = mpsc::channel(1);
         tokio::spawn(self.tell_for_ever(tell));
@@ -62,7 +63,7 @@ impl KeysFile {
             match keys_of(&path, news) {
                 Ok(keys) => {
                     tracing::info!(file = %path.display(), "swim uses other keys from now on");
-                    // Nobody listens any more when that fails, which ends the loop.
+                    // Sending fails only if the receiver is gone, which ends the loop.
                     let _ = tell.send(keys).await;
                 }
                 Err(problem) => tracing::warn!(
@@ -73,7 +74,7 @@ impl KeysFile {
     }
 }
 
-/// What a look at the file saw: its text, or why it cannot be read.
+/// The result of a poll: the file's text, or the read error.
 type Look = Result<String, String>;
 
 fn look(path: &Path) -> Look {
@@ -96,9 +97,9 @@ fn keys_of(path: &Path, look: &Look) -> Result<Keys, String> {
     }
 }
 
-/// What looks have seen so far.
+/// The results of earlier polls.
 struct Looks {
-    /// What was told of.
+    /// The last reported result.
     told: Look,
     last: Look,
 }
@@ -108,7 +109,7 @@ impl Looks {
         Self { told: first.clone(), last: first }
     }
 
-    /// What there is to be told of, after one more look.
+    /// Records a poll and returns the change to report, if any.
     fn news(&mut self, look: Look) -> Option<&Look> {
         let is_steady = look == self.last;
         self.last = look;
@@ -135,7 +136,7 @@ mod tests {
     fn what_only_one_look_saw_is_no_news() {
         let mut looks = Looks::since(text(OLD));
         assert!(looks.news(text(OLD)).is_none());
-        // Half of what is being written.
+        // A partial write.
         assert!(looks.news(text("the new key, whi")).is_none());
         assert!(looks.news(text(BOTH)).is_none());
         assert_eq!(looks.news(text(BOTH)), Some(&text(BOTH)));

@@ -1,5 +1,4 @@
-//! The performing half: a UDP socket, a clock, a resolver of names and a file of keys, around an
-//! [`Agent`].
+//! The I/O half: a UDP socket, a clock, a name resolver and a key file around an [`Agent`].
 
 use std::collections::BTreeMap;
 use std::io;
@@ -20,14 +19,14 @@ use super::keys_file::KeysFile;
 use super::resolve::{Places, Resolved};
 use crate::{BadSetting, Facts, Source, SourceError};
 
-/// How often what lasts is complained of.
+/// How often a persistent problem is logged.
 const COMPLAINT_INTERVAL: Duration = Duration::from_secs(10);
 
-/// How often it is complained of one who signs with another key, and of how many meanwhile.
+/// How often a sender with an unknown key is logged, and how many such senders per interval.
 const STRANGER_INTERVAL: Duration = Duration::from_secs(300);
 const STRANGERS_MAX: usize = 16;
 
-/// The pauses between attempts to find out where peers reach this node.
+/// The pauses between attempts to resolve this node's advertised address.
 const RETRY_PAUSE: std::ops::RangeInclusive<Duration> =
     Duration::from_millis(100)..=Duration::from_secs(5);
 
@@ -35,16 +34,16 @@ const RETRY_PAUSE: std::ops::RangeInclusive<Duration> =
 pub struct Swim {
     settings: Settings,
     own: Sighting,
-    /// Where the keys are from that stand in the settings, if not from there.
+    /// The file from which the keys in the settings were loaded, if any.
     keys_file: Option<KeysFile>,
     dropped: watch::Sender<Dropped>,
 }
 
 impl Swim {
-    /// Gossip of the node that says this of itself. Reads the file of keys, if there is one.
+    /// A gossip source for the node `own`. Reads the key file, if there is one.
     ///
     /// # Errors
-    /// [`BadSetting`] when it cannot work so.
+    /// [`BadSetting`] when the settings are invalid.
     pub fn new(mut settings: Settings, own: Sighting) -> Result<Self, BadSetting> {
         settings.check(&own)?;
         let read = settings.keys_file.take().map(KeysFile::read).transpose()?;
@@ -55,7 +54,7 @@ impl Swim {
         Ok(Self { settings, own, keys_file, dropped: watch::Sender::default() })
     }
 
-    /// How many datagrams were dropped so far, by why.
+    /// The numbers of datagrams dropped so far, by reason.
     #[must_use]
     pub fn dropped(&self) -> watch::Receiver<Dropped> {
         self.dropped.subscribe()
@@ -125,7 +124,8 @@ async fn own_place(places: &Places) -> SocketAddr {
     }
 }
 
-/// Says facts in order, while gossip goes on. No more wait than there were changes of the cluster.
+/// Reports facts in order without blocking gossip. The queue is bounded by the number of cluster
+/// changes.
 fn teller(facts: Facts) -> mpsc::UnboundedSender<Fact> {
     let (tell, mut told) = mpsc::unbounded_channel();
     tokio::spawn(async move {
@@ -159,7 +159,7 @@ impl Performer {
     async fn run(mut self, facts: Facts) {
         let mut out = Outbox::new();
         let mut is_leaving = false;
-        // A byte more than may come: what fills it is too long.
+        // One byte over the limit, so a datagram that fills the buffer is too long.
         let mut buffer = vec![0; self.places.datagram_bytes_max() + 1];
         loop {
             let input = tokio::select! {
@@ -206,7 +206,7 @@ impl Performer {
         }
     }
 
-    /// Does what the agent asked for. Whether it has left.
+    /// Executes the agent's orders. Returns whether the agent has left.
     async fn perform(&mut self, out: &mut Outbox<Out>) -> bool {
         while let Some(order) = out.pop() {
             match order {
@@ -215,7 +215,7 @@ impl Performer {
                         tracing::debug!(%to, %error, "cannot send gossip");
                     }
                 }
-                // When nobody listens any more, the node leaves.
+                // If the receiver is gone, the node leaves.
                 Out::Fact(fact) => drop(self.tell.send(fact)),
                 Out::Resolve if self.resolving.is_some() => {}
                 Out::Resolve => self.resolving = Some(self.places.clone().resolve().boxed()),
@@ -225,7 +225,7 @@ impl Performer {
         false
     }
 
-    /// Takes note of where this node is now, and tells where the seeds are.
+    /// Records this node's current address, and returns the seeds' addresses.
     fn resolved(&mut self, resolved: Resolved) -> In {
         let own = resolved.own(Some(self.agent.identity().gossip()));
         let Resolved { seeds, failures, .. } = resolved;
@@ -273,7 +273,7 @@ impl Performer {
     }
 }
 
-/// What is being resolved, once it is; never while nothing is.
+/// Waits for the resolution in progress. Never completes if there is none.
 async fn finished(resolving: &mut Option<BoxFuture<'static, Resolved>>) -> Resolved {
     let Some(future) = resolving else { return futures::future::pending().await };
     let resolved = future.await;
@@ -281,7 +281,7 @@ async fn finished(resolving: &mut Option<BoxFuture<'static, Resolved>>) -> Resol
     resolved
 }
 
-/// The next keys; never when there is nobody to tell them.
+/// Waits for new keys. Never completes if there is no sender.
 async fn next_keys(keys: &mut Option<mpsc::Receiver<Keys>>) -> Keys {
     match keys {
         Some(told) => match told.recv().await {
@@ -292,7 +292,7 @@ async fn next_keys(keys: &mut Option<mpsc::Receiver<Keys>>) -> Keys {
     }
 }
 
-/// Says when it is time to complain again of what lasts.
+/// Rate-limits the warnings about a persistent problem.
 #[derive(Default)]
 struct Complaint(Option<Instant>);
 
@@ -307,7 +307,7 @@ impl Complaint {
     }
 }
 
-/// Says when it is time to complain again of who signs with another key.
+/// Rate-limits the warnings about senders with an unknown key.
 #[derive(Default)]
 struct Strangers(BTreeMap<SocketAddr, Instant>);
 
@@ -315,7 +315,7 @@ impl Strangers {
     fn is_due(&mut self, from: SocketAddr) -> bool {
         let now = Instant::now();
         self.0.retain(|_, last| now < *last + STRANGER_INTERVAL);
-        // Anybody can send anything under any address.
+        // Source addresses can be forged.
         let is_due = !self.0.contains_key(&from) && self.0.len() < STRANGERS_MAX;
         if is_due {
             self.0.insert(from, now);

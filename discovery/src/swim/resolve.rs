@@ -1,4 +1,4 @@
-//! Where seeds and this node itself are, as names tell at this moment.
+//! Resolves the current addresses of the seeds and of this node.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -23,9 +23,9 @@ pub(super) struct Places {
     datagram_bytes_max: usize,
 }
 
-/// Where they are.
+/// The resolved addresses.
 pub(super) struct Resolved {
-    /// Where this node is; several addresses when its name has them.
+    /// This node's addresses. Its name may have several.
     own: Vec<SocketAddr>,
     pub(super) seeds: Vec<SocketAddr>,
     /// The names that could not be resolved, and why.
@@ -33,8 +33,8 @@ pub(super) struct Resolved {
 }
 
 impl Resolved {
-    /// Where this node is. Of several addresses the one of before stays right: servers of names
-    /// tell them in another order each time.
+    /// This node's address. Among several, the previous one is preferred, because name servers vary
+    /// the order.
     pub(super) fn own(&self, before: Option<SocketAddr>) -> Option<SocketAddr> {
         before.filter(|it| self.own.contains(it)).or_else(|| self.own.first().copied())
     }
@@ -60,7 +60,7 @@ impl Places {
         !self.seeds.is_empty()
     }
 
-    /// Resolves all of them, side by side.
+    /// Resolves all names concurrently.
     pub(super) async fn resolve(self) -> Resolved {
         let own = addresses(&self.own, self.bound).await;
         let seeds = join_all(self.seeds.iter().map(|seed| addresses(seed, self.bound))).await;

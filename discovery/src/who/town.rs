@@ -1,4 +1,4 @@
-//! Who is where, as a test has it: stands in for a running node.
+//! A stub for name lookups, which replaces a running node in tests.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -8,7 +8,7 @@ use peer_ring_core::id::NodeName;
 
 use super::{NoName, WhoIs};
 
-/// Nodes at addresses. Nobody answers at any other.
+/// Nodes by address. Other addresses do not respond.
 #[derive(Clone, Default)]
 pub struct Town(Arc<Mutex<Inner>>);
 
@@ -19,25 +19,25 @@ struct Inner {
 }
 
 impl Town {
-    /// A node comes to be at an address.
+    /// Places a node at an address.
     pub fn moves_in(&self, name: &str, address: &str) {
         let name = NodeName::new(name).unwrap();
         self.0.lock().unwrap().lives.insert(address.to_owned(), Ok(name));
     }
 
-    /// A node of another cluster comes to be at an address; what is said of it.
+    /// Places a node of another cluster at an address, and returns the resulting lookup error.
     pub fn stranger_moves_in(&self, address: &str) -> NoName {
         let stranger = NoName::Foreign { address: address.to_owned(), reason: "-".to_owned() };
         self.0.lock().unwrap().lives.insert(address.to_owned(), Err(stranger.clone()));
         stranger
     }
 
-    /// Nobody answers at an address any more.
+    /// Makes an address stop responding.
     pub fn falls_silent(&self, address: &str) {
         self.0.lock().unwrap().lives.remove(address);
     }
 
-    /// How often was asked since it was asked for last.
+    /// The number of lookups since the last call.
     pub fn asked(&self) -> usize {
         std::mem::take(&mut self.0.lock().unwrap().asked)
     }

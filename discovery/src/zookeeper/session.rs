@@ -1,7 +1,7 @@
-//! A session with ZooKeeper: what the registry asks for, in ZooKeeper's terms.
+//! A ZooKeeper session: translates the registry's requests into ZooKeeper calls.
 //!
-//! The lease of a node's entry is the session itself, which ZooKeeper's client keeps alive, and takes
-//! along from one connection to the next.
+//! The lease of a node's entry is the session itself. ZooKeeper's client keeps the session alive
+//! across connections.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -33,7 +33,7 @@ const LOCKED: &str = "its ACL does not let this node read it: it was created wit
 /// How long it may take to see whether a server listens.
 const KNOCK_MAX: Duration = Duration::from_secs(1);
 
-/// How often the own znode is tried to be created while others create and delete it.
+/// The maximum attempts to create this node's znode while other clients create and delete it.
 const CREATIONS_MAX: usize = 10;
 
 /// The servers of an ensemble, with which there is one session at a time.
@@ -64,7 +64,7 @@ impl Ensemble {
         }
     }
 
-    /// Why there is no session in time: the client does not say whether anybody listens.
+    /// Diagnoses a connection timeout. The client does not report whether any server is listening.
     async fn silence(&self) -> Trouble {
         let knocks = self.settings.servers.iter().map(|server| knock(server));
         Trouble::Outage(join_all(knocks).await.join("; "))
@@ -94,8 +94,8 @@ impl Server for Ensemble {
         Ok(Session { client, states, settings, own, watcher: None })
     }
 
-    /// A session outlives its connections; one that was refused something may have another password
-    /// the next time.
+    /// A session outlives its connections. After a refusal it is dropped, because the password may
+    /// have changed by the next attempt.
     fn ended(&mut self, trouble: &Trouble) {
         match trouble {
             Trouble::Outage(_) => {}
@@ -103,7 +103,7 @@ impl Server for Ensemble {
         }
     }
 
-    /// Closing the session, which follows, would delete the znode too, but tells nobody when.
+    /// Closing the session afterwards would also delete the znode, but gives no confirmation.
     async fn give_back(&mut self, lease: i64) {
         let Some(client) = self.client.take() else { return };
         let path = path_of(&self.settings, self.own.name.as_str());
@@ -117,7 +117,7 @@ impl Server for Ensemble {
     }
 }
 
-/// What is open in a connection.
+/// The state of one connection.
 pub(super) struct Session {
     client: Client,
     states: StateWatcher,
@@ -173,7 +173,7 @@ impl Session {
         Ok(In::Listed { revision: 0, entries })
     }
 
-    /// A child as it is; `None` when it is gone.
+    /// Reads a child; `None` if it no longer exists.
     async fn read(&self, name: &str) -> Result<Option<Entry>, Error> {
         match self.client.get_data(&path_of(&self.settings, name)).await {
             Ok((value, stat)) => Ok(Some(Entry { value: Ok(value), lease: stat.ephemeral_owner })),
@@ -183,7 +183,7 @@ impl Session {
         }
     }
 
-    /// Creates the own znode, in place of one of another session: what the last start has left.
+    /// Creates this node's znode, replacing one left by the session of a previous run.
     async fn announce(&self, session: i64) -> Result<(), Error> {
         let acls = acls(self.settings.access());
         let acls = Acls::new(&acls);
@@ -200,7 +200,8 @@ impl Session {
                 Err(Error::NodeExists) => match self.client.check_stat(&path).await? {
                     Some(stat) if stat.ephemeral_owner == session => return Ok(()),
                     Some(_) => {
-                        // In one step: nobody sees that there is none, and creates another.
+                        // Replace atomically, so that no other client sees the znode missing and
+                        // creates it.
                         let mut both = self.client.new_multi_writer();
                         both.add_delete(&path, None)?;
                         both.add_create(&path, &value, &ephemeral)?;
@@ -222,7 +223,7 @@ impl Session {
         loop {
             let event = select! {
                 biased;
-                // Whatever it is now, the connection was lost, and its watch with it.
+                // Any state change means that the connection was lost, and its watch with it.
                 state = self.states.changed() => {
                     ends(state)?;
                     return Err(Error::ConnectionLoss);
@@ -230,7 +231,7 @@ impl Session {
                 event = next_event(&mut self.watcher) => event,
             };
             if event.session_state.is_terminated() {
-                // It would panic when asked again; the state follows.
+                // The watcher would panic if polled again. The state change follows.
                 self.watcher = None;
             } else if let Some(name) = child(&self.settings.path, &event.path) {
                 let entry = self.read(name).await?;
@@ -241,7 +242,7 @@ impl Session {
     }
 }
 
-/// What comes of a connection to this server that asks for nothing.
+/// Connects to this server without sending a request, and describes the result.
 async fn knock(server: &str) -> String {
     match timeout(KNOCK_MAX, TcpStream::connect(server)).await {
         Ok(Ok(_)) => format!("{server}: connected, and no session in time"),

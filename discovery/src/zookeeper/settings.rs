@@ -1,4 +1,4 @@
-//! What an operator says about ZooKeeper.
+//! The ZooKeeper settings.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -14,15 +14,15 @@ use crate::login;
 pub struct Settings {
     /// The servers of the ensemble, each `host:port`. None by default: at least one is needed.
     pub servers: Vec<String>,
-    /// Below which path the nodes of this cluster are; another cluster of peer-ring needs another
-    /// one. It is created when it is not there. `/peer-ring/nodes` by default.
+    /// The parent path of this cluster's nodes, created if missing. Each peer-ring cluster needs
+    /// its own. `/peer-ring/nodes` by default.
     pub path: String,
-    /// After how long the znode of a node that was killed goes, in milliseconds; the servers have
-    /// bounds of their own, 2 to 20 of their ticks. 10,000 by default.
+    /// The time until a killed node's znode expires, in milliseconds. The servers limit it to
+    /// between 2 and 20 of their ticks. 10,000 by default.
     pub session_timeout_ms: u64,
     /// The user of the scheme `digest`, if one is wanted.
     pub user: Option<String>,
-    /// The file with the user's password, in which a newline at the end does not count.
+    /// The file with the user's password. A trailing newline is ignored.
     pub password_file: Option<PathBuf>,
     /// Who else may read and change what this node creates. `creator` by default when there is a
     /// user, else `open`.
@@ -37,9 +37,9 @@ pub struct Settings {
 pub enum Access {
     /// Anybody may do anything: `world:anyone:cdrwa`.
     Open,
-    /// Who has the same user may do anything, nobody else anything: `auth::cdrwa`.
+    /// The same user has full access, and others have none: `auth::cdrwa`.
     Creator,
-    /// Who has the same user may do anything, anybody else may read.
+    /// The same user has full access, and others may read.
     CreatorAndReaders,
 }
 
@@ -58,7 +58,7 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// Checks them, the file among them.
+    /// Validates the settings and the password file.
     ///
     /// # Errors
     /// [`BadSetting`] names the first field that cannot work, and says what to do.

@@ -1,7 +1,7 @@
 //! A double of Kubernetes's API server: real HTTP over real TLS, with tokens, and faults at will.
 //!
-//! It serves any one collection: whatever path is asked for, the answer comes from the same objects,
-//! but for the checks of path, labels and token, which are as strict as the real one's.
+//! It serves a single collection, so all responses come from the same objects. Its checks of path,
+//! labels and token are as strict as the real server's.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -29,17 +29,17 @@ pub struct State {
     pub path: &'static str,
     /// The version and kind of the objects.
     pub of: (&'static str, &'static str),
-    /// The selector that must be asked with.
+    /// The required selector.
     pub labels: &'static str,
-    /// The one token that is let in.
+    /// The only accepted token.
     pub token: String,
     /// Answers everything with this status.
     pub refuse: Option<u16>,
     /// Answers every watch with this status.
     pub refuse_watch: Option<u16>,
-    /// Ends every watch as soon as it has said what is new, or a bookmark when nothing is.
+    /// Ends every watch after sending the pending changes, or a bookmark if there are none.
     pub ends_at_once: bool,
-    /// Tells every change in pieces of so many bytes, each by itself.
+    /// Sends every change in separate pieces of this size.
     pub piece_bytes: usize,
     /// Takes requests and answers none.
     pub hangs: bool,
@@ -50,9 +50,9 @@ pub struct State {
     /// Every change: version, type, object.
     log: Vec<(u64, &'static str, Value)>,
     version: u64,
-    /// The oldest version from which can be watched.
+    /// The oldest version at which a watch can start.
     oldest: u64,
-    /// How many listings, and watches from which version, there were.
+    /// The number of listings, and the starting version of each watch.
     pub lists: u64,
     pub watches: Vec<u64>,
 }
@@ -136,13 +136,13 @@ impl ApiServer {
         change(&mut self.state.lock().unwrap())
     }
 
-    /// Ends it and all its connections.
+    /// Stops the server and closes all its connections.
     pub async fn kill(&mut self) {
         self.serving.abort();
         let _ = (&mut self.serving).await;
     }
 
-    /// Starts it again, with what it had.
+    /// Restarts the server with its previous state.
     pub async fn restart(&mut self) {
         let listener = TcpListener::bind(("127.0.0.1", self.port)).await.unwrap();
         self.serving = serve(listener, &self.certificates, &self.state);
@@ -170,7 +170,7 @@ fn serve(
     let acceptor = TlsAcceptor::from(Arc::new(config));
     let state = Arc::clone(state);
     tokio::spawn(async move {
-        // Goes with this task, and takes the connections with it.
+        // Dropped with this task, which closes the connections.
         let mut connections = JoinSet::new();
         loop {
             let (socket, _) = listener.accept().await.unwrap();
@@ -258,7 +258,7 @@ fn refused(
     None
 }
 
-/// Undoes what URLs do to text.
+/// Decodes URL escapes.
 fn plain(text: &str) -> String {
     let mut plain = Vec::new();
     let mut bytes = text.bytes();

@@ -1,4 +1,4 @@
-//! A certificate authority and one certificate of it, for 127.0.0.1, as servers and clients want.
+//! A certificate authority and one certificate for 127.0.0.1, usable by servers and clients.
 
 use std::path::PathBuf;
 
@@ -7,7 +7,7 @@ use rcgen::{
     KeyUsagePurpose,
 };
 
-/// The files, in a folder that goes with them.
+/// The files, in a folder that is deleted on drop.
 pub struct Certificates {
     _folder: tempfile::TempDir,
     /// The authority's certificate.

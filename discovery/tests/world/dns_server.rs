@@ -1,4 +1,4 @@
-//! A small DNS server on the loopback, with records and moods that a test can change.
+//! A small DNS server on the loopback, with records and behavior that a test can change.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,14 +14,14 @@ use tokio::time::{sleep, timeout};
 /// How the server answers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Mood {
-    /// With what it has.
+    /// With its records.
     #[default]
     Answers,
-    /// With an error of its own.
+    /// With a server error.
     Fails,
     /// Not at all.
     IsSilent,
-    /// By UDP only that there is more than fits; by TCP with what it has.
+    /// With a truncated response over UDP, and with its records over TCP.
     Truncates,
 }
 
@@ -30,11 +30,11 @@ pub enum Mood {
 pub struct Zone {
     pub records: Vec<Record>,
     pub mood: Mood,
-    /// What it answers with an error of its own, whatever its mood.
+    /// The queries that get a server error in any mood.
     pub fails: Vec<(Name, RecordType)>,
     pub asked_by_udp: usize,
     pub asked_by_tcp: usize,
-    /// How often by either it was asked for services.
+    /// The number of SRV queries over either transport.
     pub asked_for_srv: usize,
 }
 
@@ -54,7 +54,7 @@ impl Server {
         Self { at, zone }
     }
 
-    /// Waits until it was asked so many times more.
+    /// Waits for `times` more queries.
     pub async fn is_asked(&self, times: usize) {
         let asked = self.zone().asked_by_udp;
         let is_enough = async {

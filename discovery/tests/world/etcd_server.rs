@@ -22,12 +22,12 @@ pub struct EtcdServer {
 }
 
 impl EtcdServer {
-    /// One that is a cluster by itself.
+    /// Starts a single-member cluster.
     pub fn start() -> Self {
         Self::alone("http", Vec::new())
     }
 
-    /// One with these further arguments, by this scheme.
+    /// Starts a single-member cluster with this scheme and extra arguments.
     pub fn alone(scheme: &'static str, extra: Vec<String>) -> Self {
         let peer = free_port();
         let mut server =
@@ -36,7 +36,7 @@ impl EtcdServer {
         server
     }
 
-    /// Three that are one cluster.
+    /// Starts a cluster of three.
     pub fn three() -> [Self; 3] {
         let peers: [u16; 3] = std::array::from_fn(|_| free_port());
         let all: Vec<String> =
@@ -73,26 +73,26 @@ impl EtcdServer {
         format!("{}://127.0.0.1:{}", self.scheme, self.port)
     }
 
-    /// Kills it, with what it did not write lost.
+    /// Kills the server. Unwritten data is lost.
     pub fn kill(&mut self) {
         self.process.kill().unwrap();
         self.process.wait().unwrap();
     }
 
-    /// Starts it again on what it wrote.
+    /// Restarts the server on its persisted data.
     pub fn restart(&mut self) {
         self.process = run(&self.path, &self.arguments);
         self.wait();
     }
 
-    /// Keeps a copy of what it has.
+    /// Backs up the server's data.
     pub fn back_up(&self) {
         let endpoints = format!("--endpoints={}", self.endpoint());
         let backup = self.path.join("backup");
         etcdctl(&[&endpoints, "snapshot", "save", backup.to_str().unwrap()]);
     }
 
-    /// Starts it again on what it had when it was backed up. It has to be killed before.
+    /// Restarts the server from its backup. Kill the server first.
     pub fn restore(&mut self) {
         std::fs::remove_dir_all(self.path.join("data")).unwrap();
         let takes = |argument: &&String| {
@@ -105,7 +105,7 @@ impl EtcdServer {
         self.restart();
     }
 
-    /// Gives it room again after it had none, by forgetting all before this revision.
+    /// Frees space on a full server by compacting up to `revision`.
     pub fn make_room(&self, revision: i64) {
         let endpoints = format!("--endpoints={}", self.endpoint());
         etcdctl(&[&endpoints, "compact", &revision.to_string()]);
@@ -113,12 +113,12 @@ impl EtcdServer {
         etcdctl(&[&endpoints, "alarm", "disarm"]);
     }
 
-    /// Stops it where it is: connections stay, nothing is answered.
+    /// Suspends the server: connections stay open but get no response.
     pub fn freeze(&self) {
         signal(&self.process, "-STOP");
     }
 
-    /// Lets it go on.
+    /// Resumes the server.
     pub fn thaw(&self) {
         signal(&self.process, "-CONT");
     }

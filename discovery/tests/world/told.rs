@@ -1,4 +1,4 @@
-//! A source at work, and what it has told.
+//! A running source and the facts that it has reported.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -10,7 +10,7 @@ use tokio::sync::mpsc::Receiver;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-/// How long anything may take that must happen.
+/// The timeout for any expected event.
 pub const WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// A node of this name and address.
@@ -18,15 +18,15 @@ pub fn node(name: &str, address: &str) -> Sighting {
     Sighting::new(NodeName::new(name).unwrap(), address)
 }
 
-/// A source that runs, and the picture that its facts make.
+/// A running source and the view built from its facts.
 pub struct Told {
     said: Option<Receiver<Fact>>,
     run: JoinHandle<Result<(), SourceError>>,
-    /// Who is there, and where.
+    /// The current nodes and their addresses.
     pub nodes: BTreeMap<String, Sighting>,
-    /// How often it has said that it settled.
+    /// How many times the source reported that it settled.
     pub settled: usize,
-    /// Everybody who was ever lost, in order.
+    /// All nodes ever reported lost, in order.
     pub lost: Vec<String>,
 }
 
@@ -51,12 +51,12 @@ impl Told {
         }
     }
 
-    /// `name=address` of everybody who is there.
+    /// `name=address` of each current node.
     pub fn view(&self) -> Vec<String> {
         self.nodes.values().map(|node| format!("{}={}", node.name, node.address)).collect()
     }
 
-    /// Listens until the source has settled and exactly these are there, and says how long it took.
+    /// Waits until the source has settled and the nodes are exactly `view`. Returns the time taken.
     pub async fn until(&mut self, view: &[&str]) -> Duration {
         let start = Instant::now();
         while self.settled == 0 || self.view() != view {
@@ -71,7 +71,7 @@ impl Told {
         start.elapsed()
     }
 
-    /// Listens until something holds of what was told.
+    /// Receives facts until `holds` is true.
     pub async fn until_it(&mut self, holds: impl Fn(&Self) -> bool) {
         let start = Instant::now();
         while !holds(self) {
@@ -85,7 +85,7 @@ impl Told {
         }
     }
 
-    /// Listens for so long, whatever is said.
+    /// Receives facts for `span`.
     pub async fn listen(&mut self, span: Duration) {
         let end = tokio::time::Instant::now() + span;
         let said = self.said.as_mut().expect("the source was not stopped");
@@ -98,7 +98,7 @@ impl Told {
         }
     }
 
-    /// The node stops in order: nobody listens any more, and the source says goodbye.
+    /// Simulates a clean shutdown: the node stops listening, and the source deregisters.
     pub async fn leave(mut self) {
         self.said = None;
         timeout(Duration::from_secs(5), self.run)
@@ -108,7 +108,7 @@ impl Told {
             .unwrap();
     }
 
-    /// The node's process dies: nothing is said to anybody.
+    /// Simulates a crash: the source does not deregister.
     pub async fn die(self) {
         self.run.abort();
         let _ = self.run.await;

@@ -1,4 +1,4 @@
-//! A wire between a source and its server, which a test can hold, cut, and count the uses of.
+//! A proxy between a source and its server. A test can stall, cut and count its connections.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -12,9 +12,9 @@ use tokio::task::JoinHandle;
 /// What a wire does with bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct State {
-    /// Bytes stay where they are and new connections are taken: to either end the other one hangs.
+    /// No bytes are forwarded but new connections are accepted, so each end sees the other hang.
     is_held: bool,
-    /// Connections of before the last cut are gone.
+    /// Connections opened before the last cut are closed.
     cuts: u64,
 }
 
@@ -48,12 +48,12 @@ impl Wire {
         self.uses.load(Ordering::Relaxed)
     }
 
-    /// Nothing comes through any more, and nobody is told.
+    /// Silently stops forwarding.
     pub fn hold(&self) {
         self.state.send_modify(|it| it.is_held = true);
     }
 
-    /// All comes through again, what was held too.
+    /// Resumes forwarding, including the held bytes.
     pub fn release(&self) {
         self.state.send_modify(|it| it.is_held = false);
     }

@@ -24,19 +24,19 @@ pub struct ZooKeeperServer {
 }
 
 impl ZooKeeperServer {
-    /// Whether there is one to be started.
+    /// Whether ZooKeeper is installed.
     pub fn is_there() -> bool {
         is_there("java") && may_go_on(Path::new(JAR).is_file(), "zookeeper")
     }
 
-    /// One that is an ensemble by itself.
+    /// Starts a standalone server.
     pub fn start() -> Self {
         let mut server = Self::spawned(1, "");
         server.wait();
         server
     }
 
-    /// Three that are one ensemble.
+    /// Starts an ensemble of three.
     pub fn three() -> [Self; 3] {
         let mut ensemble = "initLimit=20\nsyncLimit=6\n".to_owned();
         for id in 1..=3 {
@@ -75,31 +75,31 @@ impl ZooKeeperServer {
         format!("127.0.0.1:{}", self.port)
     }
 
-    /// Kills it, with what it did not write lost.
+    /// Kills the server. Unwritten data is lost.
     pub fn kill(&mut self) {
         self.process.kill().unwrap();
         self.process.wait().unwrap();
     }
 
-    /// Starts it again on what it wrote.
+    /// Restarts the server on its persisted data.
     pub fn restart(&mut self) {
         self.process = run(&self.path);
         self.wait();
     }
 
-    /// Takes away all that it wrote. It has to be killed before.
+    /// Deletes the server's data. Kill the server first.
     pub fn forget_all(&mut self) {
         let data = self.path.join("data");
         std::fs::remove_dir_all(&data).unwrap();
         std::fs::create_dir(&data).unwrap();
     }
 
-    /// Stops it where it is: connections stay, nothing is answered.
+    /// Suspends the server: connections stay open but get no response.
     pub fn freeze(&self) {
         signal(&self.process, "-STOP");
     }
 
-    /// Lets it go on.
+    /// Resumes the server.
     pub fn thaw(&self) {
         signal(&self.process, "-CONT");
     }
@@ -117,7 +117,7 @@ impl ZooKeeperServer {
         self.says().is_some_and(|answer| answer.contains("Mode:"))
     }
 
-    /// What it says of itself.
+    /// The server's status report.
     fn says(&self) -> Option<String> {
         answer(self.port, "srvr")
     }
@@ -127,7 +127,8 @@ impl ZooKeeperServer {
     }
 }
 
-/// What the server at this port answers to a word of four letters: `dump` lists ephemeral znodes.
+/// Sends a four-letter command to this port and returns the response. `dump` lists ephemeral
+/// znodes.
 pub fn answer(port: u16, word: &str) -> Option<String> {
     let mut socket = TcpStream::connect(("127.0.0.1", port)).ok()?;
     // A server that is about to start takes connections and may never answer them.

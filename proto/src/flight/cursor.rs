@@ -1,4 +1,4 @@
-//! Numbers, bytes and texts, laid down one after the other and taken up again.
+//! Sequential encoding and decoding of numbers, bytes and text.
 
 use std::time::Duration;
 
@@ -7,29 +7,29 @@ use peer_ring_core::id::NodeName;
 
 use crate::flight::FlightError;
 
-/// Lays down bytes with their length before them.
+/// Encodes bytes with a length prefix.
 pub(super) fn put_bytes(into: &mut Vec<u8>, bytes: &[u8]) {
     let length = u32::try_from(bytes.len()).expect("what a node takes in is bounded at the door");
     into.extend_from_slice(&length.to_le_bytes());
     into.extend_from_slice(bytes);
 }
 
-/// Lays down a number below 2^32.
+/// Encodes a number below 2^32.
 pub(super) fn put_u32(into: &mut Vec<u8>, number: u32) {
     into.extend_from_slice(&number.to_le_bytes());
 }
 
-/// Lays down a number.
+/// Encodes a number.
 pub(super) fn put_u64(into: &mut Vec<u8>, number: u64) {
     into.extend_from_slice(&number.to_le_bytes());
 }
 
-/// Lays down a span of time, in nanoseconds.
+/// Encodes a duration, in nanoseconds.
 pub(super) fn put_span(into: &mut Vec<u8>, span: Duration) {
     put_u64(into, u64::try_from(span.as_nanos()).unwrap_or(u64::MAX));
 }
 
-/// Takes up what was laid down, and trusts none of it.
+/// Decodes values from untrusted bytes.
 pub(super) struct Cursor {
     what: &'static str,
     rest: Bytes,
@@ -41,7 +41,7 @@ impl Cursor {
         Self { what, rest: bytes }
     }
 
-    /// Says that something in it is not what it should be.
+    /// Returns the error for a malformed `part`.
     pub(super) fn wrong<T>(&self, part: &'static str) -> Result<T, FlightError> {
         Err(FlightError::Malformed { what: self.what, part })
     }
@@ -81,7 +81,7 @@ impl Cursor {
         self.u64(part).map(Duration::from_nanos)
     }
 
-    /// Bytes that stay a slice of what they came in: a length that is a lie allocates nothing.
+    /// Returns a slice of the input, so a false length allocates nothing.
     pub(super) fn bytes(&mut self, part: &'static str) -> Result<Bytes, FlightError> {
         let length = self.u32(part)? as usize;
         self.need(length, part)?;

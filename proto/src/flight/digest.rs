@@ -1,4 +1,4 @@
-//! Digests: what an actor asked for in one turn, so short that it can be compared and not read.
+//! Digests of an actor's orders in one turn. A digest can be compared but not decoded.
 
 use std::fmt::Write;
 
@@ -14,20 +14,20 @@ use crate::flight::input::{put_message, put_progress};
 /// How many orders an actor gave in one turn, and a hash of them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Digest {
-    /// How many.
+    /// The number of orders.
     pub count: u32,
     /// The hash: equal for equal orders, in any build.
     pub hash: u64,
 }
 
-/// An order that a digest can be made of.
+/// An order that can be included in a digest.
 pub trait Digested {
-    /// Lays down all that tells it from another order.
+    /// Encodes everything that distinguishes this order from others.
     fn lay_down(&self, into: &mut Vec<u8>);
 }
 
 impl Digest {
-    /// The digest of these orders; `scratch` is room that is used again.
+    /// The digest of these orders. `scratch` is a reusable buffer.
     pub fn of<'a, O: Digested + 'a>(
         orders: impl ExactSizeIterator<Item = &'a O>,
         scratch: &mut Vec<u8>,

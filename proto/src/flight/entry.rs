@@ -1,4 +1,4 @@
-//! Entries: one turn of one actor, with what it was given and in short what came of it.
+//! Entries: one turn of one actor, with its input and a digest of its outcome.
 
 use bytes::Bytes;
 use peer_ring_core::actor::{Instant, Now, Wall};
@@ -8,8 +8,8 @@ use peer_ring_core::wiring::{ControlIn, ShardIn};
 use crate::flight::cursor::{Cursor, put_u64};
 use crate::flight::{Digest, FlightError, input};
 
-/// What stands in the place of an actor where there is no turn of one: in the record that ends a recording, and
-/// in those of what the node held at its start. No node has as many shards.
+/// Replaces the actor id in records that are not turns: the end record, and the records of the
+/// node's initial data. No node has this many shards.
 pub(super) const NO_TURN: u8 = 254;
 const CONTROL: u8 = 255;
 const WHAT: &str = "an entry";
@@ -17,29 +17,29 @@ const WHAT: &str = "an entry";
 /// One turn of one actor.
 #[derive(Debug)]
 pub struct Entry {
-    /// What it was told about time.
+    /// The time passed to the actor.
     pub now: Now,
-    /// What it was given.
+    /// The input.
     pub step: Step,
-    /// What came of it.
+    /// The outcome.
     pub outcome: Outcome,
 }
 
-/// What an actor was given.
+/// The input of a turn.
 #[derive(Debug)]
 pub enum Step {
     /// An input of the control actor.
     Control(ControlIn),
     /// An input of the shard with this index; never a view.
     Shard(u8, ShardIn),
-    /// The shard with this index was given the next of the views that control gave out.
+    /// The shard with this index received the next view that the control actor published.
     NextView(u8),
-    /// The actor's deadline had come.
+    /// The actor's deadline expired.
     Wake(ActorId),
 }
 
 impl Step {
-    /// Whose turn it was.
+    /// The actor that took the turn.
     #[must_use]
     pub fn actor(&self) -> ActorId {
         match self {
@@ -50,12 +50,12 @@ impl Step {
     }
 }
 
-/// What came of a turn.
+/// The outcome of a turn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Outcome {
-    /// What the actor asked for.
+    /// The digest of the actor's orders.
     pub digest: Digest,
-    /// Whether it panicked, after it had asked for that.
+    /// Whether the actor panicked after emitting those orders.
     pub is_panicked: bool,
 }
 
@@ -80,7 +80,7 @@ pub(super) fn put_outcome(into: &mut Vec<u8>, outcome: Outcome) {
     put_u64(into, outcome.digest.hash);
 }
 
-/// Whose turn an entry is, and when: by what entries are put in order.
+/// The actor and the time of an entry, by which entries are sorted.
 pub(super) fn peek(payload: &Bytes, shards: u8) -> Result<(ActorId, Instant), FlightError> {
     let mut cursor = Cursor::new(WHAT, payload.clone());
     Ok((actor(&mut cursor, shards)?, Instant(cursor.u64("time")?)))

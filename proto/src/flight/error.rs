@@ -1,14 +1,14 @@
-//! What can be wrong with a recording.
+//! Errors in reading a recording.
 
 use thiserror::Error;
 
 use crate::error::WireError;
 use crate::flight::VERSION;
 
-/// What is wrong with a recording. One that was cut is not wrong: see [`crate::flight::Ending`].
+/// Why a recording cannot be read. Truncation is not an error: see [`crate::flight::Ending`].
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum FlightError {
-    /// It does not begin as one.
+    /// The file does not start like a recording.
     #[error("this is no recording of a node's flight recorder")]
     NotARecording,
     /// Another version of peer-ring wrote it.
@@ -17,18 +17,18 @@ pub enum FlightError {
         /// Its version.
         found: u32,
     },
-    /// It was cut before it said whose it is.
+    /// The file ends before the header is complete.
     #[error("this recording was cut before the end of its header")]
     NoHeader,
-    /// Its checksum is right and its content is not.
+    /// The checksum is correct but the content is invalid.
     #[error("{what} in the recording is malformed at its {part}")]
     Malformed {
-        /// What is.
+        /// The invalid item.
         what: &'static str,
-        /// Where in it.
+        /// The invalid part of the item.
         part: &'static str,
     },
-    /// A message in it that cannot be read.
+    /// A recorded message cannot be decoded.
     #[error("a message in the recording: {0}")]
     Wire(#[from] WireError),
 }

@@ -1,4 +1,4 @@
-//! A recording's header: which node it is of, and what that node's actors were built from.
+//! A recording's header: the node's identity and its actors' settings.
 
 use bytes::Bytes;
 use peer_ring_core::actor::Wall;
@@ -20,39 +20,40 @@ use crate::version::WireVersion;
 
 /// The version of the format that this build writes and reads.
 ///
-/// Actors of another build may decide otherwise, so a replay by one is worth little anyway.
+/// Actors of another build may decide differently, so a replay by another build is of little use
+/// anyway.
 pub const VERSION: u32 = 7;
 
 const MAGIC: &[u8; 16] = b"peer-ring flight";
 const WHAT: &str = "the header";
 
-/// Which node a recording is of, and what its actors were built from.
+/// The recorded node's identity and its actors' settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Header {
     /// The name of the node's cluster.
     pub cluster: String,
-    /// When it started, by its own wall clock.
+    /// When the node started, by its own wall clock.
     pub started: Wall,
-    /// What its control actor was made of: who it is, and what it had kept.
+    /// The control actor's settings, with the node's identity and persisted state.
     pub control: ControlSettings,
-    /// Its coordinators' bounds.
+    /// The coordinators' limits.
     pub coordinator: coordinator::Settings,
-    /// The bounds within which it moves data.
+    /// The limits on data transfers.
     pub transfers: transfer::Settings,
-    /// When its shards answered, if it kept its records.
+    /// When the shards responded, if the node persisted its records.
     pub durability: Option<Durability>,
-    /// Most bytes of values that it had in memory, if it evicted any.
+    /// The maximum bytes of values in memory, if the node evicted values.
     pub cache_bytes_max: Option<u64>,
     /// The identity of this start of the node.
     pub run: NodeId,
-    /// Whether it went on as the one that it was, with the records that it held.
+    /// Whether the node resumed with its previous identity and records.
     pub has_records: bool,
     /// The names of its apps, in the order of their ids.
     pub apps: Vec<String>,
 }
 
 impl Header {
-    /// The header of a node with one shard, default settings and no apps, which had kept nothing.
+    /// The header of a node with one shard, default settings, no apps and no persisted state.
     #[must_use]
     pub fn new(cluster: &str, name: NodeName, node: NodeId) -> Self {
         let control = ControlSettings {
@@ -97,7 +98,7 @@ impl Header {
         self.control.shards
     }
 
-    /// What a recording begins with.
+    /// Encodes the start of a recording.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let Self { cluster, started, control, coordinator, transfers, durability, .. } = self;

@@ -1,4 +1,4 @@
-//! What a node held when it started: the records that it found on its disk.
+//! A node's initial data: the records that it found on disk at startup.
 
 use bytes::Bytes;
 use peer_ring_core::hlc::Stamp;
@@ -12,17 +12,17 @@ use crate::flight::cursor::{Cursor, put_bytes, put_u32, put_u64};
 use crate::flight::entry::NO_TURN;
 use crate::flight::{FlightError, record};
 
-/// What stands after [`NO_TURN`]; below these are the reasons to end.
+/// The tags that follow [`NO_TURN`]. Lower values are the reasons for ending a recording.
 const RECORD: u8 = 16;
 const PLACE: u8 = 17;
 const WHAT: &str = "what the node held";
 
-/// Whether a payload says what the node held.
+/// Whether a payload holds initial data.
 pub(super) fn is_held(payload: &[u8]) -> bool {
     matches!(payload, [NO_TURN, RECORD | PLACE, ..])
 }
 
-/// The record that a replica of `partition` held, as a record of the recording.
+/// Encodes a record of the replica of `partition` for the recording.
 #[must_use]
 pub fn held_record(partition: PartitionId, key: &[u8], record: RecordRef<'_>) -> Vec<u8> {
     let mut payload = vec![NO_TURN, RECORD];
@@ -31,7 +31,7 @@ pub fn held_record(partition: PartitionId, key: &[u8], record: RecordRef<'_>) ->
     sealed(&payload)
 }
 
-/// What the replica of `partition` was, as a record of the recording.
+/// Encodes the persisted place of the replica of `partition` for the recording.
 #[must_use]
 pub fn held_place(partition: PartitionId, place: PersistedPlace) -> Vec<u8> {
     let mut payload = vec![NO_TURN, PLACE];
@@ -42,7 +42,7 @@ pub fn held_place(partition: PartitionId, place: PersistedPlace) -> Vec<u8> {
     sealed(&payload)
 }
 
-/// Lays down a record and its key.
+/// Encodes a record and its key.
 pub(super) fn put_entry(into: &mut Vec<u8>, key: &[u8], record: RecordRef<'_>) {
     let RecordRef { freshness: Freshness { version, touched, expires }, value } = record;
     put_bytes(into, key);
@@ -53,7 +53,7 @@ pub(super) fn put_entry(into: &mut Vec<u8>, key: &[u8], record: RecordRef<'_>) {
     put_bytes(into, value.unwrap_or_default());
 }
 
-/// Takes up a record and its key.
+/// Decodes a record and its key.
 pub(super) fn take_entry(cursor: &mut Cursor) -> Result<Entry, FlightError> {
     let key = cursor.bytes("key")?;
     let mut number = || cursor.u64("freshness");
@@ -71,7 +71,7 @@ fn sealed(payload: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// What a payload says that a replica held or was.
+/// Decodes a replica's record or persisted place.
 pub(super) fn decode(payload: Bytes) -> Result<Change, FlightError> {
     let mut cursor = Cursor::new(WHAT, payload);
     let _ = cursor.u8("kind")?;

@@ -1,4 +1,4 @@
-//! Inputs of a node's actors as bytes, and back.
+//! Encodes and decodes the inputs of a node's actors.
 
 use std::collections::BTreeMap;
 
@@ -50,7 +50,7 @@ mod kind {
 
 /// An input that can be recorded.
 pub trait Recorded {
-    /// Lays down all that a replay needs to make it again.
+    /// Encodes everything that a replay needs to rebuild the input.
     fn lay_down(&self, into: &mut Vec<u8>);
 }
 
@@ -145,17 +145,17 @@ impl Recorded for ShardIn {
     }
 }
 
-/// Lays down that an actor's deadline had come.
+/// Encodes the expiry of an actor's deadline.
 pub(super) fn put_wake(into: &mut Vec<u8>) {
     into.push(kind::WAKE);
 }
 
-/// Lays down a message in its wire encoding.
+/// Writes a message in its wire encoding.
 pub(super) fn put_message(into: &mut Vec<u8>, message: &Message) {
     put_bytes(into, &encode(message, WireVersion::NEWEST));
 }
 
-/// Takes up a message. What a node has taken in was within its limits.
+/// Decodes a message. The node already checked it against its limits on receipt.
 fn take_message(cursor: &mut Cursor) -> Result<Message, FlightError> {
     let limits = Limits {
         message_bytes_max: usize::MAX,
@@ -180,7 +180,7 @@ fn put_peer(into: &mut Vec<u8>, from: Seat, message: &Message) {
 fn put_sighting(into: &mut Vec<u8>, sighting: &Sighting) {
     let Sighting { name, id, address, zone, weight, metadata } = sighting;
     put_bytes(into, name.as_str().as_bytes());
-    // Zero is nobody's identity.
+    // No node has the id zero.
     put_u64(into, id.map_or(0, |id| id.0));
     put_bytes(into, address.as_bytes());
     into.push(zone.is_some().into());
@@ -208,8 +208,8 @@ fn take_sighting(cursor: &mut Cursor) -> Result<Sighting, FlightError> {
     Ok(Sighting { name, id, address, zone, weight, metadata })
 }
 
-/// Lays down how far a shard's replicas are; last, and only if there are any, how many partitions
-/// are under-replicated.
+/// Encodes the progress of a shard's replicas, then the number of under-replicated partitions
+/// unless it is zero.
 pub(super) fn put_progress(into: &mut Vec<u8>, progress: Progress) {
     let Progress { epoch, pending, strays, bytes, under_replicated } = progress;
     put_u64(into, epoch.0);
@@ -253,7 +253,7 @@ fn take_plan(bytes: Bytes) -> Result<Plan, WireError> {
     plan.try_into()
 }
 
-/// Takes up an input of the actor at `actor`.
+/// Decodes an input of the actor at `actor`.
 pub(super) fn take(cursor: &mut Cursor, actor: ActorId) -> Result<Step, FlightError> {
     let kind = cursor.u8("kind")?;
     if kind == kind::WAKE {

@@ -1,4 +1,4 @@
-//! What an operator orders as bytes, and back.
+//! Encodes and decodes an operator's orders.
 
 use peer_ring_core::id::{Epoch, NodeName};
 use peer_ring_core::reconfiguration::policy::{Change, Order};
@@ -11,7 +11,7 @@ const CANCEL: u8 = 2;
 const LEAVE: u8 = 3;
 const RECOVER: u8 = 4;
 
-/// Lays down an order.
+/// Encodes an order.
 pub(super) fn put(into: &mut Vec<u8>, order: &Order) {
     match order {
         Order::Apply { epoch, change: Change { remove, weights } } => {
@@ -34,7 +34,7 @@ pub(super) fn put(into: &mut Vec<u8>, order: &Order) {
     }
 }
 
-/// Takes up an order.
+/// Decodes an order.
 pub(super) fn take(cursor: &mut Cursor) -> Result<Order, FlightError> {
     Ok(match cursor.u8("order")? {
         APPLY => {
@@ -68,7 +68,7 @@ fn put_names(into: &mut Vec<u8>, names: &[NodeName]) {
 }
 
 fn take_names(cursor: &mut Cursor) -> Result<Vec<NodeName>, FlightError> {
-    // Not collected: the count is not to be believed before the names are there.
+    // No `collect`: the count cannot be trusted until the names have been read.
     let mut names = Vec::new();
     for _ in 0..cursor.u32("order")? {
         names.push(cursor.name("order")?);

@@ -1,10 +1,10 @@
-//! Records: payloads with a length and a checksum, so that a torn tail is known for what it is.
+//! Records: payloads with a length and a checksum, so that a torn tail can be detected.
 
 use std::ops::Range;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-/// What stands before a payload: its length and its checksum.
+/// The size of a record's header: the payload's length and checksum.
 pub const HEAD_BYTES: usize = 8;
 
 /// Appends a record with this payload.
@@ -15,7 +15,7 @@ pub fn put(into: &mut Vec<u8>, payload: &[u8]) {
     seal(&mut into[began..]);
 }
 
-/// Fills in the head of `record`, which is room for one and then the payload.
+/// Fills in the header of `record`, which holds space for the header followed by the payload.
 pub(super) fn seal(record: &mut [u8]) {
     let (head, payload) = record.split_at_mut(HEAD_BYTES);
     let length = u32::try_from(payload.len()).expect("what a node takes in is bounded at the door");
@@ -23,7 +23,7 @@ pub(super) fn seal(record: &mut [u8]) {
     head[4..].copy_from_slice(&checksum(payload).to_le_bytes());
 }
 
-/// Where the payload of the first record of `bytes` lies; `None` when there is no whole one.
+/// The payload range of the first record in `bytes`; `None` if there is no complete record.
 #[must_use]
 pub fn first(bytes: &[u8]) -> Option<Range<usize>> {
     let (head, rest) = bytes.split_at_checked(HEAD_BYTES)?;
@@ -32,7 +32,8 @@ pub fn first(bytes: &[u8]) -> Option<Range<usize>> {
     (checksum(payload) == number(4)).then(|| HEAD_BYTES..HEAD_BYTES + payload.len())
 }
 
-/// How many of the first `bytes_max` of `bytes`, which are whole records, are whole records too.
+/// The length of the longest prefix of `bytes` that ends at a record boundary and fits in
+/// `bytes_max`. `bytes` must consist of complete records.
 #[must_use]
 pub fn whole(bytes: &[u8], bytes_max: usize) -> usize {
     let mut at = 0;

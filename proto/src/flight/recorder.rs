@@ -1,4 +1,4 @@
-//! Makes entries of an actor's turns, one after the other, in room that is used again.
+//! Encodes an actor's turns as entries, in a reused buffer.
 
 use peer_ring_core::actor::Now;
 use peer_ring_core::id::ActorId;
@@ -6,10 +6,10 @@ use peer_ring_core::id::ActorId;
 use crate::flight::entry::{Outcome, put_actor, put_now, put_outcome};
 use crate::flight::{Digest, Digested, Recorded, input, record};
 
-/// Most room that is kept from one entry to the next: a big command is rare.
+/// The maximum buffer capacity retained between entries. Large commands are rare.
 const KEPT_BYTES_MAX: usize = 64 * 1024;
 
-/// Makes entries of one actor's turns.
+/// Encodes one actor's turns as entries.
 #[derive(Debug)]
 pub struct Recorder {
     actor: ActorId,
@@ -18,19 +18,20 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    /// Makes entries of the turns of the actor at `actor`.
+    /// A recorder for the turns of `actor`.
     #[must_use]
     pub fn new(actor: ActorId) -> Self {
         Self { actor, record: Vec::new(), scratch: Vec::new() }
     }
 
-    /// Whose turns it makes entries of.
+    /// The recorded actor.
     #[must_use]
     pub fn actor(&self) -> ActorId {
         self.actor
     }
 
-    /// Begins an entry, before the actor is given the input; `None` when its deadline has come.
+    /// Begins an entry, before the actor receives the input. `input` is `None` for an expired
+    /// deadline.
     pub fn begin<I: Recorded>(&mut self, now: Now, input: Option<&I>) {
         for room in [&mut self.record, &mut self.scratch] {
             room.clear();
@@ -45,8 +46,7 @@ impl Recorder {
         }
     }
 
-    /// Ends the entry that was begun, before anything is done with the orders that the actor gave.
-    /// The entry's record.
+    /// Ends the current entry, before the actor's orders are executed. Returns the entry's record.
     pub fn end<'a, O: Digested + 'a>(
         &mut self,
         orders: impl ExactSizeIterator<Item = &'a O>,

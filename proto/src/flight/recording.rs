@@ -1,4 +1,4 @@
-//! A recording, read: its header, its entries in the order of time, and how it ends.
+//! A parsed recording: its header, its entries in time order, and its ending.
 
 use std::fmt;
 use std::ops::Range;
@@ -16,9 +16,9 @@ use crate::flight::{Entry, FlightError, Header, held, record};
 pub struct Recording {
     header: Header,
     file: Bytes,
-    /// Where the payloads lie of what the node held at its start.
+    /// The payload ranges of the node's initial data.
     held: Vec<Range<usize>>,
-    /// Where the entries' payloads lie, in the order of time.
+    /// The payload ranges of the entries, in time order.
     entries: Vec<Range<usize>>,
     ending: Ending,
 }
@@ -26,12 +26,12 @@ pub struct Recording {
 /// How a recording ends.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Ending {
-    /// The recorder says why it ended.
+    /// The recorder wrote the reason for ending.
     Said(End),
-    /// It was cut: the process was killed, or still runs. So many bytes at its end are no whole
-    /// record, and some that never were written are missing as well.
+    /// The file is truncated: the process was killed or is still running. The last `lost_bytes` are
+    /// not a complete record, and records that were never written are missing too.
     Cut {
-        /// How many.
+        /// The size of the incomplete tail.
         lost_bytes: usize,
     },
 }
@@ -41,9 +41,9 @@ pub enum Ending {
 pub enum End {
     /// The node stopped.
     Stopped,
-    /// The recording was as long as it may be.
+    /// The recording reached its size limit.
     Full,
-    /// The disk did not take what was recorded as fast as it came.
+    /// The disk could not keep up with the recorder.
     Behind,
 }
 
@@ -88,10 +88,10 @@ impl fmt::Display for Ending {
 }
 
 impl Recording {
-    /// Reads a recording up to its end, or to where it was cut.
+    /// Reads a recording up to its end or the point of truncation.
     ///
     /// # Errors
-    /// [`FlightError`] when it is none, or of another version, or was made by hand.
+    /// [`FlightError`] when the file is not a recording, has another version, or was made by hand.
     pub fn read(file: Bytes) -> Result<Self, FlightError> {
         let (header, mut at) = Header::decode(&file)?;
         let (mut entries, mut held) = (Vec::<(Instant, ActorId, Range<usize>)>::new(), Vec::new());
@@ -111,22 +111,22 @@ impl Recording {
             let (actor, tick) = peek(&file.slice(payload.clone()), header.shards())?;
             entries.push((tick, actor, payload));
         };
-        // A stable sort: the entries of one actor stay in the order in which they stand. Control
-        // comes before shards at the same time.
+        // The sort is stable, so each actor's entries keep their order. On a tie, control comes
+        // before shards.
         entries.sort_by_key(|(tick, actor, _)| (*tick, *actor != ActorId::Control));
         let entries = entries.into_iter().map(|(.., payload)| payload).collect();
         Ok(Self { header, file, held, entries, ending })
     }
 
-    /// What the node's replicas held at its start, and what they were.
+    /// The records and persisted places of the node's replicas at startup.
     ///
     /// # Errors
-    /// [`FlightError`] for each that cannot be read.
+    /// [`FlightError`] for each item that cannot be read.
     pub fn held(&self) -> impl Iterator<Item = Result<Change, FlightError>> {
         self.held.iter().map(|payload| held::decode(self.file.slice(payload.clone())))
     }
 
-    /// Which node it is of, and what its actors were built from.
+    /// The recorded node's identity and its actors' settings.
     #[must_use]
     pub fn header(&self) -> &Header {
         &self.header
@@ -138,7 +138,7 @@ impl Recording {
         self.entries.len()
     }
 
-    /// Whether it has none.
+    /// Whether the recording has no entries.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
@@ -156,7 +156,7 @@ impl Recording {
     /// [`FlightError`] when it cannot be read.
     ///
     /// # Panics
-    /// When there are not so many.
+    /// When `number` is out of range.
     pub fn entry(&self, number: usize) -> Result<Entry, FlightError> {
         Entry::decode(self.file.slice(self.entries[number].clone()), self.header.shards())
     }

@@ -1,4 +1,4 @@
-//! What a node's actors were built from, as bytes, and back.
+//! Encodes and decodes the settings of a node's actors.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ use crate::flight::cursor::{Cursor, put_bytes, put_span, put_u32, put_u64};
 use crate::kept;
 use crate::wire;
 
-/// Lays down what a control actor is made of.
+/// Encodes the control actor's settings.
 pub(super) fn put_control(into: &mut Vec<u8>, settings: &ControlSettings) {
     let ControlSettings { me, founding, membership, ring, policy, wire, shards, kept } = settings;
     put_bytes(into, &wire::Member::from(me.clone()).encode_to_vec());
@@ -35,7 +35,7 @@ pub(super) fn put_control(into: &mut Vec<u8>, settings: &ControlSettings) {
     put_bytes(into, &kept::to_content(who, kept).encode_to_vec());
 }
 
-/// Takes up what a control actor is made of.
+/// Decodes the control actor's settings.
 pub(super) fn take_control(cursor: &mut Cursor) -> Result<ControlSettings, FlightError> {
     let me = take_member(cursor.bytes("node")?)?;
     let founding = ClusterId(cursor.u64("cluster's identity")?);
@@ -139,7 +139,7 @@ fn take_policy(cursor: &mut Cursor) -> Result<policy::Settings, FlightError> {
     })
 }
 
-/// Lays down the bounds of coordinators.
+/// Encodes the bounds of coordinators.
 pub(super) fn put_coordinator(into: &mut Vec<u8>, settings: &coordinator::Settings) {
     let coordinator::Settings {
         inflight_max,
@@ -153,7 +153,7 @@ pub(super) fn put_coordinator(into: &mut Vec<u8>, settings: &coordinator::Settin
     put_span(into, *hedge_after_max);
 }
 
-/// Takes up the bounds of coordinators.
+/// Decodes the bounds of coordinators.
 pub(super) fn take_coordinator(cursor: &mut Cursor) -> Result<coordinator::Settings, FlightError> {
     Ok(coordinator::Settings {
         inflight_max: cursor.size("coordinator")?,
@@ -163,7 +163,7 @@ pub(super) fn take_coordinator(cursor: &mut Cursor) -> Result<coordinator::Setti
     })
 }
 
-/// Lays down the bounds within which data is moved.
+/// Encodes the limits on data transfers.
 pub(super) fn put_transfers(into: &mut Vec<u8>, settings: &transfer::Settings) {
     let transfer::Settings { pages_max, bytes_per_second, timeout, foreground_max } = settings;
     put_u64(into, *pages_max as u64);
@@ -172,7 +172,7 @@ pub(super) fn put_transfers(into: &mut Vec<u8>, settings: &transfer::Settings) {
     put_u64(into, *foreground_max as u64);
 }
 
-/// Takes up the bounds within which data is moved.
+/// Decodes the limits on data transfers.
 pub(super) fn take_transfers(cursor: &mut Cursor) -> Result<transfer::Settings, FlightError> {
     Ok(transfer::Settings {
         pages_max: cursor.size("transfers")?,

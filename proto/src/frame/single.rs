@@ -1,7 +1,7 @@
 //! A frame with a single message in it: a batch of one, made and read without a list.
 //!
-//! It is what a [`crate::Packer`] makes of one message, byte for byte. The simulator sends every
-//! message so.
+//! The bytes are identical to a [`crate::Packer`]'s output for one message. The simulator sends
+//! every message this way.
 
 use bytes::BufMut;
 use peer_ring_core::peer::Message;
@@ -17,7 +17,7 @@ use crate::version::WireVersion;
 use crate::walk::fields;
 
 impl RawFrame {
-    /// The frame with nothing but `message` in it, as `version` writes it.
+    /// Encodes a frame that holds only `message`, in `version`.
     #[must_use]
     pub fn of(message: Message, version: WireVersion) -> Self {
         let message = message::to_wire(message, version);
@@ -26,7 +26,7 @@ impl RawFrame {
         let frame_bytes = 1 + length_delimiter_len(batch_bytes) + batch_bytes;
         let extra = if version.has_checksums() { CHECKSUM_BYTES } else { 0 };
         let mut bytes = Vec::with_capacity(frame_bytes + extra);
-        // Writing into a slice of the right length spares a check for room at every byte.
+        // Writing into a slice of the right length avoids a capacity check per byte.
         bytes.resize(frame_bytes, 0);
         let mut slot = &mut bytes[..];
         for (number, length) in [(BATCH, batch_bytes), (MESSAGES, message_bytes)] {
@@ -43,7 +43,7 @@ impl RawFrame {
     /// The only message of a frame, on a link that speaks `version`.
     ///
     /// # Errors
-    /// As [`crate::Frame::decode`], and when there is something else in it.
+    /// As [`crate::Frame::decode`], and when the frame holds anything else.
     pub fn only_message(self, version: WireVersion, limits: &Limits) -> Result<Message, WireError> {
         let (number, body) = opened(self, version, limits)?;
         let mut found = None;

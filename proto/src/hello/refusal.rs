@@ -33,7 +33,7 @@ pub enum HelloRefusal {
         /// The refused node and what it speaks.
         theirs: (NodeName, Protocols),
     },
-    /// Another process, with other data or another run of it, bears this name.
+    /// Another process uses this name, with other data or as another run of the same node.
     #[error(
         "the name {name} is in use by the node with id {holder}: give each node a name of its \
          own, or stop the one that runs under this name first"
@@ -41,10 +41,10 @@ pub enum HelloRefusal {
     NameInUse {
         /// The name.
         name: NodeName,
-        /// Who bears it.
+        /// The node that holds the name.
         holder: NodeId,
     },
-    /// Two nodes of different names have one data identity.
+    /// Two nodes with different names have the same data identity.
     #[error(
         "nodes {ours} and {theirs} both have the id {node}: one's data directory is a copy of \
          the other's; empty it on the node that is new, and it will be filled by its peers"
@@ -57,7 +57,7 @@ pub enum HelloRefusal {
         /// The refused node.
         theirs: NodeName,
     },
-    /// The clusters of the two have one name, and each was founded on its own.
+    /// The two clusters have the same name but were founded separately.
     #[error(
         "node {} is of cluster {}, which was founded apart from cluster {} of node {}: two such \
          clusters never become one; keep one of them, and of the other stop each node, remove \
@@ -71,7 +71,7 @@ pub enum HelloRefusal {
         /// The refused node and the identity of its cluster.
         theirs: (NodeName, ClusterId),
     },
-    /// The two have different rings of the same number, of one cluster: that must not be.
+    /// Two nodes of one cluster have different rings at the same epoch. This must never happen.
     #[error(
         "nodes {} and {} of one cluster are both at ring epoch {epoch}, with different rings \
          ({:016x} and {:016x}): that may only be when each was recovered by an operator without \
@@ -80,7 +80,7 @@ pub enum HelloRefusal {
         .ours.0, .theirs.0, .ours.1, .theirs.1
     )]
     DifferentRing {
-        /// The number of both rings.
+        /// The epoch of both rings.
         epoch: Epoch,
         /// The refusing node and the fingerprint of its ring.
         ours: (NodeName, u64),
@@ -96,10 +96,10 @@ pub enum HelloRefusal {
     AnotherNode {
         /// The refusing node.
         ours: NodeName,
-        /// Whom the refused node expects.
+        /// The node that the refused node expects.
         expected: NodeName,
     },
-    /// The refusing node has no ring yet, and its discovery does not mean the refused one.
+    /// The refusing node has no ring yet, and its own discovery did not find the refused node.
     #[error(
         "node {ours} waits for its cluster, and did not find this {theirs} by its own discovery: \
          if they belong together, correct the address of {theirs} in what {ours} is told; if not, \
@@ -120,7 +120,7 @@ pub enum HelloRefusal {
         /// The node.
         name: NodeName,
     },
-    /// The refusing node is the one that makes the links between the two.
+    /// The refusing node is responsible for dialing the other node.
     #[error(
         "node {ours} makes the links to node {theirs}, by the order of their names: if it does \
          not, its log says why; most likely its list of members has another address for {theirs}"
@@ -134,7 +134,7 @@ pub enum HelloRefusal {
 }
 
 impl HelloRefusal {
-    /// The word for programs.
+    /// The machine-readable code.
     #[must_use]
     pub fn code(&self) -> RefusalCode {
         match self {
@@ -157,7 +157,7 @@ impl From<&HelloRefusal> for Goodbye {
     }
 }
 
-/// Why a link is refused, in a word; see [`HelloRefusal`].
+/// The code for why a link is refused; see [`HelloRefusal`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum RefusalCode {
     /// See [`HelloRefusal::ForeignCluster`].
@@ -176,13 +176,13 @@ pub enum RefusalCode {
     Itself,
     /// See [`HelloRefusal::AnotherNode`].
     AnotherNode,
-    /// Only the text says: the refusing node dials itself or waits for others, or a newer version
-    /// has a reason of its own.
+    /// Only the text gives the reason: the refusing node is the dialing side or is waiting for
+    /// other nodes, or a newer version sent an unknown code.
     Other,
 }
 
 impl RefusalCode {
-    /// All of them.
+    /// All codes.
     pub const ALL: [Self; 9] = [
         Self::ForeignCluster,
         Self::IncompatibleProtocol,
@@ -195,7 +195,7 @@ impl RefusalCode {
         Self::Other,
     ];
 
-    /// A stable word for logs and metrics.
+    /// A stable label for logs and metrics.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {

@@ -19,7 +19,7 @@ fn n2() -> Identity {
     Identity { name, node: NodeId(0x22), incarnation: 2000, ..n1() }
 }
 
-/// A hello that does not say whom it expects.
+/// A hello that names no expected node.
 fn hello(identity: Identity) -> Hello {
     Hello { identity, purpose: Purpose::Link(Lane::Foreground), expects: None }
 }
@@ -28,7 +28,7 @@ fn meet(theirs: Identity) -> Result<Accepted, HelloRefusal> {
     negotiate(&n1(), &hello(theirs))
 }
 
-/// What `n1` answers to one that expects this node there.
+/// The response of `n1` to a hello that expects the node `expected`.
 fn meet_expecting(theirs: Identity, expected: &str) -> Result<Accepted, HelloRefusal> {
     let expects = Some(NodeName::new(expected).unwrap());
     negotiate(&n1(), &Hello { expects, ..hello(theirs) })

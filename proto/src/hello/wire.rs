@@ -1,4 +1,4 @@
-//! The handshake's bytes.
+//! The encoding of the handshake.
 
 use std::collections::BTreeSet;
 
@@ -39,8 +39,9 @@ pub(crate) fn decode_welcome(bytes: Bytes, limits: &Limits) -> Result<Welcome, W
     Ok(Welcome { identity: identity(welcome.identity)?, protocol })
 }
 
-/// Unlike all else this must be readable to every version: an unknown code is [`RefusalCode::Other`],
-/// and control characters in the text are blanked instead of refused, as it goes to a log.
+/// Unlike other frames, a goodbye must be readable by every version. An unknown code becomes
+/// [`RefusalCode::Other`]. The text goes to a log, so control characters are blanked instead of
+/// rejected.
 pub(crate) fn decode_goodbye(bytes: Bytes, limits: &Limits) -> Result<Goodbye, WireError> {
     let goodbye =
         wire::Goodbye::decode(bytes).map_err(|error| WireError::malformed("a goodbye", &error))?;
@@ -65,7 +66,7 @@ pub(crate) fn decode_goodbye(bytes: Bytes, limits: &Limits) -> Result<Goodbye, W
 
 /// Refuses a hello or a welcome with too many capabilities, before they take memory.
 fn count_capabilities(bytes: &Bytes, limits: &Limits) -> Result<(), WireError> {
-    /// The field of [`wire::Hello`] and of [`wire::Welcome`] that says who the node is.
+    /// The identity field of [`wire::Hello`] and [`wire::Welcome`].
     const IDENTITY: u32 = 1;
     /// The field of [`wire::Identity`] that repeats.
     const CAPABILITIES: u32 = 7;

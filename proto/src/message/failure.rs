@@ -1,6 +1,6 @@
 //! Why a forwarded command was not acknowledged.
 //!
-//! On the wire all failures share one flat message; the code says which of its fields count.
+//! On the wire all failures share one flat message. The code determines which fields apply.
 
 use peer_ring_core::failure::{Failure, SizeOf};
 

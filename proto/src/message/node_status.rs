@@ -1,4 +1,4 @@
-//! What a node says of itself.
+//! The status that a node reports.
 
 use peer_ring_core::id::{ClusterId, Epoch, Seat};
 use peer_ring_core::reconfiguration::node_status::{NodeStatus, Wants};

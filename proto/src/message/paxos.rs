@@ -1,4 +1,4 @@
-//! Words about the decision which ring comes next.
+//! The Paxos messages that decide the next ring.
 
 use std::sync::Arc;
 

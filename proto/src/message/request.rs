@@ -119,7 +119,7 @@ impl TryFrom<wire::Copy> for Request {
             after: copy.after,
             until: copy.until,
             digest: copy.digest,
-            // Zero is nobody's identity, and what an absent field reads as.
+            // No node has the id zero, and an absent field reads as zero.
             node: Some(NodeId(copy.node)).filter(|node| node.0 != 0),
         })
     }

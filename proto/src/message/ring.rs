@@ -1,8 +1,8 @@
-//! Rings, laid open: see `Ring` in `peer.proto`.
+//! The encoding of rings: see `Ring` in `peer.proto`.
 //!
-//! A ring may come from anybody, and says how many of everything it has. Nothing is allocated for
-//! what it merely says: its members are counted before they are decoded, its lists must lie there
-//! in full, and the number of partitions is bounded before epochs are spread over them.
+//! A received ring is untrusted, so nothing is allocated from its declared counts alone. Members
+//! are counted before they are decoded, lists must be present in full, and the number of partitions
+//! is bounded before epochs are expanded over them.
 
 use std::collections::BTreeMap;
 use std::iter;
@@ -21,17 +21,17 @@ use crate::limits::Limits;
 use crate::walk::fields;
 use crate::wire;
 
-/// With more members than this, a place among them takes two bytes.
+/// With more members than this, a member's index takes two bytes.
 const BYTE_PLACES_MAX: usize = 1 << 8;
-/// Most members that have a place in two bytes.
+/// The maximum number of members that a two-byte index can address.
 const PLACES_MAX: usize = 1 << 16;
 
-/// The bytes of a ring.
+/// Encodes a ring.
 pub(crate) fn encode(ring: &Ring) -> Bytes {
     wire::Ring::from(ring.to_parts()).encode_to_vec().into()
 }
 
-/// The ring whose bytes these are.
+/// Decodes a ring.
 pub(crate) fn decode(bytes: Bytes, limits: &Limits) -> Result<Ring, WireError> {
     count_members(&bytes, limits)?;
     let ring = wire::Ring::decode(bytes).map_err(|error| WireError::malformed("a ring", &error))?;
@@ -42,7 +42,7 @@ pub(crate) fn decode(bytes: Bytes, limits: &Limits) -> Result<Ring, WireError> {
 
 /// Refuses a ring with more members than `limits` allow, before they take memory.
 fn count_members(bytes: &Bytes, limits: &Limits) -> Result<(), WireError> {
-    /// The field of [`wire::Ring`] that repeats; the other ones are in one piece.
+    /// The repeated field of [`wire::Ring`]. The other fields are each encoded in one piece.
     const MEMBERS: u32 = 6;
     let mut count = 0;
     for field in fields("a ring", bytes) {
@@ -82,7 +82,7 @@ impl TryFrom<wire::Ring> for Parts {
         let count =
             in_range("the number of partitions", ring.partitions, 1, Partitions::MAX.into())?;
         let partitions = Partitions::any(count).expect("it is in its range");
-        // What a record's version can hold.
+        // The epoch must fit in a record's version.
         let epoch = in_range("a ring's epoch", ring.epoch, 1, u32::MAX.into()).map(Epoch)?;
         let members: Vec<_> =
             ring.members.into_iter().map(Member::try_from).collect::<Result<_, _>>()?;
@@ -108,7 +108,7 @@ impl TryFrom<wire::Ring> for Parts {
     }
 }
 
-/// Where each member stands among the others.
+/// The index of each member.
 fn places(members: &[Member]) -> BTreeMap<Seat, u16> {
     assert!(members.len() <= PLACES_MAX, "{} members have no places", members.len());
     members.iter().map(Member::seat).zip(0..=u16::MAX).collect()

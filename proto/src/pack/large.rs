@@ -1,8 +1,9 @@
-//! A large message: what it says beside its payload is encoded at once, the payload is sent as it is.
+//! Large messages: the payload is sent as it is, and only the other fields are encoded up front.
 //!
-//! A command or a reply of many megabytes is in memory already, often for several peers at a time.
-//! Encoded as a whole it would be copied for each of them, by the thread that everybody waits for. So
-//! its field is written last, which protobuf allows, and the bytes of it are cut where they lie.
+//! A command or reply of many megabytes is already in memory, often for several peers at once.
+//! Encoding the whole message would copy it for each peer, on a thread that all other work waits
+//! for. So the payload field is written last, which protobuf allows, and its bytes are sliced in
+//! place.
 
 use bytes::{BufMut, Bytes};
 use prost::Message as _;
@@ -11,13 +12,13 @@ use crate::chunk::Chunk;
 use crate::frame::delimited;
 use crate::wire::{self, forwarded::Outcome, message::Body};
 
-/// What is left of a large message.
+/// The unsent part of a large message.
 #[derive(Debug)]
 pub(super) struct Large {
     stream: u64,
     head: Bytes,
     payload: Bytes,
-    /// The message by which its receiver is told that it is on its way, if it waits for it.
+    /// The in-flight notice for the receiver, if the receiver is waiting for this message.
     pub notice: Option<wire::Message>,
 }
 
@@ -43,8 +44,8 @@ impl Large {
     }
 }
 
-/// The bytes of `message` in two pieces, of which the second is its payload, uncopied; the first is all
-/// of it when there is none.
+/// Encodes `message` in two parts, the second being the uncopied payload. Without a payload, the
+/// first part is the whole message.
 fn encode(mut message: wire::Message) -> (Bytes, Bytes) {
     let Some((body, field, payload)) = message.body.as_mut().and_then(take_payload) else {
         return (message.encode_to_vec().into(), Bytes::new());
@@ -69,7 +70,8 @@ fn encode(mut message: wire::Message) -> (Bytes, Bytes) {
     (head.into(), payload)
 }
 
-/// Takes the payload out of `body`: the number of the body's field, that of the payload's, and it.
+/// Removes the payload from `body`. Returns the body's field number, the payload's field number,
+/// and the payload.
 fn take_payload(body: &mut Body) -> Option<(u32, u32, Bytes)> {
     match body {
         Body::Execute(execute) => Some((3, 3, std::mem::take(&mut execute.command))),

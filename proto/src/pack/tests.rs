@@ -39,7 +39,7 @@ fn limits() -> Limits {
     }
 }
 
-/// What a receiver makes of all frames, each message under the number of its frame.
+/// Decodes all frames and returns each message with the number of its frame.
 fn receive(packer: &mut Packer, limits: &Limits) -> Vec<(usize, Message)> {
     let mut reassembler = Reassembler::new(limits);
     let mut received = Vec::new();
@@ -124,7 +124,7 @@ fn large_messages_take_no_room_from_small_ones_nor_the_other_way_round() {
     packer.push(big(3)).unwrap();
 }
 
-/// Answers of 3 MiB each, and what says that one is on its way.
+/// A response of 3 MiB, and its in-flight notice.
 fn answers(id: RequestId) -> [Message; 2] {
     let (reply, seen) = (vec![0; 3 << 20].into(), Bytes::new());
     let executed = Response::Executed { reply, seen };

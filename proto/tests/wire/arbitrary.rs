@@ -46,7 +46,7 @@ pub fn limits() -> Limits {
     }
 }
 
-/// Bytes, at most so many.
+/// Up to `bytes_max` bytes.
 pub fn bytes(bytes_max: usize) -> impl Strategy<Value = Bytes> {
     vec(any::<u8>(), 0..=bytes_max).prop_map(Bytes::from)
 }

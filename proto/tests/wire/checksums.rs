@@ -1,4 +1,4 @@
-//! Frames that were changed on their way, and links whose two ends speak different versions.
+//! Frames corrupted in transit, and links whose two ends support different versions.
 
 use bytes::Bytes;
 use peer_ring_core::peer::{Request, Response};

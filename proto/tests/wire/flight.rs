@@ -1,4 +1,4 @@
-//! Recordings: whatever was recorded is read again, and whatever is not whole is known for it.
+//! Recordings round-trip, and incomplete ones are detected.
 
 use std::time::Duration;
 

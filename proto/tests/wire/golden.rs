@@ -1,8 +1,8 @@
 //! The wire as it was released, in `golden/`: one file per kind, one sample per line.
 //!
-//! What version 1 says lies in `golden/` itself, and what a later one says otherwise in a directory
-//! of its name. A change that breaks one of these breaks the talk with nodes that run already. For
-//! a new kind or sample run with `UPDATE_GOLDEN=1`, and look at what changed.
+//! Version 1's samples are in `golden/` itself. Samples that differ in a later version are in a
+//! directory named after that version. A change that breaks a sample breaks compatibility with
+//! running nodes. For a new kind or sample, run with `UPDATE_GOLDEN=1` and review the diff.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -15,10 +15,10 @@ use peer_ring_proto::{Frame, Limits, RawFrame, WireVersion, decode, encode, enco
 
 use crate::samples::{self, Sample};
 
-/// Samples of one kind: a word for each, and its bytes.
+/// Samples of one kind, each a label and its bytes.
 type Samples = Vec<(String, Bytes)>;
 
-/// Where the samples of a version lie.
+/// The directory of a version's samples.
 fn directory(version: WireVersion) -> PathBuf {
     let golden = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("golden");
     match version {
@@ -68,8 +68,8 @@ fn from_text(text: &str) -> Samples {
     text.lines().map(line).collect()
 }
 
-/// A file of its own directory, for what is no message and no frame; brought up to date with
-/// `samples` if that is asked for.
+/// A file in its own directory, for data other than messages and frames. Updated from `samples` on
+/// request.
 pub fn file(name: &str, samples: &[(&str, Bytes)]) -> Samples {
     let file = directory(WireVersion::V1).join(name).join("v1.hex");
     if env::var_os("UPDATE_GOLDEN").is_some() {

@@ -1,4 +1,4 @@
-//! Bytes that somebody made up to do harm, or that only a faulty node would send.
+//! Malicious input, and input that only a faulty node would send.
 
 use bytes::Bytes;
 use peer_ring_core::peer::{Request, Response};

@@ -1,4 +1,4 @@
-//! Rings that are none: what each says that cannot be, and that it costs nothing.
+//! Invalid rings are rejected, at no cost.
 
 use std::sync::Arc;
 

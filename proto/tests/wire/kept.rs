@@ -1,4 +1,4 @@
-//! What a node keeps: it comes back as it was, or not at all.
+//! A node's persisted state is either read back unchanged or rejected.
 
 use bytes::Bytes;
 use peer_ring_core::id::NodeId;
@@ -18,7 +18,7 @@ fn some() -> Bytes {
     encode(WHO, &rings::state())
 }
 
-/// A file with these bytes before its checksum, which is right.
+/// A file with these bytes and a correct checksum.
 fn sealed(mut covered: Vec<u8>) -> Bytes {
     let checksum = xxh3_64(&covered);
     covered.extend_from_slice(&checksum.to_le_bytes());
@@ -73,7 +73,7 @@ fn no_flipped_bit_is_believed() {
         let is_expected = match bit / 8 {
             0..=13 => error == KeptError::Foreign,
             14 => matches!(error, KeptError::Damaged { .. }),
-            // A length that is too great is that of a file of which something is missing.
+            // A length that is too large looks like a truncated file.
             15..=18 => matches!(error, KeptError::Torn { .. } | KeptError::Damaged { .. }),
             _ => matches!(error, KeptError::Damaged { .. }),
         };

@@ -1,4 +1,4 @@
-//! Whatever core says comes back as it was, and whatever else comes in does no harm.
+//! Every core message round-trips, and any other input is harmless.
 
 use bytes::Bytes;
 use peer_ring_core::failure::Failure;
@@ -65,7 +65,7 @@ fn damaged(bytes: &[u8], damages: &[Damage]) -> Bytes {
     bytes.into()
 }
 
-/// What becomes of `message` where only `version` is spoken.
+/// `message` after a round trip through `version`.
 fn in_words_of(version: WireVersion, mut message: Message) -> Message {
     match &mut message.body {
         Body::Request { request: Request::Copy { node, .. }, .. } => {
@@ -121,7 +121,7 @@ fn is_refused_or_a_sound_frame(bytes: Bytes, limits: &Limits) {
     let Ok(frame) = Frame::decode(RawFrame(bytes.clone()), WireVersion::V1, limits) else {
         return;
     };
-    // Version 1 steps over a checksum, be it one or not.
+    // Version 1 skips the checksum field, valid or not.
     let error = wire::Frame::decode(bytes).err().map(|error| error.to_string());
     let error = error.filter(|error| !error.contains("Frame.checksum"));
     assert_eq!(error, None, "prost reads what we read");
@@ -142,7 +142,7 @@ fn is_refused_or_a_sound_frame(bytes: Bytes, limits: &Limits) {
     assert_eq!(Frame::decode(frame.clone().encode(NEWEST), NEWEST, &Limits::default()), Ok(frame));
 }
 
-/// All that comes out of `packer`, in the order in which it is complete.
+/// All messages from `packer`, in order of completion.
 fn receive(packer: &mut Packer, version: WireVersion, limits: &Limits) -> Vec<Message> {
     let mut reassembler = Reassembler::new(limits);
     let mut received = Vec::new();

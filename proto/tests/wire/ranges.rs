@@ -1,4 +1,4 @@
-//! Well-formed bytes that say what cannot be.
+//! Well-formed bytes with invalid values.
 
 use peer_ring_core::id::BadName;
 use peer_ring_proto::wire::{self, forwarded::Outcome, message::Body};

@@ -1,4 +1,4 @@
-//! Fixed rings, and at least one of every word about them.
+//! Fixed rings, and at least one of every kind of message about rings.
 
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ fn full() -> Member {
     Member { zone, weight: 200, address, ..member("n2", 0x22, Tenure::Leaving) }
 }
 
-/// All of a ring of 300 members, or of fewer: the parts that can be told apart are.
+/// The parts of a ring of up to 300 members, with distinct values where possible.
 pub fn parts(members: Vec<Member>) -> Parts {
     let seats: Vec<_> = members.iter().map(Member::seat).collect();
     let mut voters = seats[..seats.len().min(3)].to_vec();
@@ -59,7 +59,7 @@ pub fn three() -> Vec<Member> {
     vec![first, full(), third]
 }
 
-/// So many members, in the order of their names.
+/// `members` members, sorted by name.
 pub fn many(members: u64) -> Vec<Member> {
     (0..members).map(|at| member(&format!("n{at:05}"), 2 * at + 1, Tenure::Member)).collect()
 }
@@ -139,13 +139,13 @@ fn chain() -> Vec<(&'static str, PaxosMessage)> {
     ]
 }
 
-/// What a voter keeps that has accepted something.
+/// The persisted state of a voter that has accepted a proposal.
 pub fn state() -> State {
     let accepted = Some((BALLOT, settled(Reason::Founded, Strategy::Balanced)));
     State { ring: Some(moving()), promised: BALLOT, accepted }
 }
 
-/// One message, with a word that says what is special about it.
+/// Messages with descriptive labels.
 pub fn words() -> Vec<Sample> {
     let mut all = vec![("word", word(Body::Leaving))];
     all.extend(statuses().into_iter().map(|(what, s)| (what, word(Body::NodeStatus(Arc::new(s))))));

@@ -67,7 +67,7 @@ pub fn kind(message: &Message) -> &'static str {
     }
 }
 
-/// One message, with a word that says what is special about it.
+/// A message with a descriptive label.
 pub type Sample = (&'static str, Message);
 
 pub fn request(request: Request) -> Message {
@@ -170,7 +170,7 @@ fn requests() -> Vec<Sample> {
     ]
 }
 
-/// What version 1 does not say.
+/// Samples that version 1 cannot encode.
 pub fn since_version_2() -> Vec<Sample> {
     let node = Some(VERSION.node);
     let page = copy(Some("k"), Some("m"), DIGEST, node);
@@ -178,7 +178,7 @@ pub fn since_version_2() -> Vec<Sample> {
     vec![("first_of_node", first), ("next_of_node", next), ("page_of_node", page)]
 }
 
-/// What versions 1 and 2 do not say.
+/// Samples that versions 1 and 2 cannot encode.
 pub fn since_version_3() -> Vec<Sample> {
     let refused = |refusal| response(Response::Refused(refusal));
     let failed = |failure| response(Response::Forwarded(Err(failure)));
@@ -293,7 +293,7 @@ pub fn frames() -> Vec<(&'static str, &'static str, Frame)> {
         ("chunk", "last", chunk(true)),
     ];
     all.extend(RefusalCode::ALL.into_iter().map(|code| {
-        // The first file was released: what came later has one of its own.
+        // The first file is released, so later codes have their own file.
         let is_later = code == RefusalCode::AnotherNode;
         let kind = if is_later { "goodbye_another_node" } else { "goodbye" };
         (kind, code.as_str(), Frame::Goodbye(Goodbye { code, text: "why".into() }))

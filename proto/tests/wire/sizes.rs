@@ -12,7 +12,7 @@ use peer_ring_proto::{Frame, Limits, Packer, Reassembler, Room, WireVersion, dec
 
 use crate::rings::word;
 
-/// Members as they are, with identities, zones and addresses; the first `owning` own something.
+/// Realistic members, with identities, zones and addresses. The first `owning` are owners.
 fn members(count: u64, owning: u64) -> Vec<Member> {
     let member = |at: u64| Member {
         zone: Some(format!("zone-{}", at % 3).into()),
@@ -25,7 +25,7 @@ fn members(count: u64, owning: u64) -> Vec<Member> {
     (0..count).map(member).collect()
 }
 
-/// Modulo is the fastest to place, and a list takes the same room whoever is in it.
+/// Modulo placement is the fastest, and a list has the same size for any owners.
 fn ring(members: Vec<Member>, partitions: u32) -> Ring {
     let blueprint = Blueprint {
         epoch: Epoch(1),
@@ -46,7 +46,7 @@ fn bytes_of(ring: &Ring) -> usize {
     encoded_len(&word(Body::Ring(Arc::new(ring.clone()))), WireVersion::NEWEST)
 }
 
-/// What arrives of `message`, and in how many frames.
+/// `message` as received, and the number of frames that it took.
 fn sent(message: &Message) -> (Message, usize) {
     let limits = Limits::default();
     let mut packer = Packer::new(&limits, WireVersion::NEWEST, Room::default());
@@ -81,7 +81,7 @@ fn a_ring_of_a_thousand_members_and_four_thousand_partitions_fits_through() {
     assert!(moving.is_moving());
     let (settled_bytes, moving_bytes) = (bytes_of(&settled), bytes_of(&moving));
     println!("1,000 members, 4,096 partitions: {settled_bytes} bytes, {moving_bytes} while moving");
-    // A place among so many members takes two bytes.
+    // With this many members, an index takes two bytes.
     let list_bytes = 4_096 * 16 * 2;
     assert!(settled_bytes < list_bytes + 100 * 1_000, "{settled_bytes}");
     assert!(moving_bytes < 2 * list_bytes + 110 * 1_000, "{moving_bytes}");
@@ -97,7 +97,7 @@ fn a_ring_of_a_thousand_members_and_four_thousand_partitions_fits_through() {
 #[test]
 fn the_biggest_ring_that_the_limits_allow_fits_through() {
     let limits = Limits::default();
-    // A place takes two bytes whoever's it is, and few owners are placed fast.
+    // Every member's index takes two bytes, and placement is fast with few owners.
     let biggest = ring(members(limits.members_max as u64, 16), Partitions::MAX);
     let bytes = bytes_of(&biggest);
     println!("{} members, {} partitions: {bytes} bytes", limits.members_max, Partitions::MAX);

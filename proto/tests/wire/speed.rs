@@ -17,7 +17,7 @@ const BATCH: u32 = 64;
 const BATCHES: u32 = 2_000;
 const RUNS: u32 = 7;
 
-/// What packing a message takes, and decoding and dropping it, in batches; the best of some runs.
+/// The time to pack a message, and to decode and drop it, in batches. Best of several runs.
 fn measure(message: &Message, version: WireVersion) -> (Duration, Duration) {
     let limits = Limits::default();
     let mut packer = Packer::new(&limits, version, Room::default());

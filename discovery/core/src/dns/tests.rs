@@ -1,6 +1,6 @@
 use super::*;
 
-/// A directory, the time, and what was said.
+/// A directory, the time, and the reported facts.
 struct Story {
     directory: Directory,
     now: Now,
@@ -31,7 +31,8 @@ impl Story {
         Self { directory: Directory::new(pace), now: Now::default() }
     }
 
-    /// Waits until it asks, answers, and gives what is said and how long it waits next.
+    /// Waits for a query and answers it. Returns the reported facts and the time until the next
+    /// query.
     fn answer(&mut self, answer: Answer) -> (Vec<String>, Duration) {
         let at = self.directory.deadline().expect("it will ask");
         self.now.tick = self.now.tick.max(at);

@@ -72,7 +72,7 @@ fn changes_are_said_and_move_the_version_on() {
 fn gone_lists_again_and_says_only_the_difference() {
     let mut view = at_work();
     assert_eq!(tell(&mut view, In::Gone), [Out::List]);
-    // What fails now tries the listing again, and nobody is lost meanwhile.
+    // A failure now retries the listing, and no node is lost meanwhile.
     assert_eq!(tell(&mut view, In::Started), [Out::List]);
     let orders =
         tell(&mut view, listed("90", vec![object("s", "80", &[("n0", "h:0"), ("n2", "h:2")])]));

@@ -91,7 +91,7 @@ fn a_change_that_the_listing_has_is_no_news() {
     let mut registry = at_work();
     assert_eq!(tell(&mut registry, deleted(6, "n2")), []);
     assert_eq!(tell(&mut registry, deleted(7, "n2")), [lost("n2")]);
-    // What was read after it had changed has no revision, and is always news.
+    // An entry read after its change has no revision and always counts as new.
     let (name, entry) = entry("n2", "h:2", 8);
     let change = Change { revision: None, name, entry: Some(entry) };
     assert_eq!(tell(&mut registry, In::Changed(vec![change])), [seen("n2", "h:2")]);
@@ -161,7 +161,7 @@ fn a_second_node_of_the_own_name_is_told_of_and_not_fought() {
     let orders = tell(&mut registry, put(7, entry("n1", "h:9", 99)));
     let [Out::Warn(warning)] = &orders[..] else { panic!("{orders:?}") };
     assert!(warning.contains("announces itself as n1, at h:9"), "{warning}");
-    // Nor does it take the other one's address for its own.
+    // The node does not adopt the other node's address either.
     let orders = tell(&mut registry, listed(20, [entry("n1", "h:9", 99), entry("n2", "h:2", 8)]));
     assert!(matches!(&orders[..], [Out::Warn(_)]), "{orders:?}");
 }

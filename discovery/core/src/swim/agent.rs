@@ -1,7 +1,7 @@
 //! The pure half: datagrams and time in; datagrams, facts and orders out.
 //!
-//! foca decides who is up. Around it stand the [`Envelope`], through which nothing comes that no
-//! key vouches for; [`Join`], which finds the way in; and the [`Roster`], which tells news.
+//! foca decides which nodes are up. The [`Envelope`] rejects unauthenticated datagrams, [`Join`]
+//! joins the cluster, and the [`Roster`] reports changes.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -31,7 +31,7 @@ use crate::BadSetting;
 /// How many nodes are asked in each round of catching up.
 const ASKED_A_ROUND: usize = 5;
 
-/// How often a node that leaves says so.
+/// How many times a leaving node sends its goodbye.
 const GOODBYES: u8 = 4;
 
 type Protocol = Foca<Identity, PostcardCodec, StdRng, NoCustomBroadcast>;
@@ -61,12 +61,11 @@ enum Phase {
 }
 
 impl Agent {
-    /// The agent of the node that says this of itself, to which peers send gossip at `gossip`.
-    /// `start` has to be higher than at any earlier start, as the wall clock is; `seed` is what all
-    /// its randomness comes from.
+    /// Creates the agent of a node that receives gossip at `gossip`. `start` must be higher than at
+    /// any earlier start; the wall clock is suitable. All randomness derives from `seed`.
     ///
     /// # Errors
-    /// [`BadSetting`] when it cannot work so.
+    /// [`BadSetting`] when the settings are invalid.
     pub fn new(
         settings: Settings,
         own: Sighting,
@@ -100,7 +99,7 @@ impl Agent {
         })
     }
 
-    /// How many datagrams were dropped, by why.
+    /// The numbers of dropped datagrams, by reason.
     #[must_use]
     pub fn dropped(&self) -> Dropped {
         self.dropped
@@ -117,14 +116,14 @@ impl Agent {
         self.foca.num_members() == 0
     }
 
-    /// Whether this node was declared dead again soon after it had said that it lives, as happens
-    /// time and again where another node has its name.
+    /// Whether this node was declared dead again soon after renewing its identity. This happens
+    /// repeatedly when another node has the same name.
     #[must_use]
     pub fn is_contested(&self) -> bool {
         self.renewal.is_quarrel()
     }
 
-    /// Who this node is now.
+    /// This node's current identity.
     #[must_use]
     pub fn identity(&self) -> &Identity {
         self.foca.identity()
@@ -132,7 +131,7 @@ impl Agent {
 
     fn datagram(&mut self, now: Now, from: SocketAddr, bytes: &[u8], out: &mut Outbox<Out>) {
         let heard = match self.envelope.unwrap(now.wall, bytes) {
-            // Two that are dead would tell each other so for ever.
+            // Two dead nodes would notify each other of their deaths forever.
             Ok(Body::Packet(_)) if self.renewal.is_dead() => Ok(()),
             Ok(Body::Packet(packet)) => self.packet(packet),
             Ok(Body::Who(seat)) => {
@@ -160,7 +159,7 @@ impl Agent {
         out.push(Out::Send { to, bytes: self.envelope.wrap(now.wall, &here) });
     }
 
-    /// A seed says who it is, and which start it knows of this node's.
+    /// Handles a seed's response: its identity, and the start that it knows for this node.
     fn seed_is(&mut self, start: u64, seed: Identity) -> Result<(), Why> {
         let own = self.foca.identity();
         if seed.seat() == own.seat() {
@@ -181,7 +180,7 @@ impl Agent {
         self.ask_who(now, &strangers, out);
     }
 
-    /// Asks who is there, and what is known there of this node.
+    /// Asks each address for its identity and for the start that it knows for this node.
     fn ask_who(&mut self, now: Now, places: &[SocketAddr], out: &mut Outbox<Out>) {
         let who = Body::Who(self.foca.identity().seat());
         for &to in places {
@@ -195,16 +194,16 @@ impl Agent {
         }
     }
 
-    /// Takes another start, after all that are known of this node's seat, and after this one.
+    /// Takes a new start, higher than `start` and than all known starts of this node's seat.
     fn become_later_than(&mut self, start: u64) {
         let own = self.foca.identity();
         let latest = self.start_known_of(own.seat()).max(own.start()).max(start);
         self.become_identity(own.started(latest.saturating_add(1)));
     }
 
-    /// Is another identity from now on, and tells some.
+    /// Switches to a new identity and notifies some peers.
     fn become_identity(&mut self, identity: Identity) {
-        // It differs from the one before, and it fits wherever that did.
+        // The identity differs from the previous one, and fits wherever that one did.
         let _ = self.foca.change_identity(identity, &mut self.effects);
         self.ask_some();
     }
@@ -218,7 +217,7 @@ impl Agent {
     fn leave(&mut self, now: Now) {
         if matches!(self.phase, Phase::New | Phase::In(_)) {
             let identity = self.foca.identity().leaving();
-            // Both say goodbye to some; what could not be said now is said by later goodbyes.
+            // Both calls notify some peers. Later goodbyes make up for any failure here.
             let _ = self.foca.change_identity(identity, &mut self.effects);
             let _ = self.foca.leave_cluster(&mut self.effects);
             let goodbyes = if self.is_alone() { 0 } else { GOODBYES };
@@ -237,11 +236,11 @@ impl Agent {
         }
         *goodbyes -= 1;
         *at = now.tick + Duration::from_millis(self.settings.gossip_interval_ms);
-        // Some peers hear it now; the next time others are drawn.
+        // Each goodbye goes to a new random set of peers.
         let _ = self.foca.gossip(&mut self.effects);
     }
 
-    /// Lets foca do what has fallen due.
+    /// Runs foca's expired timers.
     fn run_timers(&mut self, now: Now, out: &mut Outbox<Out>) {
         let late = self.timers.deadline().map_or(Duration::ZERO, |due| now.tick.since(due));
         if late >= Duration::from_millis(self.settings.probe_interval_ms) {
@@ -251,14 +250,14 @@ impl Agent {
             if self.is_refuted(&timer) {
                 continue;
             }
-            // A probe that was cut short by a change of identity is the one error that can be.
+            // The only possible error is a probe interrupted by a change of identity.
             let _ = self.foca.handle_timer(timer, &mut self.effects);
             self.perform(now, out);
         }
     }
 
-    /// Whether this is the end of a suspicion in which there was nothing. foca 2.0 takes nobody for
-    /// down then, but tells the node all the same that it was declared down.
+    /// Whether this timer ends a suspicion that was refuted. foca 2.0 does not mark the node down
+    /// in that case, but still notifies it that it was declared down.
     fn is_refuted(&self, timer: &Timer<Identity>) -> bool {
         let Timer::ChangeSuspectToDown { member_id, incarnation, .. } = timer else { return false };
         let suspect = Member::new(member_id.clone(), *incarnation, State::Suspect);
@@ -280,15 +279,15 @@ impl Agent {
         }
     }
 
-    /// Asks some nodes whom they know.
+    /// Asks some nodes for their members.
     fn ask_some(&mut self) {
         for asked in self.draw_members() {
-            // What cannot be asked of it is asked of others in the next round.
+            // If this request fails, the next round asks other nodes.
             let _ = self.foca.announce(asked, &mut self.effects);
         }
     }
 
-    /// A few of the nodes that are up, perhaps one of them twice.
+    /// A few random nodes that are up, possibly with duplicates.
     fn draw_members(&mut self) -> Vec<Identity> {
         let known: Vec<_> = self.members().cloned().collect();
         let draws = ASKED_A_ROUND.min(known.len());
@@ -353,12 +352,12 @@ impl Agent {
         None
     }
 
-    /// How often news are repeated, and how long a suspicion lasts, depend on the cluster's size.
+    /// The number of retransmissions and the suspicion timeout depend on the cluster's size.
     fn fit_config(&mut self) {
         let nodes = self.foca.num_members() + 1;
         if nodes != self.sized_for {
             self.sized_for = nodes;
-            // Nothing changes in it that must not.
+            // No immutable setting changes.
             let _ = self.foca.set_config(self.settings.config(nodes));
         }
     }
@@ -375,7 +374,7 @@ impl Actor for Agent {
             (In::Datagram { from, bytes }, Phase::In(_)) => self.datagram(now, from, &bytes, out),
             (In::Seeds(seeds), Phase::In(_)) => self.ask(now, &seeds, out),
             (In::Moved(gossip), Phase::In(_) | Phase::New) => self.moved(gossip),
-            // Not there yet, or not any more.
+            // The agent has not started yet, or has left.
             (
                 In::Datagram { .. } | In::Seeds(_) | In::Moved(_),
                 Phase::New | Phase::Leaving { .. } | Phase::Left,
@@ -404,7 +403,7 @@ impl Actor for Agent {
         if matches!(self.phase, Phase::In(_)) {
             self.run_timers(now, out);
             self.find_way_in(now, out);
-            // Who hears nobody judges nobody: it may be this node that is cut off.
+            // An isolated node forgets no peers, because it may itself be cut off.
             if !self.is_alone() {
                 self.roster.forget(now.tick).for_each(|fact| out.push(Out::Fact(fact)));
             }

@@ -1,9 +1,10 @@
-//! What every datagram is wrapped in: a version, who says it and when, and a signature over all.
+//! The envelope of every datagram: a version, the sender, a timestamp, and a signature over
+//! everything.
 //!
 //! | bytes | what |
 //! |---|---|
 //! | 1 | version of the layout, of identities too: 1 |
-//! | 1 | what the body is |
+//! | 1 | the kind of body |
 //! | 8 | the sender's run: drawn at random when it starts |
 //! | 8 | how many datagrams the run sent before this one |
 //! | 8 | the sender's wall clock, in milliseconds |
@@ -21,36 +22,36 @@ use super::replay::{Heard, Unheard};
 const VERSION: u8 = 1;
 const HEAD_BYTES: usize = 1 + 1 + 8 + 8 + 8;
 
-/// What the envelope adds to a body.
+/// The bytes that the envelope adds to a body.
 pub(super) const OVERHEAD_BYTES: usize = HEAD_BYTES + TAG_BYTES;
 
-/// What a datagram says.
+/// The content of a datagram.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Body<'a> {
-    /// Something that foca says.
+    /// A foca packet.
     Packet(&'a [u8]),
-    /// Whoever hears this: who are you? And what do you know of the node on this seat, which asks?
+    /// Asks for the receiver's identity, and for the start that it knows for the sender's seat.
     Who(Seat),
-    /// I am this node, and you had this start at least.
+    /// The responder's identity, and a lower bound on the requester's start.
     Here { start: u64, identity: Identity },
 }
 
-/// Datagrams that were dropped, by why.
+/// The numbers of dropped datagrams, by reason.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Dropped {
-    /// Longer than a datagram may be.
+    /// Over the size limit.
     pub oversize: u64,
-    /// Not a datagram of this protocol, or of another version of it, or with an odd body.
+    /// Wrong protocol, wrong version, or an invalid body.
     pub malformed: u64,
-    /// Signed with no key of this node's.
+    /// Not signed with any of this node's keys.
     pub unauthentic: u64,
-    /// Heard before.
+    /// Already received.
     pub replayed: u64,
-    /// Sent at a time that this node's clock is too far from.
+    /// With a timestamp too far from this node's clock.
     pub stale: u64,
-    /// This node's own, come back: it is a seed of its own, say.
+    /// Sent by this node itself, for example because it is one of its own seeds.
     pub own: u64,
-    /// What foca refuses, such as words of another node with this node's name.
+    /// Rejected by foca, such as messages from another node with this node's name.
     pub refused: u64,
 }
 
@@ -80,7 +81,7 @@ pub(super) enum Why {
     Refused,
 }
 
-/// Wraps what one run says, and unwraps what it hears.
+/// Wraps the outgoing datagrams of one run, and unwraps incoming ones.
 pub(super) struct Envelope {
     keys: Keyring,
     heard: Heard,
@@ -99,7 +100,7 @@ impl Envelope {
         self.keys = keys;
     }
 
-    /// The datagram that says this.
+    /// Builds the datagram for `body`.
     pub(super) fn wrap(&mut self, now: Wall, body: &Body<'_>) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(self.bytes_max);
         bytes.extend([VERSION, body.kind()]);
@@ -113,7 +114,7 @@ impl Envelope {
         bytes
     }
 
-    /// What a datagram says, unless it must not be heard. What is not signed is not looked into.
+    /// Returns a datagram's body, or why it is rejected. An unsigned body is never parsed.
     pub(super) fn unwrap<'a>(&mut self, now: Wall, bytes: &'a [u8]) -> Result<Body<'a>, Why> {
         if bytes.len() > self.bytes_max {
             return Err(Why::Oversize);

@@ -1,10 +1,10 @@
-//! Who a node is in gossip: what its sighting says, where it hears gossip, and since when.
+//! A node's identity in gossip: its sighting, its gossip address, and its start.
 //!
-//! foca takes an identity that was declared down for dead for ever. So a node that lives renews its
-//! identity with a higher *start*, and the higher start of a seat is right. A start is drawn from
-//! the wall clock when a node starts, and a node whose clock went back learns from its seeds which
-//! start it has to exceed. A node that leaves says so by a last identity, `is_leaving`, for foca
-//! itself does not tell leaving from dying.
+//! foca treats an identity that was declared down as permanently dead. A live node therefore renews
+//! its identity with a higher *start*, and the highest start of a seat wins. The start is taken
+//! from the wall clock at startup. A node whose clock went back learns from its seeds which start
+//! to exceed. A leaving node announces a final identity with `is_leaving`, because foca does not
+//! distinguish leaving from failing.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -15,7 +15,7 @@ use peer_ring_core::id::{BadName, NodeId, NodeName, Seat};
 use peer_ring_core::membership::Sighting;
 use serde::{Deserialize, Serialize};
 
-/// Who a node is in gossip. Cheap to clone.
+/// A node's identity in gossip. Cheap to clone.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "Wire", into = "Wire")]
 pub struct Identity(Arc<Card>);
@@ -30,7 +30,8 @@ struct Card {
 }
 
 impl Identity {
-    /// The node that says this of itself, hears gossip at `gossip`, and started at `start`.
+    /// The identity of the node `sighting`, which receives gossip at `gossip` and started at
+    /// `start`.
     #[must_use]
     pub fn new(sighting: Sighting, gossip: SocketAddr, start: u64) -> Self {
         let seat = sighting.name.seat();
@@ -43,25 +44,25 @@ impl Identity {
         self.0.seat
     }
 
-    /// Since when it is who it is: a number that only grows.
+    /// When this identity began. The value only increases.
     #[must_use]
     pub fn start(&self) -> u64 {
         self.0.start
     }
 
-    /// Whether it has gone, by its own word.
+    /// Whether the node has announced that it is leaving.
     #[must_use]
     pub fn is_leaving(&self) -> bool {
         self.0.is_leaving
     }
 
-    /// Where it hears gossip.
+    /// The address at which the node receives gossip.
     #[must_use]
     pub fn gossip(&self) -> SocketAddr {
         self.0.gossip
     }
 
-    /// What it says of itself.
+    /// The node's description of itself.
     #[must_use]
     pub fn sighting(&self) -> &Sighting {
         &self.0.sighting
@@ -72,7 +73,7 @@ impl Identity {
         Self(Arc::new(Card { start, ..Card::clone(&self.0) }))
     }
 
-    /// The same node, gone.
+    /// The same node, marked as leaving.
     pub(super) fn leaving(&self) -> Self {
         let start = self.0.start.saturating_add(1);
         Self(Arc::new(Card { start, is_leaving: true, ..Card::clone(&self.0) }))
@@ -93,7 +94,7 @@ impl Identity {
 impl foca::Identity for Identity {
     type Addr = Seat;
 
-    /// Never: foca would do so at once, each time. The agent renews it, and says when.
+    /// Never renews, because foca would always renew immediately. The agent decides when to renew.
     fn renew(&self) -> Option<Self> {
         None
     }
@@ -116,7 +117,7 @@ impl fmt::Debug for Identity {
     }
 }
 
-/// An identity as it is encoded. Another layout is another version of the envelope.
+/// The encoded form of an identity. Changing the layout requires a new envelope version.
 #[derive(Serialize, Deserialize)]
 struct Wire {
     name: String,

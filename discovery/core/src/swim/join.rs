@@ -1,9 +1,10 @@
-//! How a node finds its way into a cluster, and when it has told what there is to know.
+//! How a node joins a cluster, and when it has settled.
 //!
-//! It asks seeds: soon again while it is *alone*, now and then later, for two clusters may have
-//! forgotten each other. Once it knows anybody, it *catches up*: an answer has room for a score of
-//! nodes, so it asks several in each round until rounds bring nobody new. Then it has settled. A
-//! node that stays alone settles in time too, for it may be the first.
+//! The node contacts the seeds frequently while it is *alone*. Later it still does so periodically,
+//! because two clusters may have forgotten each other. Once it knows a peer, it *catches up*. A
+//! response holds about 20 nodes, so it asks several peers per round until the rounds find no new
+//! node. Then it has settled. A node that stays alone also settles eventually, because it may be
+//! the first.
 
 use std::time::Duration;
 
@@ -11,19 +12,19 @@ use peer_ring_core::actor::Instant;
 
 use super::settings::Settings;
 
-/// The pause after the first time that seeds were asked; it doubles with each.
+/// The pause after the first request to the seeds. It doubles with each request.
 const ASK_PAUSE_MIN: Duration = Duration::from_millis(250);
 
-/// Rounds without anybody new after which a node has caught up, in a small cluster.
+/// In a small cluster, a node has caught up after this many rounds without a new node.
 const QUIET_ROUNDS_MIN: usize = 3;
 
-/// For so many nodes known there is one round more: about as many as an answer has room for.
+/// One round is added per this many known nodes: about as many as fit in a response.
 const NODES_A_ROUND: usize = 20;
 
-/// Rounds after which it stops in any case.
+/// The maximum number of rounds.
 const ROUNDS_MAX: usize = 60;
 
-/// Where a node is on its way in.
+/// The progress of a node's join.
 pub(super) struct Join {
     ask_at: Instant,
     ask_pause: Duration,
@@ -83,7 +84,7 @@ impl Join {
         (self.ask_at, self.ask_pause) = (now, ASK_PAUSE_MIN);
     }
 
-    /// Whether to ask others whom they know, when this node knows so many.
+    /// Whether to ask peers for their members, given that this node knows `known` nodes.
     pub(super) fn catches_up(&mut self, now: Instant, known: usize) -> bool {
         let Some(round) = self.catch_up.as_mut().filter(|it| it.at <= now) else {
             return false;
@@ -101,7 +102,7 @@ impl Join {
         goes_on
     }
 
-    /// Whether to say that all is said, which is said once.
+    /// Whether to report now that the source has settled. True only once.
     pub(super) fn settles(&mut self, now: Instant) -> bool {
         let settles = !self.is_settled && self.catch_up.is_none() && self.settle_at <= now;
         self.is_settled |= settles;

@@ -1,8 +1,8 @@
-//! Shared secrets: the first signs what this node sends, each of them vouches for what it hears.
+//! Shared secrets. The first signs outgoing datagrams, and any of them can verify incoming ones.
 //!
-//! Signatures are HMAC-SHA-256 (RFC 2104). They are not by `ring`, the library of the project's TLS,
-//! since that brings a random source of the system, which nothing pure may have at hand. Packets are
-//! signed, not hidden: they say names and addresses.
+//! Signatures are HMAC-SHA-256 (RFC 2104). They do not use `ring`, the project's TLS library,
+//! because it includes the system's random source, which pure code must not have access to. Packets
+//! are signed but not encrypted; they contain names and addresses.
 
 use std::fmt;
 
@@ -11,16 +11,16 @@ use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 use thiserror::Error;
 
-/// The shortest key that is taken.
+/// The minimum key length.
 const KEY_BYTES_MIN: usize = 16;
 
-/// Most keys in use at once. A foreign datagram costs a look with each.
+/// The maximum number of keys in use. A foreign datagram costs one verification per key.
 const KEYS_MAX: usize = 8;
 
 /// Bytes of a signature.
 pub(super) const TAG_BYTES: usize = 32;
 
-/// A shared secret: text, taken as it stands. It is not printed; what serializes it writes it.
+/// A shared secret: text, used verbatim. Printing hides it, but serialization writes it out.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Key(String);
 
@@ -38,16 +38,15 @@ impl fmt::Debug for Key {
     }
 }
 
-/// Secrets that can be in use together: there is one that signs, none is too short, and they are
-/// few.
+/// A valid list of secrets: at least one, not too many, and none too short.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Keys(Vec<Key>);
 
 impl Keys {
-    /// Takes these, the first of which signs.
+    /// Validates `keys`. The first key signs.
     ///
     /// # Errors
-    /// [`BadKeys`] when they cannot be in use.
+    /// [`BadKeys`] when the keys are invalid.
     pub fn new(keys: Vec<Key>) -> Result<Self, BadKeys> {
         if keys.is_empty() {
             return Err(BadKeys::None);
@@ -61,8 +60,7 @@ impl Keys {
         }
     }
 
-    /// Takes those of a text with one on each line; blanks around them do not count, nor do lines
-    /// with nothing else.
+    /// Parses one key per line. Surrounding whitespace and blank lines are ignored.
     ///
     /// # Errors
     /// As [`Keys::new`].
@@ -78,29 +76,29 @@ impl Keys {
     }
 }
 
-/// Why keys cannot be in use. It does not show them.
+/// Why keys are invalid. The error does not reveal the keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum BadKeys {
-    /// There is none.
+    /// There is no key.
     #[error("is empty: give all nodes one secret, such as `openssl rand -hex 32` says")]
     None,
-    /// There are more than are looked at.
+    /// There are too many keys.
     #[error("has {given}, at most {KEYS_MAX} may be in use")]
     TooMany {
         /// How many there are.
         given: usize,
     },
-    /// One could be guessed.
+    /// A key is short enough to be guessed.
     #[error("number {number} has {bytes} bytes, a key has at least {KEY_BYTES_MIN}")]
     TooShort {
-        /// Which one, from 1.
+        /// The key's position, counted from 1.
         number: usize,
         /// How long it is.
         bytes: usize,
     },
 }
 
-/// The keys in use, made ready.
+/// The keys in use, as initialized HMAC states.
 pub(super) struct Keyring(Vec<Hmac<Sha256>>);
 
 impl Keyring {

@@ -1,4 +1,4 @@
-//! What an agent hears and says.
+//! The inputs and outputs of an agent.
 
 use std::net::SocketAddr;
 
@@ -6,19 +6,19 @@ use peer_ring_core::membership::Fact;
 
 use super::key::Keys;
 
-/// What can happen to an agent.
+/// The inputs of an agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum In {
-    /// A datagram came.
+    /// A datagram arrived.
     Datagram {
-        /// From where.
+        /// The sender's address.
         from: SocketAddr,
-        /// What it says.
+        /// The content.
         bytes: Vec<u8>,
     },
     /// The seeds are at these addresses now.
     Seeds(Vec<SocketAddr>),
-    /// Peers send gossip to this node there from now on.
+    /// This node has a new gossip address.
     Moved(SocketAddr),
     /// These keys are in use from now on.
     Keys(Keys),
@@ -26,20 +26,20 @@ pub enum In {
     Leave,
 }
 
-/// What an agent asks for.
+/// The outputs of an agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Out {
     /// Send a datagram.
     Send {
-        /// Whereto.
+        /// The destination.
         to: SocketAddr,
-        /// What it says.
+        /// The content.
         bytes: Vec<u8>,
     },
-    /// Say this.
+    /// Report this fact.
     Fact(Fact),
-    /// Find out where the seeds are, and answer with [`In::Seeds`].
+    /// Resolve the seeds' addresses and respond with [`In::Seeds`].
     Resolve,
-    /// All goodbyes are said.
+    /// All goodbyes have been sent.
     Left,
 }

@@ -1,9 +1,9 @@
-//! When a node that was declared dead says that it lives.
+//! When a node that was declared dead renews its identity.
 //!
-//! At once, as a rule. But where two nodes bear one name, each takes the other's words for its own
-//! death; if both answered at once, they would fill the network with it. So one that is declared
-//! dead again soon waits, longer each time, and hears and says nothing meanwhile. It then asks
-//! others which start they know of its seat, for it may be that its own is too low.
+//! Normally it renews immediately. But if two nodes share a name, each reads the other's messages
+//! as its own death, and immediate renewals would flood the network. So a node that is soon
+//! declared dead again waits, longer each time, and does not gossip meanwhile. It then asks peers
+//! which start they know for its seat, because its own start may be too low.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ const PAUSE_MIN: Duration = Duration::from_secs(1);
 /// The longest pause.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 
-/// A life of this length was no quarrel: the next renewal follows at once.
+/// An identity that lasted this long was not in conflict, so the next renewal is immediate.
 const GOOD_LIFE: Duration = Duration::from_secs(60);
 
 /// When a node renews its identity.
@@ -45,7 +45,7 @@ impl Renewal {
         self.at.is_some()
     }
 
-    /// Whether renewing did not help for long the last time.
+    /// Whether the node was declared dead again soon after its last renewal.
     pub(super) fn is_quarrel(&self) -> bool {
         !self.pause.is_zero()
     }

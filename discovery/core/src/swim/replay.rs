@@ -1,12 +1,12 @@
-//! What was heard already, so that nobody can say it again.
+//! Replay protection: remembers which datagrams were received.
 //!
-//! Each start of a sender has a number of its own, a *run*, drawn at random, and counts what it
-//! sends. A receiver notes for each run which of the last counts it has heard. It may forget a run
-//! in time, since a datagram also carries its sender's clock, and an old one is refused for its
-//! age. So neither a sender's restart nor a receiver's needs anything on disk. A receiver that has
-//! just started knows no runs, and for as long as `clock_skew_max_ms` a recorded datagram could
-//! reach it again: it would be addressed to an identity that the receiver had before its start,
-//! which foca drops, or ask for an answer, which harms nobody.
+//! At each start a sender picks a random number, its *run*, and then counts the datagrams that it
+//! sends. A receiver records which recent counts it has seen for each run. It can eventually forget
+//! a run, because a datagram also carries the sender's clock and old datagrams are rejected.
+//! Neither side therefore needs to persist anything across restarts. A receiver that has just
+//! started knows no runs, so a recorded datagram could be replayed to it for up to
+//! `clock_skew_max_ms`. Such a datagram is either addressed to the receiver's previous identity,
+//! and foca drops it, or asks for a response, which is harmless.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,26 +16,26 @@ use peer_ring_core::actor::Wall;
 /// How far a datagram may fall behind later ones of its sender, in datagrams.
 const WINDOW: u64 = 1_024;
 
-/// The runs heard of late.
+/// The recently seen runs.
 pub(super) struct Heard {
     skew_max: Duration,
     runs: BTreeMap<u64, Run>,
 }
 
 struct Run {
-    /// The highest count heard.
+    /// The highest count received.
     highest: u64,
-    /// Bit `count % WINDOW`: whether that count was heard.
+    /// Bit `count % WINDOW`: whether that count was received.
     seen: [u64; (WINDOW / 64) as usize],
     heard_at: Wall,
 }
 
-/// Why a datagram that is signed is not heard.
+/// Why a correctly signed datagram is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Unheard {
-    /// It was heard before, or too many later ones were.
+    /// The datagram was already received, or too many later ones were.
     Replayed,
-    /// Its sender's clock, when it was sent, and this node's are too far apart.
+    /// Its timestamp is too far from this node's clock.
     Stale,
 }
 
@@ -44,7 +44,7 @@ impl Heard {
         Self { skew_max, runs: BTreeMap::new() }
     }
 
-    /// Notes the datagram of this run with this count, sent at `sent`, unless it must not be heard.
+    /// Records or rejects the datagram with this run and count, sent at `sent`.
     pub(super) fn note(
         &mut self,
         now: Wall,
@@ -65,7 +65,7 @@ impl Heard {
         Ok(())
     }
 
-    /// Forgets runs of which nothing that was heard could be said again: it would be too old.
+    /// Forgets runs whose received datagrams are all too old to be replayed.
     fn forget(&mut self, now: Wall) {
         let skew_max = self.skew_max;
         self.runs.retain(|_, run| now <= run.heard_at.after(skew_max * 2));
@@ -155,7 +155,7 @@ mod tests {
     #[test]
     fn a_run_is_forgotten_only_when_all_it_said_is_stale() {
         let mut heard = heard();
-        // The sender's clock is ahead by all that it may be.
+        // The sender's clock is ahead by the maximum skew.
         let sent = Wall(1_010_000);
         heard.note(NOW, 7, 0, sent).unwrap();
         for later in (1_000_000..1_040_000).step_by(1_000).map(Wall) {

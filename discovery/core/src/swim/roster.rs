@@ -1,8 +1,8 @@
-//! Which nodes there are, as gossip tells, and what of it is news.
+//! Tracks the nodes known through gossip, and reports changes.
 //!
-//! A node is *up*, or *down since* some time. One that is down still exists: whether it answers is
-//! membership's concern. It is lost when it says that it leaves, or when it was down for
-//! `forget_after_ms` during which this node heard of others.
+//! A node is either *up* or *down since* some time. A down node still exists; membership tracks
+//! whether it responds. A node is lost when it announces that it is leaving, or after it has been
+//! down for `forget_after_ms` while this node heard from others.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use peer_ring_core::membership::{Fact, Sighting};
 
 use super::identity::Identity;
 
-/// Which nodes there are, but for this one.
+/// The known nodes, excluding this one.
 pub(super) struct Roster {
     own: Seat,
     forget_after: Duration,
@@ -21,7 +21,7 @@ pub(super) struct Roster {
 }
 
 struct Node {
-    /// What was said of it.
+    /// The last reported sighting.
     sighting: Sighting,
     down_since: Option<Instant>,
 }
@@ -47,8 +47,8 @@ impl Roster {
         is_news.then(|| Fact::Seen(sighting.clone()))
     }
 
-    /// A node has another identity, by which it is up, or not. That it is up is not always said
-    /// apart: one that left, and came back before its death was heard of, was up all the time.
+    /// A node has a new identity, which may or may not be up. There is not always a separate up
+    /// notification: a node that left and returned before its death was learned was up throughout.
     pub(super) fn renamed(&mut self, identity: &Identity, is_up: bool) -> Option<Fact> {
         let known = self.nodes.get(&identity.sighting().name);
         let was_up = known.is_some_and(|node| node.down_since.is_none());
@@ -67,7 +67,7 @@ impl Roster {
         None
     }
 
-    /// This node heard nobody, and hears somebody again: who was down meanwhile is down from now.
+    /// This node is no longer isolated. Restarts the timers of all down nodes.
     pub(super) fn hears_again(&mut self, now: Instant) {
         let down = self.nodes.values_mut().filter_map(|node| node.down_since.as_mut());
         down.for_each(|since| *since = now);
@@ -79,7 +79,7 @@ impl Roster {
         since.map(|since| since + self.forget_after)
     }
 
-    /// Forgets the nodes that were down for long.
+    /// Forgets the nodes that have been down for `forget_after_ms`.
     pub(super) fn forget(&mut self, now: Instant) -> impl Iterator<Item = Fact> + use<> {
         let forget_after = self.forget_after;
         let is_over = |node: &Node| node.down_since.is_some_and(|it| it + forget_after <= now);

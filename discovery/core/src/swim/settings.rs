@@ -1,4 +1,4 @@
-//! What a user sets of gossip, and what of it cannot work.
+//! The gossip settings and their validation.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -15,17 +15,16 @@ use super::identity::Identity;
 use super::key::{Key, Keys};
 use crate::settings::BadSetting;
 
-/// Most identities in the header of a packet, and one more: an update that the header leaves room
-/// for.
+/// The maximum number of identities in a packet header, plus one for an update.
 const IDENTITIES_A_PACKET: usize = 4;
 
-/// What a header takes besides identities, with a margin.
+/// The size of a header without its identities, with a margin.
 const HEADER_BYTES: usize = 24;
 
-/// How often news are repeated beyond what foca holds for right.
+/// Extra retransmissions of an update, beyond foca's recommendation.
 const REPEATS_MORE: u8 = 4;
 
-/// The smallest datagram that all networks carry whole, and the largest that UDP has.
+/// From the datagram size that all networks carry unfragmented to UDP's maximum.
 const DATAGRAM_BYTES: std::ops::RangeInclusive<usize> = 508..=65_507;
 
 /// The block `swim` of the configuration.
@@ -37,18 +36,17 @@ pub struct Settings {
     /// Where peers send gossip to this node: `host:port`. By default the host of the address at
     /// which peers link to it, with the port of `listen`.
     pub advertise: Option<String>,
-    /// Nodes to join by: `host:port` each, resolved again for as long as this node is alone. Two
-    /// are enough; this node may be one of them.
+    /// The nodes to join through, each `host:port`. They are resolved repeatedly while this node is
+    /// alone. Two are enough, and this node may be one of them.
     pub seeds: Vec<String>,
-    /// Shared secrets of at least 16 bytes. The first signs, each of them verifies. To change the
-    /// key without a pause, give all nodes `[old, new]`, then `[new, old]`, then `[new]`. Each
-    /// cluster has a key of its own: clusters with one key and a common seed would become one.
+    /// Shared secrets of at least 16 bytes. The first signs, and any of them verifies. To rotate
+    /// the key without downtime, give all nodes `[old, new]`, then `[new, old]`, then `[new]`. Each
+    /// cluster needs its own key: clusters that share a key and a seed would merge.
     pub keys: Vec<Key>,
-    /// The file with the keys, one on each line, instead of `keys`. It is looked at every few
-    /// seconds, so that keys change while the node runs; what cannot be used is complained of, and
-    /// changes nothing.
+    /// A file with one key per line, instead of `keys`. It is polled every few seconds, so keys can
+    /// change while the node runs. Invalid content is logged and ignored.
     pub keys_file: Option<PathBuf>,
-    /// Most bytes in a datagram: the network's MTU less the headers of IP and UDP. The same on all
+    /// The maximum datagram size: the network's MTU minus the IP and UDP headers. The same on all
     /// nodes. Default 1400.
     pub datagram_bytes_max: usize,
     /// How often this node probes another one, in milliseconds. Default 1000.
@@ -56,19 +54,19 @@ pub struct Settings {
     /// How long a probe waits for its answer before others are asked to probe the same node, in
     /// milliseconds: less than half of `probe_interval_ms` is best. Default 400.
     pub probe_timeout_ms: u64,
-    /// How often news are passed on, in milliseconds. Default 200.
+    /// How often updates are gossiped, in milliseconds. Default 200.
     pub gossip_interval_ms: u64,
-    /// How often nodes that are down, and seeds that are not members, are asked whether they are
-    /// back, in milliseconds: what heals a partition. Default 10000.
+    /// How often down nodes, and seeds that are not members, are contacted, in milliseconds. This
+    /// heals partitions. Default 10000.
     pub heal_interval_ms: u64,
-    /// A node that was down for so long does not exist any more, in milliseconds. Time in which this
-    /// node heard nobody does not count. Default 600000.
+    /// How long a node may be down before it is forgotten, in milliseconds. Time during which this
+    /// node was isolated does not count. Default 600000.
     pub forget_after_ms: u64,
-    /// How long a node that hears of nobody waits before it says that it has told all it knows, in
+    /// How long a node that finds no peers waits before reporting that discovery has settled, in
     /// milliseconds. Default 3000.
     pub settle_after_ms: u64,
-    /// How far two nodes' clocks may lie apart, in milliseconds: older datagrams are taken for
-    /// replayed ones. Default 60000.
+    /// The maximum clock skew between two nodes, in milliseconds. Older datagrams are treated as
+    /// replays. Default 60000.
     pub clock_skew_max_ms: u64,
 }
 
@@ -93,7 +91,7 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// Whether a node that says this of itself can gossip so.
+    /// Checks that the node `own` can gossip with these settings.
     ///
     /// # Errors
     /// [`BadSetting`] names the field and what to do.
@@ -109,13 +107,13 @@ impl Settings {
             (Some(_), false) => {
                 Err(BadSetting::new("keys_file", "says what `keys` says too: give one of them"))
             }
-            // What the file has is for its reader to check.
+            // The code that reads the file validates its content.
             (Some(_), true) => Ok(()),
             (None, _) => self.keys().map(drop),
         }
     }
 
-    /// The keys that stand in the settings themselves.
+    /// The keys given directly in the settings.
     pub(super) fn keys(&self) -> Result<Keys, BadSetting> {
         Keys::new(self.keys.clone()).map_err(|bad| BadSetting::new("keys", bad.to_string()))
     }
@@ -180,8 +178,9 @@ impl Settings {
         Ok(())
     }
 
-    /// What of this is said in gossip: all of it where a datagram has room for that, or else all but
-    /// the metadata. What peers act on, such as zone and weight, each node says over its links as well.
+    /// The part of `own` that is gossiped: everything if it fits in a datagram, otherwise
+    /// everything but the metadata. Fields that peers act on, such as zone and weight, are also
+    /// sent over links.
     pub(super) fn said_of(&self, own: Sighting) -> Sighting {
         if bytes(&own) <= self.identity_bytes_max() {
             return own;
@@ -193,7 +192,7 @@ impl Settings {
         (self.packet_bytes_max() - HEADER_BYTES) / IDENTITIES_A_PACKET
     }
 
-    /// Where peers send gossip to the node that says this of itself.
+    /// The gossip address that the node `own` advertises.
     #[must_use]
     pub fn advertised(&self, own: &Sighting) -> String {
         let of_own = || {
@@ -211,12 +210,12 @@ impl Settings {
         self.datagram_bytes_max - OVERHEAD_BYTES
     }
 
-    /// Foca's settings for a cluster of so many nodes.
+    /// Foca's settings for a cluster of size `nodes`.
     pub(super) fn config(&self, nodes: usize) -> Config {
         let nodes = u32::try_from(nodes).ok().and_then(NonZeroU32::new).unwrap_or(NonZeroU32::MIN);
         let lan = Config::new_lan(nodes);
         let probe_period = Duration::from_millis(self.probe_interval_ms);
-        // Foca reckons with a probe each second.
+        // Foca assumes one probe per second.
         let suspicion = lan.suspect_to_down_after.mul_f64(probe_period.as_secs_f64());
         // Foca's count is meant for networks that lose next to nothing.
         let repeats = lan.max_transmissions.saturating_add(REPEATS_MORE);
@@ -240,7 +239,7 @@ impl Settings {
     }
 }
 
-/// What an identity that says this takes at most, whatever its numbers and addresses are.
+/// The maximum encoded size of an identity for `own`, for any numbers and addresses.
 fn bytes(own: &Sighting) -> usize {
     let widest = SocketAddr::from(([0; 16], u16::MAX));
     Identity::new(own.clone(), widest, u64::MAX).bytes()

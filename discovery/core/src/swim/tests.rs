@@ -1,4 +1,4 @@
-//! Stories of clusters in a world of the tests' own.
+//! Cluster scenarios on a simulated network.
 
 mod convergence;
 mod drops;
@@ -79,7 +79,7 @@ fn who_leaves_is_lost_to_all_at_once() {
 #[test]
 fn who_leaves_and_is_back_before_its_death_is_heard_of_is_seen_again() {
     let mut world = World::of(4, 10);
-    // Its first words are lost, and one of its goodbyes is heard.
+    // Its first messages are lost, and one of its goodbyes arrives.
     world.cuts.extend((0..3).map(|deaf| (3, deaf)));
     world.tell(3, In::Leave);
     world.run_for(SECOND / 20);

@@ -1,4 +1,4 @@
-//! What foca wants to be told later, in the order in which it falls due.
+//! foca's timers, ordered by deadline.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use super::identity::Identity;
 /// Timers of foca.
 #[derive(Default)]
 pub(super) struct Timers {
-    /// By when they fall due, and among equals by which was set first.
+    /// Ordered by deadline, then by insertion.
     due: BTreeMap<(Instant, u64), Timer<Identity>>,
     set: u64,
 }
@@ -26,13 +26,13 @@ impl Timers {
         self.due.first_key_value().map(|((at, _), _)| *at)
     }
 
-    /// The first one that has fallen due.
+    /// Removes and returns the first expired timer.
     pub(super) fn pop(&mut self, now: Instant) -> Option<Timer<Identity>> {
         let first = self.due.first_entry().filter(|entry| entry.key().0 <= now)?;
         Some(first.remove())
     }
 
-    /// Puts all off: while this node slept, nobody else was given the time to answer.
+    /// Postpones all timers, because peers had no chance to respond while this node was paused.
     pub(super) fn put_off(&mut self, by: Duration) {
         let due = std::mem::take(&mut self.due);
         self.due = due.into_iter().map(|((at, set), timer)| ((at + by, set), timer)).collect();

@@ -20,7 +20,7 @@ async fn a_failure_for_one_name_of_the_search_list_is_no_word_that_there_is_none
         let failure = asker.records(&ring, RecordType::A).await.unwrap_err();
         assert!(!failure.is_no_records_found(), "{name}: {failure}");
     }
-    // One that has records is found all the same.
+    // An expansion that has records is still found.
     server.zone().fails = vec![("ring.a.test.".parse().unwrap(), RecordType::A)];
     server.zone().records = vec![address("ring.b.test.", "10.0.0.1", 1)];
     assert!(asker.records(&ring, RecordType::A).await.is_ok());

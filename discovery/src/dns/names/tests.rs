@@ -5,7 +5,7 @@ use crate::dns::Settings;
 use crate::who::town::Town;
 
 const TTL: Duration = Duration::from_secs(5);
-/// As it is by default.
+/// The default value.
 const FORGET_AFTER: Duration = Duration::from_secs(30);
 const AT: &str = "10.0.0.1:1";
 

@@ -12,7 +12,7 @@ use crate::who::town::Town;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Longer than some questions take, and than a time to live of these tests.
+/// Longer than a few queries, and than the TTLs in these tests.
 const A_WHILE: Duration = Duration::from_millis(600);
 
 const SRV: &str = "_peers._tcp.example.org.";
@@ -56,7 +56,7 @@ fn run_in(town: &Town, settings: Settings) -> Running {
 }
 
 impl Running {
-    /// The next facts, as text, in the order of the alphabet.
+    /// The next facts as text, sorted alphabetically.
     async fn says(&mut self, count: usize) -> Vec<String> {
         let mut said = Vec::new();
         for _ in 0..count {
@@ -71,7 +71,7 @@ impl Running {
         said
     }
 
-    /// Says nothing for a while, in which it asks at least three times more.
+    /// Asserts that the source reports nothing during at least three more queries.
     async fn is_quiet(&mut self, server: &Server) {
         sleep(A_WHILE).await;
         server.is_asked(3).await;
@@ -102,7 +102,7 @@ async fn hosts_that_the_servers_know_are_at_the_addresses_that_these_have() {
     server.zone().records.extend([address("n1.a.", "10.0.0.1", 1), address("n1.a.", "fd00::1", 1)]);
     let mut dns = run_with(of_srv(&server));
     assert_eq!(dns.says(3).await, ["n1 at 10.0.0.1:7601", "n2 at n2.a:7601", "settled"]);
-    // The one has another address now, and the other one at all.
+    // One host has a new address, and the other gets its first.
     server.zone().records.truncate(2);
     server
         .zone()
@@ -130,7 +130,7 @@ async fn follows_addresses_and_lets_those_who_are_there_say_their_names() {
     town.moves_in("n2", "[fd00::2]:7601");
     let mut dns = run_in(&town, of_host(&server));
     assert_eq!(dns.says(3).await, ["n1 at 10.0.0.1:7601", "n2 at [fd00::2]:7601", "settled"]);
-    // A node moves, and later another one comes to be where it was.
+    // A node moves, and later another node takes its old address.
     server.zone().records[0] = address(HOST, "10.0.0.9", 1);
     town.moves_in("n1", "10.0.0.9:7601");
     assert_eq!(dns.says(1).await, ["n1 at 10.0.0.9:7601"]);
@@ -148,7 +148,7 @@ async fn an_address_at_which_nobody_answers_keeps_nobody_from_being_seen_and_tak
     town.moves_in("n3", "10.0.0.3:7601");
     let mut dns = run_in(&town, of_host(&server));
     assert_eq!(dns.says(3).await, ["n1 at 10.0.0.1:7601", "n3 at 10.0.0.3:7601", "settled"]);
-    // One that is down is not missed, and one that records leave out may be the silent one.
+    // A down node is not lost, and an omitted node may be the one that does not respond.
     town.falls_silent("10.0.0.1:7601");
     server.zone().records.remove(2);
     dns.is_quiet(&server).await;
@@ -166,7 +166,7 @@ async fn a_node_that_answers_elsewhere_is_not_where_it_was() {
     town.moves_in("n1", "10.0.0.1:7601");
     let mut dns = run_in(&town, of_host(&server));
     assert_eq!(dns.says(2).await, ["n1 at 10.0.0.1:7601", "settled"]);
-    // The old record stays: nobody is there to take it back.
+    // The old record stays, because nothing removes it.
     town.falls_silent("10.0.0.1:7601");
     town.moves_in("n1", "10.0.0.9:7601");
     server.zone().records.push(address(HOST, "10.0.0.9", 1));
@@ -229,11 +229,11 @@ async fn asks_as_often_as_the_time_to_live_says_within_bounds() {
     let server = Server::start().await;
     server.zone().records = vec![srv(SRV, "n1.a.", 1, 1)];
     let began = Instant::now();
-    // A question that is late is not asked again.
+    // A slow query is not repeated.
     let patient = Settings { timeout_ms: 60_000, ..of_srv(&server) };
     let mut dns = run_with(Settings { ttl_max_ms: 60_000, ..patient });
     dns.says(2).await;
-    // For services, and for both kinds of addresses of a host; then for services again.
+    // An SRV query, A and AAAA queries for the host, then SRV again.
     server.is_asked(4).await;
     let asked = server.zone().asked_for_srv as u64;
     assert!(
@@ -241,7 +241,7 @@ async fn asks_as_often_as_the_time_to_live_says_within_bounds() {
         "not before a second has gone by"
     );
     drop(dns);
-    // An hour is more than it may be.
+    // A TTL of an hour exceeds the maximum.
     server.zone().records = vec![srv(SRV, "n1.a.", 1, 3_600)];
     let mut dns = run_with(Settings { ttl_max_ms: 100, ..of_srv(&server) });
     dns.says(2).await;
@@ -286,7 +286,7 @@ async fn hosts_in_capitals_are_nodes_by_the_names_that_these_say() {
     let mut dns = run_in(&town, of_srv(&server));
     let both = ["N2 at n2.example.org:7602", "n1 at n1.example.org:7601", "settled"];
     assert_eq!(dns.says(3).await, both);
-    // Another server writes them otherwise.
+    // Another server uses different capitalization.
     server.zone().records[0] = srv(SRV, "n1.Example.ORG.", 7_601, 1);
     dns.is_quiet(&server).await;
 }

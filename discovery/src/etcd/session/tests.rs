@@ -1,4 +1,5 @@
-//! Against a real etcd: what no test of the whole source can bring about with each release of it.
+//! Tests against a real etcd, for cases that tests of the whole source cannot trigger on every etcd
+//! release.
 
 use peer_ring_core::id::NodeName;
 use rcgen::KeyPair;
@@ -14,7 +15,7 @@ mod program;
 
 use etcd_server::EtcdServer;
 
-/// Newer releases look at the token whenever a lease is renewed; this one has to be asked something.
+/// Newer releases check the token on each lease renewal. This release needs an explicit request.
 #[tokio::test]
 async fn a_token_whose_time_is_over_is_replaced_and_all_is_opened_anew() {
     if !program::is_there("etcd") {
@@ -53,7 +54,7 @@ async fn a_token_whose_time_is_over_is_replaced_and_all_is_opened_anew() {
     assert_eq!(session.renew(error).await.unwrap(), In::Connected);
     let Ok(Some(In::Granted { lease })) = session.ask(Question::Grant).await else { panic!() };
     assert_eq!(session.ask(Question::KeepAlive { lease }).await, Ok(None));
-    // One that is refused at once is no old one.
+    // A token that is rejected immediately has not expired.
     sleep(Duration::from_secs(4)).await;
     let error = once.get("x", None).await.unwrap_err();
     session.renewed_at = Instant::now();

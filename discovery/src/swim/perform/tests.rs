@@ -20,7 +20,7 @@ impl Running {
         timeout(PATIENCE, self.said.recv()).await.expect("says something").expect("runs")
     }
 
-    /// Waits until it has settled and has told of these.
+    /// Waits until the source has settled and has reported `names`.
     async fn meets(&mut self, mut names: Vec<&str>) {
         let mut is_settled = false;
         while !names.is_empty() || !is_settled {
@@ -118,7 +118,7 @@ async fn keys_of_a_file_change_while_nodes_run() {
     let (mut n0, mut n1) = (start("n0", ports[0]), start("n1", 0));
     n0.meets(vec!["n1"]).await;
     n1.meets(vec!["n0"]).await;
-    // What is none is passed over, and these two go on.
+    // An invalid key is ignored, and both nodes keep running.
     std::fs::write(&file, "short").unwrap();
     sleep(Duration::from_secs(5)).await;
     assert!(n0.said.try_recv().is_err() && !n1.ends.is_finished());

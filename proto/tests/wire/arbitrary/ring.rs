@@ -1,4 +1,4 @@
-//! Any ring, and any word about rings.
+//! Any ring, and any message about rings.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -118,7 +118,7 @@ pub fn ring() -> BoxedStrategy<Ring> {
             },
         )
     });
-    // Strategies are big, and all of a message would not go on the stack.
+    // Strategies are large, and those of a whole message would not fit on the stack.
     ring.boxed()
 }
 
@@ -127,7 +127,7 @@ fn seats() -> impl Strategy<Value = Vec<Seat>> {
     seats.prop_map(|seats: BTreeMap<_, _>| seats.into_keys().collect())
 }
 
-/// What any node may say of itself.
+/// Any node status.
 pub fn status() -> impl Strategy<Value = NodeStatus> {
     let wants = select(&[Wants::Stay, Wants::Leave][..]);
     let flags = any::<bool>();
@@ -160,7 +160,7 @@ fn proposal() -> impl Strategy<Value = (Ballot, Arc<Ring>)> {
     (ballot(), ring().prop_map(Arc::new))
 }
 
-/// Any word about the next ring.
+/// Any Paxos message.
 pub fn word() -> impl Strategy<Value = PaxosMessage> {
     let epoch = || number().prop_map(Epoch);
     prop_oneof![
@@ -174,7 +174,7 @@ pub fn word() -> impl Strategy<Value = PaxosMessage> {
     ]
 }
 
-/// Whatever a voter may have to keep.
+/// Any persisted voter state.
 pub fn state() -> impl Strategy<Value = State> {
     (option::of(ring().prop_map(Arc::new)), ballot(), option::of(proposal()))
         .prop_map(|(ring, promised, accepted)| State { ring, promised, accepted })

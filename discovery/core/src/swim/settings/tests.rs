@@ -10,7 +10,7 @@ fn settings() -> Settings {
     Settings { keys: vec![Key::new("0123456789abcdef")], ..Settings::default() }
 }
 
-/// What the check says of these settings but for one.
+/// The validation error after applying `change` to the settings.
 fn complaint(change: impl FnOnce(&mut Settings)) -> String {
     let mut settings = settings();
     change(&mut settings);

@@ -1,25 +1,24 @@
-//! How fast all know of a change.
+//! How fast a change reaches all nodes.
 
 use super::SECOND;
 use super::world::World;
 
-/// Within so many seconds each of 100 nodes knows of a node that has joined, and that one of them,
-/// under 10 % loss.
+/// The time limit for 100 nodes and a joining node to learn of each other, under 10 % loss.
 const JOIN_SECS_MAX: f64 = 5.0;
 
-/// Within so many seconds each of 100 nodes knows of a node that has crashed, under 10 % loss.
+/// The time limit for 100 nodes to learn of a crash, under 10 % loss.
 const CRASH_SECS_MAX: f64 = 20.0;
 
-/// The times, in seconds, in which a cluster of so many nodes converges.
+/// The convergence times of a cluster, in seconds.
 #[derive(Debug)]
 struct Times {
     /// All nodes, started at once, know each other.
     formed: f64,
     /// All know of a node that has joined.
     joined: f64,
-    /// It knows of all.
+    /// The new node knows all others.
     learnt: f64,
-    /// All have a node that has crashed for down.
+    /// All nodes consider a crashed node down.
     crashed: f64,
     /// Datagrams a second that a node sends when nothing changes.
     idle_rate: u64,

@@ -1,4 +1,4 @@
-//! What is not to be heard is dropped, and counted by kind.
+//! Invalid datagrams are dropped and counted by kind.
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -15,7 +15,7 @@ fn recorded() -> (World, Vec<Vec<u8>>) {
     let recorded = world.recorded.take().unwrap();
     let to_0 = recorded.into_iter().filter(|(to, _)| *to == place(0));
     let datagrams: Vec<_> = to_0.map(|(_, bytes)| bytes).collect();
-    // What is under way arrives.
+    // Let the datagrams in flight arrive.
     world.run_for(SECOND);
     assert!(datagrams.len() > 5);
     assert_eq!(world.nodes[&0].dropped(), Dropped::default());
@@ -57,7 +57,8 @@ fn a_datagram_replayed_to_a_node_that_has_started_again() {
     for bytes in datagrams.iter().chain(&datagrams) {
         world.inject(0, bytes.clone());
     }
-    // It was meant for another start of the node: a question is answered once, nothing is learnt.
+    // The datagrams were for another start of the node: a request is answered once, and nothing is
+    // learned.
     assert!(world.sent - before < count);
     assert_eq!(dropped(&world), Dropped { replayed: count, ..Dropped::default() });
     assert_eq!(world.nodes[&0].members().cloned().collect::<Vec<_>>(), identities);

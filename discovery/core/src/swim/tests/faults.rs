@@ -1,4 +1,4 @@
-//! Cuts, partitions and pauses: nobody who lives is lost, and all find back.
+//! Cuts, partitions and pauses: no live node is lost, and all nodes reconnect.
 
 use std::time::Duration;
 
@@ -52,7 +52,8 @@ fn who_is_heard_by_nobody_is_down_but_not_lost_and_comes_back() {
     assert_eq!(world.lost(), 0);
 }
 
-/// The mistake of a node that cannot refute: an identity that was declared down is dead for ever.
+/// Guards against a node that cannot refute its death: an identity declared down stays dead
+/// forever.
 #[test]
 fn who_was_declared_dead_wrongly_renews_its_identity_and_is_up_again() {
     let mut world = World::of(20, 4);
@@ -200,7 +201,7 @@ fn a_suspicion_from_before_a_long_sleep_condemns_nobody() {
         world.cuts.extend((0..10).map(|other| (5, other)));
         world.run_for(Duration::from_millis(2_500));
         world.cuts.clear();
-        // The others hear soon that there is nothing in it; half of them sleep first.
+        // The others soon learn that the suspicion is refuted. Half of them are paused first.
         [0, 1, 2, 3, 4].into_iter().for_each(|node| world.pause(node, SECOND * 60));
         world.run_for(SECOND * 150);
         assert!(world.all_know(10));

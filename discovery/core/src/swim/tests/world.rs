@@ -1,4 +1,4 @@
-//! A world for agents: a heap of events, a network that loses and delays, and what was said.
+//! A simulation for agents: an event heap, a network with loss and delay, and the reported facts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -44,7 +44,7 @@ pub(super) struct World {
     pub(super) loss: f64,
     /// Pairs (from, to) between which nothing passes.
     pub(super) cuts: BTreeSet<(usize, usize)>,
-    /// What was said by each node, and when.
+    /// The facts that each node reported, with their times.
     pub(super) said: BTreeMap<usize, Vec<(Instant, Fact)>>,
     pub(super) nodes: BTreeMap<usize, Agent>,
     /// Every datagram that was sent, while it is being recorded.
@@ -55,7 +55,7 @@ pub(super) struct World {
     pub(super) skew: BTreeMap<usize, i64>,
     /// Where nodes are, or were.
     places: BTreeMap<SocketAddr, usize>,
-    /// Nodes that stand still, and until when.
+    /// Paused nodes, and when they resume.
     asleep: BTreeMap<usize, Instant>,
     events: BTreeMap<(Instant, u64), Event>,
     count: u64,
@@ -83,7 +83,7 @@ impl World {
         }
     }
 
-    /// A world in which so many nodes know each other.
+    /// A world with `nodes` nodes that know each other.
     pub(super) fn of(nodes: usize, seed: u64) -> Self {
         let mut world = Self::new(seed);
         (0..nodes).for_each(|node| world.start(node));
@@ -128,7 +128,7 @@ impl World {
         self.tell(node, In::Datagram { from: SocketAddr::from(([9, 9, 9, 9], 9)), bytes });
     }
 
-    /// Lets a node stand still for so long; what comes meanwhile waits.
+    /// Pauses a node for `span`. Its inputs are queued meanwhile.
     pub(super) fn pause(&mut self, node: usize, span: Duration) {
         self.asleep.insert(node, self.now + span);
     }
@@ -140,7 +140,8 @@ impl World {
         }
     }
 
-    /// How many seconds it took until something held; looked at each 50 ms, for at most so long.
+    /// Runs until a condition holds or the time limit passes, checking every 50 ms. Returns the
+    /// seconds taken.
     pub(super) fn run_until(
         &mut self,
         secs_max: u64,
@@ -171,17 +172,17 @@ impl World {
         self.nodes[&node].members().any(|it| it.seat() == seat)
     }
 
-    /// Whether so many nodes run, and each has all others for up.
+    /// Whether `nodes` nodes are running and each considers all others up.
     pub(super) fn all_know(&self, nodes: usize) -> bool {
         self.nodes.len() == nodes && self.nodes.values().all(|it| it.members().count() == nodes - 1)
     }
 
-    /// Whether every node that runs has that one for up, or none has.
+    /// Whether all running nodes agree that `other` is up, or is not, according to `is_up`.
     pub(super) fn all_agree_on(&self, other: usize, is_up: bool) -> bool {
         self.nodes.keys().all(|&node| node == other || self.knows(node, other) == is_up)
     }
 
-    /// What a node said of another one: names in `Seen` and `Lost`.
+    /// The `Seen` and `Lost` facts that `node` reported about `other`.
     pub(super) fn said_of(&self, node: usize, other: usize) -> Vec<&Fact> {
         let is_it = |fact: &&Fact| match fact {
             Fact::Seen(sighting) => sighting.name == name(other),
@@ -231,7 +232,7 @@ impl World {
             Event::Wake(node) => {
                 let now = self.now_of(node);
                 let Some(agent) = self.nodes.get_mut(&node) else { return };
-                // An earlier alarm, of which nothing is left.
+                // A stale alarm.
                 if agent.deadline().is_none_or(|at| at > now.tick) {
                     return;
                 }
