@@ -1,9 +1,9 @@
-//! The coordinator: takes a client's command to the replicas of its key, and answers.
+//! The coordinator: sends a client's command to the replicas of its key, and replies.
 //!
-//! An owner of the key coordinates. A node that is none forwards the command to one, with what is
-//! left of the client's deadline. Each command is an `Op` that moves through stages, one file each;
-//! here is what they share: who is let in, under which id, and until when. What fails because the
-//! ring is changing waits here and is tried again (see the file `parked.rs`).
+//! An owner of the key coordinates. Any other node forwards the command to an owner, with the
+//! client's remaining time. Each command is an `Op` that moves through stages, one file each. This
+//! file holds what the stages share: admission, request ids and deadlines. A command that fails
+//! because the ring is changing waits here and is retried (see `parked.rs`).
 
 mod begin;
 mod forward;
@@ -46,16 +46,16 @@ use seal::Sealed;
 use timers::Timers;
 use unconfirmed::Unconfirmed;
 
-/// The bounds within which a coordinator works.
+/// A coordinator's limits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// Most commands under way; one more is refused at once.
+    /// Maximum number of commands in flight. Further commands are rejected at once.
     pub inflight_max: usize,
-    /// Most bytes of commands under way; a command that would exceed it is refused at once.
+    /// Maximum bytes of commands in flight. A command that would exceed it is rejected at once.
     pub inflight_bytes_max: usize,
-    /// A read turns to a spare replica not before this.
+    /// Minimum delay before a read is also sent to a spare replica.
     pub hedge_after_min: Duration,
-    /// A read turns to a spare replica at the latest after this.
+    /// Maximum delay before a read is also sent to a spare replica.
     pub hedge_after_max: Duration,
 }
 
@@ -70,25 +70,25 @@ impl Default for Settings {
     }
 }
 
-/// How often things happened that an operator wants to know.
+/// Event counters for operators.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
-    /// Reads that turned to a spare replica because one was late.
+    /// Reads sent to a spare replica because another replica was late.
     pub hedged_reads: u64,
     /// Reads that brought stale replicas up to date.
     pub read_repairs: u64,
-    /// Writes that were stamped again because they met something newer.
+    /// Writes that were restamped because a replica held a newer version.
     pub restamped_writes: u64,
-    /// Commands that were handed on to an owner.
+    /// Commands forwarded to an owner.
     pub forwarded: u64,
     /// Commands that waited for another ring, or for a primary.
     pub parked: u64,
-    /// Commands refused for want of room.
+    /// Commands rejected by the in-flight limits.
     pub overloaded: u64,
 }
 
 impl Counters {
-    /// Adds another coordinator's.
+    /// Adds another coordinator's counters.
     pub fn add(&mut self, other: Self) {
         self.hedged_reads += other.hedged_reads;
         self.read_repairs += other.read_repairs;
@@ -99,20 +99,20 @@ impl Counters {
     }
 }
 
-/// What a coordinator keeps in its memory for commands.
+/// The state that a coordinator holds in memory for commands.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct UnderWay {
     /// Commands that have not ended.
     pub commands: usize,
     /// Their bytes.
     pub bytes: usize,
-    /// Callers and peers who wait.
+    /// Callers and peers waiting for a reply.
     pub clients: usize,
     /// Acknowledged writes that a replica has still to confirm.
     pub unconfirmed: usize,
 }
 
-/// Takes commands to replicas; one for each shard of a node.
+/// Sends commands to replicas. Each shard of a node has one coordinator.
 pub struct Coordinator {
     seat: Seat,
     node: NodeId,
@@ -123,7 +123,7 @@ pub struct Coordinator {
     ids: RequestIds,
     /// Boxed, since a command is taken out and put back at each step.
     ops: AHashMap<RequestId, Box<Op>>,
-    /// Where a client's command stands, for those that did not end in the turn they came in.
+    /// The current request id of each client's command that outlived the turn it arrived in.
     clients: AHashMap<Client, RequestId>,
     bytes: usize,
     parked: usize,
@@ -134,7 +134,7 @@ pub struct Coordinator {
     counters: Counters,
     unconfirmed: Unconfirmed,
     sealed: Sealed,
-    /// Panics of apps that nobody has been told of.
+    /// App panics not yet reported.
     panics: Vec<AppPanic>,
     /// See [`Coordinator::hearing_of_own`].
     hears_of_own: bool,
@@ -168,14 +168,14 @@ impl Coordinator {
         }
     }
 
-    /// Whether this node's own replica says when it has kept what a command wrote that it ran for the others;
-    /// else that counts at once.
+    /// Sets whether the local replica reports when it has persisted the writes of a command that it
+    /// led. If not, the local copy counts at once.
     #[must_use]
     pub fn hearing_of_own(self, hears_of_own: bool) -> Self {
         Self { hears_of_own, ..self }
     }
 
-    /// Whether this node's own replica may miss a write, as a peer's may.
+    /// Sets whether the local replica may miss a write, as a remote one may.
     #[must_use]
     pub fn doubting_own(mut self, doubts_own: bool) -> Self {
         self.unconfirmed.doubts_own = doubts_own;
@@ -188,13 +188,13 @@ impl Coordinator {
         self.ops.get(&id).is_some_and(|op| now.tick < op.deadline)
     }
 
-    /// How many commands are under way.
+    /// The number of commands in flight.
     #[must_use]
     pub fn inflight(&self) -> usize {
         self.ops.len()
     }
 
-    /// What it keeps for them, for inspection.
+    /// The state held for commands in flight, for inspection.
     #[must_use]
     pub fn under_way(&self) -> UnderWay {
         UnderWay {
@@ -205,13 +205,13 @@ impl Coordinator {
         }
     }
 
-    /// How many of them wait for another ring, or for a moment.
+    /// The number of commands waiting for a new ring or a retry delay.
     #[must_use]
     pub fn parked(&self) -> usize {
         self.parked
     }
 
-    /// What happened so far.
+    /// The event counters.
     #[must_use]
     pub fn counters(&self) -> Counters {
         self.counters
@@ -249,14 +249,14 @@ impl Coordinator {
         Ok(ring)
     }
 
-    /// Keeps an operation that waits for answers under the id they will bear.
+    /// Stores a waiting operation under the id that its responses will carry.
     fn keep(&mut self, id: RequestId, op: Box<Op>) {
         self.bytes += op.command.len();
         self.parked += usize::from(op.is_parked());
         self.ops.insert(id, op);
     }
 
-    /// Takes an operation out, to be finished or kept again.
+    /// Removes an operation, to be finished or stored again.
     fn remove(&mut self, id: RequestId) -> Option<Box<Op>> {
         let op = self.ops.remove(&id)?;
         if !crate::planted!("bytes-not-given-back") {
@@ -266,7 +266,7 @@ impl Coordinator {
         Some(op)
     }
 
-    /// Answers the client of an operation that was taken out.
+    /// Replies to the client of a removed operation.
     fn end(&mut self, op: &Op, result: Result<Bytes, Failure>, out: &mut Outbox<Out>) {
         if !crate::planted!("clients-are-kept") {
             self.clients.remove(&op.client);
@@ -281,12 +281,12 @@ impl Coordinator {
         id
     }
 
-    /// The version of what a command writes whose attempt begins: its sender's choice, or a new one.
+    /// The version for the writes of a new attempt: the sender's stamp if given, or a new one.
     fn stamp_of(&mut self, now: Now, op: &Op) -> Version {
         op.given.map_or_else(|| self.stamp(now, op.partition), |given| given.version)
     }
 
-    /// The version of what a command for `partition` writes that is coordinated now.
+    /// A new version for a write to `partition`.
     fn stamp(&mut self, now: Now, partition: PartitionId) -> Version {
         let epoch =
             self.view.ring.as_ref().map(|ring| ring.layout_epoch(partition)).unwrap_or_default();
@@ -294,7 +294,7 @@ impl Coordinator {
         Version { epoch, stamp: self.clock.tick(now.wall), node: self.node }
     }
 
-    /// Sends a request to the replica at `seat`, be it this node's own or a peer's.
+    /// Sends a request to the local or remote replica at `seat`.
     fn send(
         &self,
         partition: PartitionId,
@@ -310,10 +310,10 @@ impl Coordinator {
         }
     }
 
-    /// Tells the coordinator that all that followed from an input has been handled.
+    /// Tells the coordinator that all effects of an input have been handled.
     ///
-    /// Deadlines are set here, for the commands that are still under way: most commands that
-    /// touch this node's replica only have ended by now and never need one.
+    /// Timers are set here for the commands still in flight. Most commands that touch only the
+    /// local replica have ended by now and never need one.
     pub fn end_turn(&mut self) {
         while let Some(id) = self.untimed.pop() {
             if let Some(op) = self.ops.get(&id) {
@@ -360,7 +360,7 @@ impl Actor for Coordinator {
         match input {
             In::View(view) => self.see(now, view, out),
             In::Ask { caller, ask } => self.take(now, Client::Caller(caller), ask, None, out),
-            // The network delivered it twice; the first is under way, and will be answered.
+            // A duplicate delivery. The first copy is in flight and will be answered.
             In::Forwarded { from, id, .. }
                 if self.clients.contains_key(&Client::Peer(from, id)) =>
             {

@@ -1,8 +1,8 @@
 //! How records move between nodes.
 //!
-//! A replica copies what others have acknowledged and it lacks ([`incoming`]). A node that owns a
-//! partition no more gives the owners what they lack, and only then drops it ([`outgoing`]). Both keep
-//! within the bounds of [`transfer`].
+//! A replica copies the acknowledged records that it lacks ([`incoming`]). A node that no longer
+//! owns a partition sends the owners the records they lack, and only then drops it ([`outgoing`]).
+//! Both stay within the limits of [`transfer`].
 
 pub mod incoming;
 pub mod outgoing;

@@ -1,12 +1,12 @@
 //! The replica store: one partition's records on one node, and the apps beside them.
 //!
-//! It runs what coordinators ask for, one message at a time, and answers each, if whoever asks knows how
-//! the partition is laid out: a replica that has learnt a newer layout has thereby **sealed** the
-//! partition against the older one. A replica that started without its data is **recovering**: it refuses
-//! to count for what it is asked, until [`crate::handoff::incoming`] says that it holds again whatever
-//! was acknowledged before. What it is told to write it keeps, and it counts for that at once if the
-//! write depends on no record and is of the layout that names the replica: whatever it has lost is of an
-//! earlier one, and so is older. What else it may be is told in the file `place.rs`.
+//! The store executes and answers coordinators' requests one at a time, provided that the sender
+//! knows the partition's layout. A replica that learns a newer layout thereby **seals** the
+//! partition against the older one. A replica that started without its data is **recovering**: it
+//! does not count towards quorums until [`crate::handoff::incoming`] reports that it holds all
+//! acknowledged writes again. It still stores new writes. It counts for such a write at once if the
+//! write depends on no record and is stamped under the layout that names the replica: all lost
+//! records are from earlier layouts, and so are older. See `place.rs` for the other states.
 
 mod changes;
 mod counts;
@@ -46,10 +46,10 @@ use crate::storage::{Change, PersistedPlace};
 use page::Page;
 use place::ReplicaPlace;
 
-/// Records looked at in one search for expired ones, and the pause between two.
+/// Records examined in one expiry sweep, and the pause between sweeps.
 const SWEEP_RECORDS_MAX: usize = 256;
 const SWEEP_PAUSE: Duration = Duration::from_millis(100);
-/// A listing that is not gone on with for so long, or twice that, is taken to be given up.
+/// A listing counts as abandoned after it is idle for one to two times this interval.
 const LISTING_PAUSE: Duration = Duration::from_secs(5);
 
 /// One partition's replica on this node.
@@ -59,20 +59,20 @@ pub struct ReplicaStore {
     place: ReplicaPlace,
     table: Box<dyn Table>,
     apps: Apps,
-    /// As they were given: what takes the place of one that panicked.
+    /// Pristine copies of the apps, to replace an app that panicked.
     spare_apps: Apps,
     effects: Effects,
     sweep_at: Option<Instant>,
     sweep_after: Option<Box<[u8]>>,
-    /// Values that it has swept.
+    /// The number of expired values swept.
     expired: u64,
     listings_end_at: Option<Instant>,
-    /// What has changed and is to be kept, if anything is; and the place that was.
+    /// The changes to persist, if persistence is on, and the last persisted place.
     changes: Option<Vec<Change>>,
     persisted: PersistedPlace,
 }
 
-/// Why nothing of a request was done.
+/// Why a request was not executed.
 enum NotDone {
     Refused(Refusal),
     Missed(CacheMiss),
@@ -117,32 +117,32 @@ impl ReplicaStore {
         }
     }
 
-    /// What its table holds, and what has expired in it.
+    /// The table's statistics, including the number of expired values.
     #[must_use]
     pub fn stats(&self) -> TableStats {
         TableStats { expired: self.expired, ..self.table.stats() }
     }
 
-    /// Whether it still misses data that it may have acknowledged before it started, and so counts
-    /// for nothing.
+    /// Whether the replica still lacks data that it may have acknowledged before it started, and so
+    /// does not count towards quorums.
     #[must_use]
     pub fn is_recovering(&self) -> bool {
         !self.place.counts()
     }
 
-    /// Whether it is an owner's, and holds whatever the owners acknowledged that is lost without it.
+    /// Whether the replica is an owner and holds the acknowledged writes that depend on it.
     #[must_use]
     pub fn has_caught_up(&self) -> bool {
         self.place.has_caught_up()
     }
 
-    /// Whether it is to have under this ring what it does not have yet.
+    /// Whether the replica still lacks data that this ring assigns to it.
     #[must_use]
     pub fn is_pending(&self) -> bool {
         self.place.is_pending()
     }
 
-    /// Whether it holds something that is others' under this ring.
+    /// Whether the replica holds records that this ring assigns only to other nodes.
     #[must_use]
     pub fn is_orphaned(&self) -> bool {
         self.place.is_outsider() && !self.table.stats().is_empty()
@@ -163,7 +163,7 @@ impl ReplicaStore {
         out: &mut Outbox<Out>,
     ) -> Result<Response, NotDone> {
         self.place.check(epoch)?;
-        // One that writes may arrive twice, and must not be done after it was refused.
+        // A write may arrive twice, and must not be executed after it was rejected.
         if !request.writes() && switched_on(Mark::ReadRefused) {
             return Err(Refusal::NotReady.into());
         }
@@ -314,7 +314,7 @@ impl ReplicaStore {
                 reached(Mark::AppPanicked);
                 let (name, message) = (handler.name(), text_of(panic.as_ref()));
                 out.push(Out::Panicked(AppPanic { app: name, command: command.clone(), message }));
-                // Nobody knows in what state it left its own fields.
+                // The app's own state may be inconsistent.
                 self.apps.renew(app, &self.spare_apps);
                 return Err(Refusal::Panicked.into());
             }
@@ -326,13 +326,13 @@ impl ReplicaStore {
         }
     }
 
-    /// Forgets what an app did to its own fields in a command that is to run again.
+    /// Resets an app's own state after a command that must run again.
     fn abandon(&mut self, app: AppId, miss: CacheMiss) -> NotDone {
         self.apps.renew(app, &self.spare_apps);
         NotDone::Missed(miss)
     }
 
-    /// As many of the records under `keys`, in that order, as one answer may have.
+    /// The records under `keys`, in that order, as many as fit in one response.
     fn fetch(&self, keys: &[Bytes]) -> Result<Vec<Entry>, CacheMiss> {
         let mut page = Page::default();
         for key in keys {
@@ -379,7 +379,7 @@ impl ReplicaStore {
 
     /// Turns expired records, a bounded number at a time, into tombstones of the same freshness.
     ///
-    /// They cannot simply go: another replica may hold an older value that does not expire.
+    /// They cannot just be removed: another replica may hold an older value that does not expire.
     fn sweep(&mut self, wall: Wall) {
         let from = self.sweep_after.take();
         let from = from.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
@@ -450,7 +450,8 @@ impl Actor for ReplicaStore {
                 Err(miss) => out.push(Out::CacheMiss(input.into(), miss)),
             },
             In::Merge { id, records } => {
-                // Nobody holds what is not credible, so nothing is lost with a page that has it.
+                // No replica stores records that are not credible, so dropping such a page loses
+                // nothing.
                 let before =
                     crate::planted!("copied-and-not-on-disk").then(|| self.changes.clone());
                 let news = self.merge(&records).unwrap_or(0);

@@ -1,10 +1,10 @@
-//! The wiring: which actor hears what another one says.
+//! The wiring: routes messages between actors.
 //!
 //! A node is one [`Control`] (membership and ring view) and one [`Shard`] per thread (a
-//! coordinator, the replica stores of every so-many-th partition, and what moves their data). Each
-//! is an actor made of actors: what one inner actor says to another is handed over in the same
-//! call, and only what leaves the node, or one of these for another, comes out. Production and the
-//! simulator run exactly these.
+//! coordinator, the replica stores of every n-th partition, and their handoffs). Each is an actor
+//! made of actors. Messages between its inner actors are delivered within the same call. Only
+//! messages that leave the node, or go to another of these outer actors, become outputs. Production
+//! and the simulator run exactly the same actors.
 
 mod control;
 mod shard;

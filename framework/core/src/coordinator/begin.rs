@@ -1,5 +1,4 @@
-//! The beginning of a command, and of each attempt at one: who its replicas are, and whether this
-//! node coordinates it.
+//! Starting a command or a retry: finds its replicas and decides whether this node coordinates.
 
 use std::time::Duration;
 
@@ -51,7 +50,7 @@ impl Coordinator {
         self.begin(now, op, ring, out);
     }
 
-    /// Begins an attempt, the first or another.
+    /// Starts the first attempt or a retry.
     pub(super) fn begin(&mut self, now: Now, mut op: Box<Op>, ring: &Ring, out: &mut Outbox<Out>) {
         if let Err(failure) = lay_out(&mut op, ring) {
             return self.end(&op, Err(failure), out);
@@ -75,7 +74,7 @@ impl Coordinator {
             }
             self.keep(id, op);
         } else if op.is_maybe_written && matches!(op.client, Client::Peer(..)) {
-            // Whoever forwarded it must not take it elsewhere as if nothing had happened.
+            // The forwarding node must not retry it elsewhere as if nothing had happened.
             let failure = Failure::WrongEpoch { may_have_happened: true };
             self.end(&op, Err(failure), out);
         } else if let Client::Peer(to, id) = op.client {
@@ -87,7 +86,7 @@ impl Coordinator {
         }
     }
 
-    /// Whether the partition of `op` is not laid out any more as it was when its attempt began.
+    /// Whether the layout of the partition of `op` has changed since this attempt started.
     pub(super) fn is_outdated(&self, op: &Op) -> bool {
         self.view
             .ring
@@ -96,10 +95,10 @@ impl Coordinator {
     }
 }
 
-/// Says who the replicas of a command are, and how many of them must answer.
+/// Sets the replicas of a command and its quorums.
 ///
 /// # Errors
-/// When there are not so many.
+/// There are too few replicas for a quorum.
 pub(super) fn lay_out(op: &mut Op, ring: &Ring) -> Result<(), Failure> {
     let owners = ring.owners(op.partition, op.plan.n.min(ring.replicas()));
     op.replicas.clear();

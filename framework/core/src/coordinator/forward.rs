@@ -1,18 +1,18 @@
 //! Forwarding: a command for a key that this node does not own goes to an owner.
 //!
-//! It goes to the same owner as the one before it for the same partition, unless that one does not
-//! answer. A command that only reads may then be given to another, and so may one of which it is certain
-//! that nothing has happened yet: the request never left this node, or the owner refused it, or did not
-//! reach enough of the others.
+//! Commands for one partition go to the same owner unless that owner does not respond. A read may
+//! then go to another owner. So may a command that has certainly had no effect yet: the request
+//! never left this node, the owner rejected it, or the owner reached too few replicas.
 //!
-//! A **write** may be given to another, too, since this node chooses its stamp: with one stamp it is one
-//! write, whoever does it, and whoever wakes later and does it again. An owner that finds the stamp too old
-//! says so, and chooses no later one itself: after what the client has written since, that might bring this
-//! write back. Nor does this node, once another owner may have done the write. Owners that have not told the
-//! time yet may be of a release that knows no such stamps. They choose their own, and then nobody else is
-//! asked.
+//! A **write** may also go to another owner, because this node chooses its stamp. Executions with
+//! the same stamp are one write, even if a paused owner resumes later and repeats it. An owner that
+//! finds the stamp too old reports that and does not restamp: a later stamp could make this write
+//! overwrite the client's subsequent writes. This node does not restamp either, once another owner
+//! may have executed the write. An owner that has not reported its clock yet may run a release that
+//! does not support given stamps. Such an owner chooses its own stamp, and then no other owner is
+//! tried.
 //!
-//! When no owner is left the command is parked, and begins anew.
+//! When no owner is left, the command is parked and later restarts.
 
 use crate::actor::{Now, Outbox};
 use crate::app::Kind;
@@ -27,7 +27,7 @@ use crate::record::Version;
 use crate::view::PeerState;
 
 impl Coordinator {
-    /// Hands a command on, and keeps it until it is answered.
+    /// Forwards a command and stores it until the response arrives.
     pub(super) fn begin_forward(&mut self, now: Now, mut op: Box<Op>, out: &mut Outbox<Out>) {
         let tried = Replicas::default();
         let Some(to) = self.next_owner(&op, tried) else {
@@ -46,10 +46,11 @@ impl Coordinator {
 
     /// The owner to try next, after those in `tried`.
     ///
-    /// A link may stand to one that does not answer. To ask it would leave open whether the command
-    /// has run, for as long as the caller waits and afterwards. So who is down is not asked, nor who
-    /// has said goodbye and may be gone before it has answered; and where another owner refused
-    /// because of the ring, and so will soon do it, nobody who is not surely there.
+    /// An unresponsive owner may still have an open link. Forwarding to it would leave the outcome
+    /// unknown, even after the caller's timeout. So owners that are down are skipped, as are
+    /// leaving owners, which may be gone before they respond. Suspect owners are skipped too if
+    /// another owner rejected the command because of the ring, since that owner will soon accept
+    /// it.
     pub(super) fn next_owner(&self, op: &Op, tried: Replicas) -> Option<u8> {
         let state = |index: u8| self.view.health.state(op.seat(index));
         let may_be_asked = |index: &u8| match state(*index) {
@@ -72,23 +73,23 @@ impl Coordinator {
             .filter(|index| !must_keep_stamp || self.takes_stamps(op.seat(*index)))
     }
 
-    /// Whether the node on `seat` stamps a write as it is told to: all do that tell the time.
+    /// Whether the node on `seat` accepts given stamps. Every node that reports its clock does.
     fn takes_stamps(&self, seat: Seat) -> bool {
         self.view.health.clock(seat).is_some()
     }
 
-    /// What a write is to be stamped with by whoever does it. One that must take effect only once is done
-    /// by one owner.
+    /// The stamp that any owner must use for a write. A write that must take effect only once gets
+    /// none, and runs at a single owner.
     fn stamp_to_give(&mut self, now: Now, op: &Op, is_second: bool) -> Option<GivenStamp> {
         (op.plan.kind == Kind::Write && op.plan.need != Need::All)
             .then(|| GivenStamp { version: self.stamp(now, op.partition), is_second })
     }
 
-    /// Where in every preference list of `count` owners this node begins.
+    /// The position that this node tries first in every preference list of `count` owners.
     ///
-    /// All that it forwards for one partition goes to one owner, while that one is alive: what is
-    /// asked after what meets it there, in order. The partitions spread it over the cluster, and
-    /// the forwarding nodes over the owners of a partition.
+    /// This node forwards all commands for one partition to one owner while that owner is alive, so
+    /// they arrive in order. Different partitions spread the load over the cluster, and different
+    /// forwarding nodes spread it over the owners of a partition.
     fn first_choice(&self, count: u8) -> u8 {
         u8::try_from(self.seat.0 % u64::from(count)).expect("less than a number of 8 bits")
     }
@@ -107,14 +108,14 @@ impl Coordinator {
         }
         let is_open = op.is_open_without(index);
         match response {
-            // The link has no room for the answer, and does not know that a read happens to nothing.
+            // The link has no room for the response, and does not know that a read has no effect.
             Response::Forwarded(Err(failure))
                 if failure.may_have_happened() && !op.plan.writes() =>
             {
                 op.refusal = Some(Refusal::Overloaded);
                 self.forward_failed(now, op, index, id, false, out)
             }
-            // Another was asked meanwhile, and may still do it.
+            // The command has since gone to another owner, which may still execute it.
             Response::Forwarded(Err(failure)) if is_open && !op.is_forwarded_to(index) => {
                 if failure.may_have_happened() {
                     op.keep_stamp();
@@ -126,7 +127,7 @@ impl Coordinator {
             }
             Response::Forwarded(result) => Verdict::End(result),
             Response::Refused(_) => self.forward_failed(now, op, index, id, false, out),
-            // Who was asked before may have done it, and will say so.
+            // An owner tried earlier may have executed it, and will report that.
             Response::Superseded { .. } if is_open => Verdict::Wait,
             Response::Superseded { by } => self.forward_again(now, op, index, by, out),
             Response::Executed { .. }
@@ -180,8 +181,8 @@ impl Coordinator {
         Verdict::Wait
     }
 
-    /// Hands a command on to the next owner, since the last one does not reach enough of the others: its own
-    /// links may be to blame.
+    /// Forwards a command to the next owner because the last owner reached too few replicas. That
+    /// owner's own links may be the cause.
     fn forward_past(
         &mut self,
         now: Now,
@@ -210,9 +211,9 @@ impl Coordinator {
         Verdict::Wait
     }
 
-    /// Hands a write on again, to an owner that has met something newer than its stamp, with a later one.
+    /// Resends a write with a later stamp to an owner that found a newer version.
     ///
-    /// Under another id: who does it under the old stamp is not heard any more.
+    /// The request gets a new id, so responses for the old stamp are ignored.
     fn forward_again(
         &mut self,
         now: Now,
@@ -222,13 +223,13 @@ impl Coordinator {
         out: &mut Outbox<Out>,
     ) -> Verdict {
         self.clock.observe(by.stamp);
-        // Another owner may have done it, and somebody may have seen it before what is newer. Then it must
-        // not take effect again.
+        // Another owner may have executed the write, and a reader may have seen it before the newer
+        // version. Then it must not take effect again.
         if op.given.is_some() {
             return Verdict::End(Err(op.not_met(true)));
         }
         op.is_maybe_written = true;
-        // A node that was paused hears answers before it looks at the time.
+        // After a pause, a node handles responses before its timers.
         if op.deadline <= now.tick {
             return Verdict::End(Err(op.timed_out()));
         }
@@ -243,11 +244,11 @@ impl Coordinator {
         Verdict::WaitAs(id)
     }
 
-    /// Hands a command on to one owner.
+    /// Forwards a command to one owner.
     ///
-    /// It may be long on its way, or its receiver asleep. So it says until when it may be begun, by
-    /// the receiver's clock: else a write of which its client has been told that nobody knows the
-    /// outcome would be stamped later than what that client wrote since.
+    /// The request may be delayed or the receiver paused, so it carries a start deadline on the
+    /// receiver's clock. Otherwise a write already reported to its client as having an unknown
+    /// outcome could be stamped later than that client's subsequent writes.
     pub(super) fn forward(
         &self,
         now: Now,
@@ -277,7 +278,8 @@ impl Coordinator {
     }
 }
 
-/// Why nobody did it: the last refusal tells more than that others could not be reached.
+/// The failure when no owner ran the command. The last refusal is more informative than that other
+/// owners were unreachable.
 fn nobody_left(op: &Op) -> Failure {
     let partition = op.partition.0;
     match (op.refusal, op.plan.kind) {

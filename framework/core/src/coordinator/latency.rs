@@ -44,8 +44,8 @@ impl Latency {
 }
 
 impl Coordinator {
-    /// The index of the one of `replicas` that is likely to answer soonest, of those not passed
-    /// over; of those preferred unless they are down.
+    /// The index of the replica likely to respond first, among those not passed over. Preferred
+    /// replicas come first unless they are down.
     pub(super) fn fastest(
         &self,
         replicas: &[Seat],
@@ -67,14 +67,14 @@ impl Coordinator {
         left.min_by_key(|(index, seat)| rank(*index, **seat)).map(|(index, _)| index)
     }
 
-    /// Takes note that `seat` took so long, or has not answered for so long.
+    /// Records that `seat` responded after `time`, or has been silent for `time`.
     pub(super) fn sample(&mut self, seat: Seat, time: Duration) {
         if seat != self.seat {
             self.latencies.entry(seat).or_default().sample(time);
         }
     }
 
-    /// How long to wait for `seat`; nothing for this node's own replica, which answers at once.
+    /// How long to wait for `seat`. Zero for the local replica, which responds at once.
     pub(super) fn late_after(&self, seat: Seat) -> Duration {
         if seat == self.seat {
             return Duration::ZERO;

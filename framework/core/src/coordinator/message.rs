@@ -1,4 +1,4 @@
-//! What a coordinator hears and says.
+//! The coordinator's inputs and outputs.
 
 use std::time::Duration;
 
@@ -16,9 +16,9 @@ use crate::view::View;
 /// A client's command.
 #[derive(Clone, Debug)]
 pub struct Ask {
-    /// Whose command it is.
+    /// The app that the command belongs to.
     pub app: AppId,
-    /// Where its key lies.
+    /// The position of its key on the ring.
     pub key: Key,
     /// How it runs.
     pub plan: Plan,
@@ -28,16 +28,16 @@ pub struct Ask {
     pub timeout: Duration,
 }
 
-/// What can happen to a coordinator.
+/// A coordinator's inputs.
 #[derive(Debug)]
 pub enum In {
     /// The ring or the peers' health has changed.
     View(View),
-    /// A caller on this node asks.
+    /// A caller on this node submits a command.
     Ask {
-        /// Who is to be answered.
+        /// The caller to reply to.
         caller: CallerId,
-        /// What is asked.
+        /// The command.
         ask: Ask,
     },
     /// A peer forwards a client's command.
@@ -46,16 +46,16 @@ pub enum In {
         from: Seat,
         /// The peer's id for it.
         id: RequestId,
-        /// What is asked.
+        /// The command.
         ask: Ask,
-        /// What a write is stamped with, if the peer has chosen that.
+        /// The stamp for a write, if the peer has chosen one.
         stamp: Option<GivenStamp>,
     },
-    /// A caller, or the peer on its behalf, does not wait any more.
+    /// A caller, or the peer acting for it, has stopped waiting.
     Abandon(Abandon),
-    /// A replica, perhaps this node's own, has answered.
+    /// A local or remote replica has responded.
     Answer {
-        /// Whose replica.
+        /// The replica's seat.
         from: Seat,
         /// The request's id.
         id: RequestId,
@@ -66,23 +66,23 @@ pub enum In {
     ExecutedAndReplicated {
         /// The request's id.
         id: RequestId,
-        /// What came of it.
+        /// The result.
         outcome: Result<replica::ExecutedAndReplicated, Refusal>,
     },
     /// A request will not be answered.
     Undelivered {
-        /// Whom it was for.
+        /// The destination.
         to: Seat,
         /// The request's id.
         id: RequestId,
-        /// Whether it may have reached the peer all the same.
+        /// Whether the request may still have reached the peer.
         may_have_arrived: bool,
     },
-    /// The link to a peer broke: what was sent over it will not be answered.
+    /// The link to a peer broke. Requests sent over it will not be answered.
     LinkLost(Seat),
 }
 
-/// Who does not wait any more.
+/// The client that has stopped waiting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Abandon {
     /// A caller on this node.
@@ -91,33 +91,33 @@ pub enum Abandon {
     Peer(Seat, RequestId),
 }
 
-/// What a coordinator asks for.
+/// A coordinator's outputs.
 #[derive(Debug)]
 pub enum Out {
-    /// Give this to this node's own replica of the partition.
+    /// Pass a request to the local replica of the partition.
     Local {
         /// The request's id, for the answer.
         id: RequestId,
-        /// Whose replica.
+        /// The partition.
         partition: PartitionId,
         /// The request.
         request: Request,
     },
-    /// Let this node's own replica run a command whose records the others are to get.
+    /// Run a command at the local replica. Its records then go to the other replicas.
     ExecuteAndReplicate {
         /// The request's id, for the answer.
         id: RequestId,
-        /// Whose replica.
+        /// The partition.
         partition: PartitionId,
-        /// Whose command it is.
+        /// The app that the command belongs to.
         app: AppId,
         /// The command.
         command: Bytes,
-        /// The version of what it writes.
+        /// The version of its writes.
         stamp: Version,
-        /// How many owners are to get it.
+        /// The number of owners to replicate to.
         n: u8,
-        /// Whether it leads as the partition's primary, and must be it; else any owner may.
+        /// Whether the replica must be the partition's primary. If not, any owner may lead.
         as_primary: bool,
     },
     /// Send a request to a peer.
@@ -138,14 +138,14 @@ pub enum Out {
         /// The answer.
         response: Response,
     },
-    /// This owner may miss a write to the partition that was acknowledged.
+    /// An owner may lack an acknowledged write to the partition.
     Missed {
         /// Which partition.
         partition: PartitionId,
         /// Which owner.
         owner: Seat,
     },
-    /// An app panicked when it was to make one reply of several.
+    /// An app panicked while reconciling several replies.
     Panicked(AppPanic),
     /// Answer a caller.
     Reply {

@@ -1,10 +1,10 @@
-//! One command under way, and the stages it passes through.
+//! A command in flight, and the stages it passes through.
 //!
-//! A **read** asks as many replicas as must answer and turns to spare ones when those are late or
-//! refuse; when the answers differ it becomes a **repair** first. A **write** is at all replicas at
-//! once. A command of the **owner** is **led** here and then **replicated**, and so is a write that
-//! met something newer, with a later stamp. What another node owns is **forwarded**. Whatever fails
-//! because the ring is changing is **parked**, and tried again.
+//! A **read** goes to a quorum of replicas, and to spare replicas if those are late or reject it.
+//! If the responses differ, a **repair** precedes the reply. A **write** goes to all replicas at
+//! once. A **primary** command is **led** (executed) here and then **replicated**. So is a write
+//! that found a newer version, with a later stamp. A command for a key that another node owns is
+//! **forwarded**. A command that fails because the ring is changing is **parked** and retried.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use crate::peer::{Entry, GivenStamp, Refusal};
 use crate::quorum::{Quorums, Replicas, Tally};
 use crate::record::{Record, Version};
 
-/// Who waits for the outcome.
+/// The client waiting for the outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Client {
     /// A caller on this node.
@@ -30,7 +30,7 @@ pub enum Client {
     Peer(Seat, RequestId),
 }
 
-/// A command under way.
+/// A command in flight.
 #[derive(Debug)]
 pub struct Op {
     pub client: Client,
@@ -39,57 +39,57 @@ pub struct Op {
     pub partition: PartitionId,
     pub plan: Plan,
     pub command: Bytes,
-    /// What it must be stamped with: the peer that forwarded it says so, or an owner may have written it
-    /// with that stamp.
+    /// The stamp that the command must use. Either the forwarding peer chose it, or an owner may
+    /// already have written with it.
     pub given: Option<GivenStamp>,
     pub deadline: Instant,
-    /// The owners that it is for, and then those who are to own the partition and do not yet.
+    /// The command's owners, followed by the partition's targets that are not owners yet.
     pub replicas: SmallVec<[Seat; 4]>,
     /// Which of them must answer.
     pub quorums: Quorums,
-    /// Since when the partition is laid out so. The wiring gives it to every request, so an attempt
-    /// asks nobody any more when the ring says something else.
+    /// The layout epoch of this attempt. The wiring adds the layout epoch to every request, so an
+    /// attempt sends no more requests once the ring has a different one.
     pub layout_epoch: Epoch,
-    /// Which of the replicas runs commands of the owner.
+    /// The index of the primary among the replicas.
     pub primary: u8,
-    /// Whether some replica may keep what this command writes.
+    /// Whether some replica may have stored this command's writes.
     pub is_maybe_written: bool,
-    /// Whether others may have been primary since this node led it.
+    /// Whether another node may have been primary since this node led the command.
     pub is_interrupted: bool,
-    /// What the last of those said that refused it.
+    /// The most recent refusal.
     pub refusal: Option<Refusal>,
-    /// Who refused this attempt, or was not reached, for a reason that soon passes; and may do the
-    /// next.
+    /// Replicas that rejected this attempt or were unreachable for a transient reason, and may
+    /// accept the next attempt.
     pub turned_away: Replicas,
-    /// Who was recovering, and so keeps what this attempt writes without counting.
+    /// Recovering replicas. They store this attempt's writes but do not count towards the quorum.
     pub kept: Replicas,
     /// Whether it ever waited for another ring.
     pub was_parked: bool,
     /// How long it was parked the last time under this ring.
     pub pause: Duration,
-    /// When it goes on without the replicas that are silent, where it can; see the file `silent.rs`.
+    /// When the command proceeds without the silent replicas, if it can. See `silent.rs`.
     pub goes_on_at: Option<Instant>,
     pub stage: Stage,
 }
 
-/// Where a command stands.
+/// The stage of a command.
 #[derive(Debug)]
 pub enum Stage {
     /// Answers of a read are coming in.
     Read(Read),
     /// Stale replicas are brought up to date before the reader is answered.
     Repair(Repair),
-    /// Owners say that they know the layout under which a write is to begin.
+    /// Owners confirm that they know the layout before a write starts under it.
     Seal(Tally),
     /// Acknowledgements of a write are coming in.
     Write(Write),
     /// The command waits for its turn at this node's replica, which leads it.
     ExecuteAndReplicate,
-    /// The other replicas get what the leading one wrote.
+    /// The leading replica's writes are sent to the other replicas.
     Replicate(Replicate),
-    /// An owner does it.
+    /// The command was forwarded to an owner.
     Forward(Forward),
-    /// It waits for another ring, or for a moment.
+    /// The command waits for a new ring or a retry delay.
     Parked(Parked),
 }
 
@@ -103,32 +103,32 @@ pub struct ReplicaAnswer {
 #[derive(Debug)]
 pub struct Read {
     pub tally: Tally,
-    /// Who was asked, and when.
+    /// The replicas queried, and when.
     pub asked: SmallVec<[(u8, Instant); 3]>,
     pub answers: SmallVec<[ReplicaAnswer; 3]>,
     pub late_at: Option<Instant>,
 }
 
-/// A replica that answered with something older under a key than another replica did.
+/// A replica that returned an older version of a key than another replica.
 #[derive(Debug)]
 pub struct Stale {
     pub replica: u8,
     pub key: Bytes,
-    /// The replica that has the newest.
+    /// The replica that has the newest version.
     pub source: u8,
 }
 
 #[derive(Debug)]
 pub struct Repair {
-    /// What the reader gets; `None` when no replica held all, so that all must be asked again.
+    /// The reader's reply. `None` if no replica had all records, so the read must be repeated.
     pub reply: Option<Bytes>,
     pub stale: Vec<Stale>,
-    /// Replicas that were asked for what others lack and have not answered.
+    /// Source replicas with a fetch in flight.
     pub fetching: Replicas,
     pub fetched: BTreeMap<Bytes, Record>,
-    /// Replicas that were sent what they lack and have not answered.
+    /// Stale replicas that were sent their missing records and have not responded.
     pub applying: Replicas,
-    /// Who of those that answered the read is known to be up to date.
+    /// Which of the replicas that answered the read are known to be up to date.
     pub tally: Tally,
 }
 
@@ -145,9 +145,9 @@ pub struct Write {
 pub struct Replicate {
     pub tally: Tally,
     pub reply: Bytes,
-    /// What the leading replica wrote, and what it read.
+    /// The records that the leading replica wrote or read.
     pub records: Vec<Entry>,
-    /// Whether it wrote any of that.
+    /// Whether it wrote any of those records.
     pub has_written: bool,
 }
 
@@ -155,10 +155,10 @@ pub struct Replicate {
 pub struct Forward {
     pub to: u8,
     pub tried: Replicas,
-    /// Who of them may still answer.
+    /// The owners tried that may still respond.
     pub open: Replicas,
-    /// What the owner was told to stamp a write with; `None` when it chooses that, and so may be the
-    /// only one that is asked.
+    /// The stamp given to the owner for a write. `None` if the owner chooses the stamp, in which
+    /// case no other owner may be asked.
     pub stamp: Option<GivenStamp>,
 }
 
@@ -167,22 +167,22 @@ pub struct Parked {
     pub again: Again,
     /// Why the last attempt failed.
     pub failure: Failure,
-    /// When to try again, if the ring does not change before.
+    /// When to retry, unless the ring changes first.
     pub at: Instant,
 }
 
-/// How a command is tried again.
+/// How a command is retried.
 #[derive(Debug)]
 pub enum Again {
-    /// From its beginning, wherever it now belongs.
+    /// From the start, under the current ring.
     Start,
-    /// The same write, so that whoever took it before has nothing more to do.
+    /// The same write, which is a no-op at replicas that already have it.
     Write(Version),
     /// The same records, and the same reply.
     Replicate { records: Vec<Entry>, reply: Bytes },
 }
 
-/// Whether another ring, at the one that refused or at this node, may make it do the same.
+/// Whether a retry may succeed once the rejecting node or this node has a newer ring.
 pub fn is_about_the_ring(refusal: Refusal) -> bool {
     match refusal {
         Refusal::NotOwner
@@ -199,7 +199,7 @@ pub fn is_about_the_ring(refusal: Refusal) -> bool {
     }
 }
 
-/// Whether it says that the app cannot run the command, wherever it is asked.
+/// Whether the refusal means that the app cannot run the command on any replica.
 fn is_the_app_s(refusal: Refusal) -> bool {
     match refusal {
         Refusal::UnknownApp
@@ -216,8 +216,8 @@ fn is_the_app_s(refusal: Refusal) -> bool {
     }
 }
 
-/// Whether who refused so may do it nevertheless, or may have done it, if the network delivers a
-/// request twice: what it knows of the ring changes from the one time to the other.
+/// Whether the rejecting replica may execute, or have executed, a duplicate of the request. Its
+/// view of the ring can change between the two deliveries.
 fn may_be_done_all_the_same(refusal: Refusal) -> bool {
     match refusal {
         Refusal::WrongEpoch | Refusal::Behind | Refusal::NotReady => true,
@@ -233,7 +233,7 @@ fn may_be_done_all_the_same(refusal: Refusal) -> bool {
 }
 
 impl Op {
-    /// When something is to be done for it although nobody answers.
+    /// When the command next needs attention if no response arrives.
     pub fn due(&self) -> Instant {
         let due = match &self.stage {
             Stage::Read(Read { late_at: Some(at), .. }) | Stage::Parked(Parked { at, .. }) => {
@@ -250,13 +250,13 @@ impl Op {
         self.goes_on_at.map_or(due, |at| due.min(at))
     }
 
-    /// Enters a stage, in which nobody has answered yet.
+    /// Enters a stage, with no responses yet.
     pub fn enter(&mut self, stage: Stage) {
         self.goes_on_at = None;
         self.stage = stage;
     }
 
-    /// Whether it waits for another ring, or for a moment.
+    /// Whether the command waits for a new ring or a retry delay.
     pub fn is_parked(&self) -> bool {
         matches!(self.stage, Stage::Parked(_))
     }
@@ -267,7 +267,7 @@ impl Op {
         u8::try_from(at).ok()
     }
 
-    /// Some replica that is waited for, this one if it is; a mistake that is planted needs it.
+    /// Any replica whose response is pending, preferably `index`. Used by a planted bug.
     pub fn anybody(&self, index: u8) -> u8 {
         if self.waits_for(index) {
             return index;
@@ -275,7 +275,7 @@ impl Op {
         self.quorums.all().iter().find(|other| self.waits_for(*other)).unwrap_or(index)
     }
 
-    /// Whether the replica or owner with this index was asked something and has not answered.
+    /// Whether a response from the replica or owner at `index` is pending.
     pub fn waits_for(&self, index: u8) -> bool {
         match &self.stage {
             Stage::Read(read) => read.asked_at(index).is_some() && read.tally.is_open(index),
@@ -290,22 +290,23 @@ impl Op {
         }
     }
 
-    /// Takes note that an owner may have done what was forwarded, and will not say so any more. From now
-    /// on it is the same write wherever it is tried.
+    /// Records that an owner may have executed the forwarded write and will not respond. All later
+    /// attempts use the same stamp.
     pub fn keep_stamp(&mut self) {
         if let Stage::Forward(Forward { stamp: Some(stamp), .. }) = self.stage {
             self.given = Some(stamp);
         }
     }
 
-    /// Whether an owner may do it, or have done it, with a stamp of this node's: another one must be given
-    /// the same.
+    /// Whether an owner may execute, or have executed, the write with a stamp from this node. Any
+    /// other owner must then get the same stamp.
     pub fn must_keep_stamp(&self) -> bool {
         let may_be_done = |it: &Forward| it.stamp.is_some() && it.open != Replicas::default();
         self.given.is_some() || matches!(&self.stage, Stage::Forward(it) if may_be_done(it))
     }
 
-    /// Takes note that this owner, to whom it was forwarded, will not answer any more. Whether others may.
+    /// Records that the owner at `index` will not answer the forwarded command. Returns whether
+    /// other owners still may.
     pub fn is_open_without(&mut self, index: u8) -> bool {
         let Stage::Forward(forward) = &mut self.stage else {
             return false;
@@ -314,7 +315,7 @@ impl Op {
         forward.open != Replicas::default()
     }
 
-    /// Whether the owner with this index is the last to whom it was forwarded.
+    /// Whether the command was last forwarded to the owner at `index`.
     pub fn is_forwarded_to(&self, index: u8) -> bool {
         matches!(&self.stage, Stage::Forward(forward) if forward.to == index)
     }
@@ -333,17 +334,17 @@ impl Op {
         }
     }
 
-    /// Where the replica with this index is.
+    /// The seat of the replica at `index`.
     pub fn seat(&self, index: u8) -> Seat {
         self.replicas[usize::from(index)]
     }
 
-    /// Who of its replicas are owners.
+    /// The command's replicas that are owners.
     pub fn owners(&self) -> &[Seat] {
         &self.replicas[..usize::from(self.quorums.of_owners().count())]
     }
 
-    /// What some replica has replied to a write; a mistake that is planted needs it.
+    /// Any replica's reply to a write. Used by a planted bug.
     pub fn reply_so_far(&self) -> Option<Bytes> {
         match &self.stage {
             Stage::Write(write) => write.answers.first().map(|answer| answer.reply.clone()),
@@ -357,7 +358,7 @@ impl Op {
         }
     }
 
-    /// The failure of a command that nobody finished in time.
+    /// The failure of a command that timed out.
     pub fn timed_out(&self) -> Failure {
         let (acked, wanted) = self.progress();
         match &self.stage {
@@ -376,8 +377,8 @@ impl Op {
         }
     }
 
-    /// The failure of a command whose last attempt failed so: an earlier one may have left
-    /// something behind, of which those that the last one asked know nothing.
+    /// The failure to report when the last attempt failed with `last`. An earlier attempt may have
+    /// written records that the replicas of the last attempt do not know about.
     pub fn failed_at_last(&self, last: Failure) -> Failure {
         let may_have_happened = self.plan.writes() && self.is_maybe_written;
         match last {
@@ -386,7 +387,7 @@ impl Op {
                 Failure::QuorumNotMet { acked, wanted, may_have_happened }
             }
             Failure::WrongEpoch { .. } => Failure::WrongEpoch { may_have_happened },
-            // It would say that nothing has happened.
+            // `last` would claim that nothing has happened.
             _ => {
                 let (acked, wanted) = self.progress();
                 Failure::TimedOut { acked, wanted, may_have_happened }
@@ -394,7 +395,7 @@ impl Op {
         }
     }
 
-    /// Takes note that the replica or owner with this index refused.
+    /// Records a refusal by the replica or owner at `index`.
     pub fn refused_by(&mut self, index: u8, refusal: Refusal) {
         self.refusal = Some(refusal);
         if refusal == Refusal::Recovering {
@@ -406,7 +407,7 @@ impl Op {
         let writes = match &self.stage {
             Stage::Write(_) => true,
             Stage::Replicate(replicate) => replicate.has_written,
-            // What is forwarded is sent once, so who refuses it does not do it.
+            // A forwarded command is sent once, so an owner that rejects it does not execute it.
             Stage::Forward(_) => false,
             Stage::Read(_)
             | Stage::Repair(_)
@@ -417,13 +418,13 @@ impl Op {
         self.is_maybe_written |= writes && may_be_done_all_the_same(refusal);
     }
 
-    /// Whether the last of those who refused it said that the app cannot run it.
+    /// Whether the last refusal means that the app cannot run the command.
     pub fn is_refused_by_the_app(&self) -> bool {
         self.refusal.is_some_and(is_the_app_s)
     }
 
-    /// The failure of a command whose quorum cannot be had; `is_open` when a replica that was
-    /// asked to write has not said what it did.
+    /// The failure of a command that cannot reach its quorum. `is_open` means that a replica was
+    /// sent the write and has not reported the outcome.
     pub fn not_met(&self, is_open: bool) -> Failure {
         let (acked, wanted) = self.progress();
         let may_have_happened = self.plan.writes() && (self.is_maybe_written || is_open);
@@ -431,13 +432,13 @@ impl Op {
             Some(refusal) if is_the_app_s(refusal) && acked == 0 && !may_have_happened => {
                 self.refused(refusal)
             }
-            // It has the record, and no room for the answer: there is nothing else amiss.
+            // The replica has the record, and only lacks room for the response.
             Some(Refusal::Overloaded) if !self.plan.writes() => Failure::Overloaded,
             Some(_) | None => Failure::QuorumNotMet { acked, wanted, may_have_happened },
         }
     }
 
-    /// The failure of a command that everybody who could have run it refused.
+    /// The failure of a command rejected by every replica that could have run it.
     pub fn refused(&self, refusal: Refusal) -> Failure {
         match refusal {
             Refusal::Recovering => Failure::PrimaryBlank { partition: self.partition.0 },

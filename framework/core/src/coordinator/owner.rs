@@ -1,24 +1,25 @@
-//! Leading: a command runs at this node's replica, and what it wrote goes to the other replicas.
+//! Leading: a command runs at the local replica, and its writes go to the other replicas.
 //!
-//! Commands of the owner run so at the primary, one at a time: the other replicas take records in
-//! its name from this primary and no other. One at a time comes for free, since the replica store
-//! takes one message at a time. A write that met something newer is run so, too, at any owner.
+//! Primary commands run this way at the primary, one at a time. The other replicas accept a
+//! primary's records only from the current primary. Serial execution is free, since the replica
+//! store handles one message at a time. A write that found a newer version also runs this way, at
+//! any owner.
 //!
-//! A command of the owner that wrote nothing is **confirmed**: the others are sent what it read, in the
-//! primary's name, and as many must accept that as must accept what is written. For a primary may have
-//! been deposed without knowing it, and what it reads may be older than what its successor has
-//! acknowledged. That one led nothing before it had copied from so many owners that knew the new ring
-//! that one of them is among any w. Who knows the new ring refuses the old primary; so when w accept, no
-//! successor had acknowledged anything yet when the command ran. Where w = 1 is enough nobody is asked,
-//! and a deposed primary may answer.
+//! A primary command that wrote nothing is **confirmed**: the node sends the records it read to the
+//! other replicas, as the primary, and a write quorum must accept them. This is needed because a
+//! primary may have been deposed without knowing it, and may read records older than those its
+//! successor has acknowledged. Before it leads any command, the successor copies from enough owners
+//! that know the new ring to intersect any w owners. An owner that knows the new ring rejects the
+//! old primary. So if w owners accept, no successor had acknowledged anything when the command ran.
+//! With w = 1 there is no confirmation, and a deposed primary may answer.
 //!
-//! What a command read goes to the others, too, be it with what it wrote or alone. It may be that of a
-//! command that was not acknowledged, at this primary alone, and be lost with it after the reader has
-//! seen it. What a command found by a scan is not sent.
+//! The records that a command read are replicated whether or not it also wrote. They may come from
+//! an unacknowledged command and exist only at this primary, so they could be lost with the primary
+//! after the reader has seen them. Records found by a scan are not sent.
 //!
-//! Records that were refused because of the ring are sent again, but for a command of the owner
-//! only while this node has been primary without a break: else another primary may have led
-//! commands that did not know of this one, and records that it overwrote would be taken for kept.
+//! Records rejected because of the ring are resent. For a primary command, this happens only if
+//! this node has been primary without interruption. Otherwise another primary may have led commands
+//! unaware of this one, and records that it overwrote would be counted as stored.
 
 use bytes::Bytes;
 
@@ -109,7 +110,7 @@ impl Coordinator {
                 if refusal == Refusal::Recovering {
                     reached(Mark::LeadWhileRecovering);
                 }
-                // This replica leads nothing now, but others may still take the write.
+                // This replica cannot lead now, but other replicas may still accept the write.
                 self.write_again(now, op, out);
             }
             (Kind::Write, _) => self.end(&op, Err(op.not_met(true)), out),
@@ -124,7 +125,7 @@ impl Coordinator {
         }
     }
 
-    /// Sends the records of a command that was led before to all replicas as they are now.
+    /// Resends the records of an already executed command to all current replicas.
     pub(super) fn replicate_again(
         &mut self,
         op: &mut Op,

@@ -1,18 +1,18 @@
-//! Parking: what fails because the ring is changing is tried again until the client's deadline.
+//! Parking: a command that fails because the ring is changing is retried until its deadline.
 //!
-//! A replica that knows another ring than this node refuses, and so does one that does not lead, or
-//! own, what it is asked to. A refused node learns the newer ring a message later, so a command that
-//! failed for that alone waits for it, or, where it is the replica that is behind, for a moment. So
-//! does a command of the owner whose primary is down: another one will be named. What fails because
-//! replicas are down fails at once: no ring brings them back. But a node that has just started may not
-//! have linked to all who are there: whom it has not reached yet it asks again.
+//! A replica rejects a request if its ring differs from this node's, or if it is not the primary or
+//! owner that the request needs. The rejected node learns the newer ring one message later. So a
+//! command that failed only for this reason waits for that ring, or for a short delay if the
+//! replica is the one behind. A primary command whose primary is down also waits, since a new
+//! primary will be named. A command that fails because replicas are down fails at once: no ring
+//! brings them back. The exception is a node that has just started and may not be linked to all
+//! live peers. It retries the peers it has not reached yet.
 //!
-//! One attempt asks under one layout only. An answer given under another would be counted with
-//! answers that prove nothing together: a replica that has been relieved, and does not know it yet,
-//! and one that has just been put in its place may both miss what was acknowledged in between. So a
-//! read that may have to ask others begins anew as soon as the partition is laid out anew. A write
-//! has asked all when it begins, and waits for what they say, if they say it in time (see the file
-//! `silent.rs`).
+//! An attempt sends requests under one layout only. Responses from different layouts do not form a
+//! quorum: a replica that does not yet know it was replaced, and its replacement, may both lack a
+//! write acknowledged in between. So a read, which may have to query more replicas, restarts as
+//! soon as the layout changes. A write goes to all replicas at the start, and waits for their
+//! responses unless they are late (see `silent.rs`).
 
 use std::time::Duration;
 
@@ -28,12 +28,12 @@ use crate::rare::{Mark, reached};
 use crate::ring::Ring;
 use crate::view::View;
 
-/// How long a command is parked the first time, and at most.
+/// The first and the maximum retry delay of a parked command.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
 const PAUSE_MAX: Duration = Duration::from_millis(100);
 
 impl Coordinator {
-    /// Takes note of another ring, or of who is there.
+    /// Handles a change of the ring or of peer health.
     pub(super) fn see(&mut self, now: Now, view: View, out: &mut Outbox<Out>) {
         let before = std::mem::replace(&mut self.view, view);
         self.unconfirmed.see(&self.view.health, out);
@@ -85,8 +85,8 @@ impl Coordinator {
         }
     }
 
-    /// Lets a command wait whose last attempt failed so; or tries it again at once, when the ring
-    /// that made it fail is not this node's any more.
+    /// Parks a command whose last attempt failed with `failure`. Retries it at once if this node
+    /// already has a newer layout.
     pub(super) fn park(
         &mut self,
         now: Now,
@@ -112,7 +112,7 @@ impl Coordinator {
         self.keep(id, op);
     }
 
-    /// Tries a parked command again.
+    /// Retries a parked command.
     pub(super) fn unpark(&mut self, now: Now, mut op: Box<Op>, out: &mut Outbox<Out>) {
         if op.deadline <= now.tick {
             return self.time_out(&op, out);
@@ -123,7 +123,7 @@ impl Coordinator {
         }
     }
 
-    /// Tries a command again, under another id: answers to what was asked before are not heard.
+    /// Retries a command under a new id, so that responses to earlier attempts are ignored.
     pub(super) fn retry(&mut self, now: Now, mut op: Box<Op>, again: Again, out: &mut Outbox<Out>) {
         if op.deadline <= now.tick {
             return self.time_out(&op, out);
@@ -156,10 +156,10 @@ impl Coordinator {
         self.keep(id, op);
     }
 
-    /// Leads a write that met something newer; or, where this node may not, sends it to all again
-    /// with a later stamp.
+    /// Leads a write that found a newer version. If this node may not lead, resends the write to
+    /// all replicas with a later stamp.
     pub(super) fn lead_write(&mut self, now: Now, mut op: Box<Op>, out: &mut Outbox<Out>) {
-        // A node that was paused hears answers before it looks at the time.
+        // After a pause, a node handles responses before its timers.
         if op.deadline <= now.tick {
             return self.time_out(&op, out);
         }
@@ -172,7 +172,8 @@ impl Coordinator {
         if let (Client::Peer(to, id), Some(_), Stage::Write(write)) =
             (op.client, op.given, &op.stage)
         {
-            // Whoever chose the stamp chooses the next one, too: another owner may be doing the same.
+            // The node that chose the stamp also chooses the next: another owner may be executing
+            // the same write.
             self.clients.remove(&op.client);
             let response = Response::Superseded { by: write.newest };
             return out.push(Out::Respond { to, id, response });
@@ -191,7 +192,7 @@ impl Coordinator {
         self.keep(id, op);
     }
 
-    /// Sends a write to all with a new stamp.
+    /// Sends a write to all replicas with a new stamp.
     pub(super) fn write_again(&mut self, now: Now, mut op: Box<Op>, out: &mut Outbox<Out>) {
         if let Err(failure) = self.lay_out_anew(&mut op) {
             return self.end(&op, Err(failure), out);
@@ -204,7 +205,7 @@ impl Coordinator {
         self.keep(id, op);
     }
 
-    /// Ends a command whose client has been told that its time is over, or is told so now.
+    /// Ends a command with a timeout, which its client may already have seen.
     fn time_out(&mut self, op: &Op, out: &mut Outbox<Out>) {
         reached(Mark::TimedOut);
         self.end(op, Err(op.timed_out()), out);
@@ -218,7 +219,7 @@ impl Coordinator {
     }
 }
 
-/// Whether `seat` runs the commands of the owner under both rings and all between them.
+/// Whether `seat` is the primary under both rings and all rings between them.
 fn is_primary_throughout(seat: Seat, op: &Op, before: Option<&Ring>, ring: &Ring) -> bool {
     let Some(before) = before else {
         return false;
@@ -229,6 +230,6 @@ fn is_primary_throughout(seat: Seat, op: &Op, before: Option<&Ring>, ring: &Ring
     }
     let is_primary =
         |ring: &Ring| ring.primary(op.partition, op.plan.n.min(ring.replicas())) == seat;
-    // Else it was laid out more than once, and nobody has said how in between.
+    // Otherwise the layout may have changed more than once, and the layouts between are unknown.
     layout_epoch == before.epoch().next() && is_primary(before) && is_primary(ring)
 }

@@ -1,4 +1,4 @@
-//! What becomes of a command when something comes back: an answer, or the news that none will.
+//! Advances a command when a response arrives or a request is reported lost.
 
 use bytes::Bytes;
 
@@ -12,17 +12,17 @@ use crate::rare::{Mark, reached, switched_on};
 
 /// What an answer means for the operation it belongs to.
 pub(super) enum Verdict {
-    /// It goes on waiting.
+    /// Keep waiting.
     Wait,
-    /// It goes on waiting, for answers to requests with another id.
+    /// Keep waiting, under a new request id.
     WaitAs(RequestId),
-    /// Its client is answered.
+    /// Reply to the client.
     End(Result<Bytes, Failure>),
-    /// It is written again with a later stamp.
+    /// Write again with a later stamp.
     WriteAgain,
-    /// It begins anew at once.
+    /// Restart at once.
     BeginAnew,
-    /// It is tried again so, for another ring may make it succeed; if none does, it failed so.
+    /// Retry later, since a new ring may let it succeed. Report the failure if none does.
     Park(Again, Failure),
 }
 
@@ -53,7 +53,7 @@ impl Coordinator {
         }
         if let Response::Refused(refusal) = response {
             op.refused_by(index, refusal);
-            // Only the reply may have found no room on the link.
+            // The write may have run, with only its response dropped by a full link.
             let may_have_run = refusal == Refusal::Overloaded && from != self.seat;
             op.is_maybe_written |= may_have_run && matches!(op.stage, Stage::Write(_));
         }
@@ -84,7 +84,7 @@ impl Coordinator {
             return self.keep(id, op);
         };
         op.is_maybe_written |= may_have_arrived && !matches!(op.stage, Stage::Seal(_));
-        // Who has never been linked since this node started may be there: links are made one by one.
+        // A peer not linked since this node started may be up: links are made one by one.
         let is_unlinked_yet = self.view.health.id(to).is_none() && !may_have_arrived;
         if is_unlinked_yet && !matches!(op.stage, Stage::Forward(_)) {
             reached(Mark::NotLinkedYet);
@@ -104,7 +104,7 @@ impl Coordinator {
         self.settle(now, id, op, verdict, out);
     }
 
-    /// Takes every request for `seat` that is under way as lost, in the order of their ids.
+    /// Treats every request in flight to `seat` as lost, in id order.
     pub(super) fn link_lost(&mut self, now: Now, seat: Seat, out: &mut Outbox<Out>) {
         self.unconfirmed.link_lost(seat, out);
         let waits = |op: &Op| op.index_of(seat).is_some_and(|index| op.waits_for(index));

@@ -1,8 +1,8 @@
-//! Reads: asked of as many replicas as must answer, the fastest first, and of spare ones when
-//! those are late or refuse. When the answers differ, a repair comes before the reader's answer.
+//! Reads: sent to a quorum of replicas, fastest first, and to spare replicas if those are late or
+//! reject the read. If the responses differ, a repair runs before the reply.
 //!
-//! While the partition moves, targets are asked, too, though what they answer may be nothing yet:
-//! the repair gives them what is read, so that a later read in the new layout does not miss it.
+//! While the partition moves, targets are queried too, although they may have no data yet. The
+//! repair sends them the records read, so that a later read in the new layout sees those records.
 
 use bytes::Bytes;
 use smallvec::SmallVec;
@@ -46,8 +46,8 @@ impl Coordinator {
         op.enter(Stage::Read(read));
     }
 
-    /// Asks one replica more for each layout in which answers are wanted, one for both if there
-    /// is one. Whether there was any.
+    /// Queries one more replica for each layout that needs responses, or one for both if possible.
+    /// Returns whether any replica was queried.
     fn ask_spares(
         &self,
         now: Now,
@@ -68,8 +68,8 @@ impl Coordinator {
         has_asked
     }
 
-    /// Asks the fastest replica that was not asked yet and whose answer is wanted, in both layouts
-    /// rather than in one. Which that was.
+    /// Queries the fastest replica that is needed and not yet queried, preferring one that counts
+    /// in both layouts. Returns its index.
     fn ask(
         &self,
         now: Now,
@@ -108,7 +108,7 @@ impl Coordinator {
         Some(now.tick + span.unwrap_or_default().min(max).max(min))
     }
 
-    /// Turns to a spare replica for a read whose replicas are late.
+    /// Sends a read whose replicas are late to a spare replica.
     pub(super) fn hedge_read(
         &mut self,
         now: Now,
@@ -177,7 +177,7 @@ impl Coordinator {
             reached(Mark::ReadFailedOver);
             let wanting = op.quorums.wanting(read.tally.agreed()).around(index);
             self.ask_spares(now, id, op, &mut read, wanting, out);
-            // The spare one may be late before those that were asked first.
+            // The spare replica may become late before the replicas queried first.
             self.untimed.push(id);
         }
         let is_lost = read.tally.is_out_of_reach();
@@ -213,7 +213,7 @@ impl Coordinator {
         }
         let behind: Replicas = stale.iter().map(|stale| stale.replica).collect();
         let is_whole = answers.iter().any(|answer| !behind.contains(answer.replica));
-        // The app knows how to make one reply of several that each lack something.
+        // The app can reconcile several incomplete replies.
         let stands = is_whole || op.plan.reconcile == Reconcile::App;
         let reply = stands.then_some(reply);
         self.counters.read_repairs += 1;
@@ -221,7 +221,7 @@ impl Coordinator {
         Verdict::WaitAs(self.begin_repair(op, answers, reply, stale, out))
     }
 
-    /// Makes one reply of the replicas'.
+    /// Reconciles the replicas' replies into one.
     pub(super) fn one_reply(
         &mut self,
         op: &Op,
@@ -241,13 +241,14 @@ impl Coordinator {
     }
 }
 
-/// Whether all replicas read the same, or were not asked what they read.
+/// Whether all replicas read the same versions, or were not asked to report them.
 pub(super) fn all_saw_the_same(answers: &[ReplicaAnswer]) -> bool {
     answers.windows(2).all(|pair| pair[0].seen == pair[1].seen)
 }
 
-/// The answer that read the freshest record; the first when they are equal. One that lacked nothing
-/// that others read goes before one that did, such as a target whose data is still on its way.
+/// The index of the response that read the freshest record, or the first on a tie. A complete
+/// response ranks above one that lacks records that others read, such as that of a target still
+/// receiving its data.
 fn freshest(answers: &[ReplicaAnswer]) -> usize {
     if all_saw_the_same(answers) {
         return 0;

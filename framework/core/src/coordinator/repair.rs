@@ -1,9 +1,8 @@
-//! Repair: replicas that answered a read with something stale are brought up to date *before* the
-//! reader is answered.
+//! Read repair: replicas that returned stale records are updated *before* the reader gets a reply.
 //!
-//! So what one quorum read has returned, no later one misses: the write-back of Attiya, Bar-Noy
+//! So no quorum read misses what an earlier one returned. This is the write-back of Attiya, Bar-Noy
 //! and Dolev, *Sharing Memory Robustly in Message-Passing Systems* (1995). While the partition
-//! moves that must hold for reads in either layout, and a quorum of each is brought up to date.
+//! moves, this must hold for reads in either layout, so a quorum of each is updated.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +20,7 @@ use crate::rare::{Mark, reached};
 use crate::record::Freshness;
 
 impl Coordinator {
-    /// Fetches what some of the replicas that answered lack. The id under which it comes.
+    /// Fetches the records that the stale replicas lack. Returns the request id.
     pub(super) fn begin_repair(
         &mut self,
         op: &mut Op,
@@ -129,7 +128,7 @@ impl Coordinator {
         if missing.is_empty() {
             repair.fetching = repair.fetching.without(Replicas::only(source));
         } else if missing.len() == missed {
-            // It has lost what it answered with, so nobody is known to hold it.
+            // The source has lost the records it reported, so no replica is known to hold them.
             reached(Mark::RepairSourceForgot);
             return gone(op, source);
         } else {
@@ -161,8 +160,8 @@ impl Coordinator {
     }
 }
 
-/// Replica `index` will not do its part of a repair. The read can do without one that was to be
-/// brought up to date if enough others are.
+/// Handles the failure of replica `index` during a repair. The read tolerates a failed update if
+/// enough other replicas are up to date.
 pub(super) fn failed(op: &mut Op, index: u8) -> Verdict {
     if !op.waits_for(index) {
         return Verdict::Wait;
@@ -179,8 +178,8 @@ pub(super) fn failed(op: &mut Op, index: u8) -> Verdict {
     gone(op, index)
 }
 
-/// A repair whose source or target is gone: what was read may be seen by too few. Where there are
-/// enough others they are asked.
+/// Handles the loss of a repair's source or target: too few replicas may hold the records read. The
+/// read is retried if enough other replicas remain.
 fn gone(op: &Op, index: u8) -> Verdict {
     reached(Mark::RepairFailed);
     let failure = op.not_met(false);
@@ -194,17 +193,17 @@ fn gone(op: &Op, index: u8) -> Verdict {
     Verdict::Park(Again::Start, failure)
 }
 
-/// What is to be fetched from `source` and has not come yet.
+/// The keys still to be fetched from `source`.
 fn missing(repair: &Repair, source: u8) -> Vec<Bytes> {
     let wanted = repair.stale.iter().filter(|stale| stale.source == source);
     let wanted: BTreeSet<_> = wanted.map(|stale| &stale.key).collect();
     wanted.into_iter().filter(|key| !repair.fetched.contains_key(*key)).cloned().collect()
 }
 
-/// Who lacks what, by what each of them read.
+/// Finds the stale keys of each replica, from the versions that each one read.
 ///
-/// A replica that did not look at a key at which another one did may lack it as well: what it
-/// held elsewhere led it past that key.
+/// A replica that did not read a key that another replica read may also lack it: its other records
+/// made the command skip that key.
 pub(super) fn stale_replicas(answers: &[ReplicaAnswer]) -> Vec<Stale> {
     if all_saw_the_same(answers) {
         return Vec::new();
@@ -235,7 +234,7 @@ pub(super) fn stale_replicas(answers: &[ReplicaAnswer]) -> Vec<Stale> {
     found
 }
 
-/// A repair of a replica that lacks nothing: what the first one read goes to the second.
+/// An unnecessary repair: the records that the first replica read are sent to the second.
 pub(super) fn needless(answers: &[ReplicaAnswer]) -> Vec<Stale> {
     let [first, second, ..] = answers else {
         return Vec::new();

@@ -1,13 +1,14 @@
-//! Sealing: nobody writes under a new layout of a partition before most of its owners know it.
+//! Sealing: no write starts under a partition's new layout until a majority of its owners know it.
 //!
-//! Who knows a layout refuses whoever goes by an earlier one. Until most owners do, those who have slept
-//! through the change may still acknowledge writes among themselves, with stamps of the earlier layout. A
-//! write of the new one would replace those, though its client had been told before that it may have
-//! failed. So the first write that a coordinator begins under a layout asks the owners whether they know it.
-//! They are asked for no records: whoever answers does, be it that it is recovering.
+//! An owner that knows a layout rejects requests under earlier layouts. Until a majority know it,
+//! owners that missed the change may still acknowledge writes among themselves, with stamps of the
+//! earlier layout. A write under the new layout would replace those writes, even if its client had
+//! already been told that it may have failed. So before its first write under a layout, a
+//! coordinator asks the owners whether they know that layout. The request fetches no records. Any
+//! owner that answers knows the layout, even if it is recovering.
 //!
-//! Where fewer than most owners acknowledge a write, writes that follow each other may miss each other
-//! anyhow, and nobody is asked.
+//! If the write quorum is less than a majority, consecutive writes may miss each other anyway, so
+//! sealing is skipped.
 
 use crate::actor::Outbox;
 use crate::coordinator::op::{Again, Op, Stage};
@@ -19,13 +20,13 @@ use crate::rare::{Mark, reached};
 use crate::replica::ReplicaCounts;
 use crate::ring::Ring;
 
-/// For each partition the last layout that most of its owners are known to know, and on how many owners the
-/// keys lie of which that is true.
+/// For each partition, the latest layout confirmed by a majority of its owners, and the replica
+/// counts for which that holds.
 #[derive(Default)]
 pub struct Sealed(Vec<(Epoch, ReplicaCounts)>);
 
 impl Sealed {
-    /// Makes room for the partitions of `ring`. Nobody knows an earlier layout than the first.
+    /// Allocates entries for the partitions of `ring`. The first layout needs no sealing.
     pub fn see(&mut self, ring: &Ring) {
         self.0.resize(ring.partitions().count() as usize, (Epoch::NONE.next(), ReplicaCounts::ALL));
     }
@@ -47,7 +48,7 @@ impl Sealed {
 }
 
 impl Coordinator {
-    /// Whether a write may be stamped under the layout that `op` goes by.
+    /// Whether a write may be stamped under the layout of `op`.
     pub(super) fn is_sealed(&self, op: &Op) -> bool {
         !overlaps(op) || self.sealed.has(op) || crate::planted!("written-unsealed")
     }
@@ -63,7 +64,7 @@ impl Coordinator {
         op.enter(Stage::Seal(Tally::new(Quorums::among(count, Need::Majority))));
     }
 
-    /// Takes note that as many owners know the layout as `op` needs: they have answered it under that.
+    /// Records that a quorum for `op` knows the layout, since it responded under that layout.
     pub(super) fn seal_for(&mut self, op: &Op) {
         if overlaps(op) {
             self.sealed.add(op);
@@ -97,7 +98,7 @@ impl Coordinator {
     }
 }
 
-/// Whether any two writes that as many acknowledge have an owner in common.
+/// Whether any two write quorums of this size have an owner in common.
 fn overlaps(op: &Op) -> bool {
     op.quorums.wanted() > op.quorums.of_owners().count() / 2
 }

@@ -1,15 +1,15 @@
-//! Silence: a command that can go on without the replicas that have not answered does so as soon as
-//! they are late.
+//! Silent replicas: a command that can proceed without them does so as soon as they are late.
 //!
-//! A node that hangs says nothing for ever, and its links stand. A write waits for it while its
-//! answer may be the one that is missing. But a replica that refused because of the ring does the
-//! write under the next one; where enough have answered and some hold something newer, the write can
-//! be stamped past that; and a read that was forwarded, or that was to bring a silent replica up to
-//! date, can ask others.
-//! Those who are silent count as lost then: they may have done what they were asked.
+//! A hung node never responds, and its links stay open. A write waits for such a node while its
+//! response could complete the quorum. But there may be another way forward. A replica that
+//! rejected the write because of the ring accepts it under the next ring. If enough replicas have
+//! responded and some hold a newer version, the write can be restamped. A read that was forwarded,
+//! or that is repairing a silent replica, can query other replicas. The requests to silent replicas
+//! then count as lost: they may have been executed.
 //!
-//! Who says that a large answer is on its way is not silent. How large it is nobody knew when the command
-//! was given its time, so that is prolonged, again and again while the answer moves, and no further.
+//! A replica that announces a large response is not silent. The size was unknown when the command's
+//! deadline was set, so the deadline is extended repeatedly, but only while the transfer makes
+//! progress.
 
 use std::time::Duration;
 
@@ -22,13 +22,13 @@ use crate::peer::Response;
 use crate::quorum::{Tally, WriteState};
 use crate::rare::{Mark, reached};
 
-/// How long a command goes on at least after word that its answer is on its way. Links repeat it every
-/// few megabytes.
+/// The minimum time left to a command after a notice that its response is in transit. Links repeat
+/// the notice every few megabytes.
 const NOTICE_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Coordinator {
-    /// Gives a command more time, since an answer to it is on its way; and tells the peer that waits for
-    /// it in turn.
+    /// Extends a command's deadline because a response is in transit, and notifies the forwarding
+    /// peer, if any.
     pub(super) fn answer_comes(
         &mut self,
         now: Now,
@@ -54,7 +54,7 @@ impl Coordinator {
         }
     }
 
-    /// Says when a command that waits for answers goes on without them, if it can.
+    /// Sets when a command proceeds without its pending responses, if it can.
     pub(super) fn bound_silence(&mut self, now: Now, id: RequestId, op: &mut Op) {
         if op.goes_on_at.is_some() || !self.can_go_on(op) || crate::planted!("waits-for-the-silent")
         {
@@ -62,13 +62,13 @@ impl Coordinator {
         }
         let span = match op.stage {
             Stage::Forward(_) => self.settings.hedge_after_max,
-            // Much may have to be sent, and each attempt begins with the first byte.
+            // A repair may be large, and each attempt restarts from the first byte.
             Stage::Repair(_) => {
                 op.pause = (op.pause * 2).max(self.settings.hedge_after_max);
                 op.pause
             }
-            // Who has refused under the old ring does it under the new one. But a primary that is
-            // relieved by that has no other hope than those who have not answered.
+            // A replica that rejected the write under the old ring accepts it under the new one.
+            // But a primary deposed by the new ring can only wait for the pending responses.
             _ if op.plan.kind == Kind::Write && self.is_outdated(op) => Duration::ZERO,
             _ => self.late_without(op),
         };
@@ -76,14 +76,14 @@ impl Coordinator {
         self.untimed.push(id);
     }
 
-    /// After how long the slowest of those that have not answered is late.
+    /// The delay after which the slowest pending replica is late.
     fn late_without(&self, op: &Op) -> Duration {
         let silent = (0..).zip(&op.replicas).filter(|(index, _)| op.waits_for(*index));
         let span = silent.map(|(_, seat)| self.late_after(*seat)).max().unwrap_or_default();
         span.min(self.settings.hedge_after_max).max(self.settings.hedge_after_min)
     }
 
-    /// Goes on without those that have not answered.
+    /// Proceeds without the replicas that have not responded.
     pub(super) fn go_on(
         &mut self,
         now: Now,
@@ -93,12 +93,12 @@ impl Coordinator {
     ) {
         reached(Mark::SilentLeftBehind);
         op.goes_on_at = None;
-        // Another timer than that of its deadline has gone off, or both were one.
+        // Set the deadline timer again: it may be the timer that just fired.
         self.untimed.push(id);
         let verdict = match &mut op.stage {
             Stage::Read(_) => Verdict::Park(Again::Start, op.not_met(false)),
             Stage::Repair(repair) => {
-                // Others are faster, and are asked before them from now on.
+                // Record the delay, so that faster replicas are queried first from now on.
                 let silent = repair.fetching.iter().chain(repair.applying.iter());
                 let silent: Vec<_> = silent.map(|index| op.replicas[usize::from(index)]).collect();
                 silent.into_iter().for_each(|seat| self.sample(seat, op.pause));
@@ -133,8 +133,7 @@ impl Coordinator {
         self.settle(now, id, op, verdict, out);
     }
 
-    /// Whether something else than the end is left for a command without the replicas that have not
-    /// answered.
+    /// Whether a command can still make progress without the replicas that have not responded.
     fn can_go_on(&self, op: &Op) -> bool {
         let is_for_the_ring =
             |tally: Tally| !tally.without_silent().excusing(op.turned_away).is_out_of_reach();

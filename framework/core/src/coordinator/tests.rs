@@ -24,10 +24,10 @@ use crate::sample::cluster::Cluster;
 use crate::sample::{self, Note, entry, freshness, get, set, table_key_of, version};
 use crate::view::{Health, PeerHealth, PeerState};
 
-/// The coordinator of one of four nodes, three of which own the only partition; and what it says.
-/// Owners go by their place in the preference list, the primary first.
+/// The coordinator of one of four nodes, three of which own the only partition, and its outputs.
+/// Owners are indexed by their position in the preference list, the primary first.
 struct World {
-    /// The ring by which owners are called.
+    /// The ring that defines the owners' indexes.
     ring: Arc<Ring>,
     /// The ring that the coordinator knows.
     known: Arc<Ring>,
@@ -38,16 +38,16 @@ struct World {
     replies: Vec<Result<Option<u64>, Failure>>,
     responses: Vec<Response>,
     led: Option<(RequestId, Version)>,
-    /// Owners that may miss what was acknowledged.
+    /// Owners that may lack acknowledged writes.
     missed: Vec<Seat>,
     panics: Vec<AppPanic>,
     callers: u64,
-    /// Whether all owners say at once that they know the coordinator's layout, when they are asked.
+    /// Whether all owners confirm seal requests at once.
     are_sealed: bool,
 }
 
 impl World {
-    /// On the node `index` of the preference list; the one after the owners is none.
+    /// On the node `index` of the preference list. The index after the owners is the non-owner.
     fn at(index: usize) -> Self {
         Self::with(index, Settings::default())
     }
@@ -82,12 +82,12 @@ impl World {
         Self::at(0)
     }
 
-    /// Says that these owners are down, and all others alive.
+    /// Marks these owners as down, and all others as alive.
     fn set_down(&mut self, down: &[usize]) {
         self.set_state(down, PeerState::Down);
     }
 
-    /// Says that these owners are in this state, and all others alive.
+    /// Puts these owners in `state`, and marks all others as alive.
     fn set_state(&mut self, which: &[usize], state: PeerState) {
         self.see(|index| {
             let state = if which.contains(&index) { state } else { PeerState::Alive };
@@ -95,7 +95,7 @@ impl World {
         });
     }
 
-    /// Says that no link to these owners has stood yet, and that all others are alive.
+    /// Marks these owners as never linked, and all others as alive.
     fn set_unlinked_yet(&mut self, which: &[usize]) {
         self.see(|index| match which.contains(&index) {
             true => (PeerState::Down, None),
@@ -125,20 +125,20 @@ impl World {
         self.learn(ring);
     }
 
-    /// What was moving has arrived.
+    /// Completes the move.
     fn finish_move(&mut self) {
         let ring = self.known.settle(self.now.wall);
         self.learn(Arc::new(ring));
     }
 
-    /// These are no primaries any more, and all others are.
+    /// Deposes exactly these owners.
     fn depose(&mut self, deposed: &[usize]) {
         let seats = deposed.iter().map(|index| self.owner(*index)).collect();
         let ring = self.known.depose(self.now.wall, seats);
         self.learn(Arc::new(ring));
     }
 
-    /// Something else changes about the ring, and every partition stays as it is.
+    /// Changes the ring without changing any layout.
     fn change_nothing(&mut self) {
         let ring = self.known.hold(self.now.wall, !self.known.is_held());
         self.learn(Arc::new(ring));
@@ -151,7 +151,7 @@ impl World {
         self.note(out);
     }
 
-    /// Lets time pass, and wakes it if that is due.
+    /// Advances time, and wakes the coordinator if it is due.
     fn pass(&mut self, span: Duration) {
         self.now = Now { tick: self.now.tick + span, wall: self.now.wall.after(span) };
         if self.coordinator.deadline().is_some_and(|at| at <= self.now.tick) {
@@ -195,7 +195,7 @@ impl World {
         self.tell(In::Ask { caller: CallerId(self.callers), ask: sample::ask(plan, note) });
     }
 
-    /// Who asked last does not wait any more.
+    /// The last caller stops waiting.
     fn abandon(&mut self) {
         self.tell(In::Abandon(Abandon::Caller(CallerId(self.callers))));
     }
@@ -210,21 +210,21 @@ impl World {
         self.ring.preference(PartitionId(0))[index]
     }
 
-    /// Who was sent something, in order.
+    /// The recipients of the requests, in order.
     fn asked(&self) -> Vec<usize> {
         let list = self.ring.preference(PartitionId(0));
         let index = |seat| list.iter().position(|other| *other == seat).unwrap();
         self.sent.iter().map(|(to, ..)| index(*to)).collect()
     }
 
-    /// What the owner `index` was sent last.
+    /// The last request sent to the owner `index`.
     fn last_to(&self, index: usize) -> (RequestId, &Request) {
         let owner = self.owner(index);
         let (_, id, request) = self.sent.iter().rfind(|(to, ..)| *to == owner).expect("was asked");
         (*id, request)
     }
 
-    /// Answers what the owner `index` was sent last.
+    /// Answers the last request sent to the owner `index`.
     fn answer(&mut self, index: usize, response: Response) {
         let id = self.last_to(index).0;
         self.tell(In::Answer { from: self.owner(index), id, response });
@@ -234,7 +234,7 @@ impl World {
         self.answer(index, Response::Refused(refusal));
     }
 
-    /// What the owner `index` was sent last does not get there.
+    /// Loses the last request sent to the owner `index`.
     fn lose(&mut self, index: usize, may_have_arrived: bool) {
         let id = self.last_to(index).0;
         self.tell(In::Undelivered { to: self.owner(index), id, may_have_arrived });

@@ -1,4 +1,4 @@
-//! When commands are to be looked at though nobody answers.
+//! Timers for commands that wait for responses.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -6,13 +6,13 @@ use std::collections::BinaryHeap;
 use crate::actor::Instant;
 use crate::id::RequestId;
 
-/// How many timers are never worth a search for those whose commands have ended.
+/// Up to this many timers, a sweep for those of ended commands is not worth its cost.
 const IDLE_MAX: usize = 1024;
 
-/// One timer or more for each command under way, and some of commands that have ended.
+/// One or more timers for each command in flight, plus leftover timers of ended commands.
 ///
-/// A command ends long before its deadline as a rule, and taking its timer out then would cost
-/// more than leaving it; [`Timers::tidy`] takes out those that were left.
+/// A command usually ends long before its deadline, and removing its timer then would cost more
+/// than leaving it. [`Timers::tidy`] removes the leftovers.
 pub struct Timers {
     heap: BinaryHeap<Reverse<(Instant, RequestId)>>,
     tidy_at: usize,
@@ -27,12 +27,12 @@ impl Timers {
         self.heap.push(Reverse((at, id)));
     }
 
-    /// When the next one is due.
+    /// When the next timer is due.
     pub fn next_at(&self) -> Option<Instant> {
         self.heap.peek().map(|Reverse((at, _))| *at)
     }
 
-    /// Takes out one that is due at `tick`.
+    /// Removes a timer that is due at `tick`.
     pub fn pop_due(&mut self, tick: Instant) -> Option<RequestId> {
         if self.next_at()? > tick {
             return None;
@@ -40,7 +40,7 @@ impl Timers {
         self.heap.pop().map(|Reverse((_, id))| id)
     }
 
-    /// Takes out those of commands that have ended, once there may be as many of them as of others.
+    /// Removes the timers of ended commands, once they may make up half of all timers.
     pub fn tidy(&mut self, is_under_way: impl Fn(RequestId) -> bool) {
         if self.heap.len() > self.tidy_at {
             self.heap.retain(|Reverse((_, id))| is_under_way(*id));
@@ -48,7 +48,7 @@ impl Timers {
         }
     }
 
-    /// How many there are.
+    /// The number of timers.
     #[cfg(test)]
     pub fn len(&self) -> usize {
         self.heap.len()

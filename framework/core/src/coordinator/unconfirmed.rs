@@ -1,9 +1,9 @@
 //! Writes that were acknowledged before every replica had confirmed them.
 //!
-//! Most often the others confirm a moment later. One that refuses, is down, cannot be reached any
-//! more, or says nothing for [`CONFIRMED_WITHIN`], may miss the write for good: then
-//! [`Out::Missed`] says so, and until the two replicas have been compared the partition is
-//! under-replicated.
+//! The other replicas usually confirm a moment later. A replica that rejects the write, is down,
+//! becomes unreachable, or is silent for [`CONFIRMED_WITHIN`] may never get the write.
+//! [`Out::Missed`] reports that, and the partition is under-replicated until the two replicas have
+//! been compared.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -20,20 +20,20 @@ use crate::peer::{Refusal, Response};
 use crate::quorum::{Replicas, Tally};
 use crate::view::{Health, PeerState};
 
-/// Most writes whose late answers are waited for. One more counts as missed at once.
+/// Maximum number of writes awaiting confirmation. Further writes count as missed at once.
 const WRITES_MAX: usize = 65_536;
 
-/// How long an answer is waited for. It may have been dropped on its way, with its link full.
+/// The timeout for a confirmation, which a full link may have dropped.
 const CONFIRMED_WITHIN: Duration = Duration::from_secs(3);
 
 /// Acknowledged writes with replicas that have not answered.
 pub(super) struct Unconfirmed {
     seat: Seat,
-    /// Whether the replica on that seat is waited for, too.
+    /// Whether the local replica must also confirm.
     pub doubts_own: bool,
     health: Arc<Health>,
     writes: AHashMap<RequestId, Unanswered>,
-    /// The same in the order in which they are given up, and some that were confirmed since.
+    /// The writes in timeout order, including some that have since been confirmed.
     due: VecDeque<(Instant, RequestId)>,
 }
 
@@ -43,26 +43,26 @@ struct Unanswered {
 }
 
 impl Unconfirmed {
-    /// None yet, at the node on `seat`.
+    /// An empty set, for the node on `seat`.
     pub fn new(seat: Seat) -> Self {
         let hasher = ahash::RandomState::with_seeds(seat.0, 0, 0, 0);
         let writes = AHashMap::with_hasher(hasher);
         Self { seat, doubts_own: false, health: Arc::default(), writes, due: VecDeque::new() }
     }
 
-    /// When the next write is given up.
+    /// When the next write times out.
     pub fn deadline(&self) -> Option<Instant> {
         self.due.front().map(|(at, _)| *at)
     }
 
-    /// Forgets when writes were due that are confirmed.
+    /// Drops the timeouts of confirmed writes.
     fn tidy(&mut self) {
         while self.due.front().is_some_and(|(_, id)| !self.writes.contains_key(id)) {
             self.due.pop_front();
         }
     }
 
-    /// Gives up those who have said nothing for too long.
+    /// Reports the replicas whose confirmation has timed out.
     pub fn wake(&mut self, now: Now, out: &mut Outbox<Out>) {
         while self.deadline().is_some_and(|at| at <= now.tick)
             && let Some((_, id)) = self.due.pop_front()
@@ -77,12 +77,12 @@ impl Unconfirmed {
         self.tidy();
     }
 
-    /// How many there are.
+    /// The number of unconfirmed writes.
     pub fn len(&self) -> usize {
         self.writes.len()
     }
 
-    /// Takes note of who is there. Who goes down may never answer, though its link stands.
+    /// Updates peer health. A peer that goes down may never respond, even if its link stays open.
     pub fn see(&mut self, health: &Arc<Health>, out: &mut Outbox<Out>) {
         let before = std::mem::replace(&mut self.health, Arc::clone(health));
         for peer in health.peers().iter().filter(|peer| peer.state == PeerState::Down) {
@@ -92,7 +92,7 @@ impl Unconfirmed {
         }
     }
 
-    /// Takes note of what lacks when a command is acknowledged, if it is a write.
+    /// Records the missing confirmations of an acknowledged command, if it is a write.
     pub fn acknowledged(&mut self, now: Now, id: RequestId, op: &Op, out: &mut Outbox<Out>) {
         match &op.stage {
             Stage::Write(Write { tally, .. })
@@ -109,7 +109,7 @@ impl Unconfirmed {
         }
     }
 
-    /// Takes note of what lacks when a write is acknowledged that was answered so.
+    /// Records the confirmations missing from the `tally` of an acknowledged write.
     pub fn written(
         &mut self,
         now: Now,
@@ -143,7 +143,7 @@ impl Unconfirmed {
         }
     }
 
-    /// Takes note of an answer that came after the client's.
+    /// Handles a response that arrived after the reply to the client.
     pub fn answered(
         &mut self,
         id: RequestId,
@@ -152,7 +152,7 @@ impl Unconfirmed {
         out: &mut Outbox<Out>,
     ) {
         let is_held = match response {
-            // A recovering replica keeps what it is sent.
+            // A recovering replica still stores the write.
             Response::Refused(refusal) => *refusal == Refusal::Recovering,
             Response::Executed { .. } | Response::Superseded { .. } | Response::Applied => true,
             Response::Fetched { .. }
@@ -167,14 +167,14 @@ impl Unconfirmed {
         }
     }
 
-    /// Takes note that `owner` will not answer.
+    /// Records that `owner` will not respond.
     pub fn undelivered(&mut self, id: RequestId, owner: Seat, out: &mut Outbox<Out>) {
         if let Some(partition) = self.take(id, owner) {
             out.push(Out::Missed { partition, owner });
         }
     }
 
-    /// Takes note that `owner` will answer nothing that it was asked so far.
+    /// Records that `owner` will not respond to any request sent so far.
     pub fn link_lost(&mut self, owner: Seat, out: &mut Outbox<Out>) {
         let waits = |(_, write): &(&RequestId, &Unanswered)| write.by.contains(&owner);
         let mut ids: Vec<_> = self.writes.iter().filter(waits).map(|(id, _)| *id).collect();
@@ -184,7 +184,7 @@ impl Unconfirmed {
         }
     }
 
-    /// Waits for `seat` no more; the partition that the write is in, if it was waited for.
+    /// Stops waiting for `seat`. Returns the write's partition if its confirmation was pending.
     fn take(&mut self, id: RequestId, seat: Seat) -> Option<PartitionId> {
         let write = self.writes.get_mut(&id)?;
         let at = write.by.iter().position(|waiting| *waiting == seat)?;

@@ -1,21 +1,21 @@
-//! Writes: at all replicas at once, acknowledged when enough hold them.
+//! Writes: sent to all replicas at once, and acknowledged when a quorum holds them.
 //!
-//! A replica that holds something newer than the write's stamp says so instead of writing, and
-//! does not count. When too few are left that could, the coordinator moves its clock past what was
-//! met and writes again before it acknowledges, so that no acknowledged write is invisible,
-//! however far clocks are apart. [`Tally::write_state`] has the argument.
+//! A replica that holds a version newer than the write's stamp reports that instead of writing, and
+//! does not count. When too few replicas remain for a quorum, the coordinator advances its clock
+//! past that version and writes again before it acknowledges. So every acknowledged write is
+//! visible, whatever the clock skew. See [`Tally::write_state`] for the argument.
 //!
-//! The second time it leads (see the file `owner.rs`). A quorum has said by then what it held, so
-//! what is newer than the second stamp was written while this command was under way, and may stand
-//! after it. A replica that keeps what is newer therefore counts, and there is no third stamp,
-//! however many write at once. These are the two phases of Lynch and Shvartsman, *Robust Emulation
-//! of Shared Memory Using Dynamic Quorum-Acknowledged Broadcasts* (1997), the first of which is
-//! left out while nobody objects.
+//! The coordinator leads the second attempt (see `owner.rs`). By then a quorum has reported its
+//! versions, so a version newer than the second stamp is concurrent with this command and may be
+//! ordered after it. A replica that keeps a newer version therefore counts, and no third stamp is
+//! needed, however many clients write at once. These are the two phases of Lynch and Shvartsman,
+//! *Robust Emulation of Shared Memory Using Dynamic Quorum-Acknowledged Broadcasts* (1997). The
+//! first phase is skipped as long as no replica objects.
 
 //!
-//! A write that replicas refuse because of the ring is sent again as it is, with the stamp that it
-//! has: to those who have it already, that is no more than a message delivered twice. It may be
-//! sent to other replicas then, and by a node that is none of them any more.
+//! A write that replicas reject because of the ring is resent with the same stamp. To replicas that
+//! already have it, this is just a duplicate message. By then the replicas may have changed, and
+//! the sender may no longer be one of them.
 
 use smallvec::SmallVec;
 
@@ -109,8 +109,8 @@ impl Coordinator {
         self.judge_write(op)
     }
 
-    /// Whether something was met that was stamped in a later layout than this node knows. No stamp
-    /// of this node comes after it.
+    /// Whether `newest` was stamped under a later layout than this node knows. No stamp from this
+    /// node can exceed it.
     pub(super) fn is_behind(&self, op: &Op, newest: Version) -> bool {
         self.view.ring.as_ref().is_some_and(|ring| ring.layout_epoch(op.partition) < newest.epoch)
     }
@@ -140,18 +140,19 @@ impl Coordinator {
                 let failure = Failure::WrongEpoch { may_have_happened: false };
                 Verdict::Park(Again::Write(write.stamp), failure)
             }
-            // Somebody may have taken it in an earlier layout, and somebody may have seen it before
-            // what is newer. Then it must not take effect again; but neither is it known to have.
+            // A replica may have accepted the write under an earlier layout, and a reader may have
+            // seen it before the newer version. It must not take effect again, and its outcome is
+            // unknown.
             WriteState::Superseded if op.plan.need == Need::All && op.is_maybe_written => {
                 Verdict::End(Err(op.not_met(true)))
             }
             WriteState::Superseded => Verdict::WriteAgain,
             WriteState::Done => match self.one_reply(op, &write.answers) {
                 Ok(reply) => Verdict::End(Ok(reply)),
-                // It is written, but nobody can say what the reply is.
+                // The write succeeded, but its reply cannot be determined.
                 Err(_) => Verdict::End(Err(op.not_met(true))),
             },
-            // The app cannot run it at some replicas. Only the others can say whether it happened.
+            // The app failed at some replicas. The outcome depends on the remaining responses.
             WriteState::OutOfReach if write.tally.has_open() && op.is_refused_by_the_app() => {
                 Verdict::Wait
             }

@@ -1,44 +1,46 @@
-//! IncomingHandoff: how a replica gets what others have acknowledged, and it has not.
+//! Incoming handoff: a replica copies the acknowledged records that it lacks.
 //!
-//! A node whose records were in memory only comes back with none, on the seat of one that had
-//! acknowledged writes. Were it believed, a quorum could consist of replicas that have forgotten.
-//! So each of its partitions starts **recovering** (see [`crate::replica`]) and **recovers** from the
-//! other owners, page by page, in the background. A node that is to own a partition **joins** it:
-//! it copies from those who do. And a primary that takes over **leads** only when it has copied
-//! what its predecessor acknowledged.
+//! A node that held its records only in memory restarts empty, on a seat that has acknowledged
+//! writes. If it counted at once, a quorum could consist of replicas that have lost those writes.
+//! So each of its partitions starts as **recovering** (see [`crate::replica`]) and **recovers**
+//! from the other owners, page by page, in the background. A future owner **joins** a partition by
+//! copying from the current owners. A new primary **leads** only after it has copied the writes
+//! that its predecessor acknowledged.
 //!
 //! # How much is enough
 //!
-//! Let a record lie on the first N owners of its partition, and M be a majority of N. A write that a
-//! majority acknowledged is held by M owners, so that any N - M + 1 of them have it among them. All
-//! owners that are copied are *sealed*: they answer under the layout that this node knows, and so
-//! acknowledge nothing more under an earlier one. To join, or to lead, is to have copied as many of them,
-//! this replica itself being one if it is an owner that has caught up. For a recovering replica one of
-//! the M may be its own past. Its copy is complete when
-//! - N - M + 1 others of them that are not recovering were copied: one of them must hold the write; or
-//! - M owners were recovering since this one started, itself included, and every other owner that has
-//!   data was copied. Were this not a new cluster, so many replicas lost at once would be more than
-//!   a majority quorum survives anyway. Even then what is left is not thrown away: an owner that
-//!   has not answered yet is waited for, a while.
+//! Suppose a record is stored on the first N owners of its partition, and M is a majority of N. M
+//! owners hold a write that a majority acknowledged, so any N - M + 1 owners include one that holds
+//! it. Every source of a copy is *sealed*: it responds under this node's layout, and so
+//! acknowledges nothing more under an earlier one. To join or to lead, a replica must copy N - M +
+//! 1 owners, and counts itself if it is an owner that has caught up. A recovering replica may
+//! itself have been one of the M. Its copy is complete when
+//! - it has copied N - M + 1 other owners that are not recovering, one of which must hold the
+//!   write; or
+//! - M owners, including itself, have been recovering since it started, and it has copied every
+//!   other owner that has data. Either the cluster is new, or more replicas were lost at once than
+//!   a majority quorum tolerates. Even then, surviving data is not discarded: the replica waits a
+//!   while for an owner that has not responded yet.
 //!
-//! Apps may keep records on fewer than all owners: the `n` of a command's plan says on how many. So
-//! this holds for each N on its own ([`ReplicaCounts`]). A recovering replica and one that joins go on
-//! until they are whole for every N, or until an owner has been silent for a while; then all owners,
-//! and what apps say of themselves ([`crate::app::App::replica_counts`]), are enough. A command that
-//! comes with another N later waits until its replica is whole for that N, too.
+//! Apps may store records on fewer than all owners, as set by the `n` of a command's plan. So the
+//! rule applies to each N separately ([`ReplicaCounts`]). A recovering or joining replica copies
+//! until it is complete for every N. If an owner stays silent for a while, it only needs to be
+//! complete for the full number of owners and for the counts that apps declare
+//! ([`crate::app::App::replica_counts`]). A later command with another N waits until its replica is
+//! complete for that N too.
 //!
 //! # How it is copied
 //!
-//! One owner after the other, so that what the first has given the others need not: the asking
-//! replica describes a page of its own, and gets it only where the owner has another one. A pass
-//! over an owner that brought anything new is followed by one that verifies. While an owner lets
-//! this wait, the next is begun; and where clients wait, one that is silent holds up nobody. When the
-//! partition is laid out anew all passes begin anew, and are quick, since little has changed.
+//! Owners are copied one at a time, so later owners need not resend what the first one sent. The
+//! replica describes one of its own pages, and the owner sends records only if its page differs. A
+//! pass that found new records is followed by a verification pass. If an owner is slow, the replica
+//! starts on the next one. A silent owner does not block copies that clients wait for. When the
+//! layout changes, all passes restart. They finish quickly, since little has changed.
 //!
-//! A page request of a recovering replica says which node it is that is recovering, so being asked is how two
-//! recovering replicas learn of each other without waiting for an answer. It proves nothing about the
-//! node's successor on that seat, and it proves it once: one that comes late, when its sender has
-//! recovered and is being copied already, does not undo what was copied.
+//! A recovering replica includes its node id in page requests, so two recovering replicas learn of
+//! each other without waiting for a response. Such a request proves nothing about the node's
+//! successor on that seat, and counts only once. A late request, whose sender has recovered and is
+//! already being copied, does not undo that copy.
 
 mod coming;
 mod message;
@@ -60,39 +62,39 @@ use crate::replica::{ReplicaCounts, TransferRequest, Wants};
 use crate::ring::Ring;
 use work::{Waited, Work};
 
-/// After so many times as long as a page is waited for, an owner that has said nothing is taken to have
-/// lost its records, where most owners have lost theirs: a node that hangs, or is slow to start, may have
-/// the only copy.
+/// If a majority of the owners have lost their records, a silent owner is assumed to have lost its
+/// records too after this many page timeouts. A node that hangs or starts slowly may have the only
+/// copy.
 const LOST_AFTER: u32 = 30;
 
-/// Gets what the replicas of one shard want from others.
+/// Copies the records that one shard's replicas need from other nodes.
 pub struct IncomingHandoff {
     seat: Seat,
     node: NodeId,
-    /// How long an owner that does not answer is waited for.
+    /// How long to wait for an unresponsive owner.
     timeout: Duration,
-    /// On how many owners records are known to lie.
+    /// The replica counts known to be in use.
     known: ReplicaCounts,
     ring: Option<Arc<Ring>>,
     works: BTreeMap<PartitionId, Work>,
-    /// Those that were asked for, and what has come of them.
+    /// The requested pages and their results.
     pages: Pages<Option<PageResult>>,
-    /// Those that were asked for under an earlier layout, of which partition, and of whom. Their
-    /// records prove nothing now, but whoever is recovering says so under any layout.
+    /// Page requests from an earlier layout, with partition and peer. Their records prove nothing
+    /// now, but a report that the peer is recovering is valid under any layout.
     outdated: BTreeMap<RequestId, (PartitionId, Seat)>,
     counters: Counters,
 }
 
-/// What a page turned out to be, while its records are merged.
+/// The result of a page request, held while its records are merged.
 struct PageResult {
-    /// Where it ends; `None` when that is where the owner's data ends.
+    /// The page's last key; `None` at the end of the owner's data.
     upto: Option<Bytes>,
     is_recovering: bool,
 }
 
 impl IncomingHandoff {
-    /// Copies for the replicas of `actor` of the node `node` on `seat`; records are known to lie on as
-    /// many owners as `known` says, and on all.
+    /// The handoff for the shard `actor` of `node` on `seat`. The replica counts known to be in use
+    /// are `known` and the full number of owners.
     #[must_use]
     pub fn new(
         seat: Seat,
@@ -114,38 +116,38 @@ impl IncomingHandoff {
         }
     }
 
-    /// How many pages were asked for and have not come.
+    /// The number of page requests in flight.
     #[must_use]
     pub fn pages_inflight(&self) -> usize {
         self.pages.len()
     }
 
-    /// What came so far.
+    /// Counters of the data received.
     #[must_use]
     pub fn counters(&self) -> Counters {
         self.counters
     }
 
-    /// What is being copied, by partition.
+    /// The transfers in progress, by partition.
     pub fn transfers(&self) -> impl Iterator<Item = Transfer> {
         let works = self.works.iter().filter(|(_, work)| !work.is_idle());
         works.map(|(&partition, work)| work.describe(self.pages.turns.has(partition)))
     }
 
-    /// Whether most owners of `partition` lost their records at once.
+    /// Whether a majority of the owners of `partition` lost their records at once.
     #[must_use]
     pub fn was_forgotten(&self, partition: PartitionId) -> bool {
         self.works.get(&partition).is_some_and(Work::was_forgotten)
     }
 
-    /// Whether some owner of `partition` was there all the time and has been copied.
+    /// Whether an owner of `partition` that never lost its records has been copied.
     #[must_use]
     pub fn has_copied(&self, partition: PartitionId) -> bool {
         self.works.get(&partition).is_some_and(Work::has_copied)
     }
 
     fn set_ring(&mut self, now: Now, ring: Arc<Ring>, out: &mut Outbox<Out>) {
-        // What was asked under another layout is refused, and what was got proves nothing now.
+        // Requests under an old layout are rejected, and earlier copies prove nothing now.
         let works = &self.works;
         let dropped = self
             .pages
@@ -179,7 +181,7 @@ impl IncomingHandoff {
         self.ask(now, out);
     }
 
-    /// Says what the replica of `partition` has now that it wanted.
+    /// Reports the copies that the replica of `partition` has completed.
     fn fulfil(&mut self, partition: PartitionId, waited: Waited, out: &mut Outbox<Out>) {
         let Some(work) = self.works.get_mut(&partition) else {
             return;
@@ -189,7 +191,7 @@ impl IncomingHandoff {
         }
     }
 
-    /// Gives `partition` a turn; before all others if clients wait for it.
+    /// Queues `partition`, at the front if clients wait for it.
     fn queue(&mut self, partition: PartitionId) {
         match self.works.get(&partition) {
             Some(work) if work.is_idle() => {}
@@ -199,7 +201,7 @@ impl IncomingHandoff {
         }
     }
 
-    /// Lets those ask whose turn it is, as many as may at once.
+    /// Requests pages for the queued partitions, as far as the limits allow.
     fn ask(&mut self, now: Now, out: &mut Outbox<Out>) {
         while let Some(partition) = self.pages.turns.front() {
             let work = self.works.get_mut(&partition);
@@ -219,7 +221,7 @@ impl IncomingHandoff {
         }
     }
 
-    /// Asks for the next page of `partition`: from `first`, if it may be asked.
+    /// Requests the next page of `partition`, from `first` if possible.
     fn ask_page(
         &mut self,
         now: Now,
@@ -244,8 +246,8 @@ impl IncomingHandoff {
         out.push(Out::Ask { to: from, id, partition, wanted });
     }
 
-    /// Lets `partition` ask for its next page: at once, since what has begun should end before more
-    /// begins, unless clients wait for another one, or it has a turn later.
+    /// Requests the next page of `partition` at once, so that started transfers finish first.
+    /// Queues it instead if clients wait for another partition, or if it already has a later turn.
     fn go_on(
         &mut self,
         now: Now,
@@ -289,7 +291,7 @@ impl IncomingHandoff {
             self.fulfil(partition, waited, out);
         }
         self.ask(now, out);
-        // A page that never comes takes up room until it is given up, be it wanted or not.
+        // A lost page counts against the limit until it times out, even if no longer needed.
         let is_wanted = self.works.values().any(|work| !work.is_idle()) || self.pages.len() > 0;
         if !is_wanted {
             self.outdated.clear();

@@ -1,16 +1,16 @@
-//! Outgoing handoff: how a node lets go of what it held for a partition that is others' now.
+//! Outgoing handoff: a node hands over a partition that it no longer owns, then drops it.
 //!
-//! Who was an owner may hold what no other has: a write that was never acknowledged, or one that
-//! those who copied could not see because it was away. So its table stays until every owner has
-//! confirmed everything in it, page by page: an owner compares digests; where they differ it is
-//! offered the page's keys, and given the records that it lacks. Only the owners of a **settled**
-//! ring can confirm, since those of a moving one may not stay; each confirms under one layout, and
-//! when the partition is laid out anew all begin anew. An owner that is away, or recovering, cannot,
-//! and the table waits for it.
+//! A former owner may hold the only copy of a write: one that was never acknowledged, or one that
+//! the new owners could not copy while the node was unreachable. So its table stays until every
+//! owner has confirmed all of it, page by page. An owner compares digests. If they differ, the node
+//! offers the page's keys and sends the records that the owner lacks. Only the owners of a
+//! **settled** ring can confirm, since those of a moving ring may not stay. A confirmation holds
+//! for one layout, so all comparisons restart when the layout changes. An unreachable or recovering
+//! owner cannot confirm, and the table waits for it.
 //!
-//! An owner that stays one knows in the same way who of the others holds what it does: when a write
-//! was acknowledged that another owner may have missed, that one is asked to confirm all of the
-//! partition, and given what it lacks. Until then the partition is **under-replicated**.
+//! A node that remains an owner checks the other owners in the same way. If another owner may have
+//! missed an acknowledged write, it is asked to confirm the whole partition and is sent the records
+//! it lacks. Until then the partition is **under-replicated**.
 
 mod delivery;
 mod message;
@@ -35,17 +35,17 @@ use crate::ring::Ring;
 use crate::view::Health;
 use delivery::Delivery;
 
-/// Hands over for one shard.
+/// The outgoing handoff of one shard.
 pub struct OutgoingHandoff {
     ring: Option<Arc<Ring>>,
     health: Arc<Health>,
     deliveries: BTreeMap<PartitionId, Delivery>,
-    /// Those that owners are to confirm.
+    /// The pages awaiting an owner's confirmation.
     pages: Pages<Described>,
     counters: Counters,
 }
 
-/// A page as this node's replica has described it to its owner.
+/// A page as the local replica described it to an owner.
 #[derive(Default)]
 struct Described {
     /// Its last key; `None` when it ends with the table.
@@ -53,10 +53,10 @@ struct Described {
 }
 
 impl OutgoingHandoff {
-    /// Hands over for `actor` of the node `node`.
+    /// The handoff for the shard `actor` of `node`.
     #[must_use]
     pub fn new(node: NodeId, actor: ActorId, settings: &Settings) -> Self {
-        // Far from those that incoming handoff draws for the same actor.
+        // Keeps these ids far from those that incoming handoff uses for the same actor.
         let ids = RequestIds::new(actor, NodeId(!node.0));
         Self {
             ring: None,
@@ -73,24 +73,24 @@ impl OutgoingHandoff {
         self.pages.has(id)
     }
 
-    /// How many pages wait for an owner's word.
+    /// The number of pages awaiting an owner's response.
     #[must_use]
     pub fn pages_inflight(&self) -> usize {
         self.pages.len()
     }
 
-    /// What went so far.
+    /// Counters of the data sent.
     #[must_use]
     pub fn counters(&self) -> Counters {
         self.counters
     }
 
-    /// What is being handed over, by partition.
+    /// The transfers in progress, by partition.
     pub fn transfers(&self) -> impl Iterator<Item = Transfer> {
         self.deliveries.values().map(Delivery::describe)
     }
 
-    /// How many partitions have owners that may miss what this node has acknowledged.
+    /// The number of partitions with an owner that may lack writes acknowledged by this node.
     #[must_use]
     pub fn under_replicated(&self) -> usize {
         self.deliveries.values().filter(|delivery| delivery.stays).count()
@@ -102,7 +102,8 @@ impl OutgoingHandoff {
     }
 
     fn set_ring(&mut self, now: Now, ring: Arc<Ring>, out: &mut Outbox<Out>) {
-        // Those that are laid out anew may be this node's own now; if not, it is told so again.
+        // This node may own a partition under its new layout. If not, the replica reports it as
+        // orphaned again.
         let is_as_before =
             |partition, delivery: &Delivery| delivery.layout_epoch == ring.layout_epoch(partition);
         self.deliveries
@@ -146,13 +147,13 @@ impl OutgoingHandoff {
         (owner, asks_back): (Seat, bool),
         out: &mut Outbox<Out>,
     ) {
-        // It may come late, and be about who was an owner under an earlier ring.
+        // The report may be late and name an owner from an earlier ring.
         let ring = self.ring.as_ref().filter(|ring| ring.has_replica(partition, owner));
         let Some(ring) = ring else {
             return;
         };
         let own = || Delivery::that_stays(partition, ring);
-        // While the owner is away this comes with every write.
+        // While the owner is down, every write causes this report.
         if self.deliveries.entry(partition).or_insert_with(own).miss(owner, asks_back) {
             reached(Mark::OwnerMissed);
             self.pages.turns.push_back(partition);
@@ -160,7 +161,7 @@ impl OutgoingHandoff {
         }
     }
 
-    /// Gives every partition a turn, and lets those go that are confirmed.
+    /// Finishes the confirmed partitions and queues all others.
     fn begin_all(&mut self, now: Now, out: &mut Outbox<Out>) {
         let deliveries: Vec<_> = self.deliveries.keys().copied().collect();
         for partition in deliveries {
@@ -178,7 +179,7 @@ impl OutgoingHandoff {
         self.pages.retry_while(now.tick, is_wanted);
     }
 
-    /// Asks owners about as many pages as may be under way at once.
+    /// Sends page comparisons to owners, up to the in-flight limit.
     fn ask(&mut self, now: Now, out: &mut Outbox<Out>) {
         if self.settled().is_none() {
             return;
@@ -248,7 +249,7 @@ impl OutgoingHandoff {
         }
     }
 
-    /// Asks the page's owner what comes next of it, under another id.
+    /// Sends the next request about a page to its owner, under a new id.
     fn go_on(
         &mut self,
         now: Now,
@@ -272,20 +273,21 @@ impl OutgoingHandoff {
             delivery.confirm(owner, known.until);
         }
         if !self.drop_confirmed(partition, out) {
-            // What was begun should end before the next one begins.
+            // Finish a started transfer before starting the next.
             self.pages.turns.push_front(partition);
         }
         self.ask(now, out);
     }
 
-    /// Confirms nothing more, and drops nothing, before there is a newer ring.
+    /// Suspends confirming and dropping the partition until a newer ring arrives.
     fn set_outdated(&mut self, partition: PartitionId) {
         if let Some(delivery) = self.deliveries.get_mut(&partition) {
             delivery.is_outdated = true;
         }
     }
 
-    /// Drops what all owners have confirmed. Whether it did.
+    /// Finishes a delivery that all owners have confirmed, and drops the table if it is orphaned.
+    /// Returns whether the delivery finished.
     fn drop_confirmed(&mut self, partition: PartitionId, out: &mut Outbox<Out>) -> bool {
         let is_settled = self.settled().is_some();
         let delivery = self.deliveries.get(&partition);
@@ -305,7 +307,7 @@ impl OutgoingHandoff {
         true
     }
 
-    /// Asks nothing more about a partition, and hears nothing more.
+    /// Cancels a partition's delivery and ignores further responses.
     fn forget(&mut self, partition: PartitionId) {
         if self.deliveries.remove(&partition).is_some() {
             self.pages.forget(partition);
@@ -324,7 +326,7 @@ impl OutgoingHandoff {
         }
     }
 
-    /// Takes a page for not confirmed; its owner rests.
+    /// Treats a page as unconfirmed and backs off from its owner.
     fn give_up(
         &mut self,
         now: Now,

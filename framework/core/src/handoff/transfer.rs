@@ -1,4 +1,4 @@
-//! Moving data: its bounds, the pieces in which it moves, and how far it is.
+//! Data transfers: limits, pages and progress.
 
 mod asking;
 mod budget;
@@ -16,20 +16,20 @@ pub(crate) use turns::Turns;
 
 use crate::id::{PartitionId, Seat};
 
-/// The bounds within which a shard moves data.
+/// A shard's transfer limits.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Settings {
-    /// Most pages that are asked for, or offered, at once.
+    /// Maximum number of pages requested or offered at once.
     pub pages_max: usize,
-    /// Most bytes of records that are asked for, or sent, in a second; what foreground work leaves.
-    /// Pages that commands wait for come at once, and the others wait longer for it.
+    /// Maximum bytes of records requested or sent per second, as foreground work allows. Pages that
+    /// commands wait for are not delayed; other pages wait longer to compensate.
     pub bytes_per_second: u64,
-    /// How long a peer may be silent before what was asked of it is given up.
+    /// How long a peer may be silent before its requests time out.
     #[serde(rename = "timeout_ms", with = "crate::millis")]
     pub timeout: Duration,
-    /// While more commands than this are under way here, data only trickles: a page every 100 ms.
-    /// Commands that themselves wait, for another ring, do not count.
+    /// With more commands than this in flight, transfers are throttled to one page every 100 ms.
+    /// Commands that are waiting for a new ring do not count.
     pub foreground_max: usize,
 }
 
@@ -44,20 +44,20 @@ impl Default for Settings {
     }
 }
 
-/// One partition's way to, or from, this node.
+/// The transfer of one partition to or from this node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transfer {
     /// Which partition.
     pub partition: PartitionId,
     /// Why it moves.
     pub kind: Kind,
-    /// From whom, or to whom; in order.
+    /// The sources or destinations, in order.
     pub peers: Vec<Seat>,
-    /// Bytes of keys and values that came, or went, so far.
+    /// Bytes of keys and values transferred so far.
     pub bytes: u64,
-    /// Records that came, or went, so far.
+    /// Records transferred so far.
     pub records: u64,
-    /// What it waits for, when it does not get on.
+    /// Why the transfer is stalled, if it is.
     pub waits: Option<Waits>,
 }
 
@@ -66,13 +66,13 @@ pub struct Transfer {
 pub enum Kind {
     /// This node's replica started without its data.
     Recover,
-    /// This node is to own it.
+    /// This node is becoming an owner.
     Join,
-    /// This node is to run its owner commands, and asks what its predecessor had acknowledged.
+    /// This node is becoming the primary, and copies the writes that its predecessor acknowledged.
     Lead,
-    /// Others own it now, and what this node still holds must be theirs before it goes.
+    /// Other nodes own it now, and must hold this node's records before those are dropped.
     OutgoingHandoff,
-    /// Another owner may miss what was acknowledged without it, and is given that.
+    /// Another owner may lack acknowledged writes, and is sent them.
     Repair,
 }
 
@@ -90,7 +90,7 @@ impl Kind {
     }
 }
 
-/// Why a transfer does not get on.
+/// Why a transfer is stalled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Waits {
     /// This peer does not answer.
@@ -99,46 +99,45 @@ pub enum Waits {
     Recovering(Seat),
     /// This peer does not know the ring yet.
     OtherRing(Seat),
-    /// This peer has too much to do.
+    /// This peer is overloaded.
     Busy(Seat),
-    /// Others are before it.
+    /// Other transfers are ahead in the queue.
     Turn,
-    /// So many bytes a second are not to be had.
+    /// The rate limit has been reached.
     Limit,
     /// Clients' commands go first.
     Foreground,
 }
 
-/// What was moved so far, as numbers that only grow.
+/// Cumulative transfer counters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
-    /// Records that came, known already or not.
+    /// Records received, including those already held.
     pub records_in: u64,
     /// Bytes of their keys and values.
     pub bytes_in: u64,
-    /// Records that went, as pages or because they were handed over.
+    /// Records sent, in requested pages or by outgoing handoff.
     pub records_out: u64,
     /// Bytes of their keys and values.
     pub bytes_out: u64,
     /// Pages that were the same at both ends.
     pub pages_same: u64,
-    /// Pages that were not.
+    /// Pages that differed.
     pub pages_differing: u64,
-    /// Pages of a verifying pass that had news.
+    /// Pages in which a verification pass found new records.
     pub verify_news: u64,
-    /// Tables that were dropped because all their owners hold what was in them.
+    /// Tables dropped because all owners hold their records.
     pub drained: u64,
     /// Requests for data that were refused because clients' commands go first.
     pub refused_busy: u64,
-    /// Replicas that came back to owners of whom most had lost their records, and found none.
+    /// Replicas that recovered after a majority of the owners lost their records, and found none.
     pub found_empty: u64,
-    /// Replicas that came back to owners of whom most had lost their records, and recovered from the
-    /// rest.
+    /// Replicas that recovered from the remaining owners after a majority lost their records.
     pub filled_by_few: u64,
 }
 
 impl Counters {
-    /// Adds another one's.
+    /// Adds the counters of `other`.
     pub fn add(&mut self, other: Self) {
         self.records_in += other.records_in;
         self.bytes_in += other.bytes_in;

@@ -1,4 +1,4 @@
-//! What changes in a replica's table, and is to be kept where anything is.
+//! Changes to a replica's table, tracked for persistence if that is on.
 
 use crate::peer::{Entry, Refusal};
 use crate::rare::{Mark, reached};
@@ -7,18 +7,18 @@ use crate::replica::{ReplicaStore, replaces};
 use crate::storage::{Change, PersistedPlace};
 
 impl ReplicaStore {
-    /// Takes note from now on of what has changed, for [`ReplicaStore::take_changes`].
+    /// Starts tracking changes for [`ReplicaStore::take_changes`].
     pub fn note_changes(&mut self) {
         self.changes = Some(Vec::new());
     }
 
-    /// Goes on with the place that was kept, before there is a ring.
+    /// Restores the persisted place, before the first ring arrives.
     pub fn restore(&mut self, place: PersistedPlace) {
         self.place.restore(place);
         self.persisted = place;
     }
 
-    /// Holds a record again that was kept.
+    /// Loads a persisted record.
     pub fn load(&mut self, key: &[u8], record: RecordRef<'_>) {
         self.table.put(key, record);
     }
@@ -41,7 +41,7 @@ impl ReplicaStore {
         }
     }
 
-    /// What has changed since this was last asked.
+    /// Moves the changes since the last call to `into`.
     pub fn take_changes(&mut self, into: &mut Vec<Change>) {
         let Some(changes) = &mut self.changes else {
             return;
@@ -59,8 +59,8 @@ impl ReplicaStore {
         self.changes.iter_mut().for_each(|it| it.push(Change::Cleared(self.partition)));
     }
 
-    /// Keeps of `records` what is fresher than what the table holds; nothing when one is not credible.
-    /// How many that were.
+    /// Stores the `records` that are fresher than the table's, and returns their number. Stores
+    /// nothing if any record is not credible.
     pub(super) fn merge(&mut self, records: &[Entry]) -> Result<usize, Refusal> {
         if !records.iter().all(|entry| entry.record.freshness.is_credible()) {
             reached(Mark::NotCredible);
@@ -81,7 +81,7 @@ impl ReplicaStore {
         Ok(news)
     }
 
-    /// Takes note of a record that has changed.
+    /// Tracks a changed record.
     pub(super) fn note(&mut self, entry: impl FnOnce() -> Entry) {
         if let Some(changes) = &mut self.changes {
             let (partition, Entry { key, record }) = (self.partition, entry());

@@ -1,86 +1,86 @@
-//! On how many owners records may lie: the `n` of the commands that wrote them.
+//! Replica counts: how many owners store a record, set by the `n` of the command that wrote it.
 //!
-//! A record with `n` of 3 lies on the first three owners of its partition, and a majority of these
-//! acknowledged it. Whoever lost its memory, takes a partition over or begins to lead it has what
-//! was acknowledged once it has copied enough of the first three. For records with `n` of 5 it must
-//! have copied enough of the first five, which is another matter. So a replica knows for which
-//! numbers it is whole, and a command that brings another one waits until it is whole for that, too.
+//! A record with `n` = 3 is stored on the first three owners of its partition, and a majority of
+//! them acknowledged it. A replica that recovers, joins or starts to lead has all such records once
+//! it has copied enough of the first three owners. For `n` = 5 it must copy enough of the first
+//! five, which is a separate condition. So a replica tracks the counts for which it is complete. A
+//! command with another count waits until the replica is complete for that count too.
 
 use std::fmt;
 
 use crate::quorum::REPLICAS_MAX;
 
-/// A set of numbers of owners; what is greater than [`REPLICAS_MAX`] counts as that.
+/// A set of replica counts. Larger counts are clamped to [`REPLICAS_MAX`].
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub struct ReplicaCounts(u32);
 
 impl ReplicaCounts {
-    /// No number.
+    /// The empty set.
     pub const NONE: Self = Self(0);
-    /// Every number.
+    /// All counts.
     pub const ALL: Self = Self((1 << (REPLICAS_MAX + 1)) - 1);
 
-    /// Each number as a bit, as they are kept.
+    /// The persisted form: one bit per count.
     #[must_use]
     pub fn bits(self) -> u32 {
         self.0
     }
 
-    /// The numbers whose bits are set.
+    /// The counts whose bits are set.
     #[must_use]
     pub fn of_bits(bits: u32) -> Self {
         Self(bits & Self::ALL.0)
     }
 
-    /// This number alone.
+    /// The set that contains only `n`.
     #[must_use]
     pub fn only(n: u8) -> Self {
         Self(1 << n.min(REPLICAS_MAX))
     }
 
-    /// The numbers for which this is true.
+    /// The counts for which `is_so` holds.
     #[must_use]
     pub fn such_that(mut is_so: impl FnMut(u8) -> bool) -> Self {
         (0..=REPLICAS_MAX).filter(|n| is_so(*n)).map(Self::only).fold(Self::NONE, Self::and)
     }
 
-    /// Whether there is none.
+    /// Whether the set is empty.
     #[must_use]
     pub fn is_none(self) -> bool {
         self == Self::NONE
     }
 
-    /// Whether `n` is among them.
+    /// Whether the set contains `n`.
     #[must_use]
     pub fn contains(self, n: u8) -> bool {
         self.has_any(Self::only(n))
     }
 
-    /// Whether one of `others` is among them.
+    /// Whether the set contains any of `others`.
     #[must_use]
     pub fn has_any(self, others: Self) -> bool {
         self.0 & others.0 != 0
     }
 
-    /// Whether all `others` are among them.
+    /// Whether the set contains all of `others`.
     #[must_use]
     pub fn has_all(self, others: Self) -> bool {
         others.without(self).is_none()
     }
 
-    /// Those in either.
+    /// The union of both sets.
     #[must_use]
     pub fn and(self, others: Self) -> Self {
         Self(self.0 | others.0)
     }
 
-    /// Those that are not in `others`.
+    /// The counts that are not in `others`.
     #[must_use]
     pub fn without(self, others: Self) -> Self {
         Self(self.0 & !others.0)
     }
 
-    /// The numbers of owners among whom the one at `place` is not.
+    /// The counts too small to include the owner at position `place`.
     #[must_use]
     pub fn short_of(place: usize) -> Self {
         Self::such_that(|n| usize::from(n) <= place)

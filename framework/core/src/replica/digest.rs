@@ -1,4 +1,4 @@
-//! Digests: whether two replicas hold the same, said in eight bytes.
+//! Digests: eight-byte hashes that show whether two replicas hold the same records.
 
 use std::ops::{Bound, ControlFlow};
 
@@ -7,13 +7,13 @@ use xxhash_rust::xxh3::Xxh3;
 use crate::record::Freshness;
 use crate::replica::Table;
 
-/// The digest of `records` (table keys and how fresh what lies under them is), in the order of
-/// their keys: zero when there are none, and never zero when there are some.
+/// The digest of `records` (table keys with their freshness), in key order. It is zero if and only
+/// if there are no records.
 ///
-/// It is the xxh3-64 of what each record has in turn: the key's length and the key, then epoch,
-/// stamp and node of its version, its touch and its expiry, as numbers of 64 bits, little-endian.
-/// Values are not part of it, since two of one freshness are the same value, or one of them has
-/// been swept into the tombstone that it stands for.
+/// The digest is the xxh3-64 of these fields of each record: key length, key, the version's epoch,
+/// stamp and node, touch and expiry. Numbers are 64 bits, little-endian. Values are left out: two
+/// records of equal freshness have the same value, unless one has expired and been swept into the
+/// equivalent tombstone.
 #[must_use]
 pub fn digest<'a>(records: impl IntoIterator<Item = (&'a [u8], Freshness)>) -> u64 {
     let mut digest = Digest::default();
@@ -23,8 +23,8 @@ pub fn digest<'a>(records: impl IntoIterator<Item = (&'a [u8], Freshness)>) -> u
     digest.finish()
 }
 
-/// What `table` holds after the key `after` and up to the key `until`, or to the end; `None` when
-/// that is more than `records_max` records.
+/// The digest of `table` after the key `after` and up to the key `until`, or to the end. `None` if
+/// the range has more than `records_max` records.
 pub(super) fn digest_of(
     table: &dyn Table,
     after: Option<&[u8]>,
@@ -43,7 +43,7 @@ pub(super) fn digest_of(
     (records <= records_max).then(|| digest.finish())
 }
 
-/// A digest in the making.
+/// An incremental digest.
 #[derive(Default)]
 pub(super) struct Digest(Option<Box<Xxh3>>);
 

@@ -1,12 +1,12 @@
 //! The `memory` engine: blocks of packed records, in the order of their keys.
 //!
-//! It is a B-tree of two levels, made for look-ups in a memory that is slow to reach. A key's block
-//! is found by the lowest keys of the blocks, and the record in there by a hash; so a look-up
-//! meets few keys that lie elsewhere, where a binary tree or a B-tree of pointers meets one at
-//! each comparison.
+//! The table is a two-level B-tree, designed for look-ups with few slow memory accesses. A key's
+//! block is found by the blocks' lowest keys, and the record within it by a hash. So a look-up
+//! follows few pointers to keys, whereas a binary tree or a B-tree of pointers follows one per
+//! comparison.
 //!
-//! While somebody lists it in the order of slots, it keeps that order beside the records. That is
-//! dropped when a listing comes to its end, or is not gone on with.
+//! During a listing in slot order, the table keeps a slot index. The index is dropped when the
+//! listing ends or is abandoned.
 //!
 //! Values are evicted by the CLOCK algorithm, whose hand moves a block at a time.
 
@@ -20,25 +20,25 @@ use crate::record::RecordRef;
 use crate::replica::memory::block::{Block, Tag};
 use crate::replica::table::{HeldRecord, Replaces, SlotIndex, Table, TableStats, Visit};
 
-/// With fewer records than this, tombstones included, all are looked at for each page of a listing.
+/// With fewer records than this, tombstones included, each page of a listing scans all records.
 const INDEXED_RECORDS_MIN: u64 = 512;
-/// Most orders of slots that are kept, each for one prefix.
+/// Maximum number of slot indexes, one per prefix.
 const INDEXES_MAX: usize = 8;
 
-/// A table in memory; what it holds is gone with the process.
+/// An in-memory table. Its records are lost when the process exits.
 pub struct MemoryTable {
-    /// One at least.
+    /// Never empty.
     blocks: Vec<Block>,
-    /// The lowest key that may lie in each block but the first, where all lower ones are.
+    /// The lower key bound of each block except the first, which holds all lower keys.
     bounds: Vec<Box<[u8]>>,
     stats: TableStats,
     /// The block whose values are evicted next.
     hand: usize,
-    /// The orders of slots in which it is being listed. A listing only reads, and yet leaves one.
+    /// The slot indexes of listings in progress. A listing is read-only but leaves an index.
     indexes: RefCell<Vec<Index>>,
 }
 
-/// An order of slots, and whether somebody has used it lately.
+/// A slot index, and whether it was used recently.
 struct Index {
     slots: SlotIndex,
     is_in_use: bool,
@@ -53,7 +53,7 @@ impl MemoryTable {
         Self { blocks, bounds: Vec::new(), stats, hand: 0, indexes }
     }
 
-    /// The index of the block in which `key` lies, if it is there.
+    /// The index of the block that would hold `key`.
     fn block_of(&self, key: &[u8]) -> usize {
         self.bounds.partition_point(|lowest| **lowest <= *key)
     }
@@ -151,7 +151,7 @@ impl Table for MemoryTable {
     }
 
     fn scan_slots(&self, prefix: &[u8], from: u64, visit: &mut Visit<'_>) {
-        // It is taken out meanwhile, since a visitor may list something else.
+        // The index is taken out during the visit, since a visitor may start another listing.
         let kept = self.take_index(prefix);
         let slots = kept.unwrap_or_else(|| SlotIndex::new(self, prefix));
         let was_stopped = slots.visit(self, from, visit).is_break();

@@ -1,4 +1,4 @@
-//! What a replica store hears and says.
+//! The inputs and outputs of a replica store.
 
 use std::sync::Arc;
 
@@ -12,54 +12,54 @@ use crate::record::Version;
 use crate::replica::{CacheMiss, ReplicaCounts};
 use crate::ring::Ring;
 
-/// Who asked, and is answered.
+/// The sender of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Origin {
-    /// The coordinator of this very node.
+    /// The local coordinator.
     Here,
     /// A peer.
     Peer(Seat),
 }
 
-/// What can happen to a replica store.
+/// A replica store's inputs.
 #[derive(Debug)]
 pub enum In {
     /// The ring has changed.
     Ring(Arc<Ring>),
     /// A request about this partition.
     Request {
-        /// Who asks.
+        /// The sender.
         from: Origin,
         /// The request's id, for the answer.
         id: RequestId,
         /// The ring under which it was sent.
         epoch: Epoch,
-        /// What is asked.
+        /// The request.
         request: Request,
     },
-    /// The coordinator of this node runs a command here alone, to hand on what it writes.
+    /// The local coordinator runs a command at this replica only, and then replicates its writes.
     ExecuteAndReplicate {
         /// The request's id, for the answer.
         id: RequestId,
-        /// Whose command it is.
+        /// The app that the command belongs to.
         app: AppId,
         /// The command.
         command: Bytes,
-        /// The version of what it writes, unless something newer is held.
+        /// The version of its writes, unless the replica holds a newer one.
         stamp: Version,
-        /// How many owners are to get them.
+        /// The number of owners to replicate to.
         n: u8,
-        /// Whether only the primary may, once it has what its predecessors acknowledged; else any
-        /// owner may.
+        /// Whether only the primary may run it, once it holds the writes that its predecessors
+        /// acknowledged. If not, any owner may.
         as_primary: bool,
     },
-    /// This node wants something of a peer that only the replica can put into words.
+    /// Build a request to a peer from this replica's records.
     TransferRequest {
         /// Which peer.
         to: Seat,
         /// The request's id.
         id: RequestId,
-        /// What it wants.
+        /// The request to build.
         wanted: TransferRequest,
     },
     /// Records that a peer handed over.
@@ -69,71 +69,71 @@ pub enum In {
         /// The records.
         records: Vec<Entry>,
     },
-    /// This replica now holds what was acknowledged before it started, of records on so many owners.
+    /// This replica now holds the writes acknowledged before it started, for these replica counts.
     CaughtUp(ReplicaCounts),
-    /// This replica, which is to be an owner, now holds what the owners have acknowledged, of records
-    /// on so many of them.
+    /// This future owner now holds the writes that the owners acknowledged, for these replica
+    /// counts.
     Joined(ReplicaCounts),
-    /// This replica, the primary's, now holds what the primary before it has acknowledged, of records
-    /// on so many owners.
+    /// This primary now holds the writes that its predecessor acknowledged, for these replica
+    /// counts.
     Leads(ReplicaCounts),
-    /// All owners hold what this replica does, who is none: it is to go.
+    /// Drop the records: this replica is not an owner, and all owners hold them.
     Drop,
 }
 
 /// A request to a peer about this replica's records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TransferRequest {
-    /// A page, unless it is the same here: [`Request::Copy`].
+    /// Fetch a page unless the local page is identical: [`Request::Copy`].
     Copy {
         /// The key after which it begins.
         after: Option<Bytes>,
         /// The identity of this node's data, if this replica is recovering.
         node: Option<NodeId>,
     },
-    /// Whether a page is the same there: [`Request::Compare`].
+    /// Ask whether the peer's page is identical: [`Request::Compare`].
     Compare {
         /// The key after which it begins.
         after: Option<Bytes>,
         /// Whether this replica may lack something, too.
         asks_back: bool,
     },
-    /// What of a page is missing there: [`Request::Offer`].
+    /// Ask which records of a page the peer lacks: [`Request::Offer`].
     Offer {
         /// The key after which it begins.
         after: Option<Bytes>,
         /// Its last key; `None` when it ends with the table.
         until: Option<Bytes>,
     },
-    /// The records that are missing there: [`Request::Apply`].
+    /// Send the records that the peer lacks: [`Request::Apply`].
     Give {
         /// Their keys.
         keys: Vec<Bytes>,
     },
 }
 
-/// What a replica must get from others.
+/// The data that a replica must copy from other owners.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Wants {
-    /// What it may have acknowledged before it started.
+    /// The writes that it may have acknowledged before it started.
     pub recover: bool,
-    /// What the owners have acknowledged, since it is to be one.
+    /// The writes that the owners have acknowledged, because it is becoming an owner.
     pub join: bool,
-    /// What was acknowledged of records on so many owners, and it lacks although it counts for
-    /// others: it was asked for such.
+    /// The acknowledged writes for these replica counts. A command needed them, but the replica has
+    /// caught up only for other counts.
     pub count: ReplicaCounts,
-    /// What the primary before it has acknowledged, of records on so many owners.
+    /// The writes that the previous primary acknowledged, for these replica counts.
     pub lead: ReplicaCounts,
-    /// Whether what it holds itself counts as an owner's.
+    /// Whether its own records count as an owner's copy.
     pub has_caught_up: bool,
 }
 
-/// What a replica store asks for.
+/// A replica store's outputs.
 #[derive(Debug)]
 pub enum Out {
     /// The answer to a request.
     Answer {
-        /// Who asked.
+        /// The sender of the request.
         to: Origin,
         /// The request's id.
         id: RequestId,
@@ -151,10 +151,10 @@ pub enum Out {
     PeerIsRecovering {
         /// Which peer.
         peer: Seat,
-        /// The identity of the data that it starts without.
+        /// The id of the recovering node.
         node: NodeId,
     },
-    /// Send this to a peer: it is what [`In::TransferRequest`] wants.
+    /// Send the request built for [`In::TransferRequest`] to a peer.
     Send {
         /// Which peer.
         to: Seat,
@@ -163,33 +163,33 @@ pub enum Out {
         /// The request.
         request: Request,
     },
-    /// What came of [`In::Merge`].
+    /// The result of [`In::Merge`].
     Merged {
         /// The id of the request whose answer was merged.
         id: RequestId,
         /// How many of its records were new here.
         news: usize,
     },
-    /// This input needs evicted values. Nothing of it was done: it is to come again when they are loaded.
+    /// This input needs evicted values and had no effect. Resubmit it once they are loaded.
     CacheMiss(Box<In>, CacheMiss),
     /// An app panicked.
     Panicked(AppPanic),
-    /// What it must get from others has changed, or the ring has.
+    /// The data that the replica must copy has changed, or the ring has.
     Wants(Wants),
-    /// It holds something although it is not to, or does not any more.
+    /// Whether the replica holds records that the ring assigns only to other nodes.
     Orphaned(bool),
 }
 
-/// What a command did at the replica that led it.
+/// The result of a command at the replica that led it.
 #[derive(Debug)]
 pub struct ExecutedAndReplicated {
     /// The app's reply.
     pub reply: Bytes,
-    /// What it wrote.
+    /// The records written.
     pub records: Vec<Entry>,
-    /// What it read and did not write, if it was led as the primary: the reply may say it, and the
-    /// other replicas may not hold it.
+    /// The records read but not written, for a primary command. The reply may expose them, and the
+    /// other replicas may lack them.
     pub read: Vec<Entry>,
-    /// The latest stamp among them: a write that is stamped earlier would have to be stamped again.
+    /// The latest stamp among the records. A write with an earlier stamp would need restamping.
     pub latest: Stamp,
 }

@@ -1,4 +1,4 @@
-//! Pages: as many records as one message has, and how two replicas find out where they differ.
+//! Pages: the records that fit in one message, and how two replicas find their differences.
 
 use std::ops::{Bound, ControlFlow};
 
@@ -10,7 +10,7 @@ use crate::record::Freshness;
 use crate::replica::digest::{Digest, digest_of};
 use crate::replica::{CacheMiss, HeldRecord, Table};
 
-/// Records of one answer, and bytes after which no more are added to it.
+/// Maximum number of records in one response.
 pub const PAGE_RECORDS_MAX: usize = 512;
 /// Bytes of keys and values after which no more records are added to an answer.
 pub const PAGE_BYTES_MAX: usize = 256 * 1024;
@@ -19,13 +19,13 @@ pub const PAGE_BYTES_MAX: usize = 256 * 1024;
 #[derive(Default)]
 pub(super) struct Page {
     records: Vec<Entry>,
-    /// The keys of those whose values are evicted.
+    /// The keys of records whose values are evicted.
     missed: Vec<Bytes>,
     bytes: usize,
 }
 
 impl Page {
-    /// The records of `table` under `keys`, however many they are.
+    /// The records of `table` under `keys`, with no size limit.
     pub fn of(table: &dyn Table, keys: impl Iterator<Item = Bytes>) -> Self {
         let mut page = Self::default();
         for key in keys {
@@ -99,7 +99,7 @@ pub(super) fn outline(table: &dyn Table, after: Option<&[u8]>) -> Outline {
     Outline { until, digest: digest.finish() }
 }
 
-/// What is in `table` after `after` and up to `until`.
+/// The keys in `table` after `after` and up to `until`, with their freshness.
 pub(super) fn held(
     table: &dyn Table,
     after: Option<&[u8]>,
@@ -119,20 +119,20 @@ pub(super) fn held(
     held
 }
 
-/// Whether `table` has just what has the digest `digest`, after `after` and up to `until`.
+/// Whether the records of `table` after `after` and up to `until` match `digest`.
 pub(super) fn is_same(
     table: &dyn Table,
     after: Option<&[u8]>,
     until: Option<&[u8]>,
     digest: u64,
 ) -> bool {
-    // Whoever described so much would have cut it off before.
+    // The sender's page cannot have more records than this.
     digest_of(table, after, until, PAGE_RECORDS_MAX) == Some(digest)
 }
 
-/// What `table` has after `after` and up to `until`, and up to which key that is: fewer records
-/// than there are when they do not fit one answer, and none when what the asking replica has
-/// there, of the digest `digest`, is just that.
+/// The records of `table` after `after` and up to `until`, and the last key covered. The range is
+/// cut short if it does not fit in one response. Returns no records if the range matches the
+/// requester's `digest`.
 pub(super) fn copy(
     table: &dyn Table,
     after: Option<&[u8]>,

@@ -1,20 +1,21 @@
-//! What a replica is under a ring: whose it is, whether it can be believed, and whether it leads.
+//! A replica's state under a ring: its role, whether it counts towards quorums, and whether it
+//! leads.
 //!
-//! A node on whose seat the ring has another identity, or none, is **unnamed**: it keeps what it is
-//! sent and counts for nothing, until a ring names it. An **owner** has **caught up** or is **recovering**.
-//! It has caught up if it was named when the partition was laid out first, since there was nothing
-//! before; if it had caught up, and has been an owner ever since; or if it was to become one, had
-//! **joined**, and the ring has settled so. Any other must recover. A **target** is to become an
-//! owner, and answers and counts from the start, where the coordinator says; it must join. Who is
-//! none of these and holds something all the same is **orphaned**.
+//! A node is **unnamed** if the ring has another identity, or none, on its seat. It stores writes
+//! but does not count until a ring names it. An **owner** has **caught up** or is **recovering**.
+//! It has caught up in three cases: it was named in the partition's first layout, before any data
+//! existed; it had caught up and has been an owner ever since; or it **joined** as a target and the
+//! ring has settled with it as an owner. Any other owner must recover. A **target** is a future
+//! owner and must join. It responds from the start, and counts in the quorums that the coordinator
+//! includes it in. Any other replica that still holds records is **orphaned**.
 //!
-//! A primary **leads** once it has what its predecessors acknowledged. It goes on leading under the
-//! very next ring, since nobody can have led in between.
+//! A primary **leads** once it holds the writes that its predecessors acknowledged. It keeps
+//! leading under the immediately following ring, since no other node can have led in between.
 //!
-//! A replica whose node is started again with its records goes on as the one that it was.
+//! A replica whose node restarts with its records resumes its previous state.
 //!
-//! All three, to have caught up, to have joined and to lead, hold for records on some numbers of owners
-//! ([`ReplicaCounts`]); whoever was there when the partition was laid out first has all.
+//! Having caught up, having joined and leading each apply to a set of replica counts
+//! ([`ReplicaCounts`]). A replica named in the partition's first layout has all counts.
 
 use std::sync::Arc;
 
@@ -25,16 +26,16 @@ use crate::replica::{ReplicaCounts, Wants};
 use crate::ring::Ring;
 use crate::storage::PersistedPlace;
 
-/// A replica's part.
+/// A replica's role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Role {
-    /// None: what it holds is others'.
+    /// No role. Any records that it holds belong to other nodes.
     Outsider,
-    /// It is on the seat of an owner or a target, and not known as the one who is there.
+    /// On the seat of an owner or a target, but the ring does not name this node.
     Unnamed,
-    /// It is an owner, and perhaps is to be it in another place.
+    /// An owner, which may also be a target at another position.
     Owner { is_target: bool },
-    /// It is to be an owner.
+    /// A future owner.
     Target,
 }
 
@@ -43,20 +44,20 @@ pub(super) struct ReplicaPlace {
     partition: PartitionId,
     seat: Seat,
     node: NodeId,
-    /// Whether its node was started again with its records.
+    /// Whether the node restarted with its records.
     is_restored: bool,
     ring: Option<Arc<Ring>>,
     role: Role,
     caught_up: ReplicaCounts,
     joined: ReplicaCounts,
     leads: ReplicaCounts,
-    /// For what it was asked to count, or to lead, and does not yet.
+    /// The replica counts for which it was asked to count, or to lead, and cannot yet.
     to_count: ReplicaCounts,
     to_lead: ReplicaCounts,
 }
 
 impl ReplicaPlace {
-    /// That of the replica of `partition` at the node `node` on `seat`, before there is a ring.
+    /// The place of the replica of `partition` at `node` on `seat`, before the first ring.
     pub fn new(partition: PartitionId, seat: Seat, node: NodeId) -> Self {
         Self {
             partition,
@@ -73,8 +74,8 @@ impl ReplicaPlace {
         }
     }
 
-    /// Goes on as what it was before its node was started again with its records: as one that was
-    /// paused, but that others may have led meanwhile.
+    /// Restores the state from before a restart with records. The replica resumes as if after a
+    /// pause, except that other nodes may have led meanwhile.
     pub fn restore(&mut self, place: PersistedPlace) {
         let PersistedPlace { is_owner, caught_up, joined } = place;
         self.is_restored = true;
@@ -86,19 +87,19 @@ impl ReplicaPlace {
         (self.caught_up, self.joined) = (caught_up, joined);
     }
 
-    /// What it must not forget.
+    /// The state to persist.
     pub fn persisted(&self) -> PersistedPlace {
         let is_early = crate::planted!("complete-before-it-is") && self.wants().recover;
         let caught_up = if is_early { ReplicaCounts::ALL } else { self.caught_up };
         PersistedPlace {
             is_owner: matches!(self.role, Role::Owner { .. }),
-            // What it owns in another place some day is another matter.
+            // Counts that exclude this position must not carry over to a future position.
             caught_up: caught_up.without(self.not_its()),
             joined: self.joined,
         }
     }
 
-    /// Takes a newer ring. Whether the partition is laid out anew in it.
+    /// Adopts a newer ring. Returns whether the partition's layout changed.
     pub fn set_ring(&mut self, ring: Arc<Ring>) -> bool {
         let layout_epoch = ring.layout_epoch(self.partition);
         let not_its = self.not_its();
@@ -109,7 +110,7 @@ impl ReplicaPlace {
         }
         let was = self.role;
         self.role = self.role_now();
-        // Nobody knew an earlier ring than this, and it names this very start of the node.
+        // There was no earlier layout, and this one names the current run of the node.
         let is_first = layout_epoch == Epoch::NONE.next() && !self.is_restored;
         let stays_whole = before.is_none() && is_first;
         let kept = match was {
@@ -137,7 +138,7 @@ impl ReplicaPlace {
         true
     }
 
-    /// The numbers of owners among whom this replica is not: it has no records that lie on so few.
+    /// The replica counts too small to include this replica. It holds no records with those counts.
     fn not_its(&self) -> ReplicaCounts {
         let owners = self.ring.as_ref().map(|ring| ring.owners(self.partition, ring.replicas()));
         let place = owners.and_then(|owners| owners.iter().position(|it| *it == self.seat));
@@ -161,7 +162,7 @@ impl ReplicaPlace {
         }
     }
 
-    /// Whether what is sent under the layout since `epoch` may be done here.
+    /// Whether a request with the layout epoch `epoch` may run here.
     pub fn check(&self, epoch: Epoch) -> Result<(), Refusal> {
         let Some(ring) = &self.ring else {
             return Err(Refusal::NotReady);
@@ -179,26 +180,26 @@ impl ReplicaPlace {
         if self.role == Role::Outsider { Err(Refusal::NotOwner) } else { Ok(()) }
     }
 
-    /// Whether `seat` may write as the primary, of however many owners it is.
+    /// Whether `seat` may write as the primary for some replica count.
     pub fn is_primary(&self, seat: Seat) -> bool {
         self.ring.as_ref().is_some_and(|ring| ring.is_a_primary(self.partition, seat))
     }
 
-    /// Whether this node is the primary among all owners, and so the one that may lead. One that is
-    /// only the first of fewer, because it is deposed and nobody else is among them, must not: what
-    /// others lead meanwhile it does not know when it is no longer deposed.
+    /// Whether this node is the primary among all owners, and so may lead. A deposed node can still
+    /// be the primary for a smaller replica count that has no other candidate. It must not lead:
+    /// once reinstated, it would not know the commands that other nodes led meanwhile.
     fn may_lead(&self) -> bool {
         let is_primary =
             |ring: &Arc<Ring>| ring.primary(self.partition, ring.replicas()) == self.seat;
         self.ring.as_ref().is_some_and(is_primary)
     }
 
-    /// Since when the partition is laid out as it is.
+    /// The partition's layout epoch.
     pub fn layout_epoch(&self) -> Epoch {
         self.ring.as_ref().map_or(Epoch::NONE, |ring| ring.layout_epoch(self.partition))
     }
 
-    /// Whether what this replica holds, or keeps, counts. An outsider is not asked.
+    /// Whether this replica counts towards quorums. An outsider is not asked.
     pub fn counts(&self) -> bool {
         match self.role {
             Role::Outsider | Role::Target => true,
@@ -207,27 +208,28 @@ impl ReplicaPlace {
         }
     }
 
-    /// Whether a write of the layout since `epoch` counts that it keeps and that depends on no record.
-    /// A recovering owner's does under the layout that names it: what it has lost is of earlier ones. Not so
-    /// where its disk has lost this partition alone: the node is named as it was before.
+    /// Whether this replica counts for a write that is stamped under layout `epoch` and depends on
+    /// no record. A recovering owner counts under the layout that names it, since its lost records
+    /// are from earlier layouts. This does not hold if its disk lost only this partition, because
+    /// the node then keeps its identity.
     pub fn counts_for(&self, epoch: Epoch) -> bool {
         let is_new = !self.is_restored || crate::planted!("lost-partition-counts");
         let is_of_this_layout = epoch == self.layout_epoch() && is_new;
         self.counts() || matches!(self.role, Role::Owner { .. }) && is_of_this_layout
     }
 
-    /// Whether it holds what its partition's owners acknowledged.
+    /// Whether the replica holds the writes that the partition's owners acknowledged.
     pub fn has_caught_up(&self) -> bool {
         !self.caught_up.is_none()
     }
 
-    /// Whether it counts for records on any number of owners. An outsider is not asked.
+    /// Whether the replica is complete for every replica count. An outsider is not asked.
     pub fn is_whole(&self) -> bool {
         !matches!(self.role, Role::Owner { .. }) || self.caught_up == ReplicaCounts::ALL
     }
 
-    /// Whether it counts for records on `n` owners; `begins` is called with what it wants if it is
-    /// to get that now.
+    /// Whether the replica is complete for the replica count `n`. Calls `begins` with the data
+    /// needed if a copy must start.
     pub fn check_count(&mut self, n: u8, begins: impl FnOnce(Wants)) -> Result<(), Refusal> {
         if self.is_whole() || !self.has_caught_up() || self.caught_up.contains(n) {
             return Ok(());
@@ -240,12 +242,12 @@ impl ReplicaPlace {
         Err(Refusal::NotReady)
     }
 
-    /// Whether it is neither an owner nor to be one.
+    /// Whether the replica is neither an owner nor a target.
     pub fn is_outsider(&self) -> bool {
         self.ring.is_some() && self.role == Role::Outsider
     }
 
-    /// Whether it is an owner and is not to be it any more.
+    /// Whether the replica is an owner that the current move removes.
     pub fn goes(&self) -> bool {
         let is_moving = self
             .ring
@@ -254,13 +256,13 @@ impl ReplicaPlace {
         is_moving && self.role == Role::Owner { is_target: false }
     }
 
-    /// Whether it is to have under this ring what it does not have yet.
+    /// Whether the replica still lacks data that this ring assigns to it.
     pub fn is_pending(&self) -> bool {
         let Wants { recover, join, .. } = self.wants();
         self.ring.is_none() || self.role == Role::Unnamed || recover || join
     }
 
-    /// What it must get from others.
+    /// The data that the replica must copy from other owners.
     pub fn wants(&self) -> Wants {
         let (is_owner, is_target) = match self.role {
             Role::Outsider | Role::Unnamed => (false, false),
@@ -276,7 +278,7 @@ impl ReplicaPlace {
         }
     }
 
-    /// Takes note that it has recovered, as far as records on so many owners go.
+    /// Records that the replica has recovered for `counts`.
     pub fn set_caught_up(&mut self, counts: ReplicaCounts) {
         if matches!(self.role, Role::Owner { .. }) {
             self.caught_up = self.caught_up.and(counts);
@@ -284,13 +286,12 @@ impl ReplicaPlace {
         }
     }
 
-    /// Takes note that it has joined, as far as records on so many owners go.
+    /// Records that the replica has joined for `counts`.
     pub fn set_joined(&mut self, counts: ReplicaCounts) {
         self.joined = self.joined.and(counts);
     }
 
-    /// Takes note that it has what its predecessors acknowledged, as far as records on so many owners
-    /// go.
+    /// Records that the replica holds its predecessors' acknowledged writes for `counts`.
     pub fn set_leads(&mut self, counts: ReplicaCounts) {
         if self.to_lead.has_any(counts) {
             self.leads = self.leads.and(counts);
@@ -298,8 +299,8 @@ impl ReplicaPlace {
         }
     }
 
-    /// Whether it may run a command whose records `n` owners are to get. As the primary it must
-    /// lead: one that could, and does not yet, begins to want it, and `begins` is called.
+    /// Whether the replica may run a command that is replicated to `n` owners. A primary command
+    /// requires it to lead. If it may lead but does not yet, it calls `begins` to start the copy.
     pub fn check_lead(
         &mut self,
         n: u8,

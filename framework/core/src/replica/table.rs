@@ -1,4 +1,4 @@
-//! What a partition's records lie in: a synchronous, ordered table.
+//! The synchronous, ordered table that holds a partition's records.
 
 mod held;
 mod slots;
@@ -11,10 +11,10 @@ pub use slots::{SLOTS, slot};
 
 use crate::record::RecordRef;
 
-/// Called with each key and record of a scan; says whether to go on.
+/// Called with each key and record of a scan. Returns whether to continue.
 pub type Visit<'a> = dyn FnMut(&[u8], HeldRecord<'_>) -> ControlFlow<()> + 'a;
 
-/// Whether the first record takes the place of the second.
+/// Whether the first record replaces the second.
 pub type Replaces = fn(RecordRef<'_>, HeldRecord<'_>) -> bool;
 
 /// An ordered map from table keys to records, of one partition.
@@ -25,8 +25,8 @@ pub trait Table: Send {
     /// As [`Table::get`], and counts as a use of the value: unused ones are evicted first.
     fn read(&self, key: &[u8]) -> Option<HeldRecord<'_>>;
 
-    /// Evicts values until `bytes` are free, from where the last call stopped. A value stays if it is
-    /// pinned, or was read since the last round. Whether a round through the table has ended.
+    /// Evicts values until `bytes` are free, from where the last call stopped. A value stays if it
+    /// is pinned, or was read since the last pass. Returns whether a pass over the table has ended.
     fn evict(&mut self, bytes: u64, is_pinned: &dyn Fn(&[u8]) -> bool) -> bool;
 
     /// Replaces the record under `key`.
@@ -34,8 +34,8 @@ pub trait Table: Send {
         self.put_if(key, record, |_, _| true);
     }
 
-    /// Replaces the record under `key` if there is none, or if `replaces` says so of the new one
-    /// and the one that is held. Whether it did.
+    /// Stores the record if `key` is absent or `replaces(new, held)` is true. Returns whether it
+    /// was stored.
     fn put_if(&mut self, key: &[u8], record: RecordRef<'_>, replaces: Replaces) -> bool;
 
     /// Visits records in the order of their keys.
@@ -46,22 +46,22 @@ pub trait Table: Send {
     ///
     /// A table may keep this order for a while, so that the next visit need not look at every key.
     fn scan_slots(&self, prefix: &[u8], from: u64, visit: &mut Visit<'_>) {
-        // Who told it to stop knows.
+        // The visitor already knows whether it stopped the scan.
         let _ = SlotIndex::new(self, prefix).visit(self, from, visit);
     }
 
-    /// Whether it keeps an order of slots.
+    /// Whether the table has a slot index.
     fn keeps_slots(&self) -> bool {
         false
     }
 
-    /// Drops each order of slots that nobody has used since this was last called.
+    /// Drops the slot indexes not used since the last call.
     fn drop_idle_slots(&mut self) {}
 
-    /// Drops all that it holds.
+    /// Drops all records.
     fn clear(&mut self);
 
-    /// What it holds.
+    /// The table's statistics.
     fn stats(&self) -> TableStats;
 }
 
@@ -70,7 +70,7 @@ pub trait Table: Send {
 pub struct TableStats {
     /// Records with a value, expired ones included until they are swept.
     pub records: u64,
-    /// Records that only say that there is no value.
+    /// Records that mark a value as deleted.
     pub tombstones: u64,
     /// Records with a value that will expire.
     pub expiring: u64,
@@ -78,9 +78,9 @@ pub struct TableStats {
     pub bytes: u64,
     /// Bytes of the values that are in memory.
     pub cached_bytes: u64,
-    /// Bytes of the values that are on the disk alone.
+    /// Bytes of the values that are only on disk.
     pub evicted_bytes: u64,
-    /// Values that have expired since the start; a table does not count them, its replica does.
+    /// Values that have expired since startup. The replica counts these, not the table.
     pub expired: u64,
 }
 
@@ -91,7 +91,7 @@ impl TableStats {
         self.records == 0 && self.tombstones == 0
     }
 
-    /// Adds another table's.
+    /// Adds another table's statistics.
     pub fn add(&mut self, other: Self) {
         self.records += other.records;
         self.tombstones += other.tombstones;

@@ -17,7 +17,7 @@ use crate::sample::{self, Note, entry, freshness, get, set, table_key_of, versio
 
 const ID: RequestId = RequestId(1);
 
-/// A replica of the only partition on one of four nodes, and what it says.
+/// A replica of the only partition on one of four nodes, and its outputs.
 struct World {
     ring: Arc<Ring>,
     store: ReplicaStore,
@@ -25,8 +25,8 @@ struct World {
 }
 
 impl World {
-    /// The replica of the owner `index`; the one after the owners is none. A recovering one has replaced
-    /// another.
+    /// The replica of the owner `index`. The index after the owners is the non-owner. A recovering
+    /// replica has replaced another.
     fn of(index: usize, is_recovering: bool) -> Self {
         let mut ring = sample::ring(&["a", "b", "c", "d"]);
         let seat = ring.preference(PartitionId(0))[index];
@@ -48,7 +48,7 @@ impl World {
         Self { ring, store, now }
     }
 
-    /// Since when its partition is laid out as it is.
+    /// The layout epoch of its partition.
     fn since(&self) -> Epoch {
         self.ring.layout_epoch(PartitionId(0))
     }
@@ -63,7 +63,7 @@ impl World {
         out.drain().collect()
     }
 
-    /// What it answers to the owner `peer`.
+    /// The response to a request from the owner `peer`.
     fn asked_by(&mut self, peer: usize, request: Request) -> Response {
         let from = Origin::Peer(self.ring.preference(PartitionId(0))[peer]);
         let input = In::Request { from, id: ID, epoch: self.since(), request };
@@ -92,7 +92,8 @@ impl World {
         self.asked(Request::Apply { partition: PartitionId(0), records, as_primary: false })
     }
 
-    /// A page for one that has nothing: its records, whether there are more, whether it is recovering.
+    /// A page for an empty requester: the records, whether more follow, and whether the source is
+    /// recovering.
     fn copy(&mut self, after: Option<Bytes>) -> (Vec<Entry>, bool, bool) {
         let partition = PartitionId(0);
         match self.asked(Request::Copy { partition, after, until: None, digest: 0, node: None }) {

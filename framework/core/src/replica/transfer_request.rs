@@ -1,4 +1,4 @@
-//! What a replica says on behalf of its own node's handoffs, and hears of others'.
+//! Builds the requests of this node's handoffs, and answers the offers of other nodes.
 
 use bytes::Bytes;
 
@@ -8,7 +8,7 @@ use crate::replica::page::{self, Outline, PAGE_RECORDS_MAX, Page};
 use crate::replica::{CacheMiss, ReplicaStore, TransferRequest};
 
 impl ReplicaStore {
-    /// The keys of `held` under which there is nothing here, or something older.
+    /// The keys of `held` that are missing or older here.
     pub(super) fn lacking(&self, held: &[(Bytes, Freshness)]) -> Vec<Bytes> {
         let is_lacking = |(key, freshness): &&(Bytes, Freshness)| {
             self.table.get(key).is_none_or(|record| record.freshness < *freshness)
@@ -16,7 +16,7 @@ impl ReplicaStore {
         held.iter().filter(is_lacking).map(|(key, _)| key.clone()).collect()
     }
 
-    /// The request that says what is wanted of a peer.
+    /// Builds the request to a peer for `wanted`.
     pub(super) fn put_into_words(&self, wanted: TransferRequest) -> Result<Request, CacheMiss> {
         let (partition, table) = (self.partition, self.table.as_ref());
         Ok(match wanted {
@@ -33,7 +33,7 @@ impl ReplicaStore {
                 Request::Offer { partition, held }
             }
             TransferRequest::Give { keys } => {
-                // Keys of one page at the most: what they name fits one message.
+                // At most one page of keys, so the records fit in one message.
                 let keys = keys.into_iter().take(PAGE_RECORDS_MAX);
                 let records = Page::of(table, keys).into_records()?;
                 Request::Apply { partition, records, as_primary: false }

@@ -14,12 +14,12 @@ use crate::reconfiguration::reconfigurator::{self, NoRing, Reconfigurator};
 use crate::ring::{Member, Ring};
 use crate::view::View;
 
-/// What can happen to a node's control actor.
+/// The inputs of a node's control actor.
 #[derive(Debug)]
 pub enum ControlIn {
-    /// Discovery has something to say.
+    /// An update from discovery.
     Fact(Fact),
-    /// A link to a peer stands.
+    /// A link to a peer is established.
     LinkUp {
         /// Which peer.
         seat: Seat,
@@ -35,32 +35,32 @@ pub enum ControlIn {
     Peer {
         /// Which peer.
         from: Seat,
-        /// What it says.
+        /// The message.
         message: Message,
     },
-    /// The node is about to stop of its own accord.
+    /// The node is about to shut down gracefully.
     Leave,
-    /// What a shard of this node reports.
+    /// A report from a shard of this node.
     Shard {
         /// Which shard.
         index: u8,
-        /// What it says.
+        /// The report.
         report: Report,
     },
-    /// An operator orders something.
+    /// An order from an operator.
     Order {
-        /// Who is to be answered.
+        /// The caller to reply to.
         caller: CallerId,
-        /// What is ordered.
+        /// The order.
         order: Order,
     },
-    /// What [`ControlOut::Keep`] asked for with this number is done, and so is all before it.
+    /// The [`ControlOut::Keep`] with this number and all earlier ones have completed.
     Persisted(u64),
-    /// Whether this node's disk takes no records, so that its copies do not count.
+    /// Whether this node's disk fails to persist records, so that its copies do not count.
     Unkept(bool),
 }
 
-/// What a node's control actor asks for.
+/// The outputs of a node's control actor.
 #[derive(Debug)]
 pub enum ControlOut {
     /// Keep a link to this peer, at this address from now on.
@@ -70,61 +70,61 @@ pub enum ControlOut {
         /// `host:port`.
         address: String,
     },
-    /// Keep no link to this peer any more.
+    /// Stop maintaining a link to this peer.
     Disconnect {
         /// Which peer.
         seat: Seat,
     },
-    /// Send a message to a peer; it may be lost without a word.
+    /// Send a message to a peer. It may be lost silently.
     Send {
         /// Which peer.
         to: Seat,
-        /// What to say.
+        /// The message.
         message: Message,
     },
     /// Push this to every shard.
     View(View),
-    /// Hand the shards the time with their wall clock kept within these bounds.
+    /// Clamp the wall clock given to the shards to these bounds.
     Clocks(ClockBounds),
-    /// Keep this, so that it is there after a restart, and say [`ControlIn::Persisted`]. A node that
-    /// keeps nothing says so at once.
+    /// Persist this state, then send [`ControlIn::Persisted`]. A node without persistence sends it
+    /// at once.
     Keep {
-        /// Greater than that of all before it.
+        /// A strictly increasing sequence number.
         number: u64,
-        /// What to keep instead of what was kept before.
+        /// Replaces the previously persisted state.
         state: paxos::State,
     },
     /// Answer an operator.
     Answer {
-        /// Who ordered.
+        /// The caller that gave the order.
         caller: CallerId,
-        /// The ring that is to come of it, or why nothing does.
+        /// The epoch of the resulting ring, or why the order was rejected.
         result: Result<Epoch, OrderRefused>,
     },
-    /// This node is no member any more and holds nothing that others lack: it may stop.
+    /// This node is no longer a member and holds no records that others lack. It may stop.
     Left,
-    /// There can be no ring: the node must stop and say why.
+    /// No ring can be formed. The node must stop and report why.
     Impossible(NoRing),
 }
 
-/// What a control actor is made of.
+/// The settings of a control actor.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ControlSettings {
-    /// This node, as it wants to be a member.
+    /// The member entry that this node requests.
     pub me: Member,
-    /// The identity of the cluster if it is this node that founds it: drawn afresh.
+    /// A newly generated cluster id, used if this node founds the cluster.
     pub founding: ClusterId,
     /// How peers are watched.
     pub membership: membership::Settings,
-    /// What a ring that is founded is made of.
+    /// The settings for a newly founded ring.
     pub ring: reconfigurator::Settings,
     /// When the ring changes.
     pub policy: policy::Settings,
-    /// The newest version of the wire that this node speaks.
+    /// The newest wire protocol version that this node supports.
     pub wire: u32,
     /// How many shards the node has.
     pub shards: u8,
-    /// What was kept before a restart.
+    /// The state persisted before a restart.
     pub kept: paxos::State,
 }
 
@@ -134,7 +134,7 @@ pub struct Control {
     reconfigurator: Reconfigurator,
     view: View,
     keeps_records: bool,
-    /// The ring that the shards are told.
+    /// The ring published to the shards.
     told: Option<Arc<Ring>>,
     from_membership: Outbox<membership::Out>,
     from_reconfigurator: Outbox<reconfigurator::Out>,
@@ -156,8 +156,9 @@ impl Control {
         }
     }
 
-    /// The same for a node whose shards keep their records. They are told no ring that is not kept itself:
-    /// they would refuse whoever goes by the one before it, and after a restart know nothing later.
+    /// Configures a node whose shards persist their records. The shards get a ring only after it is
+    /// persisted. Otherwise they would reject requests under the previous ring, yet revert to that
+    /// ring after a restart.
     #[must_use]
     pub fn keeping_records(self) -> Self {
         Self { keeps_records: true, ..self }
@@ -169,16 +170,16 @@ impl Control {
         &self.view
     }
 
-    /// What is known of the members, and what was decided.
+    /// The reconfigurator, with the members' statuses and the decisions made.
     #[must_use]
     pub fn reconfigurator(&self) -> &Reconfigurator {
         &self.reconfigurator
     }
 
-    /// What `change`, and all that waits to be changed, would come to.
+    /// The result of applying `change` together with all pending changes.
     ///
     /// # Errors
-    /// [`OrderRefused`] says why it would come to nothing.
+    /// [`OrderRefused`] gives the reason why the change would be rejected.
     pub fn plan(&self, change: &Change) -> Result<Plan, OrderRefused> {
         self.reconfigurator.plan(change)
     }
@@ -213,7 +214,7 @@ impl Control {
             Body::Response { .. } => {}
             Body::Leaving => self.tell_membership(now, membership::In::Leaving { from }),
             Body::NodeStatus(status) => {
-                // Nobody speaks for another.
+                // A node may only report its own status.
                 if status.member.seat() == from {
                     let name = status.member.name.clone();
                     let address = Arc::clone(&status.member.address);
@@ -244,7 +245,7 @@ impl Control {
         }
     }
 
-    /// Hands over what the two say to each other until nothing is left to say.
+    /// Delivers messages between the two inner actors until none are left.
     fn route(&mut self, now: Now, out: &mut Outbox<ControlOut>) {
         let mut has_changed = false;
         loop {
@@ -269,7 +270,7 @@ impl Control {
         }
     }
 
-    /// Whether the view has changed.
+    /// Returns whether the view has changed.
     fn route_reconfigurator(
         &mut self,
         now: Now,
@@ -298,7 +299,7 @@ impl Control {
         false
     }
 
-    /// Whether the view has changed.
+    /// Returns whether the view has changed.
     fn route_membership(
         &mut self,
         now: Now,

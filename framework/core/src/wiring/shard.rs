@@ -1,4 +1,4 @@
-//! A coordinator, its replica stores, and what moves data to and from them, as one actor.
+//! A coordinator, its replica stores and their handoffs, as one actor.
 
 mod cache;
 mod doubt;
@@ -55,27 +55,28 @@ pub struct Shard {
     from_replica: Outbox<replica::Out>,
     from_incoming: Outbox<incoming::Out>,
     from_outgoing: Outbox<outgoing::Out>,
-    /// With more commands under way than this, data trickles; whether it does; what still goes.
+    /// Transfers are throttled above this many commands in flight. The next two fields hold the
+    /// throttle's state.
     foreground_max: usize,
     is_foreground_busy: bool,
     window: TransferWindow,
-    /// What this shard's replicas have handed over, and refused to.
+    /// Counts the transfers that this shard's replicas have served or rejected.
     counters: Counters,
-    /// Whether what they are to have may have changed since it was said.
+    /// Whether the replicas' progress may have changed since the last report.
     has_moved: bool,
     said: Said,
-    /// What keeps words back until what they say is kept; `None` when nothing is.
+    /// Holds back messages until their data is persisted. `None` without persistence.
     valve: Option<Valve>,
-    /// `None` when no value is evicted.
+    /// `None` if eviction is off.
     cache: Option<Cache>,
     loads: Loads,
-    /// What replicas have answered to the coordinator in this turn, where that waits.
+    /// This turn's replica responses to the coordinator that must wait for persistence.
     answers: Vec<coordinator::In>,
-    /// Replicas that may have something to keep.
+    /// Replicas that may have changes to persist.
     touched: Vec<PartitionId>,
-    /// Whether it goes on with what its replicas held before the node was started again.
+    /// Whether the replicas were restored from before a restart.
     is_restored: bool,
-    /// What is said in a turn, until that is over.
+    /// Buffers outputs until the end of the turn.
     from_turn: Outbox<ShardOut>,
 }
 
@@ -144,7 +145,7 @@ impl Shard {
         }
     }
 
-    /// What its replicas hold.
+    /// The combined statistics of its replicas.
     #[must_use]
     pub fn stats(&self) -> TableStats {
         let mut sum = TableStats::default();
@@ -154,8 +155,7 @@ impl Shard {
         sum
     }
 
-    /// How many of its replicas are to have what they do not have yet; all of them before there is
-    /// a ring.
+    /// The number of replicas that still lack data assigned to them. Before the first ring, all do.
     #[must_use]
     pub fn recovering(&self) -> usize {
         match self.ring {
@@ -164,14 +164,14 @@ impl Shard {
         }
     }
 
-    /// How many pages were asked for, or offered, and not answered: at most as many of either as
-    /// [`crate::handoff::transfer::Settings::pages_max`], those apart that were asked of silent peers.
+    /// The number of pages requested or offered and not yet answered. Each kind is limited to
+    /// [`crate::handoff::transfer::Settings::pages_max`], not counting requests to silent peers.
     #[must_use]
     pub fn pages_inflight(&self) -> usize {
         self.incoming.pages_inflight() + self.outgoing.pages_inflight()
     }
 
-    /// Whether it does anything by itself, again and again, since its apps tick.
+    /// Whether any periodic app ticks are scheduled.
     #[must_use]
     pub fn ticks(&self) -> bool {
         self.ticks.deadline().is_some()
@@ -195,7 +195,7 @@ impl Shard {
         {
             assert_eq!(ring.partitions(), self.partitions, "fixed when the cluster was created");
             let before = self.ring.replace(ring.clone());
-            // Replicas first: whoever is told that they are laid out anew can rely on it.
+            // Replicas first, so that the other actors can rely on them having the new layout.
             for (partition, store) in self.partitions.iter().zip(&self.replicas) {
                 if store.is_some() {
                     let input = replica::In::Ring(ring.clone());
@@ -251,7 +251,7 @@ impl Shard {
         }
     }
 
-    /// Tells the handoff whose request this is that it will not be answered.
+    /// Tells the handoff that sent the request `id` that no response will come.
     fn page_undelivered(&mut self, id: RequestId) {
         self.steps.push_back(match self.outgoing.awaits(id) {
             true => Step::OutgoingHandoff(outgoing::In::Undelivered { id }),
@@ -284,7 +284,7 @@ impl Shard {
                 self.steps.push_back(Step::OutgoingHandoff(outgoing::In::LinkLost(seat)));
             }
             ShardIn::Stopping => self.ticks.stop(),
-            // What has waited for that is among the steps.
+            // The responses that waited for this are already in `steps`.
             ShardIn::Persisted(_) => {}
             ShardIn::Loaded(loaded) => self.end_load(now, &loaded, out),
         }

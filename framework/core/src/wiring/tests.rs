@@ -148,7 +148,7 @@ fn an_acknowledged_write_survives_that_one_of_those_who_held_it_forgets() {
     assert_eq!(cluster.reply(caller), Some(Ok(Some(5))));
     cluster.wire.clear();
     cluster.start(&second, 1);
-    // Before the second has it again, nobody can read past it.
+    // No read can bypass the write while the second owner recovers it.
     let early = cluster.ask(&third, Plan::read(3, 2), &get("k"));
     cluster.settle();
     assert_ne!(cluster.reply(early), Some(Ok(None)));
@@ -160,7 +160,7 @@ fn an_answer_to_what_an_earlier_start_asked_is_nobodys() {
     let mut cluster = Cluster::new(&NODES);
     let [first, second] = [cluster.owner(0), cluster.owner(1)];
     cluster.ask(&first, Plan::write(3, 2), &set("k", 5));
-    // The others have answered when the first starts again, and asks for something else.
+    // The others have responded by the time the first restarts and sends a different request.
     let to_first = seat(&first);
     cluster.settle_where(|packet| packet.to != to_first);
     let late: Vec<_> = cluster.wire.drain(..).collect();
@@ -191,7 +191,7 @@ fn a_node_without_a_ring_says_that_it_is_not_ready() {
     }
 }
 
-/// What a shard answers at once to a peer's request.
+/// A shard's immediate response to a peer's request.
 fn answer_of(shard: &mut Shard, asked: Request) -> Response {
     use crate::actor::{Actor, Now, Outbox};
     let mut out = Outbox::new();

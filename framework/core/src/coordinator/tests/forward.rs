@@ -1,7 +1,7 @@
 use super::*;
 use crate::clocks::TickOffset;
 
-/// Four nodes of which the one that owns nothing begins at the top of every preference list.
+/// Four nodes, chosen so that the non-owner tries the head of every preference list first.
 const MEMBERS: [&str; 4] = ["e", "f", "g", "h"];
 
 /// On the node that owns nothing.

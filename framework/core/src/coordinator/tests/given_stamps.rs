@@ -1,4 +1,4 @@
-//! Whoever forwards a write chooses its stamp, so that it is one write however many owners do it.
+//! The forwarding node stamps a write, so it is one write however many owners execute it.
 
 use super::*;
 use crate::clocks::TickOffset;
@@ -6,7 +6,7 @@ use crate::peer::GivenStamp;
 
 const MEMBERS: [&str; 4] = ["e", "f", "g", "h"];
 
-/// On the node that owns nothing. These owners have told the time, and so take stamps.
+/// On the node that owns nothing. These owners have reported their clocks, so they accept stamps.
 fn outside(who: &[usize]) -> World {
     let mut world = World::on(sample::ring(&MEMBERS), 3, Settings::default());
     let health = Health::clone(&world.coordinator.view.health);
@@ -90,7 +90,7 @@ fn a_stamp_that_is_too_old_is_followed_by_a_later_one_of_the_same_node() {
     world.answer(0, Response::Superseded { by });
     let (id, second) = (world.last_to(0).0, given(&world, 0).unwrap());
     assert!(second.is_second && second.version > by && second.version.node == first.version.node);
-    // What somebody does under the first stamp is not what its client waits for any more.
+    // A response for the first stamp no longer answers the client.
     world.tell(In::Answer { from: world.owner(0), id: first_id, response: forwarded(1) });
     assert_eq!(world.reply(), None);
     assert_ne!(id, first_id);
@@ -185,7 +185,7 @@ fn an_owner_that_has_refused_leaves_nothing_in_doubt_when_its_link_breaks() {
     assert!(given(&world, 1).unwrap().is_second);
 }
 
-/// At an owner that is told what to stamp a peer's write with.
+/// At an owner that receives a forwarded write with a given stamp.
 fn told(stamp: GivenStamp) -> World {
     let mut world = World::primary();
     let (from, id) = (world.owner(3), RequestId(5));
@@ -222,7 +222,7 @@ fn where_an_owner_does_not_reach_the_others_another_does_the_same_write() {
     world.answer(0, failed(true));
     assert_eq!(world.asked(), [0, 1]);
     assert_eq!(given(&world, 1), given(&world, 0));
-    // Nothing happened there, but at the first it may have.
+    // The write had no effect at this owner, but may have had one at the first.
     world.answer(1, failed(false));
     world.answer(2, failed(false));
     assert_eq!(world.reply(), Some(&not_met(0, true)));

@@ -3,7 +3,7 @@
 use super::*;
 use crate::app::Kind;
 
-/// On the primary, and on the way from the owner 1 to the node 3.
+/// On the primary, while the partition moves from the owner 1 to the node 3.
 fn moving() -> World {
     let mut world = World::primary();
     world.begin_without(1);
@@ -112,7 +112,7 @@ fn a_read_does_not_need_a_stale_replica_when_each_layout_has_a_fresh_quorum() {
     world.answer(3, executed(5, 20));
     world.answer(1, executed(4, 10));
     world.answer(0, Response::Fetched { records: vec![entry("k", 5, 20)] });
-    // Among the owners, nobody else can be the second.
+    // No other owner can give the second response.
     world.lose(1, false);
     assert_eq!(world.reply(), Some(&not_met(1, false)));
 }

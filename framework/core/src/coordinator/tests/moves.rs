@@ -1,4 +1,4 @@
-//! Whatever the ring becomes and whoever knows of it when, nothing acknowledged is lost or doubled.
+//! No acknowledged write is lost or applied twice, however ring changes occur and spread.
 
 use proptest::prelude::*;
 
@@ -19,7 +19,7 @@ enum Move {
     Drop(usize),
     Duplicate(usize),
     Pass(u64),
-    /// The ring becomes another, which nobody is told of yet.
+    /// The ring changes, and no node knows it yet.
     Change(usize),
     /// A node learns the ring.
     Tell(usize),
@@ -102,7 +102,7 @@ impl Cluster {
             Move::Duplicate(which) => {
                 let packet = self.wire[which % under_way].clone();
                 let body = &packet.message.body;
-                // What is forwarded is sent once.
+                // A forwarded command is sent once.
                 if !matches!(body, Body::Request { request: Request::Forward { .. }, .. }) {
                     self.wire.push_back(packet);
                 }

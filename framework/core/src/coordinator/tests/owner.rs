@@ -100,7 +100,7 @@ fn a_deposed_primary_answers_no_reader() {
     }
     assert_eq!(world.reply(), None);
     world.depose(&[0]);
-    // It is asked of the new primary instead.
+    // The command is forwarded to the new primary instead.
     let Request::Forward { .. } = world.last_to(1).1 else { panic!() };
     assert_eq!(world.reply(), None);
 }

@@ -1,4 +1,4 @@
-//! What fails because the ring is changing waits, and what comes of it then.
+//! Parking and retrying commands that fail because the ring is changing.
 
 use super::*;
 use crate::app::Kind;
@@ -40,7 +40,7 @@ fn a_write_refused_for_the_ring_goes_to_the_replicas_of_the_next_at_once() {
     world.finish_move();
     world.refuse(2, Refusal::WrongEpoch);
     world.refuse(3, Refusal::WrongEpoch);
-    // The ring is newer than what was refused, so there is nothing to wait for.
+    // The ring is newer than the rejected attempt, so there is nothing to wait for.
     let mut asked = world.asked().split_off(7);
     asked.sort_unstable();
     assert_eq!(asked, [0, 2, 3]);
@@ -94,7 +94,7 @@ fn a_parked_write_that_may_be_kept_says_so_at_its_deadline() {
         let mut world = World::primary();
         world.ask(Plan::write(3, 2), &set("k", 1));
         for owner in [0, 1, 2] {
-            // The first two are enough, and then nobody is waited for.
+            // The first two refusals are enough, so no other response is awaited.
             world.refuse(owner, refusal);
         }
         world.pass(millis(5));
@@ -191,7 +191,7 @@ fn a_read_asks_nobody_under_another_layout_than_it_began_in() {
     world.answer(0, executed(5, 10));
     let old = world.last_to(1).0;
     world.begin_without(1);
-    // What it has heard counts no more; it asks both that are in both layouts.
+    // Earlier responses no longer count. The read queries the two replicas in both layouts.
     assert_eq!(world.asked(), [0, 1, 0, 2]);
     world.tell(In::Answer { from: world.owner(1), id: old, response: executed(5, 10) });
     world.answer(0, executed(5, 10));
@@ -259,7 +259,7 @@ fn a_write_of_all_that_somebody_may_have_taken_before_does_not_take_effect_again
     world.answer(0, written());
     world.refuse(1, Refusal::WrongEpoch);
     world.begin_without(1);
-    // The target has not heard yet of what was acknowledged in the layout of that stamp.
+    // The target does not yet have the writes acknowledged under that stamp's layout.
     for owner in [0, 1, 2] {
         world.answer(owner, Response::Superseded { by: version(1 << 60) });
     }
@@ -311,8 +311,8 @@ fn what_is_parked_is_known_for_that_until_it_is_tried_again() {
     assert_eq!(counted(&world), (0, 0));
 }
 
-/// A write that one replica took and that two others hold something newer than, which the owner
-/// `1` leads, finds that there is nothing to be written by now, and is no owner any more.
+/// A write that one replica accepted and two others superseded. The owner `1` leads it, finds
+/// nothing left to write, and is no longer an owner.
 fn written_in_vain(client: impl FnOnce(&mut World)) -> World {
     let mut world = World::at(1);
     client(&mut world);

@@ -1,4 +1,4 @@
-//! A command of the owner waits for its primary, and is led by one primary only.
+//! A primary command waits for its primary, and is led by one primary only.
 
 use super::*;
 
@@ -54,7 +54,7 @@ fn what_a_primary_led_is_sent_again_while_it_stays_primary() {
     world.refuse(1, Refusal::WrongEpoch);
     world.refuse(2, Refusal::WrongEpoch);
     world.begin_without(1);
-    // To its own replica, too, which may count otherwise now.
+    // Also sent to the local replica, which may count differently now.
     assert_eq!(world.asked(), [1, 2, 0, 1, 2, 3]);
     let Request::Apply { records, as_primary: true, .. } = world.last_to(3).1 else { panic!() };
     assert_eq!(*records, [entry("k", 1, 10)]);
@@ -89,7 +89,8 @@ fn what_was_led_before_another_was_primary_is_not_sent_again() {
         world.learn(Arc::new(deposed.depose(world.now.wall, vec![])));
         world.refuse(1, Refusal::WrongEpoch);
         world.refuse(2, Refusal::WrongEpoch);
-        // It is primary, but the other one may have led commands that did not know of this one.
+        // This node is primary, but the other primary may have led commands unaware of this
+        // command.
         let failure = Failure::WrongEpoch { may_have_happened: true };
         assert_eq!(world.reply(), Some(&Err(failure)));
         assert_eq!(world.asked(), [1, 2]);
@@ -103,7 +104,7 @@ fn rings_that_leave_the_primary_alone_do_not_interrupt_it() {
     world.has_led(vec![entry("k", 1, 10)]);
     world.change_nothing();
     let moving = sample::begin_without(&world.known, world.owner(1));
-    // It hears of two rings at once, the second of which is nothing to the partition.
+    // The node learns two rings at once. The second does not affect the partition.
     world.learn(Arc::new(moving.hold(world.now.wall, true)));
     world.refuse(1, Refusal::WrongEpoch);
     world.refuse(2, Refusal::WrongEpoch);

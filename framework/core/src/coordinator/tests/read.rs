@@ -85,7 +85,7 @@ fn a_spare_asked_after_a_refusal_is_late_by_its_own_measure() {
         world.coordinator.sample(world.owner(peer), millis(1));
     }
     world.ask(Plan::read(5, 2), &get("k"));
-    // Nothing is known of this one, and it would have been given much time.
+    // This replica's latency is unknown, so it would have had a long hedge delay.
     world.refuse(1, Refusal::Recovering);
     assert_eq!(world.asked().len(), 3);
     world.pass(world.coordinator.settings.hedge_after_min);

@@ -1,6 +1,6 @@
 use super::*;
 
-/// A read that met a value at the first owner and something older at the second.
+/// A read that found a value at the first owner and an older version at the second.
 fn stale_at_the_second() -> World {
     let mut world = World::primary();
     world.ask(Plan::read(3, 2), &get("k"));
@@ -34,7 +34,7 @@ fn what_one_read_returned_a_read_at_the_stale_replica_returns_too() {
     assert_eq!(cluster.run(&second, Plan::read(3, 1), &get("k")), Ok(Some(5)));
 }
 
-/// The read begins anew, and those answer who are there.
+/// The read restarts, and the remaining replicas respond.
 fn others_are_asked(gone: usize, loses: impl FnOnce(&mut World)) {
     let mut world = stale_at_the_second();
     loses(&mut world);
@@ -90,7 +90,7 @@ fn an_acknowledgement_delivered_twice_repairs_one_replica_only() {
     assert_eq!(world.reply(), None);
 }
 
-/// What a handler read that followed `k` to `l`, or that did not.
+/// The keys read by a handler that may or may not have followed `k` to `l`.
 fn read_of(keys: &[(&str, u64)]) -> Response {
     let mut list = bytes::BytesMut::new();
     for (key, stamp) in keys {

@@ -1,8 +1,8 @@
-//! Nobody writes under a new layout before most owners know it.
+//! No write starts under a new layout until a majority of the owners know it.
 
 use super::*;
 
-/// At an owner, just after the ring has changed who is the partition's primary.
+/// At an owner, just after the ring has changed the partition's primary.
 fn changed() -> World {
     let mut world = World::at(1);
     world.are_sealed = false;
@@ -22,12 +22,12 @@ fn the_first_write_under_a_layout_waits_until_most_owners_know_it() {
     assert_eq!(world.sent.len(), 3);
     world.answer(1, knows());
     assert_eq!(world.sent.len(), 3);
-    // Whoever has lost its memory refuses those of the old layout nevertheless.
+    // A recovering owner still rejects requests under the old layout.
     world.refuse(2, Refusal::Recovering);
     assert_eq!(world.sent.len(), 6);
     let epoch = world.known.layout_epoch(PartitionId(0));
     assert_eq!(world.stamp_to(0).epoch, epoch);
-    // The next one need not ask.
+    // The next write needs no sealing.
     world.ask(Plan::write(3, 2), &set("k", 2));
     assert_eq!(world.sent.len(), 9);
     assert_eq!(world.stamp_to(0).epoch, epoch);

@@ -1,8 +1,8 @@
-//! What hangs is not waited for where the others are enough. The replica that hangs is the last.
+//! A command does not wait for a hung replica if the others suffice. The last replica hangs.
 
 use super::*;
 
-/// A write that this node took and another replica refused, for it knows another ring.
+/// A write that this node accepted and a replica with a different ring rejected.
 fn refused_by_one(refusal: Refusal) -> World {
     let mut world = World::at(1);
     world.ask(Plan::write(3, 2), &set("k", 1));
@@ -162,7 +162,7 @@ fn a_write_is_not_forwarded_to_who_may_be_silent_while_another_owner_learns_the_
     assert_eq!(world.asked().len(), 3);
 }
 
-/// What a link says of a large answer.
+/// A link's notice that a large response is in transit.
 const ON_ITS_WAY: Response = Response::Alive { wall: None, tick: None };
 
 #[test]

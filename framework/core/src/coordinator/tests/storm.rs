@@ -12,12 +12,12 @@ enum Move {
         kind: usize,
         key: usize,
     },
-    /// Deliver one of the messages under way, whichever.
+    /// Deliver any one of the messages in flight.
     Deliver(usize),
     Drop(usize),
     Duplicate(usize),
     Pass(u64),
-    /// The ring becomes another, which nobody is told of yet.
+    /// The ring changes, and no node knows it yet.
     Change(usize),
     /// A node learns the ring.
     Tell(usize),
@@ -58,8 +58,8 @@ struct Written {
     ended: Option<usize>,
 }
 
-/// Whether a read that began after everything may return `value`: only what no acknowledged write
-/// replaced that began when `value` had been acknowledged already.
+/// Whether a final read may return `value`. It may not if another acknowledged write began after
+/// `value` was acknowledged.
 fn may_be_read(value: Option<u64>, writes: &[Written]) -> bool {
     let acknowledged = || writes.iter().filter(|write| write.ended.is_some());
     let Some(value) = value else {
@@ -70,7 +70,7 @@ fn may_be_read(value: Option<u64>, writes: &[Written]) -> bool {
 }
 
 impl Cluster {
-    /// Does something to one of the messages under way, if there is any.
+    /// Applies `next` to one of the messages in flight, if any.
     fn meddle(&mut self, next: &Move) {
         let under_way = self.wire.len();
         match *next {
@@ -89,7 +89,7 @@ impl Cluster {
         }
     }
 
-    /// Makes the ring another one.
+    /// Changes the ring.
     fn change(&mut self, which: usize) {
         let now = self.now.wall;
         let primary = self.ring.owners(PartitionId(0), 1)[0];
@@ -172,7 +172,7 @@ proptest! {
             let read = cluster.run(node, Plan::read(3, 2), &get("k")).unwrap();
             prop_assert!(may_be_read(read, &writes));
         }
-        // Who has asked all has brought all up to date: what one replica alone held is with all.
+        // A read of all replicas repairs them all, even with a record that only one held.
         let last = cluster.run("a", Plan::read(3, 3), &get("k"));
         for node in NODES {
             prop_assert_eq!(&cluster.run(node, Plan::read(3, 1), &get("k")), &last);

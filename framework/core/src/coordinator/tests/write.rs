@@ -137,7 +137,7 @@ fn a_command_that_all_replicas_call_bad_is_bad() {
     assert_eq!(world.reply(), Some(&Err(Failure::BadCommand)));
 }
 
-/// A write that two of three replicas refused for something newer, led here since.
+/// A write that was superseded at two of three replicas and then led here.
 fn superseded_by(newer: Version) -> World {
     let mut world = World::primary();
     world.ask(Plan::write(3, 2), &set("k", 1));
@@ -164,7 +164,7 @@ fn a_write_that_met_something_newer_is_stamped_past_it() {
 fn a_write_is_not_stamped_again_when_its_time_is_over() {
     let mut world = World::primary();
     world.ask(Plan::write(3, 2), &set("k", 1));
-    // The node was paused, and hears the answers before it looks at the time.
+    // After a pause, the node handles responses before its timers.
     world.now.tick = world.now.tick + Duration::from_secs(60);
     for owner in [0, 1] {
         world.answer(owner, Response::Superseded { by: version(1 << 60) });
@@ -227,7 +227,7 @@ fn a_write_to_all_is_stamped_past_what_two_hold_that_may_have_been_acknowledged(
 #[test]
 fn what_an_earlier_stamp_left_behind_may_have_happened() {
     let mut world = superseded_by(version(1 << 60));
-    // The third has the write with the first stamp before it, for all we know.
+    // The third replica may still execute the write with the first stamp.
     let (id, _) = world.led.unwrap();
     world.tell(In::ExecutedAndReplicated { id, outcome: Err(Refusal::UnknownApp) });
     assert_eq!(world.reply(), Some(&not_met(0, true)));

@@ -1,4 +1,4 @@
-//! What becomes of a page that was asked for: it comes, or it does not.
+//! Handles the response to a page request, or its failure.
 
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ impl IncomingHandoff {
         self.give_up(now, id, at_least, waits, out);
     }
 
-    /// Learns what is still true in the answer to a page of an earlier layout.
+    /// Uses what is still valid in a response to a page request from an earlier layout.
     fn answer_late(
         &mut self,
         from: Seat,
@@ -86,7 +86,7 @@ impl IncomingHandoff {
         out.push(Out::Merge { partition, id, records });
     }
 
-    /// Goes on after a page whose records are merged.
+    /// Continues after a page's records have been merged.
     pub(super) fn merged(&mut self, now: Now, id: RequestId, news: usize, out: &mut Outbox<Out>) {
         let Some(Page { partition, peer: from, after, known: Some(came), .. }) =
             self.pages.take(id)
@@ -102,7 +102,7 @@ impl IncomingHandoff {
             Some(Source::Walking(walk)) => walk.clone(),
             Some(Source::Unknown | Source::Recovering | Source::Copied) | None => Scan::default(),
         };
-        // Its owner said meanwhile that it is recovering: that pass is over.
+        // The owner has since reported that it is recovering, which ended that pass.
         if walk.after != after {
             return self.go_on(now, partition, Some(from), out);
         }
@@ -128,7 +128,7 @@ impl IncomingHandoff {
                 reached(Mark::FillManyPages);
                 work.learn(from, Source::Walking(Scan { after: Some(last), ..walk }));
             }
-            // More, it says, and yet no page with anything further: nothing was learnt.
+            // The owner reports more data, but the page made no progress.
             Some(_) => {
                 work.rest(now.tick, from, RETRY_PAUSE);
             }
@@ -137,7 +137,7 @@ impl IncomingHandoff {
         self.go_on(now, partition, Some(from), out);
     }
 
-    /// Takes a page for lost; whose owner rests, and another may be asked instead.
+    /// Treats a page as lost and backs off from its owner. Another owner may be tried instead.
     pub(super) fn give_up(
         &mut self,
         now: Now,

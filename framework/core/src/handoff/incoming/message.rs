@@ -1,4 +1,4 @@
-//! What incoming handoff hears and says.
+//! The inputs and outputs of incoming handoff.
 
 use std::sync::Arc;
 
@@ -8,16 +8,16 @@ use crate::peer::{Entry, Response};
 use crate::replica::{ReplicaCounts, TransferRequest, Wants};
 use crate::ring::Ring;
 
-/// What can happen while replicas get data from others.
+/// The inputs of incoming handoff.
 #[derive(Debug)]
 pub enum In {
     /// The ring has changed.
     Ring(Arc<Ring>),
-    /// What a replica must get from others under this ring.
+    /// The data that a replica must copy under this ring.
     Wants {
-        /// Which partition's.
+        /// Which partition.
         partition: PartitionId,
-        /// What.
+        /// The data needed.
         wants: Wants,
     },
     /// An owner's answer to a page request.
@@ -29,7 +29,7 @@ pub enum In {
         /// The answer.
         response: Response,
     },
-    /// What [`Out::Merge`] asked for is done.
+    /// An [`Out::Merge`] has completed.
     Merged {
         /// The id of the request whose answer was merged.
         id: RequestId,
@@ -41,25 +41,25 @@ pub enum In {
         /// The request's id.
         id: RequestId,
     },
-    /// The link to a peer broke: pages asked of it will not come.
+    /// The link to a peer broke. Its page requests will not be answered.
     LinkLost(Seat),
     /// A peer asked for pages of a partition because it is recovering there.
     PeerIsRecovering {
         /// Which peer.
         peer: Seat,
-        /// The identity of the data that it starts without.
+        /// The id of the recovering node.
         node: NodeId,
         /// Which partition.
         partition: PartitionId,
     },
-    /// Whether so many commands are under way here that data only trickles.
+    /// Whether transfers are throttled because too many commands are in flight.
     ForegroundBusy(bool),
 }
 
-/// What incoming handoff asks for.
+/// The outputs of incoming handoff.
 #[derive(Debug)]
 pub enum Out {
-    /// Let the replica of this partition ask an owner for a page.
+    /// Have the replica of this partition request a page from an owner.
     Ask {
         /// Which owner.
         to: Seat,
@@ -70,7 +70,7 @@ pub enum Out {
         /// Which page.
         wanted: TransferRequest,
     },
-    /// Merge these records into the replica of this partition, and say [`In::Merged`].
+    /// Merge these records into the replica of this partition, then send [`In::Merged`].
     Merge {
         /// Which partition.
         partition: PartitionId,
@@ -79,7 +79,6 @@ pub enum Out {
         /// The records.
         records: Vec<Entry>,
     },
-    /// The replica of this partition has what this kind of copying is for, of records on so many
-    /// owners.
+    /// The replica of this partition has completed this kind of copy for these replica counts.
     Done(PartitionId, Kind, ReplicaCounts),
 }

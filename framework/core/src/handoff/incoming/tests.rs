@@ -10,7 +10,7 @@ use crate::peer::{Entry, Refusal, Response};
 use crate::ring::Ring;
 use crate::sample::{self, entry};
 
-/// How long silence is borne.
+/// The timeout for a silent peer.
 const SILENCE_MAX: Duration = Duration::from_secs(2);
 const GONE_AFTER: Duration = Duration::from_secs(2 * LOST_AFTER as u64);
 const FILL: Wants = Wants {
@@ -21,14 +21,14 @@ const FILL: Wants = Wants {
     has_caught_up: false,
 };
 
-/// The copying of the only partition to its first owner, and what it asks for.
+/// The incoming handoff of the only partition at its first owner, and its outputs.
 struct World {
     ring: Arc<Ring>,
     copying: IncomingHandoff,
     now: Now,
     /// Pages asked for and not answered yet.
     asked: Vec<(Seat, RequestId, Option<Bytes>)>,
-    /// Who said last which node is recovering.
+    /// The recovering node named in the last request.
     said_recovering: Option<NodeId>,
     merged: Vec<Entry>,
     done: Vec<(PartitionId, Kind)>,
@@ -48,7 +48,7 @@ impl World {
         world
     }
 
-    /// A node that wants nothing yet, where records lie on as many owners as `counts` says too.
+    /// A node with nothing to copy yet. The replica counts `counts` are also in use.
     fn at(seat: Seat, ring: Arc<Ring>, counts: &[u8], settings: Settings) -> Self {
         let counts = counts.iter().copied();
         let copying = IncomingHandoff::new(seat, NodeId(1), ActorId::Shard(0), &settings, counts);
@@ -65,7 +65,7 @@ impl World {
         world
     }
 
-    /// Lets the replicas of all partitions want this.
+    /// Sets `wants` for the replicas of all partitions.
     fn want(&mut self, wants: Wants) {
         for partition in self.ring.partitions().iter() {
             self.tell(In::Wants { partition, wants });
@@ -85,7 +85,7 @@ impl World {
         self.note(out);
     }
 
-    /// Takes down what was asked for; all that is to be merged is new, the first time.
+    /// Records the outputs. Every record counts as new the first time it is merged.
     fn note(&mut self, mut out: Outbox<Out>) {
         for order in out.drain() {
             match order {
@@ -110,7 +110,7 @@ impl World {
         self.ring.preference(PartitionId(0))[index]
     }
 
-    /// What the owner is asked for, if it has not answered yet.
+    /// Takes the pending request to the owner, if any.
     fn take_asked(&mut self, index: usize) -> Option<(RequestId, Option<Bytes>)> {
         let owner = self.owner(index);
         let at = self.asked.iter().position(|(to, ..)| *to == owner)?;
@@ -118,7 +118,7 @@ impl World {
         Some((id, after))
     }
 
-    /// The owner answers; if it was not asked yet because another one was, that one is waited for.
+    /// The owner responds. If another owner was asked instead, first waits for that one.
     fn answer(&mut self, index: usize, records: Vec<Entry>, has_more: bool, is_recovering: bool) {
         if !self.asked.iter().any(|(to, ..)| *to == self.owner(index)) {
             self.pass(RETRY_PAUSE);
@@ -139,13 +139,13 @@ impl World {
         self.answer(index, Vec::new(), false, true);
     }
 
-    /// The owner has one record and no more, and is verified to.
+    /// The owner has exactly one record, which the verification pass confirms.
     fn has_data(&mut self, index: usize) {
         self.answer(index, vec![entry(&format!("{index}"), 1, 10)], false, false);
         self.is_same(index);
     }
 
-    /// The owner has what is here already.
+    /// The owner's records match the local ones.
     fn is_same(&mut self, index: usize) {
         self.answer(index, Vec::new(), false, false);
     }
@@ -396,7 +396,7 @@ fn records_that_lie_on_few_owners_are_copied_from_enough_of_those() {
     let ring = sample::ring_with(1, 5, &["a", "b", "c", "d", "e"]);
     let mut world = World::at(ring.preference(PartitionId(0))[0], ring, &[3], Settings::default());
     world.want(FILL);
-    // A write that two of the first three acknowledged may lie on none of these.
+    // A write that two of the first three owners acknowledged may be on none of these.
     for owner in [2, 3, 4] {
         world.has_data(owner);
     }
@@ -439,7 +439,7 @@ fn an_answer_that_comes_after_the_next_ring_still_tells_who_is_blank() {
     world.want(FILL);
     let response = Response::Copied { records: Vec::new(), upto: None, is_recovering: true };
     world.tell(In::Answer { from: world.owner(1), id, response });
-    // Both had lost what they had, and that one has begun anew meanwhile.
+    // Both owners lost their records, and that one has since started afresh.
     world.has_data(1);
     assert!(world.copying.was_forgotten(PartitionId(0)));
     assert!(!world.copying.has_copied(PartitionId(0)));

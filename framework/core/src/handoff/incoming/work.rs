@@ -1,4 +1,4 @@
-//! What one partition's replica wants of the partition's owners, and when that is enough.
+//! Tracks what one replica must copy from its partition's owners, and when the copy is complete.
 
 use std::time::Duration;
 
@@ -11,33 +11,33 @@ use crate::rare::{Mark, reached};
 use crate::replica::{ReplicaCounts, Wants};
 use crate::ring::Ring;
 
-/// How long owners that have not answered yet have been waited for.
+/// How long the replica has waited for owners that have not responded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Waited {
     /// They may still answer.
     Little,
-    /// Long enough to go on without them where nothing is lost by it.
+    /// Long enough to proceed without them if that loses no data.
     Enough,
-    /// So long that what only they have is taken for lost.
+    /// Long enough to treat data that only they hold as lost.
     Long,
 }
 
 /// The copying of one partition.
 pub(super) struct Work {
     partition: PartitionId,
-    /// Since when the partition is laid out so.
+    /// The partition's layout epoch.
     pub layout_epoch: Epoch,
-    /// When this node learnt that.
+    /// When this node learned of that layout.
     pub began_at: Instant,
     wants: Wants,
-    /// How many owners it has, and which place among them is this replica's.
+    /// The number of owners, and this replica's position among them.
     owners: usize,
     place: Option<usize>,
-    /// Whether it runs the owner's commands, so that clients wait for it to be whole.
+    /// Whether this replica is a primary, so that clients wait for its copy to complete.
     is_primary: bool,
-    /// Which place among the targets is this replica's.
+    /// This replica's position among the targets.
     target_place: Option<usize>,
-    /// On how many owners records are known to lie: so many that it is whole only with those.
+    /// The replica counts known to be in use. A complete copy must cover them all.
     known: ReplicaCounts,
     others: Vec<Other>,
     pub records: u64,
@@ -54,16 +54,16 @@ struct Other {
     source: Source,
     /// Whether it was recovering at some time since this replica was, before it was copied.
     was_recovering: bool,
-    /// The last node on that seat that said itself that it is recovering.
+    /// The last node on that seat whose own request reported that it is recovering.
     heard_recovering: Option<NodeId>,
     asking: Asking,
 }
 
 /// What is known of another owner's replica.
 ///
-/// It is unknown until it answers. A recovering one may catch up later, so it is asked again. One
-/// with data is walked over, page by page; when that brought anything new, once more, to verify;
-/// and is done with then: what was copied stays copied, even if that owner loses its data later.
+/// A source is unknown until it responds. A recovering source may catch up later, so it is retried.
+/// A source with data is scanned page by page, and once more to verify if the scan found new
+/// records. It then counts as copied, even if it loses its data later.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Source {
     Unknown,
@@ -75,19 +75,19 @@ pub(super) enum Source {
 /// A pass over a source.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Scan {
-    /// Up to which key it has come.
+    /// The last key reached.
     pub after: Option<Bytes>,
-    /// Whether anything in it was new.
+    /// Whether the pass found new records.
     pub had_news: bool,
-    /// Whether it only verifies an earlier one.
+    /// Whether this is a verification pass.
     pub is_verifying: bool,
 }
 
 impl Work {
-    /// What the replica of `partition` on `seat` may want under `ring`, where records are known to lie
-    /// on as many owners as `known` says. Nothing is known of the others yet but what
-    /// `before` knew about their lack of data, and that only if this replica did not have its data
-    /// then: who was recovering at another time proves nothing.
+    /// The copy state for the replica of `partition` on `seat` under `ring`, with the replica
+    /// counts `known` in use. From `before` it inherits only which owners were recovering, and only
+    /// if this replica also lacked its data then. That an owner was recovering at another time
+    /// proves nothing.
     pub fn new(
         now: Instant,
         partition: PartitionId,
@@ -121,12 +121,12 @@ impl Work {
         }
     }
 
-    /// Takes note of what its replica wants.
+    /// Sets the data that the replica needs.
     pub fn set_wants(&mut self, wants: Wants) {
         self.wants = wants;
     }
 
-    /// The identity to say in page requests: that of a node that is recovering here.
+    /// Whether the replica is recovering. If so, its page requests carry the node's id.
     pub fn is_recovering(&self) -> bool {
         self.wants.recover
     }
@@ -136,30 +136,30 @@ impl Work {
         self.is_awaited() || (self.wants.recover && self.is_primary)
     }
 
-    /// Why its next page may not be asked for now. One that commands wait for goes at once, and those that
-    /// follow wait for as long as it takes to pay for it, too.
+    /// Why the next page may not be requested now. A page that commands wait for is requested at
+    /// once, and later pages wait until the budget has covered it.
     pub fn closed(&self, now: Instant, budget: &TransferBudget) -> Option<Waits> {
         budget.closed(now, self.is_urgent()).filter(|_| !self.is_awaited())
     }
 
-    /// Whether commands wait for it that its replica was asked to run.
+    /// Whether commands sent to the replica are waiting for this copy.
     fn is_awaited(&self) -> bool {
         !self.wants.lead.is_none() || !self.wants.count.is_none()
     }
 
-    /// Whether clients may be waiting for it, and its next page is not likely to be one that only
-    /// takes up room: whoever is silent is asked when there is some.
+    /// Whether clients may be waiting and the next page request is likely to be answered. A silent
+    /// owner is retried when there is spare capacity.
     pub fn is_pressing(&self) -> bool {
         self.is_urgent() && !matches!(self.waits, Some(Waits::Silent(_)))
     }
 
-    /// Whether it wants nothing.
+    /// Whether there is nothing to copy.
     pub fn is_idle(&self) -> bool {
         let Wants { recover, join, count, lead, .. } = self.wants;
         !recover && !join && count.is_none() && lead.is_none()
     }
 
-    /// Why it copies, first of all.
+    /// The main reason for the copy.
     fn kind(&self) -> Kind {
         let Wants { recover, count, lead, .. } = self.wants;
         match (recover || !count.is_none(), lead.is_none()) {
@@ -169,11 +169,11 @@ impl Work {
         }
     }
 
-    /// Takes note that a want is fulfilled, if one is, and for records on how many owners; `waited`
-    /// when owners that have not answered yet have had the time to.
+    /// Marks one completed copy as done, if any, and returns its kind and replica counts. `waited`
+    /// is how long the silent owners have had to respond.
     ///
-    /// Nobody may know yet that records lie on fewer owners than there are. So whoever recovers, or
-    /// joins, waits until it is whole for any number of them, as long as all owners may still answer.
+    /// Records may use a smaller replica count that is not known yet. So while all owners may still
+    /// respond, a recovering or joining replica waits until it is complete for every count.
     pub fn fulfil(&mut self, waited: Waited) -> Option<(Kind, ReplicaCounts)> {
         let is_enough = |counts: ReplicaCounts, known| {
             counts == ReplicaCounts::ALL || (waited >= Waited::Enough && counts.has_all(known))
@@ -212,9 +212,8 @@ impl Work {
         None
     }
 
-    /// The owner to ask for a page next, and which page: `first` if it may be asked, since a pass
-    /// that has begun should end, or else the first of those that may. Where clients wait, one that was
-    /// down comes last.
+    /// The next owner and page to request. Prefers `first`, so that a started pass finishes, and
+    /// otherwise takes the first eligible owner. If clients wait, a deposed owner comes last.
     pub fn next(
         &mut self,
         now: Instant,
@@ -241,31 +240,31 @@ impl Work {
         Some((other.owner, after))
     }
 
-    /// Whether no page is on its way that was asked for less than `span` ago.
+    /// Whether no page request in flight is younger than `span`.
     pub fn is_stalled(&self, now: Instant, span: Duration) -> bool {
         let asked = self.others.iter().filter_map(|it| it.asking.asked_at());
         asked.into_iter().all(|at| now.since(at) >= span)
     }
 
-    /// What is known of `owner`; `None` when it is none.
+    /// The state of `owner` as a source; `None` if it is not an owner.
     pub fn source(&self, owner: Seat) -> Option<&Source> {
         self.others.iter().find(|it| it.owner == owner).map(|it| &it.source)
     }
 
-    /// Takes note that a page asked of `owner` has come, or will not.
+    /// Records that the page request to `owner` has completed or failed.
     pub fn end_page(&mut self, owner: Seat) {
         if let Some(other) = self.other(owner) {
             other.asking.end();
         }
     }
 
-    /// Does not ask `owner` again for `at_least` so long, and longer when it has been of no use
-    /// before. Until when.
+    /// Backs off from `owner` for `at_least`, or longer after repeated failures. Returns when the
+    /// backoff ends.
     pub fn rest(&mut self, now: Instant, owner: Seat, at_least: Duration) -> Option<Instant> {
         self.other(owner).map(|other| other.asking.rest(now, at_least))
     }
 
-    /// Takes note of what `owner` turned out to be.
+    /// Records the state of `owner` as a source.
     pub fn learn(&mut self, owner: Seat, source: Source) {
         let known = self.other(owner);
         if let Some(known) = known.filter(|it| it.source != Source::Copied) {
@@ -275,7 +274,7 @@ impl Work {
         }
     }
 
-    /// Takes note of `owner`'s own word that it is recovering; the same node's word is news once.
+    /// Records the report by `owner` that it is recovering. Repeats from the same node are ignored.
     pub fn hear_recovering(&mut self, owner: Seat, node: NodeId) {
         let Some(known) = self.other(owner) else {
             return;
@@ -287,7 +286,7 @@ impl Work {
         }
     }
 
-    /// It, for an operator; `has_turn` when it waits for its turn.
+    /// Describes the transfer for operators. `has_turn` means that it is queued.
     pub fn describe(&self, has_turn: bool) -> Transfer {
         let wanted = self.others.iter().filter(|it| it.source != Source::Copied);
         let asked = self.others.iter().any(|it| it.asking.asked_at().is_some());
@@ -306,7 +305,7 @@ impl Work {
         self.others.iter_mut().find(|it| it.owner == owner)
     }
 
-    /// For records on how many owners one that lost its data has it back; see [`crate::handoff::incoming`].
+    /// The replica counts for which recovery is complete. See [`crate::handoff::incoming`].
     fn recovered(&self, waited: Waited) -> ReplicaCounts {
         let place = self.place.unwrap_or_default();
         ReplicaCounts::such_that(|count| {
@@ -315,7 +314,7 @@ impl Work {
         })
     }
 
-    /// Whether it has for records that lie on the first `owners` owners.
+    /// Whether recovery is complete for records stored on the first `owners` owners.
     fn is_recovered_for(&self, owners: usize, waited: Waited) -> bool {
         let majority = owners / 2 + 1;
         let others = self.others.iter().filter(|it| it.place < owners);
@@ -335,7 +334,8 @@ impl Work {
         is_new
     }
 
-    /// Whether most owners, this replica among them, were recovering at some time since it started.
+    /// Whether a majority of the owners, including this replica, were recovering at some time since
+    /// it started.
     pub fn was_forgotten(&self) -> bool {
         let others = self.others.iter().filter(|it| it.was_recovering).count();
         1 + others > self.owners / 2
@@ -346,9 +346,9 @@ impl Work {
         self.others.iter().any(|it| it.source == Source::Copied && !it.was_recovering)
     }
 
-    /// For which numbers of owners so many of the first of them are copied that whatever a majority of
-    /// them acknowledged is here. This replica is one of those that are copied if it is an owner and
-    /// that has caught up. The one at `place` has no records that lie on fewer, so nothing is missing there.
+    /// The replica counts for which enough owners are copied that this replica holds every write
+    /// acknowledged by a majority. This replica counts as copied if it is an owner that has caught
+    /// up. Counts too small to include position `place` need no copy.
     fn copied(&self, place: Option<usize>) -> ReplicaCounts {
         let place = place.unwrap_or_default();
         ReplicaCounts::such_that(|count| {

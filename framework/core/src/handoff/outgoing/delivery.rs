@@ -1,4 +1,4 @@
-//! One table that others are to hold, and how far they are.
+//! The progress of delivering one table to its owners.
 
 use std::time::Duration;
 
@@ -10,12 +10,12 @@ use crate::id::{Epoch, PartitionId, Seat};
 use crate::ring::Ring;
 use crate::view::{Health, PeerState};
 
-/// A table that is others', or that other owners may not hold all of.
+/// A table that is orphaned, or that other owners may hold only in part.
 pub(super) struct Delivery {
     partition: PartitionId,
-    /// Whether it stays, since this node is an owner, too.
+    /// Whether the table stays, because this node is also an owner.
     pub stays: bool,
-    /// Since when the partition is laid out so.
+    /// The partition's layout epoch.
     pub layout_epoch: Epoch,
     owners: Vec<Owner>,
     /// Whether an owner knows a newer layout than this node.
@@ -25,11 +25,11 @@ pub(super) struct Delivery {
     pub waits: Option<Waits>,
 }
 
-/// An owner, who is to confirm page after page that it holds what is there.
+/// An owner that must confirm, page by page, that it holds the table's records.
 struct Owner {
     seat: Seat,
     look_back: LookBack,
-    /// Whether it missed something after it had confirmed a part, and must confirm all again.
+    /// Whether the owner missed a write during its pass, and must confirm the whole table again.
     is_behind_again: bool,
     /// The last key that it has confirmed.
     after: Option<Bytes>,
@@ -37,24 +37,24 @@ struct Owner {
     asking: Asking,
 }
 
-/// Whether an owner is to look whether this node misses something, too.
+/// Whether an owner must also compare in reverse, to find records that this node lacks.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum LookBack {
     No,
-    /// A request has said so, and is not answered yet.
+    /// Requested, but not yet answered.
     Asked,
-    /// No request has said so since this node last missed something.
+    /// Needed, and not requested since this node last missed a write.
     Wanted,
 }
 
 impl Delivery {
-    /// The table of `partition`, of which nothing is confirmed.
+    /// The delivery of the orphaned table of `partition`, with nothing confirmed.
     pub fn new(partition: PartitionId, ring: &Ring) -> Self {
         let owners = ring.owners(partition, ring.replicas()).iter().copied();
         Self::of(partition, ring, owners.map(Owner::new).collect(), false)
     }
 
-    /// This node's own table of `partition`, of which no owner is known to miss anything.
+    /// The delivery of a table that this node owns. No owner is known to lack records yet.
     pub fn that_stays(partition: PartitionId, ring: &Ring) -> Self {
         Self::of(partition, ring, Vec::new(), true)
     }
@@ -72,7 +72,8 @@ impl Delivery {
         }
     }
 
-    /// Takes note that the owner on `seat` may miss something. Whether that changes anything.
+    /// Records that the owner on `seat` may lack records. Returns whether a new pass must be
+    /// queued.
     pub fn miss(&mut self, seat: Seat, asks_back: bool) -> bool {
         let look_back = if asks_back { LookBack::Wanted } else { LookBack::No };
         let Some(owner) = self.owner(seat) else {
@@ -89,7 +90,7 @@ impl Delivery {
         false
     }
 
-    /// Begins anew under `ring`, with those that have a replica under it.
+    /// Restarts under `ring`, with the owners that still have a replica.
     pub fn begin_anew(&mut self, ring: &Ring) {
         self.layout_epoch = ring.layout_epoch(self.partition);
         self.is_outdated = false;
@@ -99,8 +100,9 @@ impl Delivery {
         }
     }
 
-    /// The next owner to be asked, about the page after which key, and whether to look back. Of a table that stays only
-    /// those are asked who are there: it may be asked about for as long as one is away.
+    /// The next owner to ask, the key after which the page starts, and whether to request a reverse
+    /// comparison. For a table that stays, only live owners are asked, since its delivery may last
+    /// as long as an owner is down.
     pub fn next(&mut self, now: Instant, health: &Health) -> Option<(Seat, Option<Bytes>, bool)> {
         let stays = self.stays;
         let may_be_asked = |owner: &&mut Owner| {
@@ -113,19 +115,19 @@ impl Delivery {
         Some((owner.seat, owner.after.clone(), owner.look_back == LookBack::Asked))
     }
 
-    /// Whether anybody can confirm anything: of a table that stays those who are there.
+    /// Whether the delivery can make progress. A table that stays needs a live owner.
     pub fn may_go_on(&self, health: &Health) -> bool {
         let is_there = |owner: &Owner| health.state(owner.seat) == PeerState::Alive;
         !self.stays || self.owners.iter().any(is_there)
     }
 
-    /// Takes note that the owner on `seat` holds all up to `until`.
+    /// Records that the owner on `seat` holds all records up to `until`.
     pub fn confirm(&mut self, seat: Seat, until: Option<Bytes>) {
         self.waits = None;
         if let Some(owner) = self.owner(seat) {
             owner.asking.end();
             owner.asking.was_of_use();
-            // It looks at the whole partition, once.
+            // One reverse comparison covers the whole partition.
             if owner.look_back == LookBack::Asked {
                 owner.look_back = LookBack::No;
             }
@@ -135,8 +137,8 @@ impl Delivery {
         }
     }
 
-    /// Does not ask the owner on `seat` again for `at_least` so long, and longer when it has been
-    /// of no use before. Until when.
+    /// Backs off from the owner on `seat` for `at_least`, or longer after repeated failures.
+    /// Returns when the backoff ends.
     pub fn rest(&mut self, now: Instant, seat: Seat, at_least: Duration) -> Option<Instant> {
         self.owner(seat).map(|owner| owner.asking.rest(now, at_least))
     }
@@ -149,7 +151,7 @@ impl Delivery {
         self.owners.iter().all(|owner| owner.has_confirmed_all)
     }
 
-    /// It, for an operator.
+    /// Describes the transfer for operators.
     pub fn describe(&self) -> Transfer {
         let wanted = self.owners.iter().filter(|owner| !owner.has_confirmed_all);
         Transfer {
@@ -168,7 +170,7 @@ impl Delivery {
 }
 
 impl Owner {
-    /// One that has confirmed nothing.
+    /// An owner that has confirmed nothing.
     fn new(seat: Seat) -> Self {
         Self {
             seat,

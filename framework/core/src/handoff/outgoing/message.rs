@@ -1,4 +1,4 @@
-//! What outgoing handoff hears and says.
+//! The inputs and outputs of outgoing handoff.
 
 use std::sync::Arc;
 
@@ -10,30 +10,30 @@ use crate::replica::TransferRequest;
 use crate::ring::Ring;
 use crate::view::Health;
 
-/// What can happen while tables are handed over.
+/// The inputs of outgoing handoff.
 #[derive(Debug)]
 pub enum In {
     /// The ring has changed.
     Ring(Arc<Ring>),
-    /// Whether the replica of a partition holds something that is others'.
+    /// Whether a replica holds records of a partition that this node does not own.
     Orphaned {
         /// Which partition.
         partition: PartitionId,
-        /// Whether it does.
+        /// Whether the replica is orphaned.
         is_orphaned: bool,
     },
-    /// Who of the peers is there.
+    /// The peers' health.
     Health(Arc<Health>),
-    /// An owner may miss what this node's replica, an owner's too, has acknowledged.
+    /// An owner may lack writes acknowledged by the local replica, which is also an owner.
     Missed {
         /// Which partition.
         partition: PartitionId,
         /// Which owner.
         owner: Seat,
-        /// Whether this node's replica may miss something, too, that the owner has.
+        /// Whether the local replica may also lack records that the owner has.
         asks_back: bool,
     },
-    /// A peer knows this partition as it was laid out later than this node knows.
+    /// A peer knows a newer layout of this partition than this node does.
     Outdated(PartitionId),
     /// The page that an owner was asked to compare.
     Described {
@@ -42,7 +42,7 @@ pub enum In {
         /// The page's last key; `None` when it ends with the table.
         until: Option<Bytes>,
     },
-    /// What an owner was sent.
+    /// Records were sent to an owner.
     Given {
         /// The request's id.
         id: RequestId,
@@ -65,16 +65,16 @@ pub enum In {
         /// The request's id.
         id: RequestId,
     },
-    /// The link to a peer broke: what was asked of it will not be answered.
+    /// The link to a peer broke. Its requests will not be answered.
     LinkLost(Seat),
-    /// Whether so many commands are under way here that data only trickles.
+    /// Whether transfers are throttled because too many commands are in flight.
     ForegroundBusy(bool),
 }
 
-/// What outgoing handoff asks for.
+/// The outputs of outgoing handoff.
 #[derive(Debug)]
 pub enum Out {
-    /// Let the replica of this partition ask an owner.
+    /// Have the replica of this partition send a request to an owner.
     Ask {
         /// Which owner.
         to: Seat,
@@ -82,9 +82,9 @@ pub enum Out {
         id: RequestId,
         /// Which partition.
         partition: PartitionId,
-        /// What.
+        /// The request.
         wanted: TransferRequest,
     },
-    /// Drop what the replica of this partition holds: all owners hold it.
+    /// Drop the local records of this partition: all owners hold them.
     Drop(PartitionId),
 }

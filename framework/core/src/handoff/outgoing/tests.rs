@@ -8,7 +8,7 @@ use crate::sample;
 
 const P: PartitionId = PartitionId(0);
 
-/// The handoff of the only partition at a node that owns it no more, and what it asks.
+/// The handoff of the only partition at a former owner, and its outputs.
 struct World {
     ring: Arc<Ring>,
     drain: OutgoingHandoff,
@@ -59,7 +59,7 @@ impl World {
         self.ring.preference(P)[index]
     }
 
-    /// What the owner `index` is asked.
+    /// Takes the pending request to the owner `index`.
     fn take_asked(&mut self, index: usize) -> Option<(RequestId, TransferRequest)> {
         let owner = self.owner(index);
         let at = self.asked.iter().position(|(to, ..)| *to == owner)?;
@@ -78,7 +78,7 @@ impl World {
         wanted
     }
 
-    /// Lets the owner `index` hold all that is here.
+    /// The owner `index` confirms the whole table.
     fn holds_all(&mut self, index: usize) {
         self.answer(index, None, Response::Compared { is_same: true });
     }

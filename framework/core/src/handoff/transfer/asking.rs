@@ -1,4 +1,4 @@
-//! When a peer is asked for a page: not while it is asked for one, nor while it rests.
+//! Paces page requests to a peer: one at a time, with backoff after failures.
 
 use std::time::Duration;
 
@@ -7,52 +7,51 @@ use crate::handoff::transfer::{RETRY_PAUSE, Waits};
 use crate::id::Seat;
 use crate::peer::{Refusal, Response};
 
-/// How long a peer that was of no use rests at first, and at most.
+/// The first and the maximum backoff after a failed request.
 const REST_FIRST: Duration = Duration::from_millis(10);
 const REST_MAX: Duration = Duration::from_millis(200);
 
-/// The asking of one peer for the pages of one partition.
+/// The state of page requests to one peer for one partition.
 #[derive(Debug)]
 pub(crate) struct Asking {
     asked_at: Option<Instant>,
     rests_until: Instant,
-    /// How long it rests the next time.
+    /// The next backoff.
     rest: Duration,
 }
 
 impl Asking {
-    /// Of one that was not asked yet.
+    /// The state before the first request.
     pub fn new() -> Self {
         Self { asked_at: None, rests_until: Instant::default(), rest: REST_FIRST }
     }
 
-    /// Whether it may be asked for its next page.
+    /// Whether the next page may be requested.
     pub fn may_begin(&self, now: Instant) -> bool {
         self.asked_at.is_none() && self.rests_until <= now
     }
 
-    /// Takes note that it is asked.
+    /// Records that a request was sent.
     pub fn begin(&mut self, now: Instant) {
         self.asked_at = Some(now);
     }
 
-    /// Since when it is asked for a page that has not come.
+    /// When the request in flight was sent, if any.
     pub fn asked_at(&self) -> Option<Instant> {
         self.asked_at
     }
 
-    /// Takes note that the page has come.
+    /// Records that the page has arrived.
     pub fn end(&mut self) {
         self.asked_at = None;
     }
 
-    /// Takes note that what came was of use.
+    /// Resets the backoff after a useful response.
     pub fn was_of_use(&mut self) {
         self.rest = REST_FIRST;
     }
 
-    /// Lets it rest for `at_least` so long, and longer when it has been of no use before. Until
-    /// when.
+    /// Backs off for `at_least`, or longer after repeated failures. Returns when the backoff ends.
     pub fn rest(&mut self, now: Instant, at_least: Duration) -> Instant {
         self.asked_at = None;
         self.rests_until = now + self.rest.max(at_least);
@@ -61,7 +60,7 @@ impl Asking {
     }
 }
 
-/// How long `peer` rests at least when this is all that it answers, and what is waited for then.
+/// The minimum backoff after an unusable `response` from `peer`, and the reason for the wait.
 pub(crate) fn rest_after(peer: Seat, response: &Response) -> (Duration, Option<Waits>) {
     let Response::Refused(refusal) = response else {
         return (RETRY_PAUSE, None);

@@ -1,21 +1,21 @@
-//! The budget of transfers: so many bytes a second, and little while clients wait.
+//! The transfer budget: a rate limit in bytes per second, and a throttle under client load.
 
 use std::time::Duration;
 
 use crate::actor::Instant;
 use crate::handoff::transfer::{Settings, Waits};
 
-/// How far it may be in debt before it closes, as time at the full rate.
+/// The debt allowed before transfers pause, as time at the full rate.
 const BURST: Duration = Duration::from_millis(50);
 
-/// How often a page goes through all the same while clients wait: however many they are, and for
-/// however long, a move comes to an end.
+/// The interval between pages under client load. It ensures that a move finishes, however heavy and
+/// long the load is.
 const TRICKLE_PAUSE: Duration = Duration::from_millis(100);
 
-/// Lets one page through, now and then.
+/// Admits one page per interval.
 #[derive(Debug, Default)]
 pub struct TransferWindow {
-    /// When the next one may go through.
+    /// When the next page may go through.
     at: Instant,
 }
 
@@ -26,24 +26,24 @@ impl TransferWindow {
         now >= self.at
     }
 
-    /// Takes note that one does.
+    /// Records that a page goes through.
     pub fn pass(&mut self, now: Instant) {
         self.at = now + TRICKLE_PAUSE;
     }
 }
 
-/// A token bucket that may go into debt, since nobody knows how long a page is before it is there.
+/// A token bucket that may go into debt, since a page's size is unknown until it arrives.
 #[derive(Debug)]
 pub struct TransferBudget {
     bytes_per_second: u64,
-    /// When all that went through is paid for.
+    /// When the debt is paid off.
     paid_at: Instant,
     is_foreground_busy: bool,
     window: TransferWindow,
 }
 
 impl TransferBudget {
-    /// An open gate.
+    /// A budget with no debt.
     #[must_use]
     pub fn new(settings: &Settings) -> Self {
         let bytes_per_second = settings.bytes_per_second.max(1);
@@ -55,25 +55,25 @@ impl TransferBudget {
         }
     }
 
-    /// Takes note of whether so many commands are under way that data only trickles.
+    /// Sets whether transfers are throttled because too many commands are in flight.
     pub fn set_foreground_busy(&mut self, is_busy: bool) {
         self.is_foreground_busy = is_busy;
     }
 
-    /// Takes note that a page goes through for which no client waits.
+    /// Records a page that no client waits for.
     pub fn pass(&mut self, now: Instant) {
         self.window.pass(now);
     }
 
-    /// Pays for what has gone through.
+    /// Charges transferred bytes to the budget.
     pub fn spend(&mut self, now: Instant, bytes: u64) {
         let nanos = u128::from(bytes) * 1_000_000_000 / u128::from(self.bytes_per_second);
         let cost = Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX));
         self.paid_at = self.paid_at.max(now) + cost;
     }
 
-    /// Why nothing may go through now; `None` when it may. What `is_urgent` is what clients wait
-    /// for, and they are not its rivals.
+    /// Why no page may go through now; `None` if one may. Client load does not throttle a page that
+    /// clients wait for (`is_urgent`).
     #[must_use]
     pub fn closed(&self, now: Instant, is_urgent: bool) -> Option<Waits> {
         if self.is_foreground_busy && !is_urgent && !self.window.is_open(now) {
@@ -82,8 +82,7 @@ impl TransferBudget {
         (self.paid_at > now + BURST).then_some(Waits::Limit)
     }
 
-    /// When enough of what went through is paid for and, while clients wait, the next page may go
-    /// through.
+    /// When the rate limit and, under client load, the throttle admit the next page.
     #[must_use]
     pub fn opens_at(&self) -> Instant {
         let burst = u64::try_from(BURST.as_nanos()).unwrap_or(u64::MAX);

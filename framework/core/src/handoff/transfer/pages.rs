@@ -1,8 +1,8 @@
 //! Pages: how data moves, a bounded piece at a time.
 //!
-//! A page is asked of a peer, or offered to it, and is on its way until the peer has said all that
-//! there is to say of it. Only so many are at once, they pass the [`TransferBudget`], partitions take
-//! [`Turns`], and those of a peer that says nothing at all are given up.
+//! A page is requested from a peer or offered to it, and is in flight until the peer's final
+//! response. The number of pages in flight is limited. Pages are subject to the [`TransferBudget`],
+//! partitions take [`Turns`], and the pages of a completely silent peer time out.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,14 +14,13 @@ use crate::handoff::transfer::{Settings, TransferBudget, Turns};
 use crate::id::{PartitionId, RequestId, RequestIds, Seat};
 use crate::rare::{Mark, reached};
 
-/// How often peers that were of no use yet are asked again.
+/// The retry interval for peers that have sent no useful response yet.
 pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
-/// The pages of one shard that are on their way.
+/// One shard's pages in flight.
 #[derive(Debug)]
 pub(crate) struct Pages<T> {
-    /// Which partitions have one on its way next: each in turn, so that one of no use holds up no
-    /// other.
+    /// The partitions waiting for a page. They take turns, so a stalled one blocks no other.
     pub turns: Turns,
     pub gate: TransferBudget,
     ids: RequestIds,
@@ -32,7 +31,7 @@ pub(crate) struct Pages<T> {
     retry_at: Option<Instant>,
 }
 
-/// A page on its way.
+/// A page in flight.
 #[derive(Debug)]
 pub(crate) struct Page<T> {
     pub partition: PartitionId,
@@ -45,14 +44,14 @@ pub(crate) struct Page<T> {
 }
 
 impl<T: Default> Page<T> {
-    /// The page of `partition` behind `after`, to be asked of `peer`, of which nothing is known.
+    /// A new page of `partition` that starts after `after`, for a request to `peer`.
     pub fn new(partition: PartitionId, peer: Seat, after: Option<Bytes>) -> Self {
         Self { partition, peer, after, known: T::default(), asked_at: Instant::default() }
     }
 }
 
 impl<T> Pages<T> {
-    /// No pages yet; requests for them will bear `ids`.
+    /// An empty set whose requests take their ids from `ids`.
     pub fn new(ids: RequestIds, settings: &Settings) -> Self {
         Self {
             turns: Turns::default(),
@@ -66,23 +65,24 @@ impl<T> Pages<T> {
         }
     }
 
-    /// How many there are.
+    /// The number of pages in flight.
     pub fn len(&self) -> usize {
         self.on_their_way.len()
     }
 
-    /// Whether there may be one more.
+    /// Whether the in-flight limit allows another page.
     pub fn has_room(&self) -> bool {
         self.on_their_way.len() < self.pages_max
     }
 
-    /// Whether there may be one more. Where clients wait for it, those of silent peers take up no room.
+    /// Whether the limit allows another page. For an urgent page, those of silent peers do not
+    /// count.
     pub fn has_room_for(&self, now: Instant, is_urgent: bool) -> bool {
         let on_time = || self.on_their_way.values().filter(|page| !self.is_late(now, page));
         self.has_room() || is_urgent && on_time().count() < self.pages_max
     }
 
-    /// Whether `peer` has been asked for a page some time ago, and has said nothing since.
+    /// Whether `peer` has an overdue page request and has been silent meanwhile.
     pub fn is_silent(&self, now: Instant, peer: Seat) -> bool {
         self.on_their_way.values().any(|page| page.peer == peer && self.is_late(now, page))
     }
@@ -91,51 +91,51 @@ impl<T> Pages<T> {
         self.silence(now, page) >= RETRY_PAUSE
     }
 
-    /// For how long the peer that `page` was asked of has said nothing, of whatever page.
+    /// How long `page` has waited without any response from its peer, for any page.
     fn silence(&self, now: Instant, page: &Page<T>) -> Duration {
         let heard_at = self.heard_at.get(&page.peer).copied().unwrap_or_default();
         now.since(page.asked_at.max(heard_at))
     }
 
-    /// Whether the answer to the request `id` is about one of them.
+    /// Whether the request `id` belongs to a page in flight.
     pub fn has(&self, id: RequestId) -> bool {
         self.on_their_way.contains_key(&id)
     }
 
-    /// The page that the request `id` is about.
+    /// The page of the request `id`.
     pub fn get(&self, id: RequestId) -> Option<&Page<T>> {
         self.on_their_way.get(&id)
     }
 
-    /// The page that the request `id` is about, to learn more of it.
+    /// The page of the request `id`, for updating.
     pub fn get_mut(&mut self, id: RequestId) -> Option<&mut Page<T>> {
         self.on_their_way.get_mut(&id)
     }
 
-    /// Lets its peer be asked about a page. Under which id.
+    /// Registers a page as in flight. Returns the id for its request.
     pub fn send(&mut self, now: Instant, page: Page<T>) -> RequestId {
         let id = self.ids.draw().in_background();
         self.on_their_way.insert(id, Page { asked_at: now, ..page });
         id
     }
 
-    /// Ends the way of a page, or this part of it.
+    /// Removes a page whose current request has ended.
     pub fn take(&mut self, id: RequestId) -> Option<Page<T>> {
         self.on_their_way.remove(&id)
     }
 
-    /// Takes note that `peer` has answered something: it is not silent.
+    /// Records a response from `peer`, which is therefore not silent.
     pub fn hear(&mut self, now: Instant, peer: Seat) {
         self.heard_at.insert(peer, now);
     }
 
-    /// Whose turn it is, while there may be one more page.
+    /// The next partition in the queue, if the limit allows another page.
     pub fn next_turn(&self) -> Option<PartitionId> {
         self.turns.front().filter(|_| self.has_room())
     }
 
-    /// Keeps the pages, and the turns, of those partitions only. Which it does not keep, of which
-    /// partition, and whose they are.
+    /// Keeps only the pages and turns of partitions for which `is_kept` holds. Returns the dropped
+    /// requests, with partition and peer.
     pub fn retain(
         &mut self,
         is_kept: impl Fn(PartitionId) -> bool,
@@ -152,20 +152,20 @@ impl<T> Pages<T> {
         dropped
     }
 
-    /// Keeps no page of `partition`, nor its turn.
+    /// Drops the pages and the turn of `partition`.
     pub fn forget(&mut self, partition: PartitionId) {
         self.on_their_way.retain(|_, page| page.partition != partition);
         self.turns.remove(partition);
     }
 
-    /// Which were asked of `peer`.
+    /// The requests in flight to `peer`.
     pub fn of(&self, peer: Seat) -> Vec<RequestId> {
         let pages = self.on_their_way.iter().filter(|(_, page)| page.peer == peer);
         pages.map(|(&id, _)| id).collect()
     }
 
-    /// Which are to be given up, and whose they are: those of peers that have said nothing, of
-    /// whatever page, for longer than may be.
+    /// The timed-out requests and their peers. A request times out only if its peer has responded
+    /// to no page within the timeout.
     pub fn given_up(&self, now: Instant) -> Vec<(RequestId, Seat)> {
         let is_given_up = |page: &Page<T>| {
             self.silence(now, page) >= self.timeout && !crate::planted!("pages-are-never-given-up")
@@ -175,7 +175,7 @@ impl<T> Pages<T> {
         pages.map(|(&id, page)| (id, page.peer)).collect()
     }
 
-    /// Whether it is time to ask those again who were of no use, which this takes note of.
+    /// Whether a retry is due. If so, clears the retry timer.
     pub fn begins_retry(&mut self, now: Instant) -> bool {
         let is_due = self.retry_at.is_some_and(|at| at <= now);
         if is_due {
@@ -189,12 +189,12 @@ impl<T> Pages<T> {
         self.retry_at = Some(self.retry_at.map_or(at, |earlier| earlier.min(at)));
     }
 
-    /// Retries after a pause if not before, or, when nothing `is_wanted`, not at all.
+    /// If `is_wanted`, schedules a retry unless one is scheduled. Otherwise cancels it.
     pub fn retry_while(&mut self, now: Instant, is_wanted: bool) {
         self.retry_at = is_wanted.then(|| self.retry_at.unwrap_or(now + RETRY_PAUSE));
     }
 
-    /// When there is something to be done: a retry, or, when it `may_ask`, to use the opened gate.
+    /// When a retry is due or, if `may_ask`, when the budget admits the next page.
     pub fn deadline(&self, may_ask: bool) -> Option<Instant> {
         let gate = self.next_turn().filter(|_| may_ask).map(|_| self.gate.opens_at());
         self.retry_at.into_iter().chain(gate).min()

@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use crate::id::PartitionId;
 
-/// Partitions in the order of their turns; each has one at most.
+/// A queue of partitions, without duplicates.
 #[derive(Debug, Default)]
 pub(crate) struct Turns {
     order: VecDeque<PartitionId>,
@@ -12,45 +12,45 @@ pub(crate) struct Turns {
 }
 
 impl Turns {
-    /// Gives `partition` the last turn, if it does not wait for one.
+    /// Adds `partition` at the back, unless it is already queued.
     pub fn push_back(&mut self, partition: PartitionId) {
         if self.waiting.insert(partition) {
             self.order.push_back(partition);
         }
     }
 
-    /// Gives `partition` the next turn; one that it waits for already stays where it is.
+    /// Adds `partition` at the front. If it is already queued, it keeps its position.
     pub fn push_front(&mut self, partition: PartitionId) {
         if self.waiting.insert(partition) {
             self.order.push_front(partition);
         }
     }
 
-    /// Whose turn it is.
+    /// The first partition.
     pub fn front(&self) -> Option<PartitionId> {
         self.order.front().copied()
     }
 
-    /// Ends the turn of the one whose it is.
+    /// Removes the first partition.
     pub fn pop(&mut self) -> Option<PartitionId> {
         let partition = self.order.pop_front()?;
         self.waiting.remove(&partition);
         Some(partition)
     }
 
-    /// Whether `partition` waits for its turn, or has it.
+    /// Whether `partition` is queued.
     pub fn has(&self, partition: PartitionId) -> bool {
         self.waiting.contains(&partition)
     }
 
-    /// Takes its turn from `partition`, if it waits for one.
+    /// Removes `partition`, if it is queued.
     pub fn remove(&mut self, partition: PartitionId) {
         if self.waiting.remove(&partition) {
             self.order.retain(|waiting| *waiting != partition);
         }
     }
 
-    /// Leaves a turn to those only that still want one.
+    /// Keeps only the partitions for which `wants` holds.
     pub fn retain(&mut self, wants: impl Fn(PartitionId) -> bool) {
         self.order.retain(|partition| wants(*partition));
         self.waiting.retain(|partition| wants(*partition));

@@ -1,8 +1,8 @@
 //! A run of packed records in the order of their keys, with a tag beside each.
 //!
-//! A tag is 16 bits of its key's hash. Tags lie together, so a search passes over all of them in a
-//! line or two of memory, and then touches the one record that it looks for: hardly ever another,
-//! however much the keys look alike.
+//! A tag is 16 bits of its key's hash. Tags are contiguous, so a search scans them all in one or
+//! two cache lines. It then rarely touches any record but the right one, however similar the keys
+//! are.
 
 use std::cell::Cell;
 use std::ops::Bound;
@@ -13,18 +13,18 @@ use crate::record::RecordRef;
 use crate::replica::memory::packed::Packed;
 use crate::replica::table::HeldRecord;
 
-/// Most records of a block: each has a bit in a word.
+/// Maximum number of records in a block: each has one bit in a `u64`.
 pub const BLOCK_RECORDS_MAX: usize = u64::BITS as usize;
 
 /// A run of records.
 #[derive(Default)]
 pub struct Block {
     tags: Vec<Tag>,
-    /// In the order of their keys; each under the tag at its index.
+    /// In key order. Each record has the same index as its tag.
     records: Vec<Packed>,
     /// A bit for each record that has bytes to evict.
     cached: u64,
-    /// A bit for each record that was read since eviction last came by.
+    /// A bit for each record that was read since the last eviction pass.
     used: Cell<u64>,
 }
 
@@ -46,7 +46,7 @@ impl Block {
         self.records[at].record()
     }
 
-    /// The same, and takes note that it was read.
+    /// The record with this index, which is marked as read.
     pub fn read(&self, at: usize) -> HeldRecord<'_> {
         self.used.update(|used| used | 1 << at);
         self.get(at)
@@ -69,7 +69,7 @@ impl Block {
         self.used.update(with_gap);
     }
 
-    /// Evicts the values that are neither pinned nor were read since the last call. How many bytes.
+    /// Evicts unpinned values that were not read since the last call. Returns the bytes freed.
     pub fn evict(&mut self, is_pinned: &dyn Fn(&[u8]) -> bool) -> u64 {
         let (mut unused, mut bytes) = (self.cached & !self.used.take(), 0);
         while unused != 0 {
@@ -83,14 +83,14 @@ impl Block {
         bytes
     }
 
-    /// Whether it holds as many records as a block may.
+    /// Whether the block has the maximum number of records.
     pub fn is_full(&self) -> bool {
         self.records.len() == BLOCK_RECORDS_MAX
     }
 
-    /// Makes room for `key` in a full block: takes the upper half of it off, or nothing when `key`
-    /// comes after all, since keys that come in order should leave full blocks behind. Returns
-    /// what was taken, and the lowest key that is to lie there from now on.
+    /// Makes room for `key` in a full block by splitting off the upper half. If `key` sorts last,
+    /// the new block is empty instead, so that sequential inserts leave full blocks. Returns the
+    /// new block's lower bound and the new block.
     pub fn split_for(&mut self, key: &[u8]) -> (Box<[u8]>, Self) {
         let is_after_all = self.records.last().is_some_and(|last| last.key() < key);
         let at = if is_after_all { self.records.len() } else { self.records.len() / 2 };

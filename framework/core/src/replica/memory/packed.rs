@@ -21,7 +21,7 @@ pub struct Packed(Box<[u8]>);
 impl Packed {
     /// Packs `record` under `key`.
     pub fn new(key: &[u8], record: RecordRef<'_>) -> Self {
-        // Written once: to clear a large value's room first would take as long again.
+        // Written in one pass: zeroing the buffer first would double the time for a large value.
         let mut packed = Vec::with_capacity(packed_bytes(key, record));
         lay_down(key, record, |bytes| packed.extend_from_slice(bytes));
         Self(packed.into_boxed_slice())
@@ -57,7 +57,7 @@ impl Packed {
         HeldRecord { freshness: Freshness { version, touched, expires }, value }
     }
 
-    /// Replaces the record, in place when the new one is as long.
+    /// Replaces the record, in place if the length is unchanged.
     pub fn replace(&mut self, key: &[u8], record: RecordRef<'_>) {
         if self.0.len() == packed_bytes(key, record) {
             self.fill(key, record);
@@ -66,7 +66,7 @@ impl Packed {
         }
     }
 
-    /// Drops the value, which is in memory. How long it was.
+    /// Drops the value, which must be in memory. Returns its length.
     pub fn evict(&mut self) -> u32 {
         assert_eq!(self.0[0] & (IS_TOMBSTONE | IS_EVICTED), 0, "there is a value in memory");
         let (head, value) = self.0.split_at(self.head_bytes() + self.key_bytes());

@@ -10,7 +10,7 @@ fn live(value: &[u8]) -> RecordRef<'_> {
     RecordRef { freshness: Freshness::NONE, value: Some(value) }
 }
 
-/// The keys that a scan meets, `most` at the most.
+/// The keys that a scan visits, up to `most`.
 fn scanned(table: &MemoryTable, from: Bound<&[u8]>, most: usize) -> Vec<Vec<u8>> {
     let mut met = Vec::new();
     table.scan(from, &mut |key, _| {
@@ -94,7 +94,7 @@ fn nothing_is_left_of_what_is_dropped() {
     assert!(table.put_if(&7_u32.to_be_bytes(), live(b"v"), |_, _| false));
 }
 
-/// The keys behind `prefix` that a visit in the order of slots meets, `most` at the most.
+/// The keys under `prefix` in slot order, up to `most`.
 fn listed(table: &dyn Table, prefix: &[u8], from: u64, most: usize) -> Vec<Vec<u8>> {
     let mut met = Vec::new();
     table.scan_slots(prefix, from, &mut |key, _| {
@@ -104,7 +104,7 @@ fn listed(table: &dyn Table, prefix: &[u8], from: u64, most: usize) -> Vec<Vec<u
     met
 }
 
-/// A table of more records than are looked at for each page.
+/// A table large enough to keep a slot index.
 fn large() -> MemoryTable {
     let mut table = MemoryTable::new();
     for at in 0..2 * INDEXED_RECORDS_MIN {
@@ -135,7 +135,7 @@ proptest! {
                 wanted.push(key.to_vec());
                 ControlFlow::Continue(())
             });
-            // One less: what comes to its end is not kept.
+            // One less, because a listing that reaches its end drops its index.
             let most = wanted.len() - 1;
             prop_assert_eq!(&listed(&table, b"a", 1 << 47, most), &wanted[..most]);
         }
@@ -146,7 +146,7 @@ proptest! {
 fn a_page_goes_on_in_the_order_that_the_last_one_left() {
     let table = large();
     let first = listed(&table, b"a", 0, 1);
-    // The order is told of a change that the table does not know, which shows that it is used.
+    // Change the index but not the table, to show that the index is used.
     table.indexes.borrow_mut()[0].slots.note(&first[0], false);
     assert_ne!(listed(&table, b"a", 0, 1), first);
     assert_eq!(listed(&table, b"a", 0, usize::MAX).len(), 2 * INDEXED_RECORDS_MIN as usize - 1);

@@ -1,4 +1,4 @@
-//! A record as a table holds it: its value may be on the disk alone.
+//! A record as a table holds it: its value may be only on disk.
 
 use bytes::Bytes;
 
@@ -8,7 +8,7 @@ use crate::record::{Freshness, RecordRef};
 /// A record in a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HeldRecord<'a> {
-    /// What decides between two records of one key.
+    /// Decides which of two records with the same key wins.
     pub freshness: Freshness,
     /// The value; `None` is a tombstone.
     pub value: Option<HeldValue<'a>>,
@@ -19,7 +19,7 @@ pub struct HeldRecord<'a> {
 pub enum HeldValue<'a> {
     /// It is in memory.
     Cached(&'a [u8]),
-    /// It is on the disk alone, and has so many bytes.
+    /// It is only on disk. Holds the length in bytes.
     Evicted(u32),
 }
 
@@ -45,7 +45,7 @@ impl<'a> HeldRecord<'a> {
         self.value.is_some() && !self.freshness.is_expired(wall)
     }
 
-    /// The length of its value, wherever that is.
+    /// The length of its value, in memory or on disk.
     #[must_use]
     pub fn value_bytes(&self) -> usize {
         match self.value {

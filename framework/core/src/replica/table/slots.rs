@@ -1,6 +1,6 @@
-//! An order that has nothing to do with the keys' own: by **slot**, 48 bits of a hash.
+//! Orders keys by **slot**, 48 bits of a hash, which is unrelated to key order.
 //!
-//! Whoever lists keys page by page in this order goes on at a number, and keeps no key in between.
+//! A paged listing in this order resumes from a number, and need not remember a key.
 
 use std::collections::BTreeSet;
 use std::ops::{Bound, ControlFlow};
@@ -26,7 +26,7 @@ pub(in crate::replica) struct SlotIndex {
 }
 
 impl SlotIndex {
-    /// The index of what `table` holds now, which takes a walk through all keys with the prefix.
+    /// Builds the index of `table` by scanning all keys with the prefix.
     pub fn new<T: Table + ?Sized>(table: &T, prefix: &[u8]) -> Self {
         let mut keys = Vec::new();
         table.scan(Bound::Included(prefix), &mut |key, record| match key.strip_prefix(prefix) {
@@ -46,7 +46,7 @@ impl SlotIndex {
         &self.prefix
     }
 
-    /// Takes note that there is a value under `key` from now on, or none.
+    /// Records whether `key` now has a value.
     pub fn note(&mut self, key: &[u8], has_value: bool) {
         let Some(rest) = key.strip_prefix(&*self.prefix) else {
             return;

@@ -1,4 +1,4 @@
-//! What an app may do to a replica, and what not.
+//! What an app may and may not do to a replica.
 
 use super::*;
 use crate::app::{App, Plan};
@@ -55,7 +55,7 @@ fn what_a_primary_scans_is_not_sent_to_the_others() {
     assert_eq!(world.lead(&Note::Sum("b".into()), 20).unwrap().read, []);
 }
 
-/// A replica of five owners, recovered as far as records on all of them go.
+/// One of five owners, recovered for records stored on all five.
 fn filled_for_all() -> World {
     let ring = sample::ring_with(1, 5, &["a", "b", "c", "d", "e"]);
     let seat = ring.preference(P)[1];
@@ -83,7 +83,7 @@ fn a_command_for_fewer_owners_waits_until_its_replica_is_whole_for_so_many() {
     assert_eq!(world.read("k"), None);
 }
 
-/// Notes that answer how many commands this copy of them has begun.
+/// A notes app that replies with the number of commands this instance has started.
 #[derive(Clone)]
 struct Counting(u64);
 

@@ -1,11 +1,11 @@
-//! What becomes of a replica when its partition is laid out anew.
+//! How a replica handles a change of its partition's layout.
 
 use super::*;
 
 const P: PartitionId = PartitionId(0);
 const NOBODY: NodeId = NodeId(99);
 
-/// A settled ring of three owners, and it on its way to other members.
+/// A settled ring of three owners, and the same ring moving to the members `new`.
 fn rings(new: &[&str]) -> (Arc<Ring>, Arc<Ring>) {
     let ring = sample::ring(&["a", "b", "c"]);
     let members = new.iter().map(|member| Member::new(sample::name(member)));
@@ -204,7 +204,7 @@ fn a_primary_that_was_deposed_and_is_restored_asks_for_what_others_led() {
     let mut world = World::new(first, NodeId::default(), Arc::clone(&ring));
     world.learn(&ring);
     assert!(world.lead(&set("k", 1), 10).is_ok());
-    // It is still the first of one owner, but others lead what more of them are to hold.
+    // It is still the primary for n = 1, but other nodes lead for larger replica counts.
     let deposed = ring.depose(Wall::default(), vec![first]);
     world.learn(&Arc::new(deposed.clone()));
     assert_eq!(world.lead(&set("k", 2), 20).unwrap_err(), Refusal::NotPrimary);

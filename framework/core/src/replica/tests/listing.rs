@@ -1,4 +1,4 @@
-//! What a listing leaves behind does not stay.
+//! The index that a listing leaves behind is dropped.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! What stands when two records of one key meet, and what becomes of those that have expired.
+//! Merging two records with the same key, and sweeping expired records.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! How a replica hands over what it holds.
+//! How a replica hands over its records.
 
 use super::*;
 
@@ -76,7 +76,7 @@ fn who_copies_because_it_is_recovering_is_known_to_be() {
     assert_eq!(copy(None), None);
 }
 
-/// Lets `asking` ask `source` for pages until it has them all. How many records came.
+/// Copies all pages from `source` to `asking`. Returns the number of records received.
 fn copy_all(asking: &mut World, source: &mut World) -> usize {
     let (mut after, mut came) = (None, 0);
     loop {

@@ -1,4 +1,4 @@
-//! What a replica does not do, and what a recovering one keeps all the same.
+//! The requests that a replica rejects, and the writes that a recovering replica still stores.
 
 use super::*;
 

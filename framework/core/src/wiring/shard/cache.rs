@@ -1,9 +1,9 @@
 //! The bound on the values that a shard has in memory.
 //!
-//! Keys and versions stay in memory, so writing, deleting, listing and comparing never wait for a read of the
-//! disk. A value may be evicted as soon as it is ordered to be kept, since a load follows all orders before it.
-//! A value that a request waits for is **pinned** until the request is done, so every request ends, however
-//! small the bound is.
+//! Keys and versions stay in memory, so writing, deleting, listing and comparing never wait for a
+//! disk read. A value may be evicted as soon as its persist order is issued, since a load runs
+//! after all earlier orders. A value that a request waits for is **pinned** until the request is
+//! done, so every request completes, however small the bound is.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -15,10 +15,11 @@ use crate::id::PartitionId;
 use crate::replica::ReplicaStore;
 use crate::storage::Change;
 
-/// A disk is behind when an order has waited for so long, and more waits than the cache may hold.
+/// A disk is behind when a persist order has waited this long and the backlog exceeds the cache
+/// size.
 const BEHIND_AFTER: Duration = Duration::from_secs(1);
 
-/// What a shard's replicas have in memory, and may have.
+/// The memory used by the values of a shard's replicas, and its limit.
 pub(super) struct Cache {
     bytes_max: u64,
     bytes: u64,
@@ -26,7 +27,7 @@ pub(super) struct Cache {
     shares: Vec<Share>,
     /// The partition whose values are evicted next.
     hand: usize,
-    /// Orders that are not done, oldest first. Their values take memory, evicted or not.
+    /// Pending persist orders, oldest first. Their values use memory even if evicted.
     backlog: VecDeque<Ordered>,
     backlog_bytes: u64,
 }
@@ -50,7 +51,7 @@ impl Cache {
         Self { bytes_max, bytes: 0, shares, hand: 0, backlog: VecDeque::new(), backlog_bytes: 0 }
     }
 
-    /// Takes note of what a replica has in memory now.
+    /// Updates a replica's memory usage.
     pub fn count(&mut self, partition: PartitionId, store: &ReplicaStore) {
         self.count_at(partition.0.into(), store);
     }
@@ -62,7 +63,7 @@ impl Cache {
 
     /// Evicts values until the rest is within the bound, or pinned.
     pub fn evict(&mut self, replicas: &mut [Option<ReplicaStore>]) {
-        // The first round may only find that all values were read; and it begins amid a table.
+        // The first pass may only clear the read marks, and it starts in the middle of a table.
         for _ in 0..=2 * replicas.len() {
             if self.bytes <= self.bytes_max {
                 return;
@@ -101,7 +102,7 @@ impl Cache {
         }
     }
 
-    /// Takes note of changes that are to be kept under this number.
+    /// Adds the changes of the persist order `number` to the backlog.
     pub fn ordered(&mut self, at: Instant, number: u64, changes: &[Change]) {
         let bytes_of = |change: &Change| match change {
             Change::Record { key, record, .. } => {
@@ -116,7 +117,7 @@ impl Cache {
         }
     }
 
-    /// Takes note that all orders up to this number are done.
+    /// Records that all orders up to `number` have completed.
     pub fn persisted(&mut self, number: u64) {
         let done = self.backlog.partition_point(|order| order.number <= number);
         self.backlog_bytes -= self.backlog.drain(..done).map(|order| order.bytes).sum::<u64>();

@@ -1,4 +1,4 @@
-//! Who may miss what was acknowledged, when the node is gone that knew of it.
+//! Finds owners that may lack acknowledged writes, when the node that tracked those writes is gone.
 
 use std::iter;
 
@@ -8,8 +8,8 @@ use crate::ring::{Member, Ring};
 use crate::wiring::shard::{Shard, Step};
 
 impl Shard {
-    /// A node that is gone, or has lost its memory, may have known of writes that an owner missed. So
-    /// whoever owned a partition together with it looks whether the others have what is here.
+    /// A node that is gone or has lost its memory may have known of writes that an owner missed. So
+    /// each node that shared a partition with it checks that the other owners hold its own records.
     pub(super) fn doubt_who_may_have_missed(&mut self, before: &Ring, now: &Ring) {
         let is_there =
             |member: &Member| now.member(member.seat()).is_some_and(|it| it.id == member.id);
@@ -22,14 +22,15 @@ impl Shard {
         for partition in own {
             let owners = before.owners(partition, before.replicas());
             if owners.contains(&self.seat) && owners.iter().any(|owner| gone.contains(owner)) {
-                // Among them who is back on its seat: it may have lost what only this node has.
+                // This includes a node back on its seat: it may have lost records that only this
+                // node has.
                 self.doubt(partition, owners.iter(), false);
             }
         }
     }
 
-    /// Before it was started again this node may have known of writes that other owners missed, or that its own
-    /// disk did not have yet.
+    /// Before its restart, this node may have known of writes that other owners missed, or that it
+    /// had not persisted yet.
     pub(super) fn doubt_all(&mut self, ring: &Ring) {
         if crate::planted!("misses-are-forgotten") {
             return;
@@ -42,7 +43,7 @@ impl Shard {
         }
     }
 
-    /// This node's own replica has not taken a write that the others acknowledged.
+    /// Handles an acknowledged write that the local replica missed.
     pub(super) fn doubt_own(&mut self, partition: PartitionId) {
         let ring = self.ring.clone().filter(|ring| ring.has_replica(partition, self.seat));
         if let Some(ring) = ring.filter(|_| !crate::planted!("own-miss-is-forgotten")) {
@@ -57,7 +58,7 @@ impl Shard {
         self.doubt(partition, owners.iter().chain(new), true);
     }
 
-    /// An owner that may lack something asks whether it has what is here.
+    /// Handles the request of an owner that may lack records to be compared with this replica.
     pub(super) fn look_back(&mut self, partition: PartitionId, owner: Seat) {
         let ring = self.ring.as_ref();
         let is_owner = ring.is_some_and(|ring| ring.has_replica(partition, self.seat));
@@ -66,7 +67,8 @@ impl Shard {
         }
     }
 
-    /// Looks whether these have what is here, and lets them look whether this node has what is there.
+    /// Checks that `owners` hold this node's records. With `asks_back`, they also check the
+    /// reverse.
     fn doubt<'a>(
         &mut self,
         partition: PartitionId,

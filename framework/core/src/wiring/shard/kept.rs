@@ -1,4 +1,5 @@
-//! A shard whose records are kept: how it begins with them, and how its turns end.
+//! A shard with persistence: restoring its records at startup, and persisting changes after each
+//! turn.
 
 use crate::actor::{Now, Outbox};
 use crate::id::PartitionId;
@@ -9,8 +10,8 @@ use crate::wiring::shard::valve::Word;
 use crate::wiring::shard::{Shard, Step};
 
 impl Shard {
-    /// Lets its replicas go on as what they were before the node was started again with its records. Those
-    /// of which nothing was kept must recover.
+    /// Restores the replicas' state after a restart with records. Replicas with no persisted state
+    /// must recover.
     pub fn restore(&mut self, places: impl IntoIterator<Item = (PartitionId, PersistedPlace)>) {
         self.is_restored = true;
         self.replicas.iter_mut().flatten().for_each(|it| it.restore(PersistedPlace::default()));
@@ -21,7 +22,7 @@ impl Shard {
         }
     }
 
-    /// Lets the replica of `partition`, if it is this shard's, hold a record again that was kept.
+    /// Loads a persisted record into the replica of `partition`, if that belongs to this shard.
     pub fn load(&mut self, partition: PartitionId, key: &[u8], record: RecordRef<'_>) {
         if let Some(Some(store)) = self.replicas.get_mut(usize::from(partition.0)) {
             store.load(key, record);
@@ -32,14 +33,14 @@ impl Shard {
         }
     }
 
-    /// Takes note of a replica that may have something to keep.
+    /// Marks a replica that may have changes to persist.
     pub(super) fn touch(&mut self, partition: PartitionId) {
         if self.valve.is_some() && self.touched.last() != Some(&partition) {
             self.touched.push(partition);
         }
     }
 
-    /// Lets go what has waited for the order with this number.
+    /// Releases the messages that waited for the persist order `number`.
     pub(super) fn persisted(&mut self, number: u64, out: &mut Outbox<ShardOut>) {
         self.cache.iter_mut().for_each(|cache| cache.persisted(number));
         let steps = &mut self.steps;
@@ -48,7 +49,7 @@ impl Shard {
         }
     }
 
-    /// Lets what was said in a turn be heard as soon as all is kept that has changed.
+    /// Ends a turn. Its messages are released once all changes are persisted.
     pub(super) fn end_turn(
         &mut self,
         now: Now,
@@ -56,7 +57,7 @@ impl Shard {
         out: &mut Outbox<ShardOut>,
     ) {
         self.order_and_pass(now, &mut said, out);
-        // What the coordinator makes of the answers that need not wait.
+        // Let the coordinator handle the responses that need not wait.
         while !self.steps.is_empty() {
             self.run(now, &mut said);
             self.order_and_pass(now, &mut said, out);

@@ -1,8 +1,8 @@
 //! Requests that wait for evicted values.
 //!
-//! A replica hands such a request back undone. It waits here while the disk is read, and others pass it. Then
-//! the replica gets it again. To a peer that is a request which was slow on its way. This node's coordinator and
-//! handoff may have given theirs up meanwhile, and then it is dropped.
+//! A replica returns such a request unexecuted. The request waits here during the disk read, while
+//! other requests overtake it, and is then resubmitted. To a peer this looks like network delay. If
+//! the local coordinator or handoff has abandoned its request meanwhile, the request is dropped.
 
 use std::collections::BTreeMap;
 
@@ -18,15 +18,15 @@ use crate::wiring::ShardOut;
 use crate::wiring::shard::Shard;
 use crate::wiring::shard::cache::Cache;
 
-/// Most requests of a shard that wait for the disk. One more is refused.
+/// Maximum number of requests per shard that wait for the disk. Further requests are rejected.
 const WAITING_MAX: usize = 16_384;
 
-/// Loads that are under way.
+/// The loads in flight.
 #[derive(Default)]
 pub(super) struct Loads {
     last: u64,
     waiting: BTreeMap<u64, Waiting>,
-    /// What the request that is being resumed has pinned. It keeps that if it waits once more.
+    /// The keys pinned by the request being resumed. They stay pinned if it waits again.
     resumed: Vec<Bytes>,
 }
 
@@ -38,7 +38,7 @@ struct Waiting {
 }
 
 impl Shard {
-    /// Lets a request wait for the values that it misses.
+    /// Suspends a request until its evicted values are loaded.
     pub(super) fn begin_load(
         &mut self,
         partition: PartitionId,
@@ -46,7 +46,7 @@ impl Shard {
         CacheMiss(keys): CacheMiss,
         out: &mut Outbox<ShardOut>,
     ) {
-        // The other owners can do such a write, so it waits for no single disk.
+        // The other owners can execute such a write, so it need not wait for this disk.
         let is_write = matches!(input, replica::In::ExecuteAndReplicate { as_primary: false, .. });
         if is_write || self.loads.waiting.len() >= WAITING_MAX {
             return self.refuse(partition, &input, Refusal::Overloaded, out);
@@ -61,7 +61,7 @@ impl Shard {
         out.push(ShardOut::Load(Load { number, partition, keys }));
     }
 
-    /// Gives a replica its values back, and the request that waited for them.
+    /// Gives the loaded values to the replica and resumes the waiting request.
     pub(super) fn end_load(&mut self, now: Now, loaded: &Loaded, out: &mut Outbox<ShardOut>) {
         let Some(waiting) = self.loads.waiting.remove(&loaded.number) else {
             return;
@@ -101,7 +101,7 @@ impl Shard {
         }
     }
 
-    /// Whether `input` would bring more records while the disk is behind with those it has been given.
+    /// Whether `input` would add records while the disk is behind.
     pub(super) fn overruns_disk(&self, now: Now, input: &replica::In) -> bool {
         self.cache.as_ref().is_some_and(|cache| cache.is_disk_behind(now.tick))
             && match input {
@@ -114,7 +114,7 @@ impl Shard {
             }
     }
 
-    /// Refuses a request in the name of the replica of `partition`.
+    /// Rejects a request on behalf of the replica of `partition`.
     pub(super) fn refuse(
         &mut self,
         partition: PartitionId,

@@ -1,4 +1,4 @@
-//! What a shard is made of, what it hears and says.
+//! A shard's settings, inputs and outputs.
 
 use bytes::Bytes;
 
@@ -14,13 +14,13 @@ use crate::reconfiguration::node_status::Report;
 use crate::storage::{self, Durability};
 use crate::view::View;
 
-/// What a shard is made of.
+/// A shard's settings.
 pub struct ShardSettings {
     /// The node's seat.
     pub seat: Seat,
     /// The identity of the node's data.
     pub node: NodeId,
-    /// That of this start of the node: what it asks and writes bears it.
+    /// The identity of this run of the node. Its requests and writes carry it.
     pub run: NodeId,
     /// Which of the node's shards this is.
     pub index: u8,
@@ -30,36 +30,36 @@ pub struct ShardSettings {
     pub partitions: Partitions,
     /// The coordinator's bounds.
     pub coordinator: coordinator::Settings,
-    /// When what its replicas hold is kept; `None` when it is in memory alone.
+    /// When records count as persisted; `None` if they are only in memory.
     pub durability: Option<Durability>,
-    /// Most bytes of values that all shards of the node have in memory, if records are kept; `None`
-    /// when no value is evicted.
+    /// Maximum bytes of values in memory across all shards of the node, if records are persisted.
+    /// `None` turns eviction off.
     pub cache_bytes_max: Option<u64>,
-    /// The bounds within which data is moved.
+    /// The transfer limits.
     pub transfers: transfer::Settings,
     /// The apps that run here.
     pub apps: Apps,
 }
 
-/// What can happen to a shard.
+/// A shard's inputs.
 #[derive(Debug)]
 pub enum ShardIn {
     /// The ring or the peers' health has changed.
     View(View),
-    /// A caller on this node asks.
+    /// A caller on this node submits a command.
     Ask {
-        /// Who is to be answered.
+        /// The caller to reply to.
         caller: CallerId,
-        /// What is asked.
+        /// The command.
         ask: Ask,
     },
-    /// A caller on this node does not wait any more.
+    /// A caller on this node has stopped waiting.
     Abandon(CallerId),
     /// A peer's message for this shard.
     Peer {
         /// Which peer.
         from: Seat,
-        /// What it says.
+        /// The message.
         message: Message,
     },
     /// A request to a peer will not be answered.
@@ -68,7 +68,7 @@ pub enum ShardIn {
         to: Seat,
         /// The request's id.
         id: RequestId,
-        /// Whether it may have reached the peer all the same.
+        /// Whether the request may still have reached the peer.
         may_have_arrived: bool,
     },
     /// A link to a peer broke: requests sent over it will not be answered.
@@ -78,15 +78,15 @@ pub enum ShardIn {
         /// Which of the links to it.
         lane: Lane,
     },
-    /// The node is about to stop: its apps tick no more.
+    /// The node is about to stop, so app ticks end.
     Stopping,
-    /// What [`ShardOut::Persist`] asked for with this number is done, and so is all before it.
+    /// The [`ShardOut::Persist`] with this number and all earlier ones have completed.
     Persisted(u64),
-    /// What [`ShardOut::Load`] asked for.
+    /// The result of a [`ShardOut::Load`].
     Loaded(storage::Loaded),
 }
 
-/// What a shard asks for.
+/// A shard's outputs.
 #[derive(Debug)]
 pub enum ShardOut {
     /// Send a message to a peer.
@@ -96,16 +96,16 @@ pub enum ShardOut {
     Send {
         /// Which peer.
         to: Seat,
-        /// What to say.
+        /// The message.
         message: Message,
     },
-    /// Tell this node's control actor, as [`crate::wiring::ControlIn::Shard`].
+    /// Send a report to this node's control actor, as [`crate::wiring::ControlIn::Shard`].
     Report(Report),
     /// Log that an app panicked.
     AppPanicked(AppPanic),
-    /// Keep what has changed, so that it is there after a restart, and say [`ShardIn::Persisted`].
+    /// Persist these changes, then send [`ShardIn::Persisted`].
     Persist(storage::Order),
-    /// Read evicted values, and say [`ShardIn::Loaded`], also if that fails.
+    /// Read evicted values, then send [`ShardIn::Loaded`], even if the read fails.
     Load(storage::Load),
     /// Answer a caller.
     Reply {

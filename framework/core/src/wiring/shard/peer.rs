@@ -1,4 +1,4 @@
-//! What a shard hears from peers and says to them, and under which epoch.
+//! A shard's messages to and from peers, and their epochs.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::replica::{self, Origin};
 use crate::wiring::ShardOut;
 use crate::wiring::shard::{Shard, Step};
 
-/// The longest a forwarded command may take, whatever its sender says.
+/// The maximum timeout of a forwarded command, whatever its sender requests.
 const FORWARD_TIMEOUT_MAX: Duration = Duration::from_secs(60);
 
 impl Shard {
@@ -92,7 +92,7 @@ impl Shard {
                 self.steps.push_back(Step::Coordinator(input));
             }
             Request::Cancel { .. } => {
-                // Whoever has another ring waits for the answer as little.
+                // The cancellation applies even if the sender has another ring.
                 if self.check(partition, epoch).is_err() {
                     out.push(ShardOut::Report(Report::OtherRing(from)));
                 }
@@ -116,8 +116,8 @@ impl Shard {
         }
     }
 
-    /// Whether `peer`, who wants data of `partition`, must wait because clients' commands go
-    /// first. What a primary wants, clients wait for; and of all others one is served now and then.
+    /// Whether a request by `peer` for data of `partition` must yield to client commands. A primary
+    /// is always served, since clients wait for it. Other requests are served one per interval.
     fn is_too_busy_for(&mut self, now: Now, partition: PartitionId, peer: Seat) -> bool {
         let is_primary = self.ring.as_ref().is_some_and(|ring| ring.is_a_primary(partition, peer));
         if is_primary {
@@ -133,7 +133,7 @@ impl Shard {
         !is_open
     }
 
-    /// Whether what is said under the layout since `epoch` may be done here.
+    /// Whether a request with the layout epoch `epoch` may run here.
     fn check(&self, partition: PartitionId, epoch: Epoch) -> Result<(), Refusal> {
         let layout_epoch = self.layout_epoch(partition);
         if layout_epoch == Epoch::NONE {
@@ -142,12 +142,12 @@ impl Shard {
         Refusal::between(epoch, layout_epoch).map_or(Ok(()), Err)
     }
 
-    /// The number of the ring; none before there is one.
+    /// The ring's epoch; `Epoch::NONE` before the first ring.
     pub(super) fn epoch(&self) -> Epoch {
         self.ring.as_ref().map_or(Epoch::NONE, |ring| ring.epoch())
     }
 
-    /// Since when `partition` is laid out as it is; not at all before there is a ring.
+    /// The layout epoch of `partition`; `Epoch::NONE` before the first ring.
     pub(super) fn layout_epoch(&self, partition: PartitionId) -> Epoch {
         self.ring.as_ref().map_or(Epoch::NONE, |ring| ring.layout_epoch(partition))
     }
@@ -181,7 +181,7 @@ impl Shard {
     }
 }
 
-/// Whether it asks for, or about, a page: an offer ends what a comparison began.
+/// Whether the request starts a page transfer. An offer only continues a comparison.
 fn begins_a_page(request: &Request) -> bool {
     match request {
         Request::Copy { .. } | Request::Compare { .. } => true,

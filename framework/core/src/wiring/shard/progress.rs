@@ -1,4 +1,4 @@
-//! How far a shard's replicas are, and what is being moved.
+//! The progress of a shard's replicas and transfers.
 
 use std::time::Duration;
 
@@ -8,10 +8,10 @@ use crate::reconfiguration::node_status::{Progress, Report};
 use crate::wiring::ShardOut;
 use crate::wiring::shard::Shard;
 
-/// How often it is said how much the replicas hold, while that changes.
+/// How often the replicas' size is reported while it changes.
 const BYTES_PAUSE: Duration = Duration::from_millis(500);
 
-/// What was said last, and when there may be more to say.
+/// The last report, and when the next may be due.
 #[derive(Default)]
 pub(super) struct Said {
     progress: Progress,
@@ -19,28 +19,28 @@ pub(super) struct Said {
 }
 
 impl Said {
-    /// How many replicas were to have what they did not have yet.
+    /// The number of replicas that still lacked data at the last report.
     pub fn pending(&self) -> usize {
         self.progress.pending as usize
     }
 
-    /// When the bytes are to be looked at again.
+    /// When to check the size again.
     pub fn deadline(&self) -> Option<Instant> {
         self.bytes_at
     }
 }
 
-/// How many of a shard's replicas are owners'.
+/// The numbers of a shard's replicas that are owners.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Owned {
-    /// Those that count.
+    /// Owners that count towards quorums.
     pub caught_up: u32,
-    /// Those that do not yet: they miss what was acknowledged before they were there.
+    /// Owners that do not count yet, because they lack earlier acknowledged writes.
     pub recovering: u32,
 }
 
 impl Shard {
-    /// How many of its replicas are owners', under the ring that it knows.
+    /// Counts the replicas that are owners under the shard's ring.
     #[must_use]
     pub fn owned(&self) -> Owned {
         let mut owned = Owned::default();
@@ -52,7 +52,7 @@ impl Shard {
         owned
     }
 
-    /// How far its replicas are under the ring that it knows.
+    /// The replicas' progress under the shard's ring.
     #[must_use]
     pub fn progress(&self) -> Progress {
         let mut progress = Progress { epoch: self.epoch(), ..Progress::default() };
@@ -66,7 +66,7 @@ impl Shard {
         progress
     }
 
-    /// What is being moved, by partition.
+    /// The transfers in progress, by partition.
     #[must_use]
     pub fn transfers(&self) -> Vec<Transfer> {
         let mut transfers: Vec<_> =
@@ -75,7 +75,7 @@ impl Shard {
         transfers
     }
 
-    /// What was moved so far.
+    /// The cumulative transfer counters.
     #[must_use]
     pub fn transferred(&self) -> Counters {
         let mut sum = self.counters;
@@ -84,8 +84,8 @@ impl Shard {
         sum
     }
 
-    /// Says how far the replicas are when that has changed. Their bytes ride along, or are said
-    /// now and then while anything happens.
+    /// Reports the replicas' progress when it changes. Their size is included, and is also reported
+    /// periodically while the shard is active.
     pub(super) fn report(&mut self, now: Now, out: &mut Outbox<ShardOut>) {
         if self.ring.is_none() {
             self.said.bytes_at = None;
@@ -103,7 +103,7 @@ impl Shard {
         }
     }
 
-    /// Takes note that something happened that may have changed how much the replicas hold.
+    /// Schedules a size check after an event that may have changed the replicas' size.
     pub(super) fn look_at_bytes_later(&mut self, now: Now) {
         if self.said.bytes_at.is_none() {
             self.said.bytes_at = Some(now.tick + BYTES_PAUSE);

@@ -1,4 +1,4 @@
-//! Who of a shard's inner actors hears what another one says.
+//! Routes messages between a shard's inner actors.
 
 use crate::actor::{Actor, Now, Outbox};
 use crate::coordinator;
@@ -13,7 +13,7 @@ use crate::wiring::ShardOut;
 use crate::wiring::shard::{Shard, Step};
 
 impl Shard {
-    /// Hands over what the inner actors say until nothing is left to say.
+    /// Delivers messages between the inner actors until none are left.
     pub(super) fn run(&mut self, now: Now, out: &mut Outbox<ShardOut>) {
         loop {
             while let Some(step) = self.steps.pop_front() {
@@ -65,8 +65,8 @@ impl Shard {
         }
     }
 
-    /// Says whether data waits for clients' commands when that changes. Those that are parked wait
-    /// themselves, and perhaps for just that data.
+    /// Tells the handoffs when throttling for client load starts or ends. Parked commands do not
+    /// count, since they may be waiting for the very data being transferred.
     fn weigh_foreground(&mut self) {
         let under_way = self.coordinator.inflight() - self.coordinator.parked();
         let is_busy = under_way > self.foreground_max;
@@ -145,7 +145,8 @@ impl Shard {
                     match &self.valve {
                         Some(_) if shows_records => self.answers.push(input),
                         Some(_) if has_written => {
-                            // It goes to the others at once, and counts here when it is kept.
+                            // The write is replicated at once. The local copy counts once
+                            // persisted.
                             self.steps.push_back(Step::Coordinator(input));
                             let (from, response) = (self.seat, Response::Applied);
                             self.answers.push(coordinator::In::Answer { from, id, response });
@@ -179,7 +180,7 @@ impl Shard {
         }
     }
 
-    /// Takes note of what a replica's answer to a peer means for what is being moved.
+    /// Updates the transfer state from a replica's response to a peer.
     fn note_answer(&mut self, partition: PartitionId, response: &Response) {
         if let Response::Copied { records, .. } = response {
             self.counters.records_out += records.len() as u64;
@@ -190,7 +191,7 @@ impl Shard {
         }
     }
 
-    /// Sends what either handoff wanted, and tells the outgoing one what that has become.
+    /// Sends a request for either handoff, and reports its contents to outgoing handoff.
     fn send_transfer_request(
         &mut self,
         to: Seat,
@@ -222,17 +223,17 @@ impl Shard {
         self.send(to, id, request, out);
     }
 
-    /// Takes note of a replica that has recovered, if most owners had lost their records: what only those
-    /// had acknowledged is gone.
+    /// Counts a replica that recovered after a majority of the owners lost their records. Writes
+    /// that only those owners acknowledged are lost.
     fn note_recovered(&mut self, partition: PartitionId) {
         let replica = self.replicas[usize::from(partition.0)].as_ref();
-        // It may recover once more, for records that lie on fewer owners.
+        // A replica may recover again, for a smaller replica count.
         let Some(replica) = replica.filter(|it| !it.has_caught_up()) else {
             return;
         };
         if self.incoming.was_forgotten(partition) {
             match replica.stats().is_empty() {
-                // Where an owner was there all the time and has nothing, there was nothing.
+                // If an owner that never lost its records has none, the partition was empty.
                 true if self.incoming.has_copied(partition) => {}
                 true => self.counters.found_empty += 1,
                 false => self.counters.filled_by_few += 1,
@@ -281,7 +282,7 @@ impl Shard {
     }
 }
 
-/// Whether a replica may have more, or less, of what it is to have after this.
+/// Whether this input may change a replica's progress.
 fn is_about_moves(input: &replica::In) -> bool {
     match input {
         replica::In::Ring(_)

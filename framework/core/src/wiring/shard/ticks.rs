@@ -1,7 +1,7 @@
-//! Ticks: what apps do again and again in each partition, asked by the partition's primary.
+//! Ticks: periodic app commands in each partition, issued by the partition's primary.
 //!
-//! The partitions of a node take turns, so that a tick is many small commands spread over its interval
-//! and not one burst. Who becomes the primary begins with the first interval of its own.
+//! A node's partitions take turns, so a tick is many small commands spread over its interval
+//! instead of one burst. A new primary starts a new interval.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
@@ -16,18 +16,18 @@ use crate::ring::Ring;
 /// The shortest interval: an app that asks for less gets this.
 const EVERY_MIN: Duration = Duration::from_millis(10);
 
-/// When the apps of one shard tick.
+/// The tick schedule of one shard.
 pub(super) struct Ticks {
     seat: Seat,
     ticks: Vec<(AppId, Tick)>,
     /// Which tick is due next, in which partition.
     due: BinaryHeap<Reverse<(Instant, usize, PartitionId)>>,
-    /// What `due` has.
+    /// The entries in `due`.
     planned: BTreeSet<(usize, PartitionId)>,
 }
 
 impl Ticks {
-    /// Those of the apps on `seat`.
+    /// The schedule for the apps on `seat`.
     pub fn new(seat: Seat, mut ticks: Vec<(AppId, Tick)>) -> Self {
         ticks.iter_mut().for_each(|(_, tick)| tick.every = tick.every.max(EVERY_MIN));
         Self { seat, ticks, due: BinaryHeap::new(), planned: BTreeSet::new() }
@@ -54,18 +54,18 @@ impl Ticks {
         }
     }
 
-    /// Ends them all.
+    /// Cancels all ticks.
     pub fn stop(&mut self) {
         self.ticks.clear();
         self.due.clear();
     }
 
-    /// When the next one is due.
+    /// When the next tick is due.
     pub fn deadline(&self) -> Option<Instant> {
         self.due.peek().map(|Reverse((at, ..))| *at)
     }
 
-    /// One that is due under `ring`, as a command.
+    /// The command for a tick that is due under `ring`.
     pub fn next(&mut self, now: Now, ring: &Ring) -> Option<Ask> {
         while let Some(&Reverse((due, at, partition))) = self.due.peek() {
             if due > now.tick {
@@ -77,8 +77,8 @@ impl Ticks {
                 continue;
             }
             let (app, tick) = &self.ticks[at];
-            // Where several are overdue, as after a pause, one makes up for all. The next one comes in
-            // its turn again.
+            // Several overdue ticks, as after a pause, collapse into one. The next tick is back on
+            // schedule.
             let missed = now.tick.since(due).as_nanos() / tick.every.as_nanos();
             let missed = u32::try_from(missed).unwrap_or(u32::MAX - 1);
             self.due.push(Reverse((due + tick.every * (missed + 1), at, partition)));

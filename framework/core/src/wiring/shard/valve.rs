@@ -1,12 +1,13 @@
-//! Nothing that a replica says is heard before what it says is kept.
+//! Holds back a replica's messages until the data that they reflect is persisted.
 //!
-//! Each turn ends with an order to keep what has changed in it. What this shard's replicas answer waits for
-//! that and for all before it, be it for a peer or for this shard's own coordinator: what they show may have
-//! been written a moment ago. What others delete something upon waits until the disk itself has it: what is
-//! said about progress, and the answers to those who hand something over.
+//! Each turn ends with an order to persist its changes. Replica responses, to peers or to the local
+//! coordinator, wait for that order and all earlier ones, since they may expose a recent write.
+//! Messages that let other nodes delete data also wait for a disk sync: progress reports, and
+//! responses to handoff requests.
 //!
-//! The coordinator's words wait for nothing, since all that they show was said so. To it, a replica whose disk
-//! takes nothing is one that is silent: commands are done by the other owners.
+//! The coordinator's messages never wait, since they only expose responses that have already
+//! waited. To the coordinator, a replica with a stalled disk is silent, and the other owners
+//! execute the commands.
 
 use std::collections::VecDeque;
 
@@ -17,11 +18,11 @@ use crate::reconfiguration::node_status::Report;
 use crate::storage::{Change, Durability, Order};
 use crate::wiring::ShardOut;
 
-/// Most words that wait. While a disk takes nothing, further answers are lost: to whoever waits for them this
-/// replica is silent in any case.
+/// Maximum number of waiting messages. While the disk is stalled, further responses are dropped.
+/// The replica appears silent to the requesters either way.
 const WAITING_MAX: usize = 65_536;
 
-/// What a word waits for.
+/// The condition for releasing a message.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum WaitsFor {
     Nothing,
@@ -29,27 +30,27 @@ enum WaitsFor {
     Synced,
 }
 
-/// A word that waits, or may go.
+/// A message that passes through the valve.
 pub(super) enum Word {
-    /// It leaves the shard.
+    /// An output of the shard.
     Out(ShardOut),
     /// A replica's answer to the shard's own coordinator.
     Answer(coordinator::In),
 }
 
-/// What a shard has asked to be kept, and what waits for that.
+/// A shard's persist orders, and the messages that wait for them.
 pub(super) struct Valve {
     durability: Durability,
     /// The number of the last order, and of the last that has changes in it.
     ordered: u64,
     changed: u64,
-    /// That of the last one that is done, and so are all before it.
+    /// All orders up to this number have completed.
     kept: u64,
     /// Whether something has changed since the last order that syncs.
     is_unsynced: bool,
-    /// What waits for changes to be kept, each for the order with its number.
+    /// Messages that wait for persistence, each with the number of its order.
     waiting: VecDeque<(u64, Word)>,
-    /// The same of what waits for the disk itself.
+    /// Messages that wait for a disk sync, each with the number of its order.
     waiting_for_sync: VecDeque<(u64, Word)>,
 }
 
@@ -72,7 +73,7 @@ impl Valve {
         self.ordered + 1
     }
 
-    /// Orders `changes` to be kept, and lets what was said in the same turn go when that may be heard.
+    /// Issues a persist order for `changes`, and releases or queues the messages of the same turn.
     pub fn pass(
         &mut self,
         changes: Vec<Change>,
@@ -90,7 +91,7 @@ impl Valve {
             if waits_for == WaitsFor::Synced && self.is_unsynced {
                 self.order(Vec::new(), true, out);
             }
-            // What only shows records does not wait for a sync that others have asked for.
+            // A response that only exposes records does not wait for another message's sync.
             let (number, waiting) = match waits_for {
                 WaitsFor::Nothing => (0, &mut self.waiting),
                 WaitsFor::Kept => (self.changed, &mut self.waiting),
@@ -110,7 +111,7 @@ impl Valve {
         }
     }
 
-    /// Lets go what has waited for the order with this number.
+    /// Releases the messages that waited for the order `number`.
     pub fn kept(
         &mut self,
         number: u64,
@@ -182,8 +183,8 @@ mod tests {
         Word::Out(ShardOut::Send { to: Seat(1), message: Message { epoch: Epoch(1), body } })
     }
 
-    /// What is heard of these words, said in a turn in which something has changed, or nothing: the numbers
-    /// of orders, with a `!` when they sync, and `word` for each word.
+    /// The output for these messages in a turn with or without changes: the numbers of orders, with
+    /// a `!` if they sync, and `word` for each message.
     fn pass(valve: &mut Valve, has_changed: bool, words: Vec<Word>) -> String {
         let (mut out, mut heard) = (Outbox::new(), Vec::new());
         let changes = has_changed.then_some(Change::Cleared(PartitionId(0)));

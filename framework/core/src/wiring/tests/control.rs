@@ -18,7 +18,7 @@ impl World {
         Self { control: Control::new(settings(paxos::State::default())), said: Vec::new() }
     }
 
-    /// Back with the ring that it knew before, in which three nodes are.
+    /// Restarted with its previous ring of three nodes.
     fn back() -> Self {
         let kept = paxos::State { ring: Some(sample::ring(&NODES)), ..paxos::State::default() };
         let mut world = Self { control: Control::new(settings(kept)), said: Vec::new() };
@@ -32,7 +32,7 @@ impl World {
         self.said = out.drain().collect();
     }
 
-    /// The view it pushed with its last words.
+    /// The view in its latest outputs.
     fn pushed(&self) -> Option<&View> {
         self.said.iter().find_map(|out| match out {
             ControlOut::View(view) => Some(view),

@@ -21,7 +21,7 @@ struct World {
     now: Now,
     disk: BTreeMap<Bytes, Record>,
     is_disk_full: bool,
-    /// What was read, and has not reached the shard.
+    /// Completed loads not yet delivered to the shard.
     loads: VecDeque<Loaded>,
     loaded: usize,
     callers: u64,
@@ -43,7 +43,7 @@ impl World {
         world
     }
 
-    /// One in which `k` is 5, and nothing stays in memory.
+    /// A shard in which `k` is 5 and no value stays in memory.
     fn cold() -> Self {
         let mut world = Self::with_cache(0);
         world.run(&set("k", 5)).unwrap();

@@ -1,4 +1,4 @@
-//! A cluster whose ring changes: who gets what, and who lets go of it when.
+//! How nodes receive and drop records when the ring changes.
 
 use super::*;
 use crate::actor::Wall;
@@ -9,7 +9,7 @@ use crate::ring::Member;
 use crate::sample::cluster::Packet;
 
 impl Cluster {
-    /// Lets so many milliseconds pass, and everything happen in them.
+    /// Runs the cluster for `millis` milliseconds.
     fn rest(&mut self, millis: u64) {
         for _ in 0..millis.div_ceil(10) {
             self.settle();
@@ -29,7 +29,7 @@ impl Cluster {
         self.shard(member).stats().records
     }
 
-    /// Begins to move so that `to` has the partition in the place of its owner `from`.
+    /// Starts moving the partition from its owner `from` to `to`.
     fn begin(&mut self, from: &str, to: (&str, NodeId)) {
         let mut members = self.ring.members().to_vec();
         members.retain(|member| member.name.as_str() != from);
@@ -48,7 +48,7 @@ impl Cluster {
     }
 }
 
-/// Three owners of a hundred records, of whom the last is to be replaced by `d`, who is there.
+/// Three owners of a hundred records. The running node `d` is to replace the last owner.
 fn moving() -> (Cluster, String) {
     let mut cluster = Cluster::new(&NODES);
     cluster.put(0..100);
@@ -91,7 +91,7 @@ fn an_owner_that_was_away_when_the_partition_moved_brings_what_only_it_had() {
     let mut cluster = Cluster::new(&NODES);
     cluster.put(0..10);
     let leaver = cluster.owner(2);
-    // Only the one that leaves has this.
+    // Only the leaving owner has this write.
     cluster.ask(&leaver, Plan::write(3, 3), &set("late", 7));
     cluster.wire.clear();
     cluster.stop(&leaver);
@@ -231,8 +231,8 @@ fn who_hung_while_the_other_owners_lost_their_memory_gives_them_what_it_has() {
     assert_eq!([&first, &second].map(|node| cluster.records(node)), [100, 100]);
 }
 
-/// Three owners of a hundred records, of whom the last is to be replaced by `d`; the first has a
-/// command under way that nobody answers, which is as many as it takes to let data wait.
+/// Three owners of a hundred records, with `d` to replace the last. The first has one unanswered
+/// command in flight, which is enough to throttle transfers.
 fn busy() -> (Cluster, String) {
     let mut cluster = Cluster::new(&NODES);
     let source = cluster.owner(0);

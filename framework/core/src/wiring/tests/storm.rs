@@ -1,5 +1,5 @@
-//! Rings change at random while packets are lost, late and doubled, and nodes forget; and nothing
-//! that was acknowledged is lost.
+//! No acknowledged write is lost while rings change at random, nodes lose their data, and packets
+//! are lost, delayed and duplicated.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ const SEATS: [&str; 5] = ["a", "b", "c", "d", "e"];
 const SEEDS: u64 = 60;
 const STEPS: usize = 2_000;
 
-/// Numbers that look random and follow from a seed.
+/// A seeded pseudo-random number generator.
 struct Dice(u64);
 
 impl Dice {
@@ -39,7 +39,7 @@ struct Storm {
     /// By their values.
     writes: Vec<Written>,
     adds: Vec<CallerId>,
-    /// What happened, for whoever reads a failure.
+    /// An event log for diagnosing failures.
     log: Vec<String>,
 }
 
@@ -58,12 +58,12 @@ impl Storm {
         self.cluster.ring.member(seat).unwrap().name.to_string()
     }
 
-    /// Who `member` is now.
+    /// `member` with its current identity.
     fn now_is(&self, member: &Member) -> Member {
         Member { id: self.cluster.ids[member.name.as_str()], ..member.clone() }
     }
 
-    /// The members that are not who the ring says they are, as they are now.
+    /// The members whose identity differs from the ring's, with their current identities.
     fn unnamed(&self) -> Vec<Member> {
         let members = self.cluster.ring.members().iter();
         members.map(|it| self.now_is(it)).filter(|it| !self.is_named(it.seat())).collect()
@@ -74,7 +74,7 @@ impl Storm {
         member.is_some_and(|member| member.id == self.cluster.ids[member.name.as_str()])
     }
 
-    /// Whether no owner misses anything, so that one may lose everything.
+    /// Whether all owners are complete, so that one of them may lose its data.
     fn is_whole(&self) -> bool {
         self.cluster.ring.owners(PartitionId(0), 3).iter().all(|owner| {
             let mut replicas = self.cluster.shard(&self.name_of(*owner)).replicas();
@@ -92,7 +92,7 @@ impl Storm {
             })
     }
 
-    /// Lets `ring` be the next, of which nodes are told one by one.
+    /// Makes `ring` the next ring. Nodes learn it one by one.
     fn decide(&mut self, ring: Ring) {
         self.log.push(format!("{:?}: {}", ring.epoch(), ring.reason().as_str()));
         self.cluster.ring = Arc::new(ring);
@@ -173,7 +173,7 @@ impl Storm {
         self.decide(ring.begin(Wall(1), members).unwrap());
     }
 
-    /// Lets everything arrive, and what has begun come to its end, which it must.
+    /// Delivers all packets and requires all started work to finish.
     fn calm(&mut self) {
         for _ in 0..200 {
             SEATS.into_iter().for_each(|node| self.cluster.tell_ring(node));
@@ -216,20 +216,20 @@ impl Storm {
         }
     }
 
-    /// Whether no write began after the one that is read was acknowledged, and was so itself.
+    /// Whether no acknowledged write began after the write of `read` was acknowledged.
     fn may_be_read(&self, read: Option<u64>) -> bool {
         let acknowledged = |at: usize| self.writes[at].acknowledged;
         let Some(read) = read.map(|value| usize::try_from(value).unwrap()) else {
             return (0..self.writes.len()).all(|at| acknowledged(at).is_none());
         };
-        // One that was not acknowledged may have taken effect at any time.
+        // An unacknowledged write may have taken effect at any time.
         acknowledged(read).is_none_or(|ended| {
             let is_later = |it: &Written| it.acknowledged.is_some() && it.began > ended;
             !self.writes.iter().any(is_later)
         })
     }
 
-    /// What those were told who added one, in order.
+    /// The replies to the increments, in order.
     fn sums(&self) -> Vec<u64> {
         let replies = self.adds.iter().filter_map(|caller| self.cluster.reply(*caller)?.ok()?);
         let mut sums: Vec<_> = replies.collect();
@@ -250,6 +250,6 @@ fn nothing_acknowledged_is_lost_while_rings_change() {
         added += storm.sums().len();
         epochs += storm.cluster.ring.epoch().0;
     }
-    // Else it has shown nothing.
+    // Otherwise the test proves nothing.
     assert!(acknowledged > 500 && added > 500 && epochs > 500, "{acknowledged} {added} {epochs}");
 }

@@ -1,4 +1,4 @@
-//! How many pages are under way, and that one owner of no use holds up no other.
+//! Pages in flight are limited, and a stalled owner blocks no other.
 
 use super::*;
 
@@ -9,12 +9,12 @@ fn many() -> World {
 }
 
 impl World {
-    /// How many owners' data is wanted still, over all partitions.
+    /// The number of owners still to be copied, over all partitions.
     fn wanted(&self) -> usize {
         self.copying.transfers().map(|transfer| transfer.peers.len()).sum()
     }
 
-    /// Answers each page of `from` that is under way, as `answer` says.
+    /// Answers each page request in flight to `from` with `answer`.
     fn answer_all(&mut self, from: Seat, answer: impl Fn() -> Response) {
         while let Some(at) = self.asked.iter().position(|(to, ..)| *to == from) {
             let (_, id, _) = self.asked.remove(at);
@@ -56,7 +56,7 @@ fn an_owner_that_cannot_be_reached_holds_up_no_other() {
             world.tell(In::Undelivered { id });
         }
     }
-    // All of the one are copied, and none of the other.
+    // All partitions are copied from one owner, and none from the other.
     assert_eq!(world.wanted(), 256);
 }
 

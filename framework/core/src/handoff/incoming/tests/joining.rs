@@ -1,4 +1,4 @@
-//! Who is to become an owner, and a primary that takes over: how many owners they copy, and how.
+//! How many owners a joining replica or a new primary copies, and how.
 
 use super::*;
 use crate::actor::Wall;
@@ -6,19 +6,19 @@ use crate::ring::Member;
 
 const JOIN: Wants = Wants { recover: false, join: true, ..FILL };
 const STAYER: Wants = Wants { has_caught_up: true, ..JOIN };
-/// What a primary of records on all owners wants.
+/// The data that a primary needs for records stored on all owners.
 fn on_all() -> Wants {
     Wants { lead: ReplicaCounts::only(16), has_caught_up: true, ..Wants::default() }
 }
 
-/// The ring of `old` on its way to `new`, whose only partition has so many owners.
+/// A ring moving from `old` to `new`, whose only partition has `replicas` owners.
 fn moving(replicas: u8, old: &[&str], new: &[&str]) -> Arc<Ring> {
     let ring = sample::ring_with(1, replicas, old);
     let members = new.iter().map(|member| Member::new(sample::name(member)));
     Arc::new(ring.begin(Wall::default(), members.collect()).unwrap())
 }
 
-/// The one that `ring` has among its targets and not among its owners.
+/// The target in `ring` that is not an owner.
 fn newcomer(ring: &Ring) -> Seat {
     let targets = ring.targets(PartitionId(0), 3).unwrap();
     *targets.iter().find(|seat| !ring.owners(PartitionId(0), 3).contains(seat)).unwrap()
@@ -109,7 +109,7 @@ fn the_order_of_owners_alone_may_make_one_join_who_is_to_have_what_lies_on_the_f
         world.tell(In::Answer { from, id, response });
         world.done.len()
     };
-    // Two of three owners are copied now, but what lies on the first alone is not here.
+    // Two of three owners are copied now, but records stored only on the first are missing.
     for other in others {
         assert_eq!(answer(*other), 0);
     }
@@ -215,7 +215,7 @@ fn what_clients_wait_for_is_copied_before_all_else_and_however_many_they_are() {
     assert!(world.asked.is_empty(), "one page went through, and no more for now");
     world.tell(wants(lead[0], on_all()));
     assert_eq!((world.asked.len(), world.said_recovering), (1, None));
-    // Nor do a recovering primary's clients get on before it is whole.
+    // The clients of a recovering primary also wait until its copy is complete.
     let mut world = World::at(me, ring, &[], settings);
     world.tell(In::ForegroundBusy(true));
     world.tell(wants(lead[0], FILL));
@@ -326,7 +326,7 @@ fn who_was_recovering_while_this_one_was_trusted_proves_nothing_when_it_is_not_a
         World::at(sample::seat("a"), sample::ring(&["a", "b", "c"]), &[], Settings::default());
     world.want(Wants { recover: false, has_caught_up: true, ..FILL });
     let others: Vec<_> = (0..3).filter(|at| world.owner(*at) != sample::seat("a")).collect();
-    // They started again, one long after the other, and have recovered since.
+    // They restarted, one long after the other, and have since recovered.
     world.hear_recovering(others[0], 7);
     world.hear_recovering(others[1], 8);
     let ring = world.ring.replace(Wall(1), &[sample::member("b", 7), sample::member("c", 8)]);
@@ -342,7 +342,7 @@ fn where_owners_become_fewer_one_that_stays_copies_as_many_of_those_there_were()
     let ring = moving(3, &["a", "b", "c"], &["a", "b"]);
     for stayer in ["a", "b"] {
         let mut world = world(sample::seat(stayer), &ring, STAYER);
-        // What the one that goes and the other one acknowledged this one may lack.
+        // This replica may lack writes that the leaving owner and the other owner acknowledged.
         assert_eq!(world.done, []);
         let other = usize::from(world.owner(0) == sample::seat(stayer));
         world.is_same(other);

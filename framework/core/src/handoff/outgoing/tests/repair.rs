@@ -1,4 +1,4 @@
-//! An owner of the partition gives the others what they missed.
+//! An owner sends the other owners the writes that they missed.
 
 use super::*;
 use crate::view::{PeerHealth, PeerState};
@@ -11,7 +11,7 @@ impl World {
         world
     }
 
-    /// Everybody is seen so.
+    /// Puts all peers in `state`.
     fn see(&mut self, state: PeerState) {
         let peer = |seat: &Seat| PeerHealth { seat: *seat, state, id: None };
         let peers = self.ring.preference(P).iter().map(peer).collect();
