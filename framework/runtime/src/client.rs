@@ -1,4 +1,4 @@
-//! A client: many commands under way at once, for one connection.
+//! A client that keeps many commands in flight for one connection.
 
 use std::time::Duration;
 use std::vec;
@@ -12,11 +12,11 @@ use crate::handle::{Handle, hand_in};
 use crate::host::replies::{self, Answers};
 use crate::host::shard_port::{Answer, Asked, Call, Reply};
 
-/// Puts commands to a node in batches and takes replies as they come.
+/// Sends commands to a node in batches and receives replies as they arrive.
 ///
-/// Commands are queued, then handed over together, one message per shard. Each bears a tag of the
-/// caller's choice, and so does its reply; replies come in any order. What is under way when the
-/// client is dropped is abandoned: the node forgets it, and it may have happened.
+/// Commands are queued, then sent together, one message per shard. Each command and its reply carry
+/// a tag chosen by the caller. Replies arrive in any order. Dropping the client abandons the
+/// commands in flight: the node forgets them, and they may have taken effect.
 pub struct Client<A: App> {
     handle: Handle<A>,
     queued: Vec<Vec<Call>>,
@@ -50,7 +50,7 @@ impl<A: App> Client<A> {
         }
     }
 
-    /// Hands over what was queued.
+    /// Sends the queued commands.
     pub fn flush(&mut self) {
         for (shard, calls) in self.handle.shared.shards.iter().zip(&mut self.queued) {
             if !calls.is_empty() {
@@ -59,8 +59,7 @@ impl<A: App> Client<A> {
         }
     }
 
-    /// The next reply and its tag. Waits for ever when nothing is under way; may be dropped while
-    /// it waits without a loss.
+    /// Returns the next reply and its tag. Waits forever if no command is in flight. Cancel-safe.
     pub async fn next(&mut self) -> (u64, Result<A::Reply, Failure>) {
         loop {
             if let Some((place, answer)) = self.arrived.next() {
@@ -89,7 +88,7 @@ impl<A: App> Client<A> {
 
 impl<A: App> Drop for Client<A> {
     fn drop(&mut self) {
-        // What has an answer already, or was never handed over, is unknown to its shard: harmless.
+        // A shard ignores commands that are already answered or were never sent.
         let mut calls: Vec<Vec<Call>> = self.queued.iter().map(|_| Vec::new()).collect();
         for Entry { shard, caller, .. } in self.under_way.entries() {
             calls[*shard].push(Call::Abandon(*caller));
@@ -102,7 +101,7 @@ impl<A: App> Drop for Client<A> {
     }
 }
 
-/// Commands that have no reply yet, each in a place whose number its reply bears.
+/// The commands in flight. Each has a slot, and its reply carries the slot's number.
 #[derive(Default)]
 struct UnderWay {
     places: Vec<Option<Entry>>,
@@ -117,7 +116,7 @@ struct Entry {
 }
 
 impl UnderWay {
-    /// Takes a place for a command.
+    /// Allocates a slot for a command.
     fn enter(&mut self, entry: Entry) -> u64 {
         let place = self.free.pop().unwrap_or_else(|| {
             self.places.push(None);
@@ -127,7 +126,7 @@ impl UnderWay {
         place as u64
     }
 
-    /// Frees the place of a command that has its reply. Its tag.
+    /// Frees the slot of an answered command and returns its tag.
     fn leave(&mut self, place: u64) -> u64 {
         let place = usize::try_from(place).expect("it was given out");
         let entry = self.places[place].take().expect("a command has one reply");

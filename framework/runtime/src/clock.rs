@@ -17,7 +17,7 @@ pub struct Clock {
     bounds: Option<SharedBounds>,
 }
 
-/// What a majority's clocks allow a node's wall clock to show, for all threads of the node.
+/// The bounds that a majority's clocks put on this node's wall clock, shared by all its threads.
 #[derive(Clone, Debug)]
 pub struct SharedBounds(Arc<[AtomicI64; 2]>);
 
@@ -29,7 +29,7 @@ impl Default for SharedBounds {
 }
 
 impl SharedBounds {
-    /// Keeps to these from now on.
+    /// Replaces the bounds.
     pub fn set(&self, bounds: ClockBounds) {
         // A reader may see one old and one new bound. Both were right a moment ago.
         self.0[0].store(bounds.earliest, Ordering::Relaxed);
@@ -48,7 +48,7 @@ enum WallClock {
     Set(&'static SetClock),
 }
 
-/// A wall clock that goes with tokio's time, and shows what it was set to.
+/// A settable wall clock that advances with tokio's time.
 #[derive(Debug)]
 pub struct SetClock {
     origin: tokio::time::Instant,
@@ -74,13 +74,13 @@ impl Clock {
         Self { origin, wall, bounds: None }
     }
 
-    /// The same clock, whose wall clock keeps within these bounds.
+    /// Returns a copy whose wall time is clamped to `bounds`.
     #[must_use]
     pub fn within(&self, bounds: &SharedBounds) -> Self {
         Self { bounds: Some(bounds.clone()), ..self.clone() }
     }
 
-    /// What both clocks say.
+    /// Reads both clocks.
     #[must_use]
     pub fn now(&self) -> Now {
         let span = self.origin.elapsed().as_nanos();
@@ -100,10 +100,10 @@ impl SetClock {
         Self { origin: tokio::time::Instant::now(), origin_ms: AtomicU64::new(at.0) }
     }
 
-    /// Sets it forward, or back if `by_ms` is negative.
+    /// Moves the clock forward, or back if `by_ms` is negative.
     pub fn jump(&self, by_ms: i64) {
         let jump = |ms: u64| Some(ms.saturating_add_signed(by_ms));
-        // There is always a new time, so this cannot fail.
+        // The closure always returns `Some`, so this cannot fail.
         let _ = self.origin_ms.fetch_update(Ordering::Relaxed, Ordering::Relaxed, jump);
     }
 
@@ -113,7 +113,7 @@ impl SetClock {
     }
 }
 
-/// What the wall clock says; the Unix epoch if it is set to before that.
+/// Reads the system's wall clock. Returns the Unix epoch if the clock is set earlier than that.
 #[must_use]
 pub fn wall() -> Wall {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();

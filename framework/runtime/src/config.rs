@@ -1,4 +1,4 @@
-//! What a node is told at its start.
+//! The configuration of a node.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -18,11 +18,11 @@ use thiserror::Error;
 
 use crate::flight::{BYTES_MIN, FlightSettings};
 
-/// How long it takes to be told the ring once the pause is over after which a member tries to link
-/// to one that was away.
+/// The time that a returning node needs to receive the ring once a member's reconnect backoff has
+/// elapsed.
 const KNOCK: Duration = Duration::from_millis(500);
 
-/// Everything a node is told at its start.
+/// The settings that a node starts with.
 ///
 /// ```
 /// use peer_ring::Config;
@@ -34,91 +34,90 @@ const KNOCK: Duration = Duration::from_millis(500);
 /// ```
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// The cluster; nodes of another one are refused.
+    /// The cluster's name. Nodes of other clusters are rejected.
     pub cluster: String,
     /// The name of this node's seat.
     pub name: NodeName,
-    /// Where it stands: owners of a partition are spread over zones. Its own entry among the
-    /// members has the say where that names one.
+    /// The node's zone. The owners of a partition are spread over zones. A zone in the node's own
+    /// entry in `members` takes precedence.
     pub zone: Option<Arc<str>>,
-    /// Its share of partitions in proportion to the others'; as for the zone, unless the entry has
-    /// the usual 1.
+    /// The node's share of partitions, relative to other nodes. The weight in its own entry in
+    /// `members` takes precedence unless it is the default, 1.
     pub weight: u32,
-    /// Where it listens for its peers.
+    /// The address on which the node listens for peers.
     pub listen: SocketAddr,
-    /// Where its peers reach it, `host:port`, if that is neither where it listens nor what its own
-    /// entry among the members says.
+    /// The `host:port` at which peers reach the node, if neither `listen` nor its own entry in
+    /// `members` gives it.
     pub advertise: Option<String>,
-    /// How many threads it uses, one shard each.
+    /// The number of threads. Each runs one shard.
     pub threads: u8,
-    /// The nodes that it is told of at its start, itself among them; itself alone when empty.
-    /// Another source of discovery is given to the builder.
+    /// The nodes known at startup, including this one. An empty list means this node alone. To use
+    /// another discovery source, pass it to the builder.
     pub members: Vec<Sighting>,
-    /// What a ring is made of that this node founds, or helps to found.
+    /// The parameters of a ring that this node founds or helps to found.
     pub ring: reconfigurator::Settings,
     /// When the ring changes.
     pub changes: ChangeSettings,
-    /// The bounds within which data is moved.
+    /// Limits on data transfers.
     pub transfers: transfer::Settings,
-    /// The directory in which the node keeps its records and what it must not forget of its votes, and so
-    /// stays who it is through a restart; without one it is a new node at each start.
+    /// The directory where the node persists its records and votes, so that its identity survives a
+    /// restart. Without a directory, every start creates a new node.
     pub data: Option<PathBuf>,
-    /// When the disk has what was written. When not given, records are synced at intervals, and the node
-    /// goes on in memory if the disk takes no more.
+    /// When writes are synced to disk. If unset, records are synced at intervals, and the node
+    /// continues in memory if the disk fills up.
     pub durability: Option<Durability>,
-    /// Most bytes of values in memory. The others are read from the disk when they are needed; keys stay
-    /// in memory. When not given, all values do.
+    /// The maximum bytes of values in memory. Other values are read from disk on demand. Keys
+    /// always stay in memory. If unset, all values stay in memory.
     pub cache_bytes_max: Option<u64>,
-    /// How peers are watched.
+    /// Failure detection settings.
     pub membership: membership::Settings,
-    /// The bounds within which requests are coordinated.
+    /// Limits on request coordination.
     pub coordinator: coordinator::Settings,
-    /// How long a request may take when the caller does not say.
+    /// The default request timeout.
     pub timeout: Duration,
     /// How long a stopping node waits for its requests to finish.
     pub stop_grace: Duration,
-    /// Whether a node that is told to stop hands over first what it owns, and for how long it
-    /// tries; a node that does not is thought to be back soon.
+    /// If set, a stopping node first hands off its partitions, for at most this long. Otherwise the
+    /// node is expected to return soon.
     pub leave_on_stop: Option<Duration>,
-    /// What peers may send, at most.
+    /// Limits on what peers may send.
     pub limits: Limits,
-    /// How links to peers are kept.
+    /// Settings for links to peers.
     pub links: LinkSettings,
-    /// Where the node's actors are recorded, so that they can be replayed; not at all when not
-    /// given.
+    /// Where the node's actors are recorded for replay. If unset, recording is off.
     pub flight: Option<FlightSettings>,
 }
 
 /// When the ring changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeSettings {
-    /// A cluster is founded when so many nodes see each other, none of whom has a ring; when not
-    /// given, as many as there are members in the configuration.
+    /// The number of nodes without a ring that must see each other to found a cluster. Defaults to
+    /// the number of configured members.
     pub bootstrap_expect: Option<usize>,
-    /// Whether nodes join and go without an operator's order.
+    /// Whether nodes join and leave without an operator's order.
     pub mode: ChangeMode,
-    /// How long nothing may have come or gone before the ring changes.
+    /// How long the set of nodes must be stable before the ring changes.
     pub settle_delay: Duration,
-    /// A member that is down for so long is evicted; `None` for never.
+    /// How long a member may be down before it is evicted. `None` disables eviction.
     pub evict_after: Option<Duration>,
     /// How long the others wait for the voter whose turn it is.
     pub patience: Duration,
 }
 
-/// How links to peers are kept.
+/// Settings for links to peers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct LinkSettings {
-    /// Most bytes of small messages that wait to be sent over one link; what exceeds it is refused at
-    /// once.
+    /// The maximum bytes of small messages queued on one link. Further messages are rejected
+    /// immediately.
     pub queue_bytes_max: usize,
-    /// The same of large ones, those of more than 256 KiB. They wait for their turn, and small ones pass
-    /// them.
+    /// The same limit for large messages, those over 256 KiB. Large messages are sent in turn, and
+    /// small ones overtake them.
     pub large_queue_bytes_max: usize,
     /// How long a connection or handshake may take.
     #[serde(rename = "connect_timeout_ms", with = "peer_ring_core::millis")]
     pub connect_timeout: Duration,
-    /// The pause before the first attempt to link again; it doubles with each.
+    /// The delay before the first attempt to reconnect. It doubles with each attempt.
     #[serde(rename = "backoff_min_ms", with = "peer_ring_core::millis")]
     pub backoff_min: Duration,
     /// The longest pause between two attempts.
@@ -127,13 +126,14 @@ pub struct LinkSettings {
     /// How often an idle link is checked.
     #[serde(rename = "keepalive_ms", with = "peer_ring_core::millis")]
     pub keepalive: Duration,
-    /// How long another node may bear this node's name before this one gives up; and for how long
-    /// all peers that a node reaches may call it one of another cluster, before any let it in.
+    /// How long this node tolerates a conflict before it stops: either another node has its name,
+    /// or no peer has ever accepted it and all reachable peers report that it belongs to another
+    /// cluster.
     #[serde(rename = "conflict_timeout_ms", with = "peer_ring_core::millis")]
     pub conflict_timeout: Duration,
-    /// The newest version of the wire that is spoken, even where a peer speaks a newer one. Older
-    /// ones always are. Set it to the old release's while a cluster is upgraded, and the way back
-    /// stays open.
+    /// The newest wire version to use, even if a peer supports a newer one. Older versions are
+    /// always supported. Set it to the old release's version during an upgrade to keep a rollback
+    /// possible.
     #[serde(serialize_with = "write_wire", deserialize_with = "read_wire")]
     pub wire_max: WireVersion,
 }
@@ -157,7 +157,7 @@ impl Default for ChangeSettings {
 }
 
 impl LinkSettings {
-    /// How much may wait to be sent over one link.
+    /// The limits of one link's send queue.
     pub(crate) fn room(&self) -> Room {
         let Self { queue_bytes_max, large_queue_bytes_max, .. } = *self;
         Room { small_bytes_max: queue_bytes_max, large_bytes_max: large_queue_bytes_max }
@@ -194,7 +194,7 @@ impl Config {
     /// The configuration of a node called `name` that is a cluster by itself.
     ///
     /// # Errors
-    /// [`BadName`] when that cannot be a node's name.
+    /// [`BadName`] if `name` is not a valid node name.
     pub fn new(name: &str) -> Result<Self, BadName> {
         Ok(Self {
             cluster: "peer-ring".to_owned(),
@@ -222,7 +222,7 @@ impl Config {
         })
     }
 
-    /// Checks what types cannot.
+    /// Checks the constraints that the types do not enforce.
     ///
     /// # Errors
     /// [`ConfigError`] names the first field that is wrong.
@@ -280,7 +280,7 @@ impl Config {
         }
     }
 
-    /// Where this node says the same twice, the two must agree.
+    /// Checks that this node's settings agree with its own entry in `members`.
     fn check_own_entry(&self) -> Result<(), ConfigError> {
         let Some(entry) = self.own_entry() else { return Ok(()) };
         let differs = |field, ours: &str, theirs: &str| {
@@ -306,7 +306,7 @@ impl Config {
         self.members.iter().find(|member| member.name == self.name)
     }
 
-    /// What there is to say of this node, which listens for its peers here.
+    /// Describes this node, which listens for peers at `listens_at`.
     pub(crate) fn own_sighting(&self, listens_at: SocketAddr) -> Sighting {
         let entry = self.own_entry();
         let listens = || (!listens_at.ip().is_unspecified()).then(|| listens_at.to_string());
@@ -325,7 +325,7 @@ impl Config {
         let ChangeSettings { bootstrap_expect, mode, settle_delay, evict_after, patience } =
             self.changes.clone();
         let listed = self.members.len().max(1);
-        // Who listens at another port than before is looked for by nobody.
+        // With port 0 the port changes at each start, so former peers cannot find the node.
         let is_found_again = self.listen.port() != 0;
         let alone_for =
             if is_found_again { self.links.backoff_max + KNOCK } else { Duration::ZERO };

@@ -1,11 +1,11 @@
-//! A node's data directory: who the node was, and what it must not forget of its votes.
+//! A node's data directory, which holds its identity and its votes.
 //!
-//! One node uses a directory at a time, which a lock on a file in it sees to. What is kept is one
-//! small file, written anew as a whole: to another name first, synced, and then renamed, so that a
-//! crash at any moment leaves either the old or the new one. A file that is torn, damaged or of a
-//! newer release is never taken for no file: a node that forgot its votes under its old identity
-//! could help to decide twice. Beside it lie the records, and an empty file that says whether there were
-//! any.
+//! A file lock ensures that only one node uses a directory at a time. The state is one small file
+//! that is rewritten whole: written under another name, synced, then renamed. A crash at any moment
+//! leaves either the old file or the new one. A file that is torn, damaged or from a newer release
+//! is never treated as missing: a node that forgot its votes but kept its identity could help to
+//! reach two conflicting decisions. The directory also holds the records, and an empty marker file
+//! that shows whether there were any.
 
 pub mod loss;
 mod persister;
@@ -29,13 +29,13 @@ const KEPT: &str = "node.kept";
 const DRAFT: &str = "node.kept.new";
 const HOLDS_RECORDS: &str = "holds-records";
 
-/// The largest file that is read: many times what a ring of the most partitions and members takes.
+/// The maximum file size that is read: many times the size of the largest possible ring.
 const KEPT_BYTES_MAX: u64 = 256 * 1024 * 1024;
 
 /// Why a data directory cannot be used.
 #[derive(Debug, Error)]
 pub enum DataError {
-    /// Another node uses it.
+    /// Another node is using the directory.
     #[error(
         "{}: another node uses this data directory: give each node its own, or stop that one \
          first",
@@ -45,15 +45,15 @@ pub enum DataError {
         /// The directory.
         directory: PathBuf,
     },
-    /// The system refuses something.
+    /// An I/O operation failed.
     #[error("{}: {source}", .path.display())]
     Io {
         /// The file or directory.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         source: io::Error,
     },
-    /// The file is not what a node keeps.
+    /// The state file cannot be decoded.
     #[error(
         "{}: {source}: this node does not start without what it kept; bring the file back from a \
          copy, or move the directory away, and the node comes back as one without data",
@@ -65,14 +65,14 @@ pub enum DataError {
         /// What is wrong with it.
         source: KeptError,
     },
-    /// The records cannot be read, or none can be kept.
+    /// The records cannot be read or persisted.
     #[error("the records of this node cannot be used: {source}; {}", advice(.source))]
     Records {
-        /// Why.
+        /// The cause.
         #[from]
         source: StorageError,
     },
-    /// The file is larger than any that a node keeps.
+    /// The file is larger than any valid state file.
     #[error("{}: {bytes} bytes are more than any node keeps there", .file.display())]
     TooLarge {
         /// The file.
@@ -82,7 +82,7 @@ pub enum DataError {
     },
 }
 
-/// What to do where records cannot be used.
+/// Advice for the operator when the records cannot be used.
 fn advice(error: &StorageError) -> &'static str {
     match error.is_for_want_of_room() {
         true => "the node starts when the disk takes something again",
@@ -90,7 +90,7 @@ fn advice(error: &StorageError) -> &'static str {
     }
 }
 
-/// A data directory that is this node's alone while this lives.
+/// A data directory, locked for this node until the value is dropped.
 #[derive(Debug)]
 pub(crate) struct Directory {
     path: PathBuf,
@@ -99,7 +99,7 @@ pub(crate) struct Directory {
 }
 
 impl Directory {
-    /// Takes the directory, which is made when there is none.
+    /// Locks the directory, creating it if needed.
     pub fn open(path: &Path) -> Result<Self, DataError> {
         let failed = |source| DataError::Io { path: path.to_owned(), source };
         fs::create_dir_all(path).map_err(failed)?;
@@ -113,17 +113,17 @@ impl Directory {
         }
     }
 
-    /// Where it is.
+    /// The directory's path.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Where it is remembered whether the node holds records.
+    /// The marker that shows whether the node holds records.
     pub fn marker(&self) -> Marker {
         Marker(self.path.join(HOLDS_RECORDS))
     }
 
-    /// What was kept; `None` when nothing ever was.
+    /// Reads the persisted state. Returns `None` if none was ever written.
     pub fn read(&self) -> Result<Option<(PersistedIdentity, paxos::State)>, DataError> {
         let file = self.path.join(KEPT);
         let bytes = match fs::metadata(&file) {
@@ -144,7 +144,7 @@ impl Directory {
         }
     }
 
-    /// Keeps this instead of what was kept before. When it fails, that is still there.
+    /// Replaces the persisted state. A failed write leaves the previous state intact.
     pub fn write(&self, who: PersistedIdentity, state: &paxos::State) -> Result<(), DataError> {
         self.replace(&kept::encode(who, state))
             .map_err(|source| DataError::Io { path: self.path.join(KEPT), source })
@@ -156,22 +156,22 @@ impl Directory {
         file.write_all(bytes)?;
         file.sync_all()?;
         fs::rename(&draft, self.path.join(KEPT))?;
-        // The name is on the disk only when the directory is.
+        // The rename is durable only after the directory is synced.
         File::open(&self.path)?.sync_all()
     }
 }
 
-/// A file that is there or not.
+/// A flag stored as the presence of a file.
 #[derive(Debug)]
 pub(crate) struct Marker(PathBuf);
 
 impl Marker {
-    /// Whether it is there.
+    /// Whether the file exists.
     pub fn is_set(&self) -> bool {
         self.0.exists()
     }
 
-    /// Lets it be there, or not.
+    /// Creates or removes the file.
     pub fn set(&self, is_set: bool) -> io::Result<()> {
         if is_set {
             return File::create(&self.0).map(drop);

@@ -1,24 +1,25 @@
-//! The flight recorder: what this node's actors are given, kept on disk for a replay.
+//! The flight recorder, which writes the inputs of this node's actors to disk for replay.
 //!
-//! It is off unless [`crate::Config::flight`] says where to record, and then costs one branch a
-//! turn. When it is on, each actor's host lays its turns down in a buffer of its own, before
-//! anything is done that follows from them; one thread takes the buffers every few milliseconds and
-//! appends them to a file, in the format of [`peer_ring_proto::flight`]. The command
-//! `peer-ring flight replay` puts the same actors through the same turns.
+//! The recorder is off unless [`crate::Config::flight`] is set. When off, it costs one branch per
+//! turn. When it is on, each actor's host appends every turn to its own buffer before it performs
+//! the turn's effects. One thread drains the buffers every few milliseconds into a file, in the
+//! format of [`peer_ring_proto::flight`]. The command `peer-ring flight replay` runs the same
+//! actors through the same turns.
 //!
-//! What it records is the node's *beginning*: a replay needs every input since the start, so a
-//! recording that has reached its bound ends there, and the file says so. A request of a client
-//! takes some 200 bytes and its content, and about as much for each peer that has to do with it;
-//! whoever hunts for something that happens late gives it more room.
+//! A recording covers the *beginning* of a run. A replay needs every input since startup, so a
+//! recording ends at its size limit, and the file notes that. A client request takes about 200
+//! bytes plus its payload, and about as much for each peer involved. Raise the limit to capture a
+//! late event.
 //!
-//! The recorder never harms the node. A directory that cannot be used, a disk that is full or too
-//! slow: each ends the recording with one warning, and the node goes on. Nothing is synced, so a
-//! process that is killed loses the last few milliseconds, and a machine that loses power more.
+//! The recorder never harms the node. An unusable directory, a full disk or a slow disk ends the
+//! recording with one warning, and the node continues. Nothing is synced, so a killed process loses
+//! the last few milliseconds, and a power failure loses more.
 //!
-//! A recording begins with the records that the node found on its disk. Where these fill it there is nothing else
-//! in it: give it more room.
+//! A recording begins with the records that the node found on disk. If they fill the recording, it
+//! contains nothing else: raise the limit.
 //!
-//! Recordings have everything in them that clients wrote: whoever can read one can read that.
+//! Recordings contain everything that clients wrote. Anyone who can read a recording can read that
+//! data.
 
 mod file;
 mod tape;
@@ -38,23 +39,23 @@ use crate::clock::wall;
 use crate::config::Config;
 use tape::{Tape, Track};
 
-/// The least room that a recording may be given: enough for a node's header and first entries.
+/// The lowest size limit for a recording: enough for the header and the first entries.
 pub const BYTES_MIN: u64 = 64 * 1024;
 
-/// Where a node records what its actors are given, and how much of it.
+/// The location and limits of a node's recordings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FlightSettings {
-    /// The directory of the recordings, a file for each start of the node. It is made when there
-    /// is none.
+    /// The directory for recordings, created if needed. Each start of the node adds one file.
     pub directory: PathBuf,
-    /// Most bytes of one recording; it ends when it has them.
+    /// The size in bytes at which a recording ends.
     pub bytes_max: u64,
-    /// Most recordings of this node in the directory: a start removes the oldest to make room.
+    /// The maximum number of this node's recordings in the directory. The oldest are removed at
+    /// startup.
     pub recordings_max: usize,
 }
 
 impl FlightSettings {
-    /// Records in this directory, 64 MiB at each of the last four starts.
+    /// Records into `directory`, keeping up to 64 MiB for each of the last four starts.
     pub fn new(directory: impl Into<PathBuf>) -> Self {
         Self { directory: directory.into(), bytes_max: 64 * 1024 * 1024, recordings_max: 4 }
     }
@@ -65,7 +66,7 @@ impl FlightSettings {
 pub(crate) struct Flight(Tape);
 
 impl Flight {
-    /// Begins a recording; `None` when there is to be none, or none can be made.
+    /// Starts a recording. Returns `None` if recording is off or cannot be started.
     pub(crate) fn begin(
         config: &Config,
         control: &ControlSettings,
@@ -92,8 +93,8 @@ impl Flight {
         }
     }
 
-    /// Writes down a record that a replica of the shard of this index holds from the start. Whether the recording
-    /// goes on.
+    /// Appends a record that shard `index` loaded at startup. Returns whether the recording
+    /// continues.
     pub(crate) fn hold(
         &self,
         index: u8,
@@ -105,7 +106,7 @@ impl Flight {
         self.0.track(ActorId::Shard(index)).append(&held)
     }
 
-    /// Writes down what replicas were before the node was started again.
+    /// Records the states that the replicas had before the restart.
     pub(crate) fn hold_places(&self, places: &[(PartitionId, PersistedPlace)]) {
         let track = self.0.track(ActorId::Control);
         for (partition, place) in places {
@@ -122,13 +123,13 @@ impl Flight {
         Box::new(Scribe { recorder: Recorder::new(actor), track: self.0.track(actor) })
     }
 
-    /// Writes down what is left and ends the recording, after the node's actors have stopped.
+    /// Flushes and ends the recording, after the node's actors have stopped.
     pub(crate) fn end(&self) {
         self.0.end();
     }
 }
 
-/// What a recording says of the node it is of.
+/// Builds the header that describes the recorded node.
 fn header(
     config: &Config,
     control: &ControlSettings,
@@ -150,17 +151,17 @@ fn header(
     }
 }
 
-/// Sees an actor's turns.
+/// Observes an actor's turns.
 pub(crate) trait Witness<A: Actor>: Send {
-    /// Called before the actor is given an input, or is woken when there is none.
+    /// Called before the actor handles `input`, or before it is woken if `input` is `None`.
     fn begin(&mut self, now: Now, input: Option<&A::In>);
 
-    /// Called when the actor has given its orders and nothing was done with them. Whether the
-    /// witness wants to see any more.
+    /// Called after the actor has emitted its orders and before they are performed. Returns whether
+    /// to keep observing.
     fn end(&mut self, orders: &Outbox<A::Out>, is_panicked: bool) -> bool;
 }
 
-/// Lays an actor's turns down.
+/// Records an actor's turns.
 struct Scribe {
     recorder: Recorder,
     track: Track,
@@ -178,7 +179,7 @@ where
     fn end(&mut self, orders: &Outbox<A::Out>, is_panicked: bool) -> bool {
         let goes_on = self.track.append(self.recorder.end(orders.iter(), is_panicked));
         if is_panicked {
-            // The process may end before the thread that writes has its next turn.
+            // The process may exit before the writer thread runs again.
             self.track.flush();
         }
         goes_on

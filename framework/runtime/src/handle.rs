@@ -38,10 +38,10 @@ use crate::node::stop::{Phase, Stopper};
 use crate::operating::metrics::Metrics;
 use crate::operating::stats::{LinkStats, NodeStats, ShardStats};
 
-/// How many bytes of a command are moved in a second at the least.
+/// The minimum transfer rate assumed for a command, in bytes per second.
 const BYTES_A_SECOND: usize = 4 << 20;
 
-/// In how many partitions [`Handle::ask_each`] asks at once.
+/// The number of partitions that [`Handle::ask_each`] queries concurrently.
 const PARTITIONS_AT_ONCE: usize = 64;
 
 /// A running node, for one of its apps. Cheap to clone; all clones are equal.
@@ -70,13 +70,13 @@ pub(crate) struct Shared {
     pub started: Instant,
     pub stopper: Stopper,
     pub past: Past,
-    /// What the log has been told of apps that panicked before a shard had their command.
+    /// Rate-limits the logging of app panics that occur before a command reaches a shard.
     pub panics: Mutex<AppPanics>,
-    /// Where votes are kept; nowhere without a data directory.
+    /// The slot for persisting votes. `None` without a data directory.
     pub votes: Option<Arc<Slot>>,
-    /// Whether the actors have begun: they wait until the records are read.
+    /// Whether the actors have started. They wait until the records are loaded.
     pub has_begun: watch::Receiver<bool>,
-    /// How records fare on the disk; nothing without a data directory.
+    /// The storage status. `None` without a data directory.
     pub records: Option<Arc<peer_ring_storage::Shown>>,
 }
 
@@ -87,17 +87,17 @@ impl<A: Clone> Clone for Handle<A> {
 }
 
 impl<A: App> Handle<A> {
-    /// Runs a command and waits for its reply, for as long as the node's configuration says; longer
-    /// when the command is large (see [`Handle::timeout_for`]).
+    /// Runs a command and waits for its reply until the configured timeout. Large commands get more
+    /// time (see [`Handle::timeout_for`]).
     ///
     /// # Errors
-    /// [`Failure`] says why there is none, and whether the command may have taken effect.
+    /// [`Failure`] gives the cause, and whether the command may have taken effect.
     pub async fn ask(&self, command: A::Command) -> Result<A::Reply, Failure> {
         self.run(&command, None).await
     }
 
-    /// Runs a command in each partition, many at a time, and waits for all replies, in the order of the
-    /// partitions: to count, to list, to clean up. Its own key does not matter.
+    /// Runs a command in every partition, many at a time, and returns all replies in partition
+    /// order. Use it to count, list or clean up. The command's own key is ignored.
     pub async fn ask_each(&self, command: A::Command) -> Vec<Result<A::Reply, Failure>> {
         let partitions = self.shared.partitions;
         let ask = match self.prepare(&command, None) {
@@ -111,11 +111,11 @@ impl<A: App> Handle<A> {
         stream::iter(partitions.iter().map(run)).buffered(PARTITIONS_AT_ONCE).collect().await
     }
 
-    /// Runs a command and waits for its reply, for `timeout` at the most; longer only while a large reply
-    /// is on its way from a peer.
+    /// Runs a command and waits up to `timeout` for its reply. The wait is extended only while a
+    /// large reply is arriving from a peer.
     ///
     /// # Errors
-    /// [`Failure`] says why there is none, and whether the command may have taken effect.
+    /// [`Failure`] gives the cause, and whether the command may have taken effect.
     pub async fn ask_within(
         &self,
         command: A::Command,
@@ -146,7 +146,7 @@ impl<A: App> Handle<A> {
         decode_reply(answer.unwrap_or(Err(Failure::Stopping { may_have_happened })))
     }
 
-    /// A client for one connection: it can have many commands under way.
+    /// Creates a client for one connection. A client can have many commands in flight.
     #[must_use]
     pub fn client(&self) -> Client<A> {
         Client::new(self.clone())
@@ -164,8 +164,9 @@ impl<A: App> Handle<A> {
         Arc::clone(&self.shared.view.borrow())
     }
 
-    /// Whether this node is the primary of the partition that `key` lies in: it runs there what has a
-    /// plan of [`Plan::primary`](crate::Plan::primary). It may be so no more when you read this.
+    /// Whether this node is the primary of `key`'s partition, and so runs its
+    /// [`Plan::primary`](crate::Plan::primary) commands. The result may be stale by the time it is
+    /// used.
     #[must_use]
     pub fn is_primary_of(&self, key: impl Into<Key>) -> bool {
         let (partition, view) = (self.shared.partitions.of(key.into()), self.view());
@@ -198,38 +199,38 @@ impl<A: App> Handle<A> {
         self.shared.started
     }
 
-    /// What time it is: what the node's wall clock shows, as far as a majority's clocks agree.
+    /// The node's wall-clock time, clamped to the range that a majority's clocks agree on.
     #[must_use]
     pub fn wall(&self) -> Wall {
         self.shared.clock.now().wall
     }
 
-    /// How long a request may take when the caller does not say.
+    /// The default request timeout.
     #[must_use]
     pub fn timeout(&self) -> Duration {
         self.shared.timeout
     }
 
-    /// How long a request that carries so many bytes may take when the caller does not say: a second
-    /// more for each 4 MiB, since it takes time to move them.
+    /// The default timeout for a request of `bytes` bytes. Each 4 MiB adds one second for the
+    /// transfer.
     #[must_use]
     pub fn timeout_for(&self, bytes: usize) -> Duration {
         let more = Duration::from_secs((bytes / BYTES_A_SECOND) as u64);
         self.shared.timeout.saturating_add(more)
     }
 
-    /// Whether the node can do its part; [`Handle::ready`] says why not.
+    /// Whether the node is ready to serve. [`Handle::ready`] gives the reason if it is not.
     #[must_use]
     pub fn is_ready(&self) -> bool {
         self.ready().is_ok()
     }
 
-    /// What the node tells about itself.
+    /// The node's statistics.
     pub async fn stats(&self) -> NodeStats {
         self.shared.stats().await
     }
 
-    /// Runs a future on one of the node's threads, each in its turn.
+    /// Runs a future on one of the node's threads, chosen round-robin.
     pub fn spawn<F, Fut>(&self, make: F)
     where
         F: FnOnce() -> Fut + Send + 'static,
@@ -248,7 +249,7 @@ impl<A: App> Handle<A> {
         self.shared.stopper.reached(Phase::Stopping)
     }
 
-    /// Adds metrics to those that the node shows.
+    /// Adds metrics to those that the node exports.
     pub fn register(&self, add: impl FnOnce(&mut Registry)) {
         self.shared.metrics.register(add);
     }
@@ -259,7 +260,7 @@ impl<A: App> Handle<A> {
         self.shared.metrics.render(stats)
     }
 
-    /// The shard that takes a command, and the command as the shard takes it.
+    /// Returns the index of the command's shard and the encoded request.
     pub(crate) fn prepare(
         &self,
         command: &A::Command,
@@ -268,7 +269,7 @@ impl<A: App> Handle<A> {
         if self.shared.stopper.phase() != Phase::Running {
             return Err(Failure::Stopping { may_have_happened: false });
         }
-        // A panic in a handler fails its command and nothing else, and so does one here.
+        // As in a handler, a panic here fails only this command.
         let planned = catch_unwind(AssertUnwindSafe(|| (A::key(command), self.app.plan(command))));
         let command = encode(command);
         let (key, plan) = match planned {
@@ -308,7 +309,7 @@ impl Shared {
         }
         for shard in &self.shards {
             let (sender, receiver) = oneshot::channel();
-            // A shard that is gone has nothing to tell.
+            // Skip shards that have stopped.
             if shard.send(Inspect(sender)).await.is_ok()
                 && let Ok(report) = receiver.await
             {
@@ -316,7 +317,7 @@ impl Shared {
             }
         }
         let (links, frames_damaged) = (self.links.stats(), self.links.frames_damaged());
-        // Where the node has no memory of records, and finds none anywhere, there may have been none.
+        // If the node neither remembers nor finds any records, there may never have been any.
         let is_known = self.past.had_records || sum.table.records > 0;
         let found = if is_known { sum.moved } else { Default::default() };
         let ring = self.ring_stats().await;
@@ -344,12 +345,12 @@ impl Shared {
         }
     }
 
-    /// Why this node's votes cannot be kept, and so are not cast; `None` when they can.
+    /// Why this node's votes cannot be persisted, and so are not cast. `None` if they can.
     pub(crate) fn vote_trouble(&self) -> Option<String> {
         self.votes.as_ref()?.trouble()
     }
 
-    /// What is wrong with this node's disk, in sentences for its operator.
+    /// Describes this node's disk problems for the operator.
     pub(crate) fn disk_troubles(&self) -> Vec<String> {
         let name = &self.name;
         let mute = self
@@ -375,7 +376,8 @@ impl Shared {
         mute.into_iter().chain(unkept).chain(given_up).chain(damage.or(unreadable)).collect()
     }
 
-    /// Why clients should rather ask others. Where records are kept, a ring that cannot be is not followed.
+    /// The disk problem, if any, for which clients should prefer other nodes. A node that persists
+    /// records does not adopt a ring that it cannot persist.
     pub(crate) fn disk_trouble(&self) -> Option<String> {
         let mute = || {
             let trouble = self.vote_trouble().filter(|_| self.records.is_some())?;
@@ -384,7 +386,7 @@ impl Shared {
         self.record_trouble().or_else(mute)
     }
 
-    /// Why this node acknowledges nothing; `None` when it does.
+    /// The storage error, if any, that prevents this node from acknowledging writes.
     pub(crate) fn record_trouble(&self) -> Option<String> {
         let trouble = self.records.as_ref()?.trouble()?;
         Some(format!(
@@ -406,7 +408,7 @@ impl Shared {
     }
 }
 
-/// Hands calls to a shard; those it has no room for are answered at once.
+/// Sends calls to a shard. If its mailbox is full, they fail immediately.
 pub(crate) fn hand_in(shard: &Addr<ShardHost>, calls: Vec<Call>) {
     let (refused, failure) = match shard.try_send(Calls::new(calls)) {
         Ok(()) => return,
@@ -416,13 +418,13 @@ pub(crate) fn hand_in(shard: &Addr<ShardHost>, calls: Vec<Call>) {
     for call in refused.calls {
         match call {
             Call::Ask(asked) => asked.reply.send(Err(failure.clone())),
-            // The command then runs to its end, at the latest at its deadline.
+            // The command then runs until it completes or times out.
             Call::Abandon(_) => {}
         }
     }
 }
 
-/// Tells the shard when the one who waits goes away before the answer comes.
+/// Notifies the shard if the caller stops waiting before the answer arrives.
 struct Waiting<'a> {
     shard: &'a Addr<ShardHost>,
     caller: CallerId,

@@ -1,9 +1,9 @@
 //! peer-ring: a framework for decentralised, sharded, replicated systems in the line of Dynamo.
 //!
-//! An author writes an [`App`]: typed commands, where their keys lie, how they run, and what they
-//! do to the records of one partition. A [`Node`] runs it, together with the ring, routing,
-//! replication, quorums, repair and links to its peers; a [`Handle`] is how the rest of the
-//! process talks to it. The very same app runs in the simulator, `peer-ring-sim`.
+//! You write an [`App`]: typed commands, their keys, how they run, and what they do to the records
+//! of one partition. A [`Node`] runs the app, together with the ring, routing, replication,
+//! quorums, repair and links to peers. The rest of the process talks to the node through a
+//! [`Handle`]. The same app runs in the simulator, `peer-ring-sim`.
 //!
 //! ```
 //! use peer_ring::{App, Config, Key, Node, Plan, Records};
@@ -41,12 +41,12 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! What happens to a command, from a call of [`Handle::ask`] to its reply: `handle.rs` encodes it
-//! and picks the shard of its key; `host/actor_host.rs` hands it to the shard's coordinator
-//! (`peer_ring_core::coordinator`), if it has not waited too long; what that asks of peers,
-//! `host/shard_port.rs` gives to a link, `links/outbound.rs` packs into frames and `links/read.rs`
-//! unpacks at the other end, where the host of that shard takes it to the replica store
-//! (`peer_ring_core::replica`) and the answer comes back the same way.
+//! A command takes this path from [`Handle::ask`] to its reply. `handle.rs` encodes it and picks
+//! the shard for its key. `host/actor_host.rs` passes it to the shard's coordinator
+//! (`peer_ring_core::coordinator`), unless it was queued too long. `host/shard_port.rs` passes the
+//! coordinator's requests to a link, `links/outbound.rs` packs them into frames, and
+//! `links/read.rs` unpacks them on the peer. There the shard's host passes them to the replica
+//! store (`peer_ring_core::replica`). The response returns the same way.
 
 #![deny(missing_docs)]
 

@@ -1,13 +1,14 @@
 //! Links: one long-lived stream per peer and lane, over which many requests are in flight.
 //!
-//! Of two nodes the one with the smaller name dials; the other accepts, and asks what is wrong when
-//! nobody dials it. One that nobody knows yet is let in when it asks. After the handshake the stream
-//! carries messages both ways, whoever dialled, in the newest version of the wire that both speak.
-//! What the actors of one turn say is packed into one frame; a link that cannot send fast enough
-//! collects more per frame, up to a bound past which it refuses. A link that breaks is made again,
-//! and the actors are told what was lost.
+//! Of two nodes, the one with the smaller name dials. The other accepts, and asks for the reason if
+//! it is not dialled. A node that is still unknown is accepted when it asks. After the handshake
+//! the stream carries messages in both directions, in the newest wire version that both nodes
+//! support. The messages of one actor turn are packed into one frame. A link that cannot send fast
+//! enough packs more into each frame, and rejects messages once its queue is full. A broken link is
+//! reconnected, and the actors are notified of the loss.
 //!
-//! A stream may also be opened to learn who is at an address, and ends with the answer (`who.rs`).
+//! A stream may also be opened only to identify the node at an address. It closes after the
+//! response (`who.rs`).
 
 mod accept;
 mod ask;
@@ -67,12 +68,12 @@ struct Shared {
     stopper: Stopper,
     frames_damaged: AtomicU64,
     carrier: Box<dyn Carrier>,
-    /// Turns to ask who is at an address.
+    /// Limits the number of concurrent identity queries.
     turns_to_ask: Semaphore,
 }
 
 impl Links {
-    /// What the first of these peers says that refuses this node.
+    /// The reason given by the first of `peers` that rejects this node.
     pub fn refused_by(&self, peers: &[NodeName]) -> Option<Stuck> {
         let refusals = lock(&self.0.refusals);
         peers.iter().find_map(|peer| {
@@ -81,7 +82,7 @@ impl Links {
         })
     }
 
-    /// The links of a node with these shards; none stands yet.
+    /// Creates the links of a node with these shards. No link is established yet.
     pub(crate) fn new(
         config: &Config,
         identity: Identity,
@@ -92,7 +93,7 @@ impl Links {
         Self::over(Box::new(Grpc), config, identity, shards, control, stopper)
     }
 
-    /// The links of such a node over this carrier.
+    /// Like `new`, with a custom carrier.
     pub(crate) fn over(
         carrier: Box<dyn Carrier>,
         config: &Config,
@@ -118,13 +119,13 @@ impl Links {
         }))
     }
 
-    /// What is known of each link that stands.
+    /// Statistics for each established link.
     #[must_use]
     pub fn stats(&self) -> Vec<LinkStats> {
         lock(&self.0.table).stats()
     }
 
-    /// How many frames from peers were changed on their way.
+    /// The number of frames from peers that were corrupted in transit.
     #[must_use]
     pub fn frames_damaged(&self) -> u64 {
         self.0.frames_damaged.load(Ordering::Relaxed)
@@ -146,8 +147,8 @@ impl Links {
         self.close_foreign();
     }
 
-    /// Closes links to other clusters. While this node was in none it was let in by any, and what
-    /// discovery says may be about several.
+    /// Closes links to other clusters. Any cluster could accept this node while it belonged to
+    /// none, and discovery may list nodes of several clusters.
     fn close_foreign(&self) {
         let ours = self.identity().cluster_id;
         if ours != ClusterId::default() {
@@ -155,7 +156,7 @@ impl Links {
         }
     }
 
-    /// Whether a node that says hello is let in.
+    /// Decides whether to accept a peer's hello.
     fn judge(&self, theirs: &Hello, lane: Lane) -> Result<hello::Accepted, HelloRefusal> {
         let ours = self.identity();
         let accepted = hello::negotiate(&ours, theirs)?;
@@ -163,20 +164,20 @@ impl Links {
         if let Some(holder) = lock(&self.0.table).other_holder(name.seat(), theirs.identity.node) {
             return Err(HelloRefusal::NameInUse { name: name.clone(), holder });
         }
-        // Who asks is there. A peer of which nobody has told this node where it is, or told it wrong,
-        // can only come by itself.
+        // A peer that asks is up, so dial it now. If its address is unknown or wrong, only the peer
+        // can open the link.
         if self.is_ours_to_dial(name) && lock(&self.0.table).hurry(name.seat(), lane) {
             return Err(HelloRefusal::OursToDial { ours: ours.name, theirs: name.clone() });
         }
         Ok(accepted)
     }
 
-    /// Enters a link that stands, and tells everybody. Its number.
+    /// Registers an established link, notifies the actors and returns the link's number.
     fn up(&self, peer: &Identity, lane: Lane, made: MadeBy, outbound: &Outbound) -> u64 {
         let seat = peer.name.seat();
         let wire = outbound.version();
         lock(&self.0.refusals).linked(seat);
-        // Held until all are told, so that they learn of links in the order of their numbers.
+        // Held until all actors are notified, so that they learn of links in numerical order.
         let mut table = lock(&self.0.table);
         let number = table.enter(peer, lane, made, outbound.clone());
         for shard in &self.0.shards {
@@ -190,13 +191,13 @@ impl Links {
             self.control().do_send(Adjust(Box::new(change)));
         }
         drop(table);
-        // A ring may have come since hello was said.
+        // A ring may have arrived since the hello.
         self.close_foreign();
         tracing::info!(peer = %peer.name, id = %peer.node, ?lane, %wire, "linked");
         number
     }
 
-    /// Takes a link out that broke, and tells everybody: whoever has a newer one by now loses
+    /// Removes a broken link and notifies the actors. An actor that already has a newer link loses
     /// nothing.
     fn down(&self, peer: &NodeName, lane: Lane, number: u64, end: &LinkEnd) {
         let seat = peer.seat();
@@ -224,7 +225,8 @@ impl Links {
         lock(&self.0.identity).name < *peer
     }
 
-    /// Keeps a link to this peer at this address, if it is ours to dial, and asks for it otherwise.
+    /// Maintains links to `peer` at `address`: dials if this node is the dialling side, and asks
+    /// the peer otherwise.
     pub(crate) fn connect(&self, peer: &NodeName, address: &str) {
         lock(&self.0.contacts).add(peer.seat(), address);
         if self.is_ours_to_dial(peer) {
@@ -253,14 +255,14 @@ impl Links {
         });
     }
 
-    /// Keeps no link to this peer any more.
+    /// Stops maintaining links to this peer.
     pub(crate) fn disconnect(&self, seat: Seat) {
         lock(&self.0.contacts).remove(seat);
         lock(&self.0.table).end_dialling(seat);
     }
 }
 
-/// The version of the wire of a protocol that a handshake came to.
+/// The wire version for a negotiated protocol number.
 fn spoken(protocol: u32) -> WireVersion {
     WireVersion::of(protocol).expect("one of those that this node says it speaks")
 }
@@ -269,10 +271,10 @@ fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Binds the address where peers are listened for.
+/// Binds the listener for peers.
 ///
 /// # Errors
-/// When it is in use or not this host's.
+/// If the address is in use or does not belong to this host.
 pub(crate) fn bind(address: SocketAddr) -> std::io::Result<std::net::TcpListener> {
     let listener = std::net::TcpListener::bind(address)?;
     listener.set_nonblocking(true)?;

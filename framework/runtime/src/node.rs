@@ -32,29 +32,29 @@ use crate::node::start::{Memory, Parts};
 use crate::node::stop::{NodeFailure, Phase, Stopper};
 use crate::operating::metrics::Metrics;
 
-/// How often a stopping node looks whether its requests have finished.
+/// How often a stopping node checks whether its requests have finished.
 const DRAIN_PAUSE: Duration = Duration::from_millis(10);
 
-/// For so long after a goodbye a command may come that a peer has forwarded before it heard it.
+/// How long after a goodbye commands may still arrive that peers forwarded before receiving it.
 const FORWARDS_MAX: Duration = Duration::from_millis(100);
 
-/// How long a source of discovery may take to take back what it said of a node that stops.
+/// How long a discovery source may take to deregister a stopping node.
 const GOODBYE_MAX: Duration = Duration::from_secs(4);
 
 /// A running node, started for the app `A`; see [`Node::handle_of`] for others it may run.
 ///
-/// It runs on threads of its own. They end with [`Node::stop`], or when the node is dropped, which
-/// does not wait for anything.
+/// The node runs on its own threads. They exit on [`Node::stop`] or when the node is dropped.
+/// Dropping does not wait for anything.
 pub struct Node<A = NoApp> {
     handle: Handle<A>,
     others: Vec<Box<dyn Any + Send + Sync>>,
     listens_at: SocketAddr,
-    /// How many nodes found the cluster.
+    /// The number of nodes needed to found the cluster.
     expected: usize,
     stop_grace: Duration,
     leave_on_stop: Option<Duration>,
     arbiters: Vec<Arbiter>,
-    /// Ends when discovery has.
+    /// Completes when discovery ends.
     discovery: oneshot::Receiver<()>,
     flight: Option<Flight>,
     persister: Option<Persister>,
@@ -75,7 +75,7 @@ pub enum StartError {
     Listen {
         /// The address.
         address: SocketAddr,
-        /// Why.
+        /// The cause.
         source: std::io::Error,
     },
     /// The data directory cannot be used.
@@ -89,11 +89,11 @@ pub enum StartError {
     Failed(#[from] NodeFailure),
 }
 
-/// Stands where an app will.
+/// The placeholder for a builder that has no app yet.
 #[derive(Clone, Copy, Debug)]
 pub struct NoApp;
 
-/// What a node is built from.
+/// Builds a node.
 pub struct Builder<A> {
     config: Option<Config>,
     source: Option<Box<dyn Source>>,
@@ -119,7 +119,7 @@ impl Node {
 }
 
 impl Builder<NoApp> {
-    /// An app. The first one is what [`Node::ask`] asks.
+    /// Adds the first app, which receives the commands of [`Node::ask`].
     #[must_use]
     pub fn app<A: App + Sync>(self, app: A) -> Builder<A> {
         let Self { config, source, mut apps, others, mut duplicate, app: NoApp } = self;
@@ -153,7 +153,7 @@ impl<A> Builder<A> {
 }
 
 impl<A: App + Sync> Builder<A> {
-    /// One more app, to be asked through [`Node::handle_of`].
+    /// Adds another app, reachable through [`Node::handle_of`].
     #[must_use]
     pub fn app<B: App + Sync>(self, app: B) -> Self {
         self.also(app)
@@ -162,17 +162,17 @@ impl<A: App + Sync> Builder<A> {
     /// Starts the node, and waits until it has a ring; see [`Node::until_ring`].
     ///
     /// # Errors
-    /// [`StartError`] says why it does not start; nothing of it runs then.
+    /// [`StartError`] gives the cause. No part of the node is left running.
     pub async fn start(self) -> Result<Node<A>, StartError> {
         let node = self.launch()?;
         node.until_ring().await?;
         Ok(node)
     }
 
-    /// Starts the node, and waits for nothing: before it has a ring it refuses what it is asked.
+    /// Starts the node without waiting. The node rejects requests until it has a ring.
     ///
     /// # Errors
-    /// [`StartError`] says why it does not start; nothing of it runs then.
+    /// [`StartError`] gives the cause. No part of the node is left running.
     pub fn launch(self) -> Result<Node<A>, StartError> {
         if let Some(duplicate) = self.duplicate {
             return Err(duplicate.into());
@@ -254,7 +254,7 @@ impl<A: App> Node<A> {
     /// Runs a command and waits for its reply; see [`Handle::ask`].
     ///
     /// # Errors
-    /// [`peer_ring_core::failure::Failure`] says why there is none.
+    /// [`peer_ring_core::failure::Failure`] gives the cause.
     pub async fn ask(
         &self,
         command: A::Command,
@@ -283,11 +283,11 @@ impl<A: App> Node<A> {
         self.listens_at
     }
 
-    /// Waits until the node has a ring: until the cluster is founded, or a member has told it.
-    /// While it waits it says for whom, whenever that changes.
+    /// Waits until the node has a ring, either by founding the cluster or from a member. Logs which
+    /// nodes it is waiting for whenever that changes.
     ///
     /// # Errors
-    /// [`NodeFailure`] says why there will be none.
+    /// [`NodeFailure`] if the node fails before it has a ring.
     pub async fn until_ring(&self) -> Result<(), NodeFailure> {
         let mut view = self.handle.shared.view.clone();
         let ring = view.wait_for(|view| view.ring.is_some());
@@ -309,14 +309,14 @@ impl<A: App> Node<A> {
     /// Waits until the node stops by itself, or is stopped.
     ///
     /// # Errors
-    /// [`NodeFailure`] says why, when it was not asked to.
+    /// [`NodeFailure`] if the node stopped by itself.
     pub async fn stopped(&self) -> Result<(), NodeFailure> {
         self.stopper().reached(Phase::Stopped).await;
         self.stopper().take_failure().map_or(Ok(()), Err)
     }
 
-    /// Hands over what the node owns, if it is configured to do so before it stops, for as long as
-    /// the configuration says. It serves its clients meanwhile.
+    /// Hands off the node's partitions if `leave_on_stop` is set, for at most that long. The node
+    /// keeps serving clients meanwhile.
     pub async fn hand_over(&self) {
         if let Some(timeout) = self.leave_on_stop
             && !self.handle.has_left()
@@ -327,15 +327,14 @@ impl<A: App> Node<A> {
         }
     }
 
-    /// Stops the node: hands over what it owns if it is configured to, says goodbye to its peers,
-    /// takes no new requests, lets those under way finish for as long as the configuration says,
-    /// and ends its threads.
+    /// Stops the node. It hands off its partitions if configured to, notifies its peers, rejects
+    /// new requests, gives requests in flight up to `stop_grace` to finish, and ends its threads.
     pub async fn stop(mut self) {
         self.hand_over().await;
         self.end().await;
     }
 
-    /// Stops the node as [`Node::stop`] does, and hands nothing over.
+    /// Stops the node like [`Node::stop`], but without a handoff.
     pub async fn stop_for_a_while(mut self) {
         self.end().await;
     }
@@ -356,7 +355,7 @@ impl<A: App> Node<A> {
                 break;
             }
         }
-        // Its end is a message or a channel that is closed; either will do.
+        // Either a message or a closed channel means that discovery has ended.
         let _ = tokio::time::timeout_at(begun + GOODBYE_MAX, &mut self.discovery).await;
         self.stopper().halt();
         for arbiter in std::mem::take(&mut self.arbiters) {
@@ -367,7 +366,7 @@ impl<A: App> Node<A> {
             flight.end();
         }
         if let Some(persister) = self.persister.take() {
-            // It may have to wait for a disk.
+            // Dropping the persister may block on the disk.
             let _ = actix_rt::task::spawn_blocking(move || drop(persister)).await;
         }
         if let Some(keeper) = self.keeper.take() {
@@ -379,8 +378,8 @@ impl<A: App> Node<A> {
         &self.handle.shared.stopper
     }
 
-    /// Lets the log say what changes about the ring and its members, when no ring can be decided,
-    /// what the node waits for until it is ready, and what is lost then.
+    /// Starts logging ring and membership changes, stalled ring decisions, the reasons why the node
+    /// is not ready, and any data loss found once it is ready.
     fn watch(&self) {
         let shared = Arc::clone(&self.handle.shared);
         let stopping = self.stopper().reached(Phase::Stopping);
@@ -415,7 +414,7 @@ impl<A: App> Node<A> {
                     }
                 }
             };
-            // That nobody listens any more tells the source to say goodbye.
+            // Dropping the receiver signals the source to deregister the node.
             let listen = async {
                 tokio::select! {
                     biased;

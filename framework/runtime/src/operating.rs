@@ -1,4 +1,4 @@
-//! Operating a node: what it tells those who run it, and what they order.
+//! Operating a node: status reports and operator orders.
 
 pub mod admin;
 pub mod metrics;

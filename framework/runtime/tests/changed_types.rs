@@ -1,4 +1,4 @@
-//! An app whose types change from one release to the next, on nodes of both at once.
+//! An app whose types change between releases, in a cluster that runs both releases.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
@@ -50,7 +50,7 @@ mod first {
     }
 }
 
-/// The next one: they can also be given back, and cost something. What is new stands last.
+/// The next release: seats can also be returned, and have a price. New variants come last.
 mod next {
     use super::*;
 
@@ -200,10 +200,10 @@ async fn nodes_of_two_releases_of_an_app_sell_no_seat_twice() {
         let (seat, to) = (format!("seat-{at}"), "Bob".to_owned());
         let again = next::Order::Sell { seat: seat.clone(), to: to.clone() };
         assert_eq!(new.ask(again).await.unwrap(), "Ada", "whoever runs it reads what is there");
-        // Where the old release runs it, it says that it does not know the order.
+        // A node on the old release rejects the unknown command.
         match new.ask(next::Order::GiveBack { seat: seat.clone() }).await {
             Ok(_) => {
-                // The old release takes a seat that was given back neither for free nor for sold.
+                // The old release treats a returned seat as neither free nor sold.
                 let sold = old.ask(first::Order::Sell { seat, to: to.clone() }).await;
                 assert!(sold == Ok(to) || sold == Err(Failure::UnreadableRecord), "{sold:?}");
             }
@@ -231,7 +231,7 @@ async fn a_struct_that_became_an_enum_under_another_key_is_read_as_what_it_is() 
     let nodes = [old.unwrap(), new.unwrap()];
     join(ready(&nodes[0]), ready(&nodes[1])).await;
     for euros in 0..40 {
-        // Each town is told twice, and each time whichever release is its primary writes.
+        // Each town is written twice, by whichever release runs on its primary.
         let town = format!("town-{}", euros % 20);
         let set = fares::Order::Set { town: town.clone(), euros };
         nodes[euros as usize % 2].ask(set).await.unwrap();

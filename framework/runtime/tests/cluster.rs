@@ -93,7 +93,7 @@ async fn start(config: &Config) -> Node<Notes> {
 }
 
 async fn start_all(configs: &[Config]) -> Vec<Node<Notes>> {
-    // Together: they found the cluster when all of them are there.
+    // Start them concurrently: founding the cluster needs all of them.
     let nodes = join_all(configs.iter().map(start)).await;
     for node in &nodes {
         ready(node).await;
@@ -127,7 +127,7 @@ async fn what_one_node_was_told_every_node_knows() {
     }
 }
 
-/// What a node speaks on its links, by peer.
+/// The wire version of a node's links, by peer.
 async fn spoken(node: &Node<Notes>) -> BTreeMap<String, WireVersion> {
     let links = node.handle().stats().await.links;
     links.into_iter().map(|link| (link.peer.to_string(), link.wire)).collect()
@@ -231,7 +231,7 @@ async fn an_app_that_panics_fails_its_command_and_no_node() {
     }
 }
 
-/// What is logged by one thread.
+/// The log output of one thread.
 #[derive(Clone, Default)]
 struct Log(Arc<Mutex<Vec<u8>>>);
 

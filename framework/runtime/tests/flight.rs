@@ -1,4 +1,4 @@
-//! A node's flight recorder, from outside: what it keeps, and that it never harms the node.
+//! Black-box tests of the flight recorder: what it records, and that it never harms the node.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
@@ -83,7 +83,7 @@ async fn a_panic_of_an_app_is_recorded_and_so_is_what_comes_after() {
     assert_eq!(recording.ending(), &Ending::Said(End::Stopped));
     let outcome = |number| recording.entry(number).unwrap().outcome;
     assert!((0..recording.len()).all(|number| !outcome(number).is_panicked), "no actor did");
-    // The answer to the caller, and the word that is for the log.
+    // The reply to the caller and the message for the log.
     assert!((0..recording.len()).any(|number| outcome(number).digest.count == 2));
 }
 

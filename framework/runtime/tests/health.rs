@@ -1,4 +1,4 @@
-//! What a node that stopped by itself says to who watches it.
+//! The health that a node reports after it has stopped by itself.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
@@ -32,7 +32,7 @@ impl App for Nothing {
     }
 }
 
-/// A source of discovery that turns out to be of no use when it is told to.
+/// A discovery source that fails on demand.
 struct Broken(oneshot::Receiver<()>);
 
 impl Source for Broken {

@@ -1,4 +1,4 @@
-//! Links that a node gives up, half-way or later: its peer learns of it.
+//! A peer notices when a node abandons a link, during or after the handshake.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
@@ -43,7 +43,7 @@ impl App for Nothing {
     fn handle(&mut self, _: &mut Records<'_>, _: u64) {}
 }
 
-/// A source that says what a test says.
+/// A source that forwards facts from the test.
 struct Told(mpsc::Receiver<Fact>);
 
 impl Source for Told {
@@ -59,7 +59,7 @@ impl Source for Told {
     }
 }
 
-/// A peer that takes streams, and says hello back or says nothing.
+/// A peer that accepts streams, and either answers the hello or stays silent.
 struct Fake {
     answers: bool,
     /// Gets each stream that is opened.
@@ -94,7 +94,7 @@ impl Peer for Fake {
 }
 
 impl Fake {
-    /// Where it listens, and the streams that are opened to it.
+    /// Returns the peer's address and a receiver of the streams opened to it.
     async fn start(answers: bool) -> (SocketAddr, mpsc::Receiver<Streaming<RawFrame>>) {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
         let address = listener.local_addr().unwrap();
@@ -111,7 +111,7 @@ fn name(name: &str) -> NodeName {
     NodeName::new(name).unwrap()
 }
 
-/// A node that finds the peer n2 as it is told, and dials it by the order of names.
+/// A node that learns of peer n2 from the test, and dials it because its own name sorts first.
 fn start() -> (Node<Nothing>, mpsc::Sender<Fact>) {
     let mut config = Config::new("n1").unwrap();
     config.listen = (Ipv4Addr::LOCALHOST, 0).into();
@@ -132,7 +132,7 @@ async fn greeted(streams: &mut mpsc::Receiver<Streaming<RawFrame>>) -> Streaming
     stream
 }
 
-/// Waits until the stream has ended, whatever comes before.
+/// Discards frames until the stream ends.
 async fn ends(mut stream: Streaming<RawFrame>) {
     let end = async { while let Ok(Some(_)) = stream.message().await {} };
     timeout(PATIENCE, end).await.expect("the other end is told");

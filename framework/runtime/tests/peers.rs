@@ -1,4 +1,4 @@
-//! Odd peers: strangers, impostors, and those that send what they should not.
+//! Misbehaving peers: strangers, impostors and senders of invalid data.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
@@ -43,7 +43,7 @@ fn free_address() -> SocketAddr {
     TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap().local_addr().unwrap()
 }
 
-/// Two configurations of one cluster, whose links are tried often.
+/// Configurations for a two-node cluster with a short reconnect backoff.
 fn pair() -> [Config; 2] {
     let listens = [free_address(), free_address()];
     let names = ["n1", "n2"];
@@ -68,7 +68,7 @@ fn alone() -> Config {
     Config { members: vec![first.members[0].clone()], ..first }
 }
 
-/// The configuration of one that fakes may dial, by the order of names.
+/// The configuration of a node whose name sorts last, so that fake peers may dial it.
 fn alone_and_last() -> Config {
     let [_, second] = pair();
     Config { members: vec![second.members[1].clone()], ..second }
@@ -104,7 +104,7 @@ fn identity(name: &str) -> Identity {
     }
 }
 
-/// What a node answers to these frames; `None` when it ends the stream without a word.
+/// A node's response to these frames. `None` if it closes the stream without one.
 async fn answer(address: SocketAddr, frames: Vec<RawFrame>) -> Option<Frame> {
     let mut client = PeerClient::connect(format!("http://{address}")).await.unwrap();
     let frames = stream::iter(frames).chain(stream::pending());
@@ -118,7 +118,7 @@ fn hello(identity: Identity) -> RawFrame {
     Frame::Hello(Hello { identity, purpose, expects: None }).encode(WireVersion::NEWEST)
 }
 
-/// A hello on a stream that is meant for this node.
+/// A hello addressed to the node `expected`.
 fn hello_to(expected: &str, identity: Identity) -> RawFrame {
     let purpose = Purpose::Link(peer_ring::core::peer::Lane::Foreground);
     let expects = Some(NodeName::new(expected).unwrap());
@@ -188,14 +188,14 @@ async fn a_hello_for_another_node_leaves_the_links_as_they_are() {
     }
     let sent = |links: &[peer_ring::LinkStats]| links.iter().map(|link| link.sent).sum::<u64>();
     let before = sent(&links().await);
-    // As n1 says it that was told of an n3 at the address of n2.
+    // The hello that n1 would send if it believed that n3 is at n2's address.
     let caller = Identity { node: one.handle().id(), ..identity("n1") };
     match answer(configs[1].listen, vec![hello_to("n3", caller)]).await {
         Some(Frame::Goodbye(Goodbye { code, .. })) => assert_eq!(code, RefusalCode::AnotherNode),
         other => panic!("not refused: {other:?}"),
     }
     let after = links().await;
-    // A link that is made again counts anew.
+    // A reconnect would reset the counters.
     assert!(after.len() == 2 && sent(&after) >= before, "{after:?}");
 }
 
@@ -218,7 +218,7 @@ async fn a_left_over_line_in_a_list_costs_nobody_a_link() {
     let gone = Sighting::new(NodeName::new("n3").unwrap(), second.listen.to_string());
     list.send_replace(members.into_iter().chain([gone]).collect());
     let mut before = sent().await;
-    // It is dialled every 100 ms; a link that is made again counts anew.
+    // It is dialled every 100 ms. A reconnect would reset the counters.
     for _ in 0..50 {
         tokio::time::sleep(Duration::from_millis(10)).await;
         let now = sent().await;
@@ -295,7 +295,7 @@ async fn a_second_node_of_the_highest_name_asks_gives_up_and_says_why() {
 async fn a_node_that_asks_why_nobody_dials_it_gets_no_link() {
     let [first, second] = pair();
     let listen = first.listen;
-    // It waits for the other one, whose address it knows.
+    // The first node waits for the second, whose address it knows.
     let starting = actix_rt::spawn(async move { start(&first).await });
     while TcpStream::connect(listen).is_err() {
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -306,7 +306,7 @@ async fn a_node_that_asks_why_nobody_dials_it_gets_no_link() {
     assert!(text.contains("node n1 makes the links to node n2"), "{text}");
     let two = start(&second).await;
     let links = async || two.handle().stats().await.links.len();
-    // A node is there as soon as one of its two links to each peer stands.
+    // A node is up as soon as one of its two links to each peer is established.
     let all = async {
         while links().await < 2 {
             tokio::time::sleep(Duration::from_millis(5)).await
@@ -407,7 +407,7 @@ async fn what_a_dropped_client_has_asked_is_forgotten_here_and_cancelled_there()
     second.members[1].weight = 0;
     let listen = second.listen;
     let [one, node] = start_both(&[first, second]).await;
-    // The only owner goes, and one takes its place that answers nothing.
+    // Replace the only owner with a peer that never responds.
     let owner = Identity { node: one.handle().id(), ..identity("n1") };
     one.stop().await;
     let mut client = PeerClient::connect(format!("http://{listen}")).await.unwrap();
@@ -421,7 +421,7 @@ async fn what_a_dropped_client_has_asked_is_forgotten_here_and_cancelled_there()
         client.queue(tag, &tag, Duration::from_secs(60));
     }
     client.flush();
-    // Until the node knows that the owner is there, they wait here.
+    // The requests wait here until the node knows that the owner is up.
     while handle.stats().await.shards.counters.forwarded < 3 {
         assert!(client.try_next().is_none());
         tokio::time::sleep(Duration::from_millis(5)).await;

@@ -1,4 +1,4 @@
-//! A node in a program of tokio's, with no actix system of its own.
+//! A node in a plain tokio program that has no actix system.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 

@@ -62,7 +62,7 @@ fn name(name: &str) -> NodeName {
     NodeName::new(name).unwrap()
 }
 
-/// Configurations of so many nodes, of which each is told of those before it, and no later one.
+/// Configurations for `count` nodes. Each knows the earlier nodes, but no later one.
 fn growing(count: usize) -> Vec<Config> {
     let mut members = Vec::new();
     let config = |at: usize| {
@@ -82,7 +82,7 @@ async fn start(config: &Config) -> Node<Notes> {
     Node::builder().config(config.clone()).app(Notes).start().await.unwrap()
 }
 
-/// Waits until this is so.
+/// Waits until `is_so` returns `true`.
 async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
     let wait = async {
         while !is_so().await {
@@ -219,7 +219,7 @@ async fn a_node_with_a_data_directory_is_the_same_again_and_without_its_records_
     let cluster = nodes[0].handle().view().ring.as_ref().unwrap().cluster();
     nodes[0].ask(Note::Put(7)).await.unwrap();
     join_all(nodes.into_iter().map(Node::stop)).await;
-    // All were away at once, and no voter is lost.
+    // All nodes were down at once, and no voter is lost.
     let mut nodes = join_all(configs.iter().map(start)).await;
     assert_eq!((vote_of(&nodes[0]), nodes[0].handle().id()), ((vote, id), id));
     assert_eq!(nodes[0].ask(Note::Get(7)).await.unwrap(), Some(7));
@@ -244,7 +244,7 @@ async fn two_nodes_never_use_one_data_directory() {
     let refused = Node::builder().config(second.clone()).app(Notes).start().await.err().unwrap();
     assert!(matches!(refused, StartError::Data(DataError::InUse { .. })), "{refused}");
     one.stop().await;
-    // It must not vote as the first one.
+    // The second node must not vote as the first.
     let refused = Node::builder().config(second).app(Notes).start().await.err().unwrap();
     assert!(
         refused.to_string().contains("is the directory of n1, and this node is n2"),
@@ -265,7 +265,7 @@ async fn a_node_does_not_start_on_a_file_that_is_not_whole() {
     assert!(refused.to_string().starts_with(file.to_str().unwrap()), "{refused}");
 }
 
-/// `golden` has what a node of each release kept, by the release's commit.
+/// `golden` holds the files that each release persisted, named by the release's commit.
 #[actix_rt::test]
 async fn what_a_node_of_an_earlier_release_kept_is_opened() {
     let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden");

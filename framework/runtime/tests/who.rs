@@ -1,4 +1,4 @@
-//! Asking who is at an address, as a source of discovery does.
+//! Identifying the node at an address, as a discovery source does.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
@@ -36,7 +36,8 @@ impl App for Echo {
 
 type Answer = Result<NodeName, NoName>;
 
-/// A source that tells its test who is at some addresses, and says what the test tells it to.
+/// A source that reports to the test which nodes are at some addresses, and forwards the test's
+/// facts.
 struct Asks {
     addresses: Vec<String>,
     answers: UnboundedSender<Vec<Answer>>,
@@ -58,7 +59,7 @@ impl Source for Asks {
     }
 }
 
-/// A node whose source asks, what it was answered, and what it is to say.
+/// A node with that source, and the channels for its answers and facts.
 struct Asking {
     node: Node<Echo>,
     answers: UnboundedReceiver<Vec<Answer>>,
@@ -66,13 +67,13 @@ struct Asking {
 }
 
 impl Asking {
-    /// What was answered.
+    /// The answers that the source received.
     async fn answers(&mut self) -> Vec<Answer> {
         timeout(Duration::from_secs(10), self.answers.recv()).await.unwrap().unwrap()
     }
 }
 
-/// A configuration of a node that waits for a second one before there is a ring.
+/// The configuration of a node that needs a second node to found a ring.
 fn config(name: &str) -> Config {
     let mut config = Config::new(name).unwrap();
     config.listen = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap().local_addr().unwrap();
@@ -148,18 +149,18 @@ async fn links_that_stand_are_left_as_they_are_by_who_asks() {
     until("both lanes stand", async || one.node.handle().stats().await.links.len() == 2).await;
     let sent = |stats: &peer_ring::NodeStats| stats.links.iter().map(|it| it.sent).sum::<u64>();
     let before = sent(&one.node.handle().stats().await);
-    // Under the name of one whose links stand, too.
+    // Also ask under the name of a node that has established links.
     for name in ["n3", "n2"] {
         let mut asking = start(&config(name), vec![configs[0].listen]);
         assert_eq!(asking.answers().await, [Ok(NodeName::new("n1").unwrap())]);
     }
     assert_eq!(one.node.ask(7).await.unwrap(), 7);
     let after = one.node.handle().stats().await;
-    // A link that is made again counts anew.
+    // A reconnect would reset the counters.
     assert!(after.links.len() == 2 && sent(&after) >= before, "{:?}", after.links);
 }
 
-/// Takes connections and says nothing; how many it has taken.
+/// Accepts connections and never responds. Returns the address and a connection counter.
 async fn silent() -> (SocketAddr, Arc<AtomicUsize>) {
     let listener = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
     let at = listener.local_addr().unwrap();

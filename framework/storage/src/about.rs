@@ -1,4 +1,5 @@
-//! Whose records lie on a disk, and whether they can be all that their node acknowledged.
+//! Determines which node the records on a disk belong to, and whether they include every write that
+//! it acknowledged.
 
 use std::fmt;
 use std::fs;
@@ -15,20 +16,20 @@ use crate::mark::Mark;
 const KEY: &[u8] = b"about";
 const IS_SYNCED: u8 = 1;
 
-/// Whose records these are, and what was so when they were written last.
+/// The owner of the records, and the conditions under which they were last written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct About {
     /// The identity of the node's data.
     pub id: NodeId,
-    /// Where they lie.
+    /// The identity of the directory.
     pub spot: Spot,
-    /// The machine's start; zero when it is not known.
+    /// A hash of the machine's boot id, or zero if unknown.
     pub boot: u64,
-    /// Whether nothing was acknowledged before the disk had it.
+    /// Whether every write was synced before it was acknowledged.
     pub is_synced: bool,
 }
 
-/// What tells a directory from its copy.
+/// Distinguishes a directory from its copies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Spot {
     inode: u64,
@@ -40,22 +41,22 @@ pub(crate) struct Spot {
 pub enum Found {
     /// Nothing.
     Nothing,
-    /// All that this node has acknowledged.
+    /// Every write that this node has acknowledged.
     Whole,
-    /// Records that may be old.
+    /// Records that may be stale.
     Doubtful(Doubt),
 }
 
-/// Why records are not believed to be all that was acknowledged.
+/// Why the records may lack acknowledged writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Doubt {
-    /// The node has run without them since.
+    /// The node has run without these records since they were written.
     Left,
-    /// They lie in a copy of the directory in which they were written.
+    /// The directory is a copy of the one in which the records were written.
     Copied,
-    /// The machine has started again, and the node had not stopped before.
+    /// The machine rebooted without a clean shutdown of the node.
     LostPower,
-    /// What was there is there no more.
+    /// Some records that were written are missing.
     Cut,
 }
 
@@ -71,12 +72,13 @@ impl fmt::Display for Doubt {
 }
 
 impl About {
-    /// What is so now, of records in `directory` that are `id`'s.
+    /// The current conditions for `id`'s records in `directory`.
     pub fn now(id: NodeId, directory: &Path, is_synced: bool) -> Self {
         Self { id, spot: Spot::of(directory), boot: boot(), is_synced }
     }
 
-    /// What the node that `now` is of can make of records that `self` is about, of which so many are there.
+    /// Decides how far the node described by `now` can trust the records described by `self`.
+    /// `written` is the number of log frames found.
     pub fn judge(&self, now: &Self, mark: Option<Mark>, written: u64) -> Found {
         let is_same_boot = self.boot == now.boot && self.boot != 0;
         match mark {
@@ -89,7 +91,7 @@ impl About {
         }
     }
 
-    /// Whether the records still lie there.
+    /// Whether `directory` is still the same directory.
     pub fn is_at(&self, directory: &Path) -> bool {
         Spot::of(directory) == self.spot
     }
@@ -120,7 +122,7 @@ impl About {
 }
 
 impl Spot {
-    /// That of a directory; what the system does not tell is zero.
+    /// Identifies `directory`. Fields that the system does not report are zero.
     fn of(directory: &Path) -> Self {
         let Ok(found) = fs::metadata(directory) else {
             return Self::default();
@@ -141,7 +143,7 @@ fn inode(_: &fs::Metadata) -> u64 {
     0
 }
 
-/// What is another after each start of the machine.
+/// A value that changes at each boot.
 fn boot() -> u64 {
     let said = fs::read("/proc/sys/kernel/random/boot_id");
     said.map_or(0, |said| xxh3_64(&said))

@@ -1,4 +1,4 @@
-//! The database on a node's disk: tables, and the log of what was written last.
+//! The database on a node's disk: the tables and the log of recent writes.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -16,9 +16,9 @@ use crate::merge::Merger;
 use crate::tables::SharedTables;
 use crate::{StorageError, format};
 
-/// How long a file of the log becomes.
+/// The size at which a log file is rotated.
 const LOG_BYTES_MAX: u64 = 64 * 1024 * 1024;
-/// Room that is kept for votes: many times what they take.
+/// Disk space reserved for votes: many times what they need.
 const RESERVE_BYTES: usize = 1024 * 1024;
 
 /// Records on a disk, in a directory of their own that one node uses at a time.
@@ -26,19 +26,19 @@ pub struct Database {
     directory: PathBuf,
     partitions: Partitions,
     tables: SharedTables,
-    /// From the first file of the log on that is to be merged.
+    /// Started when the first log file needs merging.
     merger: Option<Merger>,
     log: Log,
     about: Option<About>,
-    /// How often something was written.
+    /// The number of log frames written.
     written: u64,
     mark: Option<MarkFile>,
-    /// What has become of records that were taken, if they are there no more: nothing follows them.
+    /// Why accepted records were lost, if any were. All later writes fail.
     lost: Option<&'static str>,
 }
 
 impl Database {
-    /// Opens the database in `directory`, which is made when there is none.
+    /// Opens the database in `directory`, creating it if needed.
     ///
     /// # Errors
     /// [`StorageError`] when it cannot be opened, or was not written by this release or an earlier one.
@@ -70,7 +70,7 @@ impl Database {
         })
     }
 
-    /// Where it is.
+    /// The database's directory.
     #[must_use]
     pub fn directory(&self) -> &Path {
         &self.directory
@@ -79,12 +79,12 @@ impl Database {
     /// Whether there is no record.
     ///
     /// # Errors
-    /// [`StorageError`] when that cannot be read.
+    /// [`StorageError`] if the tables cannot be read.
     pub fn is_empty(&self) -> Result<bool, StorageError> {
         self.tables.open()?.is_empty()
     }
 
-    /// What a node finds here whose data is `id`'s.
+    /// Reports how far the node with data identity `id` can trust these records.
     #[must_use]
     pub fn found(&self, id: NodeId) -> Found {
         let now = About::now(id, &self.directory, false);
@@ -98,11 +98,11 @@ impl Database {
         self.directory.with_extension(extension)
     }
 
-    /// Lets these be the records of `id` from now on. What its replicas were is forgotten unless they go on
-    /// as that.
+    /// Marks the records as belonging to `id`. Discards the persisted replica states unless
+    /// `goes_on` is set.
     ///
     /// # Errors
-    /// [`StorageError`] when the disk does not take that.
+    /// [`StorageError`] if the write fails.
     pub fn begin(
         &mut self,
         id: NodeId,
@@ -117,11 +117,11 @@ impl Database {
         self.sync_parent()
     }
 
-    /// Notes how much is written.
+    /// Records the number of written frames in the mark file.
     ///
     /// # Errors
-    /// [`StorageError`] when that cannot be noted, or the directory is not there any more: what is written to
-    /// files without a name is lost with the process.
+    /// [`StorageError`] if the write fails or the directory is gone. Writes to unlinked files are
+    /// lost when the process exits.
     pub(crate) fn mark(&mut self, is_clean: bool, is_synced: bool) -> Result<(), StorageError> {
         if self.about.is_none() {
             return Ok(());
@@ -138,10 +138,10 @@ impl Database {
         write().map_err(|source| StorageError::Io { path: path.clone(), source })
     }
 
-    /// Closes merged files of the log, and looks whether the directory is still there.
+    /// Closes merged log files and checks that the directory still exists.
     ///
     /// # Errors
-    /// When it is not.
+    /// If the directory is gone or an earlier sync failed.
     pub(crate) fn look(&mut self) -> Result<(), StorageError> {
         self.log.close_merged();
         if self.about.is_some_and(|about| !about.is_at(&self.directory)) {
@@ -161,30 +161,30 @@ impl Database {
         Err(StorageError::Unreadable { directory, problem })
     }
 
-    /// Takes some room, so that there is some for votes when the disk is full.
+    /// Reserves space so that votes can be persisted when the disk is full.
     pub(crate) fn reserve(&self) {
         let path = self.beside("reserve");
         if !path.exists() {
-            // Without it the disk is full already.
+            // If this fails, the disk is already full.
             let _ = fs::write(path, vec![1; RESERVE_BYTES]);
         }
     }
 
-    /// Gives that room back.
+    /// Releases the reserved space.
     pub(crate) fn give_room(&self) {
-        // It may have been given back before.
+        // It may already have been released.
         let _ = fs::remove_file(self.beside("reserve"));
     }
 
-    /// What each replica was, as far as it is known.
+    /// The persisted state of each replica that has one.
     ///
     /// # Errors
-    /// [`StorageError`] when it cannot be read.
+    /// [`StorageError`] if the tables cannot be read.
     pub fn places(&self) -> Result<Vec<(PartitionId, PersistedPlace)>, StorageError> {
         self.tables.open()?.places(self.partitions)
     }
 
-    /// Hands each record of `partition` to `take`. How many were damaged, and so are not there.
+    /// Passes each record of `partition` to `take`. Returns the number of damaged records skipped.
     ///
     /// # Errors
     /// [`StorageError`] when the rest cannot be read.
@@ -196,18 +196,19 @@ impl Database {
         self.tables.open()?.read(self.partitions, partition, take)
     }
 
-    /// Remembers from now on where records are written. The tables, which have all others.
+    /// Starts indexing the records written to the log. Returns the tables, which hold all other
+    /// records.
     pub(crate) fn begin_index(&mut self) -> &SharedTables {
         self.log.index = Some(LogIndex::default());
         &self.tables
     }
 
-    /// What the disk was first found to have lost since the start.
+    /// The first damage detected since startup.
     pub(crate) fn damage(&self) -> Option<&str> {
         self.tables.damage()
     }
 
-    /// Where the last record under this table key lies.
+    /// Locates the latest record for this table key.
     pub(crate) fn locate(&self, partition: PartitionId, key: &[u8]) -> Located {
         let key = [&format::position(self.partitions, partition)[..], key].concat();
         let extent = self.log.index.as_ref().and_then(|index| index.find(&key));
@@ -235,14 +236,14 @@ impl Database {
         Ok(())
     }
 
-    /// How often the disk itself was made to take what was written.
+    /// The number of syncs to disk.
     pub(crate) fn syncs(&self) -> u64 {
         self.log.syncs()
     }
 
     fn sync(&mut self) -> Result<(), StorageError> {
         self.log.sync().map_err(|source| {
-            // The system takes what it could not write for written.
+            // After a failed sync, the operating system treats the unwritten data as written.
             self.lost = Some(
                 "the disk has lost what it had taken: start the node again when `peer-ring wait \
                  --safe-to-stop` says that it may be stopped",
@@ -251,7 +252,7 @@ impl Database {
         })
     }
 
-    /// Begins another file of the log, and lets the last one be merged.
+    /// Rotates the log and queues the finished file for merging.
     fn merge(&mut self) -> Result<(), StorageError> {
         if self.merger.is_none() {
             let merger = Merger::start(self.tables.clone());
@@ -263,17 +264,17 @@ impl Database {
         Ok(())
     }
 
-    /// Says that all is on the disk and nothing follows.
+    /// Syncs the log and marks a clean shutdown.
     pub(crate) fn end(&mut self) -> Result<(), StorageError> {
         self.check()?;
         self.sync()?;
         self.mark(true, true)
     }
 
-    /// Leaves the records as they are: from now on they are not all that the node has acknowledged.
+    /// Abandons the records on disk, marking them as possibly lacking acknowledged writes.
     ///
     /// # Errors
-    /// [`StorageError`] when they might be taken for that.
+    /// [`StorageError`] if the records could still be mistaken for complete.
     pub(crate) fn forsake(&mut self) -> Result<(), StorageError> {
         self.close();
         self.give_room();
@@ -286,10 +287,10 @@ impl Database {
         }
     }
 
-    /// Gives the directory another name, since its records are not this node's. That name.
+    /// Renames the directory because its records are not this node's. Returns the new path.
     ///
     /// # Errors
-    /// [`StorageError`] when that cannot be done.
+    /// [`StorageError`] if the rename or its sync fails.
     pub fn set_aside(mut self) -> Result<PathBuf, StorageError> {
         self.close();
         let names = (1..).map(|number| self.beside(&format!("aside-{number}")));
@@ -304,7 +305,7 @@ impl Database {
         self.tables.close();
     }
 
-    /// What has come or gone beside the directory is on the disk.
+    /// Syncs the parent directory, so that the creation or removal of its entries is durable.
     fn sync_parent(&self) -> Result<(), StorageError> {
         let parent = self.directory.parent().unwrap_or(&self.directory);
         let synced = fs::File::open(parent).and_then(|it| it.sync_all());

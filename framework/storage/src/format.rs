@@ -1,18 +1,18 @@
-//! What lies in the tables: an ordered map of bytes, in three parts. What was written last lies in a
+//! The format of the tables: an ordered map of bytes, in three parts. Recent writes are in a
 //! [log](crate::log), with the same keys and values.
 //!
 //! | part | key | value |
 //! |---|---|---|
 //! | `records` | a position, 8 bytes, big-endian; then the table key | a record |
-//! | `places` | a position, 8 bytes, big-endian | what the replica of that partition was |
-//! | `about` | `about` | whose records these are |
+//! | `places` | a position, 8 bytes, big-endian | the state of that partition's replica |
+//! | `about` | `about` | the node that the records belong to |
 //! | `about` | `written` | the number of the last frame of the log that is in the tables, 8 bytes |
 //!
-//! The position is one that the record's partition holds: its first. So neither the number of a node's
-//! threads nor that of partitions matters to a reader. Keys of more than 65,535 bytes lie as the file
-//! `long_key.rs` says.
+//! The position is the first position of the record's partition. A reader therefore depends on
+//! neither the number of threads nor the number of partitions. Keys of more than 65,535 bytes are
+//! stored as described in `long_key.rs`.
 //!
-//! Each other value begins with the version of its format, one byte, and ends with 4 bytes of checksum over its
+//! Every other value starts with a one-byte format version and ends with a 4-byte checksum of its
 //! key and itself. Other numbers are little-endian. A **record**:
 //!
 //! ```text
@@ -59,14 +59,14 @@ pub fn end(partitions: Partitions, partition: PartitionId) -> Option<[u8; POSITI
     (u32::from(next.0) < partitions.count()).then(|| position(partitions, next))
 }
 
-/// The partition in which something lies, and what follows its position; `None` when it is too short.
+/// Splits `key` into its partition and the bytes after the position. `None` if it is too short.
 #[must_use]
 pub fn split(partitions: Partitions, key: &[u8]) -> Option<(PartitionId, &[u8])> {
     let (position, rest) = key.split_first_chunk()?;
     Some((partitions.of(Key::at(u64::from_be_bytes(*position))), rest))
 }
 
-/// Adds a record to its key, which begins at `key`.
+/// Appends a record after its key, which starts at offset `key` in `out`.
 pub(crate) fn put_record(out: &mut Vec<u8>, key: usize, record: RecordRef<'_>) {
     let RecordRef { freshness: Freshness { version, touched, expires }, value } = record;
     let begin = out.len();
@@ -88,7 +88,7 @@ pub(crate) fn put_record(out: &mut Vec<u8>, key: usize, record: RecordRef<'_>) {
     seal(out, key, begin);
 }
 
-/// The record that lies under `key`; `None` when it is not what was written, or of a newer version.
+/// Decodes the record stored under `key`. `None` if it is corrupt or has a newer format version.
 #[must_use]
 pub fn decode_record<'a>(key: &[u8], bytes: &'a [u8]) -> Option<RecordRef<'a>> {
     let mut rest = open(key, bytes)?;
@@ -102,7 +102,7 @@ pub fn decode_record<'a>(key: &[u8], bytes: &'a [u8]) -> Option<RecordRef<'a>> {
     Some(RecordRef { freshness: Freshness { version, touched, expires }, value })
 }
 
-/// Adds what a replica was to its key, which begins at `key`.
+/// Appends a replica's state after its key, which starts at offset `key` in `out`.
 pub(crate) fn put_place(out: &mut Vec<u8>, key: usize, place: PersistedPlace) {
     let begin = out.len();
     out.extend([VERSION, place.is_owner.into()]);
@@ -111,7 +111,7 @@ pub(crate) fn put_place(out: &mut Vec<u8>, key: usize, place: PersistedPlace) {
     seal(out, key, begin);
 }
 
-/// What the replica was that lies under `key`; `None` as for a record.
+/// Decodes the replica state stored under `key`. `None` as for a record.
 #[must_use]
 pub fn decode_place(key: &[u8], bytes: &[u8]) -> Option<PersistedPlace> {
     let mut rest = open(key, bytes)?;
@@ -120,13 +120,13 @@ pub fn decode_place(key: &[u8], bytes: &[u8]) -> Option<PersistedPlace> {
     Some(PersistedPlace { is_owner, caught_up: counts()?, joined: counts()? })
 }
 
-/// Adds the checksum of what begins at `begin`, whose key stands before it and begins at `key`.
+/// Appends the checksum of the value `out[begin..]` and its key `out[key..begin]`.
 pub(crate) fn seal(out: &mut Vec<u8>, key: usize, begin: usize) {
     let checksum = checksum(&out[key..begin], &out[begin..]);
     out.extend(checksum);
 }
 
-/// What stands between the version and the checksum, if both are right.
+/// The bytes between the version and the checksum, if both are valid.
 pub(crate) fn open<'a>(key: &[u8], bytes: &'a [u8]) -> Option<&'a [u8]> {
     let (covered, said) = bytes.split_last_chunk::<CHECKSUM_BYTES>()?;
     let (version, content) = covered.split_first()?;
@@ -159,7 +159,7 @@ mod tests {
         [&position(partitions, partition)[..], b"k"].concat()
     }
 
-    /// What `put` adds to a key.
+    /// The bytes that `put` appends to a key.
     fn after(key: &[u8], put: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
         let mut bytes = key.to_vec();
         put(&mut bytes);

@@ -1,7 +1,8 @@
-//! Whether the tables have all their files.
+//! Checks that the tables have all their files.
 //!
-//! fjall takes a keyspace without its file `current`, or one that keyspace 0 does not name, for one whose
-//! creation was interrupted. It deletes that keyspace and opens the rest. So this is checked first.
+//! If a keyspace has no `current` file or is not listed in keyspace 0, fjall assumes that its
+//! creation was interrupted. It deletes that keyspace and opens the rest. This check therefore runs
+//! first.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,8 +15,8 @@ pub(crate) fn missing_file(directory: &Path) -> Option<PathBuf> {
     };
     let all = keyspaces.read_dir().ok()?.flatten().map(|entry| entry.path());
     all.filter(has_tables).find_map(|keyspace| {
-        // fjall notices missing files of large values only if their folder is there; else a read panics. A
-        // disk that takes no folder is noticed next.
+        // fjall detects missing blob files only if their directory exists; otherwise a read panics.
+        // If the directory cannot be created, the next step detects the disk error.
         let _ = fs::create_dir(keyspace.join("blobs"));
         [keyspace.join("current"), keyspaces.join("0/current")].into_iter().find(|it| !it.exists())
     })

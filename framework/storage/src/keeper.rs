@@ -1,4 +1,4 @@
-//! Keeping, on a thread of its own: a disk takes its time, and fails.
+//! Persists records on a dedicated thread, because a disk can be slow or fail.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -14,9 +14,9 @@ use crate::loader::Loader;
 use crate::pending::Pending;
 use crate::{Database, Durability, SYNC_EVERY, Shown, StorageError};
 
-/// So many orders are written together at most.
+/// The limit on orders written in one batch.
 const TOGETHER_MAX: usize = 4_096;
-/// The pause before a disk that took nothing is tried again; it doubles up to the second.
+/// The delay before a failed write is retried. It doubles up to `PAUSE_MAX`.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
@@ -26,46 +26,47 @@ enum Job {
     End,
 }
 
-/// Where shards put what is to be kept. They never wait.
+/// The queue through which shards submit changes to persist. It never blocks.
 #[derive(Clone)]
 pub struct Desk(Sender<Job>);
 
 impl Desk {
-    /// Lets this be kept for the shard of this index.
+    /// Queues `order` to be persisted for `shard`.
     pub fn put(&self, shard: u8, order: Order) {
-        // A keeper that is gone keeps nothing, and so says nothing.
+        // A stopped keeper persists nothing, and so confirms nothing.
         let _ = self.0.send(Job::Keep(shard, order));
     }
 
-    /// Lets evicted values be read for the shard of this index, when all that it has put is written.
+    /// Queues a read of evicted values for `shard`. It runs after the shard's earlier orders are
+    /// written.
     pub fn load(&self, shard: u8, load: Load) {
         let _ = self.0.send(Job::Load(shard, load));
     }
 }
 
-/// What a keeper tells its node.
+/// A keeper's report to its node.
 #[derive(Debug)]
 pub enum Report {
-    /// The orders of the shard of this index are done, up to that with this number.
+    /// The shard with this index has its orders persisted up to this number.
     Persisted(u8, u64),
-    /// A load of the shard of this index is done.
+    /// A load for the shard with this index has completed.
     Loaded(u8, Loaded),
-    /// Whether the disk takes nothing or has lost something, so that nobody should rely on its copies.
+    /// Whether the disk rejects writes or has lost data, so that its copies cannot be relied on.
     Unkept(bool),
 }
 
 /// How much a node relies on its disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reliance {
-    /// When the disk is full, the records on it stay as they are, and the node goes on in memory.
+    /// If the disk fills up, its records stay unchanged and the node continues in memory.
     BestEffort,
-    /// Nothing is acknowledged while the disk takes nothing.
+    /// Nothing is acknowledged while the disk rejects writes.
     Writes,
-    /// The same, and evicted values are read from it.
+    /// Like `Writes`, and evicted values are read from the disk.
     WritesAndReads,
 }
 
-/// A thread that keeps records.
+/// A thread that persists records.
 pub struct Keeper {
     desk: Desk,
     shown: Arc<Shown>,
@@ -73,11 +74,11 @@ pub struct Keeper {
 }
 
 impl Keeper {
-    /// Lets `first` have the database, and then keeps in it what is put on the desk, in order. A disk that
-    /// takes nothing is tried again, for ever.
+    /// Starts a thread that calls `first` with the database, then persists the queued orders in
+    /// sequence. Failed writes are retried forever, unless `reliance` allows giving up the disk.
     ///
     /// # Errors
-    /// When there can be no thread.
+    /// If a thread cannot be spawned.
     pub fn start(
         mut database: Database,
         durability: Durability,
@@ -116,13 +117,13 @@ impl Keeper {
         Ok(Self { desk, shown, thread: Some(thread) })
     }
 
-    /// Where shards put what is to be kept.
+    /// The queue through which shards submit changes to persist.
     #[must_use]
     pub fn desk(&self) -> Desk {
         self.desk.clone()
     }
 
-    /// What it shows of itself.
+    /// The storage status.
     #[must_use]
     pub fn shown(&self) -> Arc<Shown> {
         Arc::clone(&self.shown)
@@ -130,9 +131,9 @@ impl Keeper {
 }
 
 impl Drop for Keeper {
-    /// Ends the thread when all that was put on the desk is kept, or cannot be.
+    /// Stops the thread after the queued orders are persisted or have failed.
     fn drop(&mut self) {
-        // A thread that panicked has said so.
+        // A panic in the thread has already been reported.
         let _ = self.desk.0.send(Job::End);
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();
@@ -141,7 +142,7 @@ impl Drop for Keeper {
 }
 
 struct Work<R> {
-    /// None when it was given up.
+    /// `None` once the disk has been given up.
     database: Option<Database>,
     durability: Durability,
     may_give_up: bool,
@@ -149,13 +150,13 @@ struct Work<R> {
     is_over: bool,
     pending: Pending,
     loader: Option<Loader>,
-    /// What shards want read when that is written.
+    /// The loads to start once `pending` is written.
     loads: Vec<(u8, Load)>,
-    /// By shard: the number of the last order among what is pending.
+    /// The number of each shard's last pending order.
     numbers: BTreeMap<u8, u64>,
     must_sync: bool,
     must_mark: bool,
-    /// Since when something is written that is not noted, and perhaps not synced.
+    /// The time of the oldest write that is not yet marked, and possibly not synced.
     unmarked_since: Option<Instant>,
     shown: Arc<Shown>,
     report: R,
@@ -177,7 +178,7 @@ impl<R: Fn(Report)> Work<R> {
         }
     }
 
-    /// Waits for a job, or until something is to be synced, or it is to be looked whether the records are there.
+    /// Waits for a job, or until a sync or a check of the directory is due.
     fn wait(&mut self) {
         let at = self.unmarked_since.unwrap_or_else(Instant::now) + SYNC_EVERY;
         match self.jobs.recv_deadline(at) {
@@ -231,7 +232,8 @@ impl<R: Fn(Report)> Work<R> {
         }
     }
 
-    /// Writes what is pending, however often that has to be tried. At the end once is enough.
+    /// Writes the pending changes, retrying as often as needed. At shutdown there is only one
+    /// attempt.
     fn keep(&mut self) {
         let mut pause = PAUSE_MIN;
         while let Err(error) = self.write() {
@@ -250,7 +252,7 @@ impl<R: Fn(Report)> Work<R> {
                 self.database = None;
                 return;
             }
-            // What comes meanwhile takes the place of what it changes.
+            // Changes that arrive meanwhile supersede the pending changes that they overwrite.
             let again_at = Instant::now() + pause;
             while !self.is_over
                 && let Ok(job) = self.jobs.recv_deadline(again_at)
@@ -293,8 +295,8 @@ impl<R: Fn(Report)> Work<R> {
         Ok(())
     }
 
-    /// Leaves the records on the disk as they are, and goes on without. Whether that was possible: they must
-    /// not be taken for all at the next start.
+    /// Abandons the records on disk and continues in memory. Returns `false` if the next start
+    /// could still mistake them for complete.
     fn give_up(&mut self, why: &str) -> bool {
         let Some(database) = &mut self.database else {
             return true;

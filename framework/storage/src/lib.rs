@@ -1,13 +1,15 @@
 //! Storage: the records of a node on its disk.
 //!
-//! A node's shards say what is to be kept ([`peer_ring_core::storage`]), and hear when it is. One thread,
-//! the [`Keeper`], performs that: whatever waits when it is done with the last is written together, and
-//! synced together, to the end of a [log](mod@log). Now and then that is merged into the tables. Records are read
-//! at the node's start, and again when a shard needs a value that it has evicted.
+//! A node's shards submit changes to persist ([`peer_ring_core::storage`]) and are notified when
+//! that is done. One thread, the [`Keeper`], does the writing. After each write it takes all
+//! waiting changes, appends them to a [log](mod@log) as one batch, and syncs them together. The log
+//! is merged into the tables from time to time. Records are read at startup, and again when a shard
+//! needs a value that it has evicted.
 //!
-//! What lies on the disk is told in [`mod@format`]. The [`Database`] says at the start how far it can be
-//! believed: a node whose process was killed goes on as the one that it was; one whose machine lost power,
-//! or whose directory is a copy, has records that may be old, and compares them with the others'.
+//! [`mod@format`] describes the on-disk format. At startup the [`Database`] reports how far it can
+//! be trusted. A node whose process was killed keeps its identity. If the machine lost power or the
+//! directory is a copy, the records may be stale, and the node compares them with those of the
+//! other owners.
 
 mod about;
 mod database;
@@ -33,18 +35,18 @@ pub use database::Database;
 pub use keeper::{Desk, Keeper, Reliance, Report};
 pub use shown::Shown;
 
-/// How often records are synced that are kept at intervals.
+/// How often records are synced under [`Durability::Interval`].
 pub const SYNC_EVERY: Duration = Duration::from_secs(1);
 
-/// When the disk has what was written. Whatever is chosen, nothing is acknowledged before the operating
-/// system has it, which survives the end of the process.
+/// When writes are synced to disk. In every mode a write reaches the operating system before it is
+/// acknowledged, so it survives a process crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Durability {
-    /// Before it is acknowledged.
+    /// Before the write is acknowledged.
     Always,
-    /// A second later at most.
+    /// Within one second.
     Interval,
-    /// When the operating system sees fit.
+    /// When the operating system decides to.
     Never,
 }
 
@@ -59,26 +61,26 @@ impl Durability {
     }
 }
 
-/// Why records cannot be kept, or read.
+/// Why records cannot be persisted or read.
 #[derive(Debug, thiserror::Error)]
 pub enum StorageError {
-    /// The database says no.
+    /// The database returned an error.
     #[error("{}: {}", .directory.display(), said(.source))]
     Database {
-        /// Where it is.
+        /// The database's directory.
         directory: PathBuf,
-        /// What it says.
+        /// The cause.
         source: fjall::Error,
     },
-    /// The operating system says no.
+    /// An I/O operation failed.
     #[error("{}: {source}", .path.display())]
     Io {
         /// The file or directory.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         source: io::Error,
     },
-    /// What is there is not what was written.
+    /// The data on disk is not what was written.
     #[error("{}: {problem}", .directory.display())]
     Unreadable {
         /// Where the database is.
@@ -89,7 +91,7 @@ pub enum StorageError {
 }
 
 impl StorageError {
-    /// Whether the disk takes nothing, and another time might.
+    /// Whether the disk rejects writes now but may accept them later.
     #[must_use]
     pub fn is_for_want_of_room(&self) -> bool {
         use io::ErrorKind::{PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull};
@@ -97,7 +99,7 @@ impl StorageError {
         self.io().is_some_and(|io| kinds.contains(&io.kind()))
     }
 
-    /// Whether what is on the disk is wrong, and not the disk or the system.
+    /// Whether the stored data is damaged, as opposed to a failure of the disk or the system.
     #[must_use]
     pub fn is_damage(&self) -> bool {
         use io::ErrorKind::{AlreadyExists, InvalidData, InvalidInput, NotFound, UnexpectedEof};

@@ -1,4 +1,4 @@
-//! Reading evicted values, on threads of their own, so that no write waits for a read.
+//! Reads evicted values on dedicated threads, so that no write waits for a read.
 
 use std::io;
 use std::sync::Arc;
@@ -14,12 +14,12 @@ use crate::log::Extent;
 use crate::tables::SharedTables;
 use crate::{Report, Shown, StorageError, format};
 
-/// So many reads of the disk are under way at once.
+/// The maximum number of concurrent disk reads.
 const THREADS: usize = 4;
 
 /// Threads that read values.
 pub(crate) struct Loader {
-    /// None at the end.
+    /// `None` during shutdown.
     jobs: Option<Sender<(u8, u64, Vec<Located>)>>,
     threads: Vec<JoinHandle<()>>,
 }
@@ -28,7 +28,7 @@ pub(crate) struct Loader {
 pub(crate) struct Located {
     /// Its position and its table key.
     pub key: Bytes,
-    /// Where the log has it; else the tables do.
+    /// The record's location in the log. `None` if it is in the tables.
     pub extent: Option<Extent>,
 }
 
@@ -63,9 +63,9 @@ impl Loader {
         Ok(Self { jobs: Some(sender), threads })
     }
 
-    /// Reads the records of a shard's load with this number.
+    /// Queues the reads for load `number` of `shard`.
     pub fn load(&self, shard: u8, number: u64, wanted: Vec<Located>) {
-        // Threads that panicked have said so.
+        // Panics in the threads have already been reported.
         let _ = self.jobs.as_ref().map(|jobs| jobs.send((shard, number, wanted)));
     }
 }

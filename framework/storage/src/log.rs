@@ -1,14 +1,14 @@
-//! The log: what was written last, in the order in which it came.
+//! The log: the most recent writes, in arrival order.
 //!
-//! To append to a file costs little more than to copy. When a file of the log is large enough, the next one
-//! is begun, and the [merger](crate::merge) brings what it says into the tables.
+//! Appending to a file costs little more than a copy. When a log file is large enough, a new one is
+//! started, and the [merger](crate::merge) merges the old one into the tables.
 //!
 //! A file begins with the version of its format, one byte. Then come frames, each written in one piece:
 //!
 //! ```text
 //! length       8    of the content, in bytes
 //! checksum     8    XXH3-64 of the content, seeded with the number
-//! number       8    one more than that of the frame before: how often something was written
+//! number       8    the previous frame's number plus one
 //! content           entries, each
 //!     kind          1    1: a record; 2: a replica's place; 3: a partition was emptied
 //!     key length    4
@@ -16,7 +16,7 @@
 //!     key, value         as in the tables; of an emptied partition its first position, and the next one's
 //! ```
 //!
-//! What follows the last whole frame is what was being written when the process ended.
+//! Any bytes after the last complete frame were being written when the process ended.
 
 mod index;
 
@@ -36,10 +36,10 @@ pub(crate) use index::{Extent, LogIndex};
 const EXTENSION: &str = "log";
 const VERSION: u8 = 1;
 const HEADER_BYTES: usize = 3 * 8;
-/// So much room is kept from one frame to the next.
+/// The maximum buffer capacity retained between frames.
 const FRAME_BYTES_KEPT: usize = 4 * 1024 * 1024;
 
-/// What an entry is about.
+/// The type of an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     Record = 1,
@@ -47,7 +47,7 @@ pub(crate) enum Kind {
     Cleared = 3,
 }
 
-/// One thing that a log says.
+/// One log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Entry<'a> {
     pub kind: Kind,
@@ -59,17 +59,17 @@ pub(crate) struct Entry<'a> {
 pub(crate) struct Log {
     directory: PathBuf,
     partitions: Partitions,
-    /// The number of its file.
+    /// The number of the current file.
     number: u64,
-    /// None before anything was written to it.
+    /// `None` until the first write to the current file.
     file: Option<File>,
-    /// How much of the file is whole frames.
+    /// The file's length up to the end of its last complete frame.
     length: u64,
-    /// Whether something else follows them.
+    /// Whether a partial frame may follow.
     is_torn: bool,
-    /// Files that are ended, and neither synced nor merged.
+    /// Finished files that are neither synced nor merged.
     ended: Vec<(PathBuf, File)>,
-    /// The frame that is written, kept for its room.
+    /// The reusable buffer for the frame being written.
     frame: Vec<u8>,
     syncs: u64,
     /// None unless records are read while the node runs.
@@ -93,12 +93,12 @@ impl Log {
         }
     }
 
-    /// How long its file is.
+    /// The length of the current file.
     pub fn length(&self) -> u64 {
         self.length
     }
 
-    /// Writes changes as the frame with this number, all or none. After an error it can be tried again.
+    /// Writes `changes` atomically as frame `number`. The call can be retried after an error.
     pub fn append(&mut self, number: u64, changes: &[Change]) -> io::Result<()> {
         if self.file.is_none() {
             let path = path(&self.directory, self.number);
@@ -138,7 +138,7 @@ impl Log {
         Ok(())
     }
 
-    /// Returns when the disk has all that was written.
+    /// Syncs all written frames to disk.
     pub fn sync(&mut self) -> io::Result<()> {
         self.ended.iter().map(|(_, file)| file).chain(&self.file).try_for_each(File::sync_data)?;
         self.ended.clear();
@@ -146,13 +146,13 @@ impl Log {
         Ok(())
     }
 
-    /// How often the disk was made to take what was written.
+    /// The number of syncs to disk.
     pub fn syncs(&self) -> u64 {
         self.syncs
     }
 
-    /// Ends the file, and begins another one with what comes next. The path of the one that is ended, if there
-    /// is one.
+    /// Rotates the log, so that the next write starts a new file. Returns the path of the finished
+    /// file, if any.
     pub fn turn(&mut self) -> Option<PathBuf> {
         let ended = path(&self.directory, self.number);
         self.ended.push((ended.clone(), self.file.take()?));
@@ -161,14 +161,14 @@ impl Log {
         Some(ended)
     }
 
-    /// Closes the files that the merger has removed. An open file keeps its room on the disk.
+    /// Closes the files that the merger has removed. An open file still occupies disk space.
     pub fn close_merged(&mut self) {
         self.ended.retain(|(path, _)| !is_merged(path));
         self.index.iter_mut().for_each(LogIndex::forget_merged);
     }
 }
 
-/// Whether the tables have all that this ended file of the log said.
+/// Whether this finished log file has been merged into the tables.
 fn is_merged(file: &Path) -> bool {
     matches!(file.try_exists(), Ok(false))
 }
@@ -224,7 +224,7 @@ fn put(out: &mut Vec<u8>, partitions: Partitions, change: &Change) {
     lengths.put_u32_le(value);
 }
 
-/// What was found in a file.
+/// The result of reading a log file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Read {
     /// The number up to which no frame is missing.
@@ -233,7 +233,7 @@ pub(crate) struct Read {
     pub is_whole: bool,
 }
 
-/// Hands to `take` what a file says, in order, from the frame after that with the number `after`. `None` when a
+/// Passes the entries of the frames after number `after` to `take`, in order. Returns `None` if a
 /// newer release wrote the file.
 pub(crate) fn read<'a>(
     bytes: &'a [u8],
@@ -244,7 +244,7 @@ pub(crate) fn read<'a>(
     let Some((version, mut rest)) = bytes.split_first() else {
         return Some(Read { last, is_whole: true });
     };
-    // After a loss of power a file may have its length and not its content.
+    // After a power failure a file may have its length but not its content.
     if *version == 0 {
         return Some(Read { last, is_whole: false });
     }
@@ -261,7 +261,7 @@ pub(crate) fn read<'a>(
             take(entry);
             entries = more;
         }
-        // After a loss of power some may be missing that were written before those that are there.
+        // After a power failure, earlier frames may be missing while later ones are present.
         if number == last + 1 {
             last = number;
         }
@@ -269,7 +269,8 @@ pub(crate) fn read<'a>(
     Some(Read { last, is_whole: rest.is_empty() })
 }
 
-/// The first frame, its number, and what follows it; `None` when it is not whole.
+/// Returns the first frame's number and content, and the remaining bytes. `None` if the frame is
+/// incomplete or corrupt.
 fn frame(bytes: &[u8]) -> Option<(u64, &[u8], &[u8])> {
     let mut rest = bytes;
     let length = usize::try_from(u64::from_le_bytes(format::take(&mut rest)?)).ok()?;
@@ -303,7 +304,7 @@ mod tests {
         vec![Change::Record { partition: PartitionId(0), key, record }]
     }
 
-    /// The last letters of the keys in a file, and what else was found there.
+    /// The last letters of the keys in a file, and the result of reading it.
     fn said(bytes: &[u8], after: u64) -> (String, Read) {
         let mut said = String::new();
         let found = read(bytes, after, |entry| said.push(char::from(*entry.key.last().unwrap())));
@@ -348,7 +349,8 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let mut log = Log::after(folder.path(), Partitions::default(), 0);
         log.append(1, &changes("a")).unwrap();
-        // A file that takes nothing; the real one has taken a part.
+        // Simulate a partial write: this handle rejects writes, and the real file gets part of a
+        // frame.
         let unwritable = File::open(path(folder.path(), 1)).unwrap();
         let mut file = log.file.replace(unwritable).unwrap();
         assert!(log.append(2, &changes("b")).is_err());
@@ -364,7 +366,7 @@ mod tests {
     fn a_file_that_is_ended_is_synced_too() {
         let folder = tempfile::tempdir().unwrap();
         let mut log = Log::after(folder.path(), Partitions::default(), 0);
-        // It cannot be synced, and says so.
+        // Syncing this file returns an error.
         log.file = Some(File::open("/dev/null").unwrap());
         log.turn().unwrap();
         assert!(log.sync().is_err());

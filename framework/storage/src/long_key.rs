@@ -1,6 +1,7 @@
 //! Records whose keys are longer than the tables allow.
 //!
-//! Such a record lies under its position and the SHA-256 of its key. The key itself is part of the value:
+//! Such a record is stored under its position and the SHA-256 of its key. The key itself is part of
+//! the value:
 //!
 //! ```text
 //! marker       1    255, which is no version of a record
@@ -18,7 +19,7 @@ use crate::format::{self, POSITION_BYTES};
 const KEY_BYTES_MAX: usize = u16::MAX as usize;
 const MARKER: u8 = u8::MAX;
 
-/// The key under which the tables have the record of `key`.
+/// The key under which the tables store the record for `key`.
 pub(crate) fn stored_key(key: &[u8]) -> Cow<'_, [u8]> {
     if key.len() <= KEY_BYTES_MAX {
         return key.into();
@@ -26,7 +27,7 @@ pub(crate) fn stored_key(key: &[u8]) -> Cow<'_, [u8]> {
     [&key[..POSITION_BYTES], &Sha256::digest(key)[..]].concat().into()
 }
 
-/// The value that the tables have for the encoded `record` of `key`.
+/// The value that the tables store for the encoded `record` of `key`.
 pub(crate) fn stored_value<'a>(key: &[u8], record: &'a [u8]) -> Cow<'a, [u8]> {
     if key.len() <= KEY_BYTES_MAX {
         return record.into();
@@ -35,7 +36,7 @@ pub(crate) fn stored_value<'a>(key: &[u8], record: &'a [u8]) -> Cow<'a, [u8]> {
     [&[MARKER][..], &length.to_le_bytes(), key, record].concat().into()
 }
 
-/// The key and the encoded record that an entry of the tables stands for; `None` when it is damaged.
+/// Recovers the original key and encoded record from a table entry. `None` if it is damaged.
 pub(crate) fn original<'a>(key: &'a [u8], value: &'a [u8]) -> Option<(&'a [u8], &'a [u8])> {
     let Some(mut rest) = value.strip_prefix(&[MARKER]) else {
         return Some((key, value));

@@ -1,8 +1,8 @@
-//! The mark beside a database: how much was written there.
+//! The mark: a file beside the database that records how much was written.
 //!
-//! A journal that was cut looks like one that was not written to its end. So how much there was is noted in
-//! another file, once a second while something is written, and when the node stops. Records without a mark
-//! were given up by their node.
+//! A truncated log looks like one whose last write did not finish. So the number of frames is
+//! recorded in a separate file, once a second during writes and at shutdown. Records without a mark
+//! were abandoned by their node.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Seek as _, Write as _};
@@ -10,16 +10,16 @@ use std::path::Path;
 
 const BYTES: usize = 9;
 
-/// How often something was written.
+/// The number of log frames written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Mark {
     pub written: u64,
-    /// Whether the node has stopped since, and all is on the disk.
+    /// Whether the node shut down cleanly, with everything synced.
     pub is_clean: bool,
 }
 
 impl Mark {
-    /// What was noted last, if anything was.
+    /// Reads the mark, if there is one.
     pub fn read(path: &Path) -> Option<Self> {
         let mut bytes = [0; BYTES];
         File::open(path).ok()?.read_exact(&mut bytes).ok()?;
@@ -28,7 +28,7 @@ impl Mark {
     }
 }
 
-/// The file, open: it is written in place, which needs no room on the disk.
+/// The open mark file. It is overwritten in place, which needs no free disk space.
 #[derive(Debug)]
 pub(crate) struct MarkFile(File);
 

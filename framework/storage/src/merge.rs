@@ -1,4 +1,4 @@
-//! Merging: what a file of the log says comes into the tables, sorted and in one piece.
+//! Merges a log file into the tables as one sorted batch.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::fs;
@@ -14,12 +14,12 @@ use crate::log::{self, Entry, Kind};
 use crate::tables::{SharedTables, Tables, WRITTEN};
 use crate::{StorageError, long_key};
 
-/// The pause before a file is tried again that could not be merged.
+/// The delay before a failed merge is retried.
 const PAUSE: Duration = Duration::from_secs(5);
 
-/// A thread that merges files of the log, each when it is ended.
+/// A thread that merges each log file once it is finished.
 pub(crate) struct Merger {
-    /// None at the end.
+    /// `None` during shutdown.
     files: Option<Sender<(PathBuf, u64)>>,
     thread: Option<JoinHandle<()>>,
 }
@@ -33,19 +33,19 @@ impl Merger {
         Ok(Self { files: Some(sender), thread: Some(thread) })
     }
 
-    /// Merges this file, whose last frame has the number `last`, after all before it.
+    /// Queues `file`, whose last frame has the number `last`. Files are merged in order.
     pub fn merge(&self, file: PathBuf, last: u64) {
-        // Without the thread it is merged at the next start.
+        // If the thread is gone, the file is merged at the next start.
         let _ = self.files.as_ref().map(|files| files.send((file, last)));
     }
 }
 
 impl Drop for Merger {
-    /// Ends it after the file that is being merged. The next start merges the others.
+    /// Stops the thread after the file that is being merged. The next start merges the others.
     fn drop(&mut self) {
         self.files = None;
         if let Some(thread) = self.thread.take() {
-            // One that panicked has said so.
+            // A panic in the thread has already been reported.
             let _ = thread.join();
         }
     }
@@ -74,8 +74,8 @@ fn run(tables: &SharedTables, files: &Receiver<(PathBuf, u64)>) {
     }
 }
 
-/// Merges what is left of a file. If frames are missing, the tables' count stays behind, so that the next
-/// start does not believe them.
+/// Merges what is left of a file. If frames are missing, the tables' frame count stays behind, so
+/// that the next start does not trust the tables.
 fn merge(shared: &SharedTables, file: &Path, last: u64) -> Result<(), StorageError> {
     let tables = shared.open()?;
     if !matches!(file.try_exists(), Ok(false)) {
@@ -87,15 +87,15 @@ fn merge(shared: &SharedTables, file: &Path, last: u64) -> Result<(), StorageErr
     Ok(())
 }
 
-/// What a file of the log comes to.
+/// The net effect of a log file.
 #[derive(Default)]
 struct Outcome<'a> {
-    /// How much was said.
+    /// The number of entries read.
     count: usize,
-    /// The last record under each key, and when it was said.
+    /// The last record for each key, with its entry number.
     records: HashMap<&'a [u8], (usize, &'a [u8])>,
     places: BTreeMap<&'a [u8], &'a [u8]>,
-    /// From which key up to which other one all records were removed, and when.
+    /// The cleared key ranges by start key, each with its entry number and end key.
     cleared: BTreeMap<&'a [u8], (usize, &'a [u8])>,
 }
 
@@ -110,7 +110,7 @@ impl<'a> Outcome<'a> {
         }
     }
 
-    /// Removes the records that were removed after they were said.
+    /// Drops the records whose range was cleared after they were written.
     fn clear(&mut self) {
         if self.cleared.is_empty() {
             return;
@@ -124,7 +124,7 @@ impl<'a> Outcome<'a> {
 }
 
 impl Tables {
-    /// Merges a file of the log, which is removed then; what cannot be read of it is kept under another name.
+    /// Merges a log file and removes it. A file with an unreadable part is renamed instead.
     pub fn merge(&self, file: &Path) -> Result<(), StorageError> {
         let io = |source| StorageError::Io { path: file.to_owned(), source };
         let bytes = fs::read(file).map_err(io)?;
@@ -144,7 +144,7 @@ impl Tables {
         fs::rename(file, rest).map_err(io)
     }
 
-    /// Takes what a log comes to whose last frame has this number.
+    /// Applies the outcome of a log file whose last frame has the number `last`.
     fn take<'a>(&self, outcome: &Outcome<'a>, last: u64) -> fjall::Result<()> {
         let Outcome { records, places, cleared, .. } = outcome;
         let stored = |(key, (_, record)): (&&'a [u8], &(usize, &'a [u8]))| {
@@ -168,7 +168,7 @@ impl Tables {
             }
         }
         ingestion.finish()?;
-        // Until this is written the file is merged anew, which changes nothing.
+        // If this batch is not committed, the file is merged again, which is idempotent.
         let mut batch = self.database.batch().durability(Some(PersistMode::SyncAll));
         for (key, value) in places {
             batch.insert(&self.places, *key, *value);

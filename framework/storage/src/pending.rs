@@ -1,18 +1,18 @@
-//! What is to be written, in the order in which it came.
+//! The changes waiting to be written, in arrival order.
 
 use std::collections::BTreeSet;
 
 use peer_ring_core::storage::Change;
 
-/// So many changes are kept as they came.
+/// Up to this many changes are buffered without compaction.
 const CHANGES_MIN: usize = 65_536;
 
-/// Changes that are written together. While a disk takes nothing, of several changes of one thing the last is
-/// kept.
+/// Changes that are written together. While the disk rejects writes, compaction keeps only the last
+/// change to each item.
 #[derive(Debug, Default)]
 pub(crate) struct Pending {
     changes: Vec<Change>,
-    /// How many there were when those were removed last that are of no use.
+    /// The number of changes left after the last compaction.
     left: usize,
 }
 

@@ -5,7 +5,7 @@ use std::sync::{Mutex, PoisonError};
 
 use crate::StorageError;
 
-/// What a keeper shows of itself.
+/// A keeper's status and counters.
 #[derive(Debug, Default)]
 pub struct Shown {
     trouble: Mutex<Trouble>,
@@ -23,50 +23,50 @@ pub(crate) struct Trouble {
 }
 
 impl Shown {
-    /// Why nothing is kept, and so nothing acknowledged; `None` when it is, as far as is known.
+    /// Why writes cannot be persisted, and so are not acknowledged. `None` if no failure is known.
     #[must_use]
     pub fn trouble(&self) -> Option<String> {
         self.get().waits.clone()
     }
 
-    /// Why records are in memory alone, though they were kept at first.
+    /// Why the node gave up its disk and holds records only in memory, if it did.
     #[must_use]
     pub fn given_up(&self) -> Option<String> {
         self.get().given_up.clone()
     }
 
-    /// What the disk was first found to have lost since the start.
+    /// The first damage detected since startup.
     #[must_use]
     pub fn damage(&self) -> Option<String> {
         self.get().damage.clone()
     }
 
-    /// What is shown of records that could not be kept from the start.
+    /// The status of a node that gave up its disk at startup.
     #[must_use]
     pub fn given_up_at_once(why: String) -> Self {
         let trouble = Mutex::new(Trouble { given_up: Some(why), ..Trouble::default() });
         Self { trouble, ..Self::default() }
     }
 
-    /// How often the disk itself was made to take what was written.
+    /// The number of syncs to disk.
     #[must_use]
     pub fn syncs(&self) -> u64 {
         self.syncs.load(Ordering::Relaxed)
     }
 
-    /// How many evicted values were to be read.
+    /// The number of attempts to read an evicted value.
     #[must_use]
     pub fn loads(&self) -> u64 {
         self.loads.load(Ordering::Relaxed)
     }
 
-    /// How many of them could not be read.
+    /// The number of failed reads of evicted values.
     #[must_use]
     pub fn loads_failed(&self) -> u64 {
         self.loads_failed.load(Ordering::Relaxed)
     }
 
-    /// Why the last of those could not.
+    /// The error of the last failed read.
     #[must_use]
     pub fn unreadable(&self) -> Option<String> {
         self.get().unreadable.clone()

@@ -1,4 +1,4 @@
-//! The tables: all records but those that only the log has, sorted.
+//! The tables: all records in sorted order, except those that are still only in the log.
 
 use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::path::{Path, PathBuf};
@@ -13,16 +13,16 @@ use peer_ring_core::storage::PersistedPlace;
 use crate::about::About;
 use crate::{StorageError, format, intact, long_key};
 
-/// Memory for the blocks that lead to a record. The shards cache the values.
+/// The cache size for the blocks that locate a record. The shards cache the values.
 const CACHE_BYTES: u64 = 8 * 1024 * 1024;
-/// A process may have no more than 1,024 open files, and most are for clients.
+/// A process may be limited to 1,024 open files, and clients need most of them.
 const OPEN_FILES_MAX: usize = 96;
-/// Records come sorted, and so need no memory here.
+/// Records are ingested already sorted, so they need no memtable space.
 const MEMTABLE_BYTES: u64 = 2 * 1024 * 1024;
-/// Under this key it is counted how often something was written.
+/// The key that stores the number of merged log frames.
 pub(crate) const WRITTEN: &[u8] = b"written";
 
-/// The tables, for several threads. After a failure they take nothing until they are opened anew.
+/// The tables, shared between threads. After a failure they reject writes until they are reopened.
 #[derive(Clone)]
 pub(crate) struct SharedTables {
     directory: PathBuf,
@@ -39,7 +39,7 @@ impl SharedTables {
         &self.directory
     }
 
-    /// The tables, which are opened if they are closed.
+    /// Returns the tables, opening them if needed.
     pub fn open(&self) -> Result<Arc<Tables>, StorageError> {
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
         Ok(Arc::clone(match &mut *open {
@@ -48,12 +48,12 @@ impl SharedTables {
         }))
     }
 
-    /// Takes note that the disk has lost something that it had taken.
+    /// Records that the disk has lost data that it had accepted.
     pub fn note_damage(&self, what: &impl ToString) {
         self.damage.get_or_init(|| what.to_string());
     }
 
-    /// The first such loss since the start.
+    /// The first damage detected since startup.
     pub fn damage(&self) -> Option<&str> {
         self.damage.get().map(String::as_str)
     }
@@ -73,7 +73,7 @@ pub(crate) struct Tables {
 }
 
 impl Tables {
-    /// Those in `directory`, which are made when there are none.
+    /// Opens the tables in `directory`, creating them if needed.
     fn open(directory: &Path) -> Result<Self, StorageError> {
         let damaged =
             |problem| StorageError::Unreadable { directory: directory.to_owned(), problem };
@@ -112,14 +112,14 @@ impl Tables {
         }))
     }
 
-    /// How often something was written that is here.
+    /// The number of log frames merged into the tables.
     pub fn written(&self) -> Result<u64, StorageError> {
         let bytes = self.about.get(WRITTEN).map_err(|source| self.failed(source))?;
         let written = bytes.and_then(|bytes| Some(u64::from_le_bytes(*bytes.first_chunk()?)));
         Ok(written.unwrap_or_default())
     }
 
-    /// Whose records these are, if that was written.
+    /// Reads the metadata on the records' owner, if present.
     pub fn about(&self) -> Result<Option<About>, StorageError> {
         let bytes = self.about.get(About::key()).map_err(|source| self.failed(source))?;
         let read = |bytes: fjall::Slice| {
@@ -130,7 +130,8 @@ impl Tables {
         bytes.map(read).transpose()
     }
 
-    /// Notes whose records these are from now on. What the replicas were is forgotten unless they go on as that.
+    /// Stores the records' new owner. Discards the persisted replica states unless `goes_on` is
+    /// set.
     pub fn begin(&self, about: About, goes_on: bool) -> Result<(), StorageError> {
         let write = || {
             let mut batch = self.database.batch().durability(Some(PersistMode::SyncAll));
@@ -151,7 +152,7 @@ impl Tables {
         self.records.is_empty().map_err(|source| self.failed(source))
     }
 
-    /// What each replica was, as far as it is known.
+    /// The persisted state of each replica that has one.
     pub fn places(
         &self,
         partitions: Partitions,
@@ -165,7 +166,7 @@ impl Tables {
         places.collect::<fjall::Result<_>>().map_err(|source| self.failed(source))
     }
 
-    /// Hands each record of a partition to `take`. How many were damaged, and so are not there.
+    /// Passes each record of a partition to `take`. Returns the number of damaged records skipped.
     pub fn read(
         &self,
         partitions: Partitions,
@@ -188,7 +189,7 @@ impl Tables {
         Ok(damaged)
     }
 
-    /// An error, and where it was.
+    /// Adds the directory to an error.
     pub fn failed(&self, source: fjall::Error) -> StorageError {
         failed(&self.directory, source)
     }

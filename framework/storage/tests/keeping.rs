@@ -1,4 +1,4 @@
-//! Records are kept in order, and found again as they were.
+//! Records are persisted in order and read back unchanged.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
@@ -36,7 +36,7 @@ fn open(directory: &Path) -> Database {
     Database::open(directory, Partitions::default()).unwrap()
 }
 
-/// A keeper of a database that is `NODE`'s, and the numbers of what it has kept.
+/// Returns a keeper for `NODE`'s database, and a receiver of the persisted order numbers.
 fn keeper(directory: &Path, durability: Durability) -> (Keeper, Receiver<(u8, u64)>) {
     let mut database = open(directory);
     let goes_on = database.found(NODE) == Found::Whole;
@@ -179,7 +179,7 @@ fn a_log_that_was_cut_is_not_believed_whether_the_node_stopped_or_was_killed() {
         keep(&keeper, &numbers, number, vec![record(1, &number.to_string(), Some("value"))]);
     }
     thread::sleep(SYNC_EVERY * 2);
-    // What is there while the node runs is what a killed one leaves, but for the place.
+    // A copy of a running node's files equals what a killed node leaves, except for the location.
     copy_all(&stopped, &killed);
     fs::copy(stopped.with_extension("mark"), killed.with_extension("mark")).unwrap();
     drop(keeper);
@@ -223,7 +223,7 @@ fn what_is_merged_while_the_node_runs_is_there_once_and_in_order() {
     for number in 1..=3_600 {
         let name = (number % 1_000).to_string();
         let mut changes = vec![record(1, &name, Some(&written(number)))];
-        // Some of what is in the tables goes, and some of what is in the log.
+        // The removal affects records in both the tables and the log.
         if number == 3_500 {
             changes.insert(0, Change::Cleared(PartitionId(1)));
         }
@@ -271,7 +271,7 @@ fn a_merged_log_gives_its_room_back_though_nothing_is_synced() {
     until(|| !log.exists() && !is_open());
 }
 
-/// A keeper that reads values, too, and how to ask it for one of partition 1.
+/// Returns a keeper that also loads values, and a function that loads one from partition 1.
 fn loading(directory: &Path) -> (Keeper, impl Fn(&str) -> Option<Bytes> + use<>) {
     let mut database = open(directory);
     database.begin(NODE, false, false).unwrap();

@@ -1,7 +1,8 @@
-//! A node that comes back and finds that nobody has the records of a partition any more says so.
+//! Reports data loss: a restarted node logs if no owner has a partition's records any more.
 //!
-//! What all owners of a partition lose at once is lost. Where nobody has anything at all, there may have been
-//! nothing: a node with a data directory remembers there whether it held any.
+//! Records are lost if all owners of a partition lose them at once. If no node has any records, the
+//! cluster may always have been empty. So a node with a data directory notes there whether it held
+//! any.
 
 use std::convert::Infallible;
 use std::future::pending;
@@ -10,23 +11,24 @@ use std::time::Duration;
 use crate::data::Marker;
 use crate::handle::Shared;
 
-/// How often it is looked whether the node still holds records.
+/// How often the node checks whether it still holds records.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// The same while it held none: what is lost right after the first write is to be known, too.
+/// The interval while the node holds no records, so that a loss right after the first write is
+/// detected too.
 const LOOK_FOR_FIRST_EVERY: Duration = Duration::from_millis(100);
 
 /// Whether the node held records when it ran last.
 #[derive(Debug, Default)]
 pub(crate) struct Past {
-    /// Where that is remembered; nowhere without a data directory.
+    /// The marker file. `None` without a data directory.
     pub marker: Option<Marker>,
-    /// Whether it did, as far as is known.
+    /// Whether the node is known to have held records.
     pub had_records: bool,
 }
 
 impl Shared {
-    /// Says, when the node is ready for the first time, what was lost while it was away. From then
-    /// on, for as long as it is polled, it remembers whether the node holds records.
+    /// When the node first becomes ready, logs what was lost while it was down. Then keeps the
+    /// marker up to date for as long as the future is polled.
     pub(crate) async fn say_what_is_lost(&self) -> Infallible {
         while self.ready().is_err() {
             tokio::time::sleep(LOOK_FOR_FIRST_EVERY).await;

@@ -1,4 +1,4 @@
-//! Keeping, off the actors' threads: a disk takes its time, and fails.
+//! Persists votes off the actors' threads, because a disk can be slow or fail.
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
@@ -6,19 +6,19 @@ use std::time::Duration;
 
 use peer_ring_core::reconfiguration::paxos;
 
-/// The pause before what could not be kept is tried again; it doubles up to the second.
+/// The delay before a failed write is retried. It doubles up to `PAUSE_MAX`.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
-/// Where a control actor puts what is to be kept, and never waits.
+/// Takes the state to persist from the control actor without blocking it.
 ///
-/// It holds the newest only: what is kept replaces what was kept before, so that of several that
-/// wait for a slow disk the last says all.
+/// The slot holds only the newest state. Each state replaces the previous one, so if several are
+/// waiting for a slow disk, only the last needs to be written.
 #[derive(Default)]
 pub(crate) struct Slot {
     content: Mutex<Content>,
     changed: Condvar,
-    /// Why the last one could not be kept; `None` when it was.
+    /// The error of the last write. `None` if it succeeded.
     trouble: Mutex<Option<String>>,
 }
 
@@ -29,13 +29,13 @@ struct Content {
 }
 
 impl Slot {
-    /// Lets this be kept, under its number.
+    /// Queues `state` to be persisted under `number`.
     pub fn put(&self, number: u64, state: paxos::State) {
         self.content().newest = Some((number, state));
         self.changed.notify_one();
     }
 
-    /// Why votes cannot be kept, and so are not cast; `None` when they can, as far as is known.
+    /// Why votes cannot be persisted, and so are not cast. `None` if no failure is known.
     pub fn trouble(&self) -> Option<String> {
         self.trouble.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -53,7 +53,7 @@ impl Slot {
         self.content.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The newest, when there is one; `None` when there will be no more.
+    /// Waits for the newest state. Returns `None` once the slot is closed and empty.
     fn take(&self) -> Option<(u64, paxos::State)> {
         let mut content = self.content();
         loop {
@@ -67,7 +67,8 @@ impl Slot {
         }
     }
 
-    /// Waits before `failed` is tried again. What is to be tried then, if anything is.
+    /// Waits before a retry. Returns the newest state, or else `failed`; `None` if the slot is
+    /// closed.
     fn after(&self, pause: Duration, failed: (u64, paxos::State)) -> Option<(u64, paxos::State)> {
         let quiet = |content: &mut Content| !content.is_over;
         let waited = self.changed.wait_timeout_while(self.content(), pause, quiet);
@@ -79,15 +80,15 @@ impl Slot {
     }
 }
 
-/// A thread that keeps what a slot is given.
+/// A thread that persists the states put into a slot.
 pub(crate) struct Persister {
     slot: Arc<Slot>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Persister {
-    /// Keeps what `slot` is given by `write`, in order, and tells `kept` the number of each when it
-    /// is done. What fails is tried again, for ever, unless something newer takes its place.
+    /// Persists the states from `slot` with `write`, in order, and calls `kept` with the number of
+    /// each. A failed write is retried forever, unless a newer state replaces it.
     pub fn start<E: std::fmt::Display>(
         slot: Arc<Slot>,
         mut write: impl FnMut(&paxos::State) -> Result<(), E> + Send + 'static,
@@ -122,11 +123,11 @@ impl Persister {
 }
 
 impl Drop for Persister {
-    /// Ends the thread when it has kept what it was given, or has failed to.
+    /// Stops the thread after its pending write succeeds or fails.
     fn drop(&mut self) {
         self.slot.end();
         if let Some(thread) = self.thread.take() {
-            // A thread that panicked keeps nothing, and so says nothing.
+            // A thread that panicked persists nothing, and so confirms nothing.
             let _ = thread.join();
         }
     }
@@ -145,7 +146,7 @@ mod tests {
         State { promised: Ballot { round, seat: Seat(1) }, ..State::default() }
     }
 
-    /// A persister whose disk takes what `disk` says: the slot, and the numbers that were kept.
+    /// Returns a persister that writes with `disk`, and a receiver of the persisted numbers.
     fn persister(
         disk: impl FnMut(&State) -> Result<(), &'static str> + Send + 'static,
     ) -> (Persister, Receiver<u64>) {

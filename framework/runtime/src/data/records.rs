@@ -1,4 +1,4 @@
-//! The records on a node's disk: what a node finds there, and how its shards begin with that.
+//! Opens the records on a node's disk and loads them into its shards.
 
 use std::io;
 use std::path::Path;
@@ -19,7 +19,7 @@ use crate::flight::Flight;
 
 const RECORDS: &str = "records";
 
-/// A node's database, before its shards have begun.
+/// A node's database, before its shards have started.
 pub(crate) struct Stored {
     database: Database,
     found: Found,
@@ -28,8 +28,9 @@ pub(crate) struct Stored {
 }
 
 impl Stored {
-    /// What is there for a node that was `kept`. When nothing can be kept there, and nobody has asked for it,
-    /// why that is so.
+    /// Opens the database of the node whose persisted state is `kept`. The inner error is the
+    /// reason for running in memory: the disk accepts no writes, and the configuration does not
+    /// require it.
     pub fn open(
         config: &Config,
         directory: &Path,
@@ -44,7 +45,7 @@ impl Stored {
         let durability = config.durability.unwrap_or(Durability::Interval);
         let open = || {
             let mut database = Database::open(&directory, config.ring.partitions)?;
-            // Without the ring in which they were written, records may be of any cluster.
+            // Without the ring in which they were written, records could belong to any cluster.
             let was = kept.filter(|(_, state)| state.ring.is_some());
             let found = was.map_or(Found::Nothing, |(who, _)| database.found(who.id));
             if found == Found::Nothing && !database.is_empty()? {
@@ -67,17 +68,17 @@ impl Stored {
         }
     }
 
-    /// Whether something was there.
+    /// Whether existing data was found.
     pub fn has_found_any(&self) -> bool {
         self.found != Found::Nothing
     }
 
-    /// Whether the node goes on as the one that it was.
+    /// Whether the node keeps its previous identity.
     pub fn is_the_same(&self) -> bool {
         self.found == Found::Whole
     }
 
-    /// Lets these be the records of `id` from now on.
+    /// Marks the records as belonging to `id`.
     pub fn begin(&mut self, id: NodeId) -> Result<(), StorageError> {
         if let Found::Doubtful(doubt) = self.found {
             tracing::warn!(
@@ -101,8 +102,8 @@ impl Stored {
         self.durability.awaited()
     }
 
-    /// Hands the records to `shards`, on a thread that keeps them from then on; and then the shards to
-    /// `begin`, or why they cannot begin.
+    /// Starts the thread that loads the records into `shards` and then persists new writes. After
+    /// loading, it calls `begin` with the shards or the error.
     pub fn start(
         self,
         who: Identity,
@@ -125,7 +126,7 @@ impl Stored {
     }
 }
 
-/// Lets the shards hold what is on the disk, each on a thread of its own.
+/// Loads the records from disk into the shards, with one thread per shard.
 fn read(
     database: &Database,
     who: Identity,

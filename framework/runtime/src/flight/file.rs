@@ -1,4 +1,4 @@
-//! The file of one recording: made at the node's start, appended to, bounded.
+//! The file of one recording: created at startup, append-only and limited in size.
 
 use std::fs;
 use std::io::{self, Write};
@@ -8,7 +8,7 @@ use peer_ring_proto::flight::{End, Header, record};
 
 use crate::flight::FlightSettings;
 
-/// What the names of recordings end with.
+/// The file extension of recordings.
 const EXTENSION: &str = "flight";
 /// Digits of the milliseconds in a recording's name: enough until the year 2286.
 const DIGITS: usize = 13;
@@ -20,17 +20,17 @@ pub(super) struct File {
     room: u64,
 }
 
-/// Whether a recording goes on.
+/// Whether a recording can continue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Room {
     /// There is room for more.
     Left,
-    /// It has ended, for it is full.
+    /// The recording is full and has ended.
     None,
 }
 
 impl File {
-    /// Makes the file of a recording that begins now, and removes those that are too old.
+    /// Creates the file for a new recording and removes the oldest recordings.
     pub(super) fn create(settings: &FlightSettings, header: &Header) -> io::Result<Self> {
         let FlightSettings { directory, bytes_max, recordings_max } = settings;
         fs::create_dir_all(directory)?;
@@ -44,7 +44,7 @@ impl File {
         Ok(Self { path, file, room: bytes_max.saturating_sub(spent as u64) })
     }
 
-    /// A recording on a disk without room, as it is when that shows.
+    /// A recording whose writes fail because the disk is full.
     #[cfg(all(test, target_os = "linux"))]
     pub(super) fn on_a_full_disk() -> Self {
         let path = PathBuf::from("/dev/full");
@@ -65,13 +65,13 @@ impl File {
         Ok(if fits == records.len() { Room::Left } else { Room::None })
     }
 
-    /// Says why there is no more.
+    /// Writes the reason why the recording ends.
     pub(super) fn end(mut self, why: End) -> io::Result<()> {
         self.file.write_all(&why.encode())
     }
 }
 
-/// A new file that nobody but its owner may read: what clients wrote stands in it.
+/// Creates a file that only its owner can read, because it will contain client data.
 fn private(path: &Path) -> io::Result<fs::File> {
     let mut options = fs::OpenOptions::new();
     options.write(true).create_new(true);
@@ -89,7 +89,7 @@ fn remove_oldest(directory: &Path, name: &str, kept: usize) -> io::Result<()> {
             found.push(path);
         }
     }
-    // Their names have the time in them, in as many digits.
+    // The names contain a fixed-width timestamp, so they sort by age.
     found.sort();
     let old = found.len().saturating_sub(kept);
     found[..old].iter().try_for_each(fs::remove_file)

@@ -1,9 +1,9 @@
-//! The way from the actors to the disk: a buffer for each actor, and one thread that empties them.
+//! Moves entries from the actors to disk: one buffer per actor, and one thread that drains them.
 //!
-//! An actor's thread holds a buffer's lock only to append, and the thread that writes only to swap
-//! the full buffer for an empty one: neither waits for the disk while it holds one. The control
-//! actor's buffer is taken last and written first. So whatever a shard did with what control had
-//! said never stands in the file without that.
+//! An actor's thread locks a buffer only to append. The writer thread locks it only to swap in an
+//! empty buffer. Neither waits for the disk while it holds that lock. The control actor's buffer is
+//! taken last and written first. So a shard's reaction to a message from the control actor never
+//! appears in the file without its cause.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,11 +15,11 @@ use peer_ring_proto::flight::End;
 
 use crate::flight::file::{File, Room};
 
-/// How often the buffers are emptied: so much a process that is killed loses.
+/// How often the buffers are drained. A killed process loses this much of the recording.
 const PAUSE: Duration = Duration::from_millis(20);
-/// Most bytes that wait in one buffer; when the disk takes no more, the recording ends.
+/// The maximum bytes in one buffer. If the disk falls further behind, the recording ends.
 const BUFFER_BYTES_MAX: usize = 32 * 1024 * 1024;
-/// Most room that is kept for a buffer while it is empty.
+/// The maximum capacity that an empty buffer retains.
 const KEPT_BYTES_MAX: usize = 1024 * 1024;
 
 /// The buffers and the file.
@@ -46,7 +46,7 @@ struct Reel {
 }
 
 impl Tape {
-    /// Starts the thread that writes; it ends with the recording.
+    /// Starts the writer thread, which exits when the recording ends.
     pub(super) fn start(file: File, shards: u8) -> io::Result<Self> {
         let count = usize::from(shards) + 1;
         let shared = Arc::new(Shared {
@@ -75,16 +75,16 @@ impl Tape {
         Track { shared: Arc::clone(&self.0), at }
     }
 
-    /// Writes what is left, and that the node has stopped.
+    /// Flushes the buffers and records that the node has stopped.
     pub(super) fn end(&self) {
         self.0.empty(Some(End::Stopped));
     }
 }
 
 impl Track {
-    /// Appends an entry's record. Whether the recording goes on.
+    /// Appends an entry's record. Returns whether the recording continues.
     pub(super) fn append(&self, record: &[u8]) -> bool {
-        // Asked first: what follows from an entry that was lost must be lost too.
+        // Checked first: once an entry is lost, its consequences must be dropped too.
         if self.shared.is_over.load(Ordering::Acquire) {
             return false;
         }
@@ -104,7 +104,7 @@ impl Track {
 }
 
 impl Shared {
-    /// Whether there is still something to write to.
+    /// Whether the file is still open.
     fn is_on(&self) -> bool {
         lock(&self.reel).is_some()
     }
@@ -145,7 +145,7 @@ impl Shared {
     }
 }
 
-/// Ends a file, and says so if the node goes on without it.
+/// Ends a file, and logs a warning if the node keeps running.
 fn conclude(file: File, end: End) {
     let path = file.path().to_owned();
     let path = path.display();
@@ -230,7 +230,7 @@ mod tests {
         drop(tape);
         assert!(shard.append(&wake()));
         drop(shard);
-        // The thread that writes may have been the last, and be at it.
+        // The writer thread may have held the last reference and still be writing.
         let has_ended = || {
             thread::sleep(PAUSE);
             read(&directory).ending() == &Ending::Said(End::Stopped)
@@ -268,7 +268,7 @@ mod tests {
         let (directory, tape) = start(1 << 30);
         let shard = tape.track(ActorId::Shard(0));
         let control = tape.track(ActorId::Control);
-        // As long as somebody holds the file nothing is written.
+        // Nothing is written while this lock is held.
         let reel = lock(&tape.0.reel);
         let mut big = Vec::new();
         peer_ring_proto::flight::record::put(&mut big, &vec![0; BUFFER_BYTES_MAX]);

@@ -1,9 +1,10 @@
 //! The actor host: turns any actor into an actix actor.
 //!
-//! It hands the actor its inputs and the time, lets a [`NodePort`] perform what it asks for, and wakes
-//! it when its deadline has come: by a timer, and with every message, since a busy mailbox starves
-//! timers. For the same reason an actor that has much to do lets the thread's other tasks have a turn
-//! now and then. A panic in the actor stops the node, for nobody knows what state it left behind.
+//! The host passes inputs and the time to the actor, and a [`NodePort`] performs the actor's
+//! orders. The host wakes the actor at its deadline. It checks the deadline on a timer and after
+//! every message, because a busy mailbox starves timers. For the same reason a busy actor regularly
+//! yields to the thread's other tasks. A panic in the actor stops the node, because the actor's
+//! state is then unknown.
 
 pub mod stall;
 
@@ -21,32 +22,31 @@ use crate::clock::Clock;
 use crate::flight::Witness;
 use crate::node::stop::{NodeFailure, Stopper};
 
-/// So long an actor may work before the thread's other tasks have a turn. Links and clients'
-/// connections run there, too, and a mailbox that is never empty would keep them from ever sending
-/// what the actor has said.
+/// How long an actor may work before it yields. Links and client connections run on the same
+/// thread, and a mailbox that is never empty would keep them from sending the actor's output.
 const WORK_MAX: Duration = Duration::from_millis(5);
 
-/// Performs what an actor asks for, and speaks for those who ask the actor.
+/// Performs an actor's orders and passes external calls to the actor.
 pub trait NodePort<A: Actor>: Sized + 'static {
-    /// What outsiders ask with, and wait for an answer to.
+    /// An external request that expects an answer.
     type Call: Send + 'static;
-    /// What outsiders may know of the actor.
+    /// The actor's externally visible state.
     type Report: Send + 'static;
 
     /// The actor's name, for messages to operators.
     const NAME: &'static str;
 
-    /// Performs one order. What follows at once goes into `echo`, to be handled next.
+    /// Performs one order. Immediate results go into `echo` and are handled next.
     fn perform(&mut self, now: Now, order: A::Out, echo: &mut Outbox<A::In>);
 
-    /// Takes in an outsider's call that has waited so long for its turn, and remembers who is to be
-    /// answered; `None` when there is nothing for the actor to do.
+    /// Admits an external call that was queued for `waited`, and remembers where to reply. Returns
+    /// `None` if the actor has nothing to do.
     fn admit(&mut self, now: Now, waited: Duration, call: Self::Call) -> Option<A::In>;
 
     /// Called after every turn.
     fn look(&mut self, actor: &A);
 
-    /// What is told to those who ask.
+    /// Builds a report on the actor.
     fn report(&self, actor: &A) -> Self::Report;
 
     /// The kind of an input, in a word or two, for messages to operators.
@@ -63,7 +63,7 @@ pub struct ActorHost<A: Actor, P: NodePort<A>> {
     out: Outbox<A::Out>,
     echo: Outbox<A::In>,
     timer: Option<(Instant, SpawnHandle)>,
-    /// How long it has worked since it let the thread's other tasks have a turn.
+    /// How long the actor has worked since it last yielded.
     worked: Duration,
     witness: Option<Box<dyn Witness<A>>>,
 }
@@ -73,18 +73,18 @@ pub struct ActorHost<A: Actor, P: NodePort<A>> {
 #[rtype(result = "()")]
 pub struct Inputs<T: Send + 'static>(pub Vec<T>);
 
-/// Calls from outsiders, handled in one turn.
+/// External calls, handled in one turn.
 #[derive(Message)]
 #[rtype(result = "()")]
 pub struct Calls<T: Send + 'static> {
     /// The calls, in order.
     pub calls: Vec<T>,
-    /// Since when they wait.
+    /// When the calls were queued.
     since: tokio::time::Instant,
 }
 
 impl<T: Send + 'static> Calls<T> {
-    /// Calls that begin to wait now.
+    /// Stamps `calls` as queued now.
     pub fn new(calls: Vec<T>) -> Self {
         Self { calls, since: tokio::time::Instant::now() }
     }
@@ -95,17 +95,17 @@ impl<T: Send + 'static> Calls<T> {
 #[rtype(result = "()")]
 pub struct Inspect<T: Send + 'static>(pub oneshot::Sender<T>);
 
-/// Shows the actor.
+/// Runs a closure with read access to the actor.
 #[derive(Message)]
 #[rtype(result = "()")]
 pub struct Look<A: 'static>(pub Box<dyn FnOnce(&A) + Send>);
 
-/// Changes the port, and tells the actor what follows.
+/// Changes the port and passes the resulting input to the actor.
 #[derive(Message)]
 #[rtype(result = "()")]
 pub struct Adjust<P: 'static, T: 'static>(pub Change<P, T>);
 
-/// A change to a port, and what its actor is told of it.
+/// A change to a port, which may return an input for the actor.
 pub type Change<P, T> = Box<dyn FnOnce(&mut P) -> Option<T> + Send>;
 
 // Nothing in here is pinned: a host is moved like any value.
@@ -116,7 +116,7 @@ where
     A: Actor + 'static,
     P: NodePort<A>,
 {
-    /// Puts a host around `actor`. Its mailbox holds `mailbox` messages before it refuses.
+    /// Wraps `actor` in a host whose mailbox holds up to `mailbox` messages.
     pub fn new(actor: A, port: P, clock: Clock, stopper: Stopper, mailbox: usize) -> Self {
         let (out, echo) = (Outbox::new(), Outbox::new());
         let (timer, worked, witness) = (None, Duration::ZERO, None);
@@ -137,7 +137,7 @@ where
         self.finish(ctx, now);
     }
 
-    /// Lets the actor do what has fallen due, and sets the timer for what has not.
+    /// Wakes the actor if its deadline has passed, and sets the timer for the next deadline.
     fn finish(&mut self, ctx: &mut Context<Self>, now: Now) {
         if self.actor.deadline().is_some_and(|at| at <= now.tick) {
             self.begin(now, None);
@@ -165,7 +165,7 @@ where
         self.timer = Some((at, handle));
     }
 
-    /// Lets the thread's other tasks have a turn after much work, the last of which began at `now`.
+    /// Counts the work done since `now`, and yields once the total reaches `WORK_MAX`.
     fn give_way(&mut self, ctx: &mut Context<Self>, now: Now) {
         self.worked += self.clock.now().tick.since(now.tick);
         if self.worked >= WORK_MAX {
@@ -285,7 +285,7 @@ where
     type Result = ();
 
     fn handle(&mut self, Inspect(reply): Inspect<P::Report>, _: &mut Self::Context) {
-        // Whoever asked may have gone.
+        // The caller may be gone.
         let _ = reply.send(self.port.report(&self.actor));
     }
 }

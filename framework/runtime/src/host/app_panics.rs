@@ -1,4 +1,4 @@
-//! Panics of apps in the log: the first at once, those that follow a line a second at the most.
+//! Logs app panics: the first immediately, then at most one per second.
 
 use std::time::Duration;
 
@@ -6,10 +6,10 @@ use peer_ring_core::actor::{Instant, Now};
 use peer_ring_core::app::AppPanic;
 
 const PAUSE: Duration = Duration::from_secs(1);
-/// Bytes of a command that are shown.
+/// The maximum bytes of a command that are logged.
 const COMMAND_BYTES_MAX: usize = 64;
 
-/// What the log has been told of panics.
+/// The rate limiter for logging panics.
 #[derive(Debug, Default)]
 pub(crate) struct AppPanics {
     told_at: Option<Instant>,
@@ -17,7 +17,7 @@ pub(crate) struct AppPanics {
 }
 
 impl AppPanics {
-    /// Takes note of a panic, and logs it if none was logged just now.
+    /// Logs a panic, or only counts it if another was logged within `PAUSE`.
     pub fn tell(&mut self, now: Now, panic: &AppPanic) {
         if self.told_at.is_some_and(|at| now.tick.since(at) < PAUSE) {
             self.untold += 1;

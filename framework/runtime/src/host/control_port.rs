@@ -1,4 +1,4 @@
-//! What the control actor asks for, performed: links are kept, views are pushed.
+//! Performs the control actor's orders: maintains links and publishes views.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,30 +22,30 @@ use crate::host::shard_port::ShardHost;
 use crate::links::{Links, Outbound};
 use crate::node::stop::Stopper;
 
-/// A control actor, running.
+/// A running control actor.
 pub type ControlHost = ActorHost<Control, ControlPort>;
 
-/// Most operators who wait for an answer.
+/// The maximum number of operator orders that wait for an answer.
 const ORDERS_MAX: usize = 64;
 
 /// An operator's order, and where its answer goes.
 pub struct Ordered {
-    /// What is ordered.
+    /// The order.
     pub order: Order,
-    /// Where the answer goes; closed without one when too many wait.
+    /// The reply channel. It is closed without an answer if too many orders are waiting.
     pub reply: oneshot::Sender<OrderResult>,
 }
 
-/// The ring that is to come of an order, or why nothing does.
+/// The epoch of the ring that will result from an order, or why the order was rejected.
 pub type OrderResult = Result<Epoch, OrderRefused>;
 
-/// What a node shows of its control actor as soon as it changes.
+/// The control actor's state that is published whenever it changes.
 pub(crate) struct Shown {
     /// The ring and the peers' health.
     pub view: watch::Sender<Arc<View>>,
-    /// Whether the node has handed over what it owned.
+    /// Whether the node has handed off its partitions.
     pub has_left: watch::Sender<bool>,
-    /// Within what the shards' wall clock keeps.
+    /// The bounds on the shards' wall clock.
     pub clocks: SharedBounds,
 }
 
@@ -56,7 +56,7 @@ pub struct ControlPort {
     /// The newest link to each peer, with its number.
     links_up: AHashMap<Seat, (u64, Outbound)>,
     shown: Shown,
-    /// Where votes are kept; nowhere when the node has no data directory.
+    /// The slot for persisting votes. `None` without a data directory.
     keeps: Option<Arc<Slot>>,
     operators: AHashMap<CallerId, oneshot::Sender<OrderResult>>,
     orders: u64,
@@ -87,7 +87,7 @@ impl ControlPort {
         Some(ControlIn::LinkUp { seat, id })
     }
 
-    /// Sends no more over the link of this number.
+    /// Stops sending over link `number`.
     pub fn unlink(&mut self, seat: Seat, number: u64) -> Option<ControlIn> {
         let is_newest = self.links_up.get(&seat).is_some_and(|(newest, _)| *newest == number);
         is_newest.then(|| {
@@ -96,7 +96,7 @@ impl ControlPort {
         })
     }
 
-    /// Discovery has said all that it knows, and the control actor has heard it.
+    /// Called once the control actor has received discovery's complete initial list.
     pub fn end_discovery(&mut self) -> Option<ControlIn> {
         self.links.end_discovery();
         None
@@ -117,7 +117,7 @@ impl ControlPort {
     }
 }
 
-/// Says when zones are too few, or too small, to keep all copies of a partition apart.
+/// Warns if the zones are too few or too small to separate all copies of a partition.
 fn warn_of_crowding(ring: &Ring) {
     let Crowding { owners, fallbacks } = ring.crowding();
     if owners > 0 {
@@ -139,7 +139,7 @@ impl NodePort<Control> for ControlPort {
             ControlOut::Connect { name, address } => self.links.connect(&name, &address),
             ControlOut::Disconnect { seat } => self.links.disconnect(seat),
             ControlOut::Send { to, message } => {
-                // A probe that does not get out is a probe that is not answered.
+                // A probe that cannot be sent counts as unanswered.
                 let _ = self.links_up.get(&to).is_some_and(|(_, link)| link.send(message));
             }
             ControlOut::View(view) => self.push(view),
@@ -150,7 +150,7 @@ impl NodePort<Control> for ControlPort {
             },
             ControlOut::Answer { caller, result } => {
                 if let Some(operator) = self.operators.remove(&caller) {
-                    // Nobody may be there to take it.
+                    // The receiver may be gone.
                     let _ = operator.send(result);
                 }
             }

@@ -1,4 +1,4 @@
-//! Actors that have an address before they are there.
+//! Actors that have an address before they are created.
 
 use std::sync::mpsc;
 
@@ -6,7 +6,8 @@ use actix::{Actor, Addr, AsyncContext as _, Context};
 use actix_rt::ArbiterHandle;
 use futures::channel::oneshot;
 
-/// Starts an actor on `arbiter` as soon as it comes. What it is told before that waits for it.
+/// Starts an actor on `arbiter` once it arrives through the returned sender. Earlier messages wait
+/// in its mailbox.
 pub(crate) fn start_late<A>(arbiter: &ArbiterHandle) -> (oneshot::Sender<A>, Addr<A>)
 where
     A: Actor<Context = Context<A>> + Send,
@@ -16,7 +17,7 @@ where
         let context = Context::new();
         let _ = sender.send(context.address());
         actix_rt::spawn(async move {
-            // One that never comes was given up with its node.
+            // If the actor never arrives, its node was abandoned.
             if let Ok(actor) = comes.await {
                 context.run(actor);
             }

@@ -1,13 +1,13 @@
-//! Answers of one turn, kept to its end, when each client gets its own in one message.
+//! Buffers answers until the end of a turn, then sends each client its answers in one message.
 //!
-//! A client that pipelines has many commands in a turn, and to wake it for each costs more than
-//! most commands do.
+//! A pipelining client has many commands in a turn. Waking it for each would cost more than most
+//! commands do.
 
 use tokio::sync::mpsc;
 
 use crate::host::shard_port::Answer;
 
-/// Answers to one client, each under its command's tag; one at least.
+/// One or more answers to one client, each with its command's tag.
 pub type Answers = Vec<(u64, Answer)>;
 
 /// Where a client's answers go.
@@ -18,7 +18,7 @@ pub type Sender = mpsc::UnboundedSender<Answers>;
 pub struct Replies(Vec<(Sender, Answers)>);
 
 impl Replies {
-    /// Keeps an answer until the end of the turn.
+    /// Buffers an answer until the end of the turn.
     pub fn keep(&mut self, sender: Sender, tag: u64, answer: Answer) {
         match self.0.last_mut() {
             Some((last, answers)) if last.same_channel(&sender) => answers.push((tag, answer)),
@@ -26,7 +26,7 @@ impl Replies {
         }
     }
 
-    /// Sends what was kept. Nobody may be there to take it.
+    /// Sends the buffered answers. The receivers may be gone.
     pub fn send(&mut self) {
         for (sender, answers) in self.0.drain(..) {
             drop(sender.send(answers));

@@ -1,4 +1,4 @@
-//! What a shard asks for, performed: messages go to links, replies to those who wait.
+//! Performs a shard's orders: sends messages to links and replies to callers.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -25,22 +25,22 @@ use crate::host::shard_progress::ShardProgress;
 use crate::links::Outbound;
 use crate::operating::stats::ShardStats;
 
-/// A shard, running.
+/// A running shard.
 pub type ShardHost = ActorHost<Shard, ShardPort>;
 
-/// What callers on this node want of a shard.
+/// A local caller's request to a shard.
 pub enum Call {
-    /// A command is to run.
+    /// Run a command.
     Ask(Asked),
-    /// Whoever asked does not wait any more.
+    /// The caller has stopped waiting.
     Abandon(CallerId),
 }
 
 /// A caller's command.
 pub struct Asked {
-    /// Who asks; unique on this node.
+    /// The caller's id, unique on this node.
     pub caller: CallerId,
-    /// What is asked.
+    /// The request.
     pub ask: Ask,
     /// Where the answer goes.
     pub reply: Reply,
@@ -48,9 +48,9 @@ pub struct Asked {
 
 /// Where an answer goes.
 pub enum Reply {
-    /// To one who waits for it alone.
+    /// To a caller that waits for a single answer.
     Once(oneshot::Sender<Answer>),
-    /// To one who waits for many, under this tag.
+    /// To a client that waits for many answers, with this tag.
     Tagged(u64, replies::Sender),
 }
 
@@ -58,7 +58,7 @@ pub enum Reply {
 pub type Answer = Result<Bytes, Failure>;
 
 impl Reply {
-    /// Sends the answer. Nobody may be there to take it.
+    /// Sends the answer. The receiver may be gone.
     pub fn send(self, answer: Answer) {
         match self {
             Self::Once(sender) => drop(sender.send(answer)),
@@ -67,11 +67,11 @@ impl Reply {
     }
 }
 
-/// What is left of a command's time when its turn comes; `None` when it has waited for more than half
-/// of it. Such a queue is refused, not begun: a thousand commands may be a millisecond's work or a
-/// second's, so its length alone says nothing.
+/// Returns the rest of a command's timeout, or `None` if the command was queued for more than half
+/// of it and must be rejected. Queue length alone does not show overload: a thousand commands may
+/// take a millisecond or a second.
 fn time_left(waited: Duration, timeout: Duration) -> Option<Duration> {
-    // Whoever gives no time at all is told so by the coordinator.
+    // The coordinator reports the error for a zero timeout.
     (waited <= timeout / 2 || timeout.is_zero()).then(|| timeout.saturating_sub(waited))
 }
 
@@ -81,25 +81,25 @@ pub struct ShardPort {
     links: AHashMap<(Seat, Lane), (u64, Outbound)>,
     callers: AHashMap<CallerId, (Instant, Reply)>,
     replies: Replies,
-    /// Commands that were refused since they had waited too long.
+    /// The number of commands rejected because they were queued too long.
     refused: u64,
     stats: ShardStats,
     index: u8,
     all_shards: Arc<ShardProgress>,
-    /// How far the shard is, until all can see it.
+    /// The shard's progress, until it is published.
     progress: Option<Progress>,
     control: Arc<OnceLock<Addr<ControlHost>>>,
     panics: AppPanics,
-    /// Where records are kept, if they are.
+    /// The handle to storage, if records are persisted.
     desk: Option<Desk>,
-    /// What is to be kept, until all that has come is handled.
+    /// The changes to persist, collected until the end of the turn.
     order: Option<Order>,
     loads: Vec<Load>,
 }
 
 impl ShardPort {
-    /// The port of the shard of this index. It shows on `all_shards` how far its replicas are, and tells
-    /// the node's control actor, as soon as that is there.
+    /// Creates the port of shard `index`. The port publishes its replicas' progress in
+    /// `all_shards`, and reports it to the control actor once that actor exists.
     #[must_use]
     pub(crate) fn new(
         index: u8,
@@ -124,7 +124,7 @@ impl ShardPort {
         }
     }
 
-    /// Sends over this link from now on. What was sent over the one before it is lost.
+    /// Sends over this link from now on. Messages in flight on the previous link are lost.
     pub fn link(
         &mut self,
         seat: Seat,
@@ -136,8 +136,7 @@ impl ShardPort {
         before.is_some().then_some(ShardIn::LinkLost { seat, lane })
     }
 
-    /// Sends no more over the link of this number. The news of its end says nothing of what was
-    /// sent over a newer one.
+    /// Stops sending over link `number`. Messages sent over a newer link are not affected.
     pub fn unlink(&mut self, seat: Seat, lane: Lane, number: u64) -> Option<ShardIn> {
         let newest = self.links.get(&(seat, lane));
         newest.is_some_and(|(newest, _)| *newest == number).then(|| {
@@ -164,7 +163,7 @@ impl ShardPort {
 }
 
 impl ShardPort {
-    /// Lets a caller's command in, with what is left of its time, or refuses it.
+    /// Admits a command with the rest of its timeout, or rejects it.
     fn admit_command(&mut self, now: Now, waited: Duration, asked: Asked) -> Option<ShardIn> {
         let Asked { caller, mut ask, reply } = asked;
         let Some(timeout) = time_left(waited, ask.timeout) else {
@@ -185,7 +184,7 @@ impl ShardPort {
         }
     }
 
-    /// Adds an order to what is to be kept together.
+    /// Adds an order to the batch to persist.
     fn keep(&mut self, order: Order) {
         let Some(before) = &mut self.order else {
             self.order = Some(order);
@@ -246,7 +245,7 @@ impl NodePort<Shard> for ShardPort {
     fn look(&mut self, shard: &Shard) {
         if let Some(desk) = &self.desk {
             self.order.take().into_iter().for_each(|order| desk.put(self.index, order));
-            // After the order, which may have the very values.
+            // Loads follow the order, which may contain the requested values.
             self.loads.drain(..).for_each(|load| desk.load(self.index, load));
         }
         if let Some(progress) = self.progress.take() {

@@ -1,4 +1,4 @@
-//! Where shards show how far their replicas are, for whoever asks the node whether it is ready.
+//! The progress of each shard's replicas, published for readiness checks.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -6,23 +6,23 @@ use peer_ring_core::id::Epoch;
 use peer_ring_core::reconfiguration::node_status::Progress;
 use peer_ring_core::wiring::Owned;
 
-/// What each shard showed last.
+/// The latest progress published by each shard.
 #[derive(Debug)]
 pub(crate) struct ShardProgress(Mutex<Vec<(Progress, Owned)>>);
 
 impl ShardProgress {
-    /// That of so many shards, none of which has said anything.
+    /// Creates empty entries for `shards` shards.
     pub fn new(shards: u8) -> Self {
         Self(Mutex::new(vec![(Progress::default(), Owned::default()); shards.into()]))
     }
 
-    /// Shows how far a shard is, and what it owns.
+    /// Publishes a shard's progress and its counts of owned partitions.
     pub fn show(&self, shard: u8, progress: Progress, owned: Owned) {
         let mut shards = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         shards[usize::from(shard)] = (progress, owned);
     }
 
-    /// How far the node is with this ring; `None` while a shard has not spoken of it yet.
+    /// The node's total progress at `epoch`. `None` unless every shard has reported for that epoch.
     pub fn at(&self, epoch: Epoch) -> Option<Progress> {
         let shards = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let mut sum = Progress { epoch, ..Progress::default() };
@@ -38,8 +38,8 @@ impl ShardProgress {
         Some(sum)
     }
 
-    /// Whether the node owns partitions, and has the data of all that it owns. What it is to own under
-    /// a ring that moves may be on its way.
+    /// Whether the node owns partitions and has the data for all of them. Partitions that it gains
+    /// in a moving ring may still be in transfer.
     pub fn serves(&self) -> bool {
         let shards = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         shards.iter().all(|(_, owned)| owned.recovering == 0)

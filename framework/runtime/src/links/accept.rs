@@ -24,16 +24,15 @@ const STREAMS_MAX: u32 = 4;
 const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
 const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
 
-/// The pause after a connection that could not be taken: mostly the process has as many files open as
-/// it may.
+/// The delay after a failed accept. The usual cause is the limit on open files.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// The connections that peers make. One that cannot be taken is said, and ends nothing.
+/// Incoming connections from peers. A failed accept is logged and does not end the stream.
 fn connections(listener: TcpListener) -> impl Stream<Item = std::io::Result<TcpStream>> {
     stream::unfold((listener, false), async |(listener, mut fails)| {
         loop {
             match listener.accept().await {
-                // One that is gone already is no matter.
+                // Skip a connection that has already closed.
                 Ok((connection, _)) if connection.set_nodelay(true).is_err() => {}
                 Ok((connection, _)) => return Some((Ok(connection), (listener, false))),
                 Err(error) => {
@@ -47,7 +46,7 @@ fn connections(listener: TcpListener) -> impl Stream<Item = std::io::Result<TcpS
     })
 }
 
-/// Lets peers in until the node stops.
+/// Accepts peers until the node stops.
 ///
 /// # Errors
 /// When the listener cannot be used.
@@ -93,10 +92,11 @@ impl Peer for Acceptor {
 }
 
 impl Links {
-    /// Lets a peer in that has opened a stream: what it says comes in, what it is told goes out.
+    /// Accepts a stream opened by a peer. Takes the incoming frames and returns the outgoing
+    /// frames.
     ///
     /// # Errors
-    /// The status says what was wrong with its first word.
+    /// The status describes what was wrong with the first frame.
     pub async fn accept(&self, from: &str, inbound: Inbound) -> Result<Inbound, Status> {
         Acceptor { links: self.clone() }.admit(from, inbound).await
     }
@@ -120,7 +120,7 @@ impl Acceptor {
         };
         Ok(answer.unwrap_or_else(|refusal| {
             match &refusal {
-                // The caller tries again and again, and says why in its own log.
+                // The caller keeps retrying and logs the reason itself.
                 HelloRefusal::OursToDial { .. }
                 | HelloRefusal::AnotherNode { .. }
                 | HelloRefusal::Itself { .. } => {
@@ -133,7 +133,7 @@ impl Acceptor {
     }
 
     async fn judge(&self, hello: &Hello, lane: Lane) -> Result<Accepted, HelloRefusal> {
-        // What speaks against it anyway is said without asking others.
+        // Run the local checks before querying other nodes.
         negotiate(&self.links.identity(), hello)?;
         self.links.check_contact(&hello.identity).await?;
         self.links.judge(hello, lane)
@@ -180,7 +180,7 @@ impl Acceptor {
     }
 }
 
-/// An answer after which nothing comes.
+/// A stream that ends after `frame`.
 fn last_word(frame: RawFrame) -> Inbound {
     stream::iter([Ok(frame)]).boxed()
 }

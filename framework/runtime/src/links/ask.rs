@@ -1,12 +1,12 @@
-//! Asking: a node that its peer ought to dial, and does not, asks the peer why.
+//! Asking: a node contacts a peer that should have dialled it but has not.
 //!
-//! Who dials is decided by names, so a node whose peers do not know its address, or know another
-//! node's under its name, would wait for ever and never learn of it. After a while without a link
-//! it says hello to the peer. One that does not know where this node is lets it in, and that is how
-//! a node joins a cluster which was not told of it. Any other refuses: with what is wrong, when it
-//! knows that, or else because it dials itself. It does so at once, and if this node is not where it
-//! dials, it lets it in when it asks again. The answer is logged, and counts like the answer to a node
-//! that dials.
+//! Names decide which side dials. A node would therefore wait forever, without an error, if its
+//! peers did not know its address or had another node's address under its name. So after a while
+//! without a link, the node sends the peer a hello. A peer that does not know this node's address
+//! accepts it. That is how a node joins a cluster that was not configured with it. Any other peer
+//! rejects the hello, either with a specific error or because it is the dialling side. In the
+//! second case it dials immediately, and if it does not find this node, it accepts the next hello.
+//! The response is logged and handled like the response to an ordinary dial.
 
 use std::time::Duration;
 
@@ -17,10 +17,10 @@ use tokio::time::sleep;
 use crate::links::dial::{self, Caution, Complaint, DialError};
 use crate::links::{Links, lock};
 
-/// By so many of the longest pauses between attempts, a peer that runs has dialled.
+/// A running peer dials within this many maximum backoff periods.
 const PAUSES: u32 = 2;
 
-/// How long a peer has that may just be about to dial, before it is asked for the first time.
+/// The delay before the first hello, in case the peer is about to dial.
 const FIRST_PAUSE: Duration = Duration::from_millis(200);
 
 /// Asks the peer at this address for as long as it has no link to this node.
@@ -41,7 +41,7 @@ pub(super) async fn keep_asking(links: &Links, peer: &NodeName, address: &str, l
                 dial::run(links, peer, lane, made).await;
             }
             Err(error) => {
-                // One that refuses may be dialling at this moment, as it ought to.
+                // A peer that rejects the hello may be dialling right now, as it should.
                 if pause == pause_max || !matches!(error, DialError::Refused(_)) {
                     complaint.say(peer, address, lane, &error);
                 }

@@ -1,4 +1,4 @@
-//! The carrier: what streams of frames, of which links are made, go over. Production's is gRPC.
+//! The carrier: the transport for a link's streams of frames. Production uses gRPC.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -13,12 +13,12 @@ use tonic::{Request, Status};
 use crate::links::outbound::FramesGuard;
 use crate::links::{DialError, Frames, Links};
 
-/// Windows wide enough that a stream is bound by the processor, not by round trips within a site, and so
-/// narrow that what is small does not wait for long behind the chunks that were sent before it.
+/// The windows are large enough that a stream is limited by the CPU, not by round trips within a
+/// site. They are small enough that a small message does not wait long behind earlier chunks.
 const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
 const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
 
-/// Frames as they come over a link, or why none come any more.
+/// The incoming frames of a link, or the error that ended them.
 pub type Inbound = Pin<Box<dyn Stream<Item = Result<RawFrame, Status>> + Send>>;
 
 /// Connects to peers.
@@ -31,14 +31,14 @@ pub trait Carrier: Send + Sync + 'static {
     ) -> BoxFuture<'a, Result<Box<dyn Connection>, DialError>>;
 }
 
-/// A connection to a peer, on which nothing was said yet.
+/// A connection to a peer on which nothing has been sent yet.
 pub trait Connection: Send {
-    /// Opens a stream that carries `frames` to the peer, and what the peer says back. Dropping
-    /// that, or the attempt before it is done, ends the stream.
+    /// Opens a stream that sends `frames` to the peer, and returns the peer's frames. Dropping the
+    /// result or the pending future ends the stream.
     fn open(self: Box<Self>, frames: Frames) -> BoxFuture<'static, Result<Inbound, Status>>;
 }
 
-/// Streams of gRPC, each over a connection of its own.
+/// gRPC streams, each on its own connection.
 pub struct Grpc;
 
 impl Carrier for Grpc {
@@ -82,8 +82,9 @@ impl Connection for PeerClient<Channel> {
     }
 }
 
-/// What a peer says on a stream that this node opened. HTTP/2 keeps the stream open for as long as
-/// frames may come, though nobody hears the answers, and the peer would hold it for a link.
+/// The incoming half of a stream that this node opened. Dropping it ends the outgoing half too.
+/// Otherwise HTTP/2 would keep the stream open with no reader, and the peer would treat it as a
+/// live link.
 struct Opened {
     inbound: Inbound,
     _end: FramesGuard,

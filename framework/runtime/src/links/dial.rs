@@ -1,4 +1,4 @@
-//! Dialling: makes a link, keeps it, and makes it again when it breaks.
+//! Dialling: establishes a link, runs it, and reconnects when it breaks.
 
 use std::error::Error as _;
 use std::time::Duration;
@@ -19,27 +19,27 @@ use crate::links::table::MadeBy;
 use crate::links::{Inbound, Links, Outbound, lock, spoken};
 use crate::node::stop::{NodeFailure, Phase};
 
-/// A link that lived for so long was a good one: the next is dialled without much pause.
+/// A link that lasts this long resets the backoff.
 const GOOD_LIFE: Duration = Duration::from_secs(1);
 
 /// Why a link could not be made.
 #[derive(Debug, Error)]
 pub enum DialError {
-    /// The address is none.
+    /// The address is invalid.
     #[error("{address:?} is no address: {source}")]
     Address {
-        /// What was given for one.
+        /// The address as given.
         address: String,
-        /// Why it is none.
+        /// The parse error.
         source: tonic::transport::Error,
     },
-    /// Nobody could be connected to.
+    /// The connection attempt failed.
     #[error("cannot connect: {}", innermost(.0))]
     Connect(tonic::transport::Error),
-    /// The connection did not become a link.
+    /// The handshake failed.
     #[error("the handshake failed: {}{}", cause(.0), hint(.0))]
     Handshake(#[from] Status),
-    /// It took too long.
+    /// The attempt timed out.
     #[error("no answer within {0:?}")]
     TimedOut(Duration),
     /// The peer refused this node.
@@ -51,24 +51,24 @@ pub enum DialError {
     /// Another node is at the peer's address.
     #[error("{expected} was expected there, and {found} answered")]
     AnotherNode {
-        /// Who was dialled.
+        /// The node that was dialled.
         expected: NodeName,
-        /// Who answered.
+        /// The node that answered.
         found: NodeName,
     },
-    /// The peer said something else.
+    /// The peer's response was not a handshake frame.
     #[error("the peer answered with something that is no handshake: {0}")]
     Odd(String),
 }
 
-/// A stream that was welcomed: a link, once that is judged.
+/// A stream that the peer has welcomed. It becomes a link once the welcome is validated.
 pub(super) struct Made {
     pub(super) welcome: Welcome,
     outbound: Outbound,
     inbound: Inbound,
 }
 
-/// Does this until the node stops, or until it is told to stop.
+/// Runs `work` until the node stops or `stop` is set.
 pub(super) async fn until(
     links: &Links,
     mut stop: watch::Receiver<bool>,
@@ -84,7 +84,7 @@ pub(super) async fn until(
     }
 }
 
-/// Keeps a link. It is made again after a pause, or when there is reason to `hurry`.
+/// Maintains a link. Reconnects after a backoff, or immediately when `hurry` is notified.
 pub(super) async fn keep_dialling(
     links: &Links,
     peer: &NodeName,
@@ -96,7 +96,7 @@ pub(super) async fn keep_dialling(
     let mut pause = settings.backoff_min;
     let (mut complaint, mut caution) = (Complaint::default(), Caution::default());
     loop {
-        // A peer that asked before this node knew its address has made a good one.
+        // Keep a link that the peer opened before this node knew its address.
         while lock(&links.0.table).was_made_by_peer(peer.seat(), lane) {
             sleep(settings.backoff_max).await;
         }
@@ -126,7 +126,7 @@ pub(super) async fn keep_dialling(
     }
 }
 
-/// What was said last of why there is no link: it is said once, not at each attempt.
+/// The last dial error logged, so that it is not logged again at each attempt.
 #[derive(Default)]
 pub(super) struct Complaint(String);
 
@@ -141,7 +141,7 @@ impl Complaint {
 }
 
 impl Links {
-    /// Stops the node when what keeps it from a link has lasted, and waiting does not mend it.
+    /// Stops the node if a rejection persists and waiting cannot resolve it.
     pub(super) fn weigh(&self, peer: &NodeName, error: &DialError) {
         let mut refusals = lock(&self.0.refusals);
         let DialError::Refused(goodbye) = error else {
@@ -160,7 +160,7 @@ impl Links {
     }
 }
 
-/// Runs a link until it breaks, or until this is dropped.
+/// Runs a link until it breaks or the future is dropped.
 pub(super) async fn run(links: &Links, peer: &NodeName, lane: Lane, made: Made) {
     let Made { welcome, outbound, mut inbound } = made;
     let number = links.up(&welcome.identity, lane, MadeBy::Us, &outbound);
@@ -169,7 +169,7 @@ pub(super) async fn run(links: &Links, peer: &NodeName, lane: Lane, made: Made) 
     link.end = pump(links, peer.seat(), version, &mut inbound).await;
 }
 
-/// A link that stands, and is taken down when this is dropped.
+/// An established link, taken down on drop.
 struct Running<'a> {
     links: &'a Links,
     peer: &'a NodeName,
@@ -186,16 +186,17 @@ impl Drop for Running<'_> {
     }
 }
 
-/// Whether it is asked who is at an address before that is dialled.
+/// Whether to identify the node at an address before dialling it.
 ///
-/// A node of an older release does not look whom a hello is meant for. If it is linked with this node
-/// already, it drops that link for the new one. So where one has done so, this node asks first.
+/// Older releases do not check which node a hello is meant for. If such a node already has a link
+/// to this node, it drops that link for the new one. Once the wrong node has accepted a hello, this
+/// node therefore asks first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Caution {
-    /// Whoever is there says so if it is another node.
+    /// A node that is not the intended peer rejects the hello.
     #[default]
     NotNeeded,
-    /// Another node is there that took the hello for its own.
+    /// Another node at this address has accepted the hello.
     AskFirst,
 }
 
@@ -247,7 +248,7 @@ async fn shake_hands(
     Ok(made)
 }
 
-/// Connects to whoever is there, and says hello; what it answers is still to be judged.
+/// Connects to `address` and sends a hello. The caller must validate the welcome.
 pub(super) async fn greet(links: &Links, address: &str, hello: Hello) -> Result<Made, DialError> {
     let settings = &links.0.settings;
     let limits = &links.0.limits;
@@ -266,7 +267,7 @@ pub(super) async fn greet(links: &Links, address: &str, hello: Hello) -> Result<
     }
 }
 
-/// Why a handshake failed: what the peer says, or what came between.
+/// The cause of a failed handshake: the peer's message or the transport error.
 fn cause(status: &Status) -> String {
     match status.source() {
         Some(source) => innermost(source),
@@ -274,7 +275,7 @@ fn cause(status: &Status) -> String {
     }
 }
 
-/// What to look at when somebody is there who does not speak as a node does with its peers.
+/// A hint for the operator when the remote end does not speak the peer protocol.
 fn hint(status: &Status) -> &'static str {
     let is_no_peer = status.source().is_some() || status.code() == Code::Unimplemented;
     if is_no_peer {
@@ -284,7 +285,7 @@ fn hint(status: &Status) -> &'static str {
     }
 }
 
-/// The text of the cause at the bottom: tonic's own says "transport error" and no more.
+/// The text of the root cause. tonic's own message is only "transport error".
 fn innermost(error: &dyn std::error::Error) -> String {
     let mut cause = error;
     while let Some(deeper) = cause.source() {

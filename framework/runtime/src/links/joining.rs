@@ -1,11 +1,11 @@
-//! Joining: whose cluster a node without a ring lets itself be taken into.
+//! Joining: decides which cluster a node without a ring may join.
 //!
-//! Such a node follows the first ring that it is told. Clusters may have one name, though, and an
-//! address may have been another cluster's: a member of that takes whoever is there now for a node of
-//! its own that has lost its data. So a node without a ring lets in those whom its own discovery
-//! means: the same node must answer at the address that discovery gives for its name. Members that
-//! discovery does not name have to wait for a while, in which the others may come. Whoever was told
-//! of nobody goes with those who find it.
+//! Such a node adopts the first ring that it receives. But clusters may share a name, and the
+//! node's address may once have belonged to another cluster. A member of that cluster would mistake
+//! the node for one of its own that has lost its data. So a node without a ring checks peers
+//! against its own discovery: the same node must answer at the address that discovery lists for its
+//! name. Members that discovery does not list must wait for a while, so that the listed ones can
+//! connect first. If discovery lists no peers, the node joins the cluster that finds it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,23 +16,23 @@ use tokio::time::{Instant, timeout};
 
 use crate::links::{Links, lock};
 
-/// Whom this node knows by its own discovery, and where they are.
+/// The peers known from this node's own discovery, with their addresses.
 #[derive(Debug)]
 pub(super) struct Contacts {
     addresses: BTreeMap<Seat, String>,
-    /// Whether discovery has not said yet all that it knows.
+    /// Whether discovery has yet to deliver its complete initial list.
     is_incomplete: bool,
     started: Instant,
 }
 
-/// What is to be done about a node that comes.
+/// How to handle a connecting node.
 #[derive(Debug, PartialEq, Eq)]
 enum Check {
-    /// Let it in.
+    /// Accept the node.
     Pass,
-    /// Ask who is at this address.
+    /// Identify the node at this address first.
     Ask(String),
-    /// Let it try again later.
+    /// Make the node retry later.
     Wait,
 }
 
@@ -43,17 +43,18 @@ impl Default for Contacts {
 }
 
 impl Contacts {
-    /// A node is at this address.
+    /// Records a node's address.
     pub fn add(&mut self, seat: Seat, address: &str) {
         self.addresses.insert(seat, address.to_owned());
     }
 
-    /// Nobody knows this node any more.
+    /// Forgets a node.
     pub fn remove(&mut self, seat: Seat) {
         self.addresses.remove(&seat);
     }
 
-    /// How to check a member on `seat`, if contacts have so long to come first.
+    /// Decides how to check the member on `seat`. Known contacts have priority for `patience` after
+    /// startup.
     fn check_member(&self, seat: Seat, patience: Duration) -> Check {
         if let Some(address) = self.addresses.get(&seat) {
             return Check::Ask(address.clone());
@@ -64,17 +65,17 @@ impl Contacts {
 }
 
 impl Links {
-    /// Lets members wait until discovery has said all that it knows.
+    /// Makes members wait until discovery has delivered its initial list.
     pub(crate) fn await_discovery(&self) {
         lock(&self.0.contacts).is_incomplete = true;
     }
 
-    /// Discovery has said all that it knows, and this node has heard it.
+    /// Called once this node has received discovery's complete initial list.
     pub(crate) fn end_discovery(&self) {
         lock(&self.0.contacts).is_incomplete = false;
     }
 
-    /// Whether this node may be linked with `theirs`, as long as it has no ring.
+    /// Checks whether this node may link with `theirs`. Applies only while this node has no ring.
     pub(super) async fn check_contact(&self, theirs: &Identity) -> Result<(), HelloRefusal> {
         let ours = self.identity();
         if ours.cluster_id != ClusterId::default() {
@@ -86,7 +87,7 @@ impl Links {
         let is_contact = match check {
             Check::Pass => true,
             Check::Wait => !is_member,
-            // Of a newcomer it only counts that another one is in its place.
+            // A newcomer is rejected only if another node answers at its address.
             Check::Ask(address) => self.is_at(theirs, &address).await.unwrap_or(!is_member),
         };
         let refusal =
@@ -94,9 +95,9 @@ impl Links {
         if is_contact { Ok(()) } else { Err(refusal(ours.name)) }
     }
 
-    /// Whether the node at this address is `expected`; `None` when nobody says.
+    /// Whether the node at `address` is `expected`. `None` if the query fails.
     async fn is_at(&self, expected: &Identity, address: &str) -> Option<bool> {
-        // Whoever waits for the answer has no longer than this, twice.
+        // The connecting peer times out after twice this limit.
         let limit = self.0.settings.connect_timeout / 2;
         let found = timeout(limit, self.ask_who(address)).await.ok()?.ok()?;
         Some(found.name == expected.name && found.node == expected.node)

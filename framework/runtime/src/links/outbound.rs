@@ -1,7 +1,8 @@
 //! The sending half of a link: messages in, frames out.
 //!
-//! What does not fit is refused at once, and whoever waits for it learns so: the sender of a request by
-//! what [`Outbound::send`] returns, the one who waits for an answer by a small answer instead.
+//! A message that does not fit in the queue is rejected immediately. The sender of a request learns
+//! this from the result of [`Outbound::send`]. A peer that waits for a response receives a small
+//! error response instead.
 
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
@@ -33,8 +34,8 @@ struct Queue {
 }
 
 impl Outbound {
-    /// A link's sending half and its frames, of which `first` is the first, in this version of the
-    /// wire.
+    /// Creates a link's sending half and its stream of frames, in wire version `version`. The
+    /// stream starts with `first`.
     #[must_use]
     pub fn new(first: Frame, version: WireVersion, limits: &Limits, room: Room) -> (Self, Frames) {
         let queue = Arc::new(Mutex::new(Queue {
@@ -49,21 +50,21 @@ impl Outbound {
         (Self(Arc::clone(&queue)), Frames(queue))
     }
 
-    /// Speaks the version that the handshake came to. Nothing but that was queued before.
+    /// Switches to the negotiated version. Only the handshake has been queued at this point.
     pub fn speak(&self, version: WireVersion) {
         let mut queue = lock(&self.0);
         queue.packer.speak(version);
         queue.version = version;
     }
 
-    /// Which version of the wire it speaks.
+    /// The wire version in use.
     #[must_use]
     pub fn version(&self) -> WireVersion {
         lock(&self.0).version
     }
 
-    /// Queues a message. Whether it was: not when the link is closed, when too much waits already, or
-    /// when the peer would not take it.
+    /// Queues a message. Returns `false` if the link is closed, the queue is full, or the message
+    /// is too large for the peer.
     #[must_use]
     pub fn send(&self, message: Message) -> bool {
         let mut queue = lock(&self.0);
@@ -101,7 +102,7 @@ impl Outbound {
         }
     }
 
-    /// Bytes that wait, messages sent and messages refused.
+    /// Returns the bytes queued, messages sent and messages rejected.
     #[must_use]
     pub fn counts(&self) -> (usize, u64, u64) {
         let queue = lock(&self.0);
@@ -109,7 +110,7 @@ impl Outbound {
     }
 }
 
-/// What the peer is told when `message`, an answer that may be large, cannot be sent.
+/// The error response that replaces `message`, a possibly large response, if it cannot be sent.
 fn refusal_of(message: &Message) -> Option<Message> {
     let Body::Response { id, response } = &message.body else {
         return None;
@@ -119,7 +120,7 @@ fn refusal_of(message: &Message) -> Option<Message> {
             Response::Refused(Refusal::Overloaded)
         }
         Response::Forwarded(Ok(_)) => {
-            // Nobody here knows whether it was a command that writes.
+            // It is not known here whether the command was a write.
             let (acked, wanted, may_have_happened) = (0, 0, true);
             Response::Forwarded(Err(Failure::TimedOut { acked, wanted, may_have_happened }))
         }
@@ -135,7 +136,7 @@ fn refusal_of(message: &Message) -> Option<Message> {
 }
 
 impl Frames {
-    /// What ends them: after what is queued nothing comes any more.
+    /// Returns a guard whose drop ends the stream after the queued frames.
     #[must_use]
     pub fn end(&self) -> FramesGuard {
         FramesGuard(Outbound(Arc::clone(&self.0)))

@@ -23,7 +23,7 @@ pub(super) enum LinkEnd {
     /// The transport failed.
     #[error("{}", in_words(.0))]
     Transport(#[from] Status),
-    /// The peer sent what cannot be taken.
+    /// The peer sent invalid data.
     #[error("the peer sent {0}")]
     Wire(#[from] WireError),
     /// The peer sent a frame of the handshake again.
@@ -32,12 +32,12 @@ pub(super) enum LinkEnd {
     /// This node's actors are gone.
     #[error("this node stops")]
     Stopping,
-    /// This node dials the peer elsewhere, or not at all any more.
+    /// This node now dials the peer at another address, or no longer dials it.
     #[error("given up by this node")]
     GivenUp,
 }
 
-/// Why the transport failed: a peer whose process has ended says nothing more, in the middle of a stream.
+/// Describes a transport failure. When a peer's process exits, its stream just breaks off.
 fn in_words(status: &Status) -> &str {
     match status.message() {
         broken if broken.starts_with("h2 protocol error") => "the connection broke",
@@ -45,7 +45,7 @@ fn in_words(status: &Status) -> &str {
     }
 }
 
-/// Reads frames and hands their messages over until the link ends.
+/// Reads frames and delivers their messages until the link ends.
 pub(super) async fn pump(
     links: &Links,
     from: Seat,
@@ -100,7 +100,8 @@ async fn hand_over(links: &Links, from: Seat, messages: Vec<Message>) -> Result<
             }
             ActorId::Control => {
                 let input = ControlIn::Peer { from, message };
-                // Probes and the like: losing some to a full mailbox is like losing them on the way.
+                // Dropping probes and similar messages at a full mailbox is like losing them in
+                // transit.
                 if let Err(SendError::Closed(_)) = links.control().try_send(Inputs(vec![input])) {
                     return Err(Gone);
                 }
@@ -115,7 +116,7 @@ async fn hand_over(links: &Links, from: Seat, messages: Vec<Message>) -> Result<
     Ok(())
 }
 
-/// Gives a shard its inputs; while its mailbox is full the link is not read on.
+/// Delivers inputs to a shard. Reading from the link pauses while the mailbox is full.
 async fn give(shard: &Addr<ShardHost>, inputs: Vec<ShardIn>) -> Result<(), Gone> {
     match shard.try_send(Inputs(inputs)) {
         Ok(()) => Ok(()),

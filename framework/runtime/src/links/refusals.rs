@@ -1,12 +1,13 @@
-//! Where a node stands with its peers: whether any has let it in, and why others do not.
+//! Tracks whether any peer has accepted this node, and why others reject it.
 //!
-//! Two things are not mended by waiting, and a node that meets them long enough ends: a peer says
-//! that another node bears this one's name or id; or this node was never linked, and all the peers
-//! that it reaches say that it is of another cluster, by name or because the two were founded apart.
+//! Waiting cannot resolve two conflicts, and the node stops if either lasts long enough. In the
+//! first, a peer reports that another node has this node's name or id. In the second, this node has
+//! never had a link, and all reachable peers report that it belongs to another cluster: one with a
+//! different name, or one founded separately.
 //!
-//! A member that shares its ring with others is not ended by a peer, which may be of another cluster
-//! or in error. It ends when more than half of the others, and more than one, say that its name or id
-//! is another node's; and that others are of another cluster is no concern of its own.
+//! A single peer cannot stop a member that shares its ring with others, because that peer may be
+//! mistaken or belong to another cluster. The member stops when a majority of the others, and at
+//! least two, report that its name or id is taken. It ignores reports of a different cluster.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,14 +16,14 @@ use peer_ring_core::id::Seat;
 use peer_ring_proto::hello::RefusalCode;
 use tokio::time::Instant;
 
-/// What peers said to this node's hellos.
+/// The peers' responses to this node's hellos.
 #[derive(Default)]
 pub(super) struct Refusals {
     was_linked: bool,
-    /// How many other members the ring has that names this node.
+    /// The number of other members in the ring that includes this node.
     fellows: usize,
     refusals: BTreeMap<Seat, (Ground, Instant)>,
-    /// What those say who refuse now.
+    /// The reasons given by the peers that currently reject this node.
     said: BTreeMap<Seat, String>,
 }
 
@@ -31,9 +32,9 @@ pub(super) struct Refusals {
 enum Ground {
     /// Another node has this node's name or id.
     Taken,
-    /// This node is of another cluster.
+    /// This node belongs to another cluster.
     Foreign,
-    /// Something that may pass.
+    /// A reason that may be temporary.
     Other,
 }
 
@@ -52,40 +53,40 @@ impl Ground {
 }
 
 impl Refusals {
-    /// The ring names this node, and so many others.
+    /// Sets the number of other members in this node's ring.
     pub fn set_fellows(&mut self, fellows: usize) {
         self.fellows = fellows;
     }
 
-    /// A link to this peer stands.
+    /// Records that a link to `peer` is established.
     pub fn linked(&mut self, peer: Seat) {
         self.was_linked = true;
         self.said.remove(&peer);
         self.refusals.remove(&peer);
     }
 
-    /// This peer refuses, and says why.
+    /// Records the reason why `peer` rejects this node.
     pub fn say(&mut self, peer: Seat, reason: String) {
         self.said.insert(peer, reason);
     }
 
-    /// This peer does not refuse any more, or nobody can tell.
+    /// Clears the reason when `peer` is no longer known to reject this node.
     pub fn forget(&mut self, peer: Seat) {
         self.said.remove(&peer);
     }
 
-    /// What this peer says, if it refuses.
+    /// The reason why `peer` rejects this node, if it does.
     pub fn said(&self, peer: Seat) -> Option<&String> {
         self.said.get(&peer)
     }
 
-    /// This peer could not be asked.
+    /// Records that `peer` could not be reached.
     pub fn not_reached(&mut self, peer: Seat) {
         self.refusals.remove(&peer);
     }
 
-    /// This peer refuses. Whether that has gone on for longer than `patience`, and waiting does
-    /// not mend it.
+    /// Records a rejection by `peer`. Returns `true` if it has lasted for `patience` and waiting
+    /// cannot resolve it.
     pub fn refused(&mut self, peer: Seat, code: RefusalCode, patience: Duration) -> bool {
         let ground = Ground::of(code);
         let (before, since) = self.refusals.entry(peer).or_insert((ground, Instant::now()));
@@ -103,7 +104,7 @@ impl Refusals {
             }
     }
 
-    /// Whether as many say that this node's name or id is taken as it needs to be so.
+    /// Whether enough peers report that this node's name or id is taken.
     fn is_taken(&self) -> bool {
         let says = |(ground, _): &&(Ground, Instant)| *ground == Ground::Taken;
         let count = self.refusals.values().filter(says).count();

@@ -1,4 +1,4 @@
-//! Which links stand, and which are being dialled or asked for.
+//! The table of links that are established, being dialled or being requested.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,31 +18,31 @@ pub(super) struct Table {
     count: u64,
 }
 
-/// What somebody who dials is told.
+/// The signals to a dialling task.
 struct Dialler {
-    /// To stop.
+    /// Stops the task.
     stop: watch::Sender<bool>,
-    /// Not to wait before the next attempt.
+    /// Skips the backoff before the next attempt.
     hurry: Arc<Notify>,
     answer: Answer,
 }
 
-/// What has come of it that a peer, which is to be dialled, asked for its link.
+/// The state of a link request from a peer that this node should dial.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Answer {
-    /// It has not asked.
+    /// The peer has not asked.
     NotAsked,
-    /// It is dialled at once.
+    /// The peer has asked and is dialled immediately.
     Dialled,
-    /// It is not where it was dialled.
+    /// The peer was not found at the dialled address.
     NotFound,
 }
 
-/// What somebody who dials is told, at its end.
+/// The dialling task's end of the signals.
 pub(super) struct LinkNews {
-    /// Turns true when it is to stop.
+    /// Becomes `true` when the task must stop.
     pub stop: watch::Receiver<bool>,
-    /// Says that the peer is there.
+    /// Signals that the peer is up.
     pub hurry: Arc<Notify>,
 }
 
@@ -50,7 +50,7 @@ struct Link {
     number: u64,
     name: NodeName,
     id: NodeId,
-    /// Which cluster it was in when the link was made.
+    /// The peer's cluster when the link was established.
     cluster: ClusterId,
     made: MadeBy,
     outbound: Outbound,
@@ -61,19 +61,19 @@ struct Link {
 pub(super) enum MadeBy {
     /// This node dialled.
     Us,
-    /// The peer did, or asked and was let in.
+    /// The peer dialled, or asked and was accepted.
     Peer,
 }
 
 impl Table {
-    /// Who else holds a link from this seat, if it is not the node `id`.
+    /// The node other than `id`, if any, that holds a link from this seat.
     pub fn other_holder(&self, seat: Seat, id: NodeId) -> Option<NodeId> {
         let lanes = [Lane::Foreground, Lane::Background];
         let held = lanes.iter().filter_map(|lane| self.links.get(&(seat, *lane)));
         held.map(|link| link.id).find(|held| *held != id)
     }
 
-    /// Enters a link, and closes the one that stood before on its lane. Its number.
+    /// Registers a link, closes the previous one on its lane, and returns the new link's number.
     pub fn enter(&mut self, peer: &Identity, lane: Lane, made: MadeBy, outbound: Outbound) -> u64 {
         self.count += 1;
         let (number, name) = (self.count, peer.name.clone());
@@ -89,31 +89,31 @@ impl Table {
         self.count
     }
 
-    /// Closes the links to nodes of clusters that were founded apart from `ours`.
+    /// Closes the links to nodes of clusters that were founded separately from `ours`.
     pub fn close_foreign(&self, ours: ClusterId) {
         let is_foreign =
             |link: &&Link| link.cluster != ClusterId::default() && link.cluster != ours;
         self.links.values().filter(is_foreign).for_each(|link| link.outbound.close());
     }
 
-    /// Takes a link out, unless a newer one has its place.
+    /// Removes a link, unless a newer one has replaced it.
     pub fn leave(&mut self, seat: Seat, lane: Lane, number: u64) {
         if self.links.get(&(seat, lane)).is_some_and(|link| link.number == number) {
             self.links.remove(&(seat, lane));
         }
     }
 
-    /// Whether a link to this peer stands on this lane.
+    /// Whether a link to this peer is established on this lane.
     pub fn stands(&self, seat: Seat, lane: Lane) -> bool {
         self.links.contains_key(&(seat, lane))
     }
 
-    /// Whether a link to this peer stands on this lane that the peer made.
+    /// Whether this lane has an established link that the peer opened.
     pub fn was_made_by_peer(&self, seat: Seat, lane: Lane) -> bool {
         self.links.get(&(seat, lane)).is_some_and(|link| link.made == MadeBy::Peer)
     }
 
-    /// Stops whoever dials this peer on this lane, and returns what the next one is told.
+    /// Stops the dialling task for this peer and lane, and returns the signals for the next task.
     pub fn begin_dialling(&mut self, seat: Seat, lane: Lane) -> LinkNews {
         let (sender, stop) = watch::channel(false);
         let hurry = Arc::<Notify>::default();
@@ -125,8 +125,9 @@ impl Table {
         LinkNews { stop, hurry }
     }
 
-    /// Lets whoever dials this peer on this lane try at once, since the peer asks. Whether it is to
-    /// wait for that: not when nobody dials it, nor when that has been tried since it asked before.
+    /// Makes the dialling task retry immediately, because the peer has asked for a link. Returns
+    /// whether the peer should wait to be dialled: `false` if there is no task, or if a dial has
+    /// failed since the peer's earlier request.
     pub fn hurry(&mut self, seat: Seat, lane: Lane) -> bool {
         let dialler = self.dialling.get_mut(&(seat, lane));
         dialler.filter(|dialler| dialler.answer != Answer::NotFound).is_some_and(|dialler| {
@@ -136,7 +137,7 @@ impl Table {
         })
     }
 
-    /// Takes note that this peer was dialled on this lane in vain.
+    /// Records a failed dial to this peer on this lane.
     pub fn not_found(&mut self, seat: Seat, lane: Lane) {
         let dialler = self.dialling.get_mut(&(seat, lane));
         if let Some(dialler) = dialler.filter(|dialler| dialler.answer == Answer::Dialled) {
@@ -144,7 +145,7 @@ impl Table {
         }
     }
 
-    /// Stops whoever dials this peer, and closes its links.
+    /// Stops dialling this peer and closes its links.
     pub fn end_dialling(&mut self, seat: Seat) {
         for lane in [Lane::Foreground, Lane::Background] {
             if let Some(dialler) = self.dialling.remove(&(seat, lane)) {

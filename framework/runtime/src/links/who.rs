@@ -1,8 +1,8 @@
-//! Asking who is at an address: a handshake of which no link comes.
+//! Identifies the node at an address, with a handshake that creates no link.
 //!
-//! It is made of the words of any other, on a connection of its own: hello, and welcome or goodbye.
-//! No link, and nobody who dials, is told of it on either side. A node answers to any of its
-//! cluster, known or not, and before it has a ring; one of another cluster is refused.
+//! The query uses the usual frames on a separate connection: hello, then welcome or goodbye. It
+//! affects no link or dialling task on either side. A node answers any node of its cluster, known
+//! or not, even before it has a ring. It rejects nodes of other clusters.
 
 use futures::future::BoxFuture;
 use futures::{FutureExt, TryFutureExt};
@@ -15,18 +15,18 @@ use tokio::time::timeout;
 use crate::links::dial::{DialError, greet};
 use crate::links::{Links, spoken};
 
-/// So many addresses are asked at once; whoever wants to know more waits for a turn.
+/// The maximum number of concurrent queries. Further queries wait.
 pub(super) const ASKED_AT_ONCE_MAX: usize = 32;
 
 impl Links {
-    /// What this node answers to one that asks who is there.
+    /// This node's response to an identity query.
     pub(super) fn introduce(&self, theirs: &Identity) -> Result<RawFrame, HelloRefusal> {
         let identity = self.identity();
         let protocol = hello::introduce(&identity, theirs)?;
         Ok(Frame::Welcome(Welcome { identity, protocol }).encode(spoken(protocol)))
     }
 
-    /// Who the node at this address is.
+    /// Queries the identity of the node at `address`.
     pub(super) async fn ask_who(&self, address: &str) -> Result<Identity, NoName> {
         let _turn = self.0.turns_to_ask.acquire().await.expect("it is never closed");
         let limit = self.0.settings.connect_timeout;
@@ -53,12 +53,12 @@ impl WhoIs for Links {
     }
 }
 
-/// What a node's name could not be learnt for.
+/// Builds the error for a failed identity query.
 fn no_name(address: &str, code: RefusalCode, reason: String) -> NoName {
     let address = address.to_owned();
     match code {
         RefusalCode::ForeignCluster => NoName::Foreign { address, reason },
-        // One that may well be of this cluster, and cannot be understood.
+        // The node may belong to this cluster, but gave no usable answer.
         RefusalCode::IncompatibleProtocol
         | RefusalCode::NameInUse
         | RefusalCode::NodeIdInUse

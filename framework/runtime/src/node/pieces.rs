@@ -1,4 +1,4 @@
-//! What a configuration comes to: the actors of a node, and how it introduces itself to peers.
+//! Builds a node's actors and its handshake identity from its configuration.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -31,7 +31,7 @@ impl Config {
         }
     }
 
-    /// One of its shards, of which there are `shards`.
+    /// Builds shard `index`. There is one shard per thread.
     pub(crate) fn shard(
         &self,
         who: Identity,
@@ -54,7 +54,7 @@ impl Config {
         })
     }
 
-    /// What its control actor is made of, when it listens for its peers here.
+    /// The control actor's settings for a node that listens for peers at `listens_at`.
     pub(crate) fn control(
         &self,
         who: Identity,

@@ -1,4 +1,4 @@
-//! Starting: who the node is, and its actors on their threads.
+//! Startup: determines the node's identity and starts its actors on their threads.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
@@ -29,22 +29,22 @@ use crate::links::{self, Links};
 use crate::node::StartError;
 use crate::node::stop::Stopper;
 
-/// Batches of inputs that wait for a shard before it refuses more.
+/// The capacity of a shard's mailbox, in batches of inputs.
 const SHARD_MAILBOX: usize = 4_096;
 const CONTROL_MAILBOX: usize = 1_024;
 
-/// Who a node is, what it remembers of its votes, and where it goes on doing so.
+/// A node's identity, its votes, and the directory that persists them.
 pub(crate) struct Memory {
     who: Identity,
     state: paxos::State,
     directory: Option<Directory>,
     past: Past,
-    /// Its records, if they are kept; or why they cannot be.
+    /// The node's database, if one is configured, or the reason why it cannot be used.
     stored: Option<Result<Stored, String>>,
 }
 
 impl Memory {
-    /// What a node with this configuration remembers; nothing when it has no directory for it.
+    /// Loads the node's persisted state. Without a data directory, the node starts fresh.
     pub fn recall(config: &Config) -> Result<Self, StartError> {
         let fresh = PersistedIdentity { id: draw_id(), vote: draw_id() };
         let directory = config.data.as_deref().map(Directory::open).transpose()?;
@@ -60,7 +60,7 @@ impl Memory {
         let is_the_same = matches!(&stored, Some(Ok(stored)) if stored.is_the_same());
         let who = Identity::at_start(identity, is_the_same, fresh);
         let marker = directory.as_ref().map(Directory::marker);
-        // Where there are records, what is not among them was not there.
+        // An existing database takes precedence over the marker.
         let has_found_any = matches!(&stored, Some(Ok(stored)) if stored.has_found_any());
         let had_records = !has_found_any && marker.as_ref().is_some_and(Marker::is_set);
         if had_records {
@@ -69,7 +69,7 @@ impl Memory {
         let past = Past { had_records, marker };
         let mut memory = Self { who, state: state.unwrap_or_default(), directory, past, stored };
         if let Some(directory) = &memory.directory {
-            // A disk that takes nothing is better known now than at the first vote.
+            // Detect an unwritable disk now instead of at the first vote.
             directory.write(memory.identity(), &memory.state)?;
         }
         match &mut memory.stored {
@@ -86,7 +86,7 @@ impl Memory {
     }
 }
 
-/// Whose votes these are, if another node's than `here`: the rings that it knew name it with them.
+/// The node that these votes belong to according to the persisted rings, unless it is `here`.
 fn owner(vote: NodeId, state: &paxos::State, here: &NodeName) -> Option<NodeName> {
     let accepted = state.accepted.as_ref().map(|(_, ring)| ring);
     let members = state.ring.iter().chain(accepted).flat_map(|ring| ring.members());
@@ -119,24 +119,24 @@ pub(crate) struct Parts {
     pub view: watch::Receiver<Arc<View>>,
     pub left: watch::Receiver<bool>,
     pub all_shards: Arc<ShardProgress>,
-    /// What the shards go by.
+    /// The shards' clock.
     pub clock: Clock,
     pub stopper: Stopper,
     pub flight: Option<Flight>,
     pub persister: Option<Persister>,
-    /// What keeps the records; nothing when they are in memory alone.
+    /// The storage thread. `None` if records are only in memory.
     pub keeper: Option<Keeper>,
-    /// What it shows of the disk.
+    /// The storage status.
     pub records: Option<Arc<Shown>>,
-    /// Whether the actors have begun: they wait until the records are read.
+    /// Whether the actors have started. They wait until the records are loaded.
     pub has_begun: watch::Receiver<bool>,
     pub past: Past,
-    /// Where votes are kept; nowhere without a data directory.
+    /// The slot for persisting votes. `None` without a data directory.
     pub votes: Option<Arc<Slot>>,
 }
 
 impl Parts {
-    /// Starts them: they do nothing before discovery tells them something.
+    /// Starts the parts. They are idle until discovery reports something.
     pub fn start(
         config: &Config,
         mut memory: Memory,
@@ -190,10 +190,10 @@ impl Parts {
                 let port = ShardPort::new(index, progress, control, desk.clone());
                 let clock = shard_clock.clone();
                 let host = ActorHost::new(shard, port, clock, ends.clone(), SHARD_MAILBOX);
-                // A node that has stopped meanwhile runs none.
+                // This fails if the node has stopped meanwhile.
                 let _ = place.send(host.seen_by(witness));
             }
-            // A node that has kept a ring dials its members as soon as its control actor runs.
+            // A node with a persisted ring dials its members as soon as its control actor runs.
             let _ = control_place.send(host);
             begun.send_replace(true);
         };
@@ -215,7 +215,7 @@ impl Parts {
         let (accepting, mut may_accept) = (links.clone(), has_begun.clone());
         first.spawn_fn(move || {
             actix_rt::spawn(async move {
-                // Whoever is let in takes this node for one that answers.
+                // An accepted peer expects responses, so wait for the actors.
                 let _ = may_accept.wait_for(|has_begun| *has_begun).await;
                 if let Err(error) = links::listen(accepting, listener).await {
                     tracing::error!(%error, "peers cannot be let in any more");
@@ -248,7 +248,7 @@ impl Parts {
     }
 }
 
-/// Keeps what the slot is given in the node's directory.
+/// Starts persisting the slot's states in the node's directory.
 fn keep(
     slot: Arc<Slot>,
     mut memory: Memory,
@@ -261,7 +261,7 @@ fn keep(
     Persister::start(slot, write, kept).map_err(|source| DataError::Io { path, source })
 }
 
-/// Lets `begin` have the shards when they hold what is on the disk, and keeps there what they say.
+/// Loads the records into the shards, passes the shards to `begin`, and then persists their writes.
 fn keep_records(
     stored: Stored,
     who: Identity,

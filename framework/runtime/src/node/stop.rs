@@ -1,4 +1,4 @@
-//! How a node stops: by request, or because something went wrong that it cannot go on after.
+//! Stops a node, on request or after a fatal error.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -21,19 +21,19 @@ pub enum NodeFailure {
         actor: &'static str,
         /// The kind of input.
         input: &'static str,
-        /// What the panic said.
+        /// The panic message.
         message: String,
     },
-    /// What it has on its disk cannot be read.
+    /// The data on disk cannot be read.
     #[error(transparent)]
     Data(#[from] DataError),
-    /// There can be no ring.
+    /// No ring can be built.
     #[error(transparent)]
     NoRing(#[from] NoRing),
     /// Discovery cannot work.
     #[error(transparent)]
     Discovery(#[from] SourceError),
-    /// Another node bears this node's name.
+    /// Another node has this node's name.
     #[error(
         "the name {name} is in use by another node, with id {holder}: every node needs a name of \
          its own"
@@ -41,27 +41,27 @@ pub enum NodeFailure {
     NameInUse {
         /// This node's name.
         name: NodeName,
-        /// The id of the other.
+        /// The other node's id.
         holder: NodeId,
     },
-    /// A peer refused this node, for a reason that waiting does not mend.
+    /// A peer rejected this node for a reason that waiting cannot resolve.
     #[error("refused by {peer}: {reason}")]
     Refused {
         /// Which peer.
         peer: NodeName,
-        /// What it said.
+        /// The peer's reason.
         reason: String,
     },
 }
 
-/// How far a node is with stopping.
+/// A node's shutdown phase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Phase {
-    /// It runs.
+    /// The node is running.
     Running,
-    /// It takes no new work and finishes what it has.
+    /// The node rejects new work and finishes the work in flight.
     Stopping,
-    /// It is gone.
+    /// The node has stopped.
     Stopped,
 }
 
@@ -81,12 +81,12 @@ impl Stopper {
         Self(Arc::new(Shared { phase, failure: Mutex::default(), arbiters: Mutex::default() }))
     }
 
-    /// Names the threads that stop with the node.
+    /// Registers the threads that stop with the node.
     pub(crate) fn own(&self, arbiters: Vec<ArbiterHandle>) {
         *self.0.arbiters.lock().unwrap_or_else(PoisonError::into_inner) = arbiters;
     }
 
-    /// Stops the node at once, and says why. The first reason stands.
+    /// Stops the node immediately and logs why. Only the first failure is stored.
     pub(crate) fn fail(&self, failure: NodeFailure) {
         tracing::error!(%failure, "this node stops");
         let mut reason = self.0.failure.lock().unwrap_or_else(PoisonError::into_inner);
@@ -116,7 +116,7 @@ impl Stopper {
         });
     }
 
-    /// How far the node is.
+    /// The current phase.
     pub(crate) fn phase(&self) -> Phase {
         *self.0.phase.borrow()
     }

@@ -1,5 +1,5 @@
-//! The actix system that a node's threads belong to: that of the thread which starts the node or, where
-//! there is none, as under `#[tokio::main]`, one of this process's own.
+//! The actix system for a node's threads. This is the system of the thread that starts the node. If
+//! that thread has none, as under `#[tokio::main]`, a process-wide system is used.
 
 use std::sync::{OnceLock, mpsc};
 use std::thread;
@@ -8,7 +8,7 @@ use actix_rt::System;
 
 use crate::node::StartError;
 
-/// Starts something on a thread that has an actix system, and waits for it.
+/// Runs `start` on a thread that has an actix system, and waits for the result.
 pub fn start_in_one<T: Send + 'static>(
     start: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, StartError> {
@@ -23,7 +23,7 @@ pub fn start_in_one<T: Send + 'static>(
     started.recv().map_err(|_| StartError::NoSystem)
 }
 
-/// The process's own system. It runs for as long as the process, on a thread that has little to do.
+/// The process-wide system. It runs on a mostly idle thread until the process exits.
 fn own() -> Option<&'static System> {
     static OWN: OnceLock<Option<System>> = OnceLock::new();
     let run = || {

@@ -1,7 +1,7 @@
-//! A node on a stage: production's actors, ports and links, with the time, the carrier and the
-//! identity that a test gives it, on the test's own thread.
+//! A node for tests. It runs the production actors, ports and links on the test's thread, with a
+//! clock, carrier and identity supplied by the test.
 //!
-//! It is no part of the public interface, and may change at any time.
+//! This module is not part of the public interface and may change at any time.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, OnceLock};
@@ -46,14 +46,14 @@ pub struct TestNode {
     stopper: Stopper,
 }
 
-/// While this lives, a node does nothing.
+/// Keeps a node paused until dropped.
 pub struct Stalled(
     #[expect(dead_code, reason = "its end is all it says")] [oneshot::Sender<()>; 2],
 );
 
 impl TestNode {
-    /// Starts a node on this thread, in whose actix system it runs. It has kept nothing, and has a
-    /// new cluster's identity at hand.
+    /// Starts a node with no persisted state in this thread's actix system. `founding` is the id of
+    /// the cluster if the node founds one.
     #[must_use]
     pub fn start(
         config: &Config,
@@ -83,7 +83,7 @@ impl TestNode {
         );
         let (sender, view) = watch::channel(Arc::default());
         let shown = Shown { view: sender, has_left: watch::channel(false).0, clocks };
-        // Its carrier takes names for addresses.
+        // The carrier uses names as addresses.
         let nowhere = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
         let control = Control::new(config.control(who, founding, paxos::State::default(), nowhere));
         let port = ControlPort::new(links.clone(), shards, shown, None, stopper.clone());
@@ -92,36 +92,36 @@ impl TestNode {
         Self { id, shard, control, links, view, all_shards, stopper }
     }
 
-    /// The identity of its data.
+    /// The identity of the node's data.
     #[must_use]
     pub fn id(&self) -> NodeId {
         self.id
     }
 
-    /// Its links.
+    /// The node's links.
     #[must_use]
     pub fn links(&self) -> &Links {
         &self.links
     }
 
-    /// What it knows of its cluster.
+    /// The node's view of its cluster.
     #[must_use]
     pub fn view(&self) -> Arc<View> {
         Arc::clone(&self.view.borrow())
     }
 
-    /// How far its replicas are under its ring, when its shard has said so.
+    /// The replicas' progress under the current ring, if the shard has reported it.
     #[must_use]
     pub fn progress(&self) -> Option<Progress> {
         self.all_shards.at(self.view().ring.as_ref()?.epoch())
     }
 
-    /// Tells its control actor something.
+    /// Sends inputs to the control actor.
     pub fn tell(&self, inputs: Vec<ControlIn>) {
         self.control.do_send(Inputs(inputs));
     }
 
-    /// Asks it; the answer comes there.
+    /// Sends a request and returns the receiver for its answer.
     pub fn ask(&self, caller: CallerId, ask: Ask) -> oneshot::Receiver<Answer> {
         let (sender, receiver) = oneshot::channel();
         let asked = Asked { caller, ask, reply: Reply::Once(sender) };
@@ -129,10 +129,10 @@ impl TestNode {
         receiver
     }
 
-    /// Shows its shard. It must not be stalled.
+    /// Runs `show` on the shard. The node must not be stalled.
     ///
     /// # Panics
-    /// When it has stopped.
+    /// If the node has stopped.
     pub async fn look<T: Send + 'static>(
         &self,
         show: impl FnOnce(&Shard) -> T + Send + 'static,
@@ -140,10 +140,10 @@ impl TestNode {
         look(&self.shard, show).await.expect("the shard is there to be shown")
     }
 
-    /// Lets its actors do nothing from now on.
+    /// Pauses the node's actors.
     ///
     /// # Panics
-    /// When it has stopped.
+    /// If the node has stopped.
     pub async fn stall(&self) -> Stalled {
         let ((control, control_end), (shard, shard_end)) = (oneshot::channel(), oneshot::channel());
         self.control.send(Stall(control_end)).await.expect("the control actor is there");
@@ -151,7 +151,7 @@ impl TestNode {
         Stalled([control, shard])
     }
 
-    /// Ends its links as a crash does: without a word. It must be stalled for good.
+    /// Drops the links without a goodbye, as a crash does. The node must be stalled permanently.
     pub fn halt(&self) {
         self.stopper.halt();
     }

@@ -1,27 +1,26 @@
-//! The HTTP routes by which a node is watched and operated: for orchestrators, monitoring and
-//! people.
+//! The HTTP routes for monitoring and operating a node.
 //!
-//! | route | what it tells, or does |
+//! | route | result or effect |
 //! |---|---|
-//! | `GET /healthz` | whether the node runs: not any more after it has met a bug, or was refused |
-//! | `GET /readyz` | whether the node can do its part: the ring names it, and it has its data |
+//! | `GET /healthz` | whether the node is running; fails after a bug or a rejection has stopped it |
+//! | `GET /readyz` | whether the node is ready to serve: it is in the ring and has its data |
 //! | `GET /safe-to-stop` | whether every partition keeps a majority of its owners without it |
 //! | `GET /metrics` | OpenMetrics text |
 //! | `GET /v1/ring` | the members, and which of them own which partition |
-//! | `GET /v1/ring/owners/{key}` | who owns a key, percent-encoded |
+//! | `GET /v1/ring/owners/{key}` | the owners of a percent-encoded key |
 //! | `GET /v1/ring/owners?key={key}` | the same, also for `.` and `..`, which clients leave out of a path |
-//! | `GET /v1/ring/plan?remove=n2&weight=n1=2` | what a change would come to |
-//! | `POST /v1/ring/apply` | makes it: `{"remove": ["n2"], "weights": {"n1": 2}, "epoch": 7}`, all of it optional |
-//! | `POST /v1/ring/cancel` | gives up the change that is under way, and holds others |
-//! | `POST /v1/ring/recover` | goes on without voters that are gone for good: `{"lost": ["n2"]}` |
-//! | `GET /v1/ring/history` | the rings of the past |
-//! | `GET /v1/transfers` | what moves to and from this node, and how far its peers are |
-//! | `GET /v1/replicated` | whether everybody has all that it is to have |
-//! | `POST /v1/leave` | hands over what the node owns; `GET` says whether that is done |
+//! | `GET /v1/ring/plan?remove=n2&weight=n1=2` | the effect that a change would have |
+//! | `POST /v1/ring/apply` | applies a change: `{"remove": ["n2"], "weights": {"n1": 2}, "epoch": 7}`, all of it optional |
+//! | `POST /v1/ring/cancel` | cancels the change in progress and suspends further changes |
+//! | `POST /v1/ring/recover` | continues without permanently lost voters: `{"lost": ["n2"]}` |
+//! | `GET /v1/ring/history` | earlier rings |
+//! | `GET /v1/transfers` | transfers to and from this node, and its peers' progress |
+//! | `GET /v1/replicated` | whether every member has all its data |
+//! | `POST /v1/leave` | hands off the node's partitions; `GET` reports whether that is done |
 //!
-//! A question about readiness is answered with 200 or 503, and a reason. An order that is refused
-//! says why, and whether it may have happened: only when nobody knows whether it was decided. They
-//! need no more than a [`Handle`], and fit into any axum router. Their bodies are in [`api`].
+//! A readiness check returns 200, or 503 with a reason. A failed order returns the reason and
+//! whether it may have taken effect, which is the case only if the decision is unknown. The routes
+//! need only a [`Handle`] and fit into any axum router. Their bodies are defined in [`api`].
 
 pub mod api;
 mod moving;
@@ -46,7 +45,7 @@ use crate::handle::Handle;
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 const OWNERS: &str = "/v1/ring/owners/";
-/// The parameter of a query that is a key.
+/// The query parameter that holds a key.
 const KEY: &str = "key";
 
 /// The admin routes of `handle`'s node.
@@ -63,7 +62,7 @@ pub fn router<A: App + Sync>(handle: Handle<A>) -> Router {
         .with_state(handle)
 }
 
-/// Refuses orders that a page of another site makes its visitor's browser send.
+/// Rejects cross-origin orders from browsers.
 async fn refuse_other_sites(request: Request, next: Next) -> Response {
     if !request.method().is_safe() && is_cross_origin(request.headers()) {
         let message = "nothing was done: the request comes from a page of another site";
@@ -114,7 +113,7 @@ async fn owners<A: App + Sync>(State(handle): State<Handle<A>>, uri: Uri) -> Res
     }
 }
 
-/// The key that a request is about; or what is wrong with it, as a code and a sentence.
+/// Extracts the key from a request, or returns an error code and message.
 fn key_of(uri: &Uri) -> Result<Vec<u8>, (&'static str, &'static str)> {
     let in_path = uri.path().strip_prefix(OWNERS);
     match (in_path, parameter(uri, KEY)) {
@@ -133,15 +132,15 @@ fn no_ring() -> Response {
 }
 
 fn refuse(status: StatusCode, code: &str, message: &str) -> Response {
-    // Whoever did not hear the decision does not know it.
+    // After a timeout the decision is unknown.
     let may_have_happened = status == StatusCode::GATEWAY_TIMEOUT;
     let error =
         ErrorDetail { code: code.to_owned(), message: message.to_owned(), may_have_happened };
     (status, Json(ErrorBody { error })).into_response()
 }
 
-/// Owners of partitions are named by their place among the members, primaries
-/// first, so that 32,768 partitions fit in a page.
+/// Lists each partition's owners as indexes into the members, primary first, so that 32,768
+/// partitions fit in one response.
 fn ring_report(cluster: &str, here: Seat, ring: &Ring, view: &View) -> RingReport {
     let (loads, crowding) = (ring.balance(), ring.crowding());
     let members = ring.members().iter().zip(&loads).map(|(member, load)| MemberReport {
@@ -184,7 +183,8 @@ fn state(member: &Member, here: Seat, view: &View) -> PeerState {
     if seat == here { PeerState::Alive } else { view.health.state(seat) }
 }
 
-/// The owners of a partition: first the one that leads, which is another one while the first is down.
+/// The owners of a partition, primary first. Another owner is primary while the first owner is
+/// down.
 fn primary_first(ring: &Ring, partition: PartitionId) -> Vec<Seat> {
     let mut owners = ring.owners(partition, ring.replicas()).to_vec();
     let primary = ring.primary(partition, ring.replicas());
@@ -197,7 +197,7 @@ fn owner_names(ring: &Ring, partition: PartitionId) -> Vec<String> {
     owners.iter().filter_map(|seat| Some(ring.member(*seat)?.name.to_string())).collect()
 }
 
-/// A parameter of a URL's query, as it stands there.
+/// The raw value of a query parameter.
 #[must_use]
 pub fn parameter<'a>(uri: &'a Uri, name: &str) -> Option<&'a str> {
     let mut pairs = uri.query()?.split('&').map(|pair| pair.split_once('=').unwrap_or((pair, "")));
@@ -207,7 +207,7 @@ pub fn parameter<'a>(uri: &'a Uri, name: &str) -> Option<&'a str> {
 /// The bytes of a parameter; `None` as for [`percent_decoded`].
 #[must_use]
 pub fn query_decoded(text: &str) -> Option<Vec<u8>> {
-    // Whatever writes queries writes a blank as a plus, and a plus as an escape.
+    // Query strings encode a space as `+`, and a plus sign as an escape.
     percent_decoded(&text.replace('+', " "))
 }
 

@@ -1,4 +1,4 @@
-//! What a node shows to a monitoring system.
+//! The metrics that a node exports.
 
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -130,7 +130,8 @@ impl Collector for Latest {
     }
 }
 
-/// Counters of all codes, since one that appears with its first event shows no increase.
+/// Exports a counter for every code, because a counter that appears with its first event shows no
+/// increase.
 fn encode_failures(
     encoder: &mut DescriptorEncoder<'_>,
     failures: &[(&'static str, u64)],

@@ -1,4 +1,4 @@
-//! What the log says of the ring and its members: a line for each thing that changes.
+//! Logs one line for each change to the ring or its members.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -12,22 +12,22 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use crate::handle::Shared;
 
-/// How often it is looked who is there. Who is down at two looks in a row is said to be: a link that
-/// is made anew is no news.
+/// How often member health is checked. A member is logged as down after two consecutive checks, so
+/// that a reconnect is not reported.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
-/// What was said, and seen once.
+/// The state already logged, and the result of the last check.
 #[derive(Debug, Default)]
 struct News {
     epoch: Epoch,
-    /// Members that are said to be down.
+    /// Members logged as down.
     down: BTreeSet<Seat>,
-    /// Members that were down at the last look.
+    /// Members that were down at the last check.
     seen_down: BTreeSet<Seat>,
 }
 
 impl Shared {
-    /// Says, for as long as it is polled, which ring is new, and which member is down or back.
+    /// Logs new rings and members that go down or return, for as long as the future is polled.
     pub(crate) async fn say_what_is_new(&self) -> Infallible {
         let (mut view, mut news) = (self.view.clone(), News::default());
         let mut looks = interval(LOOK_EVERY);
@@ -37,7 +37,7 @@ impl Shared {
                 biased;
                 changed = view.changed() => match changed {
                     Ok(()) => false,
-                    // There is no news of a node that is gone.
+                    // The node has stopped, so there is nothing more to log.
                     Err(_) => pending().await,
                 },
                 _ = looks.tick() => true,
@@ -56,7 +56,7 @@ impl Shared {
 }
 
 impl News {
-    /// The ring in a line, if it is new.
+    /// The log line for the ring, if it is new.
     fn ring(&mut self, view: &View) -> Option<String> {
         let ring = view.ring.as_ref().filter(|ring| ring.epoch() > self.epoch)?;
         self.epoch = ring.epoch();
@@ -67,7 +67,7 @@ impl News {
         Some(format!("ring {epoch}: {reason}; members: {}{moves}", names.join(", ")))
     }
 
-    /// A line for each member that is down, or back, and was not before.
+    /// A log line for each member that has gone down or returned.
     fn members(&mut self, here: Seat, view: &View) -> Vec<String> {
         let is_down = |seat: &Seat| *seat != here && view.health.state(*seat) == PeerState::Down;
         let members = view.ring.as_ref().map(|ring| ring.members()).unwrap_or_default();

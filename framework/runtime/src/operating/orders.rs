@@ -1,5 +1,5 @@
-//! What operators ask of a node: what the ring would become, that it becomes that, how far it is,
-//! and whether the node may go.
+//! Operator requests: plan a ring change, apply it, follow its progress, and check whether the node
+//! can stop.
 
 use std::time::Duration;
 
@@ -23,13 +23,14 @@ use crate::operating::stats::RingStats;
 /// How long an operator waits for a majority of the voters.
 const ORDER_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// Why an operator has no answer, or no good one.
+/// Why an operator's order failed or has no answer.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum OrderError {
-    /// The order is not carried out. Nothing happened.
+    /// The order was rejected. Nothing happened, except that the outcome of
+    /// [`OrderRefused::NotDecided`] is unknown.
     #[error(transparent)]
     Refused(#[from] OrderRefused),
-    /// It was not decided in time.
+    /// The order was not decided in time.
     #[error(
         "not decided within {0:?}: most likely no majority of the voters can be reached; it may \
          still happen"
@@ -41,31 +42,31 @@ pub enum OrderError {
 }
 
 impl<A> Handle<A> {
-    /// Gives an order, and waits until it is decided.
+    /// Submits an order and waits until it is decided.
     ///
     /// # Errors
-    /// [`OrderError`] says why nothing comes of it, or that nobody knows.
+    /// [`OrderError`] if the order was rejected or its outcome is unknown.
     pub async fn order(&self, order: Order) -> Result<Epoch, OrderError> {
         self.shared.order(order).await
     }
 
-    /// What a change would do to the ring, besides what is due without it.
+    /// Computes what `change` would do to the ring, together with the changes already due.
     ///
     /// # Errors
-    /// [`OrderError`] says why it cannot be made.
+    /// [`OrderError`] if the change cannot be made.
     pub async fn plan(&self, change: Change) -> Result<Plan, OrderError> {
         let plan = move |control: &Control| control.plan(&change);
         let planned = look(&self.shared.control, plan).await.ok_or(OrderError::Stopping)?;
         Ok(planned?)
     }
 
-    /// The rings of the past, the oldest first, as far as the node remembers.
+    /// The earlier rings that this node remembers, oldest first.
     pub async fn history(&self) -> Vec<Past> {
         let history = |control: &Control| control.reconfigurator().history().cloned().collect();
         look(&self.shared.control, history).await.unwrap_or_default()
     }
 
-    /// What each peer said of itself last, in the order of their seats.
+    /// The last status reported by each peer, in seat order.
     pub async fn statuses(&self) -> Vec<NodeStatus> {
         self.shared.statuses().await
     }
@@ -76,13 +77,13 @@ impl<A> Handle<A> {
         self.statuses().await
     }
 
-    /// Why this node or its cluster does not get on, as far as this node sees, and what an operator can
-    /// do then; `None` when it does.
+    /// Why this node or its cluster makes no progress, and what an operator can do about it. `None`
+    /// if this node sees no problem.
     pub async fn stuck(&self) -> Option<Stuck> {
         self.shared.stuck().await
     }
 
-    /// The partitions on their way to or from this node.
+    /// The partitions being transferred to or from this node.
     pub async fn transfers(&self) -> Vec<Transfer> {
         let mut transfers = Vec::new();
         for shard in &self.shared.shards {
@@ -93,29 +94,30 @@ impl<A> Handle<A> {
         transfers
     }
 
-    /// Hands over what this node owns, so that it can go. It is done when [`Handle::left`] is.
+    /// Starts handing off this node's partitions so that it can leave. [`Handle::left`] waits for
+    /// completion.
     ///
     /// # Errors
-    /// [`OrderError`] says why the node has to stay.
+    /// [`OrderError`] if the node cannot leave.
     pub async fn leave(&self) -> Result<Epoch, OrderError> {
         self.order(Order::Leave).await
     }
 
-    /// Whether the node has left: it is no member any more, and others have all that it held.
+    /// Whether the node has left: it is no longer a member, and other nodes have all its data.
     #[must_use]
     pub fn has_left(&self) -> bool {
         *self.shared.left.borrow()
     }
 
-    /// Waits until the node has left; for ever when it stops before.
+    /// Waits until the node has left. Never returns if the node stops first.
     pub async fn left(&self) {
         self.shared.left().await;
     }
 
-    /// Whether the node runs, or is about to stop because it was asked to.
+    /// Whether the node is running, or is stopping on request.
     ///
     /// # Errors
-    /// [`NotYet::Stopped`] when it does not any more.
+    /// [`NotYet::Stopped`] if it has stopped.
     pub fn healthy(&self) -> Result<(), NotYet> {
         match self.shared.stopper.phase() {
             Phase::Running | Phase::Stopping => Ok(()),
@@ -123,7 +125,7 @@ impl<A> Handle<A> {
         }
     }
 
-    /// Whether the node can do its part: it has a ring that names it, and all its data.
+    /// Whether the node is ready to serve: it is a member of its ring and has all its data.
     ///
     /// # Errors
     /// [`NotYet`] says why not.
@@ -131,7 +133,7 @@ impl<A> Handle<A> {
         self.shared.ready()
     }
 
-    /// Whether every member has all that it is to have, and nothing is on its way.
+    /// Whether every member has all its data and no partitions are moving.
     ///
     /// # Errors
     /// [`NotYet`] says why not.
@@ -144,8 +146,8 @@ impl<A> Handle<A> {
         self.shared.sight(|sight| sight.replicated(&statuses))
     }
 
-    /// Whether this node may be stopped now: every partition keeps a majority of its owners
-    /// without it, and all of those are whole.
+    /// Whether this node can be stopped now: without it, every partition still has a majority of
+    /// its owners, all of them caught up.
     ///
     /// # Errors
     /// [`NotYet`] says why not.
@@ -186,14 +188,14 @@ impl Shared {
         match tokio::time::timeout(ORDER_TIMEOUT, answer).await {
             Ok(Ok(decided)) => Ok(decided?),
             Ok(Err(_)) if self.stopper.phase() != Phase::Running => Err(OrderError::Stopping),
-            // Too many wait, or too long.
+            // Too many orders are waiting, or this one timed out.
             Ok(Err(_)) | Err(_) => Err(OrderError::Unanswered(ORDER_TIMEOUT)),
         }
     }
 
     pub(crate) async fn left(&self) {
         if self.left.clone().wait_for(|has_left| *has_left).await.is_err() {
-            // A node that is gone hands nothing over any more.
+            // A stopped node never completes its handoff.
             std::future::pending().await
         }
     }
@@ -244,7 +246,7 @@ impl Shared {
     }
 }
 
-/// What an actor shows; `None` when it is gone.
+/// Runs `show` on an actor. Returns `None` if the actor has stopped.
 pub(crate) async fn look<A, P, T>(
     actor: &Addr<ActorHost<A, P>>,
     show: impl FnOnce(&A) -> T + Send + 'static,
@@ -256,7 +258,7 @@ where
     T: Send + 'static,
 {
     let (sender, receiver) = oneshot::channel();
-    // Whoever asked may have gone.
+    // The caller may be gone.
     let show = Box::new(move |actor: &A| drop(sender.send(show(actor))));
     actor.send(Look(show)).await.ok()?;
     receiver.await.ok()

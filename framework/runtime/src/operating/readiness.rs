@@ -1,7 +1,7 @@
-//! What a node tells those who run it: whether it is ready, whether all is replicated, and whether
-//! it may be stopped now.
+//! Readiness checks: whether a node is ready, whether all data is replicated, and whether the node
+//! can be stopped now.
 //!
-//! Each answer is a pure function of what the node sees at the moment, and each "no" says why.
+//! Each check is a pure function of the node's current view, and each failure has a reason.
 
 use std::collections::BTreeMap;
 
@@ -11,37 +11,37 @@ use peer_ring_core::ring::{Member, Ring};
 use peer_ring_core::view::{PeerState, View};
 use thiserror::Error;
 
-/// Why a node cannot do its part, or not all that was asked about is so.
+/// Why a readiness check fails.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum NotYet {
-    /// It has no ring.
+    /// The node has no ring.
     #[error("this node has no ring yet")]
     NoRing,
-    /// It is stopping.
+    /// The node is stopping.
     #[error("this node is stopping")]
     Stopping,
-    /// It has stopped.
+    /// The node has stopped.
     #[error("this node has stopped")]
     Stopped,
-    /// The ring does not name it, or names the one that it was before it restarted.
+    /// The ring does not include the node, or has its identity from before a restart.
     #[error("ring {epoch} does not know this node yet, or not since it restarted")]
     NotAMember {
         /// The ring's number.
         epoch: u64,
     },
-    /// Its shards have not all taken the ring in.
+    /// Some of the node's shards have not applied the ring yet.
     #[error("this node is taking ring {epoch} in")]
     Behind {
         /// The ring's number.
         epoch: u64,
     },
-    /// It misses data.
+    /// The node lacks data.
     #[error("{replicas} replicas are being filled from their peers")]
     Pending {
-        /// How many of its replicas do.
+        /// The number of replicas that lack data.
         replicas: u32,
     },
-    /// Partitions are on their way.
+    /// Partitions are being transferred.
     #[error("ring {epoch} is moving")]
     Moving {
         /// The ring's number.
@@ -52,10 +52,10 @@ pub enum NotYet {
     Away {
         /// Its name.
         name: NodeName,
-        /// How it is seen.
+        /// Its state as seen by this node.
         state: PeerState,
     },
-    /// A member has not said how it stands under this ring, as the node that this ring names.
+    /// A member has not reported its status for this ring, under the identity that the ring lists.
     #[error("{name} has not taken ring {epoch} in")]
     PeerBehind {
         /// Its name.
@@ -63,27 +63,27 @@ pub enum NotYet {
         /// The ring's number.
         epoch: u64,
     },
-    /// A member misses data.
+    /// A member lacks data.
     #[error("{replicas} replicas of {name} are being filled from their peers")]
     PeerPending {
         /// Its name.
         name: NodeName,
-        /// How many of its replicas do.
+        /// The number of its replicas that lack data.
         replicas: u32,
     },
-    /// A member's disk takes no records or has lost some, and so its copies do not count.
+    /// A member's disk rejects writes or has lost records, so its copies do not count.
     #[error("the disk of {name} takes no records or has lost some, and so its copies do not count")]
     Unkept {
         /// Its name.
         name: NodeName,
     },
-    /// A member is about to hand over what it owns.
+    /// A member is about to hand off its partitions.
     #[error("{name} is leaving, and has not handed over what it owns")]
     Leaving {
         /// Its name.
         name: NodeName,
     },
-    /// Owners that are there may not hold all that was acknowledged.
+    /// Live owners may lack some acknowledged writes.
     #[error(
         "{partitions} partitions are under-replicated: an owner may miss writes that were \
          acknowledged without it, and is being given them"
@@ -98,34 +98,34 @@ pub enum NotYet {
         if *.owners < 3 { ": let the node leave instead" } else { "" }
     )]
     MinorityLeft {
-        /// Which one.
+        /// The partition.
         partition: PartitionId,
-        /// How many owners would be there.
+        /// The number of owners that would remain.
         left: usize,
-        /// How many it has.
+        /// The total number of owners.
         owners: usize,
     },
 }
 
 /// What a node sees at one moment.
 pub(crate) struct Sight<'a> {
-    /// Where it sits.
+    /// The node's seat.
     pub here: Seat,
     /// The identity of its data.
     pub id: NodeId,
     /// The ring and its peers' health.
     pub view: &'a View,
-    /// How far its own replicas are under that ring, when all its shards have said so.
+    /// The replicas' progress under that ring, once all shards have reported it.
     pub progress: Option<Progress>,
-    /// Whether it owns partitions, and has the data of all that it owns.
+    /// Whether the node owns partitions and has the data for all of them.
     pub serves: bool,
-    /// Whether its disk takes no records, or has lost some.
+    /// Whether the disk rejects writes or has lost records.
     pub is_unkept: bool,
 }
 
 impl Sight<'_> {
-    /// Whether the node can do its part. Whoever serves goes on doing so while partitions come to it; a
-    /// node that has just joined is ready when it has the first of its own.
+    /// Whether the node is ready to serve. A serving node stays ready while it receives more
+    /// partitions. A new member is ready once it has its first partitions.
     pub fn ready(&self) -> Result<(), NotYet> {
         self.named()?;
         if self.serves { Ok(()) } else { self.caught_up() }
@@ -140,7 +140,7 @@ impl Sight<'_> {
         }
     }
 
-    /// Whether the node has all that it is to have under this ring.
+    /// Whether the node has all the data that this ring assigns to it.
     fn caught_up(&self) -> Result<(), NotYet> {
         let epoch = self.named()?.epoch().0;
         match self.progress {
@@ -150,7 +150,7 @@ impl Sight<'_> {
         }
     }
 
-    /// Whether every member has all that it is to have, and nothing is on its way.
+    /// Whether every member has all its data and no partitions are moving.
     pub fn replicated(&self, statuses: &[NodeStatus]) -> Result<(), NotYet> {
         self.caught_up()?;
         let ring = self.settled()?;
@@ -177,8 +177,8 @@ impl Sight<'_> {
         }
     }
 
-    /// Whether every partition keeps a majority of its owners without this node, all of them
-    /// whole. A node that is no member holds nothing up.
+    /// Whether every partition still has a majority of its owners without this node, all of them
+    /// caught up. A non-member is always safe to stop.
     pub fn safe_to_stop(&self, statuses: &[NodeStatus]) -> Result<(), NotYet> {
         let ring = self.ring()?;
         if ring.member(self.here).is_none() {
@@ -190,13 +190,14 @@ impl Sight<'_> {
         for member in self.others(ring) {
             match self.is_whole(ring, member, &by_seat) {
                 Ok(()) => whole.push(member.seat()),
-                // Whoever is away counts for nothing, and holds nothing up.
+                // An unreachable member neither counts towards a majority nor fails the check.
                 Err(NotYet::Away { .. }) => {}
                 Err(NotYet::Unkept { name }) => unkept = Some(name),
                 Err(why) => return Err(why),
             }
         }
-        // While somebody is away or has a bad disk, it is that one who misses what is acknowledged.
+        // If a member is unreachable or has a bad disk, it is the one that lacks acknowledged
+        // writes.
         if whole.len() + 1 == ring.members().len() && !self.is_unkept {
             self.is_fully_replicated(statuses)?;
         }
@@ -227,7 +228,7 @@ impl Sight<'_> {
         ring.members().iter().filter(move |member| member.seat() != here)
     }
 
-    /// Whether this member, as the ring names it, is there and has all that it is to have.
+    /// Whether this member is reachable under the identity in the ring, and has all its data.
     fn is_whole(
         &self,
         ring: &Ring,

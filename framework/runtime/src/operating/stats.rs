@@ -1,4 +1,4 @@
-//! What a node tells about itself.
+//! Node statistics.
 
 use std::time::Duration;
 
@@ -11,16 +11,16 @@ use peer_ring_core::reconfiguration::node_status::Progress;
 use peer_ring_core::replica::TableStats;
 use peer_ring_proto::WireVersion;
 
-/// The counts of one shard, or the sums of all of a node's.
+/// The counters of one shard, or their sums over a node's shards.
 #[derive(Clone, Debug, Default)]
 pub struct ShardStats {
     /// What the replicas hold.
     pub table: TableStats,
-    /// What was moved.
+    /// Transfer counters.
     pub moved: transfer::Counters,
-    /// Requests under way.
+    /// Requests in flight.
     pub inflight: usize,
-    /// What the coordinator counts.
+    /// The coordinator's counters.
     pub counters: Counters,
     /// Requests that were answered, and how fast.
     pub latency: Latencies,
@@ -28,7 +28,7 @@ pub struct ShardStats {
     pub failures: Vec<(&'static str, u64)>,
 }
 
-/// What a node tells about itself.
+/// A node's statistics.
 #[derive(Clone, Debug, Default)]
 pub struct NodeStats {
     /// The sums over its shards.
@@ -37,35 +37,36 @@ pub struct NodeStats {
     pub ring: RingStats,
     /// Its links.
     pub links: Vec<LinkStats>,
-    /// The links to members of the ring that do not stand.
+    /// The links to ring members that are not established.
     pub missing_links: Vec<(NodeName, Lane)>,
-    /// Frames from peers that were changed on their way; each has cost its link.
+    /// Frames from peers that were corrupted in transit. Each one closed its link.
     pub frames_damaged: u64,
-    /// Partitions that were empty at all owners when this node came back, which had held records
-    /// before. It knows that only with a data directory.
+    /// Partitions that were empty on all owners when this node restarted, although the node had
+    /// held records. The node remembers that only with a data directory.
     pub partitions_lost: u64,
-    /// Partitions of which most owners had lost their records when this node came back, and the others
-    /// had some: what only the first had acknowledged is gone. It knows that only with a data directory.
+    /// Partitions where a majority of owners had lost their records when this node restarted, while
+    /// the others still had some. Writes acknowledged only by that majority are lost. Counted only
+    /// if the node has records, or its data directory shows that it had some.
     pub partitions_in_doubt: u64,
-    /// Whether the node casts no vote, since its data directory takes none.
+    /// Whether the node casts no votes because it cannot persist them.
     pub is_mute: bool,
-    /// How often the disk was made to take the records that were written.
+    /// The number of times that records were synced to disk.
     pub records_syncs: u64,
     /// Reads of evicted values from the disk.
     pub values_loaded: u64,
-    /// Those of them that failed.
+    /// Reads of evicted values that failed.
     pub values_unreadable: u64,
     /// Whether records are on disk, too.
     pub is_on_disk: bool,
-    /// Whether the disk takes no records, so that this node acknowledges nothing.
+    /// Whether the disk rejects writes, so that this node acknowledges nothing.
     pub is_unkept: bool,
     /// Whether the disk has lost records since the start.
     pub is_damaged: bool,
-    /// Whether records are in memory alone since the disk took no more.
+    /// Whether records are only in memory because the disk stopped accepting writes.
     pub has_given_up_disk: bool,
 }
 
-/// The ring as one node sees it, and how far the node is with it.
+/// One node's view of the ring, and its progress under that ring.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RingStats {
     /// Its number.
@@ -74,9 +75,9 @@ pub struct RingStats {
     pub is_moving: bool,
     /// How many members it has.
     pub members: usize,
-    /// How far the node is; `None` while its shards have not all taken the ring in.
+    /// The node's progress. `None` until all its shards have applied the ring.
     pub progress: Option<Progress>,
-    /// Attempts of this node to decide the next one.
+    /// This node's attempts to decide the next ring.
     pub decrees_proposed: u64,
     /// Rings that this node has learnt of, each decided once.
     pub decrees_learnt: u64,
@@ -91,13 +92,13 @@ pub struct LinkStats {
     pub id: NodeId,
     /// Which of the two streams.
     pub lane: Lane,
-    /// Which version of the wire the two speak on it.
+    /// The negotiated wire version.
     pub wire: WireVersion,
     /// Bytes that wait to be sent.
     pub queued_bytes: usize,
     /// Messages sent so far.
     pub sent: u64,
-    /// Messages refused because too much waited.
+    /// Messages rejected because the queue was full or they were too large.
     pub refused: u64,
 }
 
@@ -110,14 +111,14 @@ pub const LATENCY_BOUNDS_US: [u64; 20] = [
 /// A histogram of latencies.
 #[derive(Clone, Debug, Default)]
 pub struct Latencies {
-    /// How many fell into each bucket; the last one has no bound.
+    /// The number of samples in each bucket. The last bucket has no upper bound.
     pub buckets: [u64; LATENCY_BOUNDS_US.len() + 1],
     /// Their sum in nanoseconds.
     pub sum_ns: u64,
 }
 
 impl Latencies {
-    /// Adds one.
+    /// Adds a sample.
     pub fn add(&mut self, time: Duration) {
         let micros = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
         let bucket = LATENCY_BOUNDS_US.partition_point(|bound| *bound < micros);
@@ -126,7 +127,7 @@ impl Latencies {
         self.sum_ns = self.sum_ns.saturating_add(nanos);
     }
 
-    /// How many there are.
+    /// The number of samples.
     #[must_use]
     pub fn count(&self) -> u64 {
         self.buckets.iter().sum()
@@ -143,7 +144,7 @@ impl ShardStats {
         }
     }
 
-    /// Adds another shard's.
+    /// Adds another shard's counters.
     pub fn add(&mut self, other: &Self) {
         self.table.add(other.table);
         self.moved.add(other.moved);

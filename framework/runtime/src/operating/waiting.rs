@@ -1,4 +1,5 @@
-//! A node that waits, for a ring or to be allowed to go, says so, for whom, and how far it is.
+//! Logs the progress of a node that is waiting for a ring or to leave, and which nodes it waits
+//! for.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -17,20 +18,22 @@ use crate::handle::Shared;
 use crate::operating::orders::OrderError;
 use crate::operating::readiness::NotYet;
 
-/// How often it is looked what a node that starts waits for. It is said when two looks agree.
+/// How often a starting node checks what it is waiting for. The result is logged when two checks
+/// agree.
 const START_EVERY: Duration = Duration::from_secs(1);
-/// How often it is looked whether no ring can be decided. It is said when two looks agree.
+/// How often the node checks whether ring decisions are stuck. The result is logged when two checks
+/// agree.
 const STUCK_EVERY: Duration = Duration::from_secs(3);
-/// How often a node that leaves says how far it is.
+/// How often a leaving node logs its progress.
 const LEAVE_EVERY: Duration = Duration::from_secs(3);
-/// How often a node that leaves looks whether anybody stays.
+/// How often a leaving node checks whether any member is staying.
 const STAYS_EVERY: Duration = Duration::from_millis(500);
-/// The pause before an order to leave is given again that came at a bad moment.
+/// The delay before an order to leave is retried.
 const ORDER_PAUSE: Duration = Duration::from_secs(1);
 
 impl Shared {
-    /// Says, for as long as it is polled, what this node waits for that has no ring, whenever that
-    /// changes.
+    /// Logs what a node without a ring is waiting for whenever that changes, for as long as the
+    /// future is polled.
     pub(crate) async fn say_what_it_waits_for(&self, expected: usize) -> Infallible {
         let (mut ticks, mut line) = (every(START_EVERY), Line::default());
         loop {
@@ -50,8 +53,8 @@ impl Shared {
         }
     }
 
-    /// Says, for as long as it is polled, what this node waits for that has a ring and has never been
-    /// ready, whenever that changes.
+    /// Logs why a node with a ring is not ready whenever the reason changes, until it first becomes
+    /// ready.
     pub(crate) async fn say_why_it_is_not_ready(&self) -> Infallible {
         let mut line = Line::default();
         let lacks = || {
@@ -59,7 +62,7 @@ impl Shared {
             let view = self.view.borrow().clone();
             Some(match &view.ring {
                 Some(ring) => lacks(&why, self.name.seat(), ring, &view.health),
-                // That is said already.
+                // `say_what_it_waits_for` logs this case.
                 None => String::new(),
             })
         };
@@ -67,8 +70,8 @@ impl Shared {
         pending().await
     }
 
-    /// Says, for as long as it is polled, when the cluster or this node does not get on and what can be
-    /// done then, and when that is over.
+    /// Logs when the cluster or this node is stuck, what to do about it, and when it recovers. Runs
+    /// for as long as the future is polled.
     pub(crate) async fn say_what_is_stuck(&self) -> Infallible {
         let mut ticks = every(STUCK_EVERY);
         let (mut before, mut said) = (None, None);
@@ -89,7 +92,7 @@ impl Shared {
         }
     }
 
-    /// Leaves, within this time, and says how far it is. Whether it has left.
+    /// Tries to leave within `timeout`, logging progress. Returns whether the node has left.
     pub(crate) async fn hand_over(&self, timeout: Duration) -> bool {
         let left = async {
             self.order_leave().await?;
@@ -126,7 +129,8 @@ impl Shared {
         false
     }
 
-    /// Waits until each other member has said that it leaves. One may have gone since.
+    /// Waits until every other member has announced that it is leaving. Some may have stopped
+    /// since.
     async fn until_nobody_stays(&self) {
         let (here, mut leaving) = (self.name.seat(), BTreeSet::new());
         let mut ticks = every(STAYS_EVERY);
@@ -160,13 +164,13 @@ impl Shared {
     }
 }
 
-/// Whether a node has others in its ring, and all of them leave.
+/// Whether the ring has other members and all of them are leaving.
 fn nobody_stays(ring: &Ring, here: Seat, leaving: &BTreeSet<Seat>) -> bool {
     let mut others = ring.members().iter().map(Member::seat).filter(|seat| *seat != here);
     ring.members().len() > 1 && others.all(|seat| leaving.contains(&seat))
 }
 
-/// What to say when a node gets on again; `None` when the next ring says it.
+/// The log line for the end of `stuck`. `None` if the next ring's log line covers it.
 fn is_over(stuck: &Stuck) -> Option<&'static str> {
     match stuck {
         Stuck::Voters { .. } => Some("the ring can be decided again"),
@@ -180,7 +184,7 @@ fn is_over(stuck: &Stuck) -> Option<&'static str> {
     }
 }
 
-/// Looks now and then, and says what there is, until there is nothing any more.
+/// Calls `look` periodically and passes each result to `say`, until `look` returns `None`.
 async fn while_there_is<T>(
     pause: Duration,
     mut look: impl FnMut() -> Option<T>,
@@ -196,7 +200,7 @@ async fn while_there_is<T>(
     }
 }
 
-/// A line that is said when it has been the same twice, and once.
+/// A line that is logged once, after it has been the same twice in a row.
 #[derive(Default)]
 struct Line {
     before: String,
@@ -251,10 +255,10 @@ fn waits_for(
     }
 }
 
-/// What a node lacks that has a ring and is not ready, and which members it may be waiting for.
+/// Describes why a node with a ring is not ready, and which members it may be waiting for.
 fn lacks(why: &NotYet, here: Seat, ring: &Ring, health: &Health) -> String {
     let why = match why {
-        // Their number changes all the time.
+        // Omit the count, which changes all the time.
         NotYet::Pending { .. } => "replicas are being filled from their peers".to_owned(),
         why => why.to_string(),
     };
@@ -267,7 +271,7 @@ fn lacks(why: &NotYet, here: Seat, ring: &Ring, health: &Health) -> String {
     }
 }
 
-/// How far a node is with leaving.
+/// Describes a leaving node's progress.
 fn leaves(ring: Option<&Ring>, statuses: &[NodeStatus], stuck: Option<&Stuck>) -> String {
     let stuck = stuck.map(|stuck| format!("; {stuck}")).unwrap_or_default();
     let Some(ring) = ring else {

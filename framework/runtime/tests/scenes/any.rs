@@ -1,9 +1,9 @@
-//! Any story: scenes drawn from a seed, for both runtimes to come to the same.
+//! Scenes generated from a seed, for which both runtimes must produce the same outcome.
 //!
-//! At most one node is stopped at a time, be it crashed or paused: what has reached a paused node
-//! from one that has crashed since is lost in the simulator, and not on actix. A network may do
-//! either. So may a node that two messages reach in one millisecond take either first: of a
-//! thousand stories about one hangs on that.
+//! At most one node is crashed or paused at a time. If a message reaches a paused node and its
+//! sender then crashes, the simulator loses the message and actix does not. A real network may do
+//! either. Likewise, two messages that reach a node in the same millisecond may be handled in
+//! either order. About one scene in a thousand depends on that order.
 
 use std::fmt::Write;
 
@@ -12,7 +12,7 @@ use peer_ring_sim::world::random::Stream;
 const KEYS: [&str; 3] = ["city", "lake", "hill"];
 const STEPS: usize = 14;
 
-/// What is so while the story is told, so that no step is impossible.
+/// The state tracked during generation, so that every step is possible.
 struct Teller {
     stream: Stream,
     text: String,
@@ -24,7 +24,7 @@ struct Teller {
     open: Vec<String>,
 }
 
-/// The scene that a seed tells.
+/// Generates the scene for `seed`.
 pub fn story(seed: u64) -> String {
     let mut stream = Stream::new(seed, "story", &[]);
     let nodes = *stream.pick(&[2, 3, 3, 5]);
@@ -47,7 +47,7 @@ impl Teller {
         self.stream.below(self.nodes) + 1
     }
 
-    /// A node that was not stopped, as far as there is one.
+    /// A node that is not stopped, if there is one.
     fn idle(&mut self) -> u64 {
         loop {
             let node = self.node();

@@ -1,4 +1,4 @@
-//! Carrying: frames taken from one end of a stream, and given to the other when they arrive.
+//! Takes frames from one end of a stream and delivers them to the other at their arrival time.
 
 use std::collections::VecDeque;
 
@@ -13,10 +13,10 @@ use tonic::Status;
 
 use crate::network::{Network, Stream};
 
-/// How often the news of a stream's end is told again while it cannot arrive.
+/// The retry interval for an end-of-stream notice that cannot be delivered.
 const NEWS_AGAIN_AFTER: Duration = Duration::from_millis(200);
 
-/// What arrives of `frames`, which are sent over `way`.
+/// Sends `frames` over `way` and returns the frames that arrive.
 pub fn carry(network: &Network, stream: &Stream, way: Hop, frames: Inbound) -> Inbound {
     let (sender, receiver) = unbounded_channel();
     let courier = Courier {
@@ -35,7 +35,7 @@ struct Courier {
     stream: Stream,
     way: Hop,
     to: UnboundedSender<Result<RawFrame, Status>>,
-    /// What has left and not arrived, in the order in which it will.
+    /// The frames in flight, in arrival order.
     flying: VecDeque<(Instant, RawFrame)>,
 }
 
@@ -69,7 +69,7 @@ impl Courier {
             }
             drop(to);
         };
-        // A sender that does not know yet that the stream is over goes on, and all of it is lost.
+        // The sender may not know yet that the stream has ended. Its further frames are lost.
         let discard = async { while frames.next().await.is_some() {} };
         tokio::join!(tell, discard);
     }
@@ -84,7 +84,7 @@ impl Courier {
 
     fn deliver(&mut self) {
         let (_, frame) = self.flying.pop_front().unwrap();
-        // Nobody may be there to take it: then the stream is about to end.
+        // If the receiver is gone, the stream is about to end.
         let _ = self.to.send(Ok(frame));
     }
 }

@@ -1,8 +1,8 @@
-//! Two runtimes, one behaviour: every scene of the simulator comes to the same on actix.
+//! Two runtimes, one behaviour: every simulator scene has the same outcome on actix.
 //!
-//! The outcomes are those that the simulator recorded, in `sim/scenes`; nothing is recorded here.
-//! Each node is production's actors in production's hosts, with production's ports and links;
-//! only what carries the frames between them is in memory, and tokio's clock is paused.
+//! The expected outcomes are those that the simulator recorded in `sim/scenes`. Nothing is recorded
+//! here. Each node runs the production actors, hosts, ports and links. Only the carrier is in
+//! memory, and tokio's clock is paused.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use peer_ring_sim::scene::{Scene, Simulated, play};
 use stage::OnActix;
 
-/// How many stories are drawn; the variable `STORIES` says otherwise.
+/// The number of generated scenes. The environment variable `STORIES` overrides it.
 const STORIES: u64 = 50;
 
 fn scenes() -> Vec<PathBuf> {

@@ -1,4 +1,5 @@
-//! The network: which ways are cut, lossy or late, who listens, and which streams are open.
+//! The test network: which paths are cut, lossy or slow, which nodes listen, and which streams are
+//! open.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -25,11 +26,11 @@ struct State {
     ways: BTreeMap<Hop, Way>,
     listening: BTreeMap<NodeIndex, Links>,
     streams: Vec<(Hop, Stream)>,
-    /// When the last message arrives that is under way.
+    /// The arrival time of the last message in flight.
     latest_arrival: Option<Instant>,
 }
 
-/// What is wrong with a way.
+/// The faults on a path.
 #[derive(Clone, Copy, Default)]
 struct Way {
     is_cut: bool,
@@ -37,31 +38,31 @@ struct Way {
     late_by: Duration,
 }
 
-/// A stream between two nodes: it stands until one end of it is dropped, or its node is.
+/// A stream between two nodes. It stays open until either end or its node is dropped.
 #[derive(Clone)]
 pub struct Stream(watch::Sender<bool>);
 
 impl Stream {
-    /// Waits until it stands no more.
+    /// Waits until the stream ends.
     pub async fn is_over(&self) {
         let mut over = self.0.subscribe();
-        // The sender is here.
+        // `self` holds the sender, so this cannot fail.
         let _ = over.wait_for(|is_over| *is_over).await;
     }
 
-    /// Ends it; what is under way is lost.
+    /// Ends the stream. Frames in flight are lost.
     pub fn end(&self) {
         self.0.send_replace(true);
     }
 }
 
 impl Network {
-    /// Lets a node be reached.
+    /// Makes a node reachable.
     pub fn listen(&self, node: NodeIndex, links: Links) {
         self.state().listening.insert(node, links);
     }
 
-    /// Ends all streams of a node, which cannot be reached any more.
+    /// Makes a node unreachable and ends all its streams.
     pub fn take_down(&self, node: NodeIndex) {
         let mut state = self.state();
         state.listening.remove(&node);
@@ -72,7 +73,7 @@ impl Network {
         }
     }
 
-    /// Lets something be wrong with a way.
+    /// Injects a fault on a path.
     pub fn harm(&self, way: Hop, harm: Harm) {
         let mut state = self.state();
         let way = state.ways.entry(way).or_default();
@@ -83,22 +84,23 @@ impl Network {
         }
     }
 
-    /// Lets nothing be wrong with any way.
+    /// Removes all faults.
     pub fn heal(&self) {
         self.state().ways.clear();
     }
 
-    /// Whether nothing at all gets over a way.
+    /// Whether a path drops everything.
     pub fn is_cut(&self, way: Hop) -> bool {
         self.way(way).is_cut
     }
 
-    /// How long everything takes over a way.
+    /// The latency of a path.
     pub fn latency(&self, way: Hop) -> Duration {
         latency(way) + self.way(way).late_by
     }
 
-    /// When what is sent over a way now arrives, if it does. A handshake is not lost by chance.
+    /// The arrival time of a frame sent now, or `None` if it is lost. Random loss does not affect
+    /// handshakes.
     pub fn arrival(&self, way: Hop, is_handshake: bool) -> Option<Instant> {
         let Way { is_cut, is_lossy, .. } = self.way(way);
         if is_cut || is_lossy && !is_handshake {
@@ -110,13 +112,13 @@ impl Network {
         Some(arrival)
     }
 
-    /// Whether nothing is under way that was held up.
+    /// Whether no delayed frame is in flight.
     pub fn is_calm(&self) -> bool {
         let soon = Instant::now() + Duration::from_millis(20);
         self.state().latest_arrival.is_none_or(|latest| latest <= soon)
     }
 
-    /// What carries the frames of a node.
+    /// The carrier for a node's frames.
     pub fn carrier(&self, from: NodeIndex) -> InMemory {
         InMemory { network: self.clone(), from }
     }
@@ -147,7 +149,7 @@ impl Carrier for InMemory {
         let (network, way) = (self.network.clone(), Hop { from: self.from, to });
         async move {
             if network.is_cut(way) || network.is_cut(way.back()) {
-                // Until the dialler's patience ends.
+                // Hang until the dial times out.
                 std::future::pending::<()>().await;
             }
             if !network.state().listening.contains_key(&to) {

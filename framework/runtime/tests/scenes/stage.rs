@@ -1,4 +1,4 @@
-//! The actix runtime as a stage, under tokio's paused clock.
+//! Runs scenes on the actix runtime, under tokio's paused clock.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -29,7 +29,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::network::Network;
 
 const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(10);
-/// How often all tasks get their turn at the end of a wait.
+/// The number of turns that all tasks get at the end of a wait.
 const TURNS: usize = 100;
 const FOUNDED_WITHIN: Duration = Duration::from_secs(30);
 
@@ -39,7 +39,7 @@ pub struct OnActix {
     network: Network,
     machines: Vec<Machine>,
     answers: BTreeMap<CallerId, oneshot::Receiver<Answer>>,
-    /// What keeps the crashed from doing anything.
+    /// The guards that keep crashed nodes paused.
     dead: Vec<Stalled>,
 }
 
@@ -58,7 +58,7 @@ impl Machine {
     fn new(index: u8, cluster: &Cluster) -> Self {
         let mut config = Config::new(&NodeIndex(index).to_string()).unwrap();
         config.ring = cluster.ring.clone();
-        // It has no address that it could be found at again, and waits for nobody because of that.
+        // With port 0 the node cannot be found again, so it does not wait for former peers.
         config.listen.set_port(0);
         config.membership = cluster.membership.clone();
         config.coordinator = cluster.coordinator.clone();
@@ -75,7 +75,7 @@ impl Machine {
         Self { config, wall, clock, ids, node: None, paused: None }
     }
 
-    /// Who it is at this start, and the identity of a cluster that it founds.
+    /// The node's identity for this start, and the id of a cluster that it founds.
     fn identity(&mut self) -> (Identity, ClusterId) {
         let mut fresh = || self.ids.draw() | 1;
         let (id, vote) = (NodeId(fresh()), NodeId(fresh()));
@@ -147,7 +147,7 @@ impl Stage for OnActix {
 
     fn ask(&mut self, node: NodeIndex, asked: CallerId, ask: Ask) {
         let node = self.machines[node.at()].node();
-        // Outside of the runtime it would wait since a moment of another clock.
+        // Outside the runtime, the call would get its timestamp from a different clock.
         #[expect(clippy::async_yields_async, reason = "the answer is waited for later")]
         let receiver = self.runner.block_on(async { node.ask(asked, ask) });
         self.answers.insert(asked, receiver);
@@ -161,7 +161,7 @@ impl Stage for OnActix {
     fn wait(&mut self, span: Duration) {
         self.runner.block_on(async {
             sleep(span).await;
-            // Others may be due at the same moment, and what they set off.
+            // Run other timers that are due at the same moment, and the work that they trigger.
             for _ in 0..TURNS {
                 tokio::task::yield_now().await;
             }

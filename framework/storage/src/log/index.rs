@@ -1,4 +1,4 @@
-//! Where each record lies in the files of the log that are not merged yet.
+//! The location of each record in the log files that are not merged yet.
 
 use std::collections::HashMap;
 use std::fs::File;
@@ -20,7 +20,7 @@ struct FileIndex {
     records: HashMap<u128, (u64, usize)>,
 }
 
-/// Where an encoded record lies in the log.
+/// The location of an encoded record in the log.
 pub(crate) struct Extent {
     path: Arc<Path>,
     offset: u64,
@@ -28,12 +28,12 @@ pub(crate) struct Extent {
 }
 
 impl LogIndex {
-    /// Goes on with another file.
+    /// Starts indexing a new file.
     pub fn begin(&mut self, path: PathBuf) {
         self.0.push(FileIndex { path: path.into(), records: HashMap::new() });
     }
 
-    /// Takes note of the content of a frame, which ends at the offset `end` of the last file.
+    /// Indexes the content of a frame that ends at offset `end` of the last file.
     pub fn add(&mut self, mut content: &[u8], end: u64) {
         let file = self.0.last_mut().expect("a file is begun before it is written");
         while let Some((entry, rest)) = entry(content) {
@@ -45,7 +45,7 @@ impl LogIndex {
         }
     }
 
-    /// Where the last record under `key` lies.
+    /// Locates the latest record for `key`.
     pub fn find(&self, key: &[u8]) -> Option<Extent> {
         let hash = xxh3_128(key);
         self.0.iter().rev().find_map(|file| {
@@ -54,7 +54,7 @@ impl LogIndex {
         })
     }
 
-    /// Forgets the files that are merged, but for the last.
+    /// Drops the indexes of merged files, except for the last file.
     pub fn forget_merged(&mut self) {
         while self.0.len() > 1 && is_merged(&self.0[0].path) {
             self.0.remove(0);

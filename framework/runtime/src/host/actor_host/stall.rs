@@ -1,4 +1,4 @@
-//! A host on a stage: an actor that is told to do nothing for a while.
+//! Pauses an actor in tests.
 
 use actix::fut::WrapFuture;
 use actix::{AsyncContext, Context, Handler, Message};
@@ -7,8 +7,7 @@ use peer_ring_core::actor::Actor;
 
 use crate::host::actor_host::{ActorHost, NodePort};
 
-/// Lets the actor do nothing, with all its inputs and timers waiting, until the other end is
-/// dropped.
+/// Pauses the actor, with all its inputs and timers, until the sender is dropped.
 #[derive(Message)]
 #[rtype(result = "()")]
 pub struct Stall(pub oneshot::Receiver<()>);
@@ -22,7 +21,7 @@ where
 
     fn handle(&mut self, Stall(end): Stall, ctx: &mut Context<Self>) {
         let stalled = async move {
-            // Nothing is ever sent: the end is the other side's going away.
+            // Nothing is ever sent. Dropping the sender ends the wait.
             let _ = end.await;
         };
         ctx.wait(stalled.into_actor(self));

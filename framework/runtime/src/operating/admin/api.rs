@@ -26,7 +26,7 @@ pub struct RingReport {
     /// Whether an operator has stopped changes.
     #[serde(default)]
     pub is_held: bool,
-    /// What is wrong with the disk, or why the ring cannot change.
+    /// A disk problem, or the reason why the ring cannot change.
     pub stuck: Option<String>,
     #[serde(default = "balanced")]
     pub strategy: String,
@@ -47,9 +47,9 @@ pub struct MemberReport {
     pub address: String,
     pub zone: Option<String>,
     pub weight: u64,
-    /// Whether the asked node can reach it.
+    /// Whether the queried node can reach the member.
     pub state: String,
-    /// Whether it joins or leaves.
+    /// Whether the member is joining or leaving.
     #[serde(default = "member")]
     pub tenure: String,
     #[serde(default)]
@@ -58,16 +58,16 @@ pub struct MemberReport {
     pub is_deposed: bool,
     /// How many partitions it owns.
     pub owned: u64,
-    /// Of how many it is the primary.
+    /// The number of partitions for which it is primary.
     pub primaries: u64,
 }
 
-/// Of how many partitions copies share a zone.
+/// Counts of partitions whose copies share a zone.
 #[derive(Clone, Debug, Copy, Default, Serialize, Deserialize)]
 pub struct Crowded {
-    /// Two owners do.
+    /// Partitions with two owners in one zone.
     pub owners: u64,
-    /// The first fallback does with an owner.
+    /// Partitions whose first fallback shares a zone with an owner.
     pub fallbacks: u64,
 }
 
@@ -83,7 +83,7 @@ pub struct KeyOwners {
 /// `GET /v1/ring/plan`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ChangePlan {
-    /// The ring for which it is planned.
+    /// The epoch that the plan is based on.
     pub epoch: u64,
     pub join: Vec<String>,
     pub leave: Vec<String>,
@@ -101,7 +101,7 @@ pub struct ChangePlan {
     pub warnings: Vec<String>,
 }
 
-/// How many partitions a member owns, and of how many it is the primary.
+/// The numbers of partitions for which a member is an owner and the primary.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct MemberLoad {
     pub name: String,
@@ -124,7 +124,7 @@ pub struct RingHistory {
     pub history: Vec<PastRing>,
 }
 
-/// A ring of the past.
+/// An earlier ring.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct PastRing {
     pub epoch: u64,
@@ -167,7 +167,7 @@ pub struct HasLeft {
     pub process: Option<ProcessId>,
 }
 
-/// What tells a process from all others of its machine.
+/// Uniquely identifies a process on its machine.
 #[derive(Clone, Debug, Copy, Serialize, Deserialize)]
 pub struct ProcessId {
     pub id: u32,
@@ -185,19 +185,19 @@ pub struct Moving {
     pub stuck: Option<String>,
     pub node: NodeProgress,
     pub peers: Vec<NodeProgress>,
-    /// What moves to and from the asked node.
+    /// Transfers to and from the queried node.
     pub transfers: Vec<TransferReport>,
 }
 
-/// How far a node is. A count is `None` when the node has not reported it, or is away.
+/// A node's progress. A count is `None` if the node has not reported it or is unreachable.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct NodeProgress {
     pub name: String,
     pub epoch: u64,
-    /// Of a peer: whether the asked node can reach it.
+    /// For a peer: whether the queried node can reach it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub state: Option<String>,
-    /// Of a peer: whether it wants to leave.
+    /// For a peer: whether it wants to leave.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub leaves: Option<bool>,
     /// Replicas that lack data.
@@ -243,23 +243,23 @@ pub struct ErrorDetail {
 }
 
 impl Moving {
-    /// How many replicas miss data, as far as nodes have said.
+    /// The number of replicas reported to lack data.
     pub fn pending(&self) -> u64 {
         self.nodes().filter_map(|node| node.pending).sum()
     }
 
-    /// How many replicas are still to be given away.
+    /// The number of replicas still to be handed off.
     pub fn strays(&self) -> u64 {
         self.nodes().filter_map(|node| node.strays).sum()
     }
 
-    /// Whether nothing moves any more, and nobody has anything left to do.
+    /// Whether the ring is settled and no reachable node has work left.
     pub fn is_over(&self) -> bool {
         let is_behind = |node: &NodeProgress| node.pending.is_none() && !node.is_away();
         !self.is_moving && self.pending() + self.strays() == 0 && !self.nodes().any(is_behind)
     }
 
-    /// The asked node and its peers.
+    /// The queried node and its peers.
     pub fn nodes(&self) -> impl Iterator<Item = &NodeProgress> {
         std::iter::once(&self.node).chain(&self.peers)
     }
@@ -278,11 +278,11 @@ impl NodeProgress {
 }
 
 impl ProcessId {
-    /// The process of this machine with this number; `None` when it has ended, or the system does not say.
+    /// Looks up a local process. Returns `None` if it has exited or the system does not report it.
     pub fn of(id: u32) -> Option<Self> {
         let stat = std::fs::read_to_string(format!("/proc/{id}/stat")).ok()?;
         let mut fields = stat.rsplit_once(')')?.1.split_whitespace();
-        // One that has ended is listed until its parent has asked how.
+        // An exited process stays listed until its parent reaps it.
         fields.next().filter(|state| !["Z", "X"].contains(state))?;
         Some(Self { id, started: fields.nth(18)?.parse().ok()? })
     }

@@ -1,5 +1,5 @@
-//! The routes that say how far a ring is that moves: for people who watch, and for orchestrators
-//! that wait.
+//! The routes that report readiness and the progress of a ring change, for operators and
+//! orchestrators.
 
 use axum::Json;
 use axum::extract::State;
@@ -42,9 +42,9 @@ async fn readiness<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
     }
     let ready = handle.ready();
     let stuck = if ready.is_err() { handle.stuck().await } else { None };
-    // Whoever waits to leave does its part until then.
+    // A node that is waiting to leave keeps serving until it does.
     match stuck.filter(|stuck| !matches!(stuck, Stuck::Change { wish: Wish::Leave, .. })) {
-        // What an operator has to do says more than what the node lacks because of it.
+        // The cause that an operator must fix is more useful than its symptom.
         Some(stuck) => not_so("ready", &stuck),
         None => answer("ready", ready),
     }
@@ -108,7 +108,7 @@ fn peer_progress(status: &NodeStatus, view: &View) -> NodeProgress {
         name: status.member.name.to_string(),
         state: Some(state.as_str().to_owned()),
         epoch: status.epoch.0,
-        // What somebody said who is gone by now says nothing.
+        // The last report of an unreachable peer is stale.
         pending: is_there.then_some(status.pending.into()),
         strays: is_there.then_some(status.strays.into()),
         bytes: is_there.then_some(status.bytes),
@@ -117,7 +117,7 @@ fn peer_progress(status: &NodeStatus, view: &View) -> NodeProgress {
     }
 }
 
-/// Who sits where, as far as this node knows.
+/// Resolves seats to the names that this node knows.
 struct Names<'a, A> {
     handle: &'a Handle<A>,
     view: &'a View,

@@ -1,5 +1,4 @@
-//! The routes by which a node is operated: what the ring would become, orders to change it, what
-//! moves, and whether the node may go.
+//! The routes for operating a node: planning and ordering ring changes, ring history, and leaving.
 
 use axum::Json;
 use axum::body::Bytes;
@@ -140,7 +139,7 @@ fn names<'a>(names: impl Iterator<Item = &'a String>) -> Result<Vec<NodeName>, S
     names.map(|name| NodeName::new(name).map_err(|bad| format!("{name:?}: {bad}"))).collect()
 }
 
-/// The change of `remove=n2&weight=n1=2`.
+/// Parses a query such as `remove=n2&weight=n1=2`.
 fn change_of_query(query: &str) -> Result<Change, String> {
     let mut change = Change::default();
     for part in query.split('&').filter(|part| !part.is_empty()) {
@@ -162,7 +161,7 @@ fn change_of_query(query: &str) -> Result<Change, String> {
     Ok(change)
 }
 
-/// What an operator may not expect of a change.
+/// Warnings about effects of a change that an operator may not expect.
 fn warnings(own: &NodeName, view: &View, change: &Change, plan: &Plan) -> Vec<String> {
     let runs =
         |name: &&NodeName| *name == own || view.health.state(name.seat()) == PeerState::Alive;
@@ -216,7 +215,7 @@ fn seconds(plan: &Plan) -> f64 {
         owned.saturating_sub(before.map_or(0, |load| load.owned))
     };
     let most = plan.after.iter().map(|load| gain(&load.name, load.owned)).max().unwrap_or(0);
-    // Who gains as much as it loses receives all the same.
+    // A node that gains as many partitions as it loses still receives data.
     let least = plan.moves.gained.div_ceil(plan.after.len().max(1));
     let share = most.max(least) as f64 / plan.moves.gained.max(1) as f64;
     plan.bytes as f64 * share / plan.bytes_per_second.max(1) as f64

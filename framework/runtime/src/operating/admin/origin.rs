@@ -1,22 +1,22 @@
-//! Whether a request comes from a page of another site.
+//! Detects cross-origin requests.
 //!
-//! A browser sends what a page tells it to, to any address that it reaches: also to a node that
-//! nobody else outside reaches. It says so, and no page can keep it from that. What is no browser says
-//! nothing of the kind.
+//! A web page can make a browser send requests to any address that the browser can reach, including
+//! a node on a private network. The browser marks such requests with headers that the page cannot
+//! suppress. Other clients do not send these headers.
 
 use axum::http::{HeaderMap, HeaderValue, header};
 
-/// Whether a browser sends this on behalf of a page of another origin than the one it asks.
+/// Whether a browser sent this request on behalf of a page from another origin.
 ///
-/// Requests that change something are to be refused then. One that only reads is no danger: the
-/// browser does not show the answer to the page.
+/// Reject such a request if it changes state. A read is harmless, because the browser does not show
+/// the response to the page.
 #[must_use]
 pub fn is_cross_origin(headers: &HeaderMap) -> bool {
     if let Some(site) = headers.get("sec-fetch-site") {
-        // None: the user has typed the address.
+        // `none` means that the user typed the address.
         return site != "same-origin" && site != "none";
     }
-    // An older browser names the origin only: a scheme and what is to stand in the header `Host`.
+    // An older browser sends only `Origin`: a scheme followed by the expected `Host` value.
     let Some(origin) = headers.get(header::ORIGIN).map(HeaderValue::as_bytes) else {
         return false;
     };
@@ -43,7 +43,7 @@ mod tests {
             (&[("sec-fetch-site", "cross-site")], true),
             (&[("sec-fetch-site", "same-site")], true),
             (&[("sec-fetch-site", "none")], false),
-            // A proxy may ask under another name than the browser did.
+            // A proxy may use a different host name than the browser did.
             (&[("sec-fetch-site", "same-origin"), ("origin", "https://kv.example")], false),
         ] {
             let mut headers = HeaderMap::new();

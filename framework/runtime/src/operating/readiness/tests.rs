@@ -1,4 +1,4 @@
-//! Three nodes, and what the first of them says of itself.
+//! The readiness checks of the first of three nodes.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use peer_ring_core::view::{Health, PeerHealth};
 
 use super::*;
 
-/// What the first of some nodes sees.
+/// The first node's view of its cluster.
 struct Seen {
     ring: Ring,
     health: Vec<PeerHealth>,
@@ -26,7 +26,7 @@ fn member(at: usize) -> Member {
 }
 
 impl Seen {
-    /// All is well among so many nodes, with so many replicas of each partition.
+    /// A healthy cluster of `nodes` nodes, with `replicas` replicas of each partition.
     fn calm(nodes: usize, replicas: u8) -> Self {
         let members: Vec<_> = (0..nodes).map(member).collect();
         let blueprint = Blueprint {
