@@ -1,9 +1,9 @@
-//! The contract between what decides and what performs.
+//! The contract between actors, which decide, and runtimes, which perform the effects.
 //!
-//! An actor is a value that takes one typed message at a time and answers with typed messages.
-//! It never waits, and it knows no clock, socket, thread or random source but what it was handed.
-//! Whoever runs it (the actix shell in production, the simulator in tests) hands it the time with
-//! every call, performs what it asks for, and wakes it when its [`Actor::deadline`] has come.
+//! An actor is a value that handles one typed message at a time and outputs typed messages. It
+//! never blocks, and has no clock, socket, thread or random source beyond what is passed in. The
+//! runtime (actix in production, the simulator in tests) passes the time with every call, performs
+//! the outputs, and wakes the actor at its [`Actor::deadline`].
 
 use std::collections::VecDeque;
 use std::ops::Add;
@@ -11,22 +11,22 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// One concern of a node: decides, and leaves the performing to a runtime.
+/// The logic of one concern of a node. A runtime performs its effects.
 pub trait Actor {
-    /// Everything that can happen to it, except time passing.
+    /// The actor's inputs: every event except the passage of time.
     type In;
-    /// Everything it can ask for.
+    /// The effects that the actor can request.
     type Out;
 
-    /// Takes one message and puts what follows from it into `out`.
+    /// Handles one message and pushes the resulting outputs to `out`.
     fn handle(&mut self, now: Now, input: Self::In, out: &mut Outbox<Self::Out>);
 
-    /// When it next wants [`Actor::wake`]; `None` while only a message can move it.
+    /// When [`Actor::wake`] is next due; `None` while the actor only waits for messages.
     ///
     /// May change with every call of `handle` or `wake`; the latest answer is the valid one.
     fn deadline(&self) -> Option<Instant>;
 
-    /// Does what has fallen due. Waking it early is harmless.
+    /// Runs the work that is due. An early call is harmless.
     fn wake(&mut self, now: Now, out: &mut Outbox<Self::Out>);
 }
 
@@ -53,8 +53,8 @@ impl Add<Duration> for Instant {
 
 /// A reading of a node's wall clock, in milliseconds since the Unix epoch.
 ///
-/// Wall clocks of different nodes disagree, and each may jump: nothing but stamps (corrected by
-/// the hybrid logical clock) and expiry is derived from one.
+/// Wall clocks differ between nodes and may jump. They are used only for stamps (corrected by the
+/// hybrid logical clock) and expiry.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -69,7 +69,7 @@ impl Wall {
     }
 }
 
-/// What an actor is told about time with every call.
+/// The current time, passed to an actor with every call.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Now {
     /// The monotonic clock: for deadlines and latencies.
@@ -78,7 +78,7 @@ pub struct Now {
     pub wall: Wall,
 }
 
-/// What an actor asked for during one call, in order.
+/// The outputs of one call to an actor, in order.
 #[derive(Debug)]
 pub struct Outbox<T>(VecDeque<T>);
 
@@ -89,33 +89,33 @@ impl<T> Outbox<T> {
         Self(VecDeque::new())
     }
 
-    /// Adds one order after those already there.
+    /// Appends an output.
     pub fn push(&mut self, order: T) {
         self.0.push_back(order);
     }
 
-    /// Takes the oldest order out.
+    /// Removes and returns the oldest output.
     pub fn pop(&mut self) -> Option<T> {
         self.0.pop_front()
     }
 
-    /// Takes all orders out, oldest first, and keeps the room they had.
+    /// Removes all outputs, oldest first, and keeps the capacity.
     pub fn drain(&mut self) -> impl Iterator<Item = T> + '_ {
         self.0.drain(..)
     }
 
-    /// All orders, oldest first, left where they are.
+    /// Iterates over the outputs, oldest first.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &T> {
         self.0.iter()
     }
 
-    /// Whether nothing is asked for.
+    /// Whether there are no outputs.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// How many orders wait.
+    /// The number of queued outputs.
     #[must_use]
     pub fn len(&self) -> usize {
         self.0.len()

@@ -1,9 +1,9 @@
-//! What an author writes: an app, as an actor beside each partition's records.
+//! The interface for app authors: an app runs as an actor beside each partition's records.
 //!
-//! An [`App`] is a type with typed commands. For each command it says where the key lies
-//! ([`App::key`]) and how it runs ([`App::plan`]); [`App::handle`] then runs at the replicas, on
-//! the [`Records`] of one partition, and never waits for anything. The records belong to the
-//! framework: it replicates, repairs and refills them without a line of the app's code.
+//! An [`App`] is a type with typed commands. For each command it provides the key ([`App::key`])
+//! and the plan ([`App::plan`]). [`App::handle`] then runs at the replicas, on the [`Records`] of
+//! one partition, and never blocks. The framework owns the records: it replicates, repairs and
+//! recovers them without any app code.
 //!
 //! ```
 //! use peer_ring_core::app::{App, Plan, Records};
@@ -49,56 +49,57 @@ pub use records::{Effects, Grant, Records, table_key};
 
 use crate::key::Key;
 
-/// A replicated system's own part: typed commands and what they do to a partition's records.
+/// The application logic of a replicated system: typed commands on a partition's records.
 ///
-/// One clone of it lives beside each partition's records on each node that owns the partition.
-/// What it keeps in its own fields is a cache at best: it is not replicated and may be dropped.
+/// Each owner of a partition has one clone of the app beside that partition's records. Use the
+/// app's own fields only as a cache: they are not replicated and may be dropped.
 pub trait App: Clone + Send + 'static {
-    /// Its name: lower-case letters, digits and `-`; the same on all nodes and for ever, since
-    /// records are kept under it.
+    /// The app's name: lower-case letters, digits and `-`. Records are stored under it, so it must
+    /// be the same on all nodes and never change.
     const NAME: &'static str;
-    /// What can be asked of it.
+    /// The commands that the app accepts.
     type Command: Serialize + DeserializeOwned + Send + 'static;
-    /// What it answers.
+    /// The reply to a command.
     type Reply: Serialize + DeserializeOwned + Send + 'static;
 
-    /// Where the command's key lies.
+    /// The command's key, which determines its partition.
     fn key(command: &Self::Command) -> Key;
 
     /// How the command runs: on how many replicas, and how many must answer.
     fn plan(&self, command: &Self::Command) -> Plan;
 
-    /// On how many of a partition's owners its records lie, if not on all of them: the `n` of its
-    /// plans, each once.
+    /// The distinct values of `n` in the app's plans, if its records are not stored on all of a
+    /// partition's owners.
     ///
-    /// Nothing is lost where this is not said: a node learns it from the plans of the commands that it
-    /// runs. But one that lost its memory, or takes a partition over, then waits for these commands
-    /// until it has what was acknowledged of such records; told before, it gets that first.
+    /// Omitting this loses no data: a node also learns the counts from the plans of the commands it
+    /// runs. But a node that lost its data or takes over a partition then delays those commands
+    /// until it has the acknowledged records. If the counts are declared, it fetches those records
+    /// first.
     fn replica_counts(&self) -> Vec<u8> {
         Vec::new()
     }
 
     /// Runs the command on one partition's records.
     ///
-    /// Must be a function of its arguments: with a `quorum` plan it runs at several replicas,
-    /// and all of them must write the same. When it panics the command fails with
-    /// [`Failure::Panicked`](crate::failure::Failure::Panicked), nothing that it wrote is kept, and
-    /// another copy of the app takes its place.
+    /// Must be deterministic: with a [`Plan::write`] it runs at several replicas, and all must
+    /// write the same records. If it panics, the command fails with
+    /// [`Failure::Panicked`](crate::failure::Failure::Panicked), its writes are discarded, and a
+    /// fresh copy replaces the app.
     ///
     /// On a node that evicts values, a handler that reads an evicted one is unwound. Another copy of the
     /// app runs the command again when the value is loaded.
     fn handle(&mut self, records: &mut Records<'_>, command: Self::Command) -> Self::Reply;
 
-    /// What is to be done again and again in each partition: how often, and the command that does it.
+    /// A periodic task for each partition: its interval and its command.
     ///
-    /// The partition's primary runs it, by its plan, which is best one of [`Plan::primary`]; its key and
-    /// its reply matter to nobody. It must do no harm when it comes late, or twice at once, as it may
-    /// when another node becomes the primary; and when it fails, the next one does what it left.
+    /// The partition's primary runs the command with its plan, preferably a [`Plan::primary`]. Its
+    /// key and reply are ignored. It must be safe to run late, or twice concurrently, which can
+    /// happen when the primary changes. If a tick fails, the next one does the remaining work.
     fn tick(&self) -> Option<(Duration, Self::Command)> {
         None
     }
 
-    /// Makes one reply of several, for plans that are [`Plan::reconciled_by_app`].
+    /// Merges the replicas' replies into one, for plans that are [`Plan::reconciled_by_app`].
     fn reconcile(&self, command: &Self::Command, answers: Answers<Self::Reply>) -> Self::Reply {
         let _ = command;
         answers.freshest
@@ -108,7 +109,7 @@ pub trait App: Clone + Send + 'static {
 /// The replicas' replies to one command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answers<Reply> {
-    /// That of the replica whose records were the freshest.
+    /// The reply of the replica with the freshest records.
     pub freshest: Reply,
     /// The others, in no particular order.
     pub others: Vec<Reply>,

@@ -1,23 +1,22 @@
-//! What time it is: what a node's own wall clock shows, as far as a majority's clocks agree.
+//! The current time: a node's wall clock, bounded by the clocks of a majority.
 //!
-//! A clock may be hours off for a moment: a machine was asleep, or a time server was wrong. Records that
-//! expire would be gone there, and stamps would run ahead. So a node asks its peers for their time with
-//! each probe, and corrects its own clock: it takes a time to have come only when more than half of all
-//! clocks, its own included, have reached it. Each reading is kept as its distance from this node's
-//! monotonic clock, which nobody sets.
+//! A clock may briefly be hours off, after a machine slept or a time server was wrong. Records
+//! would then expire early and stamps would run ahead. So each probe asks the peer for its time,
+//! and the node corrects its own clock: a time counts as reached only when a majority of all
+//! clocks, its own included, has reached it. Each reading is stored as an offset from this node's
+//! monotonic clock, which is never set.
 //!
-//! The same answers tell how far the peers' monotonic clocks are from this node's. By that a node says
-//! until when a peer may begin what it asks of it: the peer may sleep, or the network hold the request
-//! back, until nobody waits for it any more.
+//! The same responses give the offsets of the peers' monotonic clocks. A node uses them to send a
+//! deadline after which the peer must not start a request. The peer may sleep, or the network may
+//! delay the request, until the caller has given up.
 
 use std::time::Duration;
 
 use crate::actor::{Instant, Now, Wall};
 
-/// By how much clocks may differ from each other, and from a reading that took its time to come, before
-/// anything is made of it.
+/// The clock difference, including a reading's network delay, that is tolerated without correction.
 const TOLERANCE_MS: i64 = 1_000;
-/// Bounds that moved by less are not worth a word.
+/// Smaller changes of the bounds are not published.
 const MOVED_MS: u64 = 100;
 
 /// How far a wall clock is from a monotonic one, in milliseconds.
@@ -25,37 +24,37 @@ const MOVED_MS: u64 = 100;
 pub struct Offset(i64);
 
 impl Offset {
-    /// That of a clock that shows `wall` when the monotonic one shows `tick`.
+    /// The offset of a wall clock that reads `wall` when the monotonic clock reads `tick`.
     #[must_use]
     pub fn of(wall: Wall, tick: Instant) -> Self {
         Self(signed(wall.0) - signed(tick.0 / 1_000_000))
     }
 }
 
-/// A change of a distance between monotonic clocks that is worth a word.
+/// The threshold for publishing a changed offset between monotonic clocks.
 const TICK_MOVED: Duration = Duration::from_millis(50);
 
 /// How far a peer's monotonic clock is ahead of this node's, in nanoseconds.
 ///
-/// The answer that tells it has taken its time to come. So the peer's clock shows a little more than is
-/// thought here, and what is to be begun by a certain time is to be begun a little earlier.
+/// The probe response takes time to arrive, so this slightly underestimates the peer's clock.
+/// Deadlines converted with it are slightly early.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TickOffset(i64);
 
 impl TickOffset {
-    /// That of a clock that shows `theirs` when this node's shows `ours`.
+    /// The offset of a clock that reads `theirs` when this node's reads `ours`.
     #[must_use]
     pub fn of(theirs: Instant, ours: Instant) -> Self {
         Self(signed(theirs.0) - signed(ours.0))
     }
 
-    /// What the peer's clock shows when this node's shows `at`.
+    /// Converts `at` from this node's clock to the peer's.
     #[must_use]
     pub fn there(self, at: Instant) -> Instant {
         Instant(at.0.saturating_add_signed(self.0))
     }
 
-    /// Whether this differs from `other` by so much that it matters.
+    /// Whether this differs significantly from `other`.
     #[must_use]
     pub fn has_moved_from(self, other: Self) -> bool {
         u128::from(self.0.abs_diff(other.0)) > TICK_MOVED.as_nanos()
@@ -65,9 +64,9 @@ impl TickOffset {
 /// The earliest and the latest time that a majority's clocks allow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClockBounds {
-    /// As an offset; the least number while there is no such bound.
+    /// The lower bound, as an offset; `i64::MIN` if unbounded.
     pub earliest: i64,
-    /// As an offset; the greatest number while there is no such bound.
+    /// The upper bound, as an offset; `i64::MAX` if unbounded.
     pub latest: i64,
 }
 
@@ -77,15 +76,15 @@ impl Default for ClockBounds {
     }
 }
 
-/// The distances of the others' clocks, the latest clock first.
+/// The offsets of the peers' clocks, latest clock first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Offsets(Vec<Offset>);
 
 impl Offsets {
-    /// Puts the new reading of a clock in the place of that before it.
+    /// Replaces a clock's previous reading with a new one.
     ///
     /// # Panics
-    /// When there is none like `before`.
+    /// When `before` is not among the offsets.
     pub fn replace(&mut self, before: Option<Offset>, new: Option<Offset>) {
         if before == new {
             return;
@@ -102,9 +101,9 @@ impl Offsets {
     /// The bounds that these clocks set to this node's.
     #[must_use]
     pub fn bounds(&self) -> ClockBounds {
-        // Latest first, the clock in the place of the majority shows what a majority has reached.
-        // With the own clock in the row, that is the own one if it lies between these two, or else
-        // the nearer of them.
+        // With the clocks sorted latest first, the one at the majority position shows the time that
+        // a majority has reached. Counting the local clock, that is the local time clamped to these
+        // two.
         let majority = self.0.len().div_ceil(2) + 1;
         let latest = majority.checked_sub(2).and_then(|at| self.0.get(at));
         let earliest = self.0.get(majority - 1);
@@ -116,14 +115,14 @@ impl Offsets {
 }
 
 impl ClockBounds {
-    /// Whether these differ from `others` by so much that it matters.
+    /// Whether these bounds differ significantly from `others`.
     #[must_use]
     pub fn have_moved_from(self, others: Self) -> bool {
         let is_far = |one: i64, other: i64| one.abs_diff(other) > MOVED_MS;
         is_far(self.earliest, others.earliest) || is_far(self.latest, others.latest)
     }
 
-    /// What both clocks say, with the wall clock kept within these bounds.
+    /// Returns `now` with its wall time clamped to these bounds.
     #[must_use]
     pub fn agree(self, now: Now) -> Now {
         if crate::planted!("one-clock-is-believed") {
@@ -146,7 +145,7 @@ mod tests {
 
     const HOUR_MS: u64 = 3_600_000;
 
-    /// What a node takes the time for whose own clock shows `own`, while those of others show these.
+    /// The corrected time of a node whose clock reads `own` while its peers' clocks read `others`.
     fn agreed(own: u64, others: &[u64]) -> u64 {
         let now = |wall| Now { tick: Instant(7_000_000_000), wall: Wall(wall) };
         let mut offsets = Offsets::default();

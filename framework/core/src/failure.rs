@@ -1,12 +1,11 @@
-//! What can go wrong with a command, said so that a caller can act on it.
+//! Command failures, in a form that a caller can act on.
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 /// Why a command was not acknowledged.
 ///
-/// The question that matters after a failed write is whether it may have happened all the same:
-/// [`Failure::may_have_happened`] answers it.
+/// A failed write may still have taken effect: check [`Failure::may_have_happened`].
 #[derive(Clone, Debug, PartialEq, Eq, Error, Serialize, Deserialize)]
 pub enum Failure {
     /// Too few replicas could be reached, or too many refused.
@@ -15,9 +14,9 @@ pub enum Failure {
         if *.may_have_happened { "; the write may have happened" } else { "" }
     )]
     QuorumNotMet {
-        /// How many did.
+        /// The number of acknowledgements received.
         acked: u8,
-        /// How many had to.
+        /// The number required.
         wanted: u8,
         /// Whether the command may have taken effect somewhere.
         may_have_happened: bool,
@@ -28,14 +27,14 @@ pub enum Failure {
         if *.may_have_happened { "; the write may have happened" } else { "" }
     )]
     TimedOut {
-        /// How many did.
+        /// The number of acknowledgements received.
         acked: u8,
-        /// How many had to.
+        /// The number required.
         wanted: u8,
         /// Whether the command may have taken effect somewhere.
         may_have_happened: bool,
     },
-    /// This node has as much to do as it admits. Nothing happened; try again later.
+    /// This node is at its admission limit. Nothing happened; retry later.
     #[error(
         "overloaded: this node has as many requests in flight as it admits, got to this one too late, \
          or the disks of the owners are behind or failing"
@@ -56,7 +55,7 @@ pub enum Failure {
     /// The node has no ring yet: it has just started. Nothing happened.
     #[error("not ready: this node has no ring yet")]
     NotReady,
-    /// The replica that had to run it does not have its data back yet. Nothing happened.
+    /// The replica that must run the command is still recovering. Nothing happened.
     #[error("not ready: the primary of partition {partition} is being filled from its peers")]
     PrimaryBlank {
         /// The key's partition.
@@ -68,21 +67,21 @@ pub enum Failure {
         /// The app's id.
         app: u32,
     },
-    /// The app could not read its own command (versions of it differ), or wrote although the
-    /// command's plan only reads (a mistake in the app). Nothing happened.
+    /// The app could not decode the command (app versions differ), or wrote under a read-only plan
+    /// (a bug in the app). Nothing happened.
     #[error("the app cannot run this command: it cannot decode it, or its plan only reads")]
     BadCommand,
-    /// A record is not of the type that the app took it for: another version of the app wrote it.
+    /// A record does not have the type that the app expects: another version of the app wrote it.
     /// Nothing happened.
     #[error("a record is not of the type that the app reads: another version of the app wrote it")]
     UnreadableRecord,
-    /// The app panicked. Nothing that the command wrote was kept.
+    /// The app panicked. The command's writes were discarded.
     #[error("the app panicked on this command")]
     Panicked,
     /// The command is larger than the limit. Nothing happened.
     #[error("{what} of {bytes} bytes is larger than {bytes_max}")]
     TooLarge {
-        /// What is: `key`, `value` or `command`.
+        /// The part that is too large: `key`, `value` or `command`.
         what: SizeOf,
         /// Its size in bytes.
         bytes: u64,
@@ -130,7 +129,7 @@ impl std::fmt::Display for SizeOf {
 }
 
 impl Failure {
-    /// Every word that [`Failure::code`] may say.
+    /// Every value that [`Failure::code`] can return.
     pub const CODES: [&'static str; 14] = [
         "quorum_not_met",
         "timed_out",
@@ -169,7 +168,7 @@ impl Failure {
         }
     }
 
-    /// A stable word for programs to match on.
+    /// A stable error code for programs to match on.
     #[must_use]
     pub fn code(&self) -> &'static str {
         match self {

@@ -1,4 +1,4 @@
-//! The hybrid logical clock: stamps that follow cause and effect and stay near wall time.
+//! The hybrid logical clock: stamps that respect causality and stay near wall time.
 //!
 //! Kulkarni, Demirbas, Madappa, Avva and Leone, *Logical Physical Clocks* (2014). A stamp is one
 //! number: milliseconds since the Unix epoch in the upper 48 bits, a counter in the lower 16. The
@@ -12,7 +12,7 @@ use crate::rare::{Mark, reached};
 
 const COUNTER_BITS: u32 = 16;
 
-/// A moment of a hybrid logical clock. Zero comes before all others and stamps nothing.
+/// A hybrid logical timestamp. Zero precedes all others and is never given to a write.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -21,12 +21,12 @@ pub struct Stamp(pub u64);
 impl Stamp {
     /// The stamp that comes before all others.
     pub const ZERO: Self = Self(0);
-    /// The first stamp that no replica takes: it is of the year 6429, and nobody's true time.
+    /// The lowest stamp that replicas reject. It is in the year 6429, so no correct clock gives it.
     ///
-    /// Whatever bore one would win for ever, and clocks that followed it would run out of numbers.
+    /// A record with such a stamp would win forever, and clocks that observed it would overflow.
     pub const LIMIT: Self = Self(1 << 63);
 
-    /// Whether a replica may take it: whether it is below [`Stamp::LIMIT`].
+    /// Whether the stamp is below [`Stamp::LIMIT`], so that a replica may accept it.
     #[must_use]
     pub fn is_credible(self) -> bool {
         self < Self::LIMIT

@@ -1,4 +1,4 @@
-//! Names and numbers, each its own type so that none is taken for another.
+//! Names and ids, each with its own type so that they cannot be mixed up.
 
 use std::fmt;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use xxhash_rust::xxh3::xxh3_64;
 /// Longest name of a node, zone or cluster, in bytes.
 pub const NAME_BYTES_MAX: usize = 253;
 
-/// The name of a node's seat, for example `n1` or a pod's name: what placement hashes.
+/// The name of a node's seat, for example `n1` or a pod's name. Placement hashes this name.
 ///
 /// Letters, digits, `.`, `_` and `-`, at most [`NAME_BYTES_MAX`] bytes, not empty.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -35,7 +35,7 @@ impl NodeName {
         &self.text
     }
 
-    /// The number by which this name's seat is known between nodes.
+    /// The seat number that identifies this name between nodes.
     #[must_use]
     pub fn seat(&self) -> Seat {
         self.seat
@@ -92,7 +92,7 @@ pub enum BadName {
     },
 }
 
-/// A place in the ring, kept by whoever bears its name: the xxh3-64 hash of a [`NodeName`].
+/// A place in the ring, held by the node with that name: the xxh3-64 hash of a [`NodeName`].
 ///
 /// Two names with one hash cannot be members of one ring; building the ring refuses them.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -146,7 +146,7 @@ impl fmt::Display for PartitionId {
     }
 }
 
-/// The number of a ring in its chain; every peer message carries the sender's.
+/// The sequence number of a ring. Every peer message carries the sender's.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
@@ -162,7 +162,7 @@ impl Epoch {
         Self(self.0 + 1)
     }
 
-    /// The number in the 32 bits that it takes up in a record.
+    /// The epoch as the 32 bits stored in a record.
     pub(crate) fn packed(self) -> u32 {
         u32::try_from(self.0).expect("what is not credible is refused at the door")
     }
@@ -177,18 +177,18 @@ impl fmt::Display for Epoch {
 /// Which actor of a node a message or an answer belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ActorId {
-    /// The one that keeps membership and the ring.
+    /// The actor that manages membership and the ring.
     Control,
     /// The shard with this index.
     Shard(u8),
 }
 
-/// Matches a peer's answer to the request it answers; unique within one start of a node, and
-/// most likely among several (see [`RequestIds`]).
+/// Matches a peer's response to its request. Unique within one run of a node, and very likely
+/// across restarts (see [`RequestIds`]).
 ///
-/// The low eight bits say which of the node's actors asked, so that an answer finds its way
-/// without a table: 255 is the control actor, lower numbers are shards. The top bit marks
-/// background work, which travels on its own lane.
+/// The low eight bits identify the requesting actor, so a response is routed without a table: 255
+/// is the control actor, lower numbers are shards. The top bit marks background work, which travels
+/// on its own lane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId(pub u64);
 
@@ -219,7 +219,7 @@ impl RequestId {
         self.0 >> 63 == 1
     }
 
-    /// Which actor of the asking node waits for the answer.
+    /// The actor on the requesting node that waits for the response.
     #[must_use]
     pub fn actor(self) -> ActorId {
         match (self.0 & 255) as u8 {
@@ -229,10 +229,10 @@ impl RequestId {
     }
 }
 
-/// Gives out the request ids of one actor.
+/// Generates the request ids of one actor.
 ///
-/// It starts at a place that follows from the node's id, which is fresh for a node that starts
-/// without data: an answer to what an earlier start asked finds nobody who waits for it.
+/// The starting point is derived from the node's id, which is fresh for a node that starts without
+/// data. A response to an earlier run therefore matches no pending request.
 #[derive(Clone, Debug)]
 pub struct RequestIds {
     actor: ActorId,
@@ -246,19 +246,19 @@ impl RequestIds {
         Self { actor, last: xxh3_64(&node.0.to_le_bytes()) >> 10 }
     }
 
-    /// An id that it has not given out before.
+    /// Returns an unused id.
     pub fn draw(&mut self) -> RequestId {
         self.last += 1;
         RequestId::new(self.actor, self.last)
     }
 }
 
-/// Names a waiting caller to the runtime, which alone knows who that is.
+/// Identifies a waiting caller. Only the runtime can resolve it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CallerId(pub u64);
 
 impl CallerId {
-    /// Nobody: what the node asks by itself, and for whose replies no one waits.
+    /// No caller: marks the node's own commands, whose replies are ignored.
     pub const NOBODY: Self = Self(u64::MAX);
 }
 

@@ -1,32 +1,32 @@
-//! Who a node is when it starts: the same as before only if it still has what it had.
+//! A node's identity at startup. It survives a restart only if the node's state does.
 
 use crate::id::NodeId;
 
-/// What a node kept of who it was.
+/// The persisted part of a node's identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PersistedIdentity {
     /// The identity of its data.
     pub id: NodeId,
-    /// The identity of its memory of what it voted for.
+    /// The identity of its voting state.
     pub vote: NodeId,
 }
 
-/// Who a node is.
+/// A node's identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Identity {
     /// The identity of its data.
     pub id: NodeId,
-    /// The identity of its memory of what it voted for.
+    /// The identity of its voting state.
     pub vote: NodeId,
-    /// That of this very start: no earlier one has asked or written anything under it.
+    /// The identity of this run. No earlier run has sent a request or written under it.
     pub run: NodeId,
     /// Whether it starts with the records that it had under this identity.
     pub has_records: bool,
 }
 
 impl Identity {
-    /// Who a node is that kept `kept`, and its records too if `has_records`. Whoever has lost
-    /// something is somebody else, `fresh`, there.
+    /// The identity of a node that persisted `kept`, and also its records if `has_records`. Each
+    /// part whose state was lost gets the id `fresh`.
     #[must_use]
     pub fn at_start(
         kept: Option<PersistedIdentity>,

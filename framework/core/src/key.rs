@@ -1,4 +1,4 @@
-//! Where a key lies: a position on the ring, and the partition that holds it.
+//! The location of a key: its position on the ring, and the partition that holds it.
 //!
 //! A position is the xxh3-64 hash of the key's bytes, or of its *hash tag*: the text between the
 //! first `{` and the next `}`, when there is any, as Redis Cluster has it. Keys that share a tag
@@ -52,15 +52,15 @@ impl From<&String> for Key {
 
 /// How many partitions a cluster has: 1 to 32,768, fixed when it is created.
 ///
-/// Each is an equal slice of the positions, to a position. Most strategies of placement take a
-/// power of two only, [`Strategy::Modulo`](crate::ring::Strategy::Modulo) takes any number.
+/// Each is an equal slice of the positions, to within one position. Most placement strategies
+/// require a power of two; [`Strategy::Modulo`](crate::ring::Strategy::Modulo) accepts any count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Partitions {
     count: u32,
 }
 
 impl Partitions {
-    /// Most partitions a cluster can have.
+    /// The maximum number of partitions in a cluster.
     pub const MAX: u32 = 1 << 15;
 
     /// `count` partitions; `None` unless it is a power of two from 1 to [`Partitions::MAX`].
@@ -75,7 +75,7 @@ impl Partitions {
         (1..=Self::MAX).contains(&count).then_some(Self { count })
     }
 
-    /// Whether there are 1, 2, 4, 8 and so on of them.
+    /// Whether the count is a power of two.
     #[must_use]
     pub fn is_power_of_two(self) -> bool {
         self.count.is_power_of_two()
@@ -87,8 +87,8 @@ impl Partitions {
         self.count
     }
 
-    /// The partition that holds `key`: its position, scaled down to their number. Of a power of
-    /// two those are the top bits.
+    /// The partition that holds `key`: its position, scaled to the partition count. For a power of
+    /// two, this is the position's top bits.
     #[must_use]
     pub fn of(self, key: Key) -> PartitionId {
         let scaled = (u128::from(key.0) * u128::from(self.count)) >> 64;
@@ -113,7 +113,7 @@ impl Partitions {
         self.after(2 * u32::from(partition.0) + 1)
     }
 
-    /// The first position after so many halves of partitions.
+    /// The first position after `halves` half-partitions.
     fn after(self, halves: u32) -> Key {
         let position = (u128::from(halves) << 64).div_ceil(u128::from(2 * self.count));
         Key(u64::try_from(position).expect("the partition is one of these"))

@@ -1,12 +1,12 @@
-//! Everything that a peer-ring node decides: its actors, and what they say to each other.
+//! The decision logic of a peer-ring node: its actors and the messages between them.
 //!
 //! # An actor decides, a runtime performs
 //!
-//! An [`actor::Actor`] is a value that takes one message at a time and answers with messages. It
-//! has no clock, socket, file, thread or random source; it is told the time with every call, and
-//! what it wants done it asks for. Two runtimes do it: actix in production, and a simulator that
-//! replays any schedule of faults from a number. Both run these very actors, so what is found in
-//! the one is a bug of the other.
+//! An [`actor::Actor`] is a value that handles one message at a time and outputs messages. It has
+//! no clock, socket, file, thread or random source: each call passes in the time, and every effect
+//! is an output. Two runtimes perform the effects: actix in production, and a simulator that
+//! replays any fault schedule from a seed. Both run the same actors, so a bug found in one is a bug
+//! in the other.
 //!
 //! ```
 //! use peer_ring_core::actor::{Actor, Now, Outbox};
@@ -18,11 +18,11 @@
 //! let mut out = Outbox::new();
 //! let found = Fact::Seen(Sighting::new(peer, "10.0.0.2:7400"));
 //! membership.handle(Now::default(), In::Fact(found), &mut out);
-//! assert!(matches!(out.pop(), Some(Out::Connect { .. }))); // what it wants done
-//! assert!(membership.deadline().is_some()); // when it wants to be woken: to probe
+//! assert!(matches!(out.pop(), Some(Out::Connect { .. }))); // the requested effect
+//! assert!(membership.deadline().is_some()); // the time of the next probe
 //! ```
 //!
-//! # Who hears whom
+//! # Message flow
 //!
 //! ```text
 //!        operators,      discovery,
@@ -30,15 +30,15 @@
 //!        rings           probes
 //!            |               |
 //!   .--------v---------------v------.
-//!   | Reconfigurator <-> Membership |  Control: one in a node
+//!   | Reconfigurator <-> Membership |  Control: one per node
 //!   |        |                |     |
-//!   |        '---- View ------'     |  the ring, and who of its members is there
+//!   |        '---- View ------'     |  the ring and the health of its members
 //!   '-------------|----------^------'
-//!                 | pushed   | how far the replicas are
+//!                 | pushed   | handoff progress
 //!                 | when it  |
 //!                 | changes  |
 //!   .-------------v---------------------------------------------------------.
-//!   |                                                   one in a partition  |
+//!   |                                                   one per partition   |
 //!   |               Execute, ExecuteAndReplicate, Apply .--------------.    |
 //!   |   Coordinator ----------------------------------->| ReplicaStore |    |
 //!   |    ^  |  ^  ^<------------------------------------|  app+table   |    |
@@ -47,7 +47,7 @@
 //!   |    |  |  |  |                                       v         | TransferRequest, Drop
 //!   |    |  |  |  |                   IncomingHandoff, OutgoingHandoff      |
 //!   '----|--|--|--|---------------------------------------|-----------------'
-//!        |  |  |  |   Shard: one in a thread              | Copy, Compare, Offer
+//!        |  |  |  |   Shard: one per thread               | Copy, Compare, Offer
 //!     Ask|  |  |  | requests                              |
 //!        |  |  |  | responses                             v
 //!     callers  |  '-------- peers' coordinators, replica stores
@@ -57,66 +57,67 @@
 //! Read the messages first, [`peer`] and then each actor's `In` and `Out`: they are the design.
 //! Then follow a `PUT`:
 //!
-//! 1. A caller's command comes to the shard that has its key's partition, as a
-//!    [`coordinator::Ask`]: which app, which key, which [`app::Plan`], and how long to wait.
-//! 2. The [`coordinator`] looks the partition's owners up in the [`ring`]. If this node is none of
-//!    them it forwards the command to one, once. Otherwise it stamps the write with its hybrid
-//!    logical clock ([`hlc`]) and sends it to all owners at once, itself included.
-//! 3. Each owner's [`replica`] store lets the [`app`] handle the command on the partition's
-//!    [`record`]s, and keeps what it wrote, unless it holds something newer and says so.
-//! 4. The coordinator counts ([`quorum`]). When enough replicas hold the write the caller is
-//!    answered; as soon as too few can, it is told so, and whether the write may have happened
-//!    ([`failure`]). When too many held something newer, the write is stamped past it and sent
-//!    again, so that no clock that lags behind loses an acknowledged write.
-//! 5. A later `GET` asks as many replicas as must agree. If they differ, the stale ones are brought
-//!    up to date before the reader is answered, so that no later reader sees less.
+//! 1. A caller's command arrives at the shard of its key's partition as a [`coordinator::Ask`],
+//!    which names the app, the key, the [`app::Plan`] and the timeout.
+//! 2. The [`coordinator`] looks up the partition's owners in the [`ring`]. If this node is not an
+//!    owner, it forwards the command to one, once. Otherwise it stamps the write with its hybrid
+//!    logical clock ([`hlc`]) and sends it to all owners in parallel, itself included.
+//! 3. Each owner's [`replica`] store runs the [`app`]'s handler on the partition's [`record`]s and
+//!    stores the writes. A replica that holds a newer version reports that instead.
+//! 4. The coordinator counts responses ([`quorum`]) and replies when enough replicas hold the
+//!    write. As soon as the quorum is out of reach, it returns a [`failure`] that states whether
+//!    the write may have happened. If too many replicas held a newer version, it resends the write
+//!    with a later stamp, so a lagging clock cannot lose an acknowledged write.
+//! 5. A later `GET` reads from a quorum. If the replicas differ, the stale ones are repaired before
+//!    the reply, so no later read returns older data.
 //!
 //! # How the ring changes
 //!
-//! 1. A node that comes, goes, stays away or comes back with nothing is noticed in each voter by the
-//!    [policy](reconfiguration::policy) of its [reconfigurator](reconfiguration::reconfigurator); one
-//!    of them proposes the next [`ring`], and more than half of the voters decide it
-//!    ([Paxos](reconfiguration::paxos)).
-//! 2. A ring that moves partitions names two lists for each: its owners and its targets. Whoever has
-//!    learnt it refuses requests for those partitions of whoever has not, so an owner that has is
-//!    *sealed*: nothing of before can be acknowledged with its help any more. The refused
-//!    coordinator learns the ring, too, and tries again: its client notices nothing.
+//! 1. On each voter, the [policy](reconfiguration::policy) of the
+//!    [reconfigurator](reconfiguration::reconfigurator) notices when a node joins, leaves, stays
+//!    down or returns without data. One voter proposes the next [`ring`], and a majority of the
+//!    voters decides it ([Paxos](reconfiguration::paxos)).
+//! 2. A moving partition has two lists in the ring: its owners and its targets. A node that has the
+//!    new ring rejects requests for that partition from nodes that do not. Such an owner is
+//!    *sealed*: it acknowledges nothing under the old ring. The rejected coordinator learns the new
+//!    ring and retries, unnoticed by its client.
 //! 3. From then on commands need their quorum among the owners and among the targets.
-//! 4. Each target [copies](handoff::incoming) from so many sealed owners that one of them must hold
-//!    any write that was acknowledged before; what both hold already is recognised by its digest.
-//! 5. When all targets have said that they miss nothing, the ring with the targets for owners is
-//!    decided. Who owns a partition no more lets go of it when every owner holds all of it
+//! 4. Each target [copies](handoff::incoming) from enough sealed owners that every write
+//!    acknowledged earlier is on at least one of them. Digests identify the data that both sides
+//!    already hold.
+//! 5. When all targets report that they are complete, the voters decide a ring in which the targets
+//!    are the owners. A former owner drops the partition once every owner holds all of it
 //!    ([outgoing handoff](handoff::outgoing)).
 //!
-//! # Who believes whom
+//! # Trust between nodes
 //!
-//! Peers are members of one cluster that have shown who they are; none is thought to lie, but any
-//! may be slow, gone, of another version, or of another opinion on the ring. So every request
-//! says since when its partition is laid out as it is, and is refused by whoever has it laid out
-//! otherwise; every count, size and wait is bounded on the side that bears it; and nothing that a
-//! message can say makes an actor panic. A panic is for bugs, and stops the node.
+//! Peers are members of one cluster that have proved their identity. They are trusted not to lie,
+//! but any peer may be slow, be down, run another version, or have a different ring. So every
+//! request carries its partition's layout epoch, and a node with a different one rejects it. Every
+//! count, size and wait is bounded on the side that bears the cost. No message can make an actor
+//! panic. A panic indicates a bug and stops the node.
 //!
-//! A node that lost its records does not pretend: its replicas are recovering, keep what they are sent,
-//! and count for nothing until [incoming handoff](handoff::incoming) has got back what they may have
-//! acknowledged before. Nor does one that owned a partition let go of it before
-//! [outgoing handoff](handoff::outgoing) has each owner's word that it holds all of it.
+//! When a node has lost its records, its replicas are recovering. They store the writes they
+//! receive, but count toward no quorum until [incoming handoff](handoff::incoming) has restored
+//! everything they may have acknowledged. Likewise, a former owner keeps a partition until each
+//! owner has confirmed to [outgoing handoff](handoff::outgoing) that it holds all of it.
 //!
-//! One whose [records are kept](storage) goes on after a restart as one that was paused: nothing has left it
-//! before what it said was kept.
+//! A node that [persists its records](storage) resumes after a restart as if it had been paused,
+//! because it persists state before sending any message that depends on it.
 //!
-//! # What is where
+//! # Code map
 //!
 //! | the contract | [`actor`] |
 //! |---|---|
 //! | names and numbers | [`id`], [`key`], [`hlc`] |
 //! | data | [`record`], [`ring`], [`view`], [`peer`], [`failure`], [`quorum`], [`clocks`] |
-//! | who decides the next ring | [`reconfiguration`], [`identity`] |
+//! | deciding the next ring | [`reconfiguration`], [`identity`] |
 //! | how records move | [`handoff`] |
-//! | what survives a process | [`storage`] |
-//! | what an author writes | [`app`] |
+//! | persistence | [`storage`] |
+//! | the app interface | [`app`] |
 //! | the other actors | [`membership`], [`coordinator`], [`replica`] |
 //! | the actors, connected | [`wiring`] |
-//! | to try what tries them | [`rare`], [`planted!`], [`panic`](mod@panic) |
+//! | test support | [`rare`], [`planted!`], [`panic`](mod@panic) |
 
 #![deny(missing_docs)]
 

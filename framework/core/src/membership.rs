@@ -1,9 +1,9 @@
-//! Membership: who is a peer, and whether it is there.
+//! Membership: which nodes are peers, and whether they are reachable.
 //!
-//! Discovery says who exists and where, and so do the ring, of its members, and peers, of
-//! themselves; links and probes say who answers. The two are kept apart: a source of discovery that
-//! fails takes nobody away, and a peer that does not answer is not forgotten while it is a member,
-//! or discovery names it. [`PeerState`] has the story of a peer's states.
+//! Names and addresses come from discovery, from the ring and from the peers themselves. Liveness
+//! comes from links and probes. The two are independent: a failing discovery source removes no
+//! peer, and an unresponsive peer is retained while it is a member or discovery lists it.
+//! [`PeerState`] describes the state transitions.
 
 mod peer;
 
@@ -21,17 +21,17 @@ use crate::ring::Ring;
 use crate::view::{Health, PeerHealth, PeerState};
 use peer::Peer;
 
-/// How peers are watched.
+/// Failure detector settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Settings {
     /// How often each peer is probed.
     #[serde(rename = "probe_interval_ms", with = "crate::millis")]
     pub probe_interval: Duration,
-    /// A peer that has not answered for so long is suspect.
+    /// A peer becomes suspect after this long without a response.
     #[serde(rename = "suspect_after_ms", with = "crate::millis")]
     pub suspect_after: Duration,
-    /// A peer that has not answered for so long is down.
+    /// A peer is marked down after this long without a response.
     #[serde(rename = "down_after_ms", with = "crate::millis")]
     pub down_after: Duration,
 }
@@ -46,14 +46,14 @@ impl Default for Settings {
     }
 }
 
-/// What a source of discovery says.
+/// An event from a discovery source.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fact {
     /// A node exists, or something about it has changed.
     Seen(Sighting),
     /// A node does not exist any more.
     Lost(NodeName),
-    /// The source has said all it knows for now.
+    /// The source has reported all nodes that it currently knows.
     Settled,
 }
 
@@ -66,16 +66,16 @@ pub struct Sighting {
     pub id: Option<NodeId>,
     /// Where its peers reach it: `host:port`.
     pub address: String,
-    /// Where it stands.
+    /// Its zone.
     pub zone: Option<Arc<str>>,
     /// Its share of partitions; zero owns nothing.
     pub weight: u32,
-    /// Whatever else the source says.
+    /// Any other metadata from the source.
     pub metadata: BTreeMap<String, String>,
 }
 
 impl Sighting {
-    /// A node of weight 1 about which no more is known than its name and address.
+    /// A node of weight 1 with only a name and an address.
     #[must_use]
     pub fn new(name: NodeName, address: impl Into<String>) -> Self {
         let address = address.into();
@@ -83,12 +83,12 @@ impl Sighting {
     }
 }
 
-/// What can happen to membership.
+/// The inputs of the membership actor.
 #[derive(Debug)]
 pub enum In {
-    /// Discovery has something to say.
+    /// An event from discovery.
     Fact(Fact),
-    /// A link to a peer stands.
+    /// A link to a peer is established.
     LinkUp {
         /// Which peer.
         seat: Seat,
@@ -106,28 +106,28 @@ pub enum In {
         from: Seat,
         /// The id of the probe.
         id: RequestId,
-        /// What its wall clock shows; `None` when it does not say.
+        /// The peer's wall clock; `None` if not reported.
         wall: Option<Wall>,
-        /// What its monotonic clock shows; `None` when it does not say.
+        /// The peer's monotonic clock; `None` if not reported.
         tick: Option<Instant>,
     },
-    /// A peer says that it stops.
+    /// A peer announces that it is stopping.
     Leaving {
         /// Which peer.
         from: Seat,
     },
-    /// The members of the ring are these.
+    /// The current ring, which lists the members.
     Ring(Arc<Ring>),
-    /// A peer says who it is, and where it is reached.
+    /// A peer reports its name and address.
     Met {
         /// Its name.
         name: NodeName,
-        /// `host:port`; empty when it does not say.
+        /// `host:port`; empty if not reported.
         address: Arc<str>,
     },
 }
 
-/// What membership asks for.
+/// The outputs of the membership actor.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Out {
     /// Keep a link to this peer, at this address from now on.
@@ -137,7 +137,7 @@ pub enum Out {
         /// `host:port`.
         address: String,
     },
-    /// Keep no link to this peer any more.
+    /// Stop maintaining a link to this peer.
     Disconnect {
         /// Which peer.
         seat: Seat,
@@ -149,7 +149,7 @@ pub enum Out {
         /// The request's id.
         id: RequestId,
     },
-    /// Tell everybody who is there.
+    /// Publish the peers' health.
     Health(Arc<Health>),
     /// Keep this node's wall clock within these bounds.
     Clocks(ClockBounds),
@@ -160,8 +160,7 @@ pub struct Membership {
     seat: Seat,
     settings: Settings,
     peers: BTreeMap<Seat, Peer>,
-    /// Links that stand, be it to peers that discovery has not named yet, and the identity of the
-    /// data at their other ends.
+    /// Established links, including those to undiscovered peers, with each peer's data identity.
     links: BTreeMap<Seat, NodeId>,
     probes: u64,
     probe_at: Option<Instant>,
@@ -208,7 +207,7 @@ impl Membership {
         }
     }
 
-    /// Forgets a peer that nobody knows any more and that is not there.
+    /// Forgets a peer that is neither listed anywhere nor reachable.
     fn forget(&mut self, seat: Seat, out: &mut Outbox<Out>) {
         let is_linked = self.links.contains_key(&seat);
         let is_known =
@@ -230,7 +229,7 @@ impl Membership {
         self.meet(now, name, &address, out).is_discovered = true;
     }
 
-    /// Takes note of where a peer is. An address that nobody gives changes nothing.
+    /// Records a peer's address. A missing address changes nothing.
     fn meet(
         &mut self,
         now: Now,
@@ -262,7 +261,7 @@ impl Membership {
         peer
     }
 
-    /// Keeps links to all members; where discovery says another address, that is right.
+    /// Maintains links to all members. An address from discovery overrides the ring's.
     fn set_ring(&mut self, now: Now, ring: &Ring, out: &mut Outbox<Out>) {
         let own = self.seat;
         for member in ring.members().iter().filter(|member| member.seat() != own) {
@@ -281,13 +280,13 @@ impl Membership {
         }
     }
 
-    /// Whether it is known where the node on `seat` is. Its own word about that counts while nobody
-    /// else has said.
+    /// Whether the address of the node on `seat` is known. A self-reported address is used only
+    /// while no other source gives one.
     fn is_placed(&self, seat: Seat) -> bool {
         seat == self.seat || self.peers.get(&seat).is_some_and(|peer| !peer.address.is_empty())
     }
 
-    /// A peer that is there is asked at once what time it is.
+    /// Probes a newly linked peer immediately, to learn its time.
     fn link_up(&mut self, now: Now, seat: Seat, id: NodeId, out: &mut Outbox<Out>) {
         self.links.insert(seat, id);
         let probe = self.next_probe();
@@ -311,7 +310,7 @@ impl Membership {
         self.forget(seat, out);
     }
 
-    /// Tells everybody only if the answer changes anything, which it hardly ever does.
+    /// Publishes only if the response changes something, which is rare.
     fn probe_answered(
         &mut self,
         now: Now,
@@ -321,7 +320,7 @@ impl Membership {
         tick: Option<Instant>,
         out: &mut Outbox<Out>,
     ) {
-        // What came over a link before it broke says nothing about the time after.
+        // A response over a link that has since broken does not show that the peer is alive.
         if !self.links.contains_key(&seat) {
             return reached(Mark::AnswerOverDeadLink);
         }
@@ -348,7 +347,7 @@ impl Membership {
         self.compare_clocks(out);
     }
 
-    /// Sets the bounds that the peers' clocks set to this node's, when they have moved.
+    /// Updates the bounds on this node's clock if the peers' clocks have moved.
     fn compare_clocks(&mut self, out: &mut Outbox<Out>) {
         let clocks = self.offsets.bounds();
         if clocks.have_moved_from(self.clocks) {
@@ -364,8 +363,8 @@ impl Membership {
         }
     }
 
-    /// Judges every peer by its silence, and probes those that are linked. `overslept` is for how
-    /// long this node itself has not listened, which is nobody else's silence.
+    /// Updates each peer's state by how long it has been silent, and probes linked peers.
+    /// `overslept` is how long this node itself was paused, which does not count against peers.
     fn probe(&mut self, now: Now, overslept: Duration, out: &mut Outbox<Out>) {
         if overslept >= self.settings.suspect_after {
             reached(Mark::Overslept);
@@ -420,7 +419,7 @@ impl Membership {
     }
 }
 
-/// Whether what is known of a clock is not what was told of it.
+/// Whether a clock's known offset differs from the published one.
 fn has_moved(known: Option<TickOffset>, told: Option<TickOffset>) -> bool {
     match (known, told) {
         (Some(known), Some(told)) => known.has_moved_from(told),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, Serializer};
 
-/// The milliseconds of `span`, or as many as fit.
+/// `span` in milliseconds, saturating.
 #[must_use]
 pub fn of(span: Duration) -> u64 {
     u64::try_from(span.as_millis()).unwrap_or(u64::MAX)

@@ -1,9 +1,9 @@
-//! What one node says to another.
+//! The messages between nodes.
 //!
-//! Requests and responses come in pairs, matched by [`RequestId`], and every message carries an
-//! epoch of the sender's ring: what is about a partition, the one since which that is laid out as it
-//! is, and all else the ring's own. A request is about one partition of the receiver, or about the receiver
-//! itself; [`Request::partition`] says which, and so which actor takes it.
+//! Requests and responses are matched by [`RequestId`]. Every message carries an epoch from the
+//! sender's ring: the layout epoch if the message concerns a partition, otherwise the ring's epoch.
+//! A request concerns either one partition or the receiving node itself. [`Request::partition`]
+//! returns which, and so determines the actor that handles it.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -23,23 +23,23 @@ use crate::ring::Ring;
 /// One message from a node to a peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
-    /// The sender's ring; for what is about a partition, since when it is laid out as it is.
+    /// The sender's ring epoch, or the layout epoch if the message concerns a partition.
     pub epoch: Epoch,
-    /// What it says.
+    /// The payload.
     pub body: Body,
 }
 
 /// Which of the two streams between a pair of nodes a message takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Lane {
-    /// What a client waits for.
+    /// Traffic that a client waits for.
     Foreground,
-    /// What only the cluster waits for: data being moved.
+    /// Data transfers, which no client waits for.
     Background,
 }
 
 impl Message {
-    /// The stream it takes: background work has its own, both ways.
+    /// The message's stream. Background work has its own in both directions.
     #[must_use]
     pub fn lane(&self) -> Lane {
         match &self.body {
@@ -55,7 +55,7 @@ impl Message {
         }
     }
 
-    /// What kind of message it is, in words for operators.
+    /// The kind of message, as shown to operators.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match &self.body {
@@ -79,55 +79,55 @@ impl Message {
     }
 }
 
-/// A request, its response, or a word that needs none.
+/// A request, a response, or a one-way message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Body {
-    /// Something to be done.
+    /// A request.
     Request {
         /// Chosen by the sender, echoed in the response.
         id: RequestId,
-        /// What is to be done.
+        /// The requested operation.
         request: Request,
     },
-    /// What came of a request.
+    /// The response to a request.
     Response {
         /// The request's id.
         id: RequestId,
-        /// What came of it.
+        /// The result.
         response: Response,
     },
-    /// The sender is about to stop of its own accord.
+    /// The sender is about to stop gracefully.
     Leaving,
-    /// What the sender says of itself.
+    /// The sender's status.
     NodeStatus(Arc<NodeStatus>),
     /// This ring has been decided.
     Ring(Arc<Ring>),
-    /// About the decision which ring comes next.
+    /// A Paxos message for deciding the next ring.
     Paxos(paxos::PaxosMessage),
 }
 
-/// What a node asks of a peer.
+/// A request to a peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     /// Run an app's command on this replica's records.
     Execute(Execute),
     /// Merge these records into this replica's.
     Apply {
-        /// Where they belong.
+        /// The records' partition.
         partition: PartitionId,
         /// Table keys and records.
         records: Vec<Entry>,
-        /// Whether the sender writes as the partition's primary, and must be it.
+        /// Whether the sender writes as the partition's primary. If so, it must be the primary.
         as_primary: bool,
     },
-    /// Hand over the records under these table keys.
+    /// Return the records under these table keys.
     Fetch {
-        /// Where they belong.
+        /// The records' partition.
         partition: PartitionId,
         /// Table keys.
         keys: Vec<Bytes>,
     },
-    /// Hand over a page of the partition, unless the asking replica holds the same.
+    /// Return a page of the partition, unless the requester holds the same records.
     Copy {
         /// Which partition.
         partition: PartitionId,
@@ -135,15 +135,14 @@ pub enum Request {
         after: Option<Bytes>,
         /// The last table key of the page; `None` when it is to end with the partition.
         until: Option<Bytes>,
-        /// What the asking replica holds from `after` to `until`, as [`crate::replica::digest`]
-        /// has it; zero when that is nothing.
+        /// The [`crate::replica::digest`] of the requester's records from `after` to `until`; zero
+        /// if it has none.
         digest: u64,
-        /// The identity of the data that the asking replica starts without, and so whose lack of data
-        /// this proves; `None` from a peer that speaks a wire version in which it is not said.
+        /// The requester's data identity. The request proves that this identity started without the
+        /// data. `None` from a peer whose wire version lacks the field.
         node: Option<NodeId>,
     },
-    /// Say whether you hold the same, in this part of the partition, as the sender, who owns it no
-    /// more.
+    /// Report whether this range of the partition matches that of the sender, a former owner.
     Compare {
         /// Which partition.
         partition: PartitionId,
@@ -151,12 +150,12 @@ pub enum Request {
         after: Option<Bytes>,
         /// The last table key of the part; `None` when it is to end with the partition.
         until: Option<Bytes>,
-        /// What the sender holds there, as [`crate::replica::digest`] has it.
+        /// The [`crate::replica::digest`] of the sender's records in the range.
         digest: u64,
-        /// Whether the sender, an owner that was started again, may lack what the receiver holds, too.
+        /// Whether the sender is a restarted owner, which may also lack records of the receiver.
         asks_back: bool,
     },
-    /// Say what you lack of what the sender holds, who owns the partition no more.
+    /// Report which records of the sender, a former owner, this replica lacks.
     Offer {
         /// Which partition.
         partition: PartitionId,
@@ -165,9 +164,9 @@ pub enum Request {
     },
     /// Coordinate a client's command for a key that you own.
     Forward {
-        /// Whose command it is.
+        /// The command's app.
         app: AppId,
-        /// Where its key lies.
+        /// The command's key.
         key: Key,
         /// How it runs.
         plan: Plan,
@@ -175,30 +174,30 @@ pub enum Request {
         command: Bytes,
         /// How much of the client's deadline is left, in milliseconds.
         timeout_ms: u32,
-        /// The same deadline by the receiver's monotonic clock, after which nothing is begun; `None`
+        /// The same deadline on the receiver's monotonic clock. No work starts after it. `None`
         /// from a peer that does not know it.
         until: Option<Instant>,
-        /// What a write is stamped with; `None` when the receiver is to choose that.
+        /// The stamp for a write; `None` lets the receiver choose.
         stamp: Option<GivenStamp>,
     },
-    /// Nobody waits for the command any more that was forwarded under this message's id.
+    /// The caller no longer waits for the command forwarded under this message's id.
     Cancel {
-        /// Where its key lies.
+        /// The command's key.
         key: Key,
     },
-    /// Say that you are there.
+    /// A liveness check.
     Probe,
 }
 
 /// The stamp of a forwarded write, chosen by the node that forwards it.
 ///
-/// Several owners may be given the same write: with one stamp it is one write, however many of them do
-/// it, and however late.
+/// The same write may be forwarded to several owners. The shared stamp makes it a single write,
+/// however many of them execute it and however late.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GivenStamp {
-    /// The version of all that is written.
+    /// The version of all records written.
     pub version: Version,
-    /// Whether it was chosen after an earlier one had met something newer at a quorum.
+    /// Whether this stamp replaces an earlier one that was superseded at a quorum.
     pub is_second: bool,
 }
 
@@ -207,13 +206,13 @@ pub struct GivenStamp {
 pub struct Execute {
     /// The partition whose records it runs on.
     pub partition: PartitionId,
-    /// Whose command it is.
+    /// The command's app.
     pub app: AppId,
     /// The command, in the app's encoding.
     pub command: Bytes,
     /// The version of everything it writes; `None` when it only reads.
     pub stamp: Option<Version>,
-    /// Whether the answer must list what was read, to be compared with others.
+    /// Whether the response must include the read set, for comparison with other replicas.
     pub wants_seen: bool,
 }
 
@@ -226,26 +225,27 @@ pub struct Entry {
     pub record: Record,
 }
 
-/// What came of a [`Request`].
+/// The response to a [`Request`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Response {
     /// To [`Request::Execute`]: it ran.
     Executed {
         /// The app's reply, in the app's encoding.
         reply: Bytes,
-        /// What it read, encoded by [`crate::app::seen`]; empty unless asked for.
+        /// The read set, encoded by [`crate::app::seen`]; empty unless requested.
         seen: Bytes,
     },
-    /// To [`Request::Execute`]: nothing was written, for this replica holds something newer. To
-    /// [`Request::Forward`] with a stamp: so many replicas do that it needs a later one.
+    /// To [`Request::Execute`]: nothing was written, because this replica holds a newer version. To
+    /// [`Request::Forward`] with a stamp: too many replicas hold a newer version, and the write
+    /// needs a later stamp.
     Superseded {
-        /// The newest version it met.
+        /// The newest version encountered.
         by: Version,
     },
     /// To [`Request::Apply`]: this replica now holds these records or newer ones.
     Applied,
-    /// To [`Request::Fetch`]: the first of the records asked for, as many as one answer may have,
-    /// without those it does not hold.
+    /// To [`Request::Fetch`]: the first requested records, as many as fit in one response. Records
+    /// that the replica lacks are omitted.
     Fetched {
         /// Table keys and records.
         records: Vec<Entry>,
@@ -256,57 +256,57 @@ pub enum Response {
         records: Vec<Entry>,
         /// The table key up to which the page goes; `None` when it ends with the partition.
         upto: Option<Bytes>,
-        /// Whether the answering replica is recovering itself, so that its records prove nothing.
+        /// Whether the responding replica is itself recovering, so its records may be incomplete.
         is_recovering: bool,
     },
     /// To [`Request::Compare`].
     Compared {
-        /// Whether this replica holds just what the sender does.
+        /// Whether this replica holds exactly the sender's records.
         is_same: bool,
     },
     /// To [`Request::Offer`].
     Lacking {
-        /// The table keys under which this replica holds nothing, or something older.
+        /// The table keys whose records are missing or older on this replica.
         keys: Vec<Bytes>,
     },
     /// To [`Request::Forward`]: the app's reply or why there is none.
     Forwarded(Result<Bytes, Failure>),
-    /// To [`Request::Probe`]. To any other request for which a client waits: the answer is large and on
-    /// its way, and comes under the same id; links say this by themselves.
+    /// To [`Request::Probe`]. To any other request that a client waits for: a large response is in
+    /// flight and follows under the same id. The link layer sends that notice itself.
     Alive {
-        /// What the wall clock of who answers shows; `None` from a peer that does not say.
+        /// The responder's wall clock; `None` if not reported.
         wall: Option<Wall>,
-        /// What its monotonic clock shows; `None` from a peer that does not say.
+        /// The responder's monotonic clock; `None` if not reported.
         tick: Option<Instant>,
     },
     /// To any request: it was not done, and nothing happened.
     Refused(Refusal),
 }
 
-/// Why a replica does not do what a peer asks.
+/// Why a replica rejects a peer's request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
-    /// The partition is not this node's at its epoch.
+    /// This node does not own the partition at its epoch.
     NotOwner,
-    /// The partition was laid out anew since the sender's epoch: it must learn the new ring.
+    /// The partition's layout changed after the sender's epoch. The sender must learn the new ring.
     WrongEpoch,
-    /// This replica does not know the sender's ring yet. What it was asked to do it may do all the
-    /// same, if the network delivers the request twice.
+    /// This replica does not know the sender's ring yet. It may still execute the request if the
+    /// network delivers it twice.
     Behind,
-    /// The sender writes as primary and is not.
+    /// The sender writes as primary but is not the primary.
     NotPrimary,
-    /// This replica started without its data and does not have it back yet. What it was asked to
-    /// write it has kept, but it counts for nothing.
+    /// This replica started without its data and has not recovered it yet. It has stored the write,
+    /// but does not count toward the quorum.
     Recovering,
-    /// As many requests are in flight as this node admits, or as much waits to be sent to who asks. In
-    /// the latter case a command that writes may have run: only the reply is refused.
+    /// This node has reached its limit of requests in flight, or of data queued for the requester.
+    /// In the latter case a write may have run: only the reply is refused.
     Overloaded,
     /// No such app runs here.
     UnknownApp,
-    /// The app cannot read the command, or it writes although its plan only reads, or at a stamp
-    /// that is not credible.
+    /// The app cannot decode the command, or the command writes under a read-only plan or with a
+    /// stamp that is not credible.
     BadCommand,
-    /// A record is not of the type that the app took it for.
+    /// A record does not have the type that the app expects.
     UnreadableRecord,
     /// The app panicked on the command.
     Panicked,
@@ -315,8 +315,8 @@ pub enum Refusal {
 }
 
 impl Refusal {
-    /// Why what is asked by who has a partition laid out since `theirs` is not done by who has it
-    /// so since `ours`; `None` when it may be.
+    /// The refusal for a request with layout epoch `theirs` at a replica with layout epoch `ours`;
+    /// `None` if the request may run.
     #[must_use]
     pub fn between(theirs: Epoch, ours: Epoch) -> Option<Self> {
         match theirs.cmp(&ours) {
@@ -343,7 +343,7 @@ impl Request {
         }
     }
 
-    /// Whether whoever gets it may write.
+    /// Whether the request may cause a write at the receiver.
     #[must_use]
     pub fn writes(&self) -> bool {
         match self {

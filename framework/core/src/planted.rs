@@ -1,10 +1,10 @@
-//! Planted bugs: mistakes that a special build makes on purpose, to try what must find them.
+//! Planted bugs: deliberate bugs in a special build, which verify that the tests find them.
 //!
-//! A simulator that stays silent has shown nothing until it has found something. So mistakes stand
-//! ready at a few sites, each behind [`planted!`](crate::planted!) with a name of its own. A normal
-//! build cannot contain one: the macro is `false` there before the compiler looks at it. A build
-//! with `--cfg planted="NAME"` makes that one mistake; a build with `--cfg planted="any"` contains
-//! all of them and makes the one that its program chooses, once, before anything else.
+//! A passing simulation means little unless the simulator is known to find bugs. So a few sites
+//! contain a named bug behind [`planted!`](crate::planted!). A normal build cannot contain one,
+//! because the macro expands to `false`. A build with `--cfg planted="NAME"` enables that one bug.
+//! A build with `--cfg planted="any"` contains all of them, and the program chooses one, once, at
+//! startup.
 //!
 //! Whether the unit tests notice one is shown by
 //! `PLANTED=NAME RUSTFLAGS='--cfg planted="any"' cargo test --package peer-ring-core --lib`.
@@ -12,7 +12,7 @@
 #[cfg(planted = "any")]
 static CHOSEN: std::sync::OnceLock<Box<str>> = std::sync::OnceLock::new();
 
-/// Whether the mistake with this name is to be made here.
+/// Whether the bug with this name is enabled.
 #[cfg(not(planted = "any"))]
 #[macro_export]
 macro_rules! planted {
@@ -21,7 +21,7 @@ macro_rules! planted {
     };
 }
 
-/// Whether the mistake with this name is to be made here.
+/// Whether the bug with this name is enabled.
 #[cfg(planted = "any")]
 #[macro_export]
 macro_rules! planted {
@@ -30,16 +30,16 @@ macro_rules! planted {
     };
 }
 
-/// Makes the mistake called `name` from now on, in the whole program.
+/// Enables the bug called `name` for the whole process.
 ///
 /// # Panics
-/// When one was chosen before.
+/// When a bug has already been chosen.
 #[cfg(planted = "any")]
 pub fn choose(name: &str) {
     CHOSEN.set(name.into()).expect("a program makes one mistake, chosen once");
 }
 
-/// Whether the mistake called `name` was chosen.
+/// Whether the bug called `name` was chosen.
 #[cfg(planted = "any")]
 #[must_use]
 pub fn is_chosen(name: &str) -> bool {

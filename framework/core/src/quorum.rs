@@ -1,8 +1,8 @@
-//! Quorum arithmetic as a value: who was asked, who said yes, and whether it is enough.
+//! Quorum arithmetic as a value: which replicas were asked, which agreed, and whether they suffice.
 //!
-//! A command has one quorum among the owners of its partition, and, while that is moving, another
-//! among those who are to own it. Its replicas are those of both, each under one index; what a
-//! replica that is in both answers counts in both.
+//! A command needs a quorum of its partition's owners and, while the partition is moving, also a
+//! quorum of its targets. Each replica in either list has one index. The response of a replica that
+//! is in both lists counts in both.
 
 mod layouts;
 #[cfg(test)]
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 pub use layouts::{Quorums, Wanting};
 
-/// Most replicas one command can address in one layout.
+/// The maximum number of replicas that one command can address in one layout.
 pub const REPLICAS_MAX: u8 = 16;
 
 /// How many of a command's `n` replicas must answer.
@@ -23,14 +23,13 @@ pub const REPLICAS_MAX: u8 = 16;
 pub enum Need {
     /// More than half of them.
     Majority,
-    /// Every one, and every one of every other command on the key, too: then the key is
-    /// linearizable while no replica loses its memory. [`Need::Exactly`] promises nothing of
-    /// other commands.
+    /// All replicas, for this and every other command on the key. The key is then linearizable as
+    /// long as no replica loses its data. [`Need::Exactly`] promises nothing about other commands.
     All,
-    /// This many, whether or not there are so many.
+    /// This many, even if there are fewer replicas.
     Exactly(NonZeroU8),
-    /// This many, or all where the partition has fewer owners: a quorum that overlaps with others
-    /// among three replicas does so among two, and on one node a program runs as on many.
+    /// This many, or all if the partition has fewer owners. Quorums that overlap among three
+    /// replicas also overlap among two, and a program runs unchanged on a single node.
     UpTo(NonZeroU8),
 }
 
@@ -108,13 +107,13 @@ impl Replicas {
         (0..32).filter(move |&index| self.contains(index))
     }
 
-    /// Those in either.
+    /// The union.
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         Self(self.0 | other.0)
     }
 
-    /// Those in both.
+    /// The intersection.
     #[must_use]
     pub fn within(self, other: Self) -> Self {
         Self(self.0 & other.0)
@@ -135,11 +134,11 @@ impl FromIterator<u8> for Replicas {
     }
 }
 
-/// The answers to one command so far. Each replica counts once, and its first answer stands.
+/// The responses to one command so far. Only the first response of each replica counts.
 #[derive(Clone, Copy, Debug)]
 pub struct Tally {
     quorums: Quorums,
-    /// Where all must agree: whether one that does proves that what is newer is concurrent.
+    /// For unanimous writes: whether one acknowledgement proves that a newer version is concurrent.
     one_proves: Option<bool>,
     agreed: Replicas,
     superseded: Replicas,
@@ -149,7 +148,7 @@ pub struct Tally {
 }
 
 impl Tally {
-    /// Nobody has answered yet, and so many as `quorums` say must.
+    /// An empty tally that requires `quorums`.
     #[must_use]
     pub fn new(quorums: Quorums) -> Self {
         Self {
@@ -163,15 +162,15 @@ impl Tally {
         }
     }
 
-    /// Nobody has answered yet, all must, and no other write of the key is acknowledged by fewer.
-    /// [`Tally::write_state`] says why it matters whether the write is stamped in the layout in which it is
-    /// asked.
+    /// An empty tally that requires all replicas, for a key whose other writes also require all.
+    /// `is_of_this_layout` is whether the write was stamped in the layout in which it is sent; see
+    /// [`Tally::write_state`].
     #[must_use]
     pub fn unanimous(quorums: Quorums, is_of_this_layout: bool) -> Self {
         Self { one_proves: Some(is_of_this_layout), ..Self::new(quorums) }
     }
 
-    /// Replica `index` did what it was asked. Whether this was its first answer.
+    /// Records an acknowledgement from replica `index`. Returns whether it was its first response.
     pub fn agree(&mut self, index: u8) -> bool {
         #[cfg(any(planted = "twice", planted = "any"))]
         if crate::planted!("twice") && self.agreed.contains(index) {
@@ -185,7 +184,7 @@ impl Tally {
         is_first
     }
 
-    /// Replica `index` holds something newer than what it was asked to write.
+    /// Records that replica `index` holds a version newer than the write.
     pub fn supersede(&mut self, index: u8) -> bool {
         let is_first = self.is_open(index);
         if is_first {
@@ -203,13 +202,13 @@ impl Tally {
         is_first
     }
 
-    /// The same, but that `others` have not failed yet.
+    /// A copy in which `others` have not failed yet.
     #[must_use]
     pub fn excusing(self, others: Replicas) -> Self {
         Self { failed: self.failed.without(others), ..self }
     }
 
-    /// The same, but that whoever has not answered has failed.
+    /// A copy in which every replica that has not responded has failed.
     #[must_use]
     pub fn without_silent(self) -> Self {
         Self { failed: self.failed.and(self.open()), ..self }
@@ -227,19 +226,19 @@ impl Tally {
         self.open() != Replicas::default()
     }
 
-    /// Who may still answer.
+    /// The replicas that may still respond.
     #[must_use]
     pub fn open(&self) -> Replicas {
         self.quorums.all().without(self.agreed.and(self.superseded).and(self.failed))
     }
 
-    /// How many did what they were asked, in the layout that lacks most.
+    /// The number of acknowledgements in the layout furthest from its quorum.
     #[must_use]
     pub fn acked(&self) -> u8 {
         self.quorums.lacking_most(self.agreed).0 + self.extra()
     }
 
-    /// How many must, in the layout that lacks most.
+    /// The number required in the layout furthest from its quorum.
     #[must_use]
     pub fn wanted(&self) -> u8 {
         self.quorums.lacking_most(self.agreed).1
@@ -256,13 +255,13 @@ impl Tally {
         0
     }
 
-    /// Who did what they were asked.
+    /// The replicas that acknowledged.
     #[must_use]
     pub fn agreed(&self) -> Replicas {
         self.agreed
     }
 
-    /// Who refused, or cannot be reached.
+    /// The replicas that refused or are unreachable.
     #[must_use]
     pub fn failed(&self) -> Replicas {
         self.failed
@@ -274,40 +273,40 @@ impl Tally {
         self.quorums.are_met(self.agreed, self.extra())
     }
 
-    /// Whether enough can no longer agree, in some layout.
+    /// Whether the quorum can no longer be met in some layout.
     #[must_use]
     pub fn is_out_of_reach(&self) -> bool {
         !self.quorums.are_met(self.agreed.and(self.open()), 0)
     }
 
-    /// Where a write stands.
+    /// The state of a write.
     ///
-    /// A replica that holds something newer does not count. A write that was acknowledged, or
-    /// seen by a quorum read, before this one began is held by a quorum; if it is the newer of
-    /// the two, a quorum that overlaps with that one cannot have taken this write. So whoever
-    /// waits for replicas that did take it never acknowledges what nobody will see, however the
-    /// quorums of different commands are sized, as long as they overlap. When too few are left
-    /// that could, the write must be stamped again, past what it met; but not before a quorum has
-    /// answered, for one of these holds the newest write that was acknowledged before.
+    /// A replica that holds a newer version does not count. Any write that was acknowledged, or
+    /// seen by a quorum read, before this one began is held by a quorum. If that write has the
+    /// newer version, no overlapping quorum can have accepted this one. So counting only replicas
+    /// that accepted the write never acknowledges a write that no read will see, for any quorum
+    /// sizes that overlap. When too few replicas remain, the write must be restamped above the
+    /// versions it encountered. That must wait until a quorum has responded, because one replica of
+    /// that quorum holds the newest acknowledged write.
     ///
-    /// While a partition moves all of this holds in each of its two layouts, and must in both. A
-    /// write that was acknowledged before may have been so among the owners alone, before the
-    /// partition began to move; among both; or, when this coordinator does not know yet that it
-    /// has settled, among the targets alone, who then refuse what comes from before. So it is
-    /// enough that *some* layout cannot be met any more, for nothing is acknowledged without both;
-    /// but a quorum of *each* must have answered, since it is not known in which of them the
-    /// newest acknowledged write is held.
+    /// While a partition moves, these rules apply to both of its layouts. An earlier write may have
+    /// been acknowledged by the owners alone, before the move; by both layouts; or by the targets
+    /// alone, if the ring has settled without this coordinator knowing. In the last case the
+    /// targets reject requests from the old layout. So it is enough that *some* layout's quorum is
+    /// out of reach, because an acknowledgement needs both. But a quorum of *each* must have
+    /// responded, because either may hold the newest acknowledged write.
     ///
-    /// A write that is stamped again takes effect twice: who has seen it under its first stamp
-    /// may see another write after it, and then this one once more. Where all writes of a key are
-    /// [`Tally::unanimous`] that is avoided, and the key is linearizable. There a newer version
-    /// that one replica did not hold yet was not acknowledged, nor seen by a read of all, when
-    /// that replica took this write; so the two overlap, and this one is the earlier. All means
-    /// all of both layouts. That holds while the write is stamped in the layout in which it is asked:
-    /// what is newer was then stamped in that layout, too, and acknowledged by all of both. A write
-    /// that keeps its stamp from an earlier layout may meet something newer that was acknowledged in
-    /// that one, of which a target has not heard yet; or a write of the later layout that had ended in
-    /// doubt before this one began, and must not replace it.
+    /// A restamped write takes effect twice: a reader may see it under its first stamp, then
+    /// another write, then this write again. If all writes of a key are [`Tally::unanimous`], this
+    /// is avoided and the key is linearizable. When one replica accepted this write, it did not yet
+    /// hold the newer version, so that version was neither acknowledged nor seen by a read of all
+    /// replicas. The two writes are therefore concurrent, and this one is ordered first. "All"
+    /// means all replicas of both layouts. The argument requires that the write was stamped in the
+    /// layout in which it is sent: any newer version was then also stamped in that layout, and
+    /// acknowledged by all of both. A write that keeps its stamp from an earlier layout may
+    /// encounter a newer version that was acknowledged in that layout and has not reached a target
+    /// yet. It may also encounter a write of the later layout that ended in doubt before this one
+    /// began, and must not replace it.
     #[must_use]
     pub fn write_state(&self) -> WriteState {
         if self.is_met() {
@@ -340,14 +339,14 @@ impl Tally {
     }
 }
 
-/// Where a write stands; see [`Tally::write_state`].
+/// The state of a write; see [`Tally::write_state`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WriteState {
     /// It waits for answers.
     Open,
     /// It may be acknowledged.
     Done,
-    /// It must be stamped past what was met, and written again.
+    /// It must be restamped above the versions encountered, and resent.
     Superseded,
     /// It cannot be acknowledged any more.
     OutOfReach,

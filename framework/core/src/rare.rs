@@ -1,14 +1,14 @@
 //! Rare branches: marked sites that a simulation should reach, and some that it may switch on.
 //!
-//! What happens once in a million commands is where bugs live longest. A [`Mark`] stands at each
-//! such branch of an actor, and a simulation counts which of them it has reached: one that no run
-//! ever reaches is a fault, a size or a workload that is missing. Some branches are legal at any
-//! time, such as refusing a command for want of room; a simulation may let them be taken for no
-//! reason, as FoundationDB's *buggify* does, so that their consequences are met early and often.
+//! Bugs survive longest in code that runs once in a million commands. Each such branch of an actor
+//! has a [`Mark`], and a simulation counts the marks it reaches. A mark that no run reaches
+//! indicates a missing fault, size or workload. Some branches are legal at any time, such as
+//! rejecting a command for overload. A simulation may force these at random, like FoundationDB's
+//! *buggify*, to exercise their consequences early and often.
 //!
-//! Without the feature `simulation` all of this compiles to nothing. With it, what is counted and
-//! chosen belongs to the thread, since a simulated cluster is one thread: a simulator calls
-//! `choose` and `take` before each run, and `take` after it.
+//! Without the feature `simulation` all of this compiles to nothing. With it, counts and chances
+//! are thread-local, since a simulated cluster is one thread. A simulator calls `choose` and `take`
+//! before each run, and `take` after it.
 
 #[cfg(feature = "simulation")]
 mod counted;
@@ -27,7 +27,7 @@ pub fn reached(mark: Mark) {
     let _ = mark;
 }
 
-/// Whether this branch is to be taken although there is no reason to; it is counted then.
+/// Whether the simulation forces this branch. If so, the branch is counted.
 #[inline]
 #[must_use]
 pub fn switched_on(mark: Mark) -> bool {

@@ -1,8 +1,8 @@
-//! Who decides the next ring, and how.
+//! How the next ring is decided.
 //!
-//! Every voter has a [`reconfigurator`], which knows the ring and what its members say of themselves
-//! ([`node_status`]). The [`policy`] says what the next ring should be, and when it is time. Then one
-//! voter proposes it, and more than half of them decide it ([`paxos`]).
+//! Every voter has a [`reconfigurator`], which tracks the ring and the status that each member
+//! reports ([`node_status`]). The [`policy`] determines the next ring and when to propose it. One
+//! voter then proposes it, and a majority of the voters decides it ([`paxos`]).
 
 pub mod node_status;
 pub mod paxos;

@@ -1,9 +1,9 @@
 //! A record: a value with a version, an expiry instant and possibly a tombstone's mark.
 //!
-//! Records of one key merge by taking the greater [`Freshness`]: first by version (who wrote last,
-//! ties by node id), then by *touch*. A touch changes the expiry of one very version without being
-//! a write: it beats the version it touched and loses to every later write, so that `EXPIRE` can
-//! never undo a `SET` that it had not seen.
+//! Records of one key merge by taking the greater [`Freshness`]: first by version (last write wins,
+//! ties by node id), then by *touch*. A touch changes the expiry of one specific version and is not
+//! a write. It beats the version it touched and loses to every later write, so `EXPIRE` can never
+//! undo a `SET` that it has not seen.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -14,18 +14,17 @@ use crate::id::{Epoch, NodeId};
 
 /// Who wrote a value, and when: last write wins, ties go to the greater node id.
 ///
-/// What was written under a later ring wins in any case. So whatever a coordinator of an earlier
-/// one has left on some replica, unacknowledged, never hides what its successor acknowledges,
-/// however far their clocks are apart.
+/// A write under a later ring always wins. So an unacknowledged write from a coordinator of an
+/// earlier ring never hides a write that its successor acknowledges, whatever their clock skew.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct Version {
-    /// Since when the key's partition was laid out as its coordinator knew it.
+    /// The layout epoch of the key's partition, as known to the coordinator.
     pub epoch: Epoch,
-    /// When, on the writer's hybrid logical clock.
+    /// The time on the writer's hybrid logical clock.
     pub stamp: Stamp,
-    /// Whose clock that was.
+    /// The node that issued the stamp.
     pub node: NodeId,
 }
 
@@ -33,8 +32,7 @@ impl Version {
     /// The version of a key that was never written.
     pub const NONE: Self = Self { epoch: Epoch(0), stamp: Stamp::ZERO, node: NodeId(0) };
 
-    /// Whether a replica may take what bears it: a stamp that somebody can have given, and a ring
-    /// that somebody can have seen.
+    /// Whether the stamp and the epoch are plausible, so that a replica may accept this version.
     #[must_use]
     pub fn is_credible(&self) -> bool {
         self.stamp.is_credible() && self.epoch.0 <= u32::MAX.into()
@@ -53,7 +51,7 @@ pub struct Freshness {
 }
 
 impl Freshness {
-    /// That of a key that was never written.
+    /// The freshness of a key that was never written.
     pub const NONE: Self = Self { version: Version::NONE, touched: Stamp::ZERO, expires: 0 };
 
     /// Whether a replica may take a record of this freshness; see [`Version::is_credible`].
@@ -78,7 +76,7 @@ impl Freshness {
 /// A record that owns its value, as it travels between nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
-    /// What decides between two records of one key.
+    /// Determines which of two records of one key wins.
     pub freshness: Freshness,
     /// The value; `None` is a tombstone.
     pub value: Option<Bytes>,
@@ -92,10 +90,10 @@ impl Record {
     }
 }
 
-/// A record as a table lends it out.
+/// A record borrowed from a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordRef<'a> {
-    /// What decides between two records of one key.
+    /// Determines which of two records of one key wins.
     pub freshness: Freshness,
     /// The value; `None` is a tombstone.
     pub value: Option<&'a [u8]>,

@@ -1,15 +1,15 @@
-//! The ring: for each partition, who owns it and who stands in.
+//! The ring: the owners and fallbacks of each partition.
 //!
-//! A ring is an immutable value. For each partition it has a *preference list* of seats on
-//! distinct nodes: the first [`Ring::replicas`] are the partition's **owners**, the very first its
-//! **primary**, those after them its **fallbacks** in order. Which list a partition gets is a pure
-//! function of the members (see [`strategy`]) and of the ring before.
+//! A ring is an immutable value. For each partition it has a *preference list* of seats on distinct
+//! nodes. The first [`Ring::replicas`] are the partition's **owners**, the first owner is its
+//! **primary**, and the rest are its **fallbacks**, in order. The lists are a pure function of the
+//! members (see [`strategy`]) and the previous ring.
 //!
-//! Rings form a chain, one for each epoch, and each is decided once ([`crate::reconfiguration::paxos`]).
-//! What one can become is in the file `change.rs`: a ring is **settled**, or it is **moving**, with a
-//! second list for each partition, of those who are to own it. While it is moving, commands need their
-//! quorum among the owners and among the targets; when all targets hold what the owners hold it is
-//! settled with the new lists, or else, with the old ones.
+//! There is one ring per epoch, and each is decided once ([`crate::reconfiguration::paxos`]). The
+//! transitions are in `change.rs`. A ring is either **settled** or **moving**. A moving ring has a
+//! second list for each partition: the targets, which are its future owners. Commands then need a
+//! quorum of the owners and a quorum of the targets. When all targets hold the owners' data, the
+//! ring settles with the new lists. A cancelled move settles with the old ones.
 
 pub mod balanced;
 mod blueprint;
@@ -50,23 +50,23 @@ pub use member::{Member, Tenure};
 pub use parts::Parts;
 pub use strategy::Strategy;
 
-/// Who owns what, at one epoch.
+/// The assignment of partitions to members at one epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ring {
     parts: Parts,
-    /// Where each member is among them, in the order of their seats.
+    /// Each member's index in the member list, sorted by seat.
     places: Vec<(Seat, usize)>,
     fingerprint: u64,
 }
 
 impl Ring {
-    /// Which cluster it is of.
+    /// The cluster that the ring belongs to.
     #[must_use]
     pub fn cluster(&self) -> ClusterId {
         self.parts.cluster
     }
 
-    /// The ring's number in its chain.
+    /// The ring's sequence number.
     #[must_use]
     pub fn epoch(&self) -> Epoch {
         self.parts.epoch
@@ -84,7 +84,7 @@ impl Ring {
         self.parts.partitions
     }
 
-    /// How many owners each partition has, when there are so many members.
+    /// The number of owners per partition, if there are enough members.
     #[must_use]
     pub fn replicas(&self) -> u8 {
         self.parts.layout.replicas()
@@ -103,13 +103,13 @@ impl Ring {
         Some(&self.parts.members[self.places[at].1])
     }
 
-    /// Who decides what the next ring is, in order.
+    /// The members that decide the next ring, in order.
     #[must_use]
     pub fn voters(&self) -> &[Seat] {
         &self.parts.voters
     }
 
-    /// Owners that are not primaries while there is another one, in order.
+    /// The members barred from being primary while another owner is eligible, in order.
     #[must_use]
     pub fn deposed(&self) -> &[Seat] {
         &self.parts.deposed
@@ -121,13 +121,13 @@ impl Ring {
         self.parts.target.is_some()
     }
 
-    /// Whether an operator has put a stop to changes.
+    /// Whether an operator has paused changes.
     #[must_use]
     pub fn is_held(&self) -> bool {
         self.parts.is_held
     }
 
-    /// Why there is this ring.
+    /// Why this ring was created.
     #[must_use]
     pub fn reason(&self) -> Reason {
         self.parts.reason
@@ -157,7 +157,7 @@ impl Ring {
         self.parts.layout.first(partition, n)
     }
 
-    /// The first `n` of those who are to own `partition`; `None` when that does not change.
+    /// The first `n` future owners of `partition`; `None` if they do not change.
     #[must_use]
     pub fn targets(&self, partition: PartitionId, n: u8) -> Option<&[Seat]> {
         let target = self.parts.target.as_ref()?;
@@ -165,8 +165,8 @@ impl Ring {
         (!is_same).then(|| target.first(partition, n))
     }
 
-    /// Who runs the commands of the owner among the first `n` of `partition`: the first of them
-    /// that is not deposed, or the first.
+    /// The primary among the first `n` owners of `partition`: the first that is not deposed, or the
+    /// first owner if all are.
     ///
     /// # Panics
     /// When `n` is zero.
@@ -177,15 +177,15 @@ impl Ring {
         owners.iter().find(is_fit).copied().unwrap_or(owners[0])
     }
 
-    /// Whether `seat` is the primary of `partition` among the first so many, whatever their number.
+    /// Whether `seat` is the primary of `partition` for some replica count.
     #[must_use]
     pub fn is_a_primary(&self, partition: PartitionId, seat: Seat) -> bool {
         (1..=self.replicas()).any(|n| self.primary(partition, n) == seat)
     }
 
-    /// Since which epoch `partition` has the owners, the targets and the primary that it has.
+    /// The epoch at which the owners, targets or primary of `partition` last changed.
     ///
-    /// Requests about a partition carry this number, and who has another one refuses.
+    /// Requests for a partition carry this epoch. A node with a different one rejects them.
     #[must_use]
     pub fn layout_epoch(&self, partition: PartitionId) -> Epoch {
         self.parts.layout_epochs[usize::from(partition.0)]
@@ -198,14 +198,14 @@ impl Ring {
         self.layout_epoch(partition)
     }
 
-    /// Whether `seat` is among the owners of `partition`, or is to be.
+    /// Whether `seat` is an owner or a target of `partition`.
     #[must_use]
     pub fn has_replica(&self, partition: PartitionId, seat: Seat) -> bool {
         let targets = self.parts.target.iter().flat_map(|target| target.owners(partition));
         self.parts.layout.owners(partition).iter().chain(targets).any(|owner| *owner == seat)
     }
 
-    /// Who is to own a partition whose owners change, while the ring is moving.
+    /// The targets of all moving partitions.
     #[must_use]
     pub fn target_seats(&self) -> BTreeSet<Seat> {
         let targets = |partition| self.targets(partition, self.target_replicas());
@@ -217,7 +217,7 @@ impl Ring {
         self.parts.partitions.iter().filter(move |&p| self.parts.layout.owners(p).contains(&seat))
     }
 
-    /// A number that equals another ring's only if both say the same about everything.
+    /// A hash of the whole ring, for comparing rings.
     #[must_use]
     pub fn fingerprint(&self) -> u64 {
         self.fingerprint

@@ -19,19 +19,19 @@ use crate::peer::Entry;
 use crate::record::{Freshness, Record, Version};
 use crate::ring::{Blueprint, Member, Ring, Strategy};
 
-/// Numbers under names.
+/// An app that stores named numbers.
 #[derive(Clone)]
 pub struct Notes;
 
-/// What is asked of [`Notes`]. Each may be run under any plan.
+/// The commands of [`Notes`]. Each may run under any plan.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Note {
     Get(String),
     Set(String, u64),
     Drop(String),
-    /// Adds, and answers with the sum: for the owner only.
+    /// Adds, and returns the sum. For the primary only.
     Add(String, u64),
-    /// Answers with the second if the first is there.
+    /// Returns the second note if the first exists.
     Follow(String, String),
     /// Answers with the sum of both.
     Both(String, String),
@@ -135,7 +135,7 @@ pub fn set(key: &str, value: u64) -> Note {
     Note::Set(key.into(), value)
 }
 
-/// `note` under `plan`, with a second to spare.
+/// `note` under `plan`, with a timeout of one second.
 pub fn ask(plan: Plan, note: &Note) -> Ask {
     Ask {
         app: AppId::of(APP),
@@ -154,12 +154,12 @@ pub fn version(stamp: u64) -> Version {
     Version { epoch: Epoch(1), stamp: Stamp(stamp), node: NodeId(7) }
 }
 
-/// That of a record written at `stamp`, never touched, that never expires.
+/// The freshness of an untouched record written at `stamp`, with no expiry.
 pub fn freshness(stamp: u64) -> Freshness {
     Freshness { version: version(stamp), ..Freshness::NONE }
 }
 
-/// What lies under `key` when `value` was written at `stamp`.
+/// The entry for `value`, written under `key` at `stamp`.
 pub fn entry(key: &str, value: u64, stamp: u64) -> Entry {
     let record = Record { freshness: freshness(stamp), value: Some(encode(&value)) };
     Entry { key: table_key_of(key), record }
@@ -178,25 +178,25 @@ pub fn ring(members: &[&str]) -> Arc<Ring> {
     ring_of(1, members)
 }
 
-/// A ring of so many partitions with three owners each.
+/// A ring of `partitions` partitions with three owners each.
 pub fn ring_of(partitions: u32, members: &[&str]) -> Arc<Ring> {
     ring_with(partitions, 3, members)
 }
 
-/// The ring on its way to do without the member on `leaving`.
+/// The moving ring that removes the member on `leaving`.
 pub fn begin_without(ring: &Ring, leaving: Seat) -> Arc<Ring> {
     let stays = |member: &&Member| member.seat() != leaving;
     let members = ring.members().iter().filter(stays).cloned().collect();
     Arc::new(ring.begin(Wall::default(), members).unwrap())
 }
 
-/// The ring on its way to these members.
+/// The ring that is moving to `members`.
 pub fn begin_with(ring: &Ring, members: &[&str]) -> Arc<Ring> {
     let members = members.iter().map(|member| Member::new(name(member))).collect();
     Arc::new(ring.begin(Wall::default(), members).unwrap())
 }
 
-/// A ring of so many partitions with so many owners each.
+/// A ring of `partitions` partitions with `replicas` owners each.
 pub fn ring_with(partitions: u32, replicas: u8, members: &[&str]) -> Arc<Ring> {
     let members = members.iter().map(|member| Member::new(name(member)));
     ring_from(partitions, replicas, members.collect())
@@ -207,7 +207,7 @@ pub fn member(of: &str, id: u64) -> Member {
     Member { id: NodeId(id), ..Member::new(name(of)) }
 }
 
-/// A founding ring of so many partitions with so many owners each.
+/// A first ring of `partitions` partitions with `replicas` owners each.
 pub fn ring_from(partitions: u32, replicas: u8, members: Vec<Member>) -> Arc<Ring> {
     let blueprint = Blueprint {
         epoch: Epoch(1),

@@ -1,8 +1,9 @@
-//! Storage: what a node's replicas ask to be kept, so that one whose process is killed comes back as one
-//! that was paused.
+//! Storage: the state that replicas persist, so that a killed node resumes as if it had been
+//! paused.
 //!
-//! A [shard](crate::wiring::Shard) says what has changed, in order, and nobody hears what its replicas say
-//! before that is kept. So whatever was kept in the end, the others have been told no more than that.
+//! A [shard](crate::wiring::Shard) outputs its changes in order, and holds back its replicas'
+//! messages until those changes are persisted. So other nodes never learn of state that was not
+//! persisted.
 
 use bytes::Bytes;
 
@@ -11,61 +12,61 @@ use crate::peer::Entry;
 use crate::record::Record;
 use crate::replica::ReplicaCounts;
 
-/// When what a replica holds is kept.
+/// When a replica's data counts as persisted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Durability {
-    /// When the operating system has it: it survives the process, and not a loss of power.
+    /// Once written to the operating system. It survives a process crash but not a power loss.
     Written,
-    /// When the disk has it.
+    /// Once synced to disk.
     Synced,
 }
 
-/// One thing to be kept instead of what was kept in its place.
+/// One item to persist, replacing its previous state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
     /// A record.
     Record {
-        /// Where it belongs.
+        /// The record's partition.
         partition: PartitionId,
         /// Its table key.
         key: Bytes,
-        /// What it is now.
+        /// Its new state.
         record: Record,
     },
     /// The partition's replica holds nothing any more.
     Cleared(PartitionId),
-    /// What the partition's replica is in the ring.
+    /// The replica's role in the ring.
     Place(PartitionId, PersistedPlace),
 }
 
-/// Changes that are kept together.
+/// A batch of changes that are persisted together.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Order {
-    /// Greater than that of all before it.
+    /// A strictly increasing sequence number.
     pub number: u64,
-    /// What has changed; nothing when only what came before is to be synced.
+    /// The changes; empty if the order only syncs earlier ones.
     pub changes: Vec<Change>,
-    /// Whether the disk must have it, and all before it, and not only the operating system.
+    /// Whether this order and all earlier ones must be synced to disk.
     pub is_synced: bool,
 }
 
-/// What a replica must not forget of its place in the ring.
+/// The persisted part of a replica's role in the ring.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PersistedPlace {
     /// Whether it was an owner.
     pub is_owner: bool,
-    /// For records on how many owners it had caught up, as one of them.
+    /// The replica counts for which it had caught up as an owner.
     pub caught_up: ReplicaCounts,
-    /// For records on how many owners it had joined, if it was to become an owner.
+    /// The replica counts for which it had joined, if it was a target.
     pub joined: ReplicaCounts,
 }
 
-/// Evicted values that are to be read, after all orders before this are done.
+/// A request to read evicted values after all earlier orders have completed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Load {
-    /// Its number, for the answer.
+    /// The load's number, echoed in the response.
     pub number: u64,
-    /// Where the records belong.
+    /// The records' partition.
     pub partition: PartitionId,
     /// Their table keys.
     pub keys: Vec<Bytes>,

@@ -1,4 +1,4 @@
-//! What a node knows of its cluster at one moment, pushed to all who need it when it changes.
+//! A snapshot of a node's view of its cluster, pushed to its consumers on every change.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use crate::clocks::TickOffset;
 use crate::id::{NodeId, Seat};
 use crate::ring::Ring;
 
-/// The ring and who of its members is there.
+/// The ring and the health of its members.
 #[derive(Clone, Debug, Default)]
 pub struct View {
     /// The ring; `None` until there is one.
@@ -20,7 +20,7 @@ pub struct View {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Health {
     peers: Vec<PeerHealth>,
-    /// Of those peers that have told the time, in the same order.
+    /// The clock offsets of the peers that have reported their time, in the same order.
     clocks: Vec<(Seat, TickOffset)>,
 }
 
@@ -37,10 +37,10 @@ pub struct PeerHealth {
 
 /// The state of a peer, best first.
 ///
-/// A peer is **down** until a link to it stands, then **alive**. One that does not answer probes
-/// becomes **suspect**, **down** after a while, and **alive** again with its next answer. When its
-/// link breaks it is **down** at once, until there is a new one. One that says that it stops is
-/// **leaving** until its link breaks.
+/// A peer is **down** until a link to it is established, then **alive**. A peer that does not
+/// answer probes becomes **suspect**, later **down**, and **alive** again with its next response.
+/// When its link breaks, it is **down** immediately, until it reconnects. A peer that announces its
+/// shutdown is **leaving** until its link breaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum PeerState {
     /// It answers.
@@ -67,14 +67,14 @@ impl PeerState {
 }
 
 impl Health {
-    /// Puts the peers in order.
+    /// Sorts the peers by seat.
     #[must_use]
     pub fn new(mut peers: Vec<PeerHealth>) -> Self {
         peers.sort_by_key(|peer| peer.seat);
         Self { peers, clocks: Vec::new() }
     }
 
-    /// The same, with the distances of those peers' monotonic clocks that are known.
+    /// Adds the known offsets of the peers' monotonic clocks.
     #[must_use]
     pub fn with_clocks(mut self, mut clocks: Vec<(Seat, TickOffset)>) -> Self {
         clocks.sort_by_key(|(seat, _)| *seat);
@@ -107,14 +107,13 @@ impl Health {
         Some(&self.peers[at])
     }
 
-    /// What the monotonic clock of the peer on `seat` shows when this node's shows `at`, if it has told
-    /// the time.
+    /// Converts `at` to the monotonic clock of the peer on `seat`, if its offset is known.
     #[must_use]
     pub fn tick_there(&self, seat: Seat, at: Instant) -> Option<Instant> {
         Some(self.clock(seat)?.there(at))
     }
 
-    /// How far the monotonic clock of the peer on `seat` is from this node's, if it has told the time.
+    /// The monotonic clock offset of the peer on `seat`, if known.
     #[must_use]
     pub fn clock(&self, seat: Seat) -> Option<TickOffset> {
         let at = self.clocks.binary_search_by_key(&seat, |(seat, _)| *seat).ok()?;

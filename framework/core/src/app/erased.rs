@@ -1,4 +1,4 @@
-//! Apps with their types taken off, so that one node can run several.
+//! Type-erased apps, so that one node can run several.
 
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -19,7 +19,7 @@ pub trait ErasedApp: Send {
     /// Its name.
     fn name(&self) -> &'static str;
 
-    /// On how many owners its records lie; see [`App::replica_counts`].
+    /// See [`App::replica_counts`].
     fn replica_counts(&self) -> Vec<u8>;
 
     /// How a command runs; see [`App::plan`].
@@ -34,23 +34,23 @@ pub trait ErasedApp: Send {
     /// [`Undecodable`] when the command is not one of this app's.
     fn execute(&mut self, records: &mut Records<'_>, command: &[u8]) -> Result<Bytes, Undecodable>;
 
-    /// What it does again and again; see [`App::tick`].
+    /// The app's periodic task; see [`App::tick`].
     fn tick(&self) -> Option<Tick>;
 
-    /// Makes one reply of several; see [`App::reconcile`].
+    /// Merges several replies into one; see [`App::reconcile`].
     ///
     /// # Errors
     /// [`Undecodable`] when the command or a reply is not one of this app's.
     fn reconcile(&self, command: &[u8], answers: Answers<Bytes>) -> Reconciled;
 
-    /// Another instance of it.
+    /// Creates another instance of the app.
     fn fork(&self) -> Box<dyn ErasedApp>;
 }
 
-/// What an app does again and again in each partition.
+/// An app's periodic task, run in each partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tick {
-    /// How often.
+    /// The interval between runs.
     pub every: Duration,
     /// How the command runs.
     pub plan: Plan,
@@ -58,36 +58,36 @@ pub struct Tick {
     pub command: Bytes,
 }
 
-/// One reply made of several.
+/// The result of merging several replies.
 pub type Reconciled = Result<Bytes, Undecodable>;
 
-/// Bytes that are not what they were taken for.
+/// The bytes cannot be decoded as the expected type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("not decodable")]
 pub struct Undecodable;
 
-/// A panic of an app on a command, of which nothing was kept.
+/// An app's panic during a command. The command's writes were discarded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AppPanic {
     /// The app's name.
     pub app: &'static str,
     /// The command, in the app's encoding.
     pub command: Bytes,
-    /// What the panic said.
+    /// The panic message.
     pub message: String,
 }
 
 /// Why an app did not answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unanswered {
-    /// There is no such app, or it cannot read what it was given.
+    /// The app does not exist, or cannot decode its input.
     Refused(Refusal),
     /// It panicked.
     Panicked(AppPanic),
 }
 
 impl Unanswered {
-    /// The refusal for whoever asked; `tell` gets the panic, if it was one.
+    /// Converts this to a refusal for the requester. A panic is also passed to `tell`.
     pub fn refusal(self, tell: impl FnOnce(AppPanic)) -> Refusal {
         match self {
             Self::Refused(refusal) => refusal,
@@ -114,7 +114,7 @@ impl<A: App> ErasedApp for A {
 
     fn execute(&mut self, records: &mut Records<'_>, command: &[u8]) -> Result<Bytes, Undecodable> {
         let command = decode(command)?;
-        // Replies to a read are compared by what it read, unless the app puts them together itself.
+        // Replies to a read are compared by the records read, unless the app reconciles them.
         if records.wants_seen && records.grant == Grant::Read {
             records.notes_scans = App::plan(self, &command).reconcile == Reconcile::Freshest;
         }
@@ -151,13 +151,13 @@ impl Apps {
         Self::default()
     }
 
-    /// On how many owners records of any of them lie, if not on all.
+    /// The union of all apps' [`App::replica_counts`].
     #[must_use]
     pub fn replica_counts(&self) -> BTreeSet<u8> {
         self.0.iter().flat_map(|(_, app)| app.replica_counts()).collect()
     }
 
-    /// What they do again and again.
+    /// The apps' periodic tasks.
     #[must_use]
     pub fn ticks(&self) -> Vec<(AppId, Tick)> {
         self.0.iter().filter_map(|(id, app)| Some((*id, app.tick()?))).collect()
@@ -166,10 +166,10 @@ impl Apps {
     /// Adds an app.
     ///
     /// # Errors
-    /// [`DuplicateApp`] when there is one with its name, or with a name of the same hash.
+    /// [`DuplicateApp`] when an app with the same name or name hash exists.
     ///
     /// # Panics
-    /// When the app ticks by a plan that only reads, and so would do nothing.
+    /// When the app's tick has a read-only plan, and so would have no effect.
     pub fn add(&mut self, app: impl App) -> Result<(), DuplicateApp> {
         if let Some(Tick { plan, .. }) = ErasedApp::tick(&app) {
             assert!(plan.writes(), "the tick of {:?} has a plan that only reads", app.name());
@@ -192,10 +192,10 @@ impl Apps {
         self.caught(id, command, |app| app.plan(command))
     }
 
-    /// Makes one reply of several; see [`App::reconcile`].
+    /// Merges several replies into one; see [`App::reconcile`].
     ///
     /// # Errors
-    /// When there is no such app, it cannot read what it is given, or it panics.
+    /// When the app does not exist, cannot decode its input, or panics.
     pub fn reconcile(
         &self,
         id: AppId,
@@ -205,7 +205,7 @@ impl Apps {
         self.caught(id, command, |app| app.reconcile(command, answers))
     }
 
-    /// What an app says about a command, if it can.
+    /// Calls into an app for a command and catches any panic.
     fn caught<T>(
         &self,
         id: AppId,
@@ -223,7 +223,7 @@ impl Apps {
         }
     }
 
-    /// Puts another instance of one app, a copy of that in `fresh`, in the place of the one here.
+    /// Replaces one app with a copy of its instance in `fresh`.
     pub fn renew(&mut self, id: AppId, fresh: &Self) {
         if let (Ok(at), Some(fresh)) = (self.place_of(id), fresh.get(id)) {
             self.0[at].1 = fresh.fork();
@@ -248,7 +248,7 @@ impl Apps {
         Some(self.0[at].1.as_ref())
     }
 
-    /// Where the app with this id stands, or would.
+    /// The index of the app with this id, or its insertion point.
     fn place_of(&self, id: AppId) -> Result<usize, usize> {
         self.0.binary_search_by_key(&id, |(id, _)| *id)
     }
@@ -260,17 +260,17 @@ impl Clone for Apps {
     }
 }
 
-/// Two apps with one name, or with two names of one hash.
+/// Two apps have the same name or the same name hash.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("the app name {name:?} is taken by, or has the same hash as, {held:?}")]
 pub struct DuplicateApp {
-    /// The name refused.
+    /// The rejected name.
     pub name: &'static str,
-    /// The one that is there.
+    /// The name already registered.
     pub held: &'static str,
 }
 
-/// Room for most commands and replies, so that it need not grow as they are written.
+/// The initial buffer capacity, enough to encode most commands and replies without reallocating.
 const USUAL_BYTES: usize = 128;
 
 /// The bytes of a command, reply or value: postcard, a compact positional format.
@@ -284,10 +284,10 @@ pub fn encode<T: Serialize>(value: &T) -> Bytes {
     Bytes::from(bytes)
 }
 
-/// What [`encode`] was given.
+/// Decodes the output of [`encode`].
 ///
 /// # Errors
-/// [`Undecodable`] when the bytes are not a `T`, or more than one.
+/// [`Undecodable`] when the bytes are not exactly one `T`.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Undecodable> {
     match postcard::take_from_bytes(bytes) {
         Ok((value, [])) => Ok(value),

@@ -9,18 +9,18 @@ use crate::quorum::Need;
 pub struct Plan {
     /// Where it runs.
     pub kind: Kind,
-    /// How many of the partition's replicas it is for; fewer when there are not so many nodes.
+    /// The number of replicas that the command addresses; fewer if there are fewer than `n` nodes.
     pub n: u8,
     /// How many of them must answer before the caller is answered.
     pub need: Need,
-    /// Who makes one reply of several.
+    /// How the replicas' replies are merged.
     pub reconcile: Reconcile,
 }
 
 /// Where a command runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Kind {
-    /// At as many replicas as must answer, and at spare ones when those are slow. Writes nothing.
+    /// At a quorum of replicas, and at spare ones if those are slow. Writes nothing.
     Read,
     /// At all replicas in parallel.
     Write,
@@ -28,12 +28,12 @@ pub enum Kind {
     Primary,
 }
 
-/// Who makes one reply of several.
+/// How the replicas' replies are merged into one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reconcile {
-    /// The reply of the replica with the freshest records stands.
+    /// The reply of the replica with the freshest records wins.
     Freshest,
-    /// [`crate::app::App::reconcile`] does.
+    /// [`crate::app::App::reconcile`] merges them.
     App,
 }
 
@@ -45,10 +45,11 @@ impl Kind {
 }
 
 impl Plan {
-    /// Writes at all of `n` replicas, answered after `q` of them.
+    /// Writes to all `n` replicas and replies after `q` have acknowledged.
     ///
-    /// Where a partition has fewer than `q` owners, since there are fewer nodes, all of them must
-    /// answer, here and in the other constructors; [`Plan::new`] with [`Need::exactly`] insists.
+    /// If the cluster is so small that a partition has fewer than `q` owners, all owners must
+    /// respond. The other constructors behave the same. For a strict count, use [`Plan::new`] with
+    /// [`Need::exactly`].
     ///
     /// # Panics
     /// When `n` or `q` is zero, as do the other constructors.
@@ -57,14 +58,14 @@ impl Plan {
         Self::new(Kind::Write, n, Need::up_to(q))
     }
 
-    /// Reads from `q` of `n` replicas, the fastest ones; what it finds stale is repaired first.
+    /// Reads from the fastest `q` of `n` replicas, and repairs stale ones before replying.
     #[must_use]
     pub fn read(n: u8, q: u8) -> Self {
         Self::new(Kind::Read, n, Need::up_to(q))
     }
 
-    /// Runs at the primary, and is answered when `w` of `n` replicas, itself included, hold what
-    /// it wrote. With `w` a majority it is never split.
+    /// Runs at the primary and replies when `w` of `n` replicas, including the primary, hold the
+    /// writes. If `w` is a majority, split brain is impossible.
     #[must_use]
     pub fn primary(n: u8, w: u8) -> Self {
         Self::new(Kind::Primary, n, Need::up_to(w))
@@ -84,14 +85,14 @@ impl Plan {
         Self::primary(n, w)
     }
 
-    /// Any kind with any need.
+    /// A plan with any [`Kind`] and any [`Need`].
     #[must_use]
     pub fn new(kind: Kind, n: u8, need: Need) -> Self {
         assert!(n > 0, "a plan needs at least one replica");
         Self { kind, n, need, reconcile: Reconcile::Freshest }
     }
 
-    /// Lets [`crate::app::App::reconcile`] make one reply of several.
+    /// Merges the replicas' replies with [`crate::app::App::reconcile`].
     #[must_use]
     pub fn reconciled_by_app(self) -> Self {
         Self { reconcile: Reconcile::App, ..self }

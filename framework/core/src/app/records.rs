@@ -1,10 +1,10 @@
 //! The records of one partition, as an app's handler sees them during one command.
 //!
-//! What a handler writes is gathered first and kept only when the whole command may stand, so a
-//! command that met something newer leaves no trace.
+//! A handler's writes are buffered, and applied only if the whole command is accepted. A command
+//! that is superseded by a newer version therefore has no effect.
 //!
-//! A handler that reads an evicted value is abandoned: its stack is unwound, and the command runs again
-//! when the value is loaded. So it never sees anything but what is there.
+//! A handler that reads an evicted value is abandoned: its stack is unwound, and the command runs
+//! again when the value is loaded. Eviction is therefore invisible to handlers.
 
 mod scan;
 
@@ -29,38 +29,39 @@ use crate::replica::{CacheMiss, HeldRecord, Table};
 pub enum Grant {
     /// Read only.
     Read,
-    /// Write at this version, unless the replica holds something newer.
+    /// Write at this version, unless the replica holds a newer one.
     Write(Version),
-    /// Write at this version; what is newer was written meanwhile, and stands.
+    /// Write at this version. A newer version was written concurrently and is retained.
     WriteBehind(Version),
-    /// Write at this version or past what is held: where one replica's records go to the others.
+    /// Write at this version, or above the stored one. Used when one replica's records are
+    /// replicated to the others.
     ExecuteAndReplicate(Version),
 }
 
-/// What a command did, kept apart until it is known that it may stand.
+/// The effects of a command, buffered until the command is accepted.
 #[derive(Debug, Default)]
 pub struct Effects {
-    /// What it read, if that was asked for; see [`seen`].
+    /// The read set, if requested; see [`seen`].
     pub seen: RefCell<BytesMut>,
-    /// What it wrote: one record for each key, in the order of the keys.
+    /// The writes: one record per key, in key order.
     pub writes: Vec<Entry>,
-    /// The newest version it met that forbids its writes.
+    /// The newest stored version that supersedes the command's writes.
     pub superseded: Option<Version>,
-    /// The latest stamp it met.
+    /// The latest stamp encountered.
     pub latest: Stamp,
-    /// Whether it tried to write although it may only read.
+    /// Whether a read-only command tried to write.
     pub has_overstepped: bool,
-    /// Whether it looked at any record, so that what it did may depend on what is held.
+    /// Whether the command read any record, so that its effects may depend on stored data.
     pub has_looked: Cell<bool>,
-    /// Whether it took a record for another type than the record is of.
+    /// Whether the command decoded a record as the wrong type.
     pub has_misread: bool,
-    /// The evicted values for which it was abandoned.
+    /// The evicted values that caused the handler to be abandoned.
     pub(crate) miss: RefCell<Option<CacheMiss>>,
     scratch: Vec<u8>,
 }
 
 impl Effects {
-    /// Forgets everything and keeps the room.
+    /// Clears all effects and keeps the capacity.
     pub fn clear(&mut self) {
         self.seen.get_mut().clear();
         self.writes.clear();
@@ -71,7 +72,7 @@ impl Effects {
         self.has_misread = false;
     }
 
-    /// Takes what it read out.
+    /// Removes and returns the read set.
     pub fn take_seen(&mut self) -> Bytes {
         self.seen.get_mut().split().freeze()
     }
@@ -84,7 +85,7 @@ pub struct Records<'a> {
     pub(crate) app: AppId,
     pub(crate) grant: Grant,
     pub(crate) wants_seen: bool,
-    /// Whether what a scan visits counts as read.
+    /// Whether scanned records are added to the read set.
     pub(crate) notes_scans: bool,
     pub(crate) wall: Wall,
     pub(crate) epoch: Epoch,
@@ -99,10 +100,10 @@ impl Records<'_> {
 
     /// The live value under `key`, decoded; `None` when there is none.
     ///
-    /// When there is one that is not a `T`, the command fails with
-    /// [`Failure::UnreadableRecord`](crate::failure::Failure::UnreadableRecord), and nothing that it
-    /// writes is kept: else what was taken for nothing would be overwritten. [`Records::read_as`] lets
-    /// the app decide.
+    /// If the value is not a `T`, the command fails with
+    /// [`Failure::UnreadableRecord`](crate::failure::Failure::UnreadableRecord) and its writes are
+    /// discarded. Otherwise the app could treat the value as absent and overwrite it.
+    /// [`Records::read_as`] lets the app decide.
     pub fn get_as<T: DeserializeOwned>(&mut self, key: impl AsRef<[u8]>) -> Option<T> {
         let read = self.read_as(key);
         self.effects.has_misread |= read.is_err();
@@ -112,8 +113,8 @@ impl Records<'_> {
     /// The live value under `key`, decoded; `None` when there is none.
     ///
     /// # Errors
-    /// [`Undecodable`] when there is one that is not a `T`, such as one that an earlier version of
-    /// the app wrote.
+    /// [`Undecodable`] when the value is not a `T`, for example because an earlier version of the
+    /// app wrote it.
     pub fn read_as<T: DeserializeOwned>(
         &mut self,
         key: impl AsRef<[u8]>,
@@ -129,7 +130,7 @@ impl Records<'_> {
         cached.or_else(|| self.abandon(vec![Bytes::copy_from_slice(&self.effects.scratch)]))
     }
 
-    /// Writes `value` under `key`, for ever.
+    /// Writes `value` under `key`, with no expiry.
     pub fn put(&mut self, key: impl AsRef<[u8]>, value: impl Into<Bytes>) {
         self.write(key.as_ref(), Some(value.into()), None);
     }
@@ -151,7 +152,7 @@ impl Records<'_> {
 
     /// Writes `value`, encoded, under `key` until `expires`, or for ever when that is `None`.
     ///
-    /// Where a command runs at each replica, it should bring the time with it: their clocks differ.
+    /// A command that runs at every replica should carry the time, because replica clocks differ.
     pub fn put_as_until<T: Serialize>(
         &mut self,
         key: impl AsRef<[u8]>,
@@ -161,7 +162,7 @@ impl Records<'_> {
         self.write(key.as_ref(), Some(encode(value)), expires);
     }
 
-    /// Deletes what is under `key`. Whether there was a live value.
+    /// Deletes `key`. Returns whether it had a live value.
     pub fn delete(&mut self, key: impl AsRef<[u8]>) -> bool {
         self.effects.has_looked.set(true);
         self.select(key.as_ref());
@@ -170,8 +171,8 @@ impl Records<'_> {
         was_live
     }
 
-    /// Changes when the value under `key` expires, if it is still `version`: a later write is left
-    /// as it is.
+    /// Changes the expiry of the value under `key` if it is still at `version`. A later write is
+    /// unaffected.
     ///
     /// `value` is that version's value, for a replica that does not hold it yet.
     pub fn touch(
@@ -184,8 +185,8 @@ impl Records<'_> {
         self.select(key.as_ref());
         let held = self.selected().map_or(Freshness::NONE, |record| record.freshness);
         let until = expiry(expires);
-        // Two nodes may touch at the same stamp. Of these the longer expiry stays wherever both come to,
-        // as in [`Freshness`]: so the shorter one, which may be the later, goes past it.
+        // Two nodes may touch with the same stamp, and [`Freshness`] then prefers the longer
+        // expiry. The shorter expiry may be the later touch, so it gets a higher stamp.
         let is_touched_since =
             |stamp| held.version == version && (held.touched, held.expires) > (stamp, until);
         let touched = match self.grant {
@@ -211,7 +212,7 @@ impl Records<'_> {
         self.gather(Entry { key: table_key(self.app, key.as_ref()), record }, touched);
     }
 
-    /// The version of what this command writes, or of the latest that it has written so far.
+    /// The version of this command's writes, or of its latest write so far.
     #[must_use]
     pub fn version(&self) -> Option<Version> {
         match self.grant {
@@ -223,7 +224,8 @@ impl Records<'_> {
         }
     }
 
-    /// The wall clock of this replica: for what is not replicated, such as a remaining life time.
+    /// This replica's wall clock. Use it for results that are not replicated, such as a remaining
+    /// time to live.
     #[must_use]
     pub fn wall(&self) -> Wall {
         self.wall
@@ -235,7 +237,7 @@ impl Records<'_> {
         self.epoch
     }
 
-    /// Ends the handler, which needs the evicted values under these table keys.
+    /// Unwinds the handler because it needs the evicted values under these table keys.
     fn abandon(&self, keys: Vec<Bytes>) -> ! {
         self.effects.miss.replace(Some(CacheMiss(keys)));
         resume_unwind(Box::new(()))
@@ -299,7 +301,7 @@ impl Records<'_> {
     }
 }
 
-/// The key in a partition's table of an app's own key.
+/// Converts an app's key to its key in the partition's table.
 #[must_use]
 pub fn table_key(app: AppId, key: &[u8]) -> Bytes {
     let mut whole = BytesMut::with_capacity(4 + key.len());
@@ -308,7 +310,7 @@ pub fn table_key(app: AppId, key: &[u8]) -> Bytes {
     whole.freeze()
 }
 
-/// The number that stands for an expiry in a record, where zero means never.
+/// Encodes an expiry for a record; zero means never.
 fn expiry(expires: Option<Wall>) -> u64 {
     expires.map_or(0, |wall| wall.0.max(1))
 }

@@ -1,8 +1,8 @@
-//! What a handler read, as bytes: equal bytes from two replicas mean that they hold the same.
+//! A handler's read set, as bytes. Equal bytes from two replicas mean equal records.
 //!
-//! Comparing two answers is then one comparison of memory; only when they differ is anything
-//! decoded. Entries stand in the order in which the handler read: key length (4 bytes), key,
-//! epoch (4 bytes), stamp, node, touched, expires (8 bytes each), all little-endian.
+//! Comparing two responses is then one memory comparison, and they are decoded only if they differ.
+//! Entries are in read order: key length (4 bytes), key, epoch (4 bytes), stamp, node, touched,
+//! expires (8 bytes each), all little-endian.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
@@ -24,7 +24,7 @@ pub fn note(list: &mut BytesMut, key: &[u8], freshness: Freshness) {
     list.put_u64_le(freshness.expires);
 }
 
-/// Reads a list back; `None` when it is none.
+/// Decodes a list; `None` if it is malformed.
 #[must_use]
 pub fn entries(mut list: Bytes) -> Option<Vec<(Bytes, Freshness)>> {
     let mut found = Vec::new();

@@ -7,29 +7,29 @@ use crate::clocks::{Offset, TickOffset};
 use crate::id::{NodeId, RequestId};
 use crate::view::PeerState;
 
-/// For how many probes of a peer that does not answer it is known when they were sent.
+/// The maximum number of unanswered probes per peer whose send times are remembered.
 const UNANSWERED_MAX: usize = 16;
 
 /// A peer that is known.
 pub(super) struct Peer {
-    /// Empty while nobody has said.
+    /// Empty while unknown.
     pub address: String,
     pub is_discovered: bool,
     pub is_member: bool,
     pub state: PeerState,
     pub id: Option<NodeId>,
     pub heard_at: Instant,
-    /// How far its wall clock is from this node's monotonic one, once it has said.
+    /// The offset of its wall clock from this node's monotonic clock, once reported.
     pub clock: Option<Offset>,
-    /// How far its monotonic clock is from this node's, once it has said; a new link may be to a new
-    /// process, whose clock has begun anew.
+    /// The offset of its monotonic clock from this node's, once reported. A new link may lead to a
+    /// new process, whose clock has restarted.
     pub tick: Option<TickOffset>,
     /// Probes that it has not answered, the oldest first, and when they were sent.
     pub probed: VecDeque<(RequestId, Instant)>,
 }
 
 impl Peer {
-    /// Takes note of a probe that is sent to it.
+    /// Records a probe sent to the peer.
     pub fn probe(&mut self, id: RequestId, now: Instant) {
         if self.probed.len() == UNANSWERED_MAX {
             self.probed.pop_front();
@@ -37,9 +37,9 @@ impl Peer {
         self.probed.push_back((id, now));
     }
 
-    /// Sets its clocks by its answer to a probe. They showed this at some time since the probe was sent.
-    /// What was known before stands as far as that allows: an answer that was long on its way allows
-    /// nearly everything.
+    /// Updates the clock offsets from a probe response. The peer read its clocks at some time after
+    /// the probe was sent. The old offsets change only as far as that interval requires, so a slow
+    /// response rarely changes them.
     pub fn set_clocks(
         &mut self,
         id: RequestId,
@@ -55,8 +55,8 @@ impl Peer {
     }
 }
 
-/// A clock's distance, as it was `known`, or the nearest that an answer allows; `distance` is what it is
-/// if the clock was read at that time.
+/// Clamps the `known` offset to the range that a response allows. `distance` gives the offset if
+/// the clock was read at a given time.
 fn stands<T: Copy + Ord>(
     known: Option<T>,
     distance: impl Fn(Instant) -> T,

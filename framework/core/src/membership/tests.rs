@@ -223,7 +223,7 @@ fn one_that_links_itself_and_says_who_it_is_becomes_a_peer() {
 fn the_distance_of_a_peers_clock_is_pushed_when_it_moves_and_ends_with_its_process() {
     const AHEAD: Duration = Duration::from_secs(9);
     let mut world = World::linked();
-    // It answers, `after` the probe, what its clock showed when it got it.
+    // The peer reads its clock on receiving the probe, and the response takes `after`.
     let answers = |world: &mut World, after: Duration, ahead: Duration| {
         let tick = world.now.tick + ahead;
         world.pass(after);
@@ -232,7 +232,7 @@ fn the_distance_of_a_peers_clock_is_pushed_when_it_moves_and_ends_with_its_proce
     };
     let there = |world: &World| world.membership.health().tick_there(seat("b"), world.now.tick);
     assert!(answers(&mut world, Duration::ZERO, AHEAD));
-    // Answers that were long on their way change nothing, however many they are.
+    // Slow responses change nothing, however many there are.
     let interval = Settings::default().probe_interval;
     let late = interval * 9 / 10;
     world.pass(interval);
@@ -252,7 +252,7 @@ fn the_distance_of_a_peers_clock_is_pushed_when_it_moves_and_ends_with_its_proce
 #[test]
 fn an_answer_that_was_long_on_its_way_sets_no_bounds_to_the_wall_clock_back() {
     let mut world = World::linked();
-    // It answers, `after` the probe, what its clock showed when it got it.
+    // The peer reads its clock on receiving the probe, and the response takes `after`.
     let sets_bounds = |world: &mut World, after: Duration| {
         let wall = Some(Wall(1_000_000).after(Duration::from_nanos(world.now.tick.0)));
         world.pass(after);

@@ -2,7 +2,7 @@
 
 use crate::quorum::{Need, REPLICAS_MAX, Replicas};
 
-/// So many of these.
+/// A set of replicas and the number of them that must respond.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Quorum {
     of: Replicas,
@@ -27,8 +27,8 @@ impl Quorum {
 
 /// Which answers a command needs, in one layout or in two.
 ///
-/// The owners have the first indices; those targets that are not owners have the next. Where
-/// nothing moves there are no targets, and none of them is wanted.
+/// The owners have the first indices, followed by the targets that are not owners. A partition that
+/// is not moving has no targets and needs no response from any.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Quorums {
     owners: Quorum,
@@ -36,14 +36,14 @@ pub struct Quorums {
 }
 
 impl Quorums {
-    /// A quorum of so many owners.
+    /// A quorum among `owners` owners.
     #[must_use]
     pub fn among(owners: u8, need: Need) -> Self {
         let owners = Quorum::new(Replicas::first(owners), need);
         Self { owners, targets: Quorum::default() }
     }
 
-    /// A quorum of so many owners, and one of `targets`.
+    /// A quorum among `owners` owners, and another among `targets`.
     #[must_use]
     pub fn joint(owners: u8, targets: Replicas, need: Need) -> Self {
         let joint = Self { targets: Quorum::new(targets, need), ..Self::among(owners, need) };
@@ -56,7 +56,7 @@ impl Quorums {
         self.targets != Quorum::default()
     }
 
-    /// Whether there are as many replicas as must answer.
+    /// Whether there are enough replicas to meet the quorums.
     #[must_use]
     pub fn are_possible(&self) -> bool {
         self.are_met(self.all(), 0)
@@ -86,20 +86,20 @@ impl Quorums {
         self.owners.wanted > 1 || self.are_two()
     }
 
-    /// Whether `replicas` are enough in each layout; a mistake that is planted counts `extra` more.
+    /// Whether `replicas` form a quorum in each layout. A planted bug adds `extra` to the count.
     pub(super) fn are_met(&self, replicas: Replicas, extra: u8) -> bool {
         let has_enough = |quorum: Quorum| quorum.count(replicas) + extra >= quorum.wanted;
         has_enough(self.owners) && has_enough(self.targets)
     }
 
-    /// How many `replicas` are in the layout in which they lack most, and how many must be.
+    /// The count of `replicas` and the required count, in the layout furthest from its quorum.
     pub(super) fn lacking_most(&self, replicas: Replicas) -> (u8, u8) {
         let is_targets = self.targets.lack(replicas) > self.owners.lack(replicas);
         let most = if is_targets { self.targets } else { self.owners };
         (most.count(replicas), most.wanted)
     }
 
-    /// Whose answers are wanted besides those of `replicas`.
+    /// The responses still needed in addition to those of `replicas`.
     #[must_use]
     pub fn wanting(&self, replicas: Replicas) -> Wanting {
         let left = |quorum: Quorum| {
@@ -109,7 +109,7 @@ impl Quorums {
     }
 }
 
-/// Whose answers are wanted: those of a layout that has enough are not.
+/// The responses still needed. A layout whose quorum is met needs none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Wanting {
     owners: Replicas,
@@ -117,25 +117,25 @@ pub struct Wanting {
 }
 
 impl Wanting {
-    /// Whether nobody's are.
+    /// Whether no response is needed.
     #[must_use]
     pub fn is_none(&self) -> bool {
         self.owners.and(self.targets) == Replicas::default()
     }
 
-    /// Whether those of replica `index` are.
+    /// Whether a response from replica `index` is needed.
     #[must_use]
     pub fn has(&self, index: u8) -> bool {
         self.owners.and(self.targets).contains(index)
     }
 
-    /// Whether those of replica `index` are wanted in both layouts.
+    /// Whether both layouts need a response from replica `index`.
     #[must_use]
     pub fn in_both(&self, index: u8) -> bool {
         self.owners.within(self.targets).contains(index)
     }
 
-    /// Replica `index` answers for each layout that it is in.
+    /// Counts replica `index` in each layout that contains it.
     pub fn serve(&mut self, index: u8) {
         for layout in [&mut self.owners, &mut self.targets] {
             if layout.contains(index) {
@@ -144,7 +144,7 @@ impl Wanting {
         }
     }
 
-    /// Nobody's but in the layouts that replica `index` is in.
+    /// Restricts this to the layouts that contain replica `index`.
     #[must_use]
     pub fn around(self, index: u8) -> Self {
         let kept = |layout: Replicas| {

@@ -103,7 +103,7 @@ fn more_answers_than_replicas_are_never_to_be_had() {
     assert_eq!(Need::All.of(3), 3);
 }
 
-/// Owners 0, 1 and 2, and targets 2, 3 and 4, of each of which two must answer.
+/// Owners 0, 1 and 2, and targets 2, 3 and 4. Two of each must respond.
 fn joint() -> Tally {
     let targets = [2, 3, 4].into_iter().collect();
     Tally::new(Quorums::joint(3, targets, Need::exactly(2)))
@@ -196,7 +196,7 @@ fn said() -> impl Strategy<Value = Said> {
     prop_oneof![Just(Said::Agree), Just(Said::Supersede), Just(Said::Fail)]
 }
 
-/// One layout by itself, counted the long way.
+/// A naive reference model of one layout.
 struct Model {
     members: Vec<u8>,
     wanted: usize,

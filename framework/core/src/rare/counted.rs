@@ -1,4 +1,4 @@
-//! What a thread has reached so far, and what it is to switch on.
+//! Thread-local counts of reached marks, and the branches to switch on.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -8,24 +8,24 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use crate::rare::Mark;
 
 thread_local! {
-    /// Whether anything is switched on: all that a node pays which is not simulated.
+    /// Whether any branch is switched on. This check is the only cost outside a simulation.
     static IS_CHOSEN: Cell<bool> = const { Cell::new(false) };
-    /// How often each mark was reached: a number beside a number, since some marks stand where a
-    /// busy node passes with every write.
+    /// How often each mark was reached. A flat array, because a busy node passes some marks on
+    /// every write.
     static REACHED: [Cell<u64>; Mark::ALL.len()] = const { [const { Cell::new(0) }; Mark::ALL.len()] };
     static RARE: RefCell<Rare> = RefCell::default();
 }
 
 /// How likely each branch is switched on whenever its site is passed.
 ///
-/// Whether it is follows from the seed, the mark, and how often that site was passed before: two
-/// runs with equal chances and equal deeds take the same branches, and a mark that is taken out
-/// changes nothing about the others.
+/// Each decision depends on the seed, the mark, and how often the site was passed before. Two runs
+/// with the same chances and actions take the same branches, and removing a mark does not affect
+/// the others.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Chances {
-    /// What all decisions are keyed by.
+    /// The seed of all decisions.
     pub seed: u64,
-    /// In so many of a thousand cases; never for a mark that is not in it.
+    /// Each mark's probability, per thousand; zero for a mark that is absent.
     pub per_mille: BTreeMap<Mark, u16>,
 }
 
@@ -35,7 +35,7 @@ struct Rare {
     passed: BTreeMap<Mark, u64>,
 }
 
-/// Switches branches on by these chances from now on, on this thread; none by those that are empty.
+/// Sets the chances for this thread. Empty chances switch on no branch.
 pub fn choose(chances: Chances) {
     IS_CHOSEN.set(!chances.per_mille.is_empty());
     RARE.with_borrow_mut(|rare| {
@@ -44,8 +44,7 @@ pub fn choose(chances: Chances) {
     });
 }
 
-/// How often each branch was taken on this thread since this was last asked; those that were not
-/// are left out.
+/// How often each branch was taken on this thread since the last call. Zero counts are omitted.
 #[must_use]
 pub fn take() -> BTreeMap<Mark, u64> {
     let taken = |mark: &Mark| (*mark, REACHED.with(|reached| reached[*mark as usize].take()));
@@ -77,7 +76,8 @@ fn draw_for(mark: Mark) -> bool {
     })
 }
 
-/// A number without a pattern; by the mark's name, so that other marks may come and go.
+/// A pseudo-random number, keyed by the mark's name so that adding or removing marks does not
+/// change it.
 fn draw(seed: u64, mark: Mark, passed: u64) -> u64 {
     let keyed = xxh3_64_with_seed(mark.name().as_bytes(), seed);
     xxh3_64_with_seed(&passed.to_le_bytes(), keyed)

@@ -15,7 +15,7 @@ macro_rules! marks {
         impl Mark {
             /// Every mark.
             pub const ALL: &[Self] = &[$(Self::$mark,)* $(Self::$switch,)*];
-            /// Those of branches that a simulation may switch on, and that are not taken otherwise.
+            /// The marks of branches that are taken only when a simulation switches them on.
             pub const SWITCHES: &[Self] = &[$(Self::$switch,)*];
 
             /// Its name, as in reports and schedules.
@@ -27,7 +27,7 @@ macro_rules! marks {
                 }
             }
 
-            /// What happens there.
+            /// A description of the branch.
             #[must_use]
             pub fn sentence(self) -> &'static str {
                 match self {
@@ -100,7 +100,7 @@ marks! {
         FillPageGivenUp "fill-page-given-up" "A page is given up because its owner is silent.";
         FillPageLost "fill-page-lost" "A page is lost with its link.";
         FillManyPages "fill-many-pages" "A replica is copied in more than one page.";
-        // What a new ring brings.
+        // Effects of a new ring.
         SealedRefusal "sealed-refusal" "A request is refused because the partition was laid out anew.";
         Joined "joined" "A replica that is to own a partition has copied enough of its owners.";
         JoinVerifiedNews "join-verified-news" "A verifying pass still brings something new.";

@@ -1,37 +1,37 @@
-//! What a node says of itself, to every peer, whenever it changes and now and then.
+//! The status that a node sends to every peer, on each change and periodically.
 
 use crate::id::{ClusterId, Epoch, Seat};
 use crate::ring::Member;
 
-/// Where a node stands.
+/// A node's self-reported status.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeStatus {
-    /// Which cluster its ring is of; none while it has no ring.
+    /// The cluster of its ring; none while it has no ring.
     pub cluster: ClusterId,
     /// Its ring; [`Epoch::NONE`] while it has none.
     pub epoch: Epoch,
-    /// Who it is, as it wants to be a member.
+    /// The entry that it wants in the ring's member list.
     pub member: Member,
-    /// Whether it wants to be one.
+    /// Whether it wants to be a member.
     pub wants: Wants,
-    /// The newest version of the wire that it speaks.
+    /// The newest wire version that it supports.
     pub wire: u32,
-    /// How many partitions it is to have under its ring and does not have whole yet.
+    /// The number of partitions that its ring assigns to it and that are still incomplete.
     pub pending: u32,
-    /// How many partitions it still holds something of that are others' under its ring.
+    /// The number of partitions that it still has data for, but that its ring assigns to others.
     pub strays: u32,
     /// Bytes of keys and values that it holds.
     pub bytes: u64,
     /// The peers that it cannot reach, in order.
     pub down: Vec<Seat>,
-    /// How many partitions have owners that may miss writes which it has acknowledged.
+    /// The number of partitions whose owners may lack writes that this node acknowledged.
     pub under_replicated: u32,
-    /// Whether its disk takes no records, so that its copies do not count.
+    /// Whether it cannot write records to disk, so that its copies do not count.
     pub is_unkept: bool,
 }
 
 impl NodeStatus {
-    /// What a node says that has no ring yet.
+    /// The status of a node that has no ring yet.
     #[must_use]
     pub fn new(member: Member, wire: u32) -> Self {
         Self {
@@ -49,7 +49,7 @@ impl NodeStatus {
         }
     }
 
-    /// Whether this says something else than `earlier` did, the bytes apart.
+    /// Whether this differs from `earlier` in anything but `bytes`.
     #[must_use]
     pub fn is_news_after(&self, earlier: &Self) -> bool {
         let Self { cluster, epoch, member, wants, wire, pending, .. } = earlier;
@@ -66,33 +66,33 @@ impl NodeStatus {
 /// Whether a node wants to be a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Wants {
-    /// It does.
+    /// It wants to be a member.
     #[default]
     Stay,
-    /// It wants to hand over what it owns, and go.
+    /// It wants to hand off its partitions and leave.
     Leave,
 }
 
-/// What a shard tells the control actor of its node.
+/// A shard's report to its node's control actor.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Report {
-    /// How far its replicas are.
+    /// The handoff progress of its replicas.
     Progress(Progress),
-    /// This peer knows another ring: one of the two must learn the other's.
+    /// This peer has a different ring, so one side must learn the other's.
     OtherRing(Seat),
 }
 
-/// How far the replicas of a shard are.
+/// The handoff progress of a shard's replicas.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// Under which ring.
+    /// The ring that these counts refer to.
     pub epoch: Epoch,
-    /// How many replicas are to have under it what they do not have yet.
+    /// The number of replicas that still lack data assigned to them.
     pub pending: u32,
-    /// How many hold something that is others' under it.
+    /// The number of replicas that hold data assigned to other nodes.
     pub strays: u32,
     /// Bytes of keys and values that they hold.
     pub bytes: u64,
-    /// How many partitions have owners that may miss writes which this shard has acknowledged.
+    /// The number of partitions whose owners may lack writes that this shard acknowledged.
     pub under_replicated: u32,
 }

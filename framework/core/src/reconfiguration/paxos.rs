@@ -1,24 +1,25 @@
 //! Paxos: how the members of a cluster agree on its next ring, without a leader.
 //!
 //! The ring of epoch e + 1 is one instance of single-decree Paxos (Lamport, *Paxos Made Simple*,
-//! 2001), decided by more than half of the voters that the ring of epoch e names. Anybody may
-//! propose; contention costs time and nothing else. A ring says everything there is to say about
-//! itself, so whoever missed some epochs needs only the latest.
+//! 2001), decided by a majority of the voters in the ring of epoch e. Any node may propose;
+//! contention only costs time. A ring is self-contained, so a node that missed some epochs needs
+//! only the latest.
 //!
-//! A vote is worth what its memory is worth: a voter promises and accepts only what is kept
-//! ([`State`]), and who lost its memory has another identity for its votes
-//! ([`crate::ring::Member::vote`]) and is no voter until a ring names it. If half of the voters, or
-//! fewer, are lost so for good, since other nodes sit on their seats, all of the others together
-//! may decide: no majority can do without one of them, or could have. When more are lost an
-//! operator must say so ([`crate::ring::Ring::recover`]).
+//! Votes must be durable: a voter persists its [`State`] before it promises or accepts. A node that
+//! lost this state gets a new vote identity ([`crate::ring::Member::vote`]) and is not a voter
+//! until a ring names it. If at most half of the voters are permanently lost in this way, because
+//! other nodes hold their seats, the remaining voters may decide unanimously. Every majority, past
+//! or future, includes one of them. If more are lost, an operator must declare the loss
+//! ([`crate::ring::Ring::recover`]).
 //!
-//! The first ring has no voters before it: **all** whom it names must accept it. So one of them who
-//! never comes back would hold up the others for ever, once they have accepted it. Three things
-//! help. A proposer knows which of its own proposals came to nothing, and what was accepted under
-//! those binds nobody. A member on whose seat another node sits is not waited for. And of anybody
-//! else an operator can say that it is gone; the ring that is decided then is the one that was accepted
-//! and which it may have decided, so it finds its own cluster if it was not gone after all. Unless it
-//! has gone on meanwhile with others whom nobody of that ring could see: the two are two clusters.
+//! The first ring has no preceding voters, so **all** its members must accept it. Once the others
+//! have accepted it, a member that never returns would block them forever. Three rules help. First,
+//! a proposer knows which of its own proposals failed, and a ring accepted under those is not
+//! binding. Second, a member whose seat another node holds is not waited for. Third, an operator
+//! can declare any other member gone. The nodes then decide the ring that was already accepted,
+//! which the missing member may have decided. If that member returns after all, it finds its own
+//! cluster. The exception is a member that has meanwhile continued with nodes that no member of
+//! that ring could see: then there are two clusters.
 
 mod message;
 mod proposer;

@@ -1,13 +1,13 @@
 //! The policy: what the next ring should be, and when it is time to propose it.
 //!
-//! Every voter works that out for itself, from what the others say of themselves and from whom it
-//! can reach ([`PeerStatuses`]). The one with the smallest name among those that are there proposes it at
-//! once, and the others each a little later, if nothing has come of it by then. So one that is
-//! silent holds up nothing, and two that propose at once do no harm ([`crate::reconfiguration::paxos`]).
+//! Every voter computes this independently, from its peers' statuses and reachability
+//! ([`PeerStatuses`]). The reachable voter with the smallest name proposes immediately. Each of the
+//! others proposes a little later if nothing has been decided by then. So an unresponsive voter
+//! blocks nothing, and concurrent proposals are safe ([`crate::reconfiguration::paxos`]).
 //!
-//! Nobody is taken for down, or evicted, on one node's word: more than half of the voters must say
-//! that they cannot reach it. And nodes that start together make one change, not ten, since a
-//! change waits until nothing has come or gone for a while.
+//! A member counts as down, or is evicted, only if a majority of the voters report it unreachable.
+//! A change waits until no node has joined or left for a while, so nodes that start together cause
+//! a single change.
 
 mod history;
 mod known;

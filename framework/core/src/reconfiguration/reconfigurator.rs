@@ -1,12 +1,12 @@
-//! The reconfigurator: which ring all requests follow, and what becomes of it.
+//! The reconfigurator: holds the ring that all requests follow, and drives its changes.
 //!
-//! It is a node's part in how rings are decided. As a voter it answers those that propose, once what it
-//! answers is kept. By its policy ([`crate::reconfiguration::policy`]) it works out what the next ring
-//! should be and proposes it when its turn has come. And it tells: every peer where this node stands,
-//! whenever that changes and now and then; and the ring to whoever knows only an earlier one.
+//! It has three roles. As a voter, it responds to proposers after persisting its state. As a
+//! proposer, it computes the next ring ([`crate::reconfiguration::policy`]) and proposes it in its
+//! turn. It also sends this node's status to every peer, on each change and periodically, and sends
+//! the ring to any peer that has an older one.
 //!
-//! A node without a ring waits to be told one. If nobody has any, and as many nodes see each other
-//! as are expected, one of them founds the cluster: `founding` says when that is safe.
+//! A node without a ring waits to receive one. If no node has a ring and the expected number of
+//! nodes see each other, one of them founds the cluster. `founding` explains when that is safe.
 
 mod founding;
 mod message;
@@ -40,10 +40,10 @@ use say::SentStatuses;
 use steer::PendingChange;
 use strangers::Strangers;
 
-/// How often a node says where it stands though nothing has changed: what it said may be lost.
+/// The interval for resending an unchanged status, in case a message was lost.
 const STATUS_PAUSE: Duration = Duration::from_secs(2);
 
-/// One node's part in the chain of rings.
+/// One node's part in deciding rings.
 pub struct Reconfigurator {
     seat: Seat,
     founding: ClusterId,
@@ -52,39 +52,40 @@ pub struct Reconfigurator {
     voter: Voter,
     proposer: Proposer,
     known: PeerStatuses,
-    /// By shard: how far its replicas are.
+    /// The handoff progress of each shard.
     progress: Vec<Progress>,
-    /// Who is to own a partition whose owners change, under the ring as it is.
+    /// The targets of the partitions that are moving in the current ring.
     targets: BTreeSet<Seat>,
-    /// Since when more than half of the voters cannot reach a member.
+    /// Since when each member has been unreachable for a majority of the voters.
     down_since: BTreeMap<Seat, Instant>,
-    /// When that was last looked at.
+    /// When `down_since` was last updated.
     watched_at: Instant,
     noticed: Option<PendingChange>,
     strangers: Strangers,
-    /// Whom discovery names.
+    /// The nodes that discovery lists.
     discovered: BTreeMap<Seat, NodeName>,
-    /// Since when discovery has said all it knows.
+    /// When discovery finished reporting all nodes that it knows.
     settled_at: Option<Instant>,
     kept: u64,
     keeping: u64,
-    /// Words that may be said when what they follow from is kept.
+    /// Messages held back until the state that they depend on is persisted.
     held_back: VecDeque<(u64, Seat, paxos::PaxosMessage)>,
     waiting: Vec<Waiting>,
     told: SentStatuses,
-    /// A first ring that others have accepted, and who of it has not answered about it.
+    /// A first ring that other nodes have accepted, and its members that have not responded.
     adopted: Option<(Arc<Ring>, Vec<Seat>)>,
-    /// Those of them who are gone for good, and as whom they would vote: an operator said so.
+    /// The unresponsive founders that an operator declared gone, with their vote identities.
     gone: BTreeMap<Seat, NodeId>,
     history: History,
     learnt: u64,
     has_left: bool,
-    /// Whether the ring has been told to the rest of the node: one that was kept has not, at first.
+    /// Whether the ring was published to the rest of the node. Initially false for a persisted
+    /// ring.
     is_entered: bool,
 }
 
 impl Reconfigurator {
-    /// The ring as the node that is made of `settings` sees it.
+    /// Creates the reconfigurator of the node that `settings` describes.
     #[must_use]
     pub fn new(settings: ControlSettings) -> Self {
         let ControlSettings { me, founding, ring, policy, wire, shards, kept, .. } = settings;
@@ -126,13 +127,13 @@ impl Reconfigurator {
         self.voter.ring()
     }
 
-    /// Whether all is kept that must not be forgotten.
+    /// Whether all state that must be durable is persisted.
     #[must_use]
     pub fn is_kept(&self) -> bool {
         self.kept >= self.keeping
     }
 
-    /// What is known of the others, and of this node.
+    /// The statuses of the peers and of this node.
     #[must_use]
     pub fn known(&self) -> &PeerStatuses {
         &self.known
@@ -149,16 +150,16 @@ impl Reconfigurator {
         self.proposer.wanted()
     }
 
-    /// What it counts.
+    /// The reconfigurator's counters.
     #[must_use]
     pub fn counters(&self) -> Counters {
         Counters { proposed: self.proposer.attempts(), learnt: self.learnt }
     }
 
-    /// What `change`, and all that waits to be changed, would come to.
+    /// Previews `change` together with all pending changes.
     ///
     /// # Errors
-    /// [`OrderRefused`] says why it would come to nothing.
+    /// [`OrderRefused`] when the change cannot be made.
     pub fn plan(&self, change: &Change) -> Result<Plan, OrderRefused> {
         let ring = self.ring().ok_or(OrderRefused::NoRing)?;
         let target = policy::ordered(ring, &self.known, &self.late(), change)?;
@@ -187,7 +188,7 @@ impl Reconfigurator {
         }
     }
 
-    /// Takes a ring for the latest, if it is.
+    /// Adopts `ring` if it is the latest.
     fn learn(&mut self, now: Now, ring: &Arc<Ring>, out: &mut Outbox<Out>) {
         let before = self.ring().cloned();
         let is_foreign = before.as_ref().is_some_and(|it| it.cluster() != ring.cluster());
@@ -208,13 +209,13 @@ impl Reconfigurator {
         self.enter(now, ring, before.as_deref(), out);
     }
 
-    /// Whether this node can be in `ring` as it was told to be.
+    /// Checks that `ring` is compatible with this node's configuration.
     fn check(&self, ring: &Ring) -> Result<(), NoRing> {
         let (ours, theirs) = (self.ring.partitions.count(), ring.partitions().count());
         if ours == theirs { Ok(()) } else { Err(NoRing::Partitions { ours, theirs }) }
     }
 
-    /// Goes on with the ring that was kept before a restart, whatever discovery says.
+    /// Resumes with the ring persisted before a restart, regardless of discovery.
     fn enter_kept(&mut self, now: Now, out: &mut Outbox<Out>) {
         if !self.is_entered
             && let Some(ring) = self.ring().cloned()
@@ -229,7 +230,7 @@ impl Reconfigurator {
         }
     }
 
-    /// Everything that follows from a new ring.
+    /// Applies all effects of a new ring.
     fn enter(&mut self, now: Now, ring: &Arc<Ring>, before: Option<&Ring>, out: &mut Outbox<Out>) {
         self.is_entered = true;
         self.proposer.give_up();
@@ -245,7 +246,7 @@ impl Reconfigurator {
         self.refresh(now, out);
     }
 
-    /// Asks to keep what must not be forgotten. The number of that.
+    /// Requests that the voter's state be persisted. Returns the request's number.
     fn keep(&mut self, out: &mut Outbox<Out>) -> u64 {
         self.keeping += 1;
         let mut state = self.voter.state().clone();
@@ -265,7 +266,7 @@ impl Reconfigurator {
         }
     }
 
-    /// Says a word about the next ring; what it says to itself it hears at once.
+    /// Sends a Paxos message. A message to this node itself is handled immediately.
     fn say(&mut self, now: Now, to: Seat, word: paxos::PaxosMessage, out: &mut Outbox<Out>) {
         if to == self.seat {
             return self.hear(now, to, word, out);
@@ -321,7 +322,7 @@ impl Reconfigurator {
         }
     }
 
-    /// Brings this node's status up to date, and tells everybody if it has changed.
+    /// Updates this node's status, and broadcasts it if it has changed.
     fn refresh(&mut self, now: Now, out: &mut Outbox<Out>) {
         let epoch = self.epoch();
         let is_known = self.progress.iter().all(|progress| progress.epoch == epoch);
@@ -334,7 +335,7 @@ impl Reconfigurator {
         let own = self.known.own_mut();
         own.cluster = cluster;
         own.epoch = epoch;
-        // What a shard has not said yet may be anything.
+        // Assume nothing about a shard that has not reported yet.
         let is_said = is_known || crate::planted!("settles-before-shards-say");
         own.pending = if is_said { pending } else { pending.max(1) };
         own.strays = if is_known { strays } else { strays.max(1) };
@@ -345,7 +346,7 @@ impl Reconfigurator {
         self.look_whether_left(out);
     }
 
-    /// The members that this node cannot reach, and should.
+    /// The members that this node should be able to reach but cannot.
     fn missed(&mut self, now: Now) -> Vec<Seat> {
         let ring = self.voter.ring();
         let members = ring.into_iter().flat_map(|ring| ring.members()).map(Member::seat);
@@ -366,7 +367,7 @@ impl Reconfigurator {
     }
 }
 
-/// A number that another start of this node does not have: `founding` is drawn afresh at each.
+/// A number unique to this run of the node: `founding` is drawn afresh at each start.
 #[expect(clippy::cast_possible_truncation, reason = "the low half of a hash is one, too")]
 fn start_of(founding: ClusterId, node: NodeId) -> u32 {
     let bytes = (u128::from(founding.0) << 64 | u128::from(node.0)).to_le_bytes();

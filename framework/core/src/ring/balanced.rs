@@ -1,45 +1,46 @@
-//! The default strategy: rendezvous with bounded loads, as near to the ring before as can be.
+//! The default strategy: rendezvous with bounded loads, staying as close as possible to the
+//! previous ring.
 //!
 //! *Rendezvous* hashing (Thaler & Ravishankar 1998): hash a partition together with each seat, call
-//! the result their distance, and let the nearest seats own the partition. Every node can work that
-//! out by itself; a seat that goes leaves gaps for the next nearest and disturbs nothing else.
-//! Its fault is chance: some seats are nearest to half as many partitions again as others.
+//! the result their distance, and let the nearest seats own the partition. Every node can compute
+//! this independently. When a seat leaves, the next nearest seats fill the gaps and nothing else
+//! moves. The weakness is variance: some seats get 50% more partitions than others.
 //!
-//! *Bounded loads* (Mirrokni, Thorup & Zadimoghaddam 2018): give each seat a capacity, and pass by
-//! the seats that are full. They leave some capacity spare, so that a seat with room is always at
-//! hand. Here capacities are exact *shares*, so the last partitions may find room only at seats
-//! that may not take them; then partitions are passed on along a chain until one fits, as in
-//! a maximum flow.
+//! *Bounded loads* (Mirrokni, Thorup & Zadimoghaddam 2018): give each seat a capacity, and skip
+//! seats that are full. The paper leaves spare capacity, so a seat with room is always available.
+//! Here capacities are exact *shares*, so the last partitions may find room only at seats that are
+//! not allowed to take them. Partitions are then passed along a chain until one fits, as in a
+//! maximum flow.
 //!
-//! How the lists are made, a file for each step:
+//! The lists are built in these steps, one file each:
 //!
-//! 1. `terms`, which all strategies share: who may own, and how many owners of one partition each zone has at least and at
-//!    most.
-//! 2. `share`: how many partitions each seat shall own, in proportion to weights.
-//! 3. `claim`: owners of before stay; empty places go to the nearest with room in its share.
-//! 4. `level`: what some own above their shares goes to those below, by `chain`s where it must.
+//! 1. `terms`, shared by all strategies: the eligible members, and each zone's minimum and maximum
+//!    number of owners per partition.
+//! 2. `share`: how many partitions each seat should own, in proportion to its weight.
+//! 3. `claim`: previous owners stay; vacancies go to the nearest seat that is below its share.
+//! 4. `level`: seats above their share pass partitions to seats below, along a `chain` if needed.
 //! 5. `primary`: one of each partition's owners becomes its primary, again by weights.
-//! 6. here: the primary, the other owners from near to far, then the fallbacks from near to far,
-//!    but first of all the nearest of those whose zone has the fewest of the owners.
+//! 6. here: the list is the primary, then the other owners by distance, then the fallbacks by
+//!    distance. The first fallback is the nearest seat in a zone with the fewest owners.
 //!
-//! What is promised, the earlier before the later where both cannot be:
+//! Guarantees, in order of priority:
 //!
-//! - **Lists.** They name distinct seats of members that have a weight. Members, their weights and
-//!   zones, and the ring before decide everything.
-//! - **Zones.** Owners are spread as evenly as the zones have members: on distinct zones while there
-//!   are enough of them. A member without a zone is a zone of its own. The only member of a zone
-//!   may so come to own far more than its weight would have it.
+//! - **Lists.** They contain distinct seats of members with a nonzero weight. They depend only on
+//!   the members, their weights and zones, and the previous ring.
+//! - **Zones.** Owners are spread as evenly as zone sizes allow, in distinct zones if there are
+//!   enough. A member without a zone is a zone of its own. The only member of a zone may therefore
+//!   own far more than its weight implies.
 //! - **Shares.** No seat could give a partition to another and leave both nearer to their weights
 //!   (`(2a - 1) / weight <= (2b + 1) / weight` for any two that own `a` and `b`), unless zones
 //!   forbid it or the other owns every partition already. So seats of one weight differ by one
 //!   partition at most, in one zone always, and everywhere when no zone is at its limit.
-//! - **Primaries.** The same for leads, as far as owning allows: no chain of leads passed on could
-//!   bring two seats nearer. Without zones, seats of one weight differ by one lead at most; and
-//!   zones seldom stand in the way of that.
-//! - **Moves.** The fewest copies by which the shares can be met, but for a rare few: in 960,000
-//!   random changes of 64 partitions, one in 3,000 copied more, and none more than 8 more. A member
-//!   that joins equals without zones takes its share, and nothing else is copied; when one leaves,
-//!   only what it owned is. Primaries are no data and change more freely.
+//! - **Primaries.** The same holds for primary roles, as far as ownership allows: no chain of
+//!   transfers could bring two seats closer. Without zones, seats of equal weight differ by at most
+//!   one primary role, and zones seldom prevent this.
+//! - **Moves.** Almost always the fewest copies that meet the shares: in 960,000 random changes of
+//!   64 partitions, one in 3,000 copied more, and never by more than 8. With equal weights and no
+//!   zones, a join copies only the new member's share, and a leave copies only that member's
+//!   partitions. Changing a primary moves no data, so primaries change more freely.
 
 mod chain;
 mod claim;

@@ -11,25 +11,25 @@ use crate::ring::{balanced, change, full, modulo, rendezvous, tokens};
 /// What a ring is made from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Blueprint {
-    /// The number of the ring in its chain.
+    /// The ring's sequence number.
     pub epoch: Epoch,
     /// How partitions are placed.
     pub strategy: Strategy,
     /// How many partitions there are.
     pub partitions: Partitions,
-    /// How many owners each partition has, when there are so many members. [`Strategy::Full`]
-    /// makes it their number.
+    /// The number of owners per partition, if there are enough members. [`Strategy::Full`] uses the
+    /// member count instead.
     pub replicas: u8,
     /// The members, in any order.
     pub members: Vec<Member>,
 }
 
 impl Ring {
-    /// Places the partitions on the members by the blueprint's strategy; [`Strategy::Balanced`]
-    /// does so as near to `previous` as balance allows.
+    /// Places the partitions on the members with the blueprint's strategy. [`Strategy::Balanced`]
+    /// stays as close to `previous` as balance allows.
     ///
     /// # Errors
-    /// [`RingError`] when the blueprint cannot be a ring.
+    /// [`RingError`] when the blueprint is invalid.
     pub fn build(blueprint: Blueprint, previous: Option<&Self>) -> Result<Self, RingError> {
         let Blueprint { epoch, strategy, partitions, replicas, mut members } = blueprint;
         members.sort_by(|a, b| a.name.cmp(&b.name));
@@ -94,7 +94,7 @@ pub(super) fn place(
     Ok(Layout::new(replicas, width, lists))
 }
 
-/// Whether no two of `members` have one seat.
+/// Checks that all `members` have distinct seats.
 pub(super) fn check_seats(members: &[Member]) -> Result<(), RingError> {
     let mut seats: Vec<_> = members.iter().map(|m| (m.seat(), &m.name)).collect();
     seats.sort();

@@ -1,4 +1,4 @@
-//! What holds of every chain of rings, whatever is done to them.
+//! Invariants of every sequence of ring changes.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use crate::id::{ClusterId, Epoch, NodeId, NodeName, Seat};
 use crate::key::Partitions;
 use crate::ring::{Blueprint, Member, Ring, Strategy, Tenure};
 
-/// Something that is done to a ring; numbers name nodes.
+/// A change to a ring. Numbers identify nodes.
 #[derive(Clone, Debug)]
 enum Step {
     Begin(BTreeSet<u8>),

@@ -1,12 +1,12 @@
-//! What a ring can become: the steps of a chain, each a pure function.
+//! The transitions from one ring to the next, each a pure function.
 //!
-//! A settled ring **begins** to move towards other members. A moving one is **settled** when all
-//! who are to own something hold it, **cancelled** back to what it was, or **redirected** when who
-//! was to own something is lost. Either may **replace** the identities of members that came back
-//! with nothing, **depose** primaries that are down, and be held, or let go, by an operator.
+//! A settled ring **begins** moving to a new membership. A moving ring is **settled** when all
+//! targets hold their data, **cancelled** back to its old layout, or **redirected** when a target
+//! is lost. Either kind may **replace** the identities of members that returned without data,
+//! **depose** primaries that are down, and be held or released by an operator.
 //!
-//! Whatever it is, only the partitions whose owners, targets or primaries change are laid out
-//! anew, and only their requests are refused from those who do not know yet ([`Ring::layout_epoch`]).
+//! Only partitions whose owners, targets or primaries change get a new [`Ring::layout_epoch`]. So
+//! nodes with the old ring have their requests rejected only for those partitions.
 
 use std::collections::BTreeSet;
 
@@ -15,32 +15,32 @@ use crate::id::{ClusterId, Epoch, PartitionId, Seat};
 use crate::ring::blueprint::{check_seats, place};
 use crate::ring::{Blueprint, Member, Parts, Ring, RingError, Tenure};
 
-/// Most members that decide about the next ring; with more, these are spread over zones.
+/// The maximum number of voters. In a larger cluster, the voters are spread over zones.
 pub const VOTERS_MAX: usize = 7;
 
-/// How far an operator's recovery jumps ahead at least: past whatever the lost voters may have
-/// decided. What two operators order at two nodes is most likely of two epochs: the later one holds.
+/// The minimum epoch jump of a recovery, to skip any rings that the lost voters may have decided.
+/// Recoveries ordered at two nodes very likely get different epochs, and the higher one wins.
 const RECOVERY_EPOCHS: u64 = 1_000;
 const RECOVERY_SPREAD: u64 = 1_000;
 
-/// Why there is a ring.
+/// Why a ring was created.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Reason {
-    /// The cluster began.
+    /// The cluster was founded.
     Founded,
     /// Partitions begin to move, or are redirected on their way.
     Moving,
-    /// All that was to move has moved.
+    /// A move completed.
     Settled,
-    /// What was to move stays where it was.
+    /// A move was cancelled.
     Cancelled,
-    /// Members came back with nothing and under new identities.
+    /// Members returned without data, under new identities.
     Replaced,
     /// Primaries are down, or back.
     Primacy,
-    /// An operator held changes, or let them go.
+    /// An operator paused or resumed changes.
     Held,
-    /// An operator went on without the voters that were lost.
+    /// An operator recovered the cluster without its lost voters.
     Recovered,
 }
 
@@ -60,7 +60,7 @@ impl Reason {
         }
     }
 
-    /// What happened, for somebody who reads of one ring after the other.
+    /// A short description for the ring history.
     #[must_use]
     pub fn in_words(self) -> &'static str {
         match self {
@@ -80,17 +80,17 @@ impl Ring {
     /// The first ring of a cluster.
     ///
     /// # Errors
-    /// [`RingError`] when the blueprint cannot be a ring.
+    /// [`RingError`] when the blueprint is invalid.
     pub fn found(cluster: ClusterId, now: Wall, blueprint: Blueprint) -> Result<Self, RingError> {
         let parts = Self::build(blueprint, None)?.parts;
         Ok(Self::of(Parts { cluster, decided_at: now, ..parts }))
     }
 
-    /// The ring on its way to `members`, who are as they are to be; settled at once if nothing has
-    /// to move for that. A ring that is moving already goes on from where its owners are.
+    /// The ring that starts moving to the desired `members`. It is settled immediately if no data
+    /// has to move. If this ring is already moving, the new move starts from its current owners.
     ///
     /// # Errors
-    /// [`RingError`] when they cannot be the members of a ring.
+    /// [`RingError`] when `members` do not form a valid ring.
     pub fn begin(&self, now: Wall, mut members: Vec<Member>) -> Result<Self, RingError> {
         members.sort_by(|a, b| a.name.cmp(&b.name));
         let target = place(
@@ -126,7 +126,7 @@ impl Ring {
         if moves { Ok(moving) } else { Ok(self.succeed(now, moving.settled_parts())) }
     }
 
-    /// The ring in which all has arrived.
+    /// The ring that completes the move.
     ///
     /// # Panics
     /// When it is not moving.
@@ -135,7 +135,7 @@ impl Ring {
         self.succeed(now, self.settled_parts())
     }
 
-    /// The ring in which all stays where it was, and nothing changes any more by itself.
+    /// The ring that cancels the move and pauses automatic changes.
     ///
     /// # Panics
     /// When it is not moving.
@@ -149,8 +149,8 @@ impl Ring {
         self.succeed(now, parts)
     }
 
-    /// The ring in which those of `back` that are members are who they are now: other data, other
-    /// votes, at another address. Those that neither come nor go vote, if so many may.
+    /// The ring in which the members in `back` have their new data identities, vote identities and
+    /// addresses. Those that are neither joining nor leaving become voters, up to [`VOTERS_MAX`].
     #[must_use]
     pub fn replace(&self, now: Wall, back: &[Member]) -> Self {
         let mut parts = Parts { reason: Reason::Replaced, ..self.to_parts() };
@@ -167,14 +167,15 @@ impl Ring {
         self.succeed(now, parts)
     }
 
-    /// Whether `member` could vote and does not: it was left behind by a recovery, after which those
-    /// who vote are few.
+    /// Whether `member` could be a voter but is not, because a recovery removed its vote and left
+    /// few voters.
     #[must_use]
     pub fn may_vote_again(&self, member: &Member) -> bool {
         may_vote_again(&self.parts.voters, member)
     }
 
-    /// The ring in which `deposed`, and nobody else, are not primaries where others could be.
+    /// The ring in which exactly `deposed` are barred from being primary where another owner is
+    /// eligible.
     #[must_use]
     pub fn depose(&self, now: Wall, mut deposed: Vec<Seat>) -> Self {
         deposed.sort_unstable();
@@ -182,17 +183,17 @@ impl Ring {
         self.succeed(now, Parts { deposed, reason: Reason::Primacy, ..self.to_parts() })
     }
 
-    /// The ring that changes by itself no more, or again.
+    /// The ring with automatic changes paused or resumed.
     #[must_use]
     pub fn hold(&self, now: Wall, is_held: bool) -> Self {
         self.succeed(now, Parts { is_held, reason: Reason::Held, ..self.to_parts() })
     }
 
-    /// The ring in which `lost` decide nothing any more. They stay members, and are evicted like
-    /// any that are down; what only they knew is gone.
+    /// The ring in which `lost` are no longer voters. They remain members and are evicted like any
+    /// member that is down. Any state that only they had is lost.
     ///
-    /// Its epoch is far ahead of what the lost ones may have decided without telling anybody, how
-    /// far depends on the seat `by` where it was ordered.
+    /// Its epoch is far ahead of any ring that the lost voters may have decided unannounced. The
+    /// distance depends on `by`, the seat that received the order.
     #[must_use]
     pub fn recover(&self, now: Wall, lost: &[Seat], by: Seat) -> Self {
         let mut parts = Parts { reason: Reason::Recovered, ..self.to_parts() };
@@ -203,13 +204,13 @@ impl Ring {
         }
         let ahead = RECOVERY_EPOCHS + by.0 % RECOVERY_SPREAD;
         parts.epoch = Epoch(self.parts.epoch.0 + ahead);
-        // What they decided may have been about any partition.
+        // The lost voters' rings may have changed any partition.
         parts.layout_epochs = vec![parts.epoch; parts.layout_epochs.len()];
         parts.decided_at = now;
         Self::of(parts)
     }
 
-    /// How many owners each partition is to have, while it is moving; else, has.
+    /// The number of owners per partition in the target layout, or in the current one if settled.
     #[must_use]
     pub fn target_replicas(&self) -> u8 {
         self.parts.target.as_ref().unwrap_or(&self.parts.layout).replicas()
@@ -226,7 +227,7 @@ impl Ring {
         parts
     }
 
-    /// The ring after this one, as `parts` say but for what follows from them.
+    /// Builds the next ring from `parts`, and updates the derived fields.
     fn succeed(&self, now: Wall, mut parts: Parts) -> Self {
         parts.epoch = self.parts.epoch.next();
         parts.decided_at = now;
@@ -243,7 +244,7 @@ impl Ring {
         Self::of(next.parts)
     }
 
-    /// Whether `member` is another node than the one that this ring has on its seat.
+    /// Whether `member` has a different data identity than this ring records for its seat.
     fn is_news(&self, member: &Member) -> bool {
         self.member(member.seat()).is_some_and(|known| known.id != member.id)
     }
@@ -269,15 +270,14 @@ impl Parts {
     }
 }
 
-/// Whether `member` may be one more of these voters: it neither comes nor goes.
+/// Whether `member` may be added to `voters`. It must be neither joining nor leaving.
 fn may_vote_again(voters: &[Seat], member: &Member) -> bool {
     let is_settled = member.tenure == Tenure::Member;
     let has_room = voters.len() < VOTERS_MAX || crate::planted!("one-vote-too-many");
     is_settled && has_room && !voters.contains(&member.seat())
 }
 
-/// All members, or [`VOTERS_MAX`] of them that stand in as many zones as may be, in the order of
-/// their seats.
+/// All members, or [`VOTERS_MAX`] of them from as many zones as possible, in seat order.
 pub(super) fn choose_voters<'a>(members: impl IntoIterator<Item = &'a Member>) -> Vec<Seat> {
     let mut left: Vec<&Member> = members.into_iter().collect();
     let mut chosen: Vec<&Member> = Vec::new();

@@ -1,24 +1,24 @@
-//! How far a seat stands from a partition: weighted rendezvous, in integers only.
+//! The distance between a seat and a partition: weighted rendezvous in integer arithmetic.
 //!
-//! Hash (seat, partition) to a number `u` between 0 and 1 and take `-log2(u) / weight`: that is an
-//! exponential race, which a seat of weight 3 wins three times as often as one of weight 1. A float
-//! logarithm may differ in its last bit between machines, and with it the ring; this one is a
-//! table that the compiler works out by integer squaring, and a straight line between its points.
+//! Hash (seat, partition) to a number `u` between 0 and 1 and take `-log2(u) / weight`. This is an
+//! exponential race, which a seat of weight 3 wins three times as often as one of weight 1. A
+//! floating-point logarithm may differ in its last bit between machines, which could change the
+//! ring. So this one interpolates linearly in a table built at compile time by integer squaring.
 
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::id::Seat;
 
-/// Bits after the point of a logarithm.
+/// The fractional bits of a logarithm.
 const POINT: u32 = 40;
-/// Bits of the table's index, and of what is left of a mantissa's fraction to draw the line with.
+/// The mantissa bits used for the table index, and the remaining ones used for interpolation.
 const INDEX: u32 = 8;
 const REST: u32 = 31;
 
 /// `log2(1 + i / 256)`.
 static LOG2: [u64; (1 << INDEX) + 1] = log2_table();
 
-/// The distance of `partition` from `seat`, which has `weight`: the nearer, the rather it owns it.
+/// The distance of `partition` from `seat`, which has `weight`. Nearer seats are preferred.
 ///
 /// # Panics
 /// When `weight` is zero: such a seat is not in the race.
@@ -26,7 +26,7 @@ pub(super) fn distance(seat: Seat, partition: usize, weight: u32) -> u64 {
     let mut bytes = [0; 16];
     bytes[..8].copy_from_slice(&seat.0.to_le_bytes());
     bytes[8..].copy_from_slice(&(partition as u64).to_le_bytes());
-    // At most 64 << 40: seventeen more bits still fit, and keep the quotient fine.
+    // At most 64 << 40, so 17 more bits fit and keep the quotient precise.
     (minus_log2(xxh3_64(&bytes)) << 17) / u64::from(weight)
 }
 
@@ -42,7 +42,7 @@ fn minus_log2(hash: u64) -> u64 {
     (u64::from(zeros + 1) << POINT) - log
 }
 
-/// One bit a turn: squaring a number doubles its logarithm.
+/// Computes one bit per iteration: squaring a number doubles its logarithm.
 const fn log2_table() -> [u64; (1 << INDEX) + 1] {
     const ONE: u128 = 1 << 62;
     let mut table = [1 << POINT; (1 << INDEX) + 1];

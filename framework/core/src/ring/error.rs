@@ -1,4 +1,4 @@
-//! Why there is no ring.
+//! Errors in building a ring.
 
 use thiserror::Error;
 
@@ -9,7 +9,7 @@ use crate::ring::Strategy;
 /// Why no ring can be made.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum RingError {
-    /// Nobody could own anything.
+    /// No member is eligible to own partitions.
     #[error("a ring needs at least one member with a weight above zero")]
     NoOwners,
     /// A name occurs twice.
@@ -21,15 +21,15 @@ pub enum RingError {
     /// Two names have one hash, so that their seats cannot be told apart.
     #[error("the names {one} and {other} have the same hash: rename one of them")]
     SeatCollision {
-        /// The one.
+        /// The first name.
         one: NodeName,
-        /// The other.
+        /// The second name.
         other: NodeName,
     },
     /// More owners per partition than a command can address, or none.
     #[error("{replicas} owners per partition: it must be 1 to {REPLICAS_MAX}")]
     Replicas {
-        /// What was asked for.
+        /// The requested count.
         replicas: u8,
     },
     /// Every member would own everything, and there are more than a command can address.
@@ -40,13 +40,13 @@ pub enum RingError {
         /// How many members have a weight above zero.
         members: usize,
     },
-    /// What a peer or a disk says is no ring.
+    /// A ring received from a peer or read from disk is invalid.
     #[error("that is no ring: {what}")]
     Malformed {
         /// What is wrong with it.
         what: &'static str,
     },
-    /// A number of partitions that the strategy does not take.
+    /// The strategy does not support this partition count.
     #[error("{partitions} partitions: the strategy {strategy} takes powers of two only")]
     NotAPowerOfTwo {
         /// How many were asked for.

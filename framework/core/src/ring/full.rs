@@ -1,9 +1,9 @@
 //! Every member owns everything.
 //!
-//! The number of owners of a partition is the number of members with a weight, whatever the
-//! blueprint says, and so at most as many as a command can address: a cluster of more is refused.
-//! A gateway, of weight 0, holds nothing here either. Primaries are those of
-//! [`rendezvous`](crate::ring::rendezvous), in proportion to weights; zones have nothing to spread.
+//! Every member with a nonzero weight owns every partition, regardless of the blueprint's replica
+//! count. A cluster with more such members than a command can address is rejected. A gateway, with
+//! weight 0, still holds nothing. Primaries are chosen by [`rendezvous`](crate::ring::rendezvous),
+//! in proportion to weights. Zones have no effect.
 
 use crate::quorum::REPLICAS_MAX;
 use crate::ring::{Member, RingError};

@@ -1,4 +1,4 @@
-//! Laws that every strategy of placement keeps, tried on stories of what operators do to a cluster.
+//! Properties of every placement strategy, tested on sequences of operator actions.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ fn any_placement() -> impl Strategy<Value = Placement> {
     prop::sample::select(&Placement::ALL[..])
 }
 
-/// Those by which a member's partitions depend on nothing but the members of now.
+/// The strategies in which a member's partitions depend only on the current members.
 fn by_hash() -> impl Strategy<Value = Placement> {
     prop::sample::select(&[Placement::Tokens, Placement::Rendezvous][..])
 }
@@ -33,7 +33,7 @@ fn newcomers(ring: &Ring, other: &Ring, partition: PartitionId) -> Vec<Seat> {
     here.filter(|owner| !there.contains(owner)).copied().collect()
 }
 
-/// Who is a member of one ring only, or another one in each.
+/// The members that are in only one ring, or differ between the two.
 fn changed(ring: &Ring, previous: &Ring) -> BTreeSet<Seat> {
     let differs = |one: &Ring, other: &Ring| -> Vec<Seat> {
         let those = one.members().iter().filter(|member| !other.members().contains(member));
@@ -173,8 +173,8 @@ proptest! {
         prop_assert!(owned.iter().max().unwrap() - owned.iter().min().unwrap() <= 2);
     }
 
-    /// Six times the deviation that chance would have: of (m + m²/64) for tokens, where each
-    /// member has 64, and of m for rendezvous.
+    /// Allows six standard deviations. The variance is (m + m²/64) for tokens, with 64 per member,
+    /// and m for rendezvous.
     #[test]
     fn equals_own_as_much_as_chance_allows(
         placement in by_hash(),

@@ -13,11 +13,11 @@ pub struct Layout {
 }
 
 impl Layout {
-    /// The layout in which every `width` of `lists` are a partition's, and the first `replicas` of
-    /// those its owners.
+    /// Splits `lists` into one list of `width` seats per partition. The first `replicas` seats of
+    /// each list are the owners.
     ///
     /// # Panics
-    /// When `lists` cannot be divided so.
+    /// When `lists` cannot be split that way.
     #[must_use]
     pub fn new(replicas: u8, width: usize, lists: Vec<Seat>) -> Self {
         assert!(replicas > 0 && width > 0, "a partition needs an owner");
@@ -25,7 +25,7 @@ impl Layout {
         Self { replicas, width, lists }
     }
 
-    /// How many owners a partition has, when the lists are so long.
+    /// The number of owners per partition, if the lists are long enough.
     #[must_use]
     pub fn replicas(&self) -> u8 {
         self.replicas
@@ -63,7 +63,7 @@ impl Layout {
         self.first(partition, self.replicas)
     }
 
-    /// A number that equals another layout's only if both say the same about every partition.
+    /// A hash of the whole layout, for comparing layouts.
     #[must_use]
     pub fn fingerprint(&self) -> u64 {
         let mut hash = Xxh3::new();

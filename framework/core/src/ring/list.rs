@@ -1,18 +1,18 @@
-//! From an order of preference to a preference list: the strategies that keep no shares agree on
-//! how zones bend their order.
+//! Applies the zone constraints to an order of preference. Used by the strategies that have no
+//! shares.
 
 use crate::ring::terms::Terms;
 
-/// The first `width` of the list that comes of `order`, which has every candidate once, the most
-/// preferred first.
+/// The first `width` entries of the preference list for `order`, which contains every candidate
+/// once, most preferred first.
 ///
-/// Owners are taken in that order, past those that zones forbid; the very first is never one of
-/// them. The first fallback is the next of those whose zone has the fewest of the owners, and the
-/// others follow in order.
+/// Owners are taken in that order, skipping candidates that zones forbid. The first candidate is
+/// never skipped. The first fallback is the next candidate in a zone with the fewest owners, and
+/// the others follow in order.
 pub(super) fn list(terms: &Terms, order: &[usize], width: usize) -> Vec<usize> {
     let mut list = Vec::with_capacity(width);
     let mut rest = Vec::with_capacity(order.len());
-    // Who may not join now may not later: zones only fill up. So one pass finds all owners.
+    // Zones only fill up, so a skipped candidate stays ineligible and one pass finds all owners.
     for &candidate in order {
         let is_owner = terms.may_join(&list, candidate);
         if is_owner { list.push(candidate) } else { rest.push(candidate) }

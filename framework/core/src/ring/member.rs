@@ -1,32 +1,32 @@
-//! Who is in a ring.
+//! The members of a ring.
 
 use std::sync::Arc;
 
 use crate::id::{NodeId, NodeName, Seat};
 
-/// Who may hold partitions, and how many of them.
+/// A node that may hold partitions, and its share of them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
     /// The name of its seat.
     pub name: NodeName,
-    /// Where it stands: owners of a partition are spread over zones while there are enough.
+    /// Its zone. A partition's owners are in distinct zones if there are enough.
     pub zone: Option<Arc<str>>,
     /// Its share of partitions in proportion to the others'; zero owns nothing.
     pub weight: u32,
-    /// The identity of its data. Who bears the name without it is not believed to have any.
+    /// The identity of its data. A node with the same name and another id is assumed to have none.
     pub id: NodeId,
-    /// The identity of its memory of what it voted for.
+    /// The identity of its voting state.
     pub vote: NodeId,
-    /// Where peers last reached it: `host:port`; empty when nobody has said.
+    /// Its last known address, as `host:port`; empty if unknown.
     pub address: Arc<str>,
-    /// Whether it comes or goes.
+    /// Whether it is joining, staying or leaving.
     pub tenure: Tenure,
 }
 
-/// Whether a member comes or goes.
+/// Whether a member is joining, staying or leaving.
 ///
-/// Who joins is **joining** while partitions move to it, and a **member** when they are there. Who
-/// leaves is **leaving** until all that it owned is elsewhere, and then out of the ring.
+/// A new node is **joining** while partitions move to it, and a **member** once they have arrived.
+/// A departing node is **leaving** until all its partitions have moved, and is then removed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Tenure {
     /// It is and stays a member.
@@ -51,7 +51,7 @@ impl Tenure {
 }
 
 impl Member {
-    /// A member of weight 1 without a zone, of which no more is known.
+    /// A member of weight 1 with only a name.
     #[must_use]
     pub fn new(name: NodeName) -> Self {
         Self {

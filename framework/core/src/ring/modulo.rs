@@ -1,18 +1,17 @@
 //! Shards dealt to members in turn, like cards.
 //!
-//! The partitions are the shards here, and their number need not be a power of two. First the
-//! primaries of all shards are dealt, then all second owners, and so on: each to the member that
-//! has the fewest for its weight, the first by name among equals. With as many equal members as
-//! shards times owners, member number `i` so owns the shard `i mod shards` and no other. With any
-//! number, the primary of shard `s` is member number `s mod members`. The fallbacks follow the last
-//! owner by name.
+//! Here the partitions are the shards, and their number need not be a power of two. The primaries
+//! of all shards are dealt first, then all second owners, and so on. Each goes to the member with
+//! the fewest for its weight, with ties broken by name. If the number of equal members is shards
+//! times owners, member `i` owns only shard `i mod shards`. With any number, the primary of shard
+//! `s` is member `s mod members`. The fallbacks follow the last owner in name order.
 //!
-//! A key's shard is its position scaled down to the number of shards, rather than the rest of a
-//! division: as even, and each shard is one slice of the positions, as scans need it.
+//! A key's shard is its position scaled to the number of shards, not a remainder. This is equally
+//! even, and keeps each shard a contiguous range of positions, which scans need.
 //!
-//! What is promised: seats of one weight differ by two partitions at most when there are no zones.
-//! A change of members deals anew, which moves nearly everything: it suits clusters whose members
-//! hardly ever change, and who wish to work out by hand who owns what.
+//! Guarantee: without zones, seats of equal weight differ by at most two partitions. A membership
+//! change deals again and moves nearly everything. The strategy suits clusters whose members rarely
+//! change and whose operators want to compute ownership by hand.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! A ring laid open: what peers are told of it and disks keep, and whether that is a ring.
+//! The fields of a ring, as sent to peers and persisted, and their validation.
 
 use std::collections::BTreeSet;
 
@@ -10,12 +10,12 @@ use crate::key::Partitions;
 use crate::ring::blueprint::check_seats;
 use crate::ring::{Layout, Member, Reason, Ring, RingError, Strategy};
 
-/// All of a ring, laid open: what is said of it to peers, and kept on disk.
+/// All fields of a ring, as sent to peers and persisted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Parts {
-    /// Which cluster it is of.
+    /// The cluster that the ring belongs to.
     pub cluster: ClusterId,
-    /// Its number in its chain.
+    /// The ring's sequence number.
     pub epoch: Epoch,
     /// How its partitions are placed.
     pub strategy: Strategy,
@@ -25,41 +25,41 @@ pub struct Parts {
     pub replicas: u8,
     /// The members in the order of their names.
     pub members: Vec<Member>,
-    /// Who decides what the next ring is.
+    /// The members that decide the next ring.
     pub voters: Vec<Seat>,
-    /// Owners that are not primaries while there is another one.
+    /// The members barred from being primary while another owner is eligible.
     pub deposed: Vec<Seat>,
-    /// Who owns what.
+    /// The current layout.
     pub layout: Layout,
-    /// Who is to own what, while it is moving.
+    /// The target layout, while the ring is moving.
     pub target: Option<Layout>,
-    /// By partition, the epoch since which it is laid out as it is.
+    /// By partition, the epoch at which its layout last changed.
     pub layout_epochs: Vec<Epoch>,
-    /// Whether an operator has put a stop to changes.
+    /// Whether an operator has paused changes.
     pub is_held: bool,
-    /// Why there is this ring.
+    /// Why this ring was created.
     pub reason: Reason,
     /// When it was proposed, on its proposer's clock.
     pub decided_at: Wall,
 }
 
 impl Ring {
-    /// The ring that a peer has said, or a disk has kept.
+    /// Validates and builds a ring received from a peer or read from disk.
     ///
     /// # Errors
-    /// [`RingError`] when it is none: [`RingError::Malformed`] says what is wrong.
+    /// [`RingError`] when `parts` is invalid; [`RingError::Malformed`] names the problem.
     pub fn from_parts(parts: Parts) -> Result<Self, RingError> {
         parts.check()?;
         Ok(Self::of(parts))
     }
 
-    /// All of it.
+    /// A copy of all the ring's fields.
     #[must_use]
     pub fn to_parts(&self) -> Parts {
         self.parts.clone()
     }
 
-    /// The ring of these, which are the parts of one.
+    /// Builds a ring from parts that are known to be valid.
     pub(super) fn of(parts: Parts) -> Self {
         let places = parts.members.iter().enumerate().map(|(at, member)| (member.seat(), at));
         let mut places: Vec<_> = places.collect();
@@ -69,7 +69,7 @@ impl Ring {
 }
 
 impl Parts {
-    /// Whether these are the parts of a ring.
+    /// Checks that these parts form a valid ring.
     fn check(&self) -> Result<(), RingError> {
         let malformed = |what| Err(RingError::Malformed { what });
         let partitions = self.partitions.count() as usize;

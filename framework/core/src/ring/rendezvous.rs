@@ -1,13 +1,13 @@
-//! The highest random weight: the seats that stand nearest to a partition own it.
+//! Highest random weight: the seats nearest to a partition own it.
 //!
-//! *Rendezvous* hashing (Thaler & Ravishankar 1998), weighted by `-log(hash) / weight` (Schindelhauer
-//! & Schomaker 2005), in integers: the distance of a partition from a seat depends on the two and
-//! the seat's weight alone. So the ring owes nothing to its past: a member that leaves and comes
-//! back finds what it had, in whatever order other things happened.
+//! *Rendezvous* hashing (Thaler & Ravishankar 1998), weighted by `-log(hash) / weight`
+//! (Schindelhauer & Schomaker 2005), in integers. The distance depends only on the partition, the
+//! seat and the seat's weight. So the ring is independent of its history: a member that leaves and
+//! rejoins gets its partitions back, regardless of the order of other changes.
 //!
-//! What is promised: without zones nothing is copied but what a joining member takes, or what the
-//! leaving one had. How much each owns is chance: a member that should own `m` partitions owns, as
-//! dice fall, about `m` give or take the root of `m`.
+//! Guarantee: without zones, only the partitions that a joining member takes or a leaving member
+//! owned are copied. Balance is statistical: a member that should own `m` partitions owns about
+//! `m`, plus or minus the square root of `m`.
 
 use crate::ring::list::list;
 use crate::ring::terms::Terms;

@@ -1,27 +1,27 @@
-//! What a ring gives to each member, and what changes from one ring to the next.
+//! The load of each member, and the differences between two rings.
 
 use std::collections::BTreeMap;
 
 use crate::id::{NodeName, Seat};
 use crate::ring::Ring;
 
-/// What one member has.
+/// The load of one member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Load {
     /// The name of its seat.
     pub name: NodeName,
     /// Partitions it owns.
     pub owned: usize,
-    /// Those of them whose primary it is.
+    /// Partitions that it is the primary of.
     pub led: usize,
 }
 
 /// How far one ring is from another.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Moves {
-    /// Places taken by an owner that did not own that partition: each is a copy to be made.
+    /// Replicas assigned to a new owner. Each requires a copy.
     pub gained: usize,
-    /// Partitions with another primary.
+    /// Partitions whose primary changed.
     pub led_anew: usize,
 }
 
@@ -32,12 +32,12 @@ pub struct Moves {
 pub struct Crowding {
     /// Partitions of which one zone has two owners or more.
     pub owners: usize,
-    /// Partitions whose first fallback stands in the zone of an owner.
+    /// Partitions whose first fallback is in the same zone as an owner.
     pub fallbacks: usize,
 }
 
 impl Crowding {
-    /// Whether any partition is concerned.
+    /// Whether any partition is affected.
     #[must_use]
     pub fn is_any(self) -> bool {
         self != Self::default()
@@ -45,7 +45,7 @@ impl Crowding {
 }
 
 impl Ring {
-    /// What each member has, in the order of their names.
+    /// The load of each member, in name order.
     #[must_use]
     pub fn balance(&self) -> Vec<Load> {
         let mut owned: Vec<Seat> = Vec::new();
@@ -70,7 +70,7 @@ impl Ring {
     pub fn crowding(&self) -> Crowding {
         let zones: BTreeMap<_, _> =
             self.parts.members.iter().map(|member| (member.name.seat(), &member.zone)).collect();
-        // Those without a zone are all apart.
+        // Members without a zone never share one.
         let is_shared = |seat: &Seat, others: &[Seat]| {
             let zone = zones[seat];
             zone.is_some() && others.iter().any(|other| zones[other] == zone)
@@ -87,7 +87,7 @@ impl Ring {
         crowding
     }
 
-    /// What it takes to come to this ring from `earlier`, which has as many partitions.
+    /// The moves from `earlier` to this ring. Both must have the same partition count.
     ///
     /// # Panics
     /// When the numbers of partitions differ.

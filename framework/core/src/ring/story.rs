@@ -1,4 +1,4 @@
-//! What operators do to a cluster, one thing after another.
+//! Sequences of operator actions on a cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,11 +9,11 @@ use crate::ring::tests::ring_by;
 use crate::ring::{Member, Ring, Strategy as Placement};
 
 pub(super) const PARTITIONS: u32 = 64;
-/// A number that is no power of two, for the strategy that takes it.
+/// A count that is not a power of two, for the strategy that supports one.
 const SHARDS: u32 = 61;
 const MEMBERS_MAX: usize = 12;
 
-/// What an operator does to the member of this number.
+/// An operator's action on the member with this number.
 #[derive(Clone, Debug)]
 enum Action {
     Add {
@@ -32,7 +32,7 @@ enum Action {
         member: usize,
         zone: Option<u8>,
     },
-    /// Another one comes in its stead.
+    /// Another member replaces it.
     Replace {
         member: usize,
         by: usize,
@@ -46,7 +46,7 @@ pub(super) struct Story {
     actions: Vec<Action>,
 }
 
-/// Any story with so many named zones.
+/// An arbitrary story with `zones` named zones.
 pub(super) fn story(zones: impl Strategy<Value = u8>) -> impl Strategy<Value = Story> {
     let first = |zones| prop::collection::vec(zone(zones), 5);
     let then = |zones| prop::collection::vec(action(zones), 1..8);
@@ -101,7 +101,7 @@ pub(super) fn rings(placement: Placement, story: Story) -> Vec<(Ring, Option<Rin
     rings
 }
 
-/// Who owns something in one ring that it did not own in the other.
+/// The members that own a partition in `ring` that they did not own in `previous`.
 pub(super) fn gained(ring: &Ring, previous: &Ring) -> BTreeSet<Seat> {
     let gained = |partition| {
         let before = previous.owners(partition, previous.replicas());

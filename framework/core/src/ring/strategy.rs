@@ -1,8 +1,8 @@
 //! The strategies by which partitions are placed on members, and their names.
 //!
-//! Each is a pure function of the members, their weights and zones, and the number of partitions
-//! and owners, so that every node derives the same ring; [`Strategy::Balanced`] and no other also
-//! looks at the ring before. What they promise besides:
+//! Each is a pure function of the members, their weights and zones, and the numbers of partitions
+//! and owners, so every node derives the same ring. Only [`Strategy::Balanced`] also uses the
+//! previous ring. Their other guarantees:
 //!
 //! | name | how even | what a change moves | when |
 //! |---|---|---|---|
@@ -22,7 +22,7 @@ use thiserror::Error;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Strategy {
-    /// Rendezvous with bounded loads, as near to the ring before as can be: see
+    /// Rendezvous with bounded loads, staying as close as possible to the previous ring: see
     /// [`balanced`](crate::ring::balanced).
     #[default]
     Balanced,
@@ -41,7 +41,7 @@ impl Strategy {
     pub const ALL: [Self; 5] =
         [Self::Balanced, Self::Tokens, Self::Rendezvous, Self::Modulo, Self::Full];
 
-    /// Its name, as it stands in configurations.
+    /// The name used in configuration.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -53,7 +53,7 @@ impl Strategy {
         }
     }
 
-    /// Whether it takes a number of partitions that is no power of two.
+    /// Whether it supports a partition count that is not a power of two.
     #[must_use]
     pub fn takes_any_number_of_partitions(self) -> bool {
         match self {

@@ -1,4 +1,4 @@
-//! What every list must meet: who may own, how far apart owners stand, and who owned before.
+//! The constraints on every list: the eligible members, the zone limits, and the previous owners.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use crate::key::Partitions;
 use crate::ring::distance::distance;
 use crate::ring::{Member, Ring};
 
-/// A member that may own, known to the steps of a placement by its index.
+/// A member that may own partitions. The placement steps refer to it by index.
 #[derive(Clone, Debug)]
 pub(super) struct Candidate {
     pub seat: Seat,
@@ -16,20 +16,20 @@ pub(super) struct Candidate {
     pub zone: usize,
 }
 
-/// How many owners of one partition stand in a zone.
+/// The minimum and maximum number of a partition's owners in one zone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Spread {
     pub least: usize,
     pub most: usize,
 }
 
-/// The task of one placement.
+/// The inputs of one placement.
 #[derive(Debug)]
 pub(super) struct Terms {
     pub candidates: Vec<Candidate>,
     /// By zone.
     pub spreads: Vec<Spread>,
-    /// The sum of the spreads' leasts.
+    /// The sum of the zones' minimums.
     least: usize,
     pub partitions: usize,
     /// Owners of one partition.
@@ -54,7 +54,7 @@ impl Terms {
         Self { candidates, spreads, least, partitions, replicas, past }
     }
 
-    /// How far `candidate` stands from `partition`; the index settles what would be a tie.
+    /// The distance of `candidate` from `partition`. The index breaks ties.
     pub fn distance(&self, candidate: usize, partition: usize) -> (u64, usize) {
         let Candidate { seat, weight, .. } = self.candidates[candidate];
         (distance(seat, partition, weight), candidate)
@@ -64,12 +64,12 @@ impl Terms {
         self.candidates[candidate].zone
     }
 
-    /// How many of `owners` stand in `zone`.
+    /// How many of `owners` are in `zone`.
     pub fn crowd(&self, owners: &[usize], zone: usize) -> usize {
         owners.iter().filter(|&&owner| self.zone(owner) == zone).count()
     }
 
-    /// Whether `candidate` can join `owners` and leave room for what every zone must have.
+    /// Whether `candidate` can join `owners` and leave room for every zone's minimum.
     pub fn may_join(&self, owners: &[usize], candidate: usize) -> bool {
         if owners.contains(&candidate) || owners.len() == self.replicas {
             return false;
@@ -80,7 +80,7 @@ impl Terms {
             || crowd < self.spreads[zone].most && self.has_spare(owners)
     }
 
-    /// Whether `taker` can stand in `giver`'s place among `owners`.
+    /// Whether `taker` can replace `giver` among `owners`.
     pub fn may_replace(&self, owners: &[usize], giver: usize, taker: usize) -> bool {
         if owners.contains(&taker) {
             return false;
@@ -89,17 +89,17 @@ impl Terms {
         from == to || self.may_leave(owners, from) && self.may_enter(owners, to)
     }
 
-    /// Whether an owner in `zone` can give its place to one in another.
+    /// Whether an owner in `zone` can give its place to a candidate in another zone.
     pub fn may_leave(&self, owners: &[usize], zone: usize) -> bool {
         self.crowd(owners, zone) > self.spreads[zone].least
     }
 
-    /// Whether one in `zone` can take the place of an owner in another.
+    /// Whether a candidate in `zone` can replace an owner in another zone.
     pub fn may_enter(&self, owners: &[usize], zone: usize) -> bool {
         self.crowd(owners, zone) < self.spreads[zone].most
     }
 
-    /// Whether more places are left beside `owners` than the zones' leasts still call for.
+    /// Whether `owners` has more vacancies than the zones' minimums still require.
     fn has_spare(&self, owners: &[usize]) -> bool {
         let counts = |&at: &usize| {
             let zone = self.zone(owners[at]);
@@ -129,8 +129,8 @@ fn candidates(members: &[Member]) -> Vec<Candidate> {
     owning.map(candidate).collect()
 }
 
-/// As even as the zones' sizes allow: each has one owner, then each has two, as far as it has
-/// members, and in the last round some do and some do not.
+/// Spreads owners as evenly as zone sizes allow. Each round gives one more owner to every zone that
+/// has a member left. The last round may cover only some zones.
 fn spreads(candidates: &[Candidate], replicas: usize) -> Vec<Spread> {
     let zones = candidates.iter().map(|candidate| candidate.zone + 1).max().unwrap_or(0);
     let mut sizes = vec![0; zones];

@@ -1,4 +1,4 @@
-//! Claims about rings of every strategy that one small cluster can show.
+//! Tests of every strategy on small clusters.
 
 use std::collections::BTreeSet;
 

@@ -1,18 +1,18 @@
 //! Consistent hashing with virtual nodes, as in Dynamo (DeCandia et al. 2007, section 4.2).
 //!
-//! Every member puts tokens on the circle of positions, 64 for each unit of its weight, at the
-//! hashes of its seat and the token's number. A partition goes to whom the next tokens belong, from
-//! the *middle* of its slice onwards round the circle: so most of its keys have the owners that
-//! they would have without partitions. Its list are the distinct members in the order of that
-//! walk, past those that zones forbid.
+//! Every member puts 64 tokens per unit of weight on the circle of positions, at the hashes of its
+//! seat and the token's number. A partition goes to the members with the next tokens, starting from
+//! the *middle* of its slice. Most of its keys therefore have the owners that they would have
+//! without partitions. Its list is the distinct members in the order of that walk, skipping those
+//! that zones forbid.
 //!
-//! Tokens cost memory and time, and weights may be any numbers: when the heaviest member would have
-//! more than 4,096, all have proportionally fewer, but one at least.
+//! Tokens cost memory and time, and weights are arbitrary. If the heaviest member would have more
+//! than 4,096 tokens, all members get proportionally fewer, but at least one.
 //!
-//! The ring owes nothing to its past: a member that leaves and comes back finds what it had. What
-//! is promised: without zones, and while no weight is above 64, nothing is copied but what a
-//! joining member takes, or what the leaving one had. How much each owns is chance: a member that
-//! should own `m` partitions owns about `m`, give or take the root of `m + m² / tokens`.
+//! The ring is independent of its history: a member that leaves and rejoins gets its partitions
+//! back. Guarantee: without zones and with no weight above 64, only the partitions that a joining
+//! member takes or a leaving member owned are copied. Balance is statistical: a member that should
+//! own `m` partitions owns about `m`, plus or minus the square root of `m + m² / tokens`.
 
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -22,7 +22,7 @@ use crate::ring::terms::{Candidate, Terms};
 
 /// Tokens for each unit of weight.
 pub const TOKENS_PER_WEIGHT: u64 = 64;
-/// Most tokens of one member.
+/// The maximum number of tokens per member.
 pub const TOKENS_MAX: u64 = 4_096;
 
 /// The preference lists, `width` candidates for each partition in order.
@@ -49,7 +49,7 @@ fn circle(candidates: &[Candidate]) -> Vec<(u64, usize)> {
     circle
 }
 
-/// How many tokens a member of this weight has, beside a heaviest one.
+/// The number of tokens for `weight`, given the `heaviest` weight of any member.
 fn tokens_of(weight: u32, heaviest: u32) -> u64 {
     let (weight, heaviest) = (u64::from(weight), u64::from(heaviest));
     if heaviest * TOKENS_PER_WEIGHT <= TOKENS_MAX {

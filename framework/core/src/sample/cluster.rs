@@ -19,20 +19,20 @@ use crate::sample::{self, Note, seat};
 use crate::view::{Health, PeerHealth, PeerState, View};
 use crate::wiring::{Shard, ShardIn, ShardOut, ShardSettings, actor_of, shard_of};
 
-/// More packets than any test has a reason for.
+/// A packet limit that no test should reach.
 const LETTERS_MAX: usize = 100_000;
 
-/// Nodes on a network on which nothing moves but what a test delivers.
+/// Nodes on a network that delivers messages only when the test asks.
 pub struct Cluster {
     pub ring: Arc<Ring>,
     pub now: Now,
-    /// What was sent and not delivered yet, oldest first.
+    /// The packets in flight, oldest first.
     pub wire: VecDeque<Packet>,
     /// The bounds of transfers at nodes that are started from now on.
     pub transfers: transfer::Settings,
-    /// What shards have reported: whose, and what.
+    /// The shards' reports, each with its node's seat.
     pub reports: Vec<(Seat, Report)>,
-    /// Who each node is.
+    /// The identity of each node.
     pub ids: BTreeMap<String, NodeId>,
     nodes: BTreeMap<Seat, Node>,
     down: BTreeSet<Seat>,
@@ -41,7 +41,7 @@ pub struct Cluster {
     starts: u64,
 }
 
-/// A message under way.
+/// A message in flight.
 #[derive(Clone, Debug)]
 pub struct Packet {
     pub from: Seat,
@@ -56,7 +56,7 @@ struct Node {
 }
 
 impl Cluster {
-    /// Nodes of one shard, one partition and no data, told of each other.
+    /// Empty nodes that know each other, with one shard and one partition.
     pub fn new(members: &[&str]) -> Self {
         Self::with_shards(1, 1, members)
     }
@@ -83,8 +83,7 @@ impl Cluster {
         cluster
     }
 
-    /// Starts a node without data, in the place of the one that was there, whom it replaces in the
-    /// ring.
+    /// Starts an empty node, which replaces the previous node of that name in the ring.
     pub fn start(&mut self, member: &str, shards: u8) {
         let id = self.start_unnamed(member, shards);
         let seat = seat(member);
@@ -96,7 +95,7 @@ impl Cluster {
         }
     }
 
-    /// Starts a node without data that no ring names, and that is told of none.
+    /// Starts an empty node that is in no ring and receives none.
     pub fn start_unnamed(&mut self, member: &str, shards: u8) -> NodeId {
         self.starts += 1;
         let seat = seat(member);
@@ -122,30 +121,30 @@ impl Cluster {
         NodeId(self.starts)
     }
 
-    /// Ends what [`Cluster::stop`] began; the node hears of the ring.
+    /// Undoes [`Cluster::stop`], and sends the node the current ring.
     pub fn come_back(&mut self, member: &str) {
         self.come_back_unaware(member);
         self.tell_ring(member);
     }
 
-    /// Ends what [`Cluster::stop`] began; the node knows the ring that it knew then.
+    /// Undoes [`Cluster::stop`]. The node keeps its old ring.
     pub fn come_back_unaware(&mut self, member: &str) {
         self.down.remove(&seat(member));
     }
 
-    /// Lets `ring` be the next, and everybody know it at once who is there.
+    /// Makes `ring` the next ring, and sends it to all reachable nodes immediately.
     pub fn decide(&mut self, ring: Ring) {
         self.ring = Arc::new(ring);
         let seats = self.nodes.keys().copied().filter(|seat| !self.down.contains(seat));
         seats.collect::<Vec<_>>().into_iter().for_each(|seat| self.push_view(seat));
     }
 
-    /// Tells a node of the ring, and that all its members are there.
+    /// Sends a node the ring, with all members alive.
     pub fn tell_ring(&mut self, member: &str) {
         self.push_view(seat(member));
     }
 
-    /// Tells the node on `seat` of the ring, and that all its members are there.
+    /// Sends the node on `seat` the ring, with all members alive.
     pub fn push_view(&mut self, seat: Seat) {
         let line = |member: &crate::ring::Member| PeerHealth {
             seat: member.name.seat(),
@@ -159,7 +158,7 @@ impl Cluster {
         }
     }
 
-    /// Cuts a node off: nothing leaves it, and senders are told that nothing reaches it.
+    /// Disconnects a node. It sends nothing, and senders are notified that it is unreachable.
     pub fn stop(&mut self, member: &str) {
         self.down.insert(seat(member));
     }
@@ -183,7 +182,7 @@ impl Cluster {
         &self.nodes[&seat(member)].shards
     }
 
-    /// Asks, and delivers nothing.
+    /// Submits a command without delivering any messages.
     pub fn ask(&mut self, member: &str, plan: Plan, note: &Note) -> CallerId {
         self.callers += 1;
         let caller = CallerId(self.callers);
@@ -195,26 +194,26 @@ impl Cluster {
         caller
     }
 
-    /// Takes back what `caller` asked.
+    /// Cancels the command of `caller`.
     pub fn abandon(&mut self, member: &str, caller: CallerId) {
         self.tell(seat(member), 0, ShardIn::Abandon(caller));
     }
 
-    /// Asks, and delivers everything that follows. The answer.
+    /// Submits a command, delivers all resulting messages, and returns the reply.
     pub fn run(&mut self, member: &str, plan: Plan, note: &Note) -> Result<Option<u64>, Failure> {
         let caller = self.ask(member, plan, note);
         self.settle();
         self.reply(caller).expect("answered")
     }
 
-    /// The answer to `caller`, who must not have got two.
+    /// The reply to `caller`. There must be at most one.
     pub fn reply(&self, caller: CallerId) -> Option<Result<Option<u64>, Failure>> {
         let replies = self.replies.get(&caller)?;
         assert_eq!(replies.len(), 1, "one answer");
         Some(replies[0].clone().map(|reply| decode(&reply).unwrap()))
     }
 
-    /// Delivers everything, and what follows from it, which must come to an end.
+    /// Delivers packets until none remain. The exchange must terminate.
     pub fn settle(&mut self) {
         for _ in 0..LETTERS_MAX {
             match self.wire.pop_front() {
@@ -225,7 +224,7 @@ impl Cluster {
         panic!("nodes talk without end");
     }
 
-    /// Delivers what `is_chosen` says and what follows from that; the rest stays.
+    /// Delivers the packets that match `is_chosen`, including new ones. The rest stay queued.
     pub fn settle_where(&mut self, is_chosen: impl Fn(&Packet) -> bool) {
         while let Some(at) = self.wire.iter().position(&is_chosen) {
             let packet = self.wire.remove(at).unwrap();
@@ -250,7 +249,7 @@ impl Cluster {
         self.tell_peer(Packet { from, to, message });
     }
 
-    /// Delivers a packet come what may.
+    /// Delivers a packet unconditionally.
     pub fn tell_peer(&mut self, Packet { from, to, message }: Packet) {
         let shards = u8::try_from(self.nodes[&to].shards.len()).unwrap();
         if let ActorId::Shard(index) = actor_of(&message, self.ring.partitions(), shards) {
@@ -258,7 +257,7 @@ impl Cluster {
         }
     }
 
-    /// Lets time pass, and wakes whoever is due.
+    /// Advances time, and wakes the actors that are due.
     pub fn pass(&mut self, span: Duration) {
         self.now.tick = self.now.tick + span;
         self.now.wall = self.now.wall.after(span);

@@ -9,17 +9,18 @@ use crate::id::AppId;
 use crate::record::RecordRef;
 use crate::replica::{HeldRecord, PAGE_BYTES_MAX, Visit};
 
-/// A table key begins with so many bytes that name the app.
+/// The length of the app id at the start of a table key.
 const APP_BYTES: usize = size_of::<AppId>();
-/// A scan that meets an evicted value reads ahead by so many records at least, unless they are large.
+/// The minimum number of records that a scan reads ahead at an evicted value, unless they are
+/// large.
 const READ_AHEAD_MIN: usize = 16;
 
 impl Records<'_> {
     /// Visits the app's live records with keys after `after`, in order, until told to stop.
     ///
-    /// What this command itself has written is not among them. What is visited counts as read, so
-    /// replicas that differ in it are brought to agree, unless the app puts their replies together
-    /// itself ([`Plan::reconciled_by_app`](crate::app::Plan::reconciled_by_app)).
+    /// The scan does not see this command's own writes. Visited records count as read, so replicas
+    /// that differ in them are repaired, unless the app merges the replies itself
+    /// ([`Plan::reconciled_by_app`](crate::app::Plan::reconciled_by_app)).
     pub fn scan(
         &self,
         after: Bound<&[u8]>,
@@ -33,11 +34,12 @@ impl Records<'_> {
         self.by_key(after, &mut |key, _| visit(&key[APP_BYTES..]));
     }
 
-    /// Visits the app's live records whose keys begin with `prefix`, in the order of the
-    /// [slots](crate::replica::slot) of what follows it, from slot `from` on, until told to stop.
+    /// Visits the app's live records whose keys begin with `prefix`, until `visit` breaks. The
+    /// order is by the [slot](crate::replica::slot) of the rest of the key, starting at slot
+    /// `from`.
     ///
-    /// This is for listing keys page by page: a visit that goes on where another was stopped does
-    /// not walk through all records again. Otherwise it is as [`Records::scan`].
+    /// Use this to list keys page by page: resuming a scan does not iterate over all records again.
+    /// Otherwise it behaves like [`Records::scan`].
     pub fn scan_slots(
         &self,
         prefix: &[u8],
@@ -78,17 +80,17 @@ impl Records<'_> {
         self.table.scan_slots(&prefix, from, &mut |key, record| self.pass(key, record, visit));
     }
 
-    /// Shows what a scan has met, if it is live.
+    /// Passes a scanned record to `visit` if it is live.
     fn pass(&self, key: &[u8], record: HeldRecord<'_>, visit: &mut Visit<'_>) -> ControlFlow<()> {
-        // A deleted one counts as read, too: another replica may not know that it is.
+        // A tombstone also counts as read: another replica may have missed the delete.
         if self.notes_scans {
             seen::note(&mut self.effects.seen.borrow_mut(), key, record.freshness);
         }
         if record.is_live(self.wall) { visit(key, record) } else { ControlFlow::Continue(()) }
     }
 
-    /// Shows the records of `scan` up to the first evicted value, and abandons the handler there. It reads
-    /// ahead as far as it has come, so a scan of n records runs about log n times.
+    /// Visits the records of `scan` up to the first evicted value, and abandons the handler there.
+    /// The read-ahead equals the distance scanned, so a scan of n records runs about log n times.
     fn with_values(
         &self,
         scan: impl FnOnce(&mut Visit<'_>),

@@ -5,7 +5,7 @@ use crate::id::NodeId;
 use crate::replica::MemoryTable;
 use crate::sample::{entry, freshness, table_key_of, version};
 
-/// What a command with some grant sees and does, when `held` is there already.
+/// A fixture that runs a command with a given grant on the existing records `held`.
 struct World {
     table: MemoryTable,
     effects: Effects,

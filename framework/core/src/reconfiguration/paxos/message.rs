@@ -1,25 +1,25 @@
-//! What voters and proposers say to each other, and what a voter keeps.
+//! The messages between proposers and voters, and a voter's persistent state.
 
 use std::sync::Arc;
 
 use crate::id::{Epoch, Seat};
 use crate::ring::Ring;
 
-/// The number of an attempt to decide: of two, the greater one wins.
+/// The number of a proposal attempt. The higher ballot wins.
 ///
-/// No two attempts have the same, be they of one node before and after it forgot everything: the
-/// lower half of a round is drawn afresh at every start of a proposer.
+/// Ballots are unique, even across a restart in which a node loses its state: the lower half of
+/// `round` is drawn afresh each time a proposer starts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ballot {
-    /// Which attempt.
+    /// The attempt's round.
     pub round: u64,
-    /// Whose; settles what would be a tie.
+    /// The proposer's seat, which breaks ties.
     pub seat: Seat,
 }
 
 impl Ballot {
-    /// The first round that nobody's ballot has: whoever had promised the last ones of all could
-    /// never promise anything again.
+    /// The lowest invalid round. A voter that promised the highest possible round could never
+    /// promise again.
     const ROUND_LIMIT: u64 = 1 << 63;
 
     /// Whether a voter may promise it.
@@ -28,8 +28,7 @@ impl Ballot {
         self.round < Self::ROUND_LIMIT
     }
 
-    /// That of the next attempt after this one, of the proposer on `seat` that drew `start` when
-    /// it started.
+    /// The next ballot after this one, for the proposer on `seat` that drew `start` at startup.
     #[must_use]
     pub fn next(self, seat: Seat, start: u32) -> Self {
         let count = (self.round >> u32::BITS) + 1;
@@ -37,56 +36,56 @@ impl Ballot {
     }
 }
 
-/// What is said about the decision which ring comes next.
+/// A message in the decision on the next ring.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PaxosMessage {
-    /// Promise me not to accept anything for this epoch under a lesser ballot.
+    /// Asks a voter to promise to accept no lower ballot for this epoch.
     Prepare {
         /// The epoch to be decided.
         epoch: Epoch,
         /// The proposer's ballot.
         ballot: Ballot,
     },
-    /// I promise that.
+    /// The voter promises the ballot.
     Promise {
         /// The epoch to be decided.
         epoch: Epoch,
         /// The ballot that was prepared.
         ballot: Ballot,
-        /// What I accepted before, under the greatest ballot of those.
+        /// The highest-ballot proposal that the voter has accepted, if any.
         accepted: Option<(Ballot, Arc<Ring>)>,
     },
-    /// Accept this ring, which is of the epoch to be decided.
+    /// Asks a voter to accept this ring for the ring's epoch.
     Accept {
         /// The proposer's ballot.
         ballot: Ballot,
         /// The ring.
         ring: Arc<Ring>,
     },
-    /// I have accepted it.
+    /// The voter has accepted the ring.
     Accepted {
         /// The epoch to be decided.
         epoch: Epoch,
-        /// The ballot under which I did.
+        /// The accepted ballot.
         ballot: Ballot,
     },
-    /// I have promised a greater ballot to somebody else.
+    /// The voter has promised a higher ballot.
     Reject {
         /// The epoch to be decided.
         epoch: Epoch,
-        /// The greatest ballot that I have promised.
+        /// The highest ballot that the voter has promised.
         promised: Ballot,
     },
 }
 
-/// What a voter must not forget. A node that may restart keeps it before anything that follows from
-/// it is said.
+/// A voter's durable state. A node that may restart persists it before sending any message that
+/// depends on it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct State {
     /// The latest ring that was decided, as far as this node knows.
     pub ring: Option<Arc<Ring>>,
     /// The greatest ballot that it has promised for the next epoch.
     pub promised: Ballot,
-    /// What it accepted for the next epoch.
+    /// The proposal that it accepted for the next epoch.
     pub accepted: Option<(Ballot, Arc<Ring>)>,
 }

@@ -1,4 +1,4 @@
-//! A proposer: one attempt after another to have a ring decided.
+//! The Paxos proposer: makes repeated attempts to get a ring decided.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,29 +10,30 @@ use crate::rare::{Mark, reached};
 use crate::reconfiguration::paxos::{Ballot, PaxosMessage};
 use crate::ring::{Member, Ring};
 
-/// How long an attempt waits for voters before the next; each next one of a node waits longer.
+/// The timeout of the first attempt. Each retry waits longer.
 const ATTEMPT: Duration = Duration::from_millis(300);
-/// Attempts after which a proposer gives up, and whoever wants the ring may begin again.
+/// The number of attempts after which a proposer gives up. The caller may then propose again.
 const ATTEMPTS_MAX: u32 = 5;
-/// How many of its own wishes a proposer of a first ring remembers that came to nothing.
+/// How many of its own failed first-ring proposals a proposer remembers.
 const WISHES_MAX: usize = 64;
 
-/// Who must say yes.
+/// The voters whose agreement is needed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Electorate {
-    /// The voters, and as whom the ring knows their votes.
+    /// The voters, with the vote identities recorded in the ring.
     pub voters: BTreeMap<Seat, NodeId>,
-    /// As whom those vote that sit there now, as far as they are there and have said.
+    /// The vote identities reported by the reachable nodes that hold the seats now.
     pub seen: BTreeMap<Seat, NodeId>,
-    /// Those who are gone for good, and as whom they would vote: an operator said so.
+    /// The nodes that an operator declared permanently gone, with their vote identities.
     pub gone: BTreeMap<Seat, NodeId>,
-    /// Whether the first ring is decided: all must agree, for nobody knows who else there is.
+    /// Whether the vote is on the first ring. It must be unanimous, because the full set of nodes
+    /// is unknown.
     pub is_founding: bool,
 }
 
 impl Electorate {
-    /// Whether `yes` decide: more than half, or all that are left when no majority can have been
-    /// without one of those. See [`crate::reconfiguration::paxos`].
+    /// Whether `yes` is enough to decide: a majority, or all remaining voters if every majority
+    /// includes one of them. See [`crate::reconfiguration::paxos`].
     #[must_use]
     pub fn is_enough(&self, yes: &BTreeSet<Seat>) -> bool {
         let count = self.voters.keys().filter(|seat| yes.contains(seat)).count();
@@ -49,19 +50,19 @@ impl Electorate {
         count * 2 + extra > self.voters.len() || is_all_left && lost * 2 <= self.voters.len()
     }
 
-    /// Whether a vote is lost for good: another node sits on its seat, or an operator said so.
+    /// Whether a vote is permanently lost: another node holds its seat, or an operator declared it.
     fn is_lost(&self, seat: Seat, vote: NodeId) -> bool {
         self.seen.get(&seat).is_some_and(|seen| *seen != vote)
             || self.gone.get(&seat) == Some(&vote)
     }
 }
 
-/// What becomes of a word that a proposer hears.
+/// The result of passing a message to a proposer.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Progress {
     /// Nothing yet.
     Wait,
-    /// Say this to all voters.
+    /// Send this message to all voters.
     Say(PaxosMessage),
     /// This ring is decided.
     Decided(Arc<Ring>),
@@ -73,21 +74,20 @@ pub struct Proposer {
     seat: Seat,
     attempts: u64,
     start: u32,
-    /// The greatest that it has heard of, or made.
+    /// The highest ballot that it has seen or issued.
     last: Ballot,
-    /// Its ballots for a first ring under which it asked for its own wish, nobody having accepted
-    /// anything.
+    /// The ballots under which it proposed its own first ring, because no voter had accepted any.
     ///
-    /// Only this proposer could know one of them to have decided. One that is over has not, and
-    /// will not, so what was accepted under it binds nobody. Whoever forgets them must take such a
-    /// ring for one that may be decided.
+    /// Only this proposer could learn that such a ballot succeeded. An abandoned ballot has not
+    /// succeeded and never will, so a ring accepted under it is not binding. A proposer that
+    /// forgets these ballots must treat such a ring as possibly decided.
     wishes: BTreeSet<Ballot>,
     attempt: Option<Attempt>,
 }
 
 #[derive(Debug)]
 struct Attempt {
-    /// What is proposed if voters have accepted nothing yet.
+    /// The ring to propose if the voters have accepted none yet.
     wanted: Arc<Ring>,
     electorate: Electorate,
     ballot: Ballot,
@@ -103,8 +103,8 @@ enum Phase {
 }
 
 impl Proposer {
-    /// The proposer of the node on `seat`, which has proposed nothing yet, or has forgotten it:
-    /// `start` is a number drawn at this start, so that its ballots are not those of another one.
+    /// A proposer with no history for the node on `seat`. `start` is drawn at each startup, so that
+    /// its ballots differ from those of other runs.
     #[must_use]
     pub fn new(seat: Seat, start: u32) -> Self {
         let (last, wishes) = (Ballot::default(), BTreeSet::new());
@@ -117,7 +117,7 @@ impl Proposer {
         self.attempts
     }
 
-    /// Whether it is trying.
+    /// Whether an attempt is in progress.
     #[must_use]
     pub fn is_busy(&self) -> bool {
         self.attempt.is_some()
@@ -129,14 +129,14 @@ impl Proposer {
         self.attempt.as_ref().map(|attempt| &attempt.wanted)
     }
 
-    /// Whom it tries to win.
+    /// The voters of the current attempt.
     #[must_use]
     pub fn electorate(&self) -> Option<&Electorate> {
         self.attempt.as_ref().map(|attempt| &attempt.electorate)
     }
 
-    /// The first ring that others have accepted and this node tries to have decided, while it
-    /// does, and those of its members who have not agreed to it yet.
+    /// The first ring that the current attempt has adopted because other nodes accepted it, and its
+    /// members that have not agreed yet.
     #[must_use]
     pub fn adopted(&self) -> Option<(&Arc<Ring>, Vec<Seat>)> {
         let attempt = self.attempt.as_ref().filter(|attempt| attempt.electorate.is_founding)?;
@@ -152,15 +152,15 @@ impl Proposer {
         (!is_wish).then(|| (ring, silent.map(Member::seat).collect()))
     }
 
-    /// Takes note of as whom those vote that sit there `now`. Who was seen when the attempt began and
-    /// is not there any more may have been followed by the very one whose vote is needed.
+    /// Keeps only the seen vote identities that are still in `now`. A node seen at the start of the
+    /// attempt may since have been replaced by the node whose vote is needed.
     pub fn see(&mut self, now: &BTreeMap<Seat, NodeId>) {
         if let Some(attempt) = &mut self.attempt {
             attempt.electorate.seen.retain(|seat, vote| now.get(seat) == Some(vote));
         }
     }
 
-    /// When the attempt under way is over.
+    /// When the current attempt times out.
     #[must_use]
     pub fn due(&self) -> Option<Instant> {
         self.attempt.as_ref().map(|attempt| attempt.due)
@@ -171,7 +171,7 @@ impl Proposer {
         self.attempt = None;
     }
 
-    /// Begins to propose `ring`, past a ballot that was promised to somebody.
+    /// Starts proposing `ring`, with a ballot above the already promised `past`.
     pub fn propose(
         &mut self,
         now: Now,
@@ -195,15 +195,14 @@ impl Proposer {
         self.attempts += 1;
         let epoch = ring.epoch();
         let phase = Phase::Prepare { yes: BTreeSet::new(), best: None };
-        // Those who were in each other's way are unlikely to be so again.
+        // Jitter makes it unlikely that competing proposers collide again.
         let spread = (self.seat.0 ^ ballot.round.wrapping_mul(0x9e37_79b9_7f4a_7c15)) >> 40 & 127;
         let due = now.tick + ATTEMPT * count + Duration::from_millis(spread);
         self.attempt = Some(Attempt { wanted: ring, electorate, ballot, phase, count, due });
         PaxosMessage::Prepare { epoch, ballot }
     }
 
-    /// Tries again when the attempt has taken too long; `None` when it has not, or that was the
-    /// last.
+    /// Retries if the attempt has timed out. Returns `None` if it has not, or if it was the last.
     pub fn wake(&mut self, now: Now) -> Option<PaxosMessage> {
         let attempt = self.attempt.take_if(|attempt| attempt.due <= now.tick)?;
         reached(Mark::ProposedAgain);
@@ -214,7 +213,7 @@ impl Proposer {
         (count < ATTEMPTS_MAX).then(|| self.begin(now, wanted, electorate, count + 1))
     }
 
-    /// Takes a voter's word.
+    /// Handles a voter's response.
     pub fn hear(&mut self, now: Now, from: Seat, word: PaxosMessage) -> Progress {
         let Some(attempt) = &mut self.attempt else {
             return Progress::Wait;
@@ -224,7 +223,7 @@ impl Proposer {
             PaxosMessage::Promise { epoch, ballot, accepted }
                 if epoch == open && ballot == attempt.ballot =>
             {
-                // Its own ballots but this one are over.
+                // This proposer has abandoned all its earlier ballots.
                 let accepted = accepted.filter(|(ballot, _)| !self.wishes.contains(ballot));
                 let progress = attempt.promised(from, accepted);
                 if attempt.asks_for_a_wish() {
@@ -246,7 +245,7 @@ impl Proposer {
                 if !crate::planted!("tries-again-in-vain") {
                     self.last = self.last.max(promised);
                 }
-                // Whoever it was promised to may be about to succeed.
+                // Back off: the proposer with the higher ballot may be about to succeed.
                 attempt.due = attempt.due.max(now.tick + ATTEMPT);
                 Progress::Wait
             }
@@ -260,7 +259,7 @@ impl Proposer {
 }
 
 impl Attempt {
-    /// Whether it is to found a cluster of those whom this node wants in it.
+    /// Whether this attempt asks voters to accept this node's own first ring.
     fn asks_for_a_wish(&self) -> bool {
         let asks =
             matches!(&self.phase, Phase::Accept { ring, .. } if Arc::ptr_eq(ring, &self.wanted));
@@ -276,8 +275,8 @@ impl Attempt {
             *best = accepted;
         }
         if let Some((_, other)) = best.as_ref().filter(|_| self.electorate.is_founding) {
-            // Whoever founds a cluster of other members needs those as well, from the next attempt
-            // on. Where one of them has been followed by another node, that one is asked.
+            // Adopting a first ring with other members requires their votes too, from the next
+            // attempt on. If one of them has been replaced, its successor is asked.
             for (seat, vote) in voters(other) {
                 self.electorate.voters.entry(seat).or_insert(vote);
             }
@@ -289,7 +288,7 @@ impl Attempt {
             Some((_, ring)) => {
                 reached(Mark::ProposedAnothers);
                 if self.electorate.is_founding {
-                    // Its members decide about it, and nobody else may.
+                    // Only the ring's own members may decide it.
                     self.electorate.voters = voters(&ring);
                 }
                 ring
@@ -312,12 +311,12 @@ impl Attempt {
     }
 }
 
-/// Who decides about a first ring: all its members.
+/// The voters on a first ring: all its members.
 fn voters(ring: &Ring) -> BTreeMap<Seat, NodeId> {
     ring.members().iter().map(|member| (member.seat(), member.vote)).collect()
 }
 
-/// The epoch of a word.
+/// The epoch that a message refers to.
 #[must_use]
 pub fn epoch_of(word: &PaxosMessage) -> Epoch {
     match word {

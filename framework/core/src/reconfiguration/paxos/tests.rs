@@ -109,7 +109,7 @@ fn a_voter_accepts_no_ring_of_another_cluster_and_no_first_one_that_does_not_nam
     assert!(!does_accept(None, ring(&["b", "c"])));
 }
 
-/// A few proposers and voters, between whom words are lost, doubled and mixed up.
+/// A few proposers and voters whose messages are lost, duplicated and reordered.
 struct Table {
     base: Arc<Ring>,
     voters: BTreeMap<Seat, Voter>,
@@ -150,7 +150,7 @@ impl Table {
 
     fn propose(&mut self, index: usize) {
         let seat = self.seat(index);
-        // Each wants another ring, and after another start, again another one.
+        // Each proposer wants a different ring, and a new one after each restart.
         let wanted = Arc::new(self.base.depose(Wall(self.starts.into()), vec![seat]));
         let electorate = electorate(&self.base);
         let proposer = self.proposers.get_mut(&seat).unwrap();
@@ -158,14 +158,14 @@ impl Table {
         self.say(seat, &word);
     }
 
-    /// A proposer starts again and has forgotten what it proposed.
+    /// Restarts a proposer, which forgets its proposals.
     fn restart(&mut self, index: usize) {
         self.starts += 1;
         let seat = self.seat(index);
         self.proposers.insert(seat, Proposer::new(seat, self.starts));
     }
 
-    /// Delivers all words but those for which `is_lost` says so.
+    /// Delivers all messages except those that match `is_lost`.
     fn deliver_but(&mut self, is_lost: impl Fn(Seat, &PaxosMessage) -> bool) {
         while let Some((_, to, word)) = self.words.front() {
             if is_lost(*to, word) {
@@ -254,7 +254,7 @@ fn one_that_starts_again_does_not_take_its_earlier_proposal_for_this_one() {
     let (first, proposer) = (table.seat(0), table.seat(2));
     let is_accept = |word: &PaxosMessage| matches!(word, PaxosMessage::Accept { .. });
     table.propose(2);
-    // Only one voter hears of the first ring, and of the next one all but that one.
+    // Only one voter receives the first ring. All the others receive the next one.
     table.deliver_but(|to, word| is_accept(word) && to != first);
     assert_eq!(table.decided, []);
     table.restart(2);

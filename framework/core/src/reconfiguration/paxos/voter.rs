@@ -1,4 +1,4 @@
-//! A voter: what it promises, accepts, and has learnt to be decided.
+//! The Paxos voter: promises ballots, accepts proposals and learns decided rings.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ pub struct Voter {
 }
 
 impl Voter {
-    /// The voter on `seat` whose votes are known as `vote`, with what it kept.
+    /// The voter on `seat`, with the vote identity `vote` and its persisted `state`.
     #[must_use]
     pub fn new(seat: Seat, vote: NodeId, mut state: State) -> Self {
         if crate::planted!("promise-not-read-again") {
@@ -30,7 +30,7 @@ impl Voter {
         self.state.ring.as_ref()
     }
 
-    /// What must not be forgotten.
+    /// The state that must be persisted.
     #[must_use]
     pub fn state(&self) -> &State {
         &self.state
@@ -42,13 +42,13 @@ impl Voter {
         self.ring().map_or(Epoch::NONE, |ring| ring.epoch()).next()
     }
 
-    /// The greatest ballot that it has promised for that.
+    /// The highest ballot promised for the next epoch.
     #[must_use]
     pub fn promised(&self) -> Ballot {
         self.state.promised
     }
 
-    /// Takes a decided ring for the latest. Whether it is.
+    /// Adopts a decided ring if it is the latest. Returns whether it is.
     pub fn learn(&mut self, ring: Arc<Ring>) -> bool {
         if ring.epoch() < self.open() {
             return false;
@@ -57,7 +57,7 @@ impl Voter {
         true
     }
 
-    /// Whether this node's votes count: a ring names them, or there is none that could.
+    /// Whether this node's votes count: the ring names its vote identity, or there is no ring yet.
     #[must_use]
     pub fn counts(&self) -> bool {
         let Some(ring) = self.ring() else {
@@ -67,10 +67,10 @@ impl Voter {
             && ring.member(self.seat).is_some_and(|member| member.vote == self.vote)
     }
 
-    /// What it answers to a proposer's word. Its state must be kept before that is said.
+    /// The response to a proposer's message. Persist the state before sending it.
     ///
-    /// `None` for a word about another epoch than the next, for one that is no proposer's, and
-    /// while its votes do not count.
+    /// `None` if the message is not for the next epoch, is not a proposer's message, or this node's
+    /// votes do not count.
     pub fn answer(&mut self, word: &PaxosMessage) -> Option<PaxosMessage> {
         if !self.counts() {
             return None;
@@ -94,7 +94,7 @@ impl Voter {
         }
     }
 
-    /// Whether `ring` may follow the one that is known; the first may be any that names this node.
+    /// Whether `ring` may follow the current ring. A first ring only has to name this node.
     fn fits(&self, ring: &Ring) -> bool {
         match self.ring() {
             Some(known) => {

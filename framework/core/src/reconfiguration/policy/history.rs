@@ -1,4 +1,4 @@
-//! The rings of the past, as far as this node has seen them.
+//! The past rings that this node has seen.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -7,7 +7,7 @@ use crate::reconfiguration::policy::Past;
 use crate::ring::report::Moves;
 use crate::ring::{Member, Ring};
 
-/// Most rings that are remembered.
+/// The maximum number of rings remembered.
 const PAST_MAX: usize = 64;
 
 /// The latest rings, oldest first.

@@ -1,4 +1,4 @@
-//! What one node knows of the others: what they say of themselves, and whether they are there.
+//! One node's knowledge of its peers: their reported statuses and their reachability.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,18 +16,18 @@ pub struct PeerStatuses {
     health: Arc<Health>,
 }
 
-/// What a node said of itself last.
+/// The last status that a node reported.
 #[derive(Debug)]
 struct Heard {
     status: Arc<NodeStatus>,
-    /// Whether that node is there: neither is it down, nor another one on its seat.
+    /// Whether that node is present: neither down nor replaced on its seat.
     is_present: bool,
-    /// The fingerprint of the ring of which it wants no change.
+    /// The fingerprint of the ring in which this node needs no change.
     content_with: Option<u64>,
 }
 
 impl PeerStatuses {
-    /// What the node of this status knows at its start.
+    /// The initial state, which holds only this node's status.
     #[must_use]
     pub fn new(own: NodeStatus) -> Self {
         let seat = own.member.seat();
@@ -41,20 +41,20 @@ impl PeerStatuses {
         &self.statuses[&self.seat].status
     }
 
-    /// The same, to be told.
+    /// This node's own status, shared for sending.
     #[must_use]
     pub fn share_own(&self) -> Arc<NodeStatus> {
         Arc::clone(&self.statuses[&self.seat].status)
     }
 
-    /// This node's own status, to be changed.
+    /// This node's own status, mutable.
     pub fn own_mut(&mut self) -> &mut NodeStatus {
         let own = self.statuses.get_mut(&self.seat).expect("it is there from the start");
         own.content_with = None;
         Arc::make_mut(&mut own.status)
     }
 
-    /// Takes note of what a peer says of itself. Whether more than bytes are new in that.
+    /// Records a peer's status. Returns whether anything but its byte count has changed.
     pub fn hear(&mut self, status: Arc<NodeStatus>) -> bool {
         let seat = status.member.seat();
         if seat == self.seat {
@@ -70,7 +70,7 @@ impl PeerStatuses {
         is_news
     }
 
-    /// Takes note of who is there, and forgets who is no peer any more.
+    /// Records the peers' health, and forgets nodes that are no longer peers.
     pub fn see(&mut self, health: Arc<Health>) {
         self.health = health;
         let (own, health) = (self.seat, &self.health);
@@ -84,43 +84,43 @@ impl PeerStatuses {
         });
     }
 
-    /// What the node on `seat` said last.
+    /// The last status of the node on `seat`.
     #[must_use]
     pub fn status(&self, seat: Seat) -> Option<&NodeStatus> {
         self.statuses.get(&seat).map(|heard| &*heard.status)
     }
 
-    /// What everybody said last, in the order of their seats.
+    /// The last status of every node, in seat order.
     pub fn statuses(&self) -> impl Iterator<Item = (Seat, &NodeStatus)> {
         self.statuses.iter().map(|(seat, heard)| (*seat, &*heard.status))
     }
 
-    /// The peers that are there, in the order of their seats.
+    /// The reachable peers, in seat order.
     pub fn peers(&self) -> impl Iterator<Item = Seat> {
         let peers = self.health.peers().iter().filter(|peer| peer.state != PeerState::Down);
         peers.map(|peer| peer.seat)
     }
 
-    /// What those peers said last that are there, in the order of their seats.
+    /// The last statuses of the reachable peers, in seat order.
     pub fn present_peers(&self) -> impl Iterator<Item = &NodeStatus> {
         let peers = self.statuses.iter().filter(|(seat, _)| **seat != self.seat);
         peers.filter(|(_, heard)| heard.is_present).map(|(_, heard)| &*heard.status)
     }
 
-    /// Whether the node on `seat` is there, as far as this one sees.
+    /// Whether this node can reach the node on `seat`.
     #[must_use]
     pub fn is_there(&self, seat: Seat) -> bool {
         seat == self.seat || self.health.state(seat) != PeerState::Down
     }
 
-    /// Whether a link to the node on `seat` has ever stood.
+    /// Whether a link to the node on `seat` was ever established.
     #[must_use]
     pub fn was_linked(&self, seat: Seat) -> bool {
         self.health.id(seat).is_some()
     }
 
-    /// What a node that is there said last; `None` when it is not, or said nothing. What its
-    /// predecessor on its seat said does not count.
+    /// The last status of a reachable node; `None` if it is down or has sent none. A status from
+    /// its predecessor on the seat does not count.
     #[must_use]
     pub fn present(&self, seat: Seat) -> Option<&NodeStatus> {
         let heard = self.statuses.get(&seat).filter(|heard| heard.is_present);
@@ -135,13 +135,13 @@ impl PeerStatuses {
         down
     }
 
-    /// The members that more than half of the voters cannot reach, by what those say that are
-    /// there: one node's broken link takes nobody out.
+    /// The members that a majority of the voters cannot reach, according to the reachable voters'
+    /// reports. One node's broken link does not mark a member down.
     #[must_use]
     pub fn down(&self, ring: &Ring) -> BTreeSet<Seat> {
         let voters = ring.voters();
         let present = voters.iter().filter_map(|seat| self.present(*seat));
-        // Hardly ever does anybody miss anybody.
+        // Fast path: voters rarely report any member unreachable.
         let witnesses: Vec<_> = present.filter(|it| !it.down.is_empty()).collect();
         if witnesses.len() * 2 <= voters.len() {
             return BTreeSet::new();
@@ -154,8 +154,8 @@ impl PeerStatuses {
         missed.filter(|seat| ring.member(*seat).is_some()).collect()
     }
 
-    /// Whether more than half of the voters can reach the member on `seat`, by what those say that are there.
-    /// That more than half cannot is not said at the same time, whoever hears what the voters say.
+    /// Whether a majority of the voters can reach the member on `seat`, according to the reachable
+    /// voters' reports. If so, no node can conclude from the same reports that the member is down.
     #[must_use]
     pub fn is_reached(&self, ring: &Ring, seat: Seat) -> bool {
         let present = ring.voters().iter().filter_map(|voter| self.present(*voter));
@@ -163,8 +163,8 @@ impl PeerStatuses {
         reach.count() * 2 > ring.voters().len()
     }
 
-    /// As whom those vote who sit there now. Of who is not there this says nothing: another one may
-    /// have followed it, and may be the very one whose vote is asked for.
+    /// The vote identities of the reachable nodes. An unreachable node is omitted, because it may
+    /// have been replaced by the node whose vote is needed.
     #[must_use]
     pub fn votes(&self) -> BTreeMap<Seat, NodeId> {
         let present = self.statuses.values().filter(|heard| heard.is_present);
@@ -172,11 +172,11 @@ impl PeerStatuses {
         members.map(|member| (member.seat(), member.vote)).collect()
     }
 
-    /// The members of `ring` that came back as somebody else and know this ring, as they are now;
-    /// and those whose votes an operator took for lost, though they were not.
+    /// The current entries of members that returned with a new identity and know `ring`. Also
+    /// includes members whose votes an operator wrongly declared lost.
     ///
-    /// One that does not know it may be who was there before another one was named. It would take
-    /// itself for the owner that it was, and has not what the other one acknowledged.
+    /// A node that does not know `ring` may be an earlier holder of the seat. It would still
+    /// consider itself the owner, but lacks the writes that its successor acknowledged.
     #[must_use]
     pub fn back(&self, ring: &Ring) -> Vec<Member> {
         let changed = |member: &Member| {
@@ -186,8 +186,8 @@ impl PeerStatuses {
         ring.members().iter().filter_map(changed).collect()
     }
 
-    /// Nodes that are there, are no members, and want to be, in the order of their seats; those of
-    /// another cluster are not among them.
+    /// The reachable non-members that want to join, in seat order. Excludes nodes of other
+    /// clusters.
     #[must_use]
     pub fn waiting(&self, ring: &Ring) -> Vec<Member> {
         let waits = |(seat, heard): &(&Seat, &Heard)| {
@@ -197,7 +197,7 @@ impl PeerStatuses {
         self.statuses.iter().filter(waits).map(|(_, heard)| heard.status.member.clone()).collect()
     }
 
-    /// Members that want to go, in the order of their seats.
+    /// The members that want to leave, in seat order.
     #[must_use]
     pub fn leaving(&self, ring: &Ring) -> Vec<Seat> {
         let leaves = |(seat, heard): &(&Seat, &Heard)| {
@@ -206,8 +206,8 @@ impl PeerStatuses {
         self.statuses.iter().filter(leaves).map(|(seat, _)| *seat).collect()
     }
 
-    /// Whether nobody is [back](Self::back), [waiting](Self::waiting) or [leaving](Self::leaving).
-    /// What was found of somebody holds until that says something else, or the ring is another.
+    /// Whether no node is [back](Self::back), [waiting](Self::waiting) or [leaving](Self::leaving).
+    /// The result for each node is cached until its status or the ring changes.
     pub fn are_content(&mut self, ring: &Ring) -> bool {
         let content_with = Some(ring.fingerprint());
         let mut are_content = true;
@@ -232,7 +232,7 @@ impl PeerStatuses {
         are_content
     }
 
-    /// Whether all members speak the same newest version of the wire, as far as they have said.
+    /// Whether all members that have sent a status report the same newest wire version.
     #[must_use]
     pub fn is_of_one_version(&self, ring: &Ring) -> bool {
         let own = self.own().wire;
@@ -240,8 +240,8 @@ impl PeerStatuses {
         statuses.map(|it| it.wire).all(|wire| wire == own)
     }
 
-    /// The members of `ring` among `targets` of which something is still awaited: who is not there,
-    /// or not as whom it is named, or misses something under this ring.
+    /// The members of `ring` among `targets` that are not ready: they are unreachable, have a
+    /// different identity, or still lack data under this ring.
     pub fn laggards<'a>(
         &'a self,
         ring: &'a Ring,
@@ -265,8 +265,8 @@ impl Heard {
         Self { status, is_present, content_with: None }
     }
 
-    /// Whether it is back as another one than `member`, which `ring` has on its seat, or may vote
-    /// again.
+    /// Whether the node has returned with an identity other than `member`, its seat's entry in
+    /// `ring`, or may vote again.
     fn is_back(&self, ring: &Ring, member: &Member) -> bool {
         let now = &self.status.member;
         let is_other = now.id != member.id || now.vote != member.vote;
@@ -275,9 +275,9 @@ impl Heard {
             && (is_other || ring.may_vote_again(member))
     }
 
-    /// Whether it wants to be a member of `ring`, and may: it is none.
+    /// Whether this non-member wants to join `ring` and may do so.
     ///
-    /// One that does not know this ring said so before: it may have wanted to go since, and be gone.
+    /// A status from an older ring is stale: the node may have left since.
     fn waits(&self, ring: &Ring) -> bool {
         let knows_ring =
             self.status.epoch == ring.epoch() || crate::planted!("taken-back-on-an-old-word");
@@ -287,13 +287,13 @@ impl Heard {
             && knows_ring
     }
 
-    /// Whether it is `member`, and wants to be none.
+    /// Whether the node is `member` and wants to leave.
     fn leaves(&self, member: &Member) -> bool {
         self.status.wants == Wants::Leave && self.status.member.id == member.id
     }
 }
 
-/// Whether the peer that this is known of is there, and said this.
+/// Whether `peer` is reachable and is the node that sent `status`.
 fn is_of(peer: Option<&PeerHealth>, status: &NodeStatus) -> bool {
     peer.is_some_and(|it| it.state != PeerState::Down && it.id == Some(status.member.id))
 }

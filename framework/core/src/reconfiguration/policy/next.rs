@@ -11,37 +11,37 @@ use crate::ring::{Member, Ring, RingError, Tenure};
 /// A step to be proposed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Next {
-    /// Members came back as somebody else.
+    /// Members have returned with new identities.
     Replace(Vec<Member>),
-    /// These, and nobody else, should not be primaries.
+    /// The complete list of members barred from being primary.
     Depose(Vec<Seat>),
-    /// All that was to move has arrived.
+    /// All moving data has arrived.
     Settle,
-    /// These should be the members.
+    /// Start moving to this membership.
     Begin(Target),
 }
 
-/// Who should be the members, and why not all that are.
+/// The desired membership, and how it differs from the current one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
     /// The members, in the order of their names.
     pub members: Vec<Member>,
-    /// Nodes that come.
+    /// Nodes that join.
     pub joins: Vec<Seat>,
-    /// Members that go of their own wish.
+    /// Members that leave voluntarily.
     pub leaves: Vec<Seat>,
-    /// Members that go since they were down for too long.
+    /// Members evicted for being down too long.
     pub evicted: Vec<Seat>,
 }
 
 impl Target {
-    /// Whether it changes anything.
+    /// Whether no node joins, leaves or is evicted.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.joins.is_empty() && self.leaves.is_empty() && self.evicted.is_empty()
     }
 
-    /// The same without those who come.
+    /// This target without the joining nodes.
     #[must_use]
     pub fn without_joins(mut self) -> Self {
         self.members.retain(|member| !self.joins.contains(&member.seat()));
@@ -51,10 +51,10 @@ impl Target {
 }
 
 impl Next {
-    /// The ring that this makes of `ring`.
+    /// Applies this step to `ring`.
     ///
     /// # Errors
-    /// [`RingError`] when its members make no ring.
+    /// [`RingError`] when the members do not form a valid ring.
     pub fn of(&self, now: Wall, ring: &Ring) -> Result<Ring, RingError> {
         match self {
             Self::Replace(back) => Ok(ring.replace(now, back)),
@@ -65,8 +65,8 @@ impl Next {
     }
 }
 
-/// Who should be the members of the ring after `ring`, if those who are `late` (down for too long)
-/// may be evicted.
+/// The desired membership of the ring after `ring`. Members in `late` (down for too long) may be
+/// evicted.
 #[must_use]
 pub fn target(ring: &Ring, known: &PeerStatuses, late: &BTreeSet<Seat>) -> Target {
     let joins = if ring.is_moving() { Vec::new() } else { known.waiting(ring) };
@@ -84,17 +84,18 @@ pub fn target(ring: &Ring, known: &PeerStatuses, late: &BTreeSet<Seat>) -> Targe
     Target { members, joins, leaves, evicted }
 }
 
-/// Those of `late` that may go now: no more at once than copies may be lost of one partition, and
-/// only while what they held can be copied from others.
+/// The members of `late` that may be evicted now. Owners are limited to the number of copies that a
+/// partition can afford to lose (at least one), and are evicted only while every partition can be
+/// copied from other owners.
 fn evictable(ring: &Ring, known: &PeerStatuses, late: &BTreeSet<Seat>) -> Vec<Seat> {
-    // To see what can be copied is to look at every partition.
+    // Return early, because the check below scans every partition.
     if late.is_empty() {
         return Vec::new();
     }
     let n = usize::from(ring.replicas()).min(ring.members().len());
     let tolerated = n - (n / 2 + 1);
     let tenure = |seat: &Seat| ring.member(*seat).map(|member| member.tenure);
-    // Who goes already makes room for nobody: the next one goes, or nothing changes.
+    // Skip members that are already leaving: evicting them again would change nothing.
     let stays = |seat: &Seat| {
         tenure(seat) != Some(Tenure::Leaving) || crate::planted!("evicted-again-and-again")
     };
@@ -115,7 +116,7 @@ fn evictable(ring: &Ring, known: &PeerStatuses, late: &BTreeSet<Seat>) -> Vec<Se
     gone
 }
 
-/// The members that are there as the nodes that `ring` names.
+/// The members that are reachable and have the data identity recorded in `ring`.
 pub(super) fn has_data(ring: &Ring, known: &PeerStatuses) -> BTreeSet<Seat> {
     let is_there = |member: &&Member| {
         known.present(member.seat()).is_some_and(|status| status.member.id == member.id)
@@ -129,10 +130,11 @@ pub(super) fn can_be_copied(owners: &[Seat], there: &BTreeSet<Seat>) -> bool {
     left > owners.len() - (owners.len() / 2 + 1)
 }
 
-/// The members that should not be primaries, if that is to change: those that are `down`, and those
-/// that came back and still miss something, or are not reached by most: else two nodes that see different
-/// halves of a cluster would depose one and take it back for ever. The flag says whether it is urgent: a
-/// primary is down, or commands have nobody to run them although one who could is back.
+/// The new list of members barred from being primary, if it changed. It contains the members that
+/// are `down`, and returned members that still lack data or are not reached by a majority. Without
+/// the last condition, two nodes that see different halves of the cluster would depose and
+/// reinstate a member forever. The flag marks an urgent change: a primary is down, or commands have
+/// no primary although an eligible member has returned.
 #[must_use]
 pub fn deposed(
     ring: &Ring,
@@ -152,13 +154,13 @@ pub fn deposed(
     if wanted == known_deposed {
         return None;
     }
-    // To see whether commands have nobody to run them is to look at every partition.
+    // `lacks_primaries` comes last because it scans every partition.
     let is_urgent = !fallen.is_subset(&known_deposed) || lacks_primaries(ring);
     Some((wanted.into_iter().collect(), is_urgent))
 }
 
-/// Whether the first two owners of some partition, or more of them, are all deposed. Then nobody may
-/// run the primary's commands whose records lie on these owners only.
+/// Whether at least the first two owners of some partition are deposed. Commands whose records are
+/// only on those owners then have no primary.
 fn lacks_primaries(ring: &Ring) -> bool {
     let is_fit = |seat: &Seat| ring.deposed().binary_search(seat).is_err();
     ring.deposed().len() > 1

@@ -1,4 +1,4 @@
-//! What an operator may order, and what is shown to one.
+//! Operators' orders, and the results shown to operators.
 
 use thiserror::Error;
 
@@ -7,33 +7,33 @@ use crate::id::{Epoch, NodeName};
 use crate::ring::report::{Crowding, Load, Moves};
 use crate::ring::{Reason, RingError};
 
-/// What an operator orders.
+/// An operator's order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Order {
-    /// Make the change that [`Plan`] describes, held or not, and let the ring change again.
+    /// Make the change that [`Plan`] describes, even if the ring is held, and release the hold.
     Apply {
-        /// The ring for which it was planned; `None` for whichever it is.
+        /// The epoch that the change was planned for; `None` for any.
         epoch: Option<Epoch>,
-        /// What is changed besides what happens by itself.
+        /// Changes in addition to the automatic ones.
         change: Change,
     },
-    /// Give up the change that is under way, and change nothing more before an [`Order::Apply`].
+    /// Abort the change in progress, and hold the ring until the next [`Order::Apply`].
     Cancel,
-    /// Hand over what this node owns. It is ready to stop when it is no member any more.
+    /// Hand off this node's partitions. The node can stop once it is no longer a member.
     Leave,
-    /// Go on without these voters, who are gone for good. What only they knew is lost.
+    /// Continue without these permanently lost voters. Any state that only they had is lost.
     Recover {
         /// Their names.
         lost: Vec<NodeName>,
     },
 }
 
-/// What an operator changes besides what happens by itself.
+/// An operator's changes, in addition to the automatic ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Change {
-    /// Members that go.
+    /// Members to remove.
     pub remove: Vec<NodeName>,
-    /// Members that get another weight.
+    /// Members with their new weights.
     pub weights: Vec<(NodeName, u32)>,
 }
 
@@ -46,9 +46,9 @@ pub enum OrderRefused {
     /// The ring is not the one for which the change was planned.
     #[error("the ring is {found} by now, and the plan was for ring {planned}: plan again")]
     Outdated {
-        /// The one for which it was planned.
+        /// The epoch that it was planned for.
         planned: Epoch,
-        /// The one it is.
+        /// The current epoch.
         found: Epoch,
     },
     /// A change is under way.
@@ -66,18 +66,18 @@ pub enum OrderRefused {
         /// The name.
         name: NodeName,
     },
-    /// A voter that is said to be lost is there.
+    /// A voter that was declared lost is reachable.
     #[error("{name} is there: only who is gone for good can be left behind")]
     NotLost {
         /// Its name.
         name: NodeName,
     },
-    /// The cluster is founded as soon as others are there, too.
+    /// Founding the cluster still waits for other nodes.
     #[error("nothing is founded without {0}: {1} waited for, too", list(.silent, *.more), verb(.silent, *.more))]
     Awaited {
-        /// Whom discovery names, in order.
+        /// The missing nodes that discovery lists, in order.
         silent: Vec<NodeName>,
-        /// How many it does not name.
+        /// The number of missing nodes that discovery does not list.
         more: usize,
     },
     /// The voters that are left suffice to decide as usual.
@@ -88,41 +88,41 @@ pub enum OrderRefused {
          if need be, and what is left is copied to them"
     )]
     NotNeeded,
-    /// Too few voters answered. It may be decided all the same, if they heard of it.
+    /// Too few voters responded. The change may still be decided if they received it.
     #[error("too few voters answered: look at the ring before you try again")]
     NotDecided,
-    /// The change makes no ring.
+    /// The change does not produce a valid ring.
     #[error(transparent)]
     Ring(#[from] RingError),
 }
 
-/// A change, before it is made.
+/// A preview of a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Plan {
     /// The ring that it starts from.
     pub epoch: Epoch,
-    /// Nodes that come.
+    /// Nodes that join.
     pub join: Vec<NodeName>,
-    /// Members that go: of their own wish, or down for too long, or removed.
+    /// Members that leave: voluntarily, by eviction, or by removal.
     pub leave: Vec<NodeName>,
-    /// What each member has before.
+    /// Each member's load before the change.
     pub before: Vec<Load>,
-    /// What each member has afterwards.
+    /// Each member's load after the change.
     pub after: Vec<Load>,
     /// How much moves.
     pub moves: Moves,
-    /// About how many bytes of records that are.
+    /// The approximate bytes of records to move.
     pub bytes: u64,
-    /// How many of them a node may take in a second.
+    /// The rate limit at which a node receives them.
     pub bytes_per_second: u64,
     /// Where zones are too few or too small afterwards.
     pub crowding: Crowding,
-    /// Why it is not made without anybody's order, or comes to no end.
+    /// Why the change does not start automatically, or cannot finish.
     pub waits: Option<&'static str>,
 }
 
 impl Plan {
-    /// Whether there is anything to be done, or to be said.
+    /// Whether there is nothing to do and nothing to report.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.moves == Moves::default()
@@ -132,7 +132,7 @@ impl Plan {
     }
 }
 
-/// Who is waited for: these, and so many more.
+/// Lists the awaited nodes: those in `silent`, and `more` unnamed ones.
 fn list(silent: &[NodeName], more: usize) -> String {
     let named = silent.iter().map(NodeName::to_string);
     let unnamed = (more > 0).then(|| format!("{more} that discovery does not name"));
@@ -148,13 +148,13 @@ fn verb(silent: &[NodeName], more: usize) -> &'static str {
 pub struct Past {
     /// Its number.
     pub epoch: Epoch,
-    /// Why there was it.
+    /// Why it was created.
     pub reason: Reason,
     /// When it was proposed, on its proposer's clock.
     pub decided_at: Wall,
-    /// Who was in it that was not before.
+    /// The members that joined in it.
     pub joined: Vec<NodeName>,
-    /// Who was not in it any more.
+    /// The members that left in it.
     pub left: Vec<NodeName>,
     /// How much it moved.
     pub moves: Moves,

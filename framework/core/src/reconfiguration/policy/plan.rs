@@ -1,4 +1,4 @@
-//! What a change would come to, worked out before it is made.
+//! Previews the result of a change.
 
 use std::collections::BTreeSet;
 
@@ -14,15 +14,15 @@ use crate::ring::{Member, Ring};
 /// Why a change waits for members that are down.
 pub const MEMBER_DOWN: &str = "a member is down: it is made when that is back, or evicted";
 
-/// What keeps any change from its end while too few owners of a partition are there.
+/// Why no change can finish while too few owners of a partition are reachable.
 const TOO_FEW_COPIES: &str = "too many owners of some partitions are down, and until they are back no \
                               change comes to its end; if they are gone for good, start nodes under all \
                               of their names, with empty data directories if need be";
 
-/// Who the members are to be when an operator orders `change` besides what happens by itself.
+/// The desired membership after an operator's `change` and the automatic changes.
 ///
 /// # Errors
-/// [`OrderRefused::NotAMember`] when a name is nobody's, [`OrderRefused::Busy`] while data moves.
+/// [`OrderRefused::NotAMember`] for an unknown name, [`OrderRefused::Busy`] while data moves.
 pub fn ordered(
     ring: &Ring,
     known: &PeerStatuses,
@@ -36,7 +36,7 @@ pub fn ordered(
     for name in &change.remove {
         let at = target.members.iter().position(|member| member.name == *name);
         if at.is_none() && ring.member(name.seat()).is_some() {
-            // It goes anyway.
+            // The member is already leaving.
             continue;
         }
         let at = at.ok_or_else(|| OrderRefused::NotAMember { name: name.clone() })?;
@@ -54,10 +54,10 @@ pub fn ordered(
     Ok(target)
 }
 
-/// What `target` would come to.
+/// Previews the change to `target`.
 ///
 /// # Errors
-/// [`OrderRefused::Ring`] when it makes no ring.
+/// [`OrderRefused::Ring`] when it does not produce a valid ring.
 pub fn plan(
     ring: &Ring,
     known: &PeerStatuses,
@@ -95,7 +95,7 @@ fn names(members: &[Member], are: impl Fn(Seat) -> bool) -> Vec<NodeName> {
     members.map(|member| member.name.clone()).collect()
 }
 
-/// Why a change is not made without an order; `None` when it is, or nothing is to be made.
+/// Why a change does not start automatically; `None` if it does, or if there is no change.
 #[must_use]
 pub fn waits(
     ring: &Ring,
@@ -121,12 +121,12 @@ pub fn waits(
     }
 }
 
-/// Whether a node may stop: it is no member, and enough of those who are know it to go on without
-/// it; or it does not want to be one and was never let in.
+/// Whether a node may stop. Either it is no longer a member and enough members know that to
+/// continue without it, or it wants to leave and never joined.
 #[must_use]
 pub fn has_left(ring: Option<&Ring>, known: &PeerStatuses) -> bool {
     let own = known.own();
-    // Who decided that it is out may have been this node, and nobody else may know yet.
+    // This node may have decided its own removal, and no other node may know yet.
     let do_others_know = |ring: &Ring| {
         if crate::planted!("goes-unnoticed") {
             return true;

@@ -7,33 +7,33 @@ use serde::{Deserialize, Serialize};
 /// When the ring changes, and how.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// A cluster is founded when so many nodes see each other, none of whom has a ring.
+    /// A cluster is founded when this many nodes see each other and none has a ring.
     pub bootstrap_expect: usize,
-    /// How long a node that is to found a cluster and meets nobody waits before it does, by
-    /// itself. If it has forgotten a cluster, the members of that come to it meanwhile.
+    /// How long a node with no peers waits before founding a cluster alone. If it has lost the
+    /// state of an earlier cluster, that cluster's members connect to it during this time.
     pub alone_for: Duration,
-    /// Whether nodes join and go without an operator's order.
+    /// Whether nodes join and leave without an operator's order.
     pub change: ChangeMode,
-    /// How long nothing may have come or gone before the ring changes: nodes that start together
-    /// make one change.
+    /// How long membership must be stable before the ring changes, so that nodes that start
+    /// together cause one change.
     pub settle_delay: Duration,
-    /// A member that is down for so long is evicted; `None` for never.
+    /// A member is evicted after being down this long; `None` for never.
     pub evict_after: Option<Duration>,
     /// How long the others wait for the voter whose turn it is.
     pub patience: Duration,
-    /// Bytes of records a second that a node may take in: what a plan counts with.
+    /// The rate limit at which a node receives records, used for a plan's estimates.
     pub bytes_per_second: u64,
 }
 
-/// Who lets nodes join and go.
+/// Who initiates membership changes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ChangeMode {
     /// The cluster itself.
     #[default]
     Automatic,
-    /// An operator, with [`crate::reconfiguration::policy::Order::Apply`]. Who goes down while partitions
-    /// move is waited for, until it is back or the operator cancels that.
+    /// An operator, with [`crate::reconfiguration::policy::Order::Apply`]. If a member goes down
+    /// during a move, the move waits until it returns or the operator cancels.
     Manual,
 }
 

@@ -1,5 +1,5 @@
-//! Why there is no next ring, or a ring without whole partitions, and what an operator can do, when
-//! that may not mend itself.
+//! Diagnoses a ring that cannot change or has incomplete partitions, and suggests what an operator
+//! can do if the problem persists.
 
 use std::collections::BTreeSet;
 
@@ -10,11 +10,11 @@ use crate::reconfiguration::policy::PeerStatuses;
 use crate::reconfiguration::policy::next::{can_be_copied, has_data};
 use crate::ring::{Member, Ring};
 
-/// Why a node or its cluster does not get on. The text says what is waited for, and what to do if it
-/// never comes.
+/// Why a node or its cluster cannot make progress. The message names what it waits for, and what to
+/// do if that never happens.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Stuck {
-    /// Fewer nodes are there than are to found the cluster.
+    /// Too few nodes are reachable to found the cluster.
     #[error(
         "no cluster is founded yet: {} of {expected} nodes are there ({}); {}",
         .there.len(),
@@ -22,23 +22,23 @@ pub enum Stuck {
         awaited(.silent, expected.saturating_sub(.there.len() + .silent.len()))
     )]
     Awaited {
-        /// Who is there, in order.
+        /// The reachable nodes, in order.
         there: Vec<NodeName>,
-        /// How many are to be.
+        /// The number required.
         expected: usize,
-        /// Whom discovery names and who is not there, in order.
+        /// The discovered nodes that are unreachable, in order.
         silent: Vec<NodeName>,
     },
-    /// Who is waited for is there, and refuses this node.
+    /// An awaited peer is reachable but rejects this node.
     #[error("{peer} is there and refuses this node: {reason}")]
     Refused {
-        /// One of those that do.
+        /// One of the rejecting peers.
         peer: NodeName,
-        /// What it says.
+        /// The reason that it gives.
         reason: String,
     },
-    /// Some have accepted a first ring, and these have not answered, whom it names: they may know
-    /// it to be decided.
+    /// Some nodes have accepted a first ring, but these members of it have not responded. They may
+    /// consider it decided.
     #[error(
         "the cluster cannot be founded: it was about to be with {0}, who {verb} not there; that is \
          waited for, and if {0} {verb} gone for good, `{order}` at one node founds it without",
@@ -50,7 +50,7 @@ pub enum Stuck {
         /// Their names, in order.
         silent: Vec<NodeName>,
     },
-    /// No more than half of those whom discovery names are there. The others may have a ring.
+    /// At most half of the discovered nodes are reachable. The others may have a ring.
     #[error(
         "no cluster is founded: discovery names {0}, who {verb} not there and may have a ring, and \
          more than half of those whom it names must be; only if {0} {verb} gone for good, and not \
@@ -60,7 +60,7 @@ pub enum Stuck {
         order = order(.silent)
     )]
     Outnumbered {
-        /// How many are there.
+        /// The number of reachable nodes.
         founders: usize,
         /// The names of the others, in order.
         silent: Vec<NodeName>,
@@ -76,14 +76,14 @@ pub enum Stuck {
         epoch: Epoch,
         /// How many voters it has.
         voters: usize,
-        /// Those that are not there.
+        /// The unreachable voters.
         away: Vec<NodeName>,
-        /// Those on whose seats other nodes are, who do not know what was voted for.
+        /// The voters replaced on their seats by nodes without their voting state.
         lost: Vec<NodeName>,
-        /// Whether it mends itself when those who are away come back as they were.
+        /// Whether the ring can change again if the unreachable voters return with their state.
         returns_help: bool,
     },
-    /// Too few owners of some partitions are there. Nobody takes over from those who are not.
+    /// Too few owners of some partitions are reachable. No node takes over from the missing ones.
     #[error(
         "{partitions} partitions of ring {epoch} have too few owners left to be copied from: {0} {1} \
          not there; that is over when {0} {1} back; if {0} {1} gone for good, start nodes under all \
@@ -96,10 +96,10 @@ pub enum Stuck {
         epoch: Epoch,
         /// How many partitions.
         partitions: usize,
-        /// The owners of those that are not there, in order.
+        /// Their unreachable owners, in order.
         away: Vec<NodeName>,
     },
-    /// Partitions move until a member is back that is not there, and nobody evicts it meanwhile.
+    /// A move waits for an unreachable member that will not be evicted automatically.
     #[error(
         "ring {epoch} moves until {0} {1} back; if {0} {1} gone for good, `peer-ring ring cancel` and \
          then `peer-ring ring apply{2}` goes on without",
@@ -110,10 +110,10 @@ pub enum Stuck {
     Move {
         /// The ring.
         epoch: Epoch,
-        /// Who is not there, in order.
+        /// The unreachable members, in order.
         away: Vec<NodeName>,
     },
-    /// What this node wants of the ring is not done by itself.
+    /// This node's request to join or leave is not carried out automatically.
     #[error("{name} waits to {}, and ring {epoch} does not change by itself: {}", .wish.as_str(), why(reason, .away))]
     Change {
         /// This node.
@@ -124,17 +124,17 @@ pub enum Stuck {
         epoch: Epoch,
         /// Why the change is not made.
         reason: &'static str,
-        /// Members that are not there, in order, when that is why.
+        /// The unreachable members, in order, if they are the cause.
         away: Vec<NodeName>,
     },
 }
 
-/// What a node can want of the ring.
+/// A membership change that a node requests for itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wish {
-    /// To be a member.
+    /// To join the ring.
     Join,
-    /// To be none.
+    /// To leave the ring.
     Leave,
 }
 
@@ -174,15 +174,15 @@ impl Stuck {
         Some(Self::Voters { epoch: ring.epoch(), voters: count, away, lost, returns_help })
     }
 
-    /// Which partitions of `ring` nobody can be given, as too few owners are there; `None` when all
-    /// can be copied.
+    /// Reports the partitions of `ring` with too few reachable owners to copy from, if any.
     #[must_use]
     pub fn of_copies(ring: &Ring, known: &PeerStatuses) -> Option<Self> {
         let there = has_data(ring, known);
         if there.len() == ring.members().len() {
             return None;
         }
-        // Who is being filled is no source. While partitions move everybody may be.
+        // A node with pending partitions is not a source, except during a move, when any node may
+        // have some.
         let is_whole = |seat: &Seat| known.present(*seat).is_some_and(|it| it.pending == 0);
         let is_source = |seat: &&Seat| ring.is_moving() || is_whole(seat);
         let sources = there.iter().filter(is_source).copied().collect();
@@ -200,7 +200,7 @@ impl Stuck {
     }
 }
 
-/// Who is waited for before a cluster is founded: these, and so many `more`.
+/// Describes the nodes that founding waits for: those in `silent`, and `more` unnamed ones.
 fn awaited(silent: &[NodeName], more: usize) -> String {
     let unnamed = format!("{more} that discovery does not name");
     match (silent, more) {
@@ -238,7 +238,7 @@ fn why(reason: &str, away: &[NodeName]) -> String {
     )
 }
 
-/// The arguments that remove these.
+/// The command-line arguments that remove these members.
 fn removing(who: &[NodeName]) -> String {
     who.iter().map(|name| format!(" --remove {name}")).collect()
 }
@@ -257,7 +257,7 @@ fn remedy(returns_help: bool, away: &[NodeName], lost: &[NodeName]) -> String {
     format!("`{order}` at one node goes on without what they knew")
 }
 
-/// What an operator orders to go on without `lost`.
+/// The command that an operator runs to continue without `lost`.
 fn order(lost: &[NodeName]) -> String {
     let lost: Vec<_> = lost.iter().map(NodeName::as_str).collect();
     format!("peer-ring ring recover --lost {}", lost.join(" "))

@@ -1,10 +1,10 @@
-//! Founding a cluster: when that is safe, who holds it up, and an operator's word that somebody is
+//! Founding a cluster: when it is safe, which nodes block it, and how an operator declares a node
 //! gone.
 //!
-//! A node that knows no ring cannot know that there is none: it may have forgotten, and those who
-//! know may be out of its sight. So it founds nothing before discovery has said all it knows; nor
-//! while it is not among more than half of those whom discovery names; nor by itself before the
-//! members of a cluster that it may have been in had the time to come to it, as they do.
+//! A node without a ring cannot be sure that none exists: it may have lost its state, and the nodes
+//! that have the ring may be unreachable. So it founds a cluster only after discovery has settled,
+//! and only with a majority of the discovered nodes. A lone node also waits, so that the members of
+//! any cluster it belonged to have time to connect to it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,12 +17,12 @@ use crate::reconfiguration::policy::{OrderRefused, Stuck};
 use crate::reconfiguration::reconfigurator::{Out, Reconfigurator};
 use crate::ring::{Blueprint, Member, Ring, RingError};
 
-/// Nodes that discovery names and that say nothing are waited for so long before a cluster is
-/// founded without them, if they are few: they may have a ring.
+/// How long to wait for a minority of discovered nodes that do not respond, before founding a
+/// cluster without them. They may have a ring.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 impl Reconfigurator {
-    /// Who founds a cluster, if it is time for that.
+    /// The founding members, if a cluster may be founded now.
     pub(super) fn founders(&self) -> Option<Vec<Member>> {
         let founders = self.enough_founders()?;
         let waited = self.watched_at.since(self.settled_at?);
@@ -33,14 +33,14 @@ impl Reconfigurator {
         (!is_too_soon && !is_outnumbered && is_left_alone).then_some(founders)
     }
 
-    /// When a cluster may be founded that was not founded up to now, if nothing else happens.
+    /// The next time at which founding may become possible without any other event.
     pub(super) fn founding_at(&self) -> Option<Instant> {
         let settled_at = self.settled_at.filter(|_| self.ring().is_none())?;
         let moments = [PATIENCE, self.settings.alone_for].map(|span| settled_at + span);
         moments.into_iter().filter(|at| *at > self.watched_at).min()
     }
 
-    /// Everybody who is there, in the order of their names, if nobody has a ring.
+    /// All reachable nodes, sorted by name, if none has a ring.
     fn without_ring(&self) -> Option<Vec<Member>> {
         let own = self.known.own();
         let peers = || self.known.present_peers();
@@ -58,13 +58,13 @@ impl Reconfigurator {
         if are_enough { self.without_ring() } else { None }
     }
 
-    /// Whom discovery names and who does not answer.
+    /// The discovered nodes that do not respond.
     fn silent_peers(&self) -> impl Iterator<Item = &NodeName> {
         let named = self.discovered.iter();
         named.filter(|(seat, _)| self.known.present(**seat).is_none()).map(|(_, name)| name)
     }
 
-    /// Whom a first ring names that others have accepted, and who is not there to answer about it.
+    /// The members of the adopted first ring that have not responded and are unreachable.
     fn silent_founders(&self) -> impl Iterator<Item = &Member> {
         let adopted = self.adopted.iter();
         let silent =
@@ -80,13 +80,14 @@ impl Reconfigurator {
             replicas: self.ring.replicas,
             members: founders.to_vec(),
         };
-        // Others may still take an earlier wish for one that may be decided: that was another cluster.
+        // Others may consider an earlier proposal possibly decided, so each gets its own cluster
+        // id.
         let wish = self.proposer.attempts().wrapping_mul(0x9e37_79b9_7f4a_7c15);
         Ring::found(ClusterId(self.founding.0 ^ wish), now.wall, blueprint)
     }
 
-    /// Begins the next attempt when one has taken too long, or gives up. Takes note of who did not
-    /// answer about a first ring that others have accepted.
+    /// Retries or gives up after an attempt times out. Records which members of an adopted first
+    /// ring did not respond.
     pub(super) fn propose_again(&mut self, now: Now, out: &mut Outbox<Out>) {
         let is_over = self.proposer.due().is_some_and(|due| due <= now.tick);
         if let Some((ring, silent)) = self.proposer.adopted().filter(|_| is_over) {
@@ -101,11 +102,11 @@ impl Reconfigurator {
         }
     }
 
-    /// Why this node or its cluster does not get on; `None` when it does, as far as this node sees.
+    /// Why this node or its cluster cannot make progress; `None` if this node sees no obstacle.
     #[must_use]
     pub fn stuck(&self) -> Option<Stuck> {
         if let Some(ring) = self.ring() {
-            // A node that has just started is linked with nobody yet.
+            // A node that has just started has no links yet.
             if ring.members().iter().any(|member| self.strangers.may_come(member.seat())) {
                 return None;
             }
@@ -131,9 +132,9 @@ impl Reconfigurator {
         is_outnumbered.then_some(Stuck::Outnumbered { founders, silent })
     }
 
-    /// The ring to be proposed when those who hold up the founding are gone for good. If one has
-    /// been accepted that they may have decided, it is that one, as if they had accepted it, too:
-    /// fewer than its other members found nothing on an operator's word about these.
+    /// The ring to propose when the nodes that block the founding are permanently gone. If they may
+    /// have decided an accepted ring, that ring is proposed as if they had accepted it too. All its
+    /// other members must still agree.
     pub(super) fn found_without(
         &mut self,
         now: Now,
@@ -159,7 +160,7 @@ impl Reconfigurator {
                 return Err(OrderRefused::NotLost { name: name.clone() });
             }
             if !silent.contains(name) {
-                // It may be one that discovery does not name.
+                // The lost node may be one that discovery does not list.
                 let left = more.checked_sub(1);
                 more = left.ok_or_else(|| OrderRefused::NotAMember { name: name.clone() })?;
             }

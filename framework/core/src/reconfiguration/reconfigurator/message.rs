@@ -1,4 +1,4 @@
-//! What a ring view is made of, hears and says.
+//! The reconfigurator's settings, inputs and outputs.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::reconfiguration::policy::{Order, OrderRefused};
 use crate::ring::{Ring, RingError, Strategy};
 use crate::view::Health;
 
-/// What the ring of a new cluster is made of, besides members.
+/// The ring parameters of a new cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
     /// How partitions are placed.
@@ -31,79 +31,79 @@ impl Default for Settings {
     }
 }
 
-/// What can happen to a ring view.
+/// The reconfigurator's inputs.
 #[derive(Debug)]
 pub enum In {
-    /// Discovery has something to say.
+    /// An event from discovery.
     Fact(Fact),
-    /// Peers come or go.
+    /// The peers' health has changed.
     Health(Arc<Health>),
-    /// A link to a peer stands.
+    /// A link to a peer is established.
     Linked(Seat),
-    /// A peer says where it stands.
+    /// A peer reports its status.
     NodeStatus(Arc<NodeStatus>),
-    /// A peer says that this ring has been decided.
+    /// A peer reports that this ring has been decided.
     Ring(Arc<Ring>),
-    /// A peer's word about the next ring.
+    /// A Paxos message from a peer.
     Paxos {
         /// Which peer.
         from: Seat,
-        /// What it says.
+        /// The message.
         word: paxos::PaxosMessage,
     },
-    /// What a shard of this node reports.
+    /// A report from a shard of this node.
     Shard {
         /// Which shard.
         index: u8,
-        /// What it says.
+        /// The report.
         report: Report,
     },
-    /// An operator orders something.
+    /// An operator's order.
     Order {
-        /// Who is to be answered.
+        /// The caller to reply to.
         caller: CallerId,
-        /// What is ordered.
+        /// The order.
         order: Order,
     },
-    /// All that was to be kept up to this number is.
+    /// All state up to this number is persisted.
     Persisted(u64),
-    /// Whether this node's disk takes no records.
+    /// Whether this node is unable to write records to disk.
     Unkept(bool),
 }
 
-/// What a ring view asks for.
+/// The reconfigurator's outputs.
 #[derive(Clone, Debug)]
 pub enum Out {
     /// This is the ring from now on.
     Ring(Arc<Ring>),
-    /// Say this to a peer; it may be lost.
+    /// Send a message to a peer. It may be lost.
     Say {
         /// Which peer.
         to: Seat,
-        /// What to say.
+        /// The message.
         body: Body,
     },
-    /// Keep this instead of what was kept before, and say [`In::Persisted`].
+    /// Persist this state, replacing the previous one, then send [`In::Persisted`].
     Keep {
-        /// Greater than that of all before it.
+        /// A strictly increasing sequence number.
         number: u64,
-        /// What to keep.
+        /// The state to persist.
         state: paxos::State,
     },
     /// Answer an operator.
     Answer {
-        /// Who ordered.
+        /// The caller that sent the order.
         caller: CallerId,
-        /// The ring that came of it, or why none does.
+        /// The epoch of the resulting ring, or why the order was refused.
         result: Result<Epoch, OrderRefused>,
     },
-    /// This node is no member any more and holds nothing that others lack.
+    /// This node is no longer a member and holds no data that others lack.
     Left,
-    /// There can be no ring: the node must stop and say so.
+    /// No ring is possible. The node must stop and report the error.
     Impossible(NoRing),
 }
 
-/// What a ring view counts.
+/// The reconfigurator's counters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
     /// Attempts of this node to have a ring decided.
@@ -115,18 +115,18 @@ pub struct Counters {
 /// Why there can be no ring.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum NoRing {
-    /// The cluster has another number of partitions than this node was told.
+    /// The cluster's partition count differs from this node's configuration.
     #[error(
         "the cluster has {theirs} partitions, and this node was told {ours}: the number is chosen \
          when a cluster is founded, set ring.partitions to {theirs}"
     )]
     Partitions {
-        /// How many this node was told.
+        /// The configured count.
         ours: u32,
-        /// How many there are.
+        /// The cluster's count.
         theirs: u32,
     },
-    /// The nodes that see each other make no ring.
+    /// The nodes that see each other do not form a valid ring.
     #[error(transparent)]
     Ring(#[from] RingError),
 }

@@ -1,4 +1,4 @@
-//! What operators order.
+//! Handling of operators' orders.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use crate::reconfiguration::policy::{self, Change, Order, OrderRefused};
 use crate::reconfiguration::reconfigurator::{Out, Reconfigurator};
 use crate::ring::{Ring, RingError};
 
-/// An operator who waits for what was proposed.
+/// An operator waiting for a proposal to be decided.
 #[derive(Debug)]
 pub(super) struct Waiting {
     caller: CallerId,
@@ -52,7 +52,7 @@ impl Reconfigurator {
         }
     }
 
-    /// Answers those whose ring was decided, or cannot be any more.
+    /// Replies to orders whose ring was decided or can no longer be decided.
     pub(super) fn answer_orders(&mut self, ring: &Ring, out: &mut Outbox<Out>) {
         let found = ring.epoch();
         for Waiting { caller, fingerprint, epoch } in std::mem::take(&mut self.waiting) {
@@ -65,7 +65,7 @@ impl Reconfigurator {
         }
     }
 
-    /// Answers those whose ring too few voters wanted to hear of.
+    /// Fails the orders whose ring got too few votes.
     pub(super) fn give_up_orders(&mut self, out: &mut Outbox<Out>) {
         for Waiting { caller, .. } in std::mem::take(&mut self.waiting) {
             out.push(Out::Answer { caller, result: Err(OrderRefused::NotDecided) });
@@ -90,7 +90,7 @@ impl Reconfigurator {
         let target = policy::ordered(ring, &self.known, &self.late(), change)?;
         let is_nothing_new = target.is_empty() && change.weights.is_empty();
         let next = ring.begin(now.wall, target.members)?;
-        // A change of weights that was given up has left the weights behind.
+        // A cancelled weight change leaves its weights in the ring.
         match is_nothing_new && !next.is_moving() {
             true if ring.is_held() => Ok(ring.hold(now.wall, false)),
             true => Err(OrderRefused::Nothing),
@@ -139,7 +139,7 @@ impl Reconfigurator {
             return Err(OrderRefused::NotNeeded);
         }
         let ring = match left {
-            // Nobody is left who voted: those vote from now on who are back.
+            // No voter remains, so the members that have returned become the voters.
             0 => {
                 let back = |seat: &Seat| self.known.present(*seat).map(|it| it.member.clone());
                 let back: Vec<_> = seats.iter().filter_map(back).collect();
@@ -148,7 +148,7 @@ impl Reconfigurator {
             }
             _ => ring,
         };
-        // A ring needs a member: none of the lost is back, and this node is no member itself.
+        // A ring needs a member, but no lost node has returned and this node is not a member.
         if ring.members().iter().all(|member| seats.contains(&member.seat())) {
             return Err(OrderRefused::NotAMember { name: self.known.own().member.name.clone() });
         }

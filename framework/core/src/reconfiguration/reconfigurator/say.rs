@@ -1,4 +1,4 @@
-//! What a node tells its peers: where it stands, and the ring.
+//! Sending this node's status and the ring to peers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,30 +11,30 @@ use crate::reconfiguration::node_status::NodeStatus;
 use crate::reconfiguration::reconfigurator::{Out, Reconfigurator, STATUS_PAUSE};
 use crate::view::Health;
 
-/// A peer is told a ring, or asked for one, no more often than this.
+/// The minimum interval before the same ring is sent to, or requested from, a peer again.
 const RING_PAUSE: Duration = Duration::from_millis(200);
 
-/// What was told, to whom, and when.
+/// A record of the statuses and rings sent to peers.
 #[derive(Debug, Default)]
 pub(super) struct SentStatuses {
     status: Option<Arc<NodeStatus>>,
     at: Instant,
-    /// By peer: the last ring that it was told, or asked about, and when.
+    /// For each peer, the last ring sent or requested, and when.
     rings: BTreeMap<Seat, (Epoch, Instant)>,
 }
 
 impl SentStatuses {
-    /// When the status is told again.
+    /// When the status is next resent.
     pub fn again_at(&self) -> Instant {
         self.at + STATUS_PAUSE
     }
 
-    /// Forgets what was told to who is no peer any more.
+    /// Drops the entries of nodes that are no longer peers.
     pub fn forget_all_but(&mut self, peers: &Health) {
         self.rings.retain(|seat, _| peers.knows(*seat));
     }
 
-    /// Whether it is time to exchange rings with `peer`, of which `epoch` is one; then it is done.
+    /// Whether an exchange of ring `epoch` with `peer` is due. If so, records it as done.
     fn is_time(&mut self, now: Now, peer: Seat, epoch: Epoch) -> bool {
         let last = self.rings.get(&peer);
         let is_time = last.is_none_or(|(told, at)| {
@@ -50,7 +50,7 @@ impl SentStatuses {
 }
 
 impl Reconfigurator {
-    /// Tells everybody where this node stands, if that has changed in more than bytes.
+    /// Broadcasts this node's status if anything but its byte count has changed.
     pub(super) fn tell_status(&mut self, now: Now, out: &mut Outbox<Out>) {
         let own = self.known.own();
         if self.told.status.as_ref().is_none_or(|told| own.is_news_after(told)) {
@@ -89,8 +89,8 @@ impl Reconfigurator {
         }
     }
 
-    /// Tells a peer the ring if it knows an earlier one, and where this node stands if a later one:
-    /// then it tells the ring.
+    /// Sends the ring to a peer that has an older one. A peer with a newer ring gets this node's
+    /// status, and responds with its ring.
     pub(super) fn compare_rings(&mut self, now: Now, peer: Seat, out: &mut Outbox<Out>) {
         let theirs = self.known.status(peer).map_or(Epoch::NONE, |status| status.epoch);
         if theirs < self.epoch() {
@@ -100,7 +100,7 @@ impl Reconfigurator {
         }
     }
 
-    /// Tells a peer the ring, unless it was told just now.
+    /// Sends the ring to a peer, unless it was just sent.
     pub(super) fn tell_ring(&mut self, now: Now, peer: Seat, out: &mut Outbox<Out>) {
         let Some(ring) = self.ring().cloned() else {
             return;

@@ -1,4 +1,4 @@
-//! The policy at work: what is due, whose turn it is, and proposing it.
+//! Applies the policy: finds the change that is due, and proposes it in this node's turn.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,24 +13,24 @@ use crate::reconfiguration::policy::{self, ChangeMode, Next, Stuck, Target, Wish
 use crate::reconfiguration::reconfigurator::{NoRing, Out, Reconfigurator};
 use crate::ring::{Member, Ring, Tenure};
 
-/// A node that was to join and went down is waited for so long, and no longer than others are.
+/// How long to wait for a joining node that went down, capped by `evict_after`.
 const JOINER_PATIENCE: Duration = Duration::from_secs(30);
 
-/// Something that should be decided.
+/// A change that is waiting to be proposed.
 #[derive(Debug)]
 pub(super) struct PendingChange {
     what: What,
     since: Instant,
-    /// When this node proposes it, if nobody has before.
+    /// When this node proposes it, unless another node does first.
     pub due: Instant,
 }
 
 /// What should be decided.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum What {
-    /// The first ring, of these.
+    /// The first ring, with these members.
     Found(Vec<Member>),
-    /// The next one.
+    /// The next ring.
     Next(Next),
 }
 
@@ -53,7 +53,7 @@ impl Reconfigurator {
         }
     }
 
-    /// Takes note of since when members are down, and of who is not gone for good after all.
+    /// Records since when members are down, and which nodes declared gone have returned.
     fn watch(&mut self, now: Now) {
         self.watched_at = now.tick;
         self.gone.retain(|seat, _| self.known.present(*seat).is_none());
@@ -67,12 +67,12 @@ impl Reconfigurator {
     /// When the next member will have been down for too long.
     pub(super) fn next_late(&self) -> Option<Instant> {
         let at = |(seat, since): (&Seat, &Instant)| Some(*since + self.late_after(*seat)?);
-        // Those that are late already are dealt with whenever something happens.
+        // Members that are already overdue are handled on every event.
         let watched = self.watched_at;
         self.down_since.iter().filter_map(at).filter(|at| *at > watched).min()
     }
 
-    /// How long a member may be down before it is left out; `None` for ever.
+    /// How long a member may be down before it is evicted; `None` for no limit.
     fn late_after(&self, seat: Seat) -> Option<Duration> {
         let member = self.ring().and_then(|ring| ring.member(seat));
         let is_joining = member.is_some_and(|it| it.tenure == Tenure::Joining);
@@ -83,7 +83,7 @@ impl Reconfigurator {
         evict_after
     }
 
-    /// Members that are down for so long that they are left out.
+    /// The members that have been down long enough to be evicted.
     pub(super) fn late(&self) -> BTreeSet<Seat> {
         let is_late = |(seat, since): &(&Seat, &Instant)| {
             self.late_after(**seat).is_some_and(|after| **since + after <= self.watched_at)
@@ -91,8 +91,7 @@ impl Reconfigurator {
         self.down_since.iter().filter(is_late).map(|(seat, _)| *seat).collect()
     }
 
-    /// Those of them that are left out while partitions move. Where operators decide who is evicted,
-    /// these are only nodes that were to join.
+    /// The overdue members that may be evicted during a move. In manual mode, only joining nodes.
     fn late_amid_a_move(&self, ring: &Ring) -> BTreeSet<Seat> {
         let mut late = self.late();
         if self.settings.change == ChangeMode::Manual {
@@ -102,7 +101,7 @@ impl Reconfigurator {
         late
     }
 
-    /// What should be decided, and how long nothing else may have happened before.
+    /// The next change, and how long it must remain the same before it is proposed.
     fn next(&mut self) -> Option<(What, Duration)> {
         let Some(ring) = self.ring().cloned() else {
             return Some((What::Found(self.founders()?), Duration::ZERO));
@@ -145,7 +144,7 @@ impl Reconfigurator {
             .then_some((What::Next(Next::Begin(target)), settle_delay))
     }
 
-    /// Who holds a move up for as long as it is down; `None` when nobody does.
+    /// The down members that block a move indefinitely, if any.
     pub(super) fn endless_move(&self, ring: &Ring) -> Option<Stuck> {
         let is_evicted =
             self.settings.change == ChangeMode::Automatic && self.settings.evict_after.is_some();
@@ -162,8 +161,8 @@ impl Reconfigurator {
         (!away.is_empty()).then(|| Stuck::Move { epoch: ring.epoch(), away })
     }
 
-    /// Why the ring does not change though this node wants to join or leave; `None` when it does, or
-    /// is about to.
+    /// Why the ring does not change although this node wants to join or leave; `None` if a change
+    /// is in progress or imminent.
     pub(super) fn vain_wish(&self, ring: &Ring) -> Option<Stuck> {
         let own = self.known.own();
         let is_member = ring.member(self.seat).is_some();
@@ -204,14 +203,14 @@ impl Reconfigurator {
         }
     }
 
-    /// How many it waits for. Turns only keep proposers out of each other's way: anybody may propose at
-    /// any time.
+    /// The number of turns that this node waits. Turns only reduce contention: any node may propose
+    /// at any time.
     fn turn(&self, what: &What) -> u32 {
         let rank = self.rank(what);
         if rank > 0 && switched_on(Mark::ProposedOutOfTurn) { 0 } else { rank }
     }
 
-    /// How many have their turn before this node.
+    /// The number of nodes whose turn comes before this node's.
     fn rank(&self, what: &What) -> u32 {
         let own = self.known.own().member.name.clone();
         let before = |name: &NodeName| *name < own;
@@ -221,7 +220,7 @@ impl Reconfigurator {
                 let is_voter = ring.voters().contains(&self.seat);
                 let voters = ring.voters().iter().filter(|seat| self.known.is_there(**seat));
                 let names = voters.filter_map(|seat| ring.member(*seat)).map(|it| &it.name);
-                // Who has no vote comes after all that have.
+                // Non-voters come after all voters.
                 names.filter(|name| !is_voter || before(name)).count()
             }
             (What::Next(_), None) => 0,
@@ -247,20 +246,20 @@ impl Reconfigurator {
                 next.of(now.wall, ring)
             }
         };
-        // What comes of it is noticed anew, if it fails.
+        // If the proposal fails, the change is detected again.
         match proposed {
             Ok(ring) => self.propose(now, Arc::new(ring), out),
             Err(why) if self.ring().is_none() => {
                 out.push(Out::Impossible(NoRing::Ring(why)));
             }
-            // Its members make no ring: that changes with them.
+            // The members do not form a valid ring. A membership change may fix that.
             Err(_) => {
                 self.noticed = Some(PendingChange { due: now.tick + JOINER_PATIENCE, ..noticed })
             }
         }
     }
 
-    /// Begins to have `ring` decided.
+    /// Starts proposing `ring`.
     pub(super) fn propose(&mut self, now: Now, ring: Arc<Ring>, out: &mut Outbox<Out>) {
         let vote = |member: &Member| (member.seat(), member.vote);
         let voters = match self.ring() {

@@ -1,8 +1,8 @@
-//! Members that this node was never linked to. For a while none of them is missed.
+//! A grace period for members that this node has never been linked to.
 //!
-//! A ring may be decided before all its members are linked with each other, and a node that restarts
-//! on a ring that it kept is linked with nobody yet. If it said at once whom it cannot reach, a
-//! majority of such nodes would take a healthy member for down, and relieve it as a primary.
+//! A ring may be decided before all its members are linked, and a node that restarts with a
+//! persisted ring has no links yet. If such nodes reported unreachable members immediately, a
+//! majority of them would mark a healthy member down and depose it as primary.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use std::time::Duration;
 use crate::actor::Instant;
 use crate::id::Seat;
 
-/// Those members, and until when each may take its time.
+/// The members never linked to, and the end of each one's grace period.
 #[derive(Debug, Default)]
 pub(super) struct Strangers(BTreeMap<Seat, Stranger>);
 
@@ -21,8 +21,7 @@ struct Stranger {
 }
 
 impl Strangers {
-    /// These are the members that were never linked by now. One that is new among them may take
-    /// so long.
+    /// Updates the set of members never linked to. A new one gets a grace period of `patience`.
     pub(super) fn note(&mut self, now: Instant, never_linked: &[Seat], patience: Duration) {
         self.0.retain(|seat, _| never_linked.contains(seat));
         for seat in never_linked {
@@ -32,13 +31,13 @@ impl Strangers {
         }
     }
 
-    /// Whether a member may still take its time.
+    /// Whether a member is still in its grace period.
     pub(super) fn may_come(&self, seat: Seat) -> bool {
         let may_come = |stranger: &Stranger| !stranger.is_missed;
         self.0.get(&seat).is_some_and(may_come) && !crate::planted!("strangers-are-missed")
     }
 
-    /// When the next of them is missed.
+    /// When the next grace period ends.
     pub(super) fn due(&self) -> Option<Instant> {
         let awaited = self.0.values().filter(|stranger| !stranger.is_missed);
         awaited.map(|stranger| stranger.until).min()

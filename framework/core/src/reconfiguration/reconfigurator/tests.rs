@@ -19,42 +19,42 @@ mod restarts;
 mod storm;
 mod uneasy_founding;
 
-/// More than this nodes never say to each other at one instant.
+/// The limit on the messages that nodes exchange at one instant.
 const TALK_MAX: usize = 20_000;
 
-/// Control actors of a few nodes, all linked with each other but for those that are down; what
-/// they say arrives in order. Their shards are whole as soon as they are asked.
+/// The control actors of a few nodes, fully linked except for those that are down. Messages arrive
+/// in order. Shards complete their handoff immediately.
 struct Nodes {
     now: Now,
     nodes: BTreeMap<Seat, Node>,
     packets: VecDeque<(Seat, Seat, Message)>,
     answers: BTreeMap<CallerId, Result<Epoch, OrderRefused>>,
     left: BTreeSet<Seat>,
-    /// Nodes whose replicas never have all they are to have.
+    /// Nodes whose replicas never complete their handoff.
     unready: BTreeSet<Seat>,
     expect: usize,
     partitions: u32,
     wire: u32,
     impossible: Option<NoRing>,
-    /// What every node is told first.
+    /// The first discovery event that every node receives.
     first_fact: Option<Fact>,
-    /// Whether discovery names nobody.
+    /// Whether discovery lists no nodes.
     discovery_is_blind: bool,
     settings: policy::Settings,
-    /// Whether a node that starts again is who it was, and has kept its votes.
+    /// Whether a node keeps its identity and votes across restarts.
     has_disks: bool,
     kept: BTreeMap<Seat, paxos::State>,
-    /// Whom no ring reaches.
+    /// A node that receives no rings.
     uninformed: Option<Seat>,
     /// Links that are broken.
     cut: BTreeSet<(Seat, Seat)>,
-    /// Whether what is to be kept takes a while.
+    /// Whether persisting is delayed.
     keeps_late: bool,
     to_keep: Vec<(Seat, u64, paxos::State)>,
-    /// Who ordered something, and where.
+    /// The callers that sent orders, and the nodes that received them.
     callers: Vec<(Seat, CallerId)>,
     ids: u64,
-    /// All clusters that there ever were.
+    /// All clusters ever founded.
     clusters: BTreeSet<ClusterId>,
 }
 
@@ -126,7 +126,7 @@ impl Nodes {
         }
     }
 
-    /// Starts a node; nothing that it says arrives yet.
+    /// Starts a node without delivering its messages.
     fn begin(&mut self, text: &str) {
         self.ids += 1;
         let here = seat(text);

@@ -1,8 +1,8 @@
-//! The shortest chain of passings-on between two candidates.
+//! The shortest chain of transfers between two candidates.
 //!
-//! When one has too much and another too little, but nothing that the one may pass straight to the
-//! other, a third takes from the one and passes something else on: an augmenting path of a flow
-//! (Ford & Fulkerson 1956), found breadth first.
+//! A candidate with a surplus may have no partition that it can pass directly to one with a
+//! deficit. A third candidate then takes one partition and passes on another. This is an augmenting
+//! path of a flow (Ford & Fulkerson 1956), found breadth first.
 
 /// A partition that goes from one candidate to the next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,7 +14,7 @@ pub(super) struct Link {
 
 /// The links from `start` to the nearest candidate for which `is_end`, the last link first.
 ///
-/// `links` says what a giver may pass to whom; who was reached before may be left out.
+/// `links` returns a giver's possible transfers. It may omit takers that were already reached.
 pub(super) fn shortest(
     candidates: usize,
     start: usize,

@@ -1,11 +1,12 @@
-//! Who owns each partition: kept where it can be, filled by rendezvous, levelled to the shares.
+//! Chooses each partition's owners: keeps previous ones, fills vacancies by rendezvous, then levels
+//! to the shares.
 
 use crate::ring::balanced::chain::Link;
 use crate::ring::balanced::level;
 use crate::ring::terms::Terms;
 
-/// The owners of each partition, in no order that means anything: every candidate owns as many
-/// partitions as its share is, and every partition's owners are spread over zones as they must be.
+/// The owners of each partition, unordered. Every candidate owns exactly its share, and every
+/// partition meets the zone constraints.
 pub(super) fn owners(terms: &Terms, shares: &[usize]) -> Vec<Vec<usize>> {
     let mut claims = Claims {
         terms,
@@ -19,14 +20,14 @@ pub(super) fn owners(terms: &Terms, shares: &[usize]) -> Vec<Vec<usize>> {
     claims.owners
 }
 
-/// A placement in the making.
+/// A placement in progress.
 pub(super) struct Claims<'a> {
     pub terms: &'a Terms,
     /// By candidate: how many partitions it shall own.
     pub shares: &'a [usize],
     /// By partition.
     pub owners: Vec<Vec<usize>>,
-    /// By candidate: the same, the other way round.
+    /// By candidate: the partitions that it owns.
     pub owned: Vec<Vec<usize>>,
 }
 
@@ -40,19 +41,18 @@ impl Claims<'_> {
         self.terms.past[partition].contains(&candidate)
     }
 
-    /// Whether zones and the other owners allow it.
+    /// Whether the zones and the other owners allow the transfer.
     pub fn may_pass(&self, link: Link) -> bool {
         self.terms.may_replace(&self.owners[link.partition], link.giver, link.taker)
     }
 
-    /// Whether it costs no copy: the giver has no data of it yet, or the taker has.
+    /// Whether the transfer adds no copy: the giver does not have the data yet, or the taker does.
     pub fn is_free(&self, link: Link) -> bool {
         !self.has_data(link.giver, link.partition) || self.has_data(link.taker, link.partition)
     }
 
-    /// Every owner of before stays, unless zones or a smaller number of owners forbid it; where
-    /// not all can, those with room in their share go first. That some may now have too much is
-    /// seen to later.
+    /// Keeps every previous owner, unless zones or a lower replica count forbid it. Owners below
+    /// their share have priority. Any surplus is levelled later.
     fn keep(&mut self) {
         let terms = self.terms;
         for is_last_call in [false, true] {
@@ -67,8 +67,8 @@ impl Claims<'_> {
         }
     }
 
-    /// Bounded rendezvous: an empty place goes to the nearest that has less than its share, or
-    /// when none of those may take it, to the nearest that may.
+    /// Bounded rendezvous: a vacancy goes to the nearest eligible candidate below its share, or
+    /// else to the nearest eligible candidate.
     fn fill(&mut self) {
         for partition in 0..self.terms.partitions {
             if self.owners[partition].len() == self.terms.replicas {

@@ -1,4 +1,4 @@
-//! Laws of placement, tried on stories of what operators do to a cluster.
+//! Properties of placement, tested on sequences of operator actions.
 
 pub(in crate::ring) mod view;
 
@@ -13,10 +13,10 @@ use crate::ring::tests::members;
 use crate::ring::{Member, Ring, Strategy as Placement};
 use view::View;
 
-/// Copies above the fewest that one change may cost: of 960,000 changes none cost more than 8.
+/// The copies allowed above the minimum for one change. In 960,000 changes, the worst was 8.
 const COPIES_SLACK: usize = 16;
 
-/// Up to twelve equal members, one of whom comes or goes.
+/// Up to twelve equal members, one of which joins or leaves.
 fn equals() -> impl Strategy<Value = (Vec<Member>, usize)> {
     (2..=12_usize).prop_flat_map(|count| (Just(members(count)), 0..count))
 }

@@ -1,4 +1,4 @@
-//! What some candidates own above their shares goes to those below theirs.
+//! Moves partitions from candidates above their share to candidates below it.
 
 use std::cmp::Reverse;
 
@@ -8,12 +8,12 @@ use crate::ring::balanced::claim::Claims;
 /// Which partitions may be passed on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Pass {
-    /// Those that cost no copy: the giver has no data of it yet, or the taker has.
+    /// Only transfers that add no copy: the giver does not have the data yet, or the taker does.
     Free,
     Any,
 }
 
-/// Brings every candidate to its share: for nothing as far as that goes, then at a price.
+/// Brings every candidate to its share, first with free transfers, then with any.
 pub(super) fn level(claims: &mut Claims<'_>) {
     let candidates = 0..claims.shares.len();
     for pass in [Pass::Free, Pass::Any] {
@@ -25,8 +25,8 @@ pub(super) fn level(claims: &mut Claims<'_>) {
     assert!(candidates.clone().all(is_level), "shares that can be met can be flowed to");
 }
 
-/// Passes what `giver` has too much straight to those that are short, each time to the nearest:
-/// first what it has no data of, then what it is farthest from.
+/// Passes each surplus partition of `giver` directly to the nearest candidate below its share.
+/// Partitions whose data it lacks go first, then the most distant.
 fn pass_directly(claims: &mut Claims<'_>, giver: usize, pass: Pass) {
     let mut surplus = claims.owned[giver].len().saturating_sub(claims.shares[giver]);
     if surplus == 0 {
@@ -57,8 +57,8 @@ fn nearest_taker(claims: &Claims<'_>, giver: usize, partition: usize, pass: Pass
         .min_by_key(|&taker| claims.terms.distance(taker, partition))
 }
 
-/// Passes what `giver` has too much along chains, while there are any. From whom a search came to
-/// no end, another would hardly: it is stuck.
+/// Passes the surplus of `giver` along chains while any exist. Candidates reached by a failed
+/// search are marked stuck, because a search from them is unlikely to succeed.
 fn pass_by_chains(claims: &mut Claims<'_>, giver: usize, pass: Pass, is_stuck: &mut [bool]) {
     while claims.owned[giver].len() > claims.shares[giver] && !is_stuck[giver] {
         let mut search = Search::new(claims, pass, giver);
@@ -71,7 +71,7 @@ fn pass_by_chains(claims: &mut Claims<'_>, giver: usize, pass: Pass, is_stuck: &
     }
 }
 
-/// Passes on along `chain`, and then as often as the same candidates have more of the same kind.
+/// Applies `chain`, then repeats it while the same candidates have equivalent partitions.
 fn follow(claims: &mut Claims<'_>, chain: &[Link]) {
     let (end, start) = (chain[0].taker, chain[chain.len() - 1].giver);
     let mut more: Vec<_> = chain.iter().map(|&link| alike(claims, link)).collect();
@@ -104,7 +104,7 @@ fn alike(claims: &Claims<'_>, link: Link) -> Vec<usize> {
         .collect()
 }
 
-/// Puts the taker in the giver's place; the list of what the giver owns is the caller's to mend.
+/// Replaces the giver with the taker. The caller must update the giver's `owned` list.
 fn put(claims: &mut Claims<'_>, link: Link) {
     let owners = &mut claims.owners[link.partition];
     let place = owners.iter_mut().find(|owner| **owner == link.giver);
@@ -112,20 +112,20 @@ fn put(claims: &mut Claims<'_>, link: Link) {
     claims.owned[link.taker].push(link.partition);
 }
 
-/// Whom the search for a chain has not come to yet.
+/// A search for a chain, which tracks the candidates not yet reached.
 ///
-/// Only one giver may pass a partition to another zone, so a chain changes the zones of
-/// a partition at most once, and what is allowed for each link is allowed for all together. That
-/// loses no way to those that are short: in the pass for any, that giver reaches all whom another
-/// could have reached by that partition.
+/// Only one giver may pass a given partition to another zone. A chain therefore changes a
+/// partition's zones at most once, and links that are valid separately are valid together. No path
+/// to a candidate below its share is lost: in `Pass::Any`, that giver reaches every candidate that
+/// another giver could reach through the partition.
 struct Search<'a> {
     claims: &'a Claims<'a>,
     pass: Pass,
     /// By zone.
     waiting: Vec<Vec<usize>>,
-    /// Those zones where anyone waits.
+    /// The zones that have unreached candidates.
     zones: Vec<usize>,
-    /// By partition: who passed it to another zone.
+    /// By partition: the giver that passed it to another zone.
     zone_giver: Vec<Option<usize>>,
 }
 
@@ -144,8 +144,8 @@ impl<'a> Search<'a> {
         (0..self.claims.shares.len()).filter(move |taker| !waits(taker))
     }
 
-    /// What `giver` may pass on to those waiting, the cheapest first, as far as the first that is
-    /// short.
+    /// The possible transfers from `giver` to unreached candidates, cheapest first, up to the first
+    /// taker below its share.
     fn links(&mut self, giver: usize) -> Vec<Link> {
         let claims = self.claims;
         let mut links = Vec::new();
@@ -165,7 +165,7 @@ impl<'a> Search<'a> {
         links
     }
 
-    /// What `giver` owns, and whether only those that have data of it may take it.
+    /// The partitions of `giver`, each with whether the taker must already have its data.
     fn offers(&self, giver: usize) -> Vec<(usize, bool)> {
         let has_data = |partition: &usize| self.claims.has_data(giver, *partition);
         let owned = self.claims.owned[giver].iter().copied();

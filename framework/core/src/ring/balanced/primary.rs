@@ -1,8 +1,7 @@
-//! Which owner of a partition is its primary: in proportion to weights, as near as owning allows.
+//! Chooses each partition's primary, in proportion to weights as far as ownership allows.
 //!
-//! When no chain of leads passed on could bring two candidates nearer to their proportion, no other
-//! choice of primaries could either: what Webster's method makes small is a sum of convex
-//! functions, which has no local minimum but the least.
+//! If no chain of transfers brings two candidates closer to their proportion, the choice is
+//! optimal. Webster's method minimizes a sum of convex functions, so a local minimum is global.
 
 use crate::ring::balanced::chain::{Link, shortest};
 use crate::ring::balanced::share::Call;
@@ -26,8 +25,8 @@ struct Leads<'a> {
 }
 
 impl Leads<'_> {
-    /// Primaries that are still owners stay; the others are followed by whichever owner has the
-    /// best call for one more.
+    /// Primaries that are still owners stay. Each vacancy goes to the owner with the best `Call`
+    /// for one more.
     fn keep_and_fill(&mut self) {
         let mut vacant = Vec::new();
         for (partition, past) in self.terms.past.iter().enumerate() {
@@ -57,7 +56,7 @@ impl Leads<'_> {
         }
     }
 
-    /// Until no chain brings two nearer; each that does makes Webster's sum smaller, so it ends.
+    /// Repeats until no chain improves the balance. Each chain lowers Webster's sum, so this ends.
     fn pass_by_chains(&mut self) {
         let mut is_settled = false;
         while !is_settled {
@@ -71,7 +70,7 @@ impl Leads<'_> {
         }
     }
 
-    /// The way to any whose call for one more is better than that of `giver` for its last.
+    /// A chain to any candidate whose `Call` for one more beats that of `giver` for its last.
     fn chain_from(&self, giver: usize) -> Option<Vec<Link>> {
         let last = self.last(giver);
         let is_end = |taker| self.next(taker) < last;

@@ -1,9 +1,9 @@
-//! How many places each candidate has: handed out one at a time, as seats in a parliament are.
+//! Each candidate's share of places, apportioned one at a time like seats in a parliament.
 //!
-//! Every next place goes to the candidate with the smallest `(2 × places + 1) / weight` (Webster's
-//! method, or Sainte-Laguë's). Two candidates of one weight are then never more than one place
-//! apart, and when one joins, no other's share rises. Zones come first: each gets its least, and
-//! none more than its most.
+//! Each place goes to the candidate with the smallest `(2 × places + 1) / weight` (the Webster or
+//! Sainte-Laguë method). Candidates of equal weight then differ by at most one place, and a join
+//! never raises another candidate's share. Zone limits take priority: each zone gets its minimum,
+//! and none exceeds its maximum.
 
 use std::cmp::{Ordering, Reverse};
 use std::collections::BinaryHeap;
@@ -35,12 +35,12 @@ pub(in crate::ring) struct Call {
 }
 
 impl Call {
-    /// That of one with `weight` for a place more than the `places` it has.
+    /// The claim of a candidate with `weight` and `places` to one more place.
     pub fn for_next(places: usize, weight: u32) -> Self {
         Self { twice: 2 * places as u64 + 1, weight: weight.into() }
     }
 
-    /// That of one with `weight` for the last of the `places` it has.
+    /// The claim of a candidate with `weight` to the last of its `places`.
     pub fn for_last(places: usize, weight: u32) -> Self {
         Self { twice: (2 * places as u64).saturating_sub(1), weight: weight.into() }
     }
@@ -75,11 +75,11 @@ struct HandOut<'a> {
     zones: Vec<usize>,
 }
 
-/// Among equal calls one for a place that is held already is heard first: the other is a move.
+/// On a tie, a claim to a place already held wins, because the other would cause a move.
 type Bid = Reverse<(Call, bool, Seat, usize)>;
 
 impl HandOut<'_> {
-    /// Hands out places until `total` are gone, to no zone more than its limit.
+    /// Assigns places until `total` are assigned, within each zone's limit.
     fn run(&mut self, total: usize, limits: &[usize]) {
         let mut left = total - self.shares.iter().sum::<usize>();
         let mut bids: BinaryHeap<_> = (0..self.shares.len()).filter_map(|c| self.bid(c)).collect();

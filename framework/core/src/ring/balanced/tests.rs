@@ -1,4 +1,4 @@
-//! Claims about placement that one small cluster, or one stopwatch, can show.
+//! Placement tests on small clusters, and a timing test.
 
 use std::sync::Arc;
 

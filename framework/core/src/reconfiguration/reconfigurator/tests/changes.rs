@@ -191,7 +191,7 @@ fn where_nobody_is_evicted_a_joiner_is_given_up_and_a_member_is_not() {
 #[test]
 fn others_propose_when_the_steward_is_silent() {
     let mut nodes = Nodes::founded(&["a", "b", "c"]);
-    // It neither hears nor says anything, and its links stand.
+    // The node neither receives nor sends, but its links stay up.
     nodes.nodes.get_mut(&seat("a")).unwrap().is_down = true;
     nodes.start("d");
     nodes.pass(Duration::from_secs(6));

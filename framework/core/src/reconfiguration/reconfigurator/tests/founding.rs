@@ -13,7 +13,7 @@ fn nodes_that_expect_each_other_found_one_ring() {
     for other in ["b", "c"] {
         assert_eq!(nodes.ring(other), nodes.ring("a"));
     }
-    // The one with the smallest name did.
+    // The node with the smallest name founded the cluster.
     assert_eq!(nodes.ring("a").cluster(), ClusterId(2));
 }
 
@@ -76,7 +76,7 @@ fn a_lone_founder_that_forgot_its_cluster_is_found_by_it_before_it_founds_anothe
     nodes.pass(Duration::from_secs(10));
     assert_eq!(nodes.members("a"), ["a", "b", "c"]);
     nodes.stop("a");
-    // Discovery names nobody to it; the others come to it a little later.
+    // Its discovery lists no nodes. The others connect to it a little later.
     for other in ["b", "c"] {
         let pair = (seat("a").min(seat(other)), seat("a").max(seat(other)));
         nodes.cut.insert(pair);

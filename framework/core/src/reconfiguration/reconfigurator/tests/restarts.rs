@@ -30,14 +30,14 @@ fn one_that_was_replaced_is_not_named_again_before_it_knows_that_it_was() {
     nodes.pass(LONG);
     let second = nodes.nodes[&c].id;
     assert_eq!(nodes.ring("a").member(c).unwrap().id, second);
-    // The first one was not gone: nobody could reach it. Now somebody can, and the second is gone.
+    // The first node was only unreachable. Now it is reachable again, and the second is gone.
     nodes.stop("c");
     let id = first.id;
     nodes.nodes.insert(c, Node { is_down: false, ..first });
     nodes.uninformed = Some(c);
     nodes.link(c);
     nodes.pass(LONG);
-    // What the second acknowledged the first does not have, and would be trusted with.
+    // The first node lacks the writes that the second acknowledged, but would count as caught up.
     assert_eq!(nodes.ring("a").member(c).unwrap().id, second);
     nodes.uninformed = None;
     nodes.pass(LONG);
@@ -74,7 +74,7 @@ fn nodes_that_see_different_halves_do_not_depose_one_and_take_it_back_for_ever()
     nodes.unready.insert(seat("e"));
     nodes.start("e");
     nodes.pass(Duration::from_secs(5));
-    // More than half miss c. To a alone, which c reaches, only one of them says so.
+    // A majority cannot reach c. Only a reaches c, and a hears from just one node of that majority.
     for (one, other) in [("a", "b"), ("a", "e"), ("c", "b"), ("c", "d"), ("c", "e")] {
         nodes.cut_link(seat(one), seat(other));
     }

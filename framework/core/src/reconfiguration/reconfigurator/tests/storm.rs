@@ -1,5 +1,5 @@
-//! Words are lost and late, links break, nodes start again and operators order whatever they like:
-//! one ring follows another, never two; and in the end all are in it.
+//! Messages are lost and delayed, links break, nodes restart and operators send arbitrary orders.
+//! The sequence of rings never forks, and in the end all nodes are members.
 
 use proptest::prelude::*;
 
@@ -7,10 +7,10 @@ use super::*;
 
 pub(super) const NAMES: [&str; 5] = ["a", "b", "c", "d", "e"];
 
-/// What happens next; nodes go by their place among the names.
+/// The next event. Nodes are identified by their index in the list of names.
 #[derive(Clone, Debug)]
 pub(super) enum Move {
-    /// The next word of the link that has this one arrives.
+    /// Delivers the next message on the link that holds the message with this index.
     Deliver(usize),
     Drop(usize),
     Pass(u64),
@@ -19,7 +19,7 @@ pub(super) enum Move {
     Cut(usize, usize),
     Mend(usize, usize),
     Order(usize, usize),
-    /// The replicas of a node have all that they are to have, or do not for now.
+    /// Marks a node's handoff as complete, or (`Unready`) as incomplete.
     Ready(usize),
     Unready(usize),
     /// Everything is delivered.
@@ -100,7 +100,7 @@ impl Nodes {
         }
     }
 
-    /// Ends a node; what it had said and nobody heard is lost, and so are those who waited there.
+    /// Crashes a node. Its undelivered messages and waiting callers are lost.
     pub(super) fn crash(&mut self, gone: Seat) {
         self.packets.retain(|(from, to, _)| *from != gone && *to != gone);
         self.callers.retain(|(at, _)| *at != gone);
@@ -118,7 +118,7 @@ impl Nodes {
         self.tell(other, ControlIn::LinkDown { seat: one });
     }
 
-    /// Lets time pass in which nothing arrives; what was to be kept is, in the end.
+    /// Advances time without delivering messages. Pending state is eventually persisted.
     pub(super) fn pass_silently(&mut self, span: Duration) {
         let end = self.now.tick + span;
         while self.now.tick < end {
@@ -140,7 +140,7 @@ impl Nodes {
         }
     }
 
-    /// No two nodes know another ring of one epoch, but in clusters that were founded apart.
+    /// All nodes agree on the ring of each epoch, unless their clusters were founded separately.
     pub(super) fn check_one_chain(&self) {
         let mut known = BTreeMap::new();
         for ring in self.nodes.values().flat_map(|node| &node.rings) {
@@ -149,7 +149,7 @@ impl Nodes {
         }
     }
 
-    /// What is kept is kept at once, and all that are there can reach each other.
+    /// Makes persisting immediate, and lets all running nodes reach each other.
     pub(super) fn mend(&mut self) {
         self.keeps_late = false;
         self.pass_silently(Duration::from_millis(10));
@@ -159,7 +159,7 @@ impl Nodes {
         self.unready.clear();
     }
 
-    /// Everybody is there, and whole, and can reach everybody.
+    /// Makes all nodes running, caught up and fully connected.
     fn calm_down(&mut self) {
         self.mend();
         for which in 0..NAMES.len() {

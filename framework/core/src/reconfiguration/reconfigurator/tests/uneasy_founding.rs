@@ -1,5 +1,5 @@
-//! Founders crash, come back or never do, hear of each other late, and words are lost: there is one
-//! cluster or none yet, and who is waited for is said.
+//! Founders crash, may never return, discover each other late, and lose messages. There is at most
+//! one cluster, and nodes report which peers they wait for.
 
 use proptest::prelude::*;
 
@@ -15,7 +15,7 @@ impl Nodes {
         self.nodes[&seat(text)].control.reconfigurator().stuck()
     }
 
-    /// Delivers words until one of them is about to arrive; what is on its way to `to` is lost.
+    /// Delivers messages until one matching `is_it` is next. Messages in flight to `to` are lost.
     pub(super) fn deliver_until(&mut self, to: &str, is_it: fn(&paxos::PaxosMessage) -> bool) {
         let is_it = |message: &Message| matches!(&message.body, Body::Paxos(word) if is_it(word));
         while !self.packets.iter().any(|(_, at, it)| *at == seat(to) && is_it(it)) {
@@ -26,8 +26,8 @@ impl Nodes {
     }
 }
 
-/// Three of whom the first, whose founding the others have accepted, is lost for good, before
-/// anybody heard whether it was decided; and a fourth.
+/// Three founders and a fourth node. The first founder is permanently lost after the others accept
+/// its ring, and before they learn whether it was decided.
 fn founder_lost() -> Nodes {
     let mut nodes = Nodes::new(3);
     nodes.has_disks = true;
@@ -68,7 +68,7 @@ fn an_operator_founds_without_one_that_is_gone_and_it_can_be_none_other_than_its
     assert_eq!(nodes.answers[&caller], Ok(Epoch(1)));
     assert_eq!(nodes.stuck("b"), None);
     assert!(nodes.ring("b").member(seat("a")).is_some());
-    // What the first one decided, and told nobody, was this.
+    // This is the ring that the first founder decided but never announced.
     nodes.start("a");
     nodes.pass(Duration::from_secs(20));
     assert_eq!((nodes.members("a"), nodes.clusters.len()), (vec!["a", "b", "c", "d"], 1));
@@ -101,7 +101,7 @@ fn a_newcomer_does_not_hold_up_those_who_were_about_to_found_a_cluster() {
     nodes.start("c");
     nodes.begin("a");
     nodes.deliver_until("c", |word| matches!(word, paxos::PaxosMessage::Accept { .. }));
-    // Nobody but the one that was lost meanwhile knows that it was its own wish, and no more.
+    // Only the lost node knows that the ring was merely its own proposal.
     nodes.stop("a");
     nodes.start("a");
     nodes.start("d");
@@ -139,7 +139,7 @@ fn who_is_remembered_as_its_predecessor_alone_is_not_taken_for_lost() {
     let mut nodes = Nodes::new(3);
     nodes.start("c");
     nodes.start("b");
-    // c starts again before anything was voted on, and b does not hear of that.
+    // c restarts before any vote, and b does not notice.
     nodes.stop("c");
     nodes.cut_link(seat("b"), seat("c"));
     nodes.start("c");
@@ -180,7 +180,7 @@ fn who_goes_on_without_those_that_accepted_its_first_wish_founds_another_cluster
     }
     nodes.pass(Duration::from_secs(60));
     assert_eq!(nodes.members("a"), ["a", "d", "e"]);
-    // It is only cut off, and an operator errs.
+    // The node is only partitioned, and an operator wrongly declares it lost.
     nodes.order("b", recover("a"));
     nodes.pass(Duration::from_secs(5));
     assert_eq!(nodes.members("b"), ["a", "b", "c"]);
@@ -264,7 +264,8 @@ proptest! {
         for next in &moves {
             nodes.go_on(next);
             nodes.check_one_chain();
-            // Who forgets what it said may found another one, when all that know the first are away.
+            // A node that loses its votes may found a second cluster while all nodes of the first
+            // are down.
             prop_assert!(!has_disks || nodes.clusters.len() <= 1);
         }
         if !has_disks {

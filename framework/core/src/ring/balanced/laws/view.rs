@@ -34,7 +34,7 @@ impl View {
         self.terms.candidates[candidate].weight
     }
 
-    /// Every two candidates, either way round.
+    /// All ordered pairs of candidates.
     pub fn pairs(&self) -> impl Iterator<Item = (usize, usize)> + use<> {
         let count = self.owned.len();
         (0..count).flat_map(move |one| (0..count).map(move |other| (one, other)))
@@ -51,7 +51,7 @@ impl View {
         zones.filter(|&zone| zone == self.terms.zone(candidate)).count()
     }
 
-    /// Whether zones would bear that `taker` owns one partition more and `giver` one less.
+    /// Whether zones allow `taker` to own one more partition and `giver` one fewer.
     pub fn zones_allow(&self, giver: usize, taker: usize) -> bool {
         let terms = &self.terms;
         let (from, to) = (terms.zone(giver), terms.zone(taker));
@@ -62,7 +62,7 @@ impl View {
                 && taken < terms.spreads[to].most * terms.partitions
     }
 
-    /// To whom a lead of `giver` may come along any chain.
+    /// The candidates that a chain of primary transfers from `giver` can reach.
     pub fn may_come_to_lead(&self, giver: usize) -> BTreeSet<usize> {
         let mut reached = BTreeSet::from([giver]);
         loop {
@@ -88,8 +88,8 @@ impl View {
         !self.terms.past[partition].contains(&candidate)
     }
 
-    /// The fewest copies by which every candidate can come to own as many as it does: exchanges
-    /// owners round cycles that save copies until there is none (Klein 1967).
+    /// The fewest copies that give every candidate its current count. Cancels cycles that save
+    /// copies until none remains (Klein 1967).
     pub fn fewest_copies(mut self) -> usize {
         while let Some(cycle) = self.saving_cycle() {
             for link in cycle {
@@ -100,7 +100,7 @@ impl View {
         self.copies()
     }
 
-    /// Bellman and Ford's: what still gets cheaper after a round for each has come round a cycle.
+    /// Bellman-Ford: a cost that still falls after one round per candidate indicates a cycle.
     fn saving_cycle(&self) -> Option<Vec<Link>> {
         let links = self.cheapest_links();
         let mut cost = vec![0; self.owned.len()];
@@ -125,7 +125,7 @@ impl View {
         Some(cycle)
     }
 
-    /// For each giver and taker, what one passing-on adds to the copies, and where.
+    /// For each giver and taker, the cheapest transfer: the copies it adds, and its partition.
     fn cheapest_links(&self) -> BTreeMap<(usize, usize), (i32, usize)> {
         let mut links = BTreeMap::new();
         for (partition, owners) in self.owners.iter().enumerate() {
