@@ -1,29 +1,29 @@
-//! Checkers: one claim a file, each with a control that shows that it can fail.
+//! Checkers: one claim per file, each with a control test that shows the checker can fail.
 //!
-//! A checker knows nothing of faults and nothing of how the system works. It is given what clients
-//! saw, or what lies on the nodes, and says whether that is what was promised. These hold for every
-//! app; an app's own claims are checked by its [`Subject`](crate::subject::Subject).
+//! A checker knows nothing about faults or the system's internals. It takes what clients saw, or
+//! what nodes store, and decides whether a guarantee holds. These checkers apply to every app. An
+//! app's own claims are checked by its [`Subject`](crate::subject::Subject).
 //!
 //! | the claim | |
 //! |---|---|
 //! | [`convergence`] | replicas hold the same in the end |
 //! | [`dropped`] | nothing is dropped before every owner holds it |
-//! | [`strays`] | in the end records lie on their owners and nowhere else |
+//! | [`strays`] | in the end records are stored only on their owners |
 //! | [`ring`] | one ring per epoch, no node goes back, and every partition owned by distinct nodes |
-//! | [`votes`] | a voter takes no promise back, and says nothing that is not on its disk |
+//! | [`votes`] | a voter keeps its promises, and persists a vote before sending it |
 //! | [`proposals`] | a node proposes only what changes something, and what its peers' statuses support |
-//! | [`sealed`] | no write is stamped under a layout that most owners have never known |
-//! | [`recovering`] | a recovering replica counts for nothing that a lost record could contradict |
-//! | [`liveness`] | what was healed works again |
+//! | [`sealed`] | no write is stamped under a layout until a majority of owners have known it |
+//! | [`recovering`] | a recovering replica gives no answer that a lost record could contradict |
+//! | [`liveness`] | a healed cluster works again |
 //! | [`orders`] | nodes go on without others by an operator's order where that is needed, and only there |
 //! | [`links`] | a hello for another node ends no link, and a peer without a link is down |
-//! | [`prompt`] | a command ends soon while a quorum is there, whoever else is silent |
-//! | [`idle`] | who has nothing to do does nothing |
-//! | [`moves`] | a change copies no more than it must, and leaves out no more than may be lost |
-//! | [`resources`] | nothing is kept for ever, and nothing grows without bound |
+//! | [`prompt`] | a command ends soon while a quorum is available, even if other nodes are silent |
+//! | [`idle`] | a cluster without faults or requests is idle |
+//! | [`moves`] | a change copies no more than it must, and evicts no more members than may be lost |
+//! | [`resources`] | nothing leaks, and nothing grows without bound |
 //! | [`linearizable`] | registers behave as if there were one copy of each |
 //!
-//! These wait for the feature that they are a claim about, and have their names already:
+//! These checkers are already named, but wait for the feature that they check:
 //!
 //! | the claim | waits for |
 //! |---|---|
@@ -50,42 +50,42 @@ pub mod sealed;
 pub mod strays;
 pub mod votes;
 
-/// A promise that was broken.
+/// A broken guarantee.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// Of what sort.
+    /// The class of the violation.
     pub class: Class,
-    /// Which checker says so.
+    /// The checker that found it.
     pub checker: &'static str,
-    /// What it saw.
+    /// What the checker observed.
     pub text: String,
 }
 
-/// Sorts of broken promises.
+/// Classes of violations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Class {
     /// A node panicked.
     Crash,
-    /// Something wrong was said or kept.
+    /// A wrong result was sent or stored.
     Correctness,
     /// Something did not happen in time.
     Liveness,
 }
 
 impl Violation {
-    /// Something wrong was said or kept.
+    /// A correctness violation.
     #[must_use]
     pub fn new(checker: &'static str, text: String) -> Self {
         Self { class: Class::Correctness, checker, text }
     }
 
-    /// Something did not happen in time.
+    /// A liveness violation.
     #[must_use]
     pub fn of_liveness(checker: &'static str, text: String) -> Self {
         Self { class: Class::Liveness, checker, text }
     }
 
-    /// Whether the same checker says that a promise of the same sort was broken.
+    /// Whether both violations have the same checker and class.
     #[must_use]
     pub fn is_like(&self, other: &Self) -> bool {
         self.class == other.class && self.checker == other.checker
@@ -93,7 +93,7 @@ impl Violation {
 }
 
 impl Class {
-    /// All of them.
+    /// All variants.
     pub const ALL: [Self; 3] = [Self::Crash, Self::Correctness, Self::Liveness];
 
     /// Its name.

@@ -1,13 +1,13 @@
 //! Faults, as values: what goes wrong, where, from when and for how long.
 //!
-//! A schedule is an explicit list of [`Scheduled`] faults. A run is a function of its seed and
-//! that list, and the list is all that a swarm draws of its faults; so any fault can be taken out
-//! of it, or moved, and the run repeated. Each fault draws from a stream of its own, keyed by its
-//! id, which it keeps for that reason.
+//! A schedule is an explicit list of [`Scheduled`] faults. A run is a function of its seed and that
+//! list, and a swarm draws nothing about faults except the list. So any fault can be removed or
+//! moved, and the run repeated. Each fault draws from its own stream, keyed by its id, which
+//! therefore never changes.
 //!
-//! What a fault does is said in the file of its name, by [`FaultEffect`]: one of the network looks at
-//! each message on its way and may change its [`Passage`]; one of a node changes the world when it
-//! begins, and changes it back when it ends.
+//! Each fault implements [`FaultEffect`] in the file of its name. A network fault inspects each
+//! message in flight and may change its [`Passage`]. A node fault changes the world when it begins,
+//! and reverts the change when it ends.
 
 pub mod bit_rot;
 pub mod blackout;
@@ -94,14 +94,14 @@ use crate::world::random::Stream;
 use crate::world::time::Time;
 use crate::world::{Activity, Hop, Packet, World};
 
-/// A fault with its place in time.
+/// A fault with its start time and duration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scheduled {
-    /// Tells it from the others of its schedule, and stays its own when those are taken away.
+    /// Unique within the schedule, and stable when other faults are removed.
     pub id: u32,
     /// When it begins.
     pub at: Time,
-    /// What it waits for from then on, before it begins.
+    /// An activity that the fault awaits after `at` before it begins.
     pub during: Option<Activity>,
     /// How long it lasts.
     pub lasts: Duration,
@@ -111,18 +111,18 @@ pub struct Scheduled {
 
 /// What a fault does.
 pub trait FaultEffect {
-    /// Does to the world what is to be done when it begins, if the world can bear it.
+    /// Applies the fault to the world, if the budget allows it.
     fn begin(&self, _: &mut World) -> Begun {
         Begun::Yes
     }
 
-    /// Does to the world what is to be done when it ends.
+    /// Ends the fault's effect on the world.
     fn end(&self, _: &mut World) {}
 
-    /// Does to a message on its way what is to be done.
+    /// Applies the fault to a message in flight.
     fn touch(&self, _: Packet, _: &mut Memory, _: &mut Passage) {}
 
-    /// Whether nothing at all gets over `hop` when it has lasted for `age`.
+    /// Whether the fault completely cuts `hop` once it has lasted for `age`.
     fn cuts(&self, _hop: Hop, _age: Duration) -> bool {
         false
     }
@@ -131,42 +131,42 @@ pub trait FaultEffect {
 /// What a fault remembers from one message to the next.
 #[derive(Clone, Debug)]
 pub struct Memory {
-    /// What it draws from.
+    /// The fault's random stream.
     pub stream: Stream,
     /// When it began.
     pub began: Time,
-    /// Until when all room is taken.
+    /// The time until which the bandwidth is used up.
     pub busy_until: Time,
 }
 
-/// What came of a fault's beginning.
+/// The result of starting a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Begun {
-    /// It is there now.
+    /// The fault is active.
     Yes,
-    /// It would have broken what no system of this kind survives, and was left out.
+    /// The fault was skipped, because no system of this kind could survive it.
     OverBudget,
 }
 
-/// What becomes of one message on its way.
+/// The effect of faults on one message in flight.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Passage {
     /// Whether it is lost.
     pub is_lost: bool,
     /// How much later than usual it arrives.
     pub late_by: Duration,
-    /// Whether it need not wait for those sent before it, nor those after it for it.
+    /// Whether the message may overtake earlier ones and be overtaken by later ones.
     pub may_overtake: bool,
     /// How long after it the same message arrives again, if it does.
     pub again_after: Option<Duration>,
     /// How its bytes are changed, if they are.
     pub damage: Option<Damage>,
-    /// Whether it does not even leave its node, which is told so.
+    /// Whether the message is rejected before it leaves its node. The node is notified.
     pub is_refused: bool,
 }
 
 impl Fault {
-    /// Lets it begin, if the world can bear it.
+    /// Starts the fault, if the budget allows it.
     pub fn begin(&self, id: u32, world: &mut World) -> Begun {
         let begun = self.meddler().begin(world);
         if begun == Begun::Yes {
@@ -175,7 +175,7 @@ impl Fault {
         begun
     }
 
-    /// Lets one that has begun end.
+    /// Ends a fault that has begun.
     pub fn end(&self, id: u32, world: &mut World) {
         world.cease(id);
         self.meddler().end(world);

@@ -1,12 +1,11 @@
 //! A plan: everything that a run is a function of.
 //!
-//! A swarm draws one from each seed. The draws are those of *swarm testing* (Groce and others,
-//! 2012): in each run most kinds of faults are off, and how likely the others are is drawn too, so
-//! that each kind meets the system in all sorts of company and also alone.
+//! A swarm draws one plan from each seed, following *swarm testing* (Groce and others, 2012). In
+//! each run most kinds of faults are off, and the probabilities of the others are drawn too. So
+//! each kind is tested both alone and in many combinations.
 //!
-//! What clients ask and what goes wrong are explicit lists. So a plan can be written down
-//! ([`crate::schedule`]), edited, carried out again to the last event, and made smaller
-//! ([`crate::schedule::shrink`]).
+//! Client calls and faults are explicit lists. So a plan can be saved ([`crate::schedule`]),
+//! edited, replayed exactly, and shrunk ([`crate::schedule::shrink`]).
 
 mod churn;
 mod draw;
@@ -30,36 +29,35 @@ use crate::world::time::Time;
 
 /// Everything that a run is a function of, besides its subject.
 pub struct Plan<S: Subject> {
-    /// What all streams are keyed by.
+    /// The seed of all random streams.
     pub seed: u64,
-    /// What is drawn of the app and its promises.
+    /// The drawn settings of the app and its guarantees.
     pub settings: S::Settings,
     /// The nodes and the network.
     pub cluster: Cluster,
-    /// How long clients and the system have.
+    /// The timeouts of the clients and the system.
     pub patience: Patience,
-    /// What clients ask, each of them one call after another, by time and number.
+    /// The client calls, ordered by time and number. Each client makes one call at a time.
     pub calls: Vec<Planned<S::Call>>,
     /// What goes wrong.
     pub faults: Vec<Scheduled>,
     /// When all faults are ended. Calls from then on meet a healthy cluster.
     pub heal: Time,
-    /// How often, in so many of a thousand cases, a rare branch is taken for no reason until the
-    /// heal.
+    /// The chance, per thousand, that each rare branch is forced until the heal.
     pub switches: BTreeMap<Mark, u16>,
-    /// How many times as likely a message is struck while something rare is under way.
+    /// Multiplies the chance that a fault hits a message during a rare activity.
     pub intensity: u32,
 }
 
-/// A call with its place in time.
+/// A call with its start time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Planned<C> {
-    /// Tells it from the others, and stays its own when those are taken away.
+    /// Unique within the plan, and stable when other calls are removed.
     pub id: u32,
     /// Which client makes it.
     pub client: u32,
-    /// When: not before this, and not before the client was answered what it asked before. From
-    /// [`Plan::heal`] on, counted from when the cluster is whole again instead.
+    /// The earliest start; the client also waits for the reply to its previous call. Times from
+    /// [`Plan::heal`] on are counted from when the cluster is whole again.
     pub at: Time,
     /// Which node is asked.
     pub node: NodeIndex,
@@ -67,7 +65,7 @@ pub struct Planned<C> {
     pub call: C,
 }
 
-/// How long clients and the system have.
+/// The timeouts of the clients and the system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Patience {
     /// How long the system is given for a call.

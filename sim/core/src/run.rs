@@ -1,11 +1,11 @@
-//! One run: a plan carried out, and everything checked that is promised.
+//! One run: executes a plan and checks every guarantee.
 //!
-//! A run has five acts. The cluster is **founded**. In the **turmoil** clients work and faults come
-//! and go. Then all is **healed**: within a stated time the cluster must be whole, and whatever is
-//! asked of it from then on must be done. When nothing is on its way any more it is **quiet**:
-//! replicas that missed nothing must hold the same. At last the subject's **last calls** are made,
-//! after which all replicas must hold the same, come what may; and the journal of all that clients
-//! asked and were answered goes to the checkers.
+//! A run has five phases. The cluster is **founded**. During the **turmoil**, clients make calls
+//! while faults start and end. Then all faults are **healed**: the cluster must be whole within a
+//! stated time, and every later call must succeed. Once nothing is in flight, the cluster is
+//! **quiet**: replicas that missed no write must be equal. Finally the subject's **last calls** are
+//! made, after which all replicas must be equal unconditionally. The journal of all client calls
+//! and replies then goes to the checkers.
 
 pub mod clients;
 pub mod determinism;
@@ -38,25 +38,25 @@ use panics::Panic;
 const TIMETABLE_ALARMS: u64 = 1 << 62;
 /// How long a cluster may take to be founded while nothing is wrong.
 const FOUNDED_WITHIN: Duration = Duration::from_secs(5);
-/// What goes wrong before this may come amid the founding.
+/// Faults before this time may overlap the founding.
 const FOUNDING: Time = Time(1_000_000_000);
-/// Longer than any message can be on its way.
+/// Longer than any message can be in flight.
 const QUIET_AFTER: Duration = Duration::from_secs(4);
-/// Longer than it takes until nobody owes others anything.
+/// Longer than nodes need to deliver all that they owe their peers.
 const CALM_WITHIN: Duration = Duration::from_secs(20);
 /// Longer than all calls on a healthy cluster take.
 const RECOVERED_WITHIN: Duration = Duration::from_secs(60);
 
-/// What came of a run.
+/// The results of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Outcomes {
     /// The hash of its trace.
     pub hash: u64,
     /// How many events it had.
     pub events: u64,
-    /// How long it lasted, in its own time.
+    /// The run's duration in virtual time.
     pub simulated: Duration,
-    /// What came of its calls.
+    /// The outcomes of the run's calls.
     pub operations: Operations,
     /// How many faults of each kind began.
     pub faults: BTreeMap<Kind, u64>,
@@ -66,49 +66,49 @@ pub struct Outcomes {
     pub traffic: Traffic,
     /// How often each rare branch was taken.
     pub marks: BTreeMap<Mark, u64>,
-    /// The first promise that was broken, if any was.
+    /// The first violation, if any.
     pub violation: Option<Violation>,
-    /// What tells this violation from others that the same checker finds: the code of the failure
-    /// that a call met, or where a node panicked; `None` when nothing does.
+    /// Distinguishes this violation from others of the same checker: a call's failure code, or the
+    /// location of a panic. `None` if there is no such detail.
     pub cause: Option<String>,
 }
 
 /// How many calls had which outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Operations {
-    /// They were done.
+    /// Calls that succeeded.
     pub done: u64,
-    /// They were surely not done.
+    /// Calls that definitely had no effect.
     pub failed: u64,
-    /// Nobody knows.
+    /// Calls with an unknown outcome.
     pub unknown: u64,
 }
 
-/// A run that was watched.
+/// A run's results, with its journal and trace.
 pub struct Watched<S: Subject> {
-    /// What came of it.
+    /// The results.
     pub outcomes: Outcomes,
-    /// What clients asked, and what came of that.
+    /// The client calls and their outcomes.
     pub journal: JournalOf<S>,
-    /// Each event, if they were to be kept.
+    /// Every event, if the trace keeps lines.
     pub lines: Vec<Line>,
     /// When the run ended: with the violation, if there is one.
     pub end: Moment,
 }
 
-/// Carries out a plan. A panic in it is a violation of its own class.
+/// Executes a plan. A panic is reported as a violation of its own class.
 #[must_use]
 pub fn run<S: Subject>(subject: &S, plan: &Plan<S>) -> Outcomes {
     watch(subject, plan, Trace::default()).outcomes
 }
 
-/// Carries out a plan, and tells more about it; the trace keeps its lines if it is one that does.
+/// Executes a plan and returns more detail, including the lines of `trace` if it keeps them.
 #[must_use]
 pub fn watch<S: Subject>(subject: &S, plan: &Plan<S>, trace: Trace) -> Watched<S> {
     finish(Run::new(subject, plan, trace)).0
 }
 
-/// Carries out a plan and writes its story down.
+/// Executes a plan and records its story.
 #[must_use]
 pub fn record<S: Subject>(subject: &S, plan: &Plan<S>) -> (Watched<S>, Story) {
     let mut run = Run::new(subject, plan, Trace::default());
@@ -119,7 +119,7 @@ pub fn record<S: Subject>(subject: &S, plan: &Plan<S>) -> (Watched<S>, Story) {
     (watched, story)
 }
 
-/// Carries out a run, and leaves the world as it was at its end.
+/// Executes a run, and also returns the world in its final state.
 fn finish<S: Subject>(mut run: Run<'_, S>) -> (Watched<S>, World) {
     // A run before this one may have panicked.
     let _ = rare::take();
@@ -144,7 +144,7 @@ fn finish<S: Subject>(mut run: Run<'_, S>) -> (Watched<S>, World) {
     (Watched { outcomes, journal: run.clients.into_journal(), lines, end }, run.world)
 }
 
-/// A promise that was broken, and what [`Outcomes::cause`] says of it.
+/// A violation and its [`Outcomes::cause`].
 struct Broken {
     violation: Violation,
     cause: Option<String>,
@@ -159,7 +159,7 @@ struct Run<'a, S: Subject> {
     memory: S::Memory,
 }
 
-/// How far a run was at some moment.
+/// A snapshot of a run's progress.
 #[derive(Clone, Copy)]
 struct SoFar {
     /// How many calls had been made.
@@ -201,7 +201,7 @@ impl<'a, S: Subject> Run<'a, S> {
         let counts = self.subject.replica_counts(settings, calls, cluster.ring.replicas);
         self.world.set_replica_counts(counts);
         self.timetable.set_alarms(TIMETABLE_ALARMS, &mut self.world);
-        // Of the rare branches these alone are met before there is a ring.
+        // Only these rare branches are reachable before a ring exists.
         self.switch_on(|mark| mark == Mark::ProposedOutOfTurn);
         self.world.found();
         let within = self.founded_within();
@@ -210,10 +210,10 @@ impl<'a, S: Subject> Run<'a, S> {
         Ok(())
     }
 
-    /// How long this cluster may take to be founded: as long after the last fault that may be in the way of
-    /// that as it may take to heal.
+    /// How long founding may take: the time allowed for healing, counted from the last fault that
+    /// may obstruct the founding.
     fn founded_within(&self) -> Duration {
-        // Rivals hold it up, so that more may come amid it.
+        // Rival proposers delay the founding, so more faults may overlap it.
         let has_rivals = self.plan.switches.contains_key(&Mark::ProposedOutOfTurn);
         let amid = if has_rivals { Time::ZERO + FOUNDED_WITHIN } else { FOUNDING };
         let faults = self.plan.faults.iter().filter(|it| it.at < amid);
@@ -222,14 +222,14 @@ impl<'a, S: Subject> Run<'a, S> {
         end.unwrap_or(FOUNDED_WITHIN)
     }
 
-    /// Lets some of the plan's rare branches be taken for no reason from now on, and no others.
+    /// From now on, forces only those of the plan's rare branches that `is_on` selects.
     fn switch_on(&self, is_on: impl Fn(Mark) -> bool) {
         let mut per_mille = self.plan.switches.clone();
         per_mille.retain(|mark, _| is_on(*mark));
         rare::choose(Chances { seed: self.plan.seed, per_mille });
     }
 
-    /// Lets be asked what comes before all else, and waits until it is answered.
+    /// Makes the opening calls and waits for their replies.
     fn open(&mut self) -> Result<(), Broken> {
         let before = self.so_far().calls;
         self.clients.open(&mut self.world);
@@ -256,7 +256,7 @@ impl<'a, S: Subject> Run<'a, S> {
         self.drive_until(within, |run| run.world.is_whole())?;
         liveness::check_whole(&self.world, within)?;
         self.drive_until(self.plan.patience.patience, |run| run.clients.are_idle())?;
-        // Until then a node may go by an answer that was long on its way, and take a command for late.
+        // Until then a node may rely on a long-delayed response and treat a command as late.
         if self.plan.faults.iter().any(|it| it.fault.kind() == Kind::Delay) {
             self.drive_for(HEARD_WITHIN)?;
         }
@@ -269,7 +269,7 @@ impl<'a, S: Subject> Run<'a, S> {
 
     fn quiesce(&mut self) -> Result<(), Broken> {
         self.drive_for(QUIET_AFTER)?;
-        // Who was cut off is given what it missed, and large values take their time.
+        // Nodes that were cut off receive the writes they missed, and large values take time.
         self.drive_until(CALM_WITHIN, |run| run.world.is_calm())?;
         self.subject.quiet(&self.plan.settings, &self.memory, &self.world)?;
         let has_lost = self.timetable.has_lost_writes(&self.plan.cluster);
@@ -289,7 +289,7 @@ impl<'a, S: Subject> Run<'a, S> {
         if self.so_far().calls > before.calls {
             self.drive_for(TIMEOUT_AFTER_HEAL)?;
             self.check_done(before)?;
-            // Where some calls cannot be done they have repaired nothing.
+            // Calls that cannot succeed have repaired nothing.
             if !self.world.is_stunted() {
                 convergence::check(&self.world)?;
             }
@@ -304,8 +304,9 @@ impl<'a, S: Subject> Run<'a, S> {
         SoFar { calls, rings: self.world.rings().count() }
     }
 
-    /// Whether every call since then was done, if there is anybody to do it. What was under way while
-    /// the ring changed may have ended in doubt: a link that breaks for a moment can do that.
+    /// Checks that every call after `since` succeeded, if there are nodes to serve it. A call in
+    /// flight during a ring change may have an unknown outcome, for example because a link broke
+    /// briefly.
     fn check_done(&self, since: SoFar) -> Result<(), Broken> {
         if self.world.is_stunted() || self.so_far().rings > since.rings {
             return Ok(());
@@ -319,7 +320,7 @@ impl<'a, S: Subject> Run<'a, S> {
         Err(Broken { violation, cause })
     }
 
-    /// Goes on for a time, or until `is_reached`; looks for that every few milliseconds.
+    /// Runs for the given time, or until `is_reached`, which is polled every few milliseconds.
     fn drive_until(
         &mut self,
         most: Duration,
@@ -403,8 +404,7 @@ impl From<Panic> for Broken {
     }
 }
 
-/// Whether a call that is over, or was given up, took no longer than it may, and was done if it could
-/// be.
+/// Checks that a finished or abandoned call met its time limit, and succeeded if it could.
 fn check_prompt<S: Subject>(
     subject: &S,
     plan: &Plan<S>,
@@ -415,7 +415,7 @@ fn check_prompt<S: Subject>(
     let Over { entry, key, plan: asked } = *over;
     let (node, invoked) = (entry.node, entry.invoked.at);
     let is_soon = world.now().at.since(invoked) <= prompt::ENDS_WITHIN;
-    // A branch that is taken for no reason may make a command wait, or fail.
+    // A forced rare branch may delay a command or make it fail.
     let is_calm = plan.switches.is_empty();
     if is_soon && failure.is_none() || !is_calm {
         return Ok(());
@@ -425,7 +425,7 @@ fn check_prompt<S: Subject>(
     prompt::check(world, &ended, || in_words(subject, entry))
 }
 
-/// A call and what came of it.
+/// Describes a call and its outcome.
 fn in_words<S: Subject>(subject: &S, entry: &EntryOf<S>) -> String {
     let Entry { id, client, node, call, invoked, outcome, .. } = entry;
     let call = subject.write_call(call);
@@ -439,7 +439,7 @@ fn in_words<S: Subject>(subject: &S, entry: &EntryOf<S>) -> String {
     format!("{named} of {client} at {node}, {call}, asked at {}, {outcome}", invoked.at)
 }
 
-/// A word for what came of a call.
+/// A short code for a call's outcome.
 fn code_of<R>(outcome: &Outcome<R>) -> &'static str {
     match outcome {
         Outcome::Done { .. } => "done",

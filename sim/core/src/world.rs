@@ -1,9 +1,9 @@
 //! The world: virtual time, nodes with clocks, and a network; a whole cluster in one value.
 //!
-//! A world pops the earliest event off its agenda, lets the node that it concerns handle it, and
-//! enters what follows from that. The nodes are production's own actors, wired by
-//! [`peer_ring_core::wiring`]; the world only performs what they ask for, as the actix runtime
-//! does elsewhere. It has no will: someone drives it, asks at its nodes, and injects faults.
+//! A world pops the earliest event off its agenda, passes it to its node, and schedules the
+//! resulting events. The nodes are the production actors, wired by [`peer_ring_core::wiring`]. The
+//! world only performs their outputs, as the actix runtime does in production. The world is
+//! passive: a driver advances it, sends requests to its nodes, and injects faults.
 //!
 //! ```text
 //!            ask, crash, meddle                     Happening
@@ -76,74 +76,74 @@ use event::{Agenda, Event, NodeEvent};
 use network::Network;
 use node::Node;
 
-/// Callers from this one on are nobody's: no driver's callers are among them.
+/// The first caller id reserved for the world itself. Drivers use only lower ids.
 const NOBODY: u64 = 1 << 62;
 
-/// More events than there ever is a reason for while no time passes: an actor that is due again
-/// as soon as it was woken would hold up all others for ever.
+/// Limit on the events at one instant, above any legitimate count. An actor that is due again as
+/// soon as it is woken would otherwise block all others forever.
 const AT_ONCE_MAX: u32 = 100_000;
 
-/// A cluster, the time in it, and what will happen to it.
+/// A cluster, its virtual time, and its pending events.
 pub struct World {
     seed: u64,
     cluster: Cluster,
     apps: Apps,
-    /// Those of the release before, where they differ.
+    /// The apps of the previous release, if they differ.
     former_apps: Option<Apps>,
     limits: Limits,
     encoder: Encoder,
     now: Moment,
-    /// How many events there were since time last went on.
+    /// The number of events since time last advanced.
     at_once: u32,
     agenda: Agenda,
     nodes: Vec<Node>,
     by_seat: BTreeMap<Seat, NodeIndex>,
     network: Network,
-    /// Who is reached at the address of a node that is away.
+    /// Maps a node that is down to the node now reached at its address.
     readdressed: BTreeMap<NodeIndex, NodeIndex>,
-    /// The first link that was given up for a hello that was meant for another node.
+    /// The first link that was dropped because of a hello meant for another node.
     link_given_up: Option<String>,
-    /// Nodes that a blackout has ended.
+    /// Nodes that are down because of a blackout.
     blacked_out: Vec<NodeIndex>,
     discovery: Discovery,
     trace: Trace,
     recorder: Option<Recorder>,
     rings: Rings,
-    /// When a node last came to know another ring.
+    /// When a node last learned of a new ring.
     ring_seen_at: Time,
     votes: Votes,
     dropped: Dropped,
     happened: VecDeque<Happening>,
     /// The activities that the driver waits for.
     awaited: BTreeSet<Activity>,
-    /// How many times as likely as usual messages of rare activities are struck.
+    /// Multiplies the chance that a fault hits a message of a rare activity.
     intensity: u32,
     /// How many of a partition's owners hold all its records.
     holders: u8,
-    /// On how many owners records lie, each number once.
+    /// The distinct replica counts in use.
     replica_counts: BTreeSet<u8>,
-    /// What was last read.
+    /// The last read request.
     last_read: Option<Ask>,
-    /// Whether anybody has ever asked anything.
+    /// Whether any request was ever submitted.
     was_asked: bool,
     orders: Orders,
-    /// What is said while it is listened for what nobody needs.
+    /// The unnecessary messages recorded while listening.
     talk: Talk,
     /// How many requests were refused.
     refusals: u64,
-    /// The first step that was wrong.
+    /// The first violation found by a per-step check.
     wrong_step: Option<Violation>,
-    /// Callers that are nobody's: where they wait, and how many there ever were.
+    /// The world's own callers: the nodes they wait at, and the total created.
     nobodies: Vec<(NodeIndex, CallerId)>,
     nobodies_count: u64,
     from_control: Outbox<ControlOut>,
     from_shard: Outbox<ShardOut>,
 }
 
-/// What the driver of a world is told.
+/// An event reported to the driver of a world.
 #[derive(Clone, Debug)]
 pub enum Happening {
-    /// An alarm that it had set.
+    /// An alarm set by the driver has fired.
     Alarm(u64),
     /// A caller is answered.
     Reply {
@@ -152,13 +152,13 @@ pub enum Happening {
         /// The app's reply, or why there is none.
         result: Result<Bytes, Failure>,
     },
-    /// Nodes are about something that was waited for.
+    /// An awaited activity has started.
     About(Activity),
-    /// A node has crashed, or has left: whoever waited for it waits in vain.
+    /// A node has crashed or left. Its callers get no reply.
     Crashed(NodeIndex),
 }
 
-/// The node is down, and nothing was asked of it.
+/// The node is down, so the request was not submitted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0} is down")]
 pub struct IsDown(pub NodeIndex);
@@ -211,9 +211,9 @@ impl World {
         }
     }
 
-    /// Goes on until something happens that the driver is told, or until `end`.
+    /// Runs until there is an event to report to the driver, or until `end`.
     ///
-    /// What happens at one moment is told one by one before anything else happens.
+    /// Happenings of the same moment are returned one by one before the world advances.
     pub fn next(&mut self, end: Time) -> Option<Happening> {
         loop {
             if let Some(happening) = self.happened.pop_front() {
@@ -231,32 +231,32 @@ impl World {
         }
     }
 
-    /// Lets the driver be told at `at`, or now if that has passed.
+    /// Sets an alarm for the driver at `at`, or now if `at` has passed.
     pub fn set_alarm(&mut self, at: Time, alarm: u64) {
         self.agenda.push(at.max(self.now.at), Event::Alarm(alarm));
     }
 
-    /// Lets the driver be told, once, as soon as nodes are about such an activity.
+    /// Notifies the driver once, as soon as nodes perform `activity`.
     pub fn await_activity(&mut self, activity: Activity) {
         self.awaited.insert(activity);
     }
 
-    /// Listens from now on for what nobody needs.
+    /// Starts recording unnecessary messages.
     pub fn listen(&mut self) {
         self.talk = Talk::begin();
     }
 
-    /// Listens no more.
+    /// Stops recording unnecessary messages.
     pub fn hush(&mut self) {
         self.talk = Talk::default();
     }
 
-    /// Lets messages of rare activities be struck so many times as likely as others.
+    /// Makes faults `intensity` times as likely to hit messages of rare activities.
     pub fn set_intensity(&mut self, intensity: u32) {
         self.intensity = intensity;
     }
 
-    /// Ends what apps do again and again, as on nodes that are about to stop.
+    /// Stops the periodic work of apps, as on nodes that are about to stop.
     pub fn stop_ticks(&mut self) {
         for node in self.nodes() {
             let shards = self.nodes[node.at()].life.iter().flat_map(|life| &life.shards);
@@ -267,15 +267,16 @@ impl World {
         }
     }
 
-    /// Lets only the first so many owners of a partition count as those who hold its records.
+    /// Counts only the first `holders` owners of a partition as holding its records.
     pub fn set_holders(&mut self, holders: u8) {
         self.set_replica_counts([holders].into());
     }
 
-    /// The same where some records lie on more owners than others: the fewest hold all of them.
+    /// Like `set_holders`, for records with different replica counts. Only the owners within the
+    /// smallest count hold all records.
     ///
     /// # Panics
-    /// When there is no number.
+    /// When `counts` is empty.
     pub fn set_replica_counts(&mut self, counts: BTreeSet<u8>) {
         self.holders = *counts.first().expect("records lie on some number of owners");
         self.replica_counts = counts;
@@ -286,13 +287,13 @@ impl World {
         self.former_apps = apps;
     }
 
-    /// Whether a node is of the release before.
+    /// Whether a node runs the previous release.
     #[must_use]
     pub fn is_former(&self, node: NodeIndex) -> bool {
         self.nodes[node.at()].is_former()
     }
 
-    /// Whether any node has been of the release before since then.
+    /// Whether any node has run the previous release from `since` on.
     #[must_use]
     pub fn were_former(&self, since: Time) -> bool {
         self.nodes.iter().any(|it| it.is_former() || it.former_until.is_some_and(|at| at >= since))
@@ -304,7 +305,7 @@ impl World {
         founders.into_iter().for_each(|node| self.start(node));
     }
 
-    /// Starts a node with nothing in its memory; nothing changes when it is up.
+    /// Starts a node with empty memory. Does nothing if the node is up.
     pub fn start(&mut self, node: NodeIndex) {
         if self.nodes[node.at()].life.is_some() {
             return;
@@ -317,10 +318,10 @@ impl World {
         self.discover(node);
     }
 
-    /// Asks at a node, where the caller waits under this id.
+    /// Submits a request to `node` on behalf of `caller`.
     ///
     /// # Errors
-    /// [`IsDown`] when nobody is there to be asked.
+    /// [`IsDown`] when the node is down.
     pub fn ask(&mut self, node: NodeIndex, caller: CallerId, ask: Ask) -> Result<(), IsDown> {
         self.record_ask(node, caller, &ask);
         if self.nodes[node.at()].life.is_none() {
@@ -335,7 +336,7 @@ impl World {
         Ok(())
     }
 
-    /// Lets a caller at a node wait no more.
+    /// Abandons the request of `caller` at `node`.
     pub fn abandon(&mut self, node: NodeIndex, caller: CallerId) {
         self.tell_recorder(|recorder, now| recorder.abandon(now, caller));
         self.happen(Event::Node(node, NodeEvent::Abandon(caller)));
@@ -413,7 +414,7 @@ impl World {
         }
     }
 
-    /// Hands a message to the actor at the sender's end of `hop` that it is for.
+    /// Delivers a message to its target actor on `hop.from`.
     fn deliver(&mut self, hop: Hop, lane: Lane, frame: Frame) {
         let Some(session) = self.network.session(hop, lane) else {
             return;
@@ -472,7 +473,7 @@ impl World {
         self.arm(node, actor);
     }
 
-    /// Enters the next wake of an actor, unless there is one early enough.
+    /// Schedules an actor's next wake, unless one is already scheduled early enough.
     fn arm(&mut self, node: NodeIndex, actor: ActorId) {
         let machine = &mut self.nodes[node.at()];
         let start = machine.starts;
@@ -485,7 +486,7 @@ impl World {
         self.nodes[node.at()].clock.read(self.now.at)
     }
 
-    /// What time it is for a node's shards: as far as a majority's clocks agree.
+    /// The time for a node's shards, bounded by what a majority of clocks agree on.
     fn agreed_now(&self, node: NodeIndex) -> Now {
         let now = self.node_now(node);
         self.nodes[node.at()].life.as_ref().map_or(now, |life| life.clocks.agree(now))

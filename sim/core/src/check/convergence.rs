@@ -1,11 +1,11 @@
 //! Replicas converge: in the end the owners of a partition hold the same records.
 //!
-//! Records of one key replace each other by an order that does not depend on when they arrive. So
-//! replicas that got the same writes hold the same, in whatever order they got them; and one that
-//! missed some holds the same after a read of all replicas has repaired it.
+//! Records of one key replace each other in an order that is independent of arrival time. So
+//! replicas that received the same writes in any order are equal. A replica that missed writes is
+//! equal once a read of all replicas has repaired it.
 //!
-//! A value that expires is the one thing that may differ, and only by whether it is still there:
-//! each replica lets go of it by its own clock.
+//! Only an expiring value may differ, and only in whether it is still present: each replica drops
+//! it by its own clock.
 
 use std::collections::BTreeMap;
 

@@ -1,9 +1,9 @@
 //! Nothing is dropped before every owner holds it.
 //!
-//! Who was an owner and is none any more may hold what no other does: a write that was never
-//! acknowledged, and that a reader may have seen. So what it held is written down when the ring takes a
-//! partition from it, and compared with what the owners hold in the moment in which it lets go of that,
-//! record by record. An owner that is away, or has lost its memory since, is left out.
+//! A former owner may hold the only copy of a write that was never acknowledged, but that a reader
+//! may have seen. So its records are noted when the ring takes a partition from it. When it drops
+//! the partition, they are compared one by one with the owners' records. Owners that are down, or
+//! have lost their memory since, are skipped.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,7 @@ pub const NAME: &str = "dropped";
 /// Records by their keys in a table, and how fresh they are.
 type Records = BTreeMap<Bytes, Freshness>;
 
-/// What nodes hold that is others'.
+/// The records that nodes hold of partitions they do not own.
 #[derive(Debug, Default)]
 pub struct Dropped {
     strays: BTreeMap<(NodeIndex, PartitionId), Records>,
@@ -31,14 +31,14 @@ pub struct Dropped {
 }
 
 impl Dropped {
-    /// Whether `node` is known to hold anything that is others'.
+    /// Whether `node` is known to hold records of a partition that it does not own.
     #[must_use]
     pub fn watches(&self, node: NodeIndex) -> bool {
         let first = (node, PartitionId(0));
         self.strays.range(first..).next().is_some_and(|((other, _), _)| *other == node)
     }
 
-    /// Writes down what `node` holds that is others', now that it knows another ring.
+    /// Notes the records that `node` holds but does not own, after it has learned of a new ring.
     pub fn see<'a>(
         &mut self,
         node: NodeIndex,
@@ -55,7 +55,7 @@ impl Dropped {
         self.strays.retain(|(other, _), _| *other != node);
     }
 
-    /// What `node` held of each partition that it has let go of since.
+    /// The records that `node` held of each partition that it has since dropped.
     pub fn take<'a>(
         &mut self,
         node: NodeIndex,
@@ -92,7 +92,7 @@ impl Dropped {
     /// Whether nothing was dropped that an owner lacked.
     ///
     /// # Errors
-    /// The first table that was.
+    /// The first table that was dropped too early.
     pub fn check(&self) -> Result<(), Violation> {
         match &self.wrong {
             None => Ok(()),

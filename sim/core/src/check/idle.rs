@@ -1,9 +1,9 @@
-//! A cluster in which nothing is wrong, and that nobody asks anything, is at rest.
+//! A cluster without faults or requests is idle.
 //!
-//! What is done for nothing breaks no other promise, and costs everybody: nodes that tell each other the
-//! same again and again, that compare what was compared, or propose what nobody wants. So when all was
-//! healed and has come to its end, it is listened for a while. Nodes still ask each other whether they
-//! are there, and say now and then how they are. Nothing else is to be heard.
+//! Needless work breaks no other guarantee, but costs every node: repeated messages, repeated
+//! comparisons, unwanted proposals. So once the cluster has healed and settled, this checker
+//! listens for a while. Nodes may still probe each other and send periodic statuses. No other
+//! message is allowed.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,12 +16,13 @@ use crate::world::Hop;
 /// The name of this checker.
 pub const NAME: &str = "idle";
 
-/// For how long it is listened.
+/// How long the checker listens.
 pub const LISTENED_FOR: Duration = Duration::from_secs(2);
-/// How often a node may say in that time to another how it is: it does so every two seconds.
+/// The maximum number of statuses from one node to another in that time. A node sends one every two
+/// seconds.
 const STATUSES_MAX: u32 = 2;
 
-/// What nodes have said since it was begun to listen.
+/// The messages sent since listening began.
 #[derive(Debug, Default)]
 pub struct Talk {
     is_heard: bool,
@@ -36,7 +37,7 @@ impl Talk {
         Self { is_heard: true, ..Self::default() }
     }
 
-    /// Takes note of what is said over `hop`.
+    /// Records a message sent over `hop`.
     pub fn hear(&mut self, hop: Hop, body: &Body) {
         if !self.is_heard || self.needless.is_some() {
             return;
@@ -61,10 +62,10 @@ impl Talk {
         self.needless = Some(format!("{}, which nobody needs: {hop}", what));
     }
 
-    /// Whether nothing was said that nobody needed.
+    /// Checks that no unnecessary message was sent.
     ///
     /// # Errors
-    /// The first thing that was.
+    /// The first unnecessary message.
     pub fn check(&self) -> Result<(), Violation> {
         match &self.needless {
             None => Ok(()),

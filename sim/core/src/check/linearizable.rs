@@ -2,8 +2,8 @@
 //! its return, and the instants explain every value that was read.
 //!
 //! The object checked is a register per key, absent at first. Linearizability is local (Herlihy &
-//! Wing 1990): a history is linearizable exactly when each key's part of it is, so keys are checked
-//! one by one, in key order, and a verdict names the first guilty one.
+//! Wing 1990): a history is linearizable exactly when each key's part of it is. So keys are checked
+//! one by one, in key order, and a verdict names the first key that fails.
 //!
 //! # The search
 //!
@@ -105,7 +105,7 @@ impl<K: Ord> FromIterator<(K, Operation)> for History<K> {
 /// One operation of one client on one key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Operation {
-    /// Who asked. Only shown: the order within a process comes from the stamps, like all order.
+    /// The client. For display only: all order, even within a process, comes from the stamps.
     pub process: u32,
     /// The stamp of the call.
     pub invoked: u64,
@@ -173,21 +173,21 @@ pub enum Verdict<K> {
     Linearizable,
     /// No order explains what was read of `key`, the first such key.
     NotLinearizable {
-        /// The guilty key.
+        /// The key that fails.
         key: K,
         /// The shortest prefix of the key's history that nothing explains, in order of invocation:
         /// the operation that returns last is the one that does not fit, and the writes in flight
         /// at that instant have become open.
         prefix: Vec<Operation>,
     },
-    /// The limit was reached at `key`, the first such key, and no other key is guilty.
+    /// The limit was reached at `key`, the first such key, and no other key fails.
     Unknown {
-        /// The key that was given up.
+        /// The key whose search was abandoned.
         key: K,
     },
 }
 
-/// Says whether every key of the history behaved like an atomic register.
+/// Checks whether every key of the history behaved like an atomic register.
 pub fn check<K: Ord + Clone>(history: &History<K>, limit: Limit) -> Verdict<K> {
     let mut given_up = None;
     for (key, operations) in &history.by_key {

@@ -1,10 +1,10 @@
-//! A link that stands is given up for no hello that was meant for another node.
+//! A node never drops an established link because of a hello meant for another node.
 //!
-//! An address may lead to another node than it did, and lists may name nodes that are long gone. Whoever
-//! is dialled in another's place would cut itself off from a healthy peer, again and again, if it took
-//! the hello for its own.
+//! An address may be reassigned, and lists may name nodes that are long gone. If a node accepted a
+//! hello meant for another, it would repeatedly cut itself off from a healthy peer.
 //!
-//! A peer whose link is lost is down at once. Requests would wait for it in vain otherwise.
+//! A peer whose link is lost is marked down immediately. Otherwise requests would wait for it in
+//! vain.
 
 use peer_ring_core::view::PeerState;
 
@@ -14,10 +14,10 @@ use crate::world::{Hop, World};
 /// The name of this checker.
 pub const NAME: &str = "links";
 
-/// Whether no node has given up a link that stood for a hello that was not meant for it.
+/// Checks that no node has dropped an established link because of a misdirected hello.
 ///
 /// # Errors
-/// The first that has.
+/// The first node that has.
 pub fn check(world: &World) -> Result<(), Violation> {
     verdict(world.link_given_up())
 }
@@ -25,7 +25,7 @@ pub fn check(world: &World) -> Result<(), Violation> {
 /// Whether `state` is right for a peer to which the link over `hop` has just been lost.
 ///
 /// # Errors
-/// The peer is not taken for down.
+/// The peer is not marked down.
 pub fn check_lost(Hop { from, to }: Hop, state: PeerState) -> Result<(), Violation> {
     let text = || format!("{from} has lost its link to {to}, and does not take it for down");
     verdict((state != PeerState::Down).then(text).as_deref())

@@ -1,9 +1,9 @@
-//! What was healed works again, within a stated time.
+//! A healed cluster works again within a stated time.
 //!
-//! Faults may make the system unavailable; they may not leave it so. When the last of them is over,
-//! within [`whole_within`], every node that is up must be a member of one ring that does not move,
-//! hold all that it owns and nothing else, and be known to be alive to all others; and whoever was
-//! told to leave must have left. From then on every operation must be done within its deadline.
+//! Faults may make the system unavailable, but not permanently. Within [`whole_within`] after the
+//! last fault ends, every running node must be a member of one settled ring, hold exactly what it
+//! owns, and be seen alive by all others. Every node that was told to leave must have left. From
+//! then on every operation must succeed within its deadline.
 
 use std::time::Duration;
 
@@ -18,10 +18,10 @@ pub const NAME: &str = "liveness";
 /// How long a cluster may take to become whole after the last fault: a connection that hangs
 /// (three seconds), the pause before the next one (two), a page that was lost (two), and probes.
 pub const WHOLE_WITHIN: Duration = Duration::from_secs(10);
-/// How much longer where members come and go: until somebody is known to be down or back (five), and
-/// then one change after another, each of which waits until things have settled.
+/// The extra time when membership changes: five seconds to detect that a node is down or back, then
+/// one change after another, each waiting for the cluster to settle.
 pub const CHURNED_WITHIN: Duration = Duration::from_secs(30);
-/// How often all that there is may have to be copied to one node at the pace that is set.
+/// How many times all data may have to be copied to one node at the configured rate.
 const COPIES_MAX: u32 = 4;
 
 /// How long this cluster may take to become whole, from now on.
@@ -48,10 +48,10 @@ pub fn check_whole(world: &World, within: Duration) -> Result<(), Violation> {
     Err(Violation::of_liveness(NAME, text))
 }
 
-/// Whether every one of these calls was done; `in_words` tells one of them.
+/// Checks that all these calls succeeded. `in_words` describes a call.
 ///
 /// # Errors
-/// The first that was not.
+/// The first call that did not succeed.
 pub fn check_done<C, R>(
     entries: &[Entry<C, R>],
     in_words: impl Fn(&Entry<C, R>) -> String,
@@ -65,7 +65,7 @@ pub fn check_done<C, R>(
     }
 }
 
-/// The first of these calls that was not done.
+/// The first of these calls that did not succeed.
 pub(crate) fn undone<C, R>(entries: &[Entry<C, R>]) -> Option<&Entry<C, R>> {
     entries.iter().find(|entry| entry.reply().is_none())
 }

@@ -1,9 +1,9 @@
-//! A change of members copies no more than it must, and leaves out no more of them at once than may be
-//! lost.
+//! A membership change copies no more than necessary, and evicts no more members at once than may
+//! be lost.
 //!
-//! Members of equal weight own equally much, but for one partition. Whoever comes is given its share, and
-//! what a member had that goes must be had by others. What is copied besides is copied for nothing, and
-//! clients wait for it.
+//! Members of equal weight own equal shares, to within one partition. A joining member receives its
+//! share, and a leaving member's share moves to others. Any further copying is wasted, and delays
+//! clients.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,14 +17,15 @@ use crate::world::NodeIndex;
 /// The name of this checker.
 pub const NAME: &str = "moves";
 
-/// How many copies more there may be: who is to have more may have all that there is to be given away, so
-/// that it is given something else, by somebody who takes that in its place.
+/// The number of extra copies allowed. A member that needs more partitions may already own all that
+/// are given away. It then gets a different partition from another member, which takes one of those
+/// instead.
 const CHAINS_MAX: usize = 2;
 
-/// Whether as little moves with `next` as may be.
+/// Checks that `next` moves as little as possible.
 ///
 /// # Errors
-/// How much is copied, and how much must be.
+/// The actual and the necessary number of copies.
 pub fn check(before: &Ring, next: &Ring) -> Result<(), Violation> {
     let begins = next.is_moving() && !before.is_moving();
     if !begins || next.strategy() != Strategy::default() {
@@ -50,8 +51,7 @@ pub fn check(before: &Ring, next: &Ring) -> Result<(), Violation> {
 /// Who owns what.
 type Places = BTreeSet<(Seat, PartitionId)>;
 
-/// How many copies it takes at least until these members have so many places among them, each as many as
-/// the others but for one.
+/// The fewest copies needed to spread `places` evenly over `members`, to within one.
 fn fewest(had: &Places, places: usize, members: &[Seat]) -> usize {
     let mut owned: BTreeMap<Seat, usize> = members.iter().map(|seat| (*seat, 0)).collect();
     for (seat, _) in had {
@@ -65,11 +65,11 @@ fn fewest(had: &Places, places: usize, members: &[Seat]) -> usize {
     lacking + left_over.saturating_sub(have_more)
 }
 
-/// Whether no more owners go at once without having wished to than copies may be lost of a partition that
-/// lies on so many.
+/// Checks that no more owners are evicted at once than a partition with the given replica count may
+/// lose copies.
 ///
 /// # Errors
-/// Who goes, if those are too many.
+/// The evicted members, if there are too many.
 pub fn check_evicted(
     epoch: Epoch,
     evicted: &[NodeIndex],

@@ -1,7 +1,8 @@
-//! An operator's order to go on without nodes that are gone for good is carried out where nothing would
-//! be decided without it, and refused where enough voters are left.
+//! An operator's order to continue without lost nodes is executed if no ring could be decided
+//! otherwise, and rejected if enough voters remain.
 //!
-//! What only the lost ones knew is gone with such an order, so it must never do more than is needed.
+//! Such an order discards any state that only the lost nodes had, so it must never do more than
+//! necessary.
 
 use peer_ring_core::id::{Epoch, NodeName};
 use peer_ring_core::reconfiguration::policy::OrderRefused;
@@ -13,17 +14,17 @@ use crate::world::NodeIndex;
 /// The name of this checker.
 pub const NAME: &str = "orders";
 
-/// What came of orders.
+/// The outcomes of orders.
 #[derive(Debug, Default)]
 pub struct Orders {
-    /// Of the last one: how many voters are left, and of how many. `None` where there is no ring.
+    /// The remaining and total voters at the last order; `None` if there is no ring.
     left: Option<(usize, usize)>,
     is_to_be_tried_again: bool,
     wrong: Option<String>,
 }
 
 impl Orders {
-    /// Takes note that a node which knows `ring` is about to be told to go on without `lost`.
+    /// Records that a node which knows `ring` is about to be ordered to continue without `lost`.
     pub fn expect(&mut self, ring: Option<&Ring>, lost: &[NodeName]) {
         self.is_to_be_tried_again = false;
         self.left = ring.map(|ring| {
@@ -33,11 +34,11 @@ impl Orders {
         });
     }
 
-    /// Takes note of what `node` answers.
+    /// Records the response of `node`.
     pub fn answer(&mut self, node: NodeIndex, result: &Result<Epoch, OrderRefused>) {
         self.is_to_be_tried_again = match result {
             Err(OrderRefused::NotLost { .. }) => true,
-            // Until somebody is missed nothing is founded without them.
+            // No cluster is founded without a node until that node is seen to be missing.
             Err(_) => self.left.is_none(),
             Ok(_) => false,
         };
@@ -53,16 +54,16 @@ impl Orders {
         self.wrong.get_or_insert(format!("{left} of {voters} voters are left, and {node} {what}"));
     }
 
-    /// Whether the last one came too early.
+    /// Whether the last order came too early.
     #[must_use]
     pub fn is_to_be_tried_again(&self) -> bool {
         self.is_to_be_tried_again
     }
 
-    /// Whether each was carried out, or refused, as it should be.
+    /// Checks that each order was correctly executed or rejected.
     ///
     /// # Errors
-    /// The first that was not.
+    /// The first order that was not.
     pub fn check(&self) -> Result<(), Violation> {
         match &self.wrong {
             None => Ok(()),

@@ -1,7 +1,8 @@
-//! No overdue command: what a node was handed on is begun within its time or not at all.
+//! No overdue command: a forwarded command starts before its deadline or not at all.
 //!
-//! Whoever asked has been told by then that nobody knows what came of it, and has gone on. A write that
-//! bears its sender's stamp would do no harm any more; what a primary runs, and a write of all, would.
+//! After the deadline, the client has been told that the outcome is unknown, and has moved on. A
+//! late write with its sender's stamp would be harmless. A late command on a primary, or a late
+//! write to all owners, would not.
 
 use peer_ring_core::actor::Instant;
 use peer_ring_core::peer::{Body, Message, Request};
@@ -12,8 +13,8 @@ use crate::world::NodeIndex;
 /// The name of this checker.
 pub const NAME: &str = "overdue";
 
-/// Until when a command may be begun, by the clock of the node to which it is handed; `None` if the message
-/// hands none on, or does not say.
+/// The start deadline of a forwarded command, on the receiver's clock; `None` if the message
+/// forwards no command or has no deadline.
 #[must_use]
 pub fn until(message: &Message) -> Option<Instant> {
     match &message.body {
@@ -22,7 +23,7 @@ pub fn until(message: &Message) -> Option<Instant> {
     }
 }
 
-/// That a node has begun an overdue command.
+/// The violation of a `node` that has started an overdue command.
 #[must_use]
 pub fn begun(node: NodeIndex) -> Violation {
     Violation::new(NAME, format!("{node} begins a command whose time is over"))

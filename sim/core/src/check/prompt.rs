@@ -1,16 +1,18 @@
-//! A command is done, and soon, while a quorum of its owners is there, whatever befalls the others.
+//! A command succeeds promptly while a quorum of its owners is available, whatever happens to the
+//! others.
 //!
-//! A node that hangs keeps its links and answers nothing; one that is cut off answers nobody beyond the
-//! cut. Until it is taken for down nobody can tell that from being slow; but nobody needs it either, as
-//! long as enough other owners answer. So a command may not wait for it, nor fail for want of it: not
-//! before it is taken for down, nor when the ring then passes on what it led.
+//! A hung node keeps its links but does not respond. A node that is cut off does not respond across
+//! the cut. Until such a node is considered down, it is indistinguishable from a slow one. But it
+//! is not needed while enough other owners respond. So a command must not wait for it or fail
+//! because of it, either before it is considered down or while the ring reassigns the partitions
+//! that it led.
 //!
-//! *There* is who has been up and awake for a while, holds all that it is to hold, has a disk that takes what
-//! it is given, and has links with the node that was asked over which every message came in time. The disk
-//! of the node that was asked does not matter, if enough others are there. What is run by the primary needs
-//! all owners: one that begins to lead copies from each what was acknowledged before. A node that owns
-//! nothing of the key asks one owner after the other. Of these one may be silent; the others must be
-//! there for each other as well.
+//! A node is *available* if it has been up and unpaused for a while, holds all its data, has a disk
+//! that accepts writes, and its links to the node that took the call have delivered every message
+//! on time. The disk of the node that took the call does not matter if enough others are available.
+//! A command run by the primary needs all owners, because a new primary first copies the
+//! acknowledged writes from each. A node that does not own the key tries the owners in turn. One of
+//! them may be silent; the others must also be available to each other.
 
 use std::time::Duration;
 
@@ -26,25 +28,25 @@ use crate::world::{NodeIndex, World};
 /// The name of this checker.
 pub const NAME: &str = "prompt";
 
-/// How long a command may take besides the journeys of its messages.
+/// How long a command may take, excluding message latency.
 pub const ENDS_WITHIN: Duration = Duration::from_millis(500);
-/// How many journeys one after another a command may take: there and back for each of its attempts.
+/// The maximum number of sequential one-way trips of a command: a round trip for each attempt.
 const JOURNEYS_MAX: u32 = 10;
-/// How long nodes must have been there before a command is asked, so that each knows it of the others.
+/// How long nodes must have been available before a command, so that all of them know it.
 const KNOWN_AFTER: Duration = Duration::from_secs(1);
 
-/// A command that is over, or was given up by its client.
+/// A command that has finished, or was abandoned by its client.
 #[derive(Clone, Copy, Debug)]
 pub struct Ended<'a> {
     /// Which node was asked.
     pub node: NodeIndex,
-    /// About which key.
+    /// The command's key.
     pub key: Key,
-    /// How it was to run.
+    /// The command's execution plan.
     pub plan: Plan,
     /// When it was asked.
     pub invoked: Time,
-    /// How long it had.
+    /// The command's timeout.
     pub timeout: Duration,
     /// Why it was not done, if it was refused or failed.
     pub failure: Option<&'a Failure>,
@@ -56,21 +58,20 @@ pub fn ends_within(world: &World) -> Duration {
     ENDS_WITHIN + world.cluster().latency.longest() * JOURNEYS_MAX
 }
 
-/// Whether a command that is over now had not to wait for anybody who is not there, and did not fail
-/// for want of them.
+/// Checks that a finished command neither waited for an unavailable node nor failed because of one.
 ///
 /// # Errors
-/// How long it took, or how it failed; `in_words` tells which it was.
+/// How long the command took, or how it failed. `in_words` describes the command.
 pub fn check(
     world: &World,
     ended: &Ended<'_>,
     in_words: impl FnOnce() -> String,
 ) -> Result<(), Violation> {
     let (took, within) = (world.now().at.since(ended.invoked), ends_within(world));
-    // A write of all fails where another one is written at the same time.
+    // A write to all owners fails if another one runs concurrently.
     let may_fail = ended.plan.need == Need::All;
-    // What was tried until its time was over had too little of that. An owner that it was handed on to
-    // counts by its own clock.
+    // A command that was retried until its deadline had too little time. An owner that it was
+    // forwarded to measures the time on its own clock.
     let has_time = took * 2 < ended.timeout;
     let has_failed = !may_fail && has_time && ended.failure.is_some_and(is_for_want_of_nodes);
     if took <= within && !has_failed || !has_quorum(world, ended) {
@@ -83,7 +84,7 @@ pub fn check(
     Err(Violation::of_liveness(NAME, format!("with a quorum there {what}: {}", in_words())))
 }
 
-/// Whether a failure says that nodes are missing. How long a time-out took is another matter.
+/// Whether a failure reports missing nodes. The duration of a timeout is checked separately.
 fn is_for_want_of_nodes(failure: &Failure) -> bool {
     match failure {
         Failure::QuorumNotMet { .. }
@@ -103,7 +104,7 @@ fn is_for_want_of_nodes(failure: &Failure) -> bool {
     }
 }
 
-/// Whether enough owners were there all the time, and among them all that it cannot do without.
+/// Whether enough owners were available throughout, including all that the command requires.
 fn has_quorum(world: &World, ended: &Ended<'_>) -> bool {
     let Ended { node, key, plan, invoked, .. } = ended;
     let since = invoked.before(KNOWN_AFTER);
@@ -113,14 +114,14 @@ fn has_quorum(world: &World, ended: &Ended<'_>) -> bool {
         return false;
     };
     let partition = ring.partition(*key);
-    // One that is cut off from everybody else may not know that it is an owner.
+    // A node that is cut off from all others may not know that it is an owner.
     if !world.is_current(*node, partition) {
         return false;
     }
     let owners = ring.owners(partition, plan.n.min(ring.replicas()));
     let count = u8::try_from(owners.len()).expect("at most sixteen owners");
     let owners: Vec<_> = owners.iter().map(|owner| world.index_of(*owner)).collect();
-    // A node of an older release that a command is handed to does not make do with fewer owners.
+    // A node of an older release does not accept fewer owners for a forwarded command.
     let are_former = world.were_former(since);
     let wanted = usize::from(match plan.need {
         Need::UpTo(wanted) if are_former => wanted.get(),
@@ -130,13 +131,13 @@ fn has_quorum(world: &World, ended: &Ended<'_>) -> bool {
         return false;
     }
     let primary = world.index_of(ring.primary(partition, count));
-    // A primary asks again for a page that was lost when it has waited for it for so long.
+    // A primary requests a lost page again after this timeout.
     let asks_again_after = match plan.kind {
         Kind::Primary => world.cluster().transfers.timeout,
         Kind::Read | Kind::Write => Duration::ZERO,
     };
     let linked_since = invoked.before(KNOWN_AFTER.max(asks_again_after));
-    // Who asks the others.
+    // The node that sends the requests to the others.
     let leader = if plan.kind == Kind::Primary { primary } else { *node };
     let is_there = |owner: &NodeIndex| {
         world.was_there(*owner, since) && world.were_linked(leader, *owner, linked_since)
@@ -147,8 +148,8 @@ fn has_quorum(world: &World, ended: &Ended<'_>) -> bool {
         let near: Vec<_> = owners.iter().filter(is_near).collect();
         let are_linked =
             |one: &&NodeIndex| near.iter().all(|other| world.were_linked(**one, **other, since));
-        // A primary has no substitute, and a node of an older release stamps writes as it likes. Of a write
-        // that others have replaced meanwhile only the first owner knows whether it had been done.
+        // A primary has no substitute, and a node of an older release chooses its own stamps. Only
+        // the first owner knows whether a superseded write had been applied.
         let is_with_one = plan.writes()
             && (world.was_superseded(*node, *invoked) || world.handed_on_untimed(*node, *invoked));
         let absent_max = usize::from(plan.kind != Kind::Primary && !are_former && !is_with_one);
@@ -156,7 +157,7 @@ fn has_quorum(world: &World, ended: &Ended<'_>) -> bool {
     }
     let are_there = owners.iter().filter(|owner| is_there(owner)).count();
     if plan.kind == Kind::Primary {
-        // One that begins to lead asks so many of them first what was acknowledged before.
+        // A new primary first asks this many owners for the acknowledged writes.
         let asked = owners.len() - owners.len() / 2;
         return world.were_linked(*node, leader, since)
             && is_there(&leader)
@@ -172,7 +173,7 @@ mod tests {
     use super::*;
     use crate::Simulation;
 
-    /// What is said of a command that was asked of n1 long ago, after `befalls`, and ended so.
+    /// The verdict on a command with this outcome that was sent to n1 long ago, after `befalls`.
     fn ended(
         plan: Plan,
         failure: Option<&Failure>,

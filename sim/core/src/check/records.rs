@@ -1,4 +1,4 @@
-//! What lies in a replica's table, for checkers that compare it with what others hold.
+//! The contents of a replica's table, for checkers that compare replicas.
 
 use std::collections::BTreeMap;
 use std::ops::{Bound, ControlFlow};
@@ -6,7 +6,7 @@ use std::ops::{Bound, ControlFlow};
 use bytes::Bytes;
 use peer_ring_core::replica::{HeldRecord, Table};
 
-/// What `of` makes of each record of a table, by the record's key.
+/// Maps each record of a table through `of`, by the record's key.
 pub(super) fn records<T>(
     table: &dyn Table,
     of: impl Fn(&[u8], HeldRecord<'_>) -> T,

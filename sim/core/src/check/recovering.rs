@@ -1,4 +1,4 @@
-//! A recovering replica counts for nothing that a lost record could contradict.
+//! A recovering replica gives no answer that a lost record could contradict.
 //!
 //! It refuses every read. It refuses every write of a layout that its node knew before it went down: a lost
 //! record of that layout may be newer than the write.
@@ -12,7 +12,8 @@ use crate::world::NodeIndex;
 /// The name of this checker.
 pub const NAME: &str = "recovering";
 
-/// The partition of `request`, if a replica must refuse it that has lost records of rings up to `lost`.
+/// The partition of `request`, if a replica that has lost records of rings up to `lost` must refuse
+/// the request.
 #[must_use]
 pub fn to_be_refused(request: &Request, lost: Epoch) -> Option<PartitionId> {
     match request {

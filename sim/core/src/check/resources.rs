@@ -1,11 +1,11 @@
-//! Nothing is kept for ever, and nothing grows without bound.
+//! Nothing leaks, and nothing grows without bound.
 //!
-//! A command that is forgotten without being ended would hold its memory and its place among those
-//! admitted, until a node admits none any more. So when no client waits, no coordinator keeps
-//! anything for a command: no bytes that count against its bound, no client, and no acknowledged
-//! write. And at no time are more commands under way than the settings admit, those included that
-//! are parked until the ring is known, or more pages than a shard may ask for and offer at once; those
-//! asked of silent peers are counted for each peer. Values that no request needs fit into the cache.
+//! A leaked command would hold its memory and its admission slot, until the node admits no more
+//! commands. So when no client waits, no coordinator may hold anything for a command: no bytes
+//! counted against its limit, no client, and no acknowledged write. Commands in flight, including
+//! those parked until the ring is known, never exceed the configured limit. Pages in flight never
+//! exceed what a shard may request and offer at once; pages requested from silent peers are counted
+//! per peer. Values that no request needs fit into the cache.
 
 use peer_ring_core::coordinator::UnderWay;
 
@@ -18,7 +18,7 @@ pub const NAME: &str = "resources";
 /// Whether no node keeps anything for commands, now that no client waits.
 ///
 /// # Errors
-/// The first node that does, and what.
+/// The first node that still holds something, and what it holds.
 pub fn check(world: &World) -> Result<(), Violation> {
     world.nodes().try_for_each(|node| {
         world.kept(node).try_for_each(|(under_way, pages)| check_node(node, under_way, pages))?;
@@ -27,13 +27,13 @@ pub fn check(world: &World) -> Result<(), Violation> {
     })
 }
 
-/// Whether every node is within its bounds, whatever goes on.
+/// Checks that every node is within its limits. This must hold at all times.
 ///
 /// # Errors
-/// The first node that is not, and what it has too much of.
+/// The first node over a limit, and which limit.
 pub fn check_bounds(world: &World) -> Result<(), Violation> {
     let commands_max = world.cluster().coordinator.inflight_max;
-    // What is asked for, what is offered, and what was asked of peers that are silent.
+    // Pages requested, pages offered, and pages requested from silent peers.
     let pages_max = world.cluster().transfers.pages_max * (1 + usize::from(world.cluster().nodes));
     world.nodes().try_for_each(|node| {
         world.kept(node).try_for_each(|(under_way, pages)| {

@@ -1,11 +1,11 @@
-//! One decided ring per epoch: nodes that say the same epoch mean the same ring, of one cluster, and
-//! in it every partition is owned, by nodes of which no two are the same, and no more than seven have a
-//! vote; and no node goes back to a ring before the one that it has followed. Nor does one ring follow the
-//! other without pause: then nodes undo what others have decided.
+//! One decided ring per epoch: nodes with the same epoch have the same ring, of the same cluster.
+//! In that ring every partition has distinct owners, and at most seven members vote. No node goes
+//! back to an earlier ring. Rings also do not change without pause, which would mean that nodes
+//! undo each other's decisions.
 //!
-//! Everything else rests on this. A request is checked against an epoch alone, so two nodes that
-//! gave one number to two rings would each take itself for an owner, and quorums would not meet.
-//! Nor would they if one node stood for two replicas.
+//! Everything else rests on this. A request is checked only against an epoch. Two nodes with
+//! different rings for one epoch would each consider itself an owner, and quorums would not
+//! intersect. The same would happen if one node counted as two replicas.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use crate::world::time::Time;
 /// The name of this checker.
 pub const NAME: &str = "ring";
 
-/// How many members may decide about the next ring: with more, each change would wait for more of them.
+/// The maximum number of voters. With more, each ring change would wait for more nodes.
 const VOTERS_MAX: usize = 7;
 
 /// How many rings may be decided within a second, whatever happens.
@@ -31,17 +31,17 @@ const A_SECOND_MAX: usize = 20;
 /// Every ring that any node has followed.
 #[derive(Debug, Default)]
 pub struct Rings {
-    /// When the last ones were decided, the latest last.
+    /// When the most recent rings were decided, oldest first.
     decided: VecDeque<Time>,
     first: BTreeMap<Epoch, (NodeIndex, Arc<Ring>)>,
-    /// The newest that each node has followed since this start of it.
+    /// The newest epoch that each node has followed since its last start.
     latest: BTreeMap<NodeIndex, (u32, Epoch)>,
     wrong: Option<String>,
 }
 
 impl Rings {
-    /// Takes note that `node` follows `ring` from now on, in this start of it. Whether that is
-    /// another one than before.
+    /// Records that `node` now follows `ring`, in start number `start`. Returns whether its ring
+    /// changed.
     pub fn see(&mut self, node: NodeIndex, start: u32, ring: &Arc<Ring>) -> bool {
         let epoch = ring.epoch();
         let before = self.latest.insert(node, (start, epoch));
@@ -76,7 +76,7 @@ impl Rings {
         self.first.last_key_value().map(|(_, (_, ring))| ring)
     }
 
-    /// How many there were.
+    /// The number of rings.
     #[must_use]
     pub fn count(&self) -> usize {
         self.first.len()
@@ -86,11 +86,11 @@ impl Rings {
         self.wrong.get_or_insert(text);
     }
 
-    /// Whether all nodes meant the same by each epoch, of one cluster, and every partition has its
-    /// owners.
+    /// Checks that all nodes agree on the cluster and on each epoch's ring, and that every
+    /// partition has its owners.
     ///
     /// # Errors
-    /// The first two nodes that did not, or the first partition that has not.
+    /// The first two nodes that disagree, or the first partition that lacks owners.
     pub fn check(&self) -> Result<(), Violation> {
         if let Some(text) = &self.wrong {
             return Err(Violation::new(NAME, text.clone()));
@@ -107,7 +107,7 @@ impl Rings {
     }
 }
 
-/// Whether some decide about the next ring, and not too many, each with one vote.
+/// Checks that there are voters, not too many, and each with one vote.
 fn check_voters(epoch: Epoch, voters: &[Seat]) -> Result<(), Violation> {
     let distinct = BTreeSet::from_iter(voters).len();
     if distinct == voters.len() && (1..=VOTERS_MAX).contains(&distinct) {
@@ -118,8 +118,8 @@ fn check_voters(epoch: Epoch, voters: &[Seat]) -> Result<(), Violation> {
     Err(Violation::new(NAME, text))
 }
 
-/// Whether each partition has as many owners as there can be, of those who were there before the
-/// ring began to move; and is to have as many of those who stay.
+/// Checks that each partition has as many owners as possible among the members from before the
+/// move, and as many future owners as possible among the members that stay.
 fn check_owners(ring: &Ring) -> Result<(), Violation> {
     let owning = |goes: Tenure| {
         let members = ring.members().iter().filter(|member| member.weight > 0);
@@ -154,7 +154,7 @@ fn check_list(
     Err(Violation::new(NAME, text))
 }
 
-/// The names of who is on these seats.
+/// The names of the nodes on these seats.
 fn on_seats(seats: &[Seat]) -> String {
     let names = Names::simulated();
     seats.iter().map(|seat| names.node(*seat)).collect::<Vec<_>>().join(", ")

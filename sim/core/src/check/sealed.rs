@@ -1,4 +1,5 @@
-//! A write that needs a majority is stamped under a layout only when most owners have known that layout.
+//! A write that needs a majority is stamped under a layout only after a majority of the owners have
+//! known that layout.
 //!
 //! Until then the other owners can acknowledge writes under the layout before. The new write would replace
 //! those, even after its client was told that it has timed out.
@@ -12,11 +13,11 @@ use crate::world::NodeIndex;
 /// The name of this checker.
 pub const NAME: &str = "sealed";
 
-/// Whether `node` may write to `partition` under the layout since `epoch`, which the `unaware` among so many
-/// `owners` have never known.
+/// Checks that `node` may write to `partition` under the layout of `epoch`. `owners` is the number
+/// of owners, and `unaware` are those that have never known the layout.
 ///
 /// # Errors
-/// Who does not know the layout, if the others are no majority.
+/// The unaware owners, if the others are not a majority.
 pub fn check(
     node: NodeIndex,
     partition: PartitionId,

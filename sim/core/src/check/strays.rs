@@ -1,8 +1,8 @@
-//! No strays: in the end every record lies on the owners of its partition, and nowhere else.
+//! No strays: in the end every record is stored only on the owners of its partition.
 //!
-//! That the owners all hold the same is for [`crate::check::convergence`] to say. Who handed a
-//! partition over must have let go of it, and who never owned it must not have kept what it was
-//! sent.
+//! [`crate::check::convergence`] checks that the owners hold the same records. A node that handed
+//! off a partition must have dropped it. A node that never owned it must not have stored the
+//! records sent to it.
 
 use peer_ring_core::id::PartitionId;
 
@@ -12,10 +12,10 @@ use crate::world::{NodeIndex, World};
 /// The name of this checker.
 pub const NAME: &str = "strays";
 
-/// Whether nobody holds a record of a partition that is others'.
+/// Checks that no node holds a record of a partition that it does not own.
 ///
 /// # Errors
-/// The first node that does, and of which partition.
+/// The first such node and partition.
 pub fn check(world: &World) -> Result<(), Violation> {
     let Some(ring) = world.ring() else {
         return Ok(());

@@ -1,11 +1,11 @@
-//! A voter's word holds: what it has promised for an open ring never falls, and it says nothing that it
-//! would not know any more after a crash.
+//! Voters keep their promises: the ballot promised for an undecided ring never decreases, and a
+//! voter sends nothing that a crash would make it forget.
 //!
-//! Who was refused goes past what it was told to be promised: else it tries in vain. And whoever follows a new
-//! ring was told so by enough voters.
+//! A rejected proposer must exceed the promised ballot that was reported to it, or its retry is
+//! futile. A node follows a new ring only after enough voters have accepted it.
 //!
-//! The first two are what the decision about the next ring rests on. A voter that goes back behind its promise
-//! lets two rings be decided for one epoch, and so does one that forgets what it has said.
+//! Consensus on the next ring rests on the first two rules. A voter that breaks or forgets a
+//! promise allows two rings to be decided for one epoch.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -24,14 +24,14 @@ pub const NAME: &str = "votes";
 /// How long an attempt lasts at least, by any clock.
 const ATTEMPT_MIN: Duration = Duration::from_millis(200);
 
-/// What voters have said.
+/// The observed votes.
 #[derive(Debug, Default)]
 pub struct Votes {
-    /// By the identity of a voter's memory, and by epoch.
+    /// The promised ballots, by voting identity and epoch.
     promised: BTreeMap<(NodeId, Epoch), Ballot>,
-    /// What each node has proposed last, and what it was told to be promised meanwhile.
+    /// Each node's last proposal, and the promises reported to it since.
     attempts: BTreeMap<NodeIndex, Attempt>,
-    /// Who has accepted what under which ballot; of the latest epoch only.
+    /// The accepted proposals by ballot, for the latest epoch only.
     accepted: BTreeMap<(Epoch, Ballot), Accepted>,
     wrong: Option<String>,
 }
@@ -45,7 +45,7 @@ struct Attempt {
     known: Ballot,
 }
 
-/// A ring that was proposed, by its fingerprint, and who has accepted it.
+/// The fingerprint of a proposed ring, and the voters that accepted it.
 #[derive(Debug, Default)]
 struct Accepted {
     ring: Option<u64>,
@@ -53,8 +53,8 @@ struct Accepted {
 }
 
 impl Votes {
-    /// Takes note of what `node`, whose votes are known as `vote`, says about the next ring; its disk
-    /// holds `kept` by then, if it has one.
+    /// Records a Paxos message sent by `node`, whose voting identity is `vote`. `kept` is the state
+    /// on its disk at that time, if it has a disk.
     pub fn see(
         &mut self,
         now: Time,
@@ -95,7 +95,7 @@ impl Votes {
         }
     }
 
-    /// Takes note of an attempt: below what its proposer was told to be promised it comes to nothing.
+    /// Records an attempt. A ballot below a promise reported to the proposer cannot succeed.
     fn see_attempt(&mut self, now: Time, node: NodeIndex, epoch: Epoch, ballot: Ballot) {
         let last = self.attempts.get(&node).filter(|last| last.epoch == epoch).copied();
         if let Some(known) = last.map(|last| last.known).filter(|known| *known > ballot) {
@@ -111,7 +111,7 @@ impl Votes {
         }
     }
 
-    /// Takes note of what `node` is told while its attempt lasts; who hears it later may forget it.
+    /// Records a message that `node` receives during its attempt. A node may forget later messages.
     pub fn hear(&mut self, now: Time, node: NodeIndex, word: &PaxosMessage) {
         if let (PaxosMessage::Reject { epoch, promised }, Some(last)) =
             (word, self.attempts.get_mut(&node))
@@ -123,13 +123,13 @@ impl Votes {
         }
     }
 
-    /// `node` has lost its memory, and with it what it was told.
+    /// Forgets what `node` has received, because it lost its memory.
     pub fn forget(&mut self, node: NodeIndex) {
         self.attempts.remove(&node);
     }
 
-    /// Takes note that the ring with this epoch and fingerprint is followed for the first time. These
-    /// `voters` decide about it, of which some may be lost for good.
+    /// Records that the ring with this epoch and fingerprint is followed for the first time.
+    /// `voters` decide the ring; some of them may be permanently lost.
     pub fn decided(
         &mut self,
         (epoch, fingerprint): (Epoch, u64),
@@ -154,10 +154,10 @@ impl Votes {
         self.accepted.retain(|(of, _), _| *of > epoch);
     }
 
-    /// Whether everybody kept their word.
+    /// Checks that all nodes followed the voting rules.
     ///
     /// # Errors
-    /// The first who did not.
+    /// The first violation.
     pub fn check(&self) -> Result<(), Violation> {
         match &self.wrong {
             None => Ok(()),
@@ -166,7 +166,7 @@ impl Votes {
     }
 }
 
-/// Whether a voter that restarts with `kept` still knows that it has said so.
+/// Whether a voter that restarts with `kept` still remembers this vote.
 fn is_kept(kept: &State, epoch: Epoch, ballot: Ballot, is_accepted: bool) -> bool {
     let open = kept.ring.as_ref().map_or(Epoch::NONE, |ring| ring.epoch()).next();
     if open != epoch {

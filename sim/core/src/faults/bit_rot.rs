@@ -1,6 +1,7 @@
-//! A node goes down, and finds that something on its disk is not what was written.
+//! A node goes down, and then finds corrupt data on its disk.
 //!
-//! It tells so by a checksum: the partition of what is damaged counts as empty, and the others fill it.
+//! The node detects the corruption by a checksum. The affected partition counts as empty and is
+//! recovered from the other owners.
 
 use crate::faults::of_a_node::fault_of_a_node;
 use crate::faults::{Begun, FaultEffect, budget};

@@ -1,7 +1,7 @@
 //! Power is lost on all machines at once.
 //!
-//! Whatever no disk has is gone, on every node. Where records are synced before anybody is told of them
-//! that is nothing that matters; elsewhere the cluster cannot bear it.
+//! Every node loses its unsynced data. This is harmless if records are synced before they are
+//! acknowledged. Otherwise the cluster cannot tolerate it.
 
 use std::fmt;
 
@@ -17,16 +17,16 @@ use crate::world::random::Stream;
 pub struct Blackout;
 
 impl Blackout {
-    /// There is but one.
+    /// The fault has no parameters to draw.
     #[must_use]
     pub fn draw(_: u8, _: &mut Stream) -> Self {
         Self
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         words.the("everywhere").map(|()| Self)
     }

@@ -1,26 +1,26 @@
-//! The fault budget: how much memory may be lost at once without breaking what is promised.
+//! The fault budget: how much state may be lost at once without breaking the guarantees.
 //!
-//! A write that w of N owners acknowledged is promised to last as long as a majority M of them
-//! keeps its memory: the quorums that are simulated all have w >= M. So at any time at most N - M
-//! owners of a partition may be without their data, be they down or recovering. One that recovered
-//! again counts as if it had never lost anything, since it was filled from N - M + 1 others
-//! (see [`peer_ring_core::handoff::incoming`]), of which one must hold what it had itself acknowledged.
+//! A write acknowledged by w of N owners is guaranteed to last while a majority M of them keeps its
+//! data: all simulated quorums have w >= M. So at any time at most N - M owners of a partition may
+//! lack their data, whether down or recovering. A recovered owner counts as if it had lost nothing.
+//! It copied from N - M + 1 others (see [`peer_ring_core::handoff::incoming`]), and one of them
+//! must hold each write that it had acknowledged.
 //!
-//! While the ring moves this holds among the owners, and among those who are to be owners: as soon
-//! as these have what they need, another ring may have made them the owners, and nobody here knows
-//! yet. One of these that never had anything has not lost it.
+//! While the ring moves, the limit applies both to the current and to the future owners. Once the
+//! future owners have their data, a new ring that is not yet known here may have made them the
+//! owners. A future owner that never had the data does not count as having lost it.
 //!
-//! Votes are memory, too. Which ring comes next is decided by more than half of its voters, or by
-//! all that are left when half or fewer are lost for good (see
-//! [`peer_ring_core::reconfiguration::paxos`]); so no more than half of them may be. One that crashed
-//! without a disk is lost until a ring names its successor. The first ring is decided by all whom it
-//! names: until there is one, no more than half of the founders may have lost their votes.
+//! Votes are state too. The next ring is decided by a majority of the voters, or by all remaining
+//! voters when at most half are permanently lost (see [`peer_ring_core::reconfiguration::paxos`]).
+//! So at most half may be lost. A voter that crashed without a disk is lost until a ring names its
+//! successor. The first ring is decided by all its members: until it exists, at most half of the
+//! founders may have lost their votes.
 //!
-//! A node that is told to go takes nothing along, if enough stay: as many as hold each record.
+//! A leave loses no data if the remaining members are at least as many as the replica count.
 //!
-//! Lost messages cost nothing: a write that did not reach w owners was not acknowledged. Nor do
-//! pauses and cuts: who cannot be reached still has its memory. Whatever they make unavailable is
-//! unavailable and not wrong, and is left to the checkers of what happens after the heal.
+//! Lost messages cost no budget: a write that did not reach w owners was not acknowledged. Neither
+//! do pauses and cuts: an unreachable node still has its data. These faults affect availability,
+//! not correctness, and are left to the checks after the heal.
 
 use peer_ring_core::id::{PartitionId, Seat};
 use peer_ring_core::ring::Ring;
@@ -33,7 +33,7 @@ pub fn allows_crash(world: &World, node: NodeIndex) -> bool {
     world.is_up(node) && world.keeps_records() || allows_loss_of_records(world, node)
 }
 
-/// Whether `node` may lose its memory now, and come back with records that nobody believes.
+/// Whether `node` may lose its memory now, and come back with untrusted records.
 #[must_use]
 pub fn allows_loss_of_records(world: &World, node: NodeIndex) -> bool {
     allows_loss(world, node, !world.keeps_votes())
@@ -45,8 +45,9 @@ pub fn allows_wipe(world: &World, node: NodeIndex) -> bool {
     allows_loss(world, node, true)
 }
 
-/// Whether all of these may be gone for good at once, be they more than half of those who vote: nobody
-/// has asked anything yet, so there is nothing to lose, and who is left knows the ring.
+/// Whether all `lost` nodes may be permanently lost at once, even if they are a majority of the
+/// voters. This requires that no request was made yet, so there is no data to lose, and that the
+/// remaining nodes know the ring.
 #[must_use]
 pub fn allows_loss_of_most(world: &World, lost: &[NodeIndex]) -> bool {
     let is_settled = world.ring().is_some_and(|ring| !ring.is_moving());
@@ -55,14 +56,13 @@ pub fn allows_loss_of_most(world: &World, lost: &[NodeIndex]) -> bool {
     is_settled && !world.was_asked() && world.up().any(stays) && lost.iter().all(knows_ring)
 }
 
-/// Whether `node` may lose its memory now, and not come back before the others have gone on
-/// without it.
+/// Whether `node` may lose its memory now, and stay down until it is evicted.
 #[must_use]
 pub fn allows_eviction(world: &World, node: NodeIndex) -> bool {
     allows_loss_of_records(world, node) && enough_stay(world, node)
 }
 
-/// Whether `node` may be told to hand over what it has, and go.
+/// Whether `node` may be told to hand off its data and leave.
 #[must_use]
 pub fn allows_leave(world: &World, node: NodeIndex) -> bool {
     world.is_up(node) && world.is_named(node) && !world.is_leaving(node) && enough_stay(world, node)
@@ -80,8 +80,8 @@ fn allows_loss(world: &World, node: NodeIndex, loses_vote: bool) -> bool {
     is_enough_data && (!loses_vote || rings.all(|ring| enough_vote(world, ring, node)))
 }
 
-/// Whether a majority would still have its data of the first so many owners of a partition, and of
-/// those who are to be.
+/// Whether a majority of the given number of first owners of a partition would still have their
+/// data, and likewise of its future owners.
 fn is_enough_of(world: &World, node: NodeIndex, partition: PartitionId, count: u8) -> bool {
     let owners = || world.first_owners(partition, count);
     let has_lost = |owner: NodeIndex| owner == node || !world.has_caught_up(owner, partition);
@@ -93,7 +93,7 @@ fn is_enough_of(world: &World, node: NodeIndex, partition: PartitionId, count: u
     is_enough(node, owners(), has_lost) && is_enough(node, targets, target_has_lost)
 }
 
-/// Whether a majority of these would still have their data, or `node` is none of them.
+/// Whether a majority of these nodes would still have their data, or `node` is not among them.
 fn is_enough(
     node: NodeIndex,
     owners: impl ExactSizeIterator<Item = NodeIndex>,
@@ -105,14 +105,14 @@ fn is_enough(
     !owners.contains(&node) || lost <= owners.len() - majority
 }
 
-/// Whether, without `node`, half of the founders at least would have lost nothing since they met.
+/// Whether, without `node`, at least half of the founders would have lost nothing since they met.
 fn enough_remember(world: &World, node: NodeIndex) -> bool {
     let founders = || world.cluster().founders();
     let has_lost = |it: &NodeIndex| *it == node || world.crashed_at(*it).is_some();
     founders().filter(has_lost).count() * 2 <= founders().count()
 }
 
-/// Whether half of the voters at least would still know what they voted for.
+/// Whether at least half of the voters would still have their votes.
 fn enough_vote(world: &World, ring: &Ring, node: NodeIndex) -> bool {
     let is_lost = |seat: &&Seat| {
         let member = ring.member(**seat);
@@ -123,7 +123,7 @@ fn enough_vote(world: &World, ring: &Ring, node: NodeIndex) -> bool {
     !is_voter || voters.iter().filter(is_lost).count() <= voters.len() / 2
 }
 
-/// Whether, without `node`, there would still be as many members as hold each record.
+/// Whether the member count without `node` would still reach the replica count.
 fn enough_stay(world: &World, node: NodeIndex) -> bool {
     let stays =
         |other: &NodeIndex| *other != node && world.is_named(*other) && !world.is_leaving(*other);

@@ -1,7 +1,7 @@
-//! Many ask at once: clients that all retry, a page that everybody opens.
+//! A burst of concurrent calls, as from a retry storm or a popular page.
 //!
-//! They wait for as long as the fault lasts. What they ask is what was last read at any node, so
-//! that nothing changes but the load.
+//! The callers wait for as long as the fault lasts. They repeat the last read made at any node, so
+//! that only the load changes.
 
 use std::fmt;
 
@@ -11,15 +11,15 @@ use crate::schedule::words::{Words, Wrong};
 use crate::world::random::Stream;
 use crate::world::{NodeIndex, World};
 
-/// Most calls of one burst.
+/// The maximum number of calls in a burst.
 const CALLS_MAX: u32 = 100_000;
 
-/// Many ask at once.
+/// A burst of concurrent calls.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Burst {
-    /// Whom.
+    /// The node that receives the calls.
     pub node: NodeIndex,
-    /// How many.
+    /// The number of calls.
     pub calls: u32,
 }
 
@@ -30,10 +30,10 @@ impl Burst {
         Self { node: draw_node(nodes, stream), calls: *stream.pick(&[30, 200, 500]) }
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         let node = words.node()?;
         let calls = words.number("a number of calls")?;

@@ -1,4 +1,4 @@
-//! Nodes stand in a circle, and each hears its two neighbours only.
+//! Nodes form a circle, and each reaches only its two neighbours.
 //!
 //! With five nodes each sees a majority, and no two of them see the same one: what Jepsen calls a
 //! majorities ring.
@@ -11,7 +11,7 @@ use crate::schedule::words::{Words, Wrong};
 use crate::world::random::Stream;
 use crate::world::{Hop, NodeIndex, Packet};
 
-/// Nodes stand in a circle, and each hears its neighbours only.
+/// Nodes form a circle, and each reaches only its neighbours.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Circle {
     /// The nodes, each beside the one before it and the one after it.
@@ -27,10 +27,10 @@ impl Circle {
         Self { nodes }
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         words.nodes(|_| false).map(|nodes| Self { nodes })
     }

@@ -1,9 +1,9 @@
-//! Messages are changed on their way: bits are flipped, or the end is cut off.
+//! Messages are corrupted in flight: bits are flipped, or the end is truncated.
 //!
-//! A network has checksums of its own, and memory and proxies in between have none. Where the wire
-//! has them (from version 2 on), whoever receives such a frame sees it, believes nothing in it and
-//! drops the link; what was on its way with it is lost too. In version 1 nobody can tell a changed
-//! message from another one, so there a fault of this kind does no worse than that.
+//! The network has its own checksums, but memory and proxies along the path do not. From wire
+//! version 2 on, frames have checksums: the receiver detects the corruption, discards the frame and
+//! drops the link, which also loses the other messages in flight. Version 1 cannot detect
+//! corruption, so there the fault is limited to that same effect.
 
 use std::fmt;
 
@@ -14,17 +14,17 @@ use crate::schedule::words::{Words, Wrong};
 use crate::world::Packet;
 use crate::world::random::{Chance, Stream};
 
-/// Most bytes in a row whose bits are flipped.
+/// The maximum number of consecutive bytes with flipped bits.
 const BURST_BYTES_MAX: u64 = 4;
 
-/// Messages are changed on their way.
+/// Messages are corrupted in flight.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Corrupt {
-    /// Where.
+    /// The affected hops.
     pub scope: Scope,
-    /// How many.
+    /// The chance that a message is affected.
     pub chance: Chance,
-    /// How.
+    /// The kind of corruption.
     pub how: How,
 }
 
@@ -37,12 +37,12 @@ pub enum How {
     Truncate,
 }
 
-/// What befalls one message: always a change.
+/// The corruption of one message. It always changes the bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Damage {
     /// How it is changed.
     pub how: How,
-    /// What decides where: any number.
+    /// An arbitrary number that selects the position.
     pub place: u64,
 }
 
@@ -58,10 +58,10 @@ impl Corrupt {
         }
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         let (scope, chance) = (Scope::read(words)?, words.chance()?);
         let name = words.word("flip or truncate")?;
@@ -72,7 +72,7 @@ impl Corrupt {
 }
 
 impl How {
-    /// All of them.
+    /// All variants.
     pub const ALL: [Self; 2] = [Self::Flip, Self::Truncate];
 
     /// Its name.
@@ -86,7 +86,7 @@ impl How {
 }
 
 impl Damage {
-    /// What is left of some bytes, of which there is at least one.
+    /// Returns a corrupted copy of `bytes`, which must not be empty.
     #[must_use]
     pub fn apply(self, bytes: &[u8]) -> Bytes {
         let mut stream = Stream::new(self.place, "damage", &[]);

@@ -1,7 +1,7 @@
-//! A node loses its memory, stays away for a while, and starts again with none.
+//! A node loses its memory, stays down for a while, and restarts with empty memory.
 //!
-//! It comes back on its seat with a new identity. The fault lasts as long as it is away. Whether
-//! the cluster can bear it is for [`crate::faults::budget`] to say.
+//! The node returns to its seat with a new identity. The fault lasts while the node is down.
+//! [`crate::faults::budget`] decides whether the cluster can tolerate it.
 
 use crate::faults::budget;
 use crate::faults::of_a_node::fault_of_a_node;

@@ -1,6 +1,6 @@
 //! Nothing gets through in one direction: a firewall, a route that fell out of a table.
 //!
-//! The sender is told nothing and goes on sending; what comes the other way arrives.
+//! The sender is not notified and keeps sending. Messages in the other direction still arrive.
 
 use std::fmt;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::world::{Hop, Packet};
 /// Nothing gets through in one direction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cut {
-    /// In which.
+    /// The affected direction.
     pub hop: Hop,
 }
 
@@ -25,10 +25,10 @@ impl Cut {
         Self { hop: draw_hop(nodes, stream) }
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         Ok(Self { hop: words.hop()? })
     }

@@ -1,6 +1,6 @@
 //! Messages are late: a congested link, a slow receiver.
 //!
-//! Those sent after a late one wait behind it, as they do on a connection that keeps order.
+//! Later messages wait behind a delayed one, as on an ordered connection.
 
 use std::fmt;
 use std::time::Duration;
@@ -14,11 +14,11 @@ use crate::world::random::{Chance, Stream};
 /// Messages are late.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Delay {
-    /// Where.
+    /// The affected hops.
     pub scope: Scope,
-    /// How many.
+    /// The chance that a message is affected.
     pub chance: Chance,
-    /// By how much at most.
+    /// The maximum delay.
     pub most: Duration,
 }
 
@@ -35,10 +35,10 @@ impl Delay {
         }
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         let (scope, chance) = (Scope::read(words)?, words.chance()?);
         words.the("by")?;

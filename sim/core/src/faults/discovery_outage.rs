@@ -1,7 +1,7 @@
-//! Discovery tells nobody anything: its source is down.
+//! The discovery source is down, so no node gets updates.
 //!
-//! All go on with what they were told before; who starts meanwhile is told nothing at all until it
-//! is over.
+//! Nodes continue with their last view. A node that starts meanwhile learns nothing until the
+//! outage ends.
 
 use std::fmt;
 
@@ -10,21 +10,21 @@ use crate::schedule::words::{Words, Wrong};
 use crate::world::World;
 use crate::world::random::Stream;
 
-/// Discovery tells nobody anything.
+/// The discovery source is down.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiscoveryOutage;
 
 impl DiscoveryOutage {
-    /// There is but one.
+    /// The fault has no parameters to draw.
     #[must_use]
     pub fn draw(_nodes: u8, _: &mut Stream) -> Self {
         Self
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         words.the("everywhere").map(|()| Self)
     }

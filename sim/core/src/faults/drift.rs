@@ -11,14 +11,14 @@ use crate::world::{NodeIndex, World};
 /// A clock runs too fast or too slow.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Drift {
-    /// Whose.
+    /// The node.
     pub node: NodeIndex,
     /// By how many parts per million it is fast; slow if negative.
     pub ppm: i32,
 }
 
 impl Drift {
-    /// What quartz does, or ten times as fast or slow as it should ever be.
+    /// Fast or slow by 200 ppm, like quartz, or by 0.5% or 10%.
     #[must_use]
     pub fn draw(nodes: u8, stream: &mut Stream) -> Self {
         let ppm = *stream.pick(&[200, 5_000, 100_000]);
@@ -26,10 +26,10 @@ impl Drift {
         Self { node: draw_node(nodes, stream), ppm }
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         let node = words.node()?;
         words.the("by")?;

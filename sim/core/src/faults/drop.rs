@@ -1,7 +1,7 @@
-//! Messages are lost, each with the same chance, and nobody is told.
+//! Messages are silently lost, each with the same chance.
 //!
-//! A TCP connection does not lose single messages. A process that drops some when its queues are
-//! full does, and for the protocol above it comes to the same.
+//! A TCP connection does not lose single messages, but a process with full queues does. The effect
+//! on the protocol above is the same.
 
 use std::fmt;
 
@@ -13,9 +13,9 @@ use crate::world::random::{Chance, Stream};
 /// Messages are lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Drop {
-    /// Where.
+    /// The affected hops.
     pub scope: Scope,
-    /// How many.
+    /// The chance that a message is affected.
     pub chance: Chance,
 }
 
@@ -27,10 +27,10 @@ impl Drop {
         Self { scope: Scope::draw(nodes, stream), chance: Chance::percent(chance) }
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         Ok(Self { scope: Scope::read(words)?, chance: words.chance()? })
     }

@@ -1,8 +1,8 @@
 //! Messages arrive twice, the second time after a while.
 //!
-//! No transport in use does this by itself. A sender that tries again does, and the actors must
-//! bear it. The exception is a forwarded command: it is sent once or, after a definite refusal, to
-//! another node; arriving twice it would be two commands.
+//! No transport in use duplicates messages, but a sender that retries does, and the actors must
+//! tolerate that. Forwarded commands are exempt. They are sent once, or to another node after a
+//! definite rejection, and a duplicate would be a second command.
 
 use std::fmt;
 use std::time::Duration;
@@ -16,11 +16,11 @@ use crate::world::random::{Chance, Stream};
 /// Messages arrive twice.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Duplicate {
-    /// Where.
+    /// The affected hops.
     pub scope: Scope,
-    /// How many.
+    /// The chance that a message is affected.
     pub chance: Chance,
-    /// How long after the first at most.
+    /// The maximum delay of the duplicate.
     pub most: Duration,
 }
 
@@ -37,10 +37,10 @@ impl Duplicate {
         }
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         let (scope, chance) = (Scope::read(words)?, words.chance()?);
         words.the("within")?;

@@ -1,7 +1,7 @@
-//! A node loses its memory and stays away for so long that the others go on without it.
+//! A node loses its memory and stays down long enough to be evicted.
 //!
-//! Whether they do is up to them: it is a [`crate::faults::Crash`] that lasts longer than they wait,
-//! and that the cluster can bear as one member less.
+//! The other nodes decide whether to evict it. The fault is a [`crate::faults::Crash`] that
+//! outlasts their timeout, in a cluster that can tolerate losing a member.
 
 use crate::faults::budget;
 use crate::faults::of_a_node::fault_of_a_node;

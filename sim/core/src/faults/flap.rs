@@ -13,9 +13,9 @@ use crate::world::{Hop, Packet};
 /// Nothing gets through in one direction, half of the time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Flap {
-    /// In which.
+    /// The affected direction.
     pub hop: Hop,
-    /// How long it takes to be lost and to come back; half of that it is lost.
+    /// The period of one down-and-up cycle. The hop is cut for half of it.
     pub every: Duration,
 }
 
@@ -27,10 +27,10 @@ impl Flap {
         Self { hop: draw_hop(nodes, stream), every: Duration::from_millis(every_ms) }
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         let hop = words.hop()?;
         words.the("every")?;

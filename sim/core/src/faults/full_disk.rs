@@ -1,13 +1,13 @@
-//! A disk takes nothing for a while: it is full, or hangs.
+//! A disk accepts no writes for a while: it is full, or hangs.
 //!
-//! What its node was to keep is kept when there is room again, or lost if the node goes down before.
+//! Pending writes are persisted when there is room again, or lost if the node goes down first.
 
 use crate::faults::of_a_node::fault_of_a_node;
 use crate::faults::{Begun, FaultEffect};
 use crate::world::World;
 
 fault_of_a_node! {
-    /// A disk takes nothing for a while.
+    /// A disk accepts no writes for a while.
     FullDisk
 }
 

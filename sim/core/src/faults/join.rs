@@ -1,6 +1,6 @@
-//! A node starts that was not there before, or has left, and wants to be a member.
+//! A new node, or one that has left, starts and asks to join.
 //!
-//! It stays: the fault is over at once.
+//! The node stays, so the fault ends immediately.
 
 use std::fmt;
 
@@ -10,7 +10,7 @@ use crate::schedule::words::{Words, Wrong};
 use crate::world::random::Stream;
 use crate::world::{NodeIndex, World};
 
-/// A node starts that was not there.
+/// A new node joins.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Join {
     /// Which node.
@@ -24,10 +24,10 @@ impl Join {
         Self { node: draw_node(nodes, stream) }
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         Ok(Self { node: words.node()? })
     }

@@ -11,7 +11,7 @@ use crate::world::{NodeIndex, World};
 /// A wall clock is set to another time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Jump {
-    /// Whose.
+    /// The node.
     pub node: NodeIndex,
     /// How far it is set forward, in milliseconds; back if negative.
     pub by_ms: i64,
@@ -27,10 +27,10 @@ impl Jump {
         Self { node: draw_node(nodes, stream), by_ms }
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         let node = words.node()?;
         words.the("by")?;

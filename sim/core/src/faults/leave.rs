@@ -1,6 +1,6 @@
-//! A node is told to hand over what it has, and goes when it has done so.
+//! A node is told to hand off its data, and then leaves.
 //!
-//! It starts again when the fault is over, if it has gone by then, unless it left for good.
+//! If the node has left by the end of the fault, it restarts, unless the leave is permanent.
 
 use std::fmt;
 
@@ -11,7 +11,7 @@ use crate::schedule::words::{Words, Wrong};
 use crate::world::random::Stream;
 use crate::world::{NodeIndex, World};
 
-/// A node hands over what it has, and goes.
+/// A node hands off its data and leaves.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leave {
     /// Which node.
@@ -21,16 +21,16 @@ pub struct Leave {
 }
 
 impl Leave {
-    /// Any node, as often for good as not.
+    /// Any node. Half of the leaves are permanent.
     #[must_use]
     pub fn draw(nodes: u8, stream: &mut Stream) -> Self {
         Self { node: draw_node(nodes, stream), is_for_good: stream.below(2) == 0 }
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         let node = words.node()?;
         let is_for_good = words.is_next("for");

@@ -1,6 +1,6 @@
 //! What the faults of one whole node have in common.
 
-/// A fault that says which node it is for, and nothing else.
+/// Defines a fault whose only parameter is a node.
 macro_rules! fault_of_a_node {
     ($(#[$about:meta])* $name:ident) => {
         $(#[$about])*
@@ -17,10 +17,10 @@ macro_rules! fault_of_a_node {
                 Self { node: $crate::faults::scope::draw_node(nodes, stream) }
             }
 
-            /// The fault that these words say.
+            /// Parses the fault from `words`.
             ///
             /// # Errors
-            /// They say none.
+            /// The words are not a valid fault.
             pub fn read(
                 words: &mut $crate::schedule::words::Words<'_>,
             ) -> Result<Self, $crate::schedule::words::Wrong> {

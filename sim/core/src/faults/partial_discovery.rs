@@ -1,4 +1,4 @@
-//! Discovery tells a node that others are gone which are there: a view that lacks some of them.
+//! Discovery gives a node a partial view: it reports some existing nodes as gone.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -12,9 +12,9 @@ use crate::world::{NodeIndex, World};
 /// Discovery does not show some nodes to a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartialDiscovery {
-    /// To whom.
+    /// The node with the partial view.
     pub node: NodeIndex,
-    /// Whom.
+    /// The hidden nodes.
     pub hidden: BTreeSet<NodeIndex>,
 }
 
@@ -29,10 +29,10 @@ impl PartialDiscovery {
         Self { node, hidden: others.into_iter().collect() }
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         let node = words.node()?;
         words.the("without")?;

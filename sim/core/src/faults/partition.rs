@@ -36,10 +36,10 @@ impl Partition {
         Self { one: one.iter().copied().collect(), other: other.iter().copied().collect() }
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         let mut one = BTreeSet::new();
         while !words.is_next("|") {

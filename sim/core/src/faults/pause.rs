@@ -1,7 +1,7 @@
 //! A node does nothing for a while: a suspended machine, a process stopped by a signal.
 //!
-//! Its clocks go on, its peers hear nothing, and what is sent to it waits. Then all of that comes
-//! at once, and every deadline that has passed meanwhile is due.
+//! The node's clocks keep running, it sends nothing, and incoming messages are queued. When it
+//! resumes, they all arrive at once, and every deadline that passed meanwhile is due.
 
 use crate::faults::of_a_node::fault_of_a_node;
 use crate::faults::{Begun, FaultEffect};

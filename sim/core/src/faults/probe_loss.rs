@@ -1,5 +1,5 @@
-//! Probes are lost in one direction, and nothing else is: the storm of suspicions that a queue
-//! before a busy thread makes.
+//! Only probes are lost, in one direction. This models the storm of suspicions caused by a queue in
+//! front of a busy thread.
 
 use std::fmt;
 
@@ -12,9 +12,9 @@ use crate::world::{Hop, Packet};
 /// Probes are lost in one direction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProbeLoss {
-    /// In which.
+    /// The affected direction.
     pub hop: Hop,
-    /// How many of them, and of the answers to others.
+    /// The chance of losing a probe or a probe response.
     pub chance: Chance,
 }
 
@@ -26,10 +26,10 @@ impl ProbeLoss {
         Self { hop: draw_hop(nodes, stream), chance }
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         Ok(Self { hop: words.hop()?, chance: words.chance()? })
     }

@@ -1,9 +1,8 @@
-//! An address changes hands: a node loses its memory, and while it is away another one is reached
-//! where it was.
+//! An address is reassigned: a node crashes, and while it is down its address reaches another node.
 //!
-//! That is how it is where machines come and go and their addresses are given out again. Whoever still
-//! looks for the first node there finds the second, which must not lose the links that it has. Whether
-//! the cluster can bear the crash is for [`crate::faults::budget`] to say.
+//! This happens where machines come and go and addresses are reused. A peer that still dials the
+//! first node reaches the second, which must not lose its existing links. [`crate::faults::budget`]
+//! decides whether the cluster can tolerate the crash.
 
 use std::fmt;
 
@@ -28,10 +27,10 @@ impl Readdress {
         Self { hands: draw_hop(nodes, stream) }
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         Ok(Self { hands: words.hop()? })
     }

@@ -1,9 +1,9 @@
-//! Nodes are gone for good, and an operator orders the others to go on without them.
+//! Nodes are permanently lost, and an operator orders the others to continue without them.
 //!
-//! As long as nobody has asked anything there is nothing to lose, and it may be more than half of those
-//! who decide about the ring: without that order nothing is decided any more. Later it is no more than
-//! the cluster can bear, and the order is needed only where half of two are gone. The machines start
-//! again when the fault is over, with empty disks.
+//! Before the first request there is no data to lose, so a majority of the voters may be lost. No
+//! ring can then be decided without the order. Later, the loss is limited to what the cluster can
+//! tolerate, and the order is needed only when one of two is lost. The machines restart with empty
+//! disks when the fault ends.
 
 use std::fmt;
 
@@ -13,17 +13,17 @@ use crate::schedule::words::{Words, Wrong};
 use crate::world::random::Stream;
 use crate::world::{NodeIndex, World};
 
-/// Nodes are gone for good, and an operator says so.
+/// Nodes are permanently lost, and an operator declares them lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recover {
     /// Which nodes are gone.
     pub lost: Vec<NodeIndex>,
-    /// Which node is told, or the next one after it that is there.
+    /// The node that gets the order. If it is unavailable, the next available node does.
     pub at: NodeIndex,
 }
 
 impl Recover {
-    /// Some nodes, and one that is none of them.
+    /// Some lost nodes, and another node to receive the order.
     #[must_use]
     pub fn draw(nodes: u8, stream: &mut Stream) -> Self {
         let mut lost: Vec<_> = (0..nodes).map(NodeIndex).collect();
@@ -33,10 +33,10 @@ impl Recover {
         Self { lost, at }
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         let at = words.node()?;
         words.the("without")?;

@@ -1,7 +1,7 @@
 //! Messages overtake each other.
 //!
-//! Within one connection they do not. But a peer may be linked by two connections while one is
-//! being replaced, and a node's threads take turns as they please.
+//! One connection preserves order. But a peer may have two connections while one is being replaced,
+//! and a node's threads are scheduled in any order.
 
 use std::fmt;
 use std::time::Duration;
@@ -15,11 +15,11 @@ use crate::world::random::{Chance, Stream};
 /// Messages overtake each other.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reorder {
-    /// Where.
+    /// The affected hops.
     pub scope: Scope,
-    /// How many of them are held up without holding up those behind.
+    /// The chance that a message is delayed without delaying later ones.
     pub chance: Chance,
-    /// For how long at most.
+    /// The maximum delay.
     pub most: Duration,
 }
 
@@ -36,10 +36,10 @@ impl Reorder {
         }
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         let (scope, chance) = (Scope::read(words)?, words.chance()?);
         words.the("by")?;

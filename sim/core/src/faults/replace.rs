@@ -1,8 +1,6 @@
-//! A node loses its memory and all that it kept on disk, and starts again as somebody else on its
-//! seat.
+//! A node loses its memory and its disk, and restarts on its seat with a new identity.
 //!
-//! Where nodes keep nothing this is a [`crate::faults::Crash`]. The fault lasts as long as it is
-//! away.
+//! Without persistence this is a [`crate::faults::Crash`]. The fault lasts while the node is down.
 
 use crate::faults::budget;
 use crate::faults::of_a_node::fault_of_a_node;
@@ -10,7 +8,7 @@ use crate::faults::{Begun, FaultEffect};
 use crate::world::World;
 
 fault_of_a_node! {
-    /// A node starts again with nothing at all.
+    /// A node restarts with empty memory and an empty disk.
     Replace
 }
 

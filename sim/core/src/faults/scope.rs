@@ -1,4 +1,4 @@
-//! Where a fault of the network is felt.
+//! The hops that a network fault affects.
 
 use std::fmt;
 
@@ -6,23 +6,23 @@ use crate::schedule::words::{Words, Wrong};
 use crate::world::random::Stream;
 use crate::world::{Hop, NodeIndex};
 
-/// Some of the ways between nodes.
+/// A set of hops between nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scope {
-    /// All of them.
+    /// All hops.
     Everywhere,
-    /// All that start at this node.
+    /// All hops from this node.
     From(NodeIndex),
-    /// All that end at this node.
+    /// All hops to this node.
     To(NodeIndex),
     /// Both ways between these two nodes.
     Between(NodeIndex, NodeIndex),
-    /// This way alone.
+    /// Only this hop.
     Over(Hop),
 }
 
 impl Scope {
-    /// Whether `hop` is among them.
+    /// Whether the scope includes `hop`.
     #[must_use]
     pub fn covers(self, hop: Hop) -> bool {
         match self {
@@ -37,10 +37,10 @@ impl Scope {
         }
     }
 
-    /// The scope that these words say.
+    /// Parses a scope from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid scope.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         if words.is_next("everywhere") {
             return Ok(Self::Everywhere);
@@ -80,7 +80,7 @@ pub(super) fn draw_node(nodes: u8, stream: &mut Stream) -> NodeIndex {
     NodeIndex(u8::try_from(node).expect("below a u8"))
 }
 
-/// Any way between two nodes of a cluster.
+/// Any hop between two nodes of a cluster.
 pub(super) fn draw_hop(nodes: u8, stream: &mut Stream) -> Hop {
     let from = draw_node(nodes, stream);
     let others: Vec<_> = (0..nodes).map(NodeIndex).filter(|node| *node != from).collect();

@@ -1,7 +1,7 @@
-//! Both links between two nodes break at once, and are made again.
+//! Both links between two nodes break at once, and are re-established.
 //!
-//! What was on its way is lost. Each side learns it by itself, and takes what it was waiting for
-//! as lost, while some of it may have been done.
+//! Messages in flight are lost. Each side notices independently and treats its pending requests as
+//! lost, although some may have been executed.
 
 use std::fmt;
 
@@ -11,7 +11,7 @@ use crate::schedule::words::{Words, Wrong};
 use crate::world::random::Stream;
 use crate::world::{Hop, World};
 
-/// Links break, and are made again.
+/// Links break and are re-established.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sever {
     /// Between which two nodes.
@@ -25,10 +25,10 @@ impl Sever {
         Self { between: draw_hop(nodes, stream) }
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         let from = words.node()?;
         words.the("<->")?;

@@ -1,6 +1,6 @@
-//! A link has little room: messages wait for those before them, and a full queue refuses more.
+//! A link has low bandwidth: messages queue up, and a full queue rejects new ones.
 //!
-//! The ways that it is felt on share the room, as those through one uplink do.
+//! The affected hops share the bandwidth, as if they used one uplink.
 
 use std::fmt;
 use std::time::Duration;
@@ -10,13 +10,13 @@ use crate::schedule::words::{Words, Wrong};
 use crate::world::Packet;
 use crate::world::random::Stream;
 
-/// The longest that one message takes, or that a queue makes one wait: beyond it senders give up.
+/// The maximum transmission or queueing time of a message. Beyond it, senders give up.
 const MOST: Duration = Duration::from_secs(2);
 
-/// A link has little room.
+/// A link has low bandwidth.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Slow {
-    /// Where.
+    /// The affected hops.
     pub scope: Scope,
     /// How many bytes get through in a second.
     pub bytes_per_second: u64,
@@ -25,7 +25,7 @@ pub struct Slow {
 }
 
 impl Slow {
-    /// Room for some ten to some thousand messages a second, and a queue of at most two seconds.
+    /// Bandwidth for tens to thousands of messages a second, and a queue of at most two seconds.
     #[must_use]
     pub fn draw(nodes: u8, stream: &mut Stream) -> Self {
         let scope = Scope::draw(nodes, stream);
@@ -34,10 +34,10 @@ impl Slow {
         Self { scope, bytes_per_second, queue_bytes }
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         let scope = Scope::read(words)?;
         let bytes_per_second = words.number("a number of bytes a second")?;

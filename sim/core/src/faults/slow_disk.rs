@@ -1,6 +1,6 @@
-//! For a while a disk takes long to have what it is given.
+//! A disk syncs slowly for a while.
 //!
-//! What its node says is heard late, some of it after others have given up waiting.
+//! The node's responses arrive late, some of them after its peers have timed out.
 
 use crate::faults::of_a_node::fault_of_a_node;
 use crate::faults::{Begun, FaultEffect};

@@ -1,6 +1,6 @@
-//! Discovery tells a node nothing new: a watch that hangs, a cache that is not renewed.
+//! Discovery sends a node no updates: a hung watch, or a cache that is not refreshed.
 //!
-//! It goes on with what it was told before, and is told what has changed when this is over.
+//! The node continues with its last view, and receives the changes when the fault ends.
 
 use std::fmt;
 
@@ -10,7 +10,7 @@ use crate::schedule::words::{Words, Wrong};
 use crate::world::random::Stream;
 use crate::world::{NodeIndex, World};
 
-/// Discovery tells a node nothing new.
+/// Discovery sends a node no updates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StaleDiscovery {
     /// Which node.
@@ -24,10 +24,10 @@ impl StaleDiscovery {
         Self { node: draw_node(nodes, stream) }
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         Ok(Self { node: words.node()? })
     }

@@ -1,7 +1,7 @@
 //! Nodes are cut off one by one, and let in again one by one in another order.
 //!
-//! FoundationDB's testers found that this finds more than its parts: each step makes another
-//! minority.
+//! FoundationDB's testers found that this exposes more bugs than the single cuts do: each step
+//! creates a different minority.
 
 use std::fmt;
 use std::time::Duration;
@@ -36,10 +36,10 @@ impl Swizzle {
         Self { off, on, every: Duration::from_millis(every_ms) }
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         let off = words.nodes(|word| word == "then")?;
         words.the("then")?;

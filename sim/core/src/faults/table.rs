@@ -1,6 +1,6 @@
-//! The table of all faults: their names, and what is to be known of each kind.
+//! The table of all faults: the name and properties of each kind.
 //!
-//! What a fault is and does stands in the file of its name; this is where they meet.
+//! Each fault is defined in the file of its name. This file lists them all.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -18,16 +18,16 @@ use crate::world::random::Stream;
 pub const WAITING: [(&str, &str); 3] =
     [("torn-write", "unsynced"), ("disk-full", "full-disk"), ("lost-disk", "replace")];
 
-/// What is to be known of a kind of fault.
+/// The properties of a kind of fault.
 struct Traits {
     name: &'static str,
-    /// Whether it befalls a node and not a link.
+    /// Whether the fault affects a node rather than a link.
     is_of_node: bool,
     /// Whether it must end before the cluster can be expected to do all that it promises.
     is_healed: bool,
     /// Whether a replica may miss a write because of it.
     loses_writes: bool,
-    /// For how long one lasts that is drawn, in milliseconds.
+    /// The duration range of a drawn fault, in milliseconds.
     lasts_ms: RangeInclusive<u64>,
 }
 
@@ -39,14 +39,14 @@ macro_rules! faults {
             $($(#[$doc])* $fault($fault),)*
         }
 
-        /// Which fault it is, without its particulars.
+        /// The kind of a fault, without its parameters.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Kind {
             $($(#[$doc])* $fault,)*
         }
 
         impl Fault {
-            /// What it does.
+            /// The fault's effect.
             #[must_use]
             pub fn meddler(&self) -> &dyn FaultEffect {
                 match self {
@@ -62,10 +62,10 @@ macro_rules! faults {
                 }
             }
 
-            /// The fault that these words say: its kind's name, and what is to be said of it.
+            /// Parses a fault from `words`: the name of its kind, then its parameters.
             ///
             /// # Errors
-            /// They say none.
+            /// The words are not a valid fault.
             pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
                 match Kind::read(words)? {
                     $(Kind::$fault => $fault::read(words).map(Self::$fault),)*
@@ -91,7 +91,7 @@ macro_rules! faults {
         }
 
         impl Kind {
-            /// All of them.
+            /// All variants.
             pub const ALL: &[Self] = &[$(Self::$fault,)*];
 
             fn traits(self) -> Traits {
@@ -136,7 +136,7 @@ faults! {
         loses_writes: false,
         lasts_ms: 100..=4_000,
     }
-    /// Messages are changed on their way.
+    /// Messages are corrupted in flight.
     Corrupt {
         name: "corrupt",
         is_of_node: false,
@@ -144,7 +144,7 @@ faults! {
         loses_writes: true,
         lasts_ms: 100..=4_000,
     }
-    /// A link has little room: messages queue, and are refused when the queue is full.
+    /// A link has low bandwidth: messages queue, and are rejected when the queue is full.
     Slow {
         name: "slow",
         is_of_node: false,
@@ -184,7 +184,7 @@ faults! {
         loses_writes: true,
         lasts_ms: 50..=4_000,
     }
-    /// Nodes stand in a circle, and each hears its neighbours only.
+    /// Nodes form a circle, and each reaches only its neighbours.
     Circle {
         name: "circle",
         is_of_node: false,
@@ -200,7 +200,7 @@ faults! {
         loses_writes: true,
         lasts_ms: 1_000..=5_000,
     }
-    /// Links break, and are made again.
+    /// Links break and are re-established.
     Sever {
         name: "sever",
         is_of_node: false,
@@ -232,7 +232,7 @@ faults! {
         loses_writes: false,
         lasts_ms: 10..=3_000,
     }
-    /// Many ask at once.
+    /// A burst of concurrent calls.
     Burst {
         name: "burst",
         is_of_node: true,
@@ -256,7 +256,7 @@ faults! {
         loses_writes: false,
         lasts_ms: 1_000..=8_000,
     }
-    /// A node starts again with nothing at all.
+    /// A node restarts with empty memory and an empty disk.
     Replace {
         name: "replace",
         is_of_node: true,
@@ -264,7 +264,7 @@ faults! {
         loses_writes: true,
         lasts_ms: 10..=3_000,
     }
-    /// Discovery tells a node nothing new.
+    /// Discovery sends a node no updates.
     StaleDiscovery {
         name: "stale-discovery",
         is_of_node: false,
@@ -280,7 +280,7 @@ faults! {
         loses_writes: true,
         lasts_ms: 500..=6_000,
     }
-    /// Discovery tells nobody anything.
+    /// The discovery source is down.
     DiscoveryOutage {
         name: "discovery-outage",
         is_of_node: false,
@@ -288,7 +288,7 @@ faults! {
         loses_writes: false,
         lasts_ms: 500..=6_000,
     }
-    /// A node starts that was not there.
+    /// A new node joins.
     Join {
         name: "join",
         is_of_node: true,
@@ -296,7 +296,7 @@ faults! {
         loses_writes: true,
         lasts_ms: 0..=0,
     }
-    /// A node hands over what it has, and goes.
+    /// A node hands off its data and leaves.
     Leave {
         name: "leave",
         is_of_node: true,
@@ -344,7 +344,7 @@ faults! {
         loses_writes: true,
         lasts_ms: 10..=1_000,
     }
-    /// A disk takes nothing.
+    /// A disk accepts no writes.
     FullDisk {
         name: "full-disk",
         is_of_node: true,
@@ -352,7 +352,7 @@ faults! {
         loses_writes: false,
         lasts_ms: 50..=5_000,
     }
-    /// A disk takes long to have what it is given.
+    /// A disk syncs slowly.
     SlowDisk {
         name: "slow-disk",
         is_of_node: true,
@@ -360,7 +360,7 @@ faults! {
         loses_writes: false,
         lasts_ms: 200..=5_000,
     }
-    /// Something on a disk is not what was written.
+    /// Data on a disk is corrupted.
     BitRot {
         name: "bit-rot",
         is_of_node: true,
@@ -379,7 +379,7 @@ faults! {
 }
 
 impl Kind {
-    /// Those by which members of a cluster come and go.
+    /// The kinds that change a cluster's membership.
     pub const CHURN: [Self; 3] = [Self::Join, Self::Leave, Self::Evict];
 
     /// Its name.
@@ -388,7 +388,7 @@ impl Kind {
         self.traits().name
     }
 
-    /// Whether it befalls a node and not a link.
+    /// Whether the fault affects a node rather than a link.
     #[must_use]
     pub fn is_of_node(self) -> bool {
         self.traits().is_of_node
@@ -406,16 +406,16 @@ impl Kind {
         self.traits().loses_writes
     }
 
-    /// For how long one lasts that is drawn, in milliseconds.
+    /// The duration range of a drawn fault, in milliseconds.
     #[must_use]
     pub fn lasts_ms(self) -> RangeInclusive<u64> {
         self.traits().lasts_ms
     }
 
-    /// The kind of this name.
+    /// Parses a kind from its name.
     ///
     /// # Errors
-    /// There is none.
+    /// No kind has this name.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         let name = words.word("a kind of fault")?;
         if let Some(kind) = Self::ALL.iter().find(|kind| kind.as_str() == name) {

@@ -6,7 +6,7 @@ use crate::faults::{Begun, Kind, Scheduled};
 use crate::world::cluster::Cluster;
 use crate::world::{Activity, World};
 
-/// The faults of a run, and which of them are there.
+/// The faults of a run and their states.
 pub struct Timetable {
     faults: Vec<Scheduled>,
     states: Vec<FaultState>,
@@ -14,9 +14,9 @@ pub struct Timetable {
     first: u64,
 }
 
-/// A fault is **due** until its time comes; some then **wait** until nodes are about something. It
-/// is **skipped** when the cluster is healed before. Then it is **there**, unless that is **over
-/// budget**, and in the end it is **over**.
+/// A fault is **due** until its start time. Some faults then **wait** for an activity. A fault is
+/// **skipped** if the cluster is healed first. Otherwise it is **there** (active), unless it is
+/// **over budget**, and finally it is **over**.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FaultState {
     Due,
@@ -35,7 +35,7 @@ impl Timetable {
         Self { faults, states, first: 0 }
     }
 
-    /// Sets the alarms by which it is told that a fault begins or ends.
+    /// Sets the alarms for the start and end of each fault.
     ///
     /// They are the numbers from `first` on, two for each fault.
     pub fn set_alarms(&mut self, first: u64, world: &mut World) {
@@ -45,7 +45,7 @@ impl Timetable {
         }
     }
 
-    /// Begins or ends the fault whose alarm this is, counted from its first.
+    /// Begins or ends the fault of `alarm`, which is relative to the timetable's first alarm.
     pub fn take_alarm(&mut self, alarm: u64, world: &mut World) {
         let at = usize::try_from(alarm / 2).expect("one of this timetable's alarms");
         match (self.states[at], alarm % 2) {
@@ -61,7 +61,7 @@ impl Timetable {
         }
     }
 
-    /// Begins the faults that waited for this.
+    /// Begins the faults that waited for `activity`.
     pub fn take_activity(&mut self, activity: Activity, world: &mut World) {
         for at in 0..self.faults.len() {
             if self.states[at] == FaultState::Waits && self.faults[at].during == Some(activity) {
@@ -70,8 +70,8 @@ impl Timetable {
         }
     }
 
-    /// Ends every fault that is there, and lets none begin any more, but leaves clocks alone:
-    /// nothing that is promised needs them to be right.
+    /// Ends all active faults and prevents new ones. Clock faults remain, because no guarantee
+    /// depends on accurate clocks.
     pub fn heal(&mut self, world: &mut World) {
         for at in 0..self.faults.len() {
             match self.states[at] {
@@ -100,7 +100,8 @@ impl Timetable {
     }
 
     /// Whether a replica may have missed a write because of a fault that has begun. A node that is
-    /// taken for down is sent nothing more. One whose disk does not give a value back in time refuses.
+    /// considered down is sent no more writes. A node whose disk does not return a value in time
+    /// rejects the write.
     #[must_use]
     pub fn has_lost_writes(&self, cluster: &Cluster) -> bool {
         let loses_writes = |fault: &Scheduled| {

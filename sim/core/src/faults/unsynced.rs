@@ -1,7 +1,7 @@
 //! A machine loses power, and comes back with what its disk has.
 //!
-//! Where records are synced before anybody is told of them, it is as good as a crash. Elsewhere the node may
-//! lack what it has acknowledged: it comes back as another one, with records that prove nothing.
+//! If records are synced before they are acknowledged, this equals a crash. Otherwise the node may
+//! lack acknowledged writes, so it returns with a new identity and untrusted records.
 
 use peer_ring_core::storage::Durability;
 

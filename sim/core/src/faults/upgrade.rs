@@ -1,5 +1,4 @@
-//! A node is started again with another version of the wire: one step of a rolling upgrade, or of
-//! its undoing.
+//! A node restarts with another wire version: one step of a rolling upgrade or rollback.
 //!
 //! It loses its memory as in a [`crate::faults::Crash`], and under the same budget.
 
@@ -25,16 +24,16 @@ pub struct Upgrade {
 }
 
 impl Upgrade {
-    /// Any node, up or down.
+    /// An upgrade or downgrade of any node.
     #[must_use]
     pub fn draw(nodes: u8, stream: &mut Stream) -> Self {
         Self { node: draw_node(nodes, stream), newest: *stream.pick(&WireVersion::ALL) }
     }
 
-    /// The fault that these words say.
+    /// Parses the fault from `words`.
     ///
     /// # Errors
-    /// They say none.
+    /// The words are not a valid fault.
     pub fn read(words: &mut Words<'_>) -> Result<Self, Wrong> {
         let node = words.node()?;
         words.the("to")?;

@@ -1,4 +1,4 @@
-//! Churn: which nodes come later, when others go, and how eagerly the ring follows.
+//! Churn: which nodes join later, when others leave, and how quickly the ring follows.
 
 use std::time::Duration;
 
@@ -11,10 +11,10 @@ use crate::world::random::{Chance, Stream};
 use crate::world::time::Time;
 use crate::world::{Activity, NodeIndex};
 
-/// How much longer than their patience some are away that are to be evicted.
+/// How long past the eviction timeout a node stays down when it is to be evicted.
 const EVICTED_MS: std::ops::RangeInclusive<u64> = 300..=2_500;
 
-/// Draws what concerns those who come and go: who that is, and what the others do about it.
+/// Draws the churn settings: the spares, and how the cluster reacts to joins and leaves.
 pub(super) fn settle(cluster: &mut Cluster, sizes: Sizes, stream: &mut Stream) {
     let mut nodes: Vec<_> = (0..sizes.nodes).map(NodeIndex).collect();
     stream.shuffle(&mut nodes);
@@ -37,7 +37,7 @@ pub(super) fn settle(cluster: &mut Cluster, sizes: Sizes, stream: &mut Stream) {
     }
 }
 
-/// Nodes that join, leave, and are evicted, where there are any that come later.
+/// Joins, leaves and evictions, if the cluster has spares.
 pub(super) fn faults(
     cluster: &Cluster,
     turmoil: Duration,
@@ -67,7 +67,7 @@ pub(super) fn faults(
         let longer = millis(EVICTED_MS, stream);
         if let Some(evict_after) = cluster.policy.evict_after {
             let evicted = at_any_time(turmoil, evict_after + longer, fault, stream);
-            // Sometimes as many are away at once as the cluster can bear.
+            // Sometimes as many nodes are down at once as the cluster can tolerate.
             let are_many = stream.below(4) == 0;
             let others = (0..cluster.nodes).map(|node| Evict { node: NodeIndex(node) });
             let mut others: Vec<_> = others.filter(|_| are_many).collect();

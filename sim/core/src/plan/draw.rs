@@ -52,7 +52,7 @@ pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S>
         let caller = &mut *subject.caller(&settings, &mut Stream::new(seed, "caller", &[]));
         calls(caller, &cluster, turmoil, heal, &mut clients)
     };
-    // What is asked before all else finds nothing wrong.
+    // The opening calls run without faults.
     let founding =
         founding::draw(sizes, swarm, is_ruled_out, &mut Stream::new(seed, "founding", &[]))
             .filter(|_| subject.first_calls(&settings).is_empty());
@@ -76,7 +76,8 @@ pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S>
             let mut stream = Stream::new(seed, "gone", &[]);
             match gone::draw(&cluster, turmoil, swarm, is_ruled_out, &mut stream) {
                 Some((gone, true)) if subject.first_calls(&settings).is_empty() => {
-                    // There is nothing to lose yet, and nothing else goes wrong until they are back.
+                    // There is no data to lose yet, and no other fault occurs until the nodes are
+                    // back.
                     let (begin, end) = (gone.at, gone.at + gone.lasts);
                     calls.retain(|planned| planned.at > begin);
                     faults.retain(|it| it.at > end || !it.fault.kind().is_healed());
@@ -93,7 +94,7 @@ pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S>
     }
     let intensity = *Stream::new(seed, "rise", &[]).pick(&[1, 1, 3, 10]);
     let mut switches = switches(swarm, &mut Stream::new(seed, "switches", &[]));
-    // What moves is seldom more than a page otherwise.
+    // Otherwise a transfer is seldom longer than one page.
     let has_short_pages = Stream::new(seed, "pages", &[]).below(3) == 0;
     if has_short_pages && swarm.has_switches() && !cluster.spares.is_empty() {
         switches.insert(Mark::PageCutShort, 500);
@@ -118,8 +119,8 @@ fn cluster(sizes: Sizes, stream: &mut Stream) -> Cluster {
     Cluster { shards: sizes.shards, latency, ..cluster }
 }
 
-/// The default in every other run. A full ring only where all own everything anyway: it would have
-/// more owners than the app counts on.
+/// The default strategy in every other run. A full ring is used only if all nodes own everything
+/// anyway; otherwise it would have more owners than the app expects.
 fn strategy(sizes: Sizes, stream: &mut Stream) -> Strategy {
     let others = [Strategy::Tokens, Strategy::Rendezvous, Strategy::Modulo, Strategy::Full];
     let drawn = *stream.pick(&others);
@@ -139,7 +140,7 @@ fn wire(nodes: u8, stream: &mut Stream) -> Vec<Protocols> {
     drawn.collect()
 }
 
-/// In every third run a few rare branches are taken for no reason.
+/// In every third run a few rare branches are forced.
 fn switches(swarm: &Swarm, stream: &mut Stream) -> BTreeMap<Mark, u16> {
     let is_on = stream.below(3) == 0;
     let share = *stream.pick(&[10, 30]);
@@ -160,7 +161,7 @@ fn patience(stream: &mut Stream) -> Patience {
     }
 }
 
-/// Clients that ask at once when they are answered, or rest now and then, or always.
+/// Draws the calls. Clients pause between calls never, sometimes, or always.
 fn calls<C>(
     call: &mut dyn FnMut(&mut Stream) -> C,
     cluster: &Cluster,
@@ -188,7 +189,7 @@ fn calls<C>(
             }
             let node = asked(cluster, &founders, stream);
             let call = call(stream);
-            // Nothing is asked after so long: the calls before it took their time.
+            // Skip a call that would start too late because earlier calls used up the time.
             if number >= each || at < heal {
                 let client = u32::try_from(client).expect("a few");
                 calls.push(Planned { id: 0, client, at, node, call });

@@ -15,7 +15,7 @@ use crate::world::{Activity, NodeIndex};
 
 /// Faults begin after this: by then a cluster is whole.
 pub(super) const SETTLED_AFTER: Duration = Duration::from_secs(1);
-/// What goes wrong with disks.
+/// The disk faults.
 const DISKS: [Kind; 3] = [Kind::FullDisk, Kind::SlowDisk, Kind::BitRot];
 /// Longer than any run.
 const FOR_EVER: Duration = Duration::from_secs(3_600);
@@ -23,7 +23,7 @@ const FOR_EVER: Duration = Duration::from_secs(3_600);
 /// The kinds of faults, and the sources of discovery, that runs draw from: all of them, unless told
 /// otherwise.
 ///
-/// What is drawn of one kind does not depend on which others are among them, nor on the source.
+/// The draws for one kind depend neither on the other enabled kinds nor on the source.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Swarm {
     kinds: BTreeSet<Kind>,
@@ -39,7 +39,7 @@ impl Default for Swarm {
 }
 
 impl Swarm {
-    /// Only these kinds, and no rare branch taken for no reason.
+    /// Only these kinds, and no forced rare branches.
     #[must_use]
     pub fn only(kinds: impl IntoIterator<Item = Kind>) -> Self {
         Self { kinds: kinds.into_iter().collect(), has_switches: false, ..Self::default() }
@@ -51,17 +51,17 @@ impl Swarm {
         Self::only([])
     }
 
-    /// All of these but one.
+    /// Disables `kind`.
     #[must_use]
     pub fn without(mut self, kind: Kind) -> Self {
         self.kinds.remove(&kind);
         self
     }
 
-    /// These, and nodes find each other by one of these sources.
+    /// Restricts discovery to `sources`.
     ///
     /// # Panics
-    /// When there is none.
+    /// When `sources` is empty.
     #[must_use]
     pub fn by(self, sources: impl IntoIterator<Item = Source>) -> Self {
         let sources: Vec<_> = sources.into_iter().collect();
@@ -69,19 +69,19 @@ impl Swarm {
         Self { sources, ..self }
     }
 
-    /// The sources of discovery that are among them.
+    /// The enabled discovery sources.
     #[must_use]
     pub fn sources(&self) -> &[Source] {
         &self.sources
     }
 
-    /// Whether rare branches are taken for no reason.
+    /// Whether rare branches are forced.
     #[must_use]
     pub fn has_switches(&self) -> bool {
         self.has_switches
     }
 
-    /// Whether a kind is among them.
+    /// Whether `kind` is enabled.
     #[must_use]
     pub fn has(&self, kind: Kind) -> bool {
         self.kinds.contains(&kind)
@@ -100,14 +100,14 @@ pub(super) fn draw(
     skew_clocks(nodes, swarm, stream, &mut faults);
     let is_calm = stream.below(12) == 0;
     let share = *stream.pick(&[10, 25, 50]);
-    // Faults that come together meet more often than those that come at any time.
+    // Clustered faults overlap more often than faults at independent times.
     let together = (stream.below(3) == 0).then(|| stream.span(&(Duration::ZERO..=turmoil)));
-    // What nodes are about, and in how many of four cases a fault waits for that.
+    // The activities to wait for, and the chance out of four that a fault waits.
     let (activities, waiting) = match cluster.spares.is_empty() {
         true => (&Activity::USUAL[..], 1),
         false => (&Activity::ALL[..], 2),
     };
-    // Who comes and goes is drawn elsewhere, and so are addresses that change hands.
+    // Membership changes and address reassignments are drawn elsewhere.
     let is_drawn_here = |kind: &Kind| {
         !Kind::CHURN.contains(kind)
             && ![Kind::Readdress, Kind::Recover].contains(kind)
@@ -115,7 +115,7 @@ pub(super) fn draw(
             && !DISKS.contains(kind)
     };
     for kind in Kind::ALL.iter().copied().filter(is_drawn_here) {
-        // A node by itself has no links to be hurt.
+        // A single node has no links to break.
         if nodes < 2 && !kind.is_of_node() {
             continue;
         }
@@ -176,7 +176,7 @@ pub(super) fn power(
 ) -> Vec<Scheduled> {
     let kind = *stream.pick(&[Kind::Unsynced, Kind::Replace, Kind::Blackout]);
     let mut faults = now_and_then(kind, cluster.nodes, turmoil, swarm, is_ruled_out, stream);
-    // One that is being filled may go down once more.
+    // A recovering node may go down again.
     if let Some(Scheduled { at, lasts, fault, .. }) = faults.first()
         && let Fault::Unsynced(Unsynced { node }) | Fault::Replace(Replace { node }) = *fault
         && stream.below(2) == 0
@@ -208,7 +208,7 @@ fn one_or_two(kind: Kind, nodes: u8, turmoil: Duration, stream: &mut Stream) -> 
     (0..stream.within(1..=2)).map(|_| draw_one(kind, nodes, turmoil, None, stream)).collect()
 }
 
-/// In every fourth run an address or two change hands.
+/// In every fourth run one or two addresses are reassigned.
 pub(super) fn readdress(
     nodes: u8,
     turmoil: Duration,
@@ -222,8 +222,8 @@ pub(super) fn readdress(
     now_and_then(Kind::Readdress, nodes, turmoil, swarm, is_ruled_out, stream)
 }
 
-/// In some runs all nodes are started again, one after another, as they are or with the newest
-/// version of the wire, as operators do; whoever is not filled when its turn comes is left alone.
+/// Some runs have a rolling restart of all nodes, either unchanged or with the newest wire version.
+/// A node that has not recovered by its turn is skipped.
 fn restarts(nodes: u8, turmoil: Duration, stream: &mut Stream) -> Vec<Scheduled> {
     let what = stream.below(8);
     let mut order: Vec<_> = (0..nodes).map(NodeIndex).collect();
@@ -243,7 +243,7 @@ fn restarts(nodes: u8, turmoil: Duration, stream: &mut Stream) -> Vec<Scheduled>
     restarts
 }
 
-/// Clocks that never were right, in every other run.
+/// In every other run, clocks are wrong from the start.
 fn skew_clocks(nodes: u8, swarm: &Swarm, stream: &mut Stream, faults: &mut Vec<Scheduled>) {
     let most_ms = *stream.pick(&[0, 0, 3, 5_000]);
     for node in (0..nodes).map(NodeIndex) {

@@ -1,8 +1,8 @@
-//! A founding that goes wrong: in some runs founders crash, pause and are cut off in the first instants,
-//! and nothing else happens to them.
+//! Faults during founding: in some runs founders crash, pause and are cut off right at the start,
+//! and no other fault occurs.
 //!
-//! A first ring needs the word of everybody in it, given by nodes that have just met. Whatever befalls
-//! them, with their votes on a disk or without, it comes to one cluster, as soon as all are back.
+//! The first ring needs the vote of every member, and these nodes have only just met. Whatever the
+//! faults, and whether or not votes are persisted, one cluster must form once all nodes are back.
 
 use crate::faults::{Fault, Kind, Scheduled};
 use crate::plan::draw::millis;
@@ -11,14 +11,15 @@ use crate::subject::Sizes;
 use crate::world::random::Stream;
 use crate::world::time::Time;
 
-/// One run in so many is such a one, of those whose members stay.
+/// One in this many runs with fixed membership has founding faults.
 const ONE_IN: u64 = 8;
-/// What goes wrong: mostly somebody forgets.
+/// The kinds to draw from. Crashes are the most likely.
 const KINDS: [Kind; 6] =
     [Kind::Crash, Kind::Crash, Kind::Crash, Kind::Pause, Kind::Cut, Kind::Partition];
-/// Within what all of it begins: some clusters are founded in a few milliseconds, others take long.
+/// The windows in which the faults begin. Some clusters are founded in a few milliseconds, others
+/// take long.
 const WITHIN_MS: [u64; 4] = [10, 50, 200, 900];
-/// How long something lasts at most.
+/// The maximum durations of a fault.
 const LASTS_MS: [u64; 3] = [50, 500, 3_000];
 
 /// The faults of such a run, which has no others; `None` in most runs.

@@ -1,5 +1,5 @@
-//! Nodes that are gone for good: in some runs before anybody asks anything, and then it may be most of
-//! them; in others at any time, and then it is one.
+//! Permanently lost nodes. Some runs lose nodes, possibly a majority, before the first request.
+//! Other runs lose one node at any time.
 
 use std::time::Duration;
 
@@ -11,9 +11,9 @@ use crate::world::cluster::Cluster;
 use crate::world::random::Stream;
 use crate::world::time::Time;
 
-/// One run in so many has such nodes from the beginning.
+/// One in this many runs loses nodes at the start.
 const ONE_IN: u64 = 12;
-/// One of the others in so many has one later.
+/// One in this many of the other runs loses a node later.
 const LATER_ONE_IN: u64 = 8;
 
 /// The fault of such a run, and whether it comes before all else; `None` in most runs.

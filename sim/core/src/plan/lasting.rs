@@ -1,8 +1,8 @@
-//! A fault that lasts: in some runs the only one, until the heal.
+//! A lasting fault: some runs have a single fault that lasts until the heal.
 //!
-//! Most faults are over before anybody is taken for down. Here whoever is silent, gone or cut off stays
-//! so for longer than that, while clients go on: the others pass on what it led, and must not lose
-//! what it acknowledged before it knew.
+//! Most faults end before any node is considered down. Here a node stays silent, down or cut off
+//! for longer, while clients continue. The other nodes take over the partitions that it led, and
+//! must not lose the writes that it acknowledged before it noticed.
 
 use std::time::Duration;
 
@@ -16,14 +16,14 @@ use crate::world::time::Time;
 
 /// How long such a run lasts until its heal.
 pub(super) const TURMOIL: Duration = Duration::from_secs(12);
-/// After how long a node that hangs is taken for down, and others lead.
+/// The time after which a hung node is considered down and other nodes lead.
 const DOWN_AFTER: Duration = Duration::from_secs(6);
-/// One run in so many has such a fault, of those whose members stay.
+/// One in this many runs with fixed membership has a lasting fault.
 const ONE_IN: u64 = 8;
-/// How long clients wait in such a run: long enough to tell who is waited for in vain.
+/// The timeouts in such a run: long enough to expose a wait for an unresponsive node.
 pub(super) const PATIENCE: Patience =
     Patience { timeout: Duration::from_secs(2), patience: Duration::from_millis(2_100) };
-/// When it begins at the latest.
+/// The latest start of the fault.
 const WITHIN: Duration = Duration::from_secs(2);
 
 /// The fault that is the only one of its run; `None` in most runs.
@@ -40,8 +40,8 @@ pub(super) fn draw(
     may_be.then(|| Fault::draw(kind, nodes, stream))
 }
 
-/// Its place in time. Where it takes more than two nodes to stop the others, two may hang together, and wake
-/// while clients still ask them.
+/// Schedules the fault. If the cluster can continue without two nodes, two may hang together and
+/// resume while clients still call them.
 pub(super) fn schedule(fault: Fault, nodes: u8, stream: &mut Stream) -> Vec<Scheduled> {
     let at = Time::ZERO + SETTLED_AFTER + stream.span(&(Duration::ZERO..=WITHIN));
     let scheduled = |fault, lasts| Scheduled { id: 0, at, during: None, lasts, fault };

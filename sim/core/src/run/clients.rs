@@ -1,8 +1,8 @@
-//! Clients at work: each has one call under way at a time.
+//! The simulated clients. Each has one call in flight at a time.
 //!
-//! A client asks a node, waits for the answer, and asks again when the time of its next call has
-//! come. When it has waited long enough it gives up, and does not know what came of it; when its
-//! node dies it knows that at once, and no more.
+//! A client sends a call to a node, waits for the reply, and sends its next call when that is due.
+//! A client that times out gives up with an unknown outcome. If its node dies, the client notices
+//! immediately, and the outcome is also unknown.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -20,13 +20,13 @@ use crate::world::random::Stream;
 use crate::world::time::Time;
 use crate::world::{NodeIndex, World};
 
-/// The client that asks at the very end, when the others are done.
+/// The client that makes the last calls, after the others have finished.
 pub const AUDITOR: u32 = u32::MAX;
-/// The client that asks before all others.
+/// The client that makes the opening calls, before all others.
 pub const OPENER: u32 = AUDITOR - 1;
-/// How many calls each of the two can have.
+/// The maximum number of calls of the auditor, and of the opener.
 pub const EXTRA_CALLS_MAX: u32 = 1 << 16;
-/// How long the healed cluster is given for each call.
+/// The timeout of each call on the healed cluster.
 pub const TIMEOUT_AFTER_HEAL: Duration = Duration::from_secs(2);
 
 /// The clients of a run.
@@ -35,14 +35,14 @@ pub struct Clients<'a, S: Subject> {
     plan: &'a Plan<S>,
     clients: Vec<Client>,
     journal: JournalOf<S>,
-    /// About which key each call in the journal was, and how it was to run.
+    /// The key and plan of each call in the journal.
     asked: Vec<(Key, app::Plan)>,
     patience: Patience,
     phase: Phase,
 }
 
-/// Clients do nothing until they **suffer**, with all that goes wrong; what they have not begun by
-/// the heal is never asked. Then they **recover**.
+/// Clients are idle until they **suffer**, that is, run under faults. Calls not started by the heal
+/// are skipped. Then the clients **recover**.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
     Idle,
@@ -53,40 +53,40 @@ enum Phase {
     },
 }
 
-/// A call that is over, or was given up.
+/// A finished or abandoned call.
 pub struct Over<'a, S: Subject> {
-    /// The call, and what came of it.
+    /// The call and its outcome.
     pub entry: &'a EntryOf<S>,
-    /// About which key it was.
+    /// The call's key.
     pub key: Key,
-    /// How it was to run.
+    /// The call's execution plan.
     pub plan: app::Plan,
 }
 
 /// One client.
 #[derive(Default)]
 struct Client {
-    /// The places in the plan of what it has still to ask.
+    /// The plan indices of the remaining calls.
     todo: VecDeque<usize>,
-    /// The place in the journal of the call it waits for.
+    /// The journal index of the call in flight.
     waits_for: Option<usize>,
-    /// The place of the last call that was done.
+    /// The index of the last successful call.
     told: Option<usize>,
-    /// For when the alarm for its next turn is set; an earlier one counts no more.
+    /// The time of the alarm for the next turn. Alarms set earlier are ignored.
     alarm: Option<Time>,
 }
 
-/// What a client may be woken for.
+/// The reason for waking a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Alarm {
     /// It is the turn of this client.
     Turn(u32),
-    /// The client of the call at this place in the journal has waited long enough.
+    /// The client of the call at this journal index has timed out.
     Patience(usize),
 }
 
 impl<'a, S: Subject> Clients<'a, S> {
-    /// The clients of a plan, all resting.
+    /// The clients of a plan, all idle.
     #[must_use]
     pub fn new(subject: &'a S, plan: &'a Plan<S>) -> Self {
         let mut clients: Vec<Client> = Vec::new();
@@ -108,30 +108,30 @@ impl<'a, S: Subject> Clients<'a, S> {
         }
     }
 
-    /// What they asked, and what came of it so far.
+    /// The calls and their outcomes so far.
     #[must_use]
     pub fn journal(&self) -> &JournalOf<S> {
         &self.journal
     }
 
-    /// What they asked, and what came of it, when all is over.
+    /// The final journal of calls and outcomes.
     #[must_use]
     pub fn into_journal(self) -> JournalOf<S> {
         self.journal
     }
 
-    /// Lets each client take its turns from now on.
+    /// Starts the clients.
     pub fn run_under_faults(&mut self, world: &mut World) {
         self.phase = Phase::Suffer;
         self.set_alarms(world);
     }
 
-    /// Lets no client begin anything more.
+    /// Stops the clients from starting new calls.
     pub fn stop(&mut self) {
         self.phase = Phase::Idle;
     }
 
-    /// Lets each client ask what it asks of a healthy cluster, which has time enough for it.
+    /// Starts the calls planned for the healed cluster, with an ample timeout.
     pub fn recover(&mut self, world: &mut World) {
         let since = world.now().at;
         self.phase = Phase::Recover { since };
@@ -156,7 +156,7 @@ impl<'a, S: Subject> Clients<'a, S> {
         self.are_idle() && self.clients.iter().all(|client| client.todo.is_empty())
     }
 
-    /// Does what a client was to be woken for. The call that it gives up, if it does.
+    /// Handles a client's alarm. Returns the call that the client abandons, if any.
     pub fn take_alarm(&mut self, alarm: Alarm, world: &mut World) -> Option<Over<'_, S>> {
         match alarm {
             Alarm::Turn(client) => {
@@ -175,7 +175,7 @@ impl<'a, S: Subject> Clients<'a, S> {
         }
     }
 
-    /// Takes an answer. What it ends; `None` when nobody waits for it.
+    /// Handles a reply. Returns the call that it ends, or `None` if no client waits for it.
     pub fn take_reply(
         &mut self,
         caller: CallerId,
@@ -201,7 +201,7 @@ impl<'a, S: Subject> Clients<'a, S> {
                 Outcome::Done { returned, earliest_wall, latest_wall, reply }
             }
             Err(failure) if failure.may_have_happened() => {
-                // Who is told earlier, because a link is lost, may still have time left.
+                // A call that fails earlier because of a lost link may still have time left.
                 if let Failure::TimedOut { .. } = failure {
                     let since = self.journal.get(place).invoked.at;
                     self.journal.give_up(place, world.last_stamp(since));
@@ -230,13 +230,13 @@ impl<'a, S: Subject> Clients<'a, S> {
         }
     }
 
-    /// Asks what is to be asked before all else, as somebody who is none of the clients.
+    /// Makes the opening calls as a separate client.
     pub fn open(&mut self, world: &mut World) {
         let calls = self.subject.first_calls(&self.plan.settings);
         self.ask_all(OPENER, calls, world);
     }
 
-    /// Asks what is to be asked at the very end, as somebody who is none of the clients.
+    /// Makes the last calls as a separate client.
     pub fn audit(&mut self, world: &mut World) {
         let calls = self.subject.last_calls(&self.plan.settings, &self.plan.calls);
         self.ask_all(AUDITOR, calls, world);
@@ -270,7 +270,7 @@ impl<'a, S: Subject> Clients<'a, S> {
             Phase::Suffer => at,
             Phase::Recover { since } => since + at.since(self.plan.heal),
         };
-        // An answer and the next question are never one moment.
+        // A reply and the next call never happen at the same moment.
         let pause = Duration::from_micros(1)..=Duration::from_micros(50);
         let pause = Stream::new(self.plan.seed, "pause", &[id.into()]).span(&pause);
         let at = at.max(world.now().at + pause);
@@ -292,7 +292,7 @@ impl<'a, S: Subject> Clients<'a, S> {
         };
         let mut planned = self.plan.calls[place].clone();
         if matches!(self.phase, Phase::Recover { .. }) {
-            // Whoever was to be asked may have left, or never have come.
+            // The planned node may have left, or may never have joined.
             planned.node = world.member_from(planned.node).unwrap_or(planned.node);
         }
         let place = self.begin(&planned, world);
@@ -305,7 +305,7 @@ impl<'a, S: Subject> Clients<'a, S> {
         }
     }
 
-    /// Asks, and enters the call. Its place in the journal.
+    /// Submits and records a call. Returns its journal index.
     fn begin(&mut self, planned: &Planned<S::Call>, world: &mut World) -> usize {
         let Planned { id, client, node, call, .. } = planned;
         let settings = &self.plan.settings;
@@ -342,7 +342,7 @@ impl<'a, S: Subject> Clients<'a, S> {
 }
 
 impl Alarm {
-    /// The number by which the world knows it.
+    /// The alarm's number in the world.
     #[must_use]
     pub fn encode(self) -> u64 {
         match self {
@@ -351,7 +351,7 @@ impl Alarm {
         }
     }
 
-    /// What [`Alarm::encode`] was given.
+    /// The inverse of [`Alarm::encode`].
     #[must_use]
     pub fn decode(number: u64) -> Self {
         if number & 1 == 0 {

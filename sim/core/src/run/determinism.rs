@@ -1,8 +1,8 @@
 //! Determinism: a plan does the same each time, to the last byte of the last message.
 //!
-//! Nothing else here is worth anything without it: no seed could be replayed, and no schedule kept
-//! or shrunk. Two runs that should have been the same are compared by their hashes, and by their
-//! traces only when those differ.
+//! Everything else depends on this: without it, no seed could be replayed and no schedule saved or
+//! shrunk. Two runs that should be identical are compared by their hashes, and by their traces only
+//! if the hashes differ.
 
 use std::fmt;
 
@@ -11,18 +11,19 @@ use crate::run;
 use crate::subject::Subject;
 use crate::world::trace::{self, Line, Trace};
 
-/// Where two runs part that should have been the same.
+/// The point where two supposedly identical runs diverge.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct Difference {
     /// The seed of both.
     pub seed: u64,
-    /// What happened in the one; `None` when it was over, or when they did not differ once more.
+    /// The event in the first run; `None` if that run had ended, or if the difference did not
+    /// recur.
     pub one: Option<Line>,
-    /// What happened in the other.
+    /// The event in the second run.
     pub other: Option<Line>,
 }
 
-/// Carries out two plans that should be the same. The hash of both.
+/// Executes two plans that should behave identically. Returns their common hash.
 ///
 /// # Errors
 /// The first event that differs.
@@ -64,7 +65,7 @@ mod tests {
     use crate::simulation::Simulation;
     use crate::{run, sample};
 
-    /// An app that writes something down that no seed knows.
+    /// An app that writes data that does not derive from the seed.
     #[derive(Clone)]
     struct Leaky;
 

@@ -1,9 +1,9 @@
-//! Panics of simulated nodes: each is caught, placed, and printed once.
+//! Panics of simulated nodes: each is caught, located, and printed once.
 //!
-//! A program prints a panic when it happens, caught or not. That is one print too many for each run
-//! that only looks for a smaller schedule, or is one of thousands: what such a run breaks is reported
-//! in other words. So those are quiet, and any other run prints a panic the first time that it
-//! happens at its place. Panics outside of runs are printed as they would be without this.
+//! By default a panic is printed even if it is caught. That is noise in a run that only shrinks a
+//! schedule or is one of thousands, since its violation is reported separately. Such runs print
+//! nothing. Any other run prints the first panic at each location. Panics outside of runs are
+//! printed as usual.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -14,11 +14,11 @@ use peer_ring_core::panic::text_of;
 
 thread_local! {
     static IS_QUIET: Cell<bool> = const { Cell::new(false) };
-    /// Where there were panics in the run that is under way; `None` while there is none.
+    /// The panic locations of the current run; `None` outside a run.
     static PLACES: RefCell<Option<Places>> = const { RefCell::new(None) };
 }
 
-/// Where there were panics.
+/// Panic locations.
 #[derive(Default)]
 struct Places {
     all: BTreeSet<String>,
@@ -28,13 +28,13 @@ struct Places {
 /// A panic that ended a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Panic {
-    /// What it said.
+    /// The panic message.
     pub(crate) message: String,
-    /// The file, line and column; `None` when the program has replaced the hook that looks.
+    /// The file, line and column; `None` when the program has replaced the panic hook.
     pub(crate) place: Option<String>,
 }
 
-/// Carries out a run, or tells of the panic that ended it.
+/// Executes a run, or returns the panic that ended it.
 pub(crate) fn catch<T>(run: impl FnOnce() -> T) -> Result<T, Panic> {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
@@ -51,7 +51,7 @@ pub(crate) fn catch<T>(run: impl FnOnce() -> T) -> Result<T, Panic> {
     result.map_err(|panic| Panic { message: text_of(panic.as_ref()), place: places.last })
 }
 
-/// Carries out runs that print no panic.
+/// Executes runs without printing their panics.
 pub(crate) fn quietly<T>(runs: impl FnOnce() -> T) -> T {
     struct Restore(bool);
     impl Drop for Restore {
@@ -63,7 +63,8 @@ pub(crate) fn quietly<T>(runs: impl FnOnce() -> T) -> T {
     runs()
 }
 
-/// Takes note of a panic on this thread. Whether it is the first at its place, or not in a run.
+/// Records a panic on this thread. Returns whether it is the first at its location, or outside a
+/// run.
 fn is_to_be_printed(panic: &PanicHookInfo<'_>) -> bool {
     PLACES.with_borrow_mut(|places| {
         let Some(places) = places else {

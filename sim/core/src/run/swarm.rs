@@ -1,13 +1,13 @@
-//! The swarm: many runs, each with its own bad luck, on as many threads as are given.
+//! The swarm: many runs, each with its own faults, on a given number of threads.
 //!
-//! A run is a function of its seed; which thread carries it out, and when, changes nothing, so a
-//! report is the same for any number of jobs but for the time it took. One that stops at a failure
-//! stops at that with the first seed: seeds are handed out in order, and what ran beyond it is left
-//! out. A run that never ends, since a call of an actor or an app never returns, cannot be stopped: its
-//! seed is named, and the program ends.
+//! A run is a function of its seed, regardless of which thread executes it and when. So a report is
+//! the same for any number of jobs, except for the elapsed time. A swarm that stops on failure
+//! stops at the first failing seed: seeds are assigned in order, and later runs are discarded. A
+//! run in which an actor or an app never returns cannot be stopped: the program prints its seed and
+//! exits.
 //!
-//! This is the only file of the simulator that starts threads and reads a real clock: it runs runs, and
-//! none of what is in them.
+//! This is the only file of the simulator that starts threads and reads a real clock. It only
+//! launches runs, and has no part in what happens inside them.
 
 use std::collections::BTreeMap;
 use std::io::{Write as _, stderr};
@@ -26,7 +26,7 @@ use crate::run::panics;
 use crate::run::{self, Operations, Outcomes};
 use crate::subject::Subject;
 
-/// How often it is looked whether a run takes too long, if nothing else happens.
+/// How often to check for an overlong run while nothing else happens.
 const LOOKS_EVERY: Duration = Duration::from_millis(500);
 
 /// What to run.
@@ -42,9 +42,9 @@ pub struct Options {
     pub faults: Swarm,
     /// Whether to leave out the runs after the first one, in the order of seeds, that failed.
     pub is_until_failure: bool,
-    /// After how long no more runs are begun. The report then depends on how fast they are.
+    /// No new run starts after this time. The report then depends on the speed of the runs.
     pub time_limit: Option<Duration>,
-    /// After how long a single run is taken for one that never ends, which ends the program.
+    /// A run that takes longer is considered endless, and the program exits.
     pub run_limit: Duration,
 }
 
@@ -62,27 +62,27 @@ impl Default for Options {
     }
 }
 
-/// How far a swarm is.
+/// The progress of a swarm.
 #[derive(Clone, Copy, Debug)]
 pub struct Progress {
     /// Runs carried out.
     pub done: u64,
     /// Runs asked for.
     pub seeds: u64,
-    /// Runs that broke a promise.
+    /// Runs with a violation.
     pub failures: u64,
     /// Time simulated so far.
     pub simulated: Duration,
-    /// Time that took.
+    /// Real time elapsed.
     pub elapsed: Duration,
 }
 
-/// What came of a swarm.
+/// The results of a swarm.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Report {
-    /// What came of all runs together.
+    /// The totals over all runs.
     pub totals: Totals,
-    /// Each run that broke a promise, in the order of seeds.
+    /// Each run with a violation, in seed order.
     pub failures: Vec<Finding>,
     /// The hash of each run's trace, in the order of seeds.
     pub hashes: Vec<(u64, u64)>,
@@ -109,16 +109,16 @@ pub struct Totals {
     pub marks: BTreeMap<Mark, u64>,
 }
 
-/// A run that broke a promise.
+/// A run with a violation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     /// Its seed.
     pub seed: u64,
-    /// Which promise.
+    /// The violation.
     pub violation: Violation,
 }
 
-/// Carries out the runs of many seeds, and tells of its progress after each. One that takes longer than
+/// Runs many seeds and reports progress after each. A run that takes longer than
 /// [`Options::run_limit`] ends the program.
 ///
 /// # Panics
@@ -176,13 +176,13 @@ pub fn run<S: Subject>(
     report
 }
 
-/// What a thread tells of a run.
+/// A worker thread's report on a run.
 enum News {
     Begun,
     Over(Box<Outcomes>),
 }
 
-/// What came of runs, as they end; and the clock that is held beside them.
+/// Collects the results of runs as they end, and times the runs.
 #[expect(clippy::disallowed_types, reason = "it times whole runs")]
 struct Watch<'a> {
     news: mpsc::Receiver<(u64, News)>,
@@ -215,9 +215,9 @@ impl Iterator for Watch<'_> {
     }
 }
 
-/// Ends the program: a thread cannot be stopped that is in an endless run.
+/// Exits the program, because a thread in an endless run cannot be stopped.
 fn give_up(seed: u64, limit: Duration) -> ! {
-    // Tests would swallow what is printed in another way.
+    // The test harness would capture output printed any other way.
     let _ = writeln!(
         stderr(),
         "seed {seed} is not over after {limit:?}: some call of a node or of its app never ends"

@@ -1,34 +1,34 @@
-//! Activities: what nodes are about when they send a message, where that is of interest to faults.
+//! Activities: the purposes of messages that faults can target.
 
 use peer_ring_core::peer::{Body, Request, Response};
 use peer_ring_core::reconfiguration::paxos::PaxosMessage;
 use peer_ring_core::ring::Ring;
 
-/// What a message is sent for.
+/// The purpose of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Activity {
-    /// Something is written.
+    /// A write.
     Write,
-    /// A node coordinates for one that owns nothing of it.
+    /// A node coordinates a command for a node that is not an owner.
     Forward,
     /// Stale replicas are brought up to date.
     Repair,
     /// A recovering replica is filled.
     Fill,
-    /// Somebody wants to decide which ring comes next.
+    /// A node proposes the next ring.
     Propose,
-    /// The ring is to begin to move, or has.
+    /// The ring is about to start moving, or has started.
     Move,
     /// Replicas are copied while the ring moves.
     Sync,
-    /// The ring is to settle, or has.
+    /// The ring is about to settle, or has settled.
     Settle,
-    /// A replica that is others' now is compared with theirs.
+    /// A replica that the node no longer owns is compared with those of the new owners.
     Drain,
 }
 
 impl Activity {
-    /// All of them.
+    /// All activities.
     pub const ALL: [Self; 9] = [
         Self::Write,
         Self::Forward,
@@ -40,10 +40,10 @@ impl Activity {
         Self::Settle,
         Self::Drain,
     ];
-    /// Those of a cluster whose members stay the same.
+    /// The activities of a cluster with fixed membership.
     pub const USUAL: [Self; 4] = [Self::Write, Self::Forward, Self::Repair, Self::Fill];
 
-    /// What a message is sent for, if it is one of these, by a node whose ring moves or does not.
+    /// The activity of a message, if any. `is_moving` returns whether the sender's ring is moving.
     #[must_use]
     pub fn of(body: &Body, is_moving: impl FnOnce() -> bool) -> Option<Self> {
         match body {
@@ -92,7 +92,7 @@ impl Activity {
         if ring.is_moving() { Self::Move } else { Self::Settle }
     }
 
-    /// Whether it is a rare one.
+    /// Whether the activity is rare.
     #[must_use]
     pub fn is_rare(self) -> bool {
         match self {

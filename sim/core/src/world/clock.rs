@@ -1,8 +1,8 @@
 //! The clocks of a node: they start apart, run at rates of their own, and one of them may jump.
 //!
-//! Both clocks hang on one oscillator, which may be fast or slow by some parts per million. The
-//! monotonic clock shows just that; the wall clock can also be set. They belong to the machine
-//! and go on while the node on it is down.
+//! Both clocks share one oscillator, which may be fast or slow by some parts per million. The
+//! monotonic clock only follows the oscillator; the wall clock can also be set. The clocks belong
+//! to the machine and keep running while its node is down.
 
 use std::time::Duration;
 
@@ -10,10 +10,10 @@ use peer_ring_core::actor::{Instant, Now, Wall};
 
 use crate::world::time::Time;
 
-/// What a right wall clock shows when the world begins, in milliseconds since the Unix epoch.
+/// The correct wall time at the start of the world, in milliseconds since the Unix epoch.
 pub const EPOCH_MS: u64 = 1_700_000_000_000;
 
-/// For how long peers may go by what a wall clock showed before it was set anew.
+/// How long peers may still use a wall clock's old time after the clock was set.
 pub const HEARD_WITHIN: Duration = Duration::from_secs(1);
 const NANOS_PER_MILLI: u64 = 1_000_000;
 const MILLION: u64 = 1_000_000;
@@ -21,28 +21,28 @@ const MILLION: u64 = 1_000_000;
 /// The clocks of one node.
 #[derive(Clone, Debug)]
 pub struct Clock {
-    /// The last time that something about the clock was changed, and what it showed then.
+    /// When the clock was last changed, and its readings at that time.
     set_at: Time,
     tick: u64,
     wall_ns: u64,
-    /// Nanoseconds that pass here during a million of virtual time.
+    /// Clock nanoseconds per million nanoseconds of virtual time.
     rate: u64,
-    /// How the wall clock went between earlier changes, the earliest first.
+    /// The earlier phases of the wall clock, oldest first.
     before: Vec<Phase>,
 }
 
-/// How a wall clock went between two changes.
+/// The period between two changes of a wall clock.
 #[derive(Clone, Copy, Debug)]
 struct Phase {
     from: Time,
     until: Time,
-    /// What it showed in the beginning.
+    /// The reading at the start of the phase.
     wall_ns: u64,
     rate: u64,
 }
 
 impl Clock {
-    /// A clock that is right.
+    /// An accurate clock.
     #[must_use]
     pub fn new() -> Self {
         // Production's monotonic clock starts at one second: zero is "never" to some counters.
@@ -56,7 +56,7 @@ impl Clock {
         }
     }
 
-    /// What it shows at `time`, which is not before the last change.
+    /// The reading at `time`, which must not precede the last change.
     #[must_use]
     pub fn read(&self, time: Time) -> Now {
         let passed = self.passed(time);
@@ -66,8 +66,8 @@ impl Clock {
         }
     }
 
-    /// The earliest time that the wall clock has shown from `since` on, or that peers may have taken it
-    /// to show: that it was set anew they hear a moment later.
+    /// The earliest time that the wall clock has shown from `since` on, or that peers may have
+    /// assumed for it. Peers learn of a jump with a short delay.
     #[must_use]
     pub fn earliest_wall(&self, since: Time) -> Wall {
         // Between two changes it only goes forward.
@@ -142,7 +142,7 @@ impl Phase {
     }
 }
 
-/// How much passes on a clock of this rate in so much virtual time.
+/// The time elapsed on a clock with `rate` during `time` of virtual time.
 fn passed(time: u64, rate: u64) -> u64 {
     if rate == MILLION {
         return time;

@@ -15,62 +15,61 @@ use crate::world::NodeIndex;
 use crate::world::random::{Chance, Stream};
 use crate::world::source::Source;
 
-/// Nodes, their settings, and the network between them while nothing is wrong.
+/// Nodes, their settings, and the fault-free network between them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cluster {
-    /// How many nodes there are, or may come; they are called `n1`, `n2` and so on.
+    /// The number of nodes, including spares. They are named `n1`, `n2` and so on.
     pub nodes: u8,
-    /// Those that come later, if at all. The others found the cluster together.
+    /// Nodes that join later, if at all. The others found the cluster together.
     pub spares: BTreeSet<NodeIndex>,
-    /// Into how many shares, one for each thread, a node is cut.
+    /// The number of shards per node, one per thread.
     pub shards: u8,
-    /// What the ring is made of.
+    /// Ring settings.
     pub ring: reconfigurator::Settings,
-    /// How peers are watched.
+    /// Failure detection settings.
     pub membership: membership::Settings,
-    /// The bounds within which commands are coordinated.
+    /// Coordinator limits.
     pub coordinator: coordinator::Settings,
     /// When the ring changes. How many nodes found the cluster, and how fast data moves, is not read
     /// from here.
     pub policy: policy::Settings,
-    /// The bounds within which data moves.
+    /// Data transfer limits.
     pub transfers: transfer::Settings,
     /// How nodes find each other.
     pub discovery: Discovery,
-    /// How long it takes to keep what a node voted for; `None` when nodes have nothing to keep it
-    /// on.
+    /// How long it takes to persist a vote; `None` when nodes have no disk.
     pub disk: Option<RangeInclusive<Duration>>,
-    /// When records are kept on the disks; `None` when they are in memory alone.
+    /// When records are persisted; `None` when they are only in memory.
     pub records: Option<Durability>,
-    /// Most bytes of values that a node has in memory, if records are kept; `None` when it has all.
+    /// Maximum bytes of values in a node's memory, if records are persisted; `None` for no limit.
     pub cache_bytes_max: Option<u64>,
-    /// How long the news of a ring, or of who is there, takes at most from a node's control thread to
-    /// another thread of it.
+    /// Maximum delay of a ring or membership update from a node's control thread to its other
+    /// threads.
     pub threads_apart: Duration,
-    /// How long messages travel.
+    /// Message latency.
     pub latency: Latency,
-    /// Which versions of the wire each node speaks when it is first started; those beyond the end
-    /// speak all of ours.
+    /// The wire versions of each node at its first start. Nodes beyond the end of the list support
+    /// all of this build's versions.
     pub wire: Vec<Protocols>,
 }
 
 /// How nodes find each other.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Discovery {
-    /// By which source.
+    /// The discovery source.
     pub source: Source,
-    /// How long a word takes at most from its backend to a node, or back.
+    /// Maximum one-way latency between the backend and a node.
     pub within: Duration,
 }
 
-/// How long a message travels while nothing is wrong.
+/// Message latency without faults.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Latency {
-    /// What most messages take.
+    /// The latency of most messages.
     pub usual: RangeInclusive<Duration>,
-    /// How many take longer.
+    /// The chance that a message is slow.
     pub slow: Chance,
-    /// How long those take.
+    /// The latency of slow messages.
     pub slow_span: RangeInclusive<Duration>,
 }
 
@@ -106,38 +105,38 @@ impl Cluster {
         }
     }
 
-    /// The nodes that found it, in order.
+    /// The founding nodes, in order.
     pub fn founders(&self) -> impl Iterator<Item = NodeIndex> {
         (0..self.nodes).map(NodeIndex).filter(|node| !self.spares.contains(node))
     }
 }
 
-/// Into how many partitions keys are cut: few, so that records are together.
+/// The number of partitions. It is small, so that records share partitions.
 #[must_use]
 pub fn partitions() -> Partitions {
     Partitions::new(8).expect("a power of two")
 }
 
 impl Latency {
-    /// Machines in one room: a fraction of a millisecond, and now and then some.
+    /// A local network: a fraction of a millisecond, occasionally a few milliseconds.
     #[must_use]
     pub fn local() -> Self {
         Self::between(Duration::from_micros(100), Duration::from_micros(600))
     }
 
-    /// Anything between the two, and one in a hundred up to ten times as long.
+    /// Between `least` and `most`. One message in a hundred takes up to ten times as long.
     #[must_use]
     pub fn between(least: Duration, most: Duration) -> Self {
         Self { usual: least..=most, slow: Chance::percent(1), slow_span: most..=most * 10 }
     }
 
-    /// The longest that a message takes.
+    /// The maximum latency.
     #[must_use]
     pub fn longest(&self) -> Duration {
         *self.usual.end().max(self.slow_span.end())
     }
 
-    /// How long one message takes.
+    /// Draws the latency of one message.
     pub fn draw(&self, stream: &mut Stream) -> Duration {
         let is_slow = stream.happens(self.slow);
         stream.span(if is_slow { &self.slow_span } else { &self.usual })

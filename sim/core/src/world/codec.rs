@@ -1,8 +1,8 @@
-//! Between two nodes there are bytes: every message passes through the wire's frames and back.
+//! Nodes exchange bytes: every message is encoded into a wire frame and decoded again.
 //!
-//! Each travels in a frame of its own, in the version that its session speaks, so that each can
-//! meet a fate of its own. Production packs those of one turn together and cuts up big ones; no
-//! actor can tell.
+//! Each message has its own frame, in the wire version of its session, so that faults can hit
+//! messages individually. Production batches the messages of one turn and splits large ones. Actors
+//! cannot observe the difference.
 
 use std::mem::discriminant;
 use std::sync::{Arc, OnceLock};
@@ -13,25 +13,25 @@ use peer_ring_proto::{Limits, RawFrame, WireError, WireVersion};
 
 use crate::faults::Damage;
 
-/// What a frame has beside its message, at most.
+/// The maximum overhead of a frame.
 const FRAME_EXTRA_BYTES: usize = 64;
 
-/// The bytes of a frame were changed on the way.
+/// A frame was corrupted in flight.
 pub struct Damaged;
 
-/// The bounds of what may be in a frame: any message by itself.
+/// Frame limits that admit any single message.
 #[must_use]
 pub fn limits() -> Limits {
     let limits = Limits::default();
     Limits { frame_bytes_max: limits.message_bytes_max + FRAME_EXTRA_BYTES, ..limits }
 }
 
-/// A message on its way.
+/// A message in flight.
 #[derive(Clone, Debug)]
 pub struct Frame {
     /// Its bytes.
     pub bytes: Bytes,
-    /// Where many get the same bytes: the message that the first of them has read.
+    /// The decoded message, cached by the first receiver when several get the same bytes.
     read: Option<Arc<OnceLock<Message>>>,
 }
 
@@ -41,10 +41,10 @@ impl From<Bytes> for Frame {
     }
 }
 
-/// Encodes messages. What is told to one node after another is encoded once.
+/// Encodes messages. A message sent to several nodes in a row is encoded once.
 #[derive(Default)]
 pub struct Encoder {
-    /// The last of each kind in each version.
+    /// The last encoded message of each kind and version.
     last: Vec<Encoded>,
 }
 
@@ -79,10 +79,10 @@ impl Encoder {
     }
 }
 
-/// What is left of a frame that meets a damage.
+/// Applies `damage` to a frame.
 ///
-/// Without checksums nobody could tell, and nothing is promised then: there it is left empty, which
-/// no node takes for a frame.
+/// Without checksums corruption is undetectable and nothing is guaranteed. In that case the frame
+/// is emptied, so that every node rejects it.
 #[must_use]
 pub fn damaged(bytes: Bytes, version: WireVersion, damage: Damage) -> Bytes {
     if version.has_checksums() { damage.apply(&bytes) } else { Bytes::new() }
@@ -91,10 +91,10 @@ pub fn damaged(bytes: Bytes, version: WireVersion, damage: Damage) -> Bytes {
 /// The message in a frame.
 ///
 /// # Errors
-/// The frame was damaged, and its receiver can tell.
+/// The frame was corrupted, and the receiver detects it.
 ///
 /// # Panics
-/// When it was not, and cannot be read: a node that sends what its peer cannot read has a bug.
+/// When an intact frame cannot be decoded. Sending a frame that the peer cannot read is a bug.
 pub fn decode(frame: Frame, version: WireVersion, limits: &Limits) -> Result<Message, Damaged> {
     let Frame { bytes, read } = frame;
     let Some(read) = read else {
@@ -118,10 +118,10 @@ fn decode_bytes(bytes: Bytes, version: WireVersion, limits: &Limits) -> Result<M
     }
 }
 
-/// The message whose bytes these are, damaged or not, for whoever looks on.
+/// Decodes a message for an observer, whether or not the bytes are corrupted.
 ///
 /// # Errors
-/// They cannot be read.
+/// The bytes cannot be decoded.
 pub fn read(bytes: Bytes) -> Result<Message, WireError> {
     RawFrame(bytes).only_message(WireVersion::V1, &limits())
 }

@@ -1,4 +1,4 @@
-//! What is to be seen of a decision in the moment in which it is first followed.
+//! Checks a decided ring at the moment a node first follows it.
 
 use std::sync::Arc;
 
@@ -9,14 +9,14 @@ use crate::world::World;
 use crate::world::event::NodeIndex;
 
 impl World {
-    /// Looks at a ring that nobody has followed before: who has decided it, and what it moves.
+    /// Checks a ring that no node has followed before: which voters decided it, and what it moves.
     pub(super) fn look_at_decision(&mut self, ring: &Arc<Ring>) {
         let Some(before) = self.rings.newest().filter(|it| it.epoch() < ring.epoch()).cloned()
         else {
             return;
         };
         self.rings.decided(self.now.at, ring.epoch());
-        // An operator has decided it, or others that nobody has ever followed came between.
+        // An operator decided this ring, or no node ever followed the rings in between.
         if before.epoch().next() != ring.epoch() {
             return;
         }
@@ -29,14 +29,14 @@ impl World {
         self.judge(moves::check(&before, ring).and_then(|()| self.check_evicted(&before, ring)));
     }
 
-    /// Looks at a node that goes: more than half of those who decide what comes next must know that it is
-    /// out, or it may be waited for. Who has lost its memory lately may have known it.
+    /// Checks a leaving node. A majority of the voters on the next ring must know that the node is
+    /// out, or the cluster may wait for it. A voter that recently lost its memory may have known.
     pub(super) fn look_at_farewell(&mut self, node: NodeIndex) {
         let Some(ring) = self.view(node).and_then(|view| view.ring.clone()) else {
             return;
         };
-        // Its latest ring may be news that came while it went. Whoever knows an earlier one without it
-        // knows enough.
+        // The node's latest ring may have arrived while it was leaving. Knowing an earlier ring
+        // without the node is enough.
         let is_out = |ring: &Ring| ring.members().iter().all(|it| self.index_of(it.seat()) != node);
         let knows = |voter: &NodeIndex| {
             let known = self.view(*voter).and_then(|view| view.ring.as_deref());
@@ -55,7 +55,7 @@ impl World {
         }
     }
 
-    /// Whether no more owners are left out at once than copies may be lost of a partition.
+    /// Checks that no more owners are evicted at once than a partition may lose copies.
     fn check_evicted(&self, before: &Ring, ring: &Ring) -> Result<(), Violation> {
         let goes = |member: &&Member| {
             let now = ring.member(member.seat()).map(|it| it.tenure);

@@ -1,20 +1,21 @@
-//! Discovery: how nodes learn which others there are, and what is wrong with that.
+//! Discovery: how nodes learn of each other, and the faults that affect this.
 //!
-//! A source has two ends. At a node there is production's own decider, from
-//! `peer-ring-discovery-core`: it is a function of the answers it gets, and so it runs here as it
-//! does there. At the other end is a backend, of which the simulator has its own, small but with the
-//! habits of the real one: revisions, leases, sessions, times to live. Between the two is whatever
-//! [`Outage`] there is: faults keep the backend, a node's way to it, or single nodes from being seen.
+//! A source has two ends. Each node runs the production decider from `peer-ring-discovery-core`.
+//! The decider is a function of the responses it receives, so it behaves as in production. The
+//! other end is a small simulated backend with the behaviour of the real one: revisions, leases,
+//! sessions, TTLs. The current [`Outage`] sits between the two: faults take down the backend, cut a
+//! node's path to it, or hide single nodes.
 //!
-//! | file | whose ends |
+//! | file | the two ends |
 //! |---|---|
-//! | `listed` | a list on each node, which somebody writes anew when a machine comes or goes |
+//! | `listed` | a list on each node, rewritten when a machine is added or removed |
 //! | `dns` | a directory, and the records of a name |
 //! | `swim` | agents, and datagrams among them |
 //! | `registry` | for `etcd` and `zookeeper`: a registry, and entries with revisions and leases |
 //! | `kubernetes` | a view, and slices of pods with versions |
 //!
-//! Clients of a registry share `line`, the way to it; those that are kept at a server, `tries`.
+//! Registry clients share `line`, the connection to the backend. Clients that hold a session at a
+//! server also share `tries`.
 
 mod dns;
 mod kubernetes;
@@ -41,23 +42,24 @@ use room::{Order, Room};
 
 /// The two ends of a source, in one value: its backend, and a client of it on each node that is up.
 trait Ends {
-    /// A node has started: so does its client.
+    /// Starts the client of a node that has started.
     fn start(&mut self, room: &mut Room<'_>, node: NodeIndex);
 
-    /// A node is down, and its client with it, which has said goodbye if it could.
+    /// Stops the client of a node that is down. The client has said goodbye if it could.
     fn stop(&mut self, room: &mut Room<'_>, node: NodeIndex, said_goodbye: bool);
 
-    /// What was entered for a node's client has come. It is of the node's present start.
+    /// Handles an event scheduled for a node's client. The event belongs to the node's current
+    /// start.
     fn at_node(&mut self, room: &mut Room<'_>, node: NodeIndex, word: DiscoveryEvent);
 
-    /// What was entered for the backend has come.
+    /// Handles an event scheduled for the backend.
     fn at_backend(&mut self, room: &mut Room<'_>, word: DiscoveryEvent);
 
-    /// The weather is another one from now on.
+    /// Handles a change of the outage.
     fn turn(&mut self, room: &mut Room<'_>, turn: Turn);
 }
 
-/// Something that happens at one end of a source.
+/// An event at one end of a source.
 #[derive(Clone, Debug)]
 pub enum DiscoveryEvent {
     /// Of `static`.
@@ -73,7 +75,7 @@ pub enum DiscoveryEvent {
 }
 
 impl DiscoveryEvent {
-    /// What it brings from another node, where nodes themselves are the source.
+    /// The payload from another node, if the nodes themselves are the source.
     pub(super) fn bytes(&self) -> &[u8] {
         match self {
             Self::Swim(word) => word.bytes(),
@@ -82,11 +84,11 @@ impl DiscoveryEvent {
     }
 }
 
-/// The source that the cluster has, and what is wrong with it.
+/// The cluster's discovery source and its current faults.
 pub(super) struct Discovery {
     outage: Outage,
     ends: Box<dyn Ends>,
-    /// Whom each node that is up takes to exist, by what its source has said.
+    /// The peers that the source has reported to each running node.
     told: BTreeMap<NodeIndex, BTreeSet<NodeIndex>>,
 }
 
@@ -117,7 +119,7 @@ impl World {
         self.with_ends(|ends, room| ends.stop(room, node, said_goodbye));
     }
 
-    /// The clock of a node goes at another rate: what its client waits for comes at another time.
+    /// Reschedules the deadline of a node's client after the node's clock rate has changed.
     pub(super) fn discovery_clock(&mut self, node: NodeIndex) {
         self.with_ends(|ends, room| ends.turn(room, Turn::Clock(node)));
     }
@@ -133,43 +135,43 @@ impl World {
         self.with_ends(|ends, room| ends.at_backend(room, word));
     }
 
-    /// Whether a node that is up was told by discovery that another one exists.
+    /// Whether discovery has reported `about` to the running `node`.
     #[must_use]
     pub fn is_told(&self, node: NodeIndex, about: NodeIndex) -> bool {
         self.discovery.told.get(&node).is_some_and(|told| told.contains(&about))
     }
 
-    /// Whom a node that is up should know of by its source, and does not.
+    /// A peer that the source should have reported to the running `node`, but has not.
     pub(super) fn untold(&self, node: NodeIndex) -> Option<NodeIndex> {
         let told = self.discovery.told.get(&node)?;
         self.up().find(|other| *other != node && !self.is_leaving(*other) && !told.contains(other))
     }
 
-    /// Lets nobody be told anything, until as many of these are lifted.
+    /// Stops discovery updates to all nodes. Calls nest: each needs its own `end_outage`.
     pub fn begin_outage(&mut self) {
         self.count([14, u64::MAX, 1], &[], "discovery is out");
         let turn = self.discovery.outage.begin_outage();
         self.turn(turn);
     }
 
-    /// Lifts one of those.
+    /// Undoes one `begin_outage`.
     pub fn end_outage(&mut self) {
         self.count([14, u64::MAX, 0], &[], "discovery is back");
         let turn = self.discovery.outage.end_outage();
         self.turn(turn);
     }
 
-    /// Lets a node be told nothing, until as many of these are lifted.
+    /// Stops discovery updates to one node. Calls nest: each needs its own `end_stale`.
     pub fn begin_stale(&mut self, node: NodeIndex) {
         self.count([14, node.0.into(), 1], &[], format_args!("{node} is told no news"));
         let turn = self.discovery.outage.begin_stale(node);
         self.turn(turn);
     }
 
-    /// Lifts one of those.
+    /// Undoes one `begin_stale`.
     pub fn end_stale(&mut self, node: NodeIndex) {
         self.count([14, node.0.into(), 0], &[], format_args!("{node} is told news again"));
-        // What has come since to a node that is paused comes after what has waited on its line.
+        // On a paused node, events held on its line go before the events that arrived since.
         let paused = self.nodes[node.at()].paused.as_mut();
         let is_news = |event: &mut NodeEvent| matches!(event, NodeEvent::Discover { .. });
         let later: Vec<_> =
@@ -181,7 +183,7 @@ impl World {
         }
     }
 
-    /// Lets a node be told that others are gone, until as many of these are lifted.
+    /// Reports the `hidden` nodes to `node` as gone. Calls nest: each needs its own `unhide`.
     pub fn hide(&mut self, node: NodeIndex, hidden: &BTreeSet<NodeIndex>) {
         self.count([15, node.0.into(), 1], &[], format_args!("{hidden:?} hide from {node}"));
         for about in hidden {
@@ -190,7 +192,7 @@ impl World {
         }
     }
 
-    /// Lifts one of those.
+    /// Undoes one `hide`.
     pub fn unhide(&mut self, node: NodeIndex, hidden: &BTreeSet<NodeIndex>) {
         self.count([15, node.0.into(), 0], &[], format_args!("{hidden:?} show up at {node}"));
         for about in hidden {
@@ -229,7 +231,7 @@ impl World {
         }
     }
 
-    /// Tells a node that is up what its source says.
+    /// Passes a fact from the source to a running node.
     fn say(&mut self, node: NodeIndex, fact: Fact) {
         let Some(told) = self.discovery.told.get_mut(&node) else {
             return;

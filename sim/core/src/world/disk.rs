@@ -1,8 +1,8 @@
-//! The disk of a machine, for what a node must not forget: who it is, what it voted for, and its records
-//! where those are kept.
+//! A machine's disk. It holds the node's identity, its votes, and its records if those are
+//! persisted.
 //!
-//! Who a node is was kept before the node does anything. What it voted for
-//! is kept a little after it asks for that; a crash before that may lose it, or not.
+//! The identity is persisted before the node does anything. A vote is persisted shortly after the
+//! node requests it; a crash in between may or may not lose the vote.
 
 mod records;
 
@@ -24,33 +24,34 @@ use crate::world::time::Time;
 pub use records::Content;
 use records::DiskRecords;
 
-/// How long the operating system takes for what is not synced.
+/// The duration of an unsynced write.
 const WRITE: RangeInclusive<Duration> = Duration::ZERO..=Duration::from_micros(50);
 /// How much longer a sync takes while the disk is slow.
 const SLOW: RangeInclusive<Duration> = Duration::from_millis(5)..=Duration::from_millis(400);
 
-/// What one machine keeps.
+/// The persistent state of one machine.
 #[derive(Clone, Debug)]
 pub struct Disk {
     takes: RangeInclusive<Duration>,
     stream: Stream,
     identity: Option<PersistedIdentity>,
     state: State,
-    /// What is being kept, the oldest first, by number.
+    /// Writes in flight with their numbers, oldest first.
     under_way: VecDeque<(u64, State)>,
-    /// When the last of that is done.
+    /// When the last write in flight completes.
     busy_until: Time,
     records: DiskRecords,
-    /// Whether it takes long to sync.
+    /// Whether syncs are slow.
     pub is_slow: bool,
     /// Whether every other read fails.
     pub is_failing: bool,
-    /// Whether the machine loses power when its node goes down next, and keeps all that it said even so.
+    /// Set if the machine loses power when its node next goes down; `true` if all acknowledged data
+    /// survives anyway.
     power_loss: Option<bool>,
 }
 
 impl Disk {
-    /// An empty disk that takes so long to keep something.
+    /// An empty disk whose sync latency is within `takes`.
     #[must_use]
     pub fn new(takes: RangeInclusive<Duration>, stream: Stream) -> Self {
         Self {
@@ -67,58 +68,59 @@ impl Disk {
         }
     }
 
-    /// How long the disk itself takes to have something.
+    /// Draws the duration of a sync.
     fn sync(&mut self) -> Duration {
         let span = self.stream.span(&self.takes);
         if self.is_slow { span + self.stream.span(&SLOW) } else { span }
     }
 
-    /// Changes something that lies on it: a record, and so its partition counts as empty.
+    /// Corrupts a record, so that its partition counts as empty.
     pub fn damage(&mut self) {
         self.records.damage(&mut self.stream);
     }
 
-    /// Lets the next crash take what is not on the disk itself; `is_sure` when nobody was told of that.
+    /// Makes the next crash lose unsynced data. `is_sure` means that no such data was acknowledged.
     pub fn lose_power(&mut self, is_sure: bool) {
         self.power_loss = Some(is_sure);
     }
 
-    /// Whether it holds all that the node on it has ever said that it holds.
+    /// Whether the disk holds everything that its node has ever acknowledged.
     #[must_use]
     pub fn has_records(&self) -> bool {
         !self.records.content().places.is_empty()
     }
 
-    /// What it holds.
+    /// The disk's contents.
     #[must_use]
     pub fn records(&self) -> &Content {
         self.records.content()
     }
 
-    /// Begins to keep what has changed in a shard. When that is done.
+    /// Starts persisting a shard's changes. Returns the completion time.
     pub fn persist_records(&mut self, now: Time, shard: u8, order: Order) -> Time {
         let (write, sync) = (self.stream.span(&WRITE), self.sync());
         self.records.keep(now, shard, order, write, sync)
     }
 
-    /// What a shard ordered under this number is kept now, and all before it.
+    /// Completes the shard's order `number` and all earlier orders.
     pub fn persisted_records(&mut self, shard: u8, number: u64) {
         self.records.kept(shard, number);
     }
 
-    /// What it was last ordered to keep under this table key.
+    /// The last record submitted under this table key.
     #[must_use]
     pub fn record(&self, partition: PartitionId, key: &[u8]) -> Option<&Record> {
         self.records.latest(partition, key)
     }
 
-    /// What it has kept under this table key so far.
+    /// The record persisted under this table key so far.
     #[must_use]
     pub fn persisted(&self, partition: PartitionId, key: &[u8]) -> Option<&Record> {
         self.records.persisted(partition, key)
     }
 
-    /// Begins to read evicted values, which takes as long as a sync. When that is done, and what it finds.
+    /// Starts reading evicted values, which takes as long as a sync. Returns the completion time
+    /// and the result.
     pub fn load(&mut self, now: Time, load: Load) -> (Time, Loaded) {
         let Load { number, partition, keys } = load;
         let mut records = Vec::new();
@@ -130,25 +132,25 @@ impl Disk {
         (now.max(self.records.busy_until) + self.sync(), Loaded { number, records })
     }
 
-    /// Who the node on it was, if there ever was one.
+    /// The persisted identity, if a node ever ran on this disk.
     #[must_use]
     pub fn identity(&self) -> Option<PersistedIdentity> {
         self.identity
     }
 
-    /// The latest ring that was kept on it.
+    /// The latest persisted ring.
     #[must_use]
     pub fn ring(&self) -> Option<&Arc<Ring>> {
         self.state.ring.as_ref()
     }
 
-    /// What was kept on it for good.
+    /// The persisted Paxos state.
     #[must_use]
     pub fn state(&self) -> &State {
         &self.state
     }
 
-    /// Keeps who the node is that starts. What it kept before.
+    /// Persists the identity of a starting node. Returns the state persisted earlier.
     pub fn start(&mut self, identity: PersistedIdentity) -> State {
         if self.identity.is_some_and(|known| known.id != identity.id) {
             self.records.forget_places();
@@ -157,7 +159,7 @@ impl Disk {
         self.state.clone()
     }
 
-    /// Begins to keep something. When that is done.
+    /// Starts persisting `state`. Returns the completion time.
     pub fn keep(&mut self, now: Time, number: u64, state: State) -> Time {
         let done = now.max(self.busy_until) + self.sync();
         self.under_way.push_back((number, state));
@@ -165,14 +167,14 @@ impl Disk {
         done
     }
 
-    /// What was being kept under this number, and all before it, is kept now.
+    /// Completes write `number` and all earlier writes.
     pub fn kept(&mut self, number: u64) {
         while self.under_way.front().is_some_and(|(other, _)| *other <= number) {
             self.state = self.under_way.pop_front().expect("there is a first").1;
         }
     }
 
-    /// The node dies: of what was being kept some may be, and nothing after it.
+    /// Crashes the node. A prefix of the writes in flight may survive.
     pub fn crash(&mut self) {
         let under_way = std::mem::take(&mut self.under_way);
         for (_, state) in under_way {
@@ -189,7 +191,7 @@ impl Disk {
         }
     }
 
-    /// All that was on it is gone.
+    /// Erases the disk.
     pub fn wipe(&mut self) {
         (self.identity, self.state) = (None, State::default());
         self.under_way.clear();

@@ -1,4 +1,4 @@
-//! What will happen, in the order in which it will.
+//! Pending events, ordered by time.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -35,17 +35,17 @@ impl fmt::Display for NodeIndex {
     }
 }
 
-/// The way from one node to another.
+/// The directed path from one node to another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Hop {
-    /// Who sends.
+    /// The sender.
     pub from: NodeIndex,
-    /// Who receives.
+    /// The receiver.
     pub to: NodeIndex,
 }
 
 impl Hop {
-    /// The way back.
+    /// The reverse direction.
     #[must_use]
     pub fn back(self) -> Self {
         Self { from: self.to, to: self.from }
@@ -61,13 +61,13 @@ impl fmt::Display for Hop {
 /// Something that happens at one moment.
 #[derive(Clone, Debug)]
 pub enum Event {
-    /// Something happens at a node. While it is paused, it waits.
+    /// An event at a node. It is queued while the node is paused.
     Node(NodeIndex, NodeEvent),
-    /// Something happens at the backend of discovery.
+    /// An event at the discovery backend.
     Discovery(DiscoveryEvent),
-    /// An operator orders a node to go on without others.
+    /// An operator orders a node to continue without lost nodes.
     Recover(GoOnWithout),
-    /// Whoever drives the world wanted to be told.
+    /// An alarm set by the driver.
     Alarm(u64),
 }
 
@@ -76,11 +76,11 @@ pub enum Event {
 pub enum NodeEvent {
     /// A message arrives over a session of a link.
     Deliver {
-        /// Who sent it.
+        /// The sender.
         from: NodeIndex,
-        /// Over which of the two links.
+        /// The lane of the link.
         lane: Lane,
-        /// Over which session of it.
+        /// The session number.
         session: u64,
         /// The message, as it arrives.
         frame: Frame,
@@ -89,83 +89,83 @@ pub enum NodeEvent {
     },
     /// A deadline of one of the node's actors may have come.
     Wake {
-        /// In which start of the node.
+        /// The node's start number.
         start: u32,
         /// Which actor.
         actor: ActorId,
     },
-    /// A caller asks.
+    /// A caller submits a request.
     Ask {
-        /// Who is to be answered.
+        /// The caller to reply to.
         caller: CallerId,
-        /// What is asked.
+        /// The request.
         ask: Ask,
     },
-    /// A caller does not wait any more.
+    /// A caller stops waiting.
     Abandon(CallerId),
-    /// What was being kept on the machine's disk is kept.
+    /// A write to the machine's disk has completed.
     Kept {
-        /// In which start of the node.
+        /// The node's start number.
         start: u32,
-        /// Under which number.
+        /// The number of the write.
         number: u64,
     },
-    /// What a shard of the node asked to be kept is kept.
+    /// A shard's changes are persisted.
     RecordsPersisted {
-        /// In which start of the node.
+        /// The node's start number.
         start: u32,
         /// Which shard.
         index: u8,
-        /// Under which number.
+        /// The number of the order.
         number: u64,
     },
     /// The disk has been read for a shard of the node.
     Loaded {
-        /// In which start of the node.
+        /// The node's start number.
         start: u32,
         /// Which shard.
         index: u8,
         /// What was found.
         loaded: Loaded,
     },
-    /// A shard of the node has something to tell its control actor.
+    /// A shard reports to the node's control actor.
     Report {
-        /// In which start of the node.
+        /// The node's start number.
         start: u32,
         /// Which shard.
         index: u8,
-        /// What it says.
+        /// The report.
         report: Report,
     },
-    /// A shard of the node learns what its control actor knows.
+    /// A shard receives the control actor's view.
     View {
-        /// In which start of the node.
+        /// The node's start number.
         start: u32,
         /// Which shard.
         index: u8,
-        /// What that is.
+        /// The view.
         view: View,
     },
-    /// Something happens to the node's client of discovery.
+    /// An event for the node's discovery client.
     Discover {
-        /// In which start of the node.
+        /// The node's start number.
         start: u32,
-        /// What.
+        /// The event.
         word: DiscoveryEvent,
     },
-    /// The node is told to hand over what it has, and go.
+    /// The node is told to hand off its data and leave.
     Leave {
-        /// In which start of it.
+        /// The node's start number.
         start: u32,
     },
-    /// The node is no member any more, and stops.
+    /// The node is no longer a member, and stops.
     Stop {
-        /// In which start of it.
+        /// The node's start number.
         start: u32,
     },
-    /// The node tries to link a peer.
+    /// The node dials a peer.
     Dial {
-        /// In which start of the node.
+        /// The node's start number.
         start: u32,
         /// Which peer.
         peer: NodeIndex,
@@ -174,68 +174,67 @@ pub enum NodeEvent {
         /// Which attempt this is: only the latest counts.
         attempt: u64,
     },
-    /// A peer that dials says hello.
+    /// A hello arrives from a dialling peer.
     Hello {
         /// Which peer.
         peer: NodeIndex,
-        /// In which start of the peer.
+        /// The peer's start number.
         peer_start: u32,
-        /// Whom it expects here.
+        /// The node that the peer expects at this address.
         expects: NodeIndex,
         /// Which of the two links.
         lane: Lane,
-        /// In which of its attempts.
+        /// The peer's attempt number.
         attempt: u64,
     },
-    /// The peer that was dialled says welcome.
+    /// A welcome arrives from the dialled peer.
     Welcome {
         /// Which peer.
         peer: NodeIndex,
         /// Which of the two links.
         lane: Lane,
-        /// To which attempt.
+        /// The attempt that it answers.
         attempt: u64,
-        /// The session that stands from now on.
+        /// The new session.
         session: Session,
     },
-    /// The news that a session is over.
+    /// Notification that a session has ended.
     Reset {
         /// The peer at its other end.
         peer: NodeIndex,
         /// Which of the two links.
         lane: Lane,
-        /// Which session of it.
+        /// The session number.
         session: u64,
     },
 }
 
-/// The time for which a link stands, as one of its ends sees it.
+/// The period during which a link is up, as seen by one end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Session {
-    /// Its number, which no other session has.
+    /// The unique session number.
     pub number: u64,
-    /// In which start of the peer.
+    /// The peer's start number.
     pub peer_start: u32,
-    /// Which version of the wire both speak.
+    /// The negotiated wire version.
     pub wire: WireVersion,
 }
 
-/// All that will happen.
+/// The queue of pending events.
 ///
-/// Events stay where they were laid down; only their times and places are put in order, since those
-/// are small.
+/// Events stay in their slots. Only their times and slot indices are sorted, since those are small.
 #[derive(Debug, Default)]
 pub struct Agenda {
-    /// The time and number of each event, and its place among the events.
+    /// The time, number and slot of each event.
     order: BinaryHeap<Reverse<(Time, u64, usize)>>,
     events: Vec<Option<Event>>,
-    /// The places that are empty.
+    /// The free slots.
     empty: Vec<usize>,
     entered: u64,
 }
 
 impl Agenda {
-    /// Enters an event; of two at one time, the one entered first happens first.
+    /// Schedules an event. Events with the same time happen in insertion order.
     pub fn push(&mut self, time: Time, event: Event) {
         self.entered += 1;
         let place = self.empty.pop().unwrap_or(self.events.len());
@@ -246,7 +245,7 @@ impl Agenda {
         self.order.push(Reverse((time, self.entered, place)));
     }
 
-    /// Takes out what happens next.
+    /// Removes and returns the next event.
     pub fn pop(&mut self) -> Option<(Time, Event)> {
         let Reverse((time, _, place)) = self.order.pop()?;
         self.empty.push(place);

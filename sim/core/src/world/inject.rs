@@ -13,7 +13,7 @@ use crate::world::random::Stream;
 use crate::world::{NOBODY, World};
 
 impl World {
-    /// Lets a node speak these versions of the wire from its next start on.
+    /// Sets the wire versions that a node supports from its next start on.
     pub fn set_wire(&mut self, node: NodeIndex, wire: Protocols) {
         let facts = [11, node.0.into(), u64::from(wire.min) << 32 | u64::from(wire.max)];
         self.count(facts, &[], format_args!("{node} is to speak versions {wire} of the wire"));
@@ -22,7 +22,7 @@ impl World {
         node.wire = wire;
     }
 
-    /// Takes a node's memory and every link it has; nothing changes when it is down.
+    /// Crashes a node, which loses its memory and all links. Does nothing if the node is down.
     pub fn crash(&mut self, node: NodeIndex) {
         if self.nodes[node.at()].life.is_none() {
             return;
@@ -32,8 +32,8 @@ impl World {
         self.go_down(node, false);
     }
 
-    /// Takes a node's memory, and of what it kept all that is not on its disk. Unless that is synced before
-    /// anybody is told of it, the node that starts again is not believed to be the same.
+    /// Cuts a node's power: it loses its memory and its unsynced data. Unless writes are synced
+    /// before they are acknowledged, the restarted node is not trusted to be the same node.
     pub fn lose_power(&mut self, node: NodeIndex) {
         let is_sure = self.cluster.records == Some(Durability::Synced);
         if let Some(disk) = &mut self.nodes[node.at()].disk {
@@ -42,20 +42,20 @@ impl World {
         self.crash(node);
     }
 
-    /// Lets all machines lose power at once, until [`World::end_blackout`].
+    /// Cuts the power of all machines at once, until [`World::end_blackout`].
     pub fn black_out(&mut self) {
         let up: Vec<_> = self.up().collect();
         up.iter().for_each(|node| self.lose_power(*node));
         self.blacked_out.extend(up);
     }
 
-    /// Starts the nodes again that a blackout has ended.
+    /// Restarts the nodes that a blackout took down.
     pub fn end_blackout(&mut self) {
         let nodes = std::mem::take(&mut self.blacked_out);
         nodes.into_iter().for_each(|node| self.start(node));
     }
 
-    /// Lets whoever looks for the first node while it is away find the second.
+    /// Makes the address of `hands.from` reach `hands.to` while `hands.from` is down.
     pub fn readdress(&mut self, hands: Hop) {
         let facts = [32, hands.from.0.into(), hands.to.0.into()];
         let Hop { from, to } = hands;
@@ -65,12 +65,12 @@ impl World {
         self.readdressed.insert(from, to);
     }
 
-    /// Ends that.
+    /// Undoes `readdress`.
     pub fn give_back_address(&mut self, node: NodeIndex) {
         self.readdressed.remove(&node);
     }
 
-    /// Lets a node do nothing until it is resumed.
+    /// Pauses a node until it is resumed.
     pub fn pause(&mut self, node: NodeIndex) {
         self.count([2, node.0.into(), 0], &[], format_args!("{node} is paused"));
         let paused = SpanKind::Paused(node);
@@ -78,7 +78,7 @@ impl World {
         self.nodes[node.at()].paused.get_or_insert_default();
     }
 
-    /// Lets a disk take nothing until it has [room](World::make_room).
+    /// Blocks writes to a disk until it has [room](World::make_room).
     pub fn fill_disk(&mut self, node: NodeIndex) {
         self.count([39, node.0.into(), 0], &[], format_args!("the disk of {node} takes nothing"));
         self.tell_recorder(|recorder, now| recorder.mark(now, node, "its disk is full".to_owned()));
@@ -86,7 +86,7 @@ impl World {
         self.tell_control(node, ControlIn::Unkept(true));
     }
 
-    /// Lets a disk take what it could not, and all that follows.
+    /// Completes a disk's blocked writes and accepts new ones.
     pub fn make_room(&mut self, node: NodeIndex) {
         self.count([40, node.0.into(), 0], &[], format_args!("the disk of {node} has room"));
         let text = "its disk has room again".to_owned();
@@ -99,13 +99,13 @@ impl World {
         self.tell_control(node, ControlIn::Unkept(false));
     }
 
-    /// Lets a disk take long to have what it is given, or no longer.
+    /// Turns slow syncs on or off for a disk.
     pub fn slow_disk(&mut self, node: NodeIndex, is_slow: bool) {
         let now = if is_slow { "slow" } else { "as quick as before" };
         self.change_disk(node, [41, is_slow.into()], now, |disk| disk.is_slow = is_slow);
     }
 
-    /// Lets reads of a disk fail, or no longer.
+    /// Turns read failures on or off for a disk.
     pub fn fail_disk(&mut self, node: NodeIndex, is_failing: bool) {
         let now = if is_failing { "failing" } else { "readable again" };
         self.change_disk(node, [44, is_failing.into()], now, |disk| disk.is_failing = is_failing);
@@ -133,7 +133,7 @@ impl World {
         self.nodes[node.at()].disk.iter_mut().for_each(Disk::damage);
     }
 
-    /// Lets a paused node go on: first with what has waited for it.
+    /// Resumes a paused node, which handles its queued events first.
     pub fn resume(&mut self, node: NodeIndex) {
         self.count([3, node.0.into(), 0], &[], format_args!("{node} goes on"));
         self.tell_recorder(|recorder, now| recorder.end(now, SpanKind::Paused(node)));
@@ -166,7 +166,7 @@ impl World {
         self.discovery_clock(node);
     }
 
-    /// Breaks both links between two nodes; they will be made again.
+    /// Breaks both links between two nodes. The nodes will reconnect.
     pub fn sever(&mut self, between: Hop) {
         self.count(
             [6, between.from.0.into(), between.to.0.into()],
@@ -178,7 +178,7 @@ impl World {
         self.hang_up_between(between);
     }
 
-    /// Lets a fault meddle with messages from now on.
+    /// Starts applying a fault to messages.
     pub fn meddle(&mut self, id: u32, fault: Fault) {
         self.count([7, id.into(), 0], &[], format_args!("#{id} begins: {fault}"));
         let text = fault.to_string();
@@ -187,15 +187,15 @@ impl World {
         self.network.add(id, fault, self.now.at, stream);
     }
 
-    /// Ends the meddling of a fault.
+    /// Stops applying a fault to messages.
     pub fn cease(&mut self, id: u32) {
         self.count([8, id.into(), 0], &[], format_args!("#{id} ends"));
         self.tell_recorder(|recorder, now| recorder.end(now, SpanKind::Fault(id)));
         self.network.remove(id);
     }
 
-    /// Lets so many callers at once ask what was last read at any node. They wait until they are
-    /// told to go, and nobody is told their answers.
+    /// Makes `calls` concurrent callers repeat the last read submitted at any node. They wait until
+    /// they are sent away, and their replies are discarded.
     pub fn repeat_last_read(&mut self, node: NodeIndex, calls: u32) {
         let Some(ask) = self.last_read.clone() else {
             return;
@@ -210,7 +210,7 @@ impl World {
         }
     }
 
-    /// Lets those callers at a node wait no more.
+    /// Abandons the requests that `repeat_last_read` submitted at a node.
     pub fn send_nobodies_away(&mut self, node: NodeIndex) {
         let (gone, left) = self.nobodies.iter().partition(|(at, _)| *at == node);
         self.nobodies = left;

@@ -1,4 +1,4 @@
-//! Looking into a world: what checkers and budgets know, and no node does.
+//! Inspection of a world: global state that checkers and budgets can see, but nodes cannot.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -36,7 +36,7 @@ impl World {
         self.now
     }
 
-    /// The cluster in it.
+    /// The cluster under test.
     #[must_use]
     pub fn cluster(&self) -> &Cluster {
         &self.cluster
@@ -54,7 +54,7 @@ impl World {
         self.network.traffic()
     }
 
-    /// The first link that was given up for a hello that was meant for another node, if one was.
+    /// The first link that was dropped because of a hello meant for another node, if any.
     #[must_use]
     pub fn link_given_up(&self) -> Option<&str> {
         self.link_given_up.as_deref()
@@ -83,13 +83,13 @@ impl World {
         self.nodes[node.at()].life.is_some()
     }
 
-    /// Whether a node has been told since then that a write of its had been replaced meanwhile.
+    /// Whether a node has learned, from `since` on, that one of its writes was superseded.
     #[must_use]
     pub fn was_superseded(&self, node: NodeIndex, since: Time) -> bool {
         self.nodes[node.at()].superseded_at.is_some_and(|at| at >= since)
     }
 
-    /// Whether the links between two nodes have stood since then, and nothing was wrong with them.
+    /// Whether the links between two nodes have been up and fault-free from `since` on.
     #[must_use]
     pub fn were_linked(&self, one: NodeIndex, other: NodeIndex, since: Time) -> bool {
         let hop = Hop { from: one, to: other };
@@ -97,51 +97,51 @@ impl World {
             || self.network.was_well(hop, since) && self.network.was_well(hop.back(), since)
     }
 
-    /// When a node last came to know another ring.
+    /// When a node last learned of a new ring.
     #[must_use]
     pub fn ring_seen_at(&self) -> Time {
         self.ring_seen_at
     }
 
-    /// What voters have said about rings.
+    /// The votes cast on rings.
     #[must_use]
     pub fn votes(&self) -> &Votes {
         &self.votes
     }
 
-    /// What nodes have let go of.
+    /// The data that nodes have dropped.
     #[must_use]
     pub fn dropped(&self) -> &Dropped {
         &self.dropped
     }
 
-    /// What came of an operator's orders.
+    /// The outcomes of operator orders.
     #[must_use]
     pub fn orders(&self) -> &Orders {
         &self.orders
     }
 
-    /// What nobody needed of what nodes have said since [`World::listen`].
+    /// The unnecessary messages sent since [`World::listen`].
     #[must_use]
     pub fn talk(&self) -> &Talk {
         &self.talk
     }
 
-    /// Whether each step was right that is checked when it is taken.
+    /// The result of the per-step checks.
     ///
     /// # Errors
-    /// The first that was not.
+    /// The first violation.
     pub fn check_steps(&self) -> Result<(), Violation> {
         self.wrong_step.clone().map_or(Ok(()), Err)
     }
 
-    /// Whether anybody has ever asked anything.
+    /// Whether any request was ever submitted.
     #[must_use]
     pub fn was_asked(&self) -> bool {
         self.was_asked
     }
 
-    /// Which version of the wire a node speaks to a peer, while a link stands as it sees it.
+    /// The wire version that a node uses with a peer, while the node considers the link up.
     #[must_use]
     pub fn spoken(&self, hop: Hop, lane: Lane) -> Option<WireVersion> {
         self.network.session(hop, lane).map(|session| session.wire)
@@ -172,13 +172,14 @@ impl World {
         *self.by_seat.get(&seat).expect("every seat is one of the cluster's")
     }
 
-    /// The newest ring that any node has ever followed: it was decided, whoever knows it yet.
+    /// The newest ring that any node has ever followed. It is decided, even if some nodes do not
+    /// know it yet.
     #[must_use]
     pub fn ring(&self) -> Option<&Arc<Ring>> {
         self.rings.newest()
     }
 
-    /// The newest ring that is known, or kept on a disk, when `node` has lost its memory.
+    /// The newest ring left in any memory or on any disk if `node` loses its memory.
     #[must_use]
     pub fn ring_without(&self, node: NodeIndex) -> Option<&Arc<Ring>> {
         let others = self.up().filter(|other| *other != node);
@@ -193,12 +194,12 @@ impl World {
         ring.is_some_and(|ring| ring.is_moving())
     }
 
-    /// The nodes that own `partition` and hold its records, the first of the list first.
+    /// The nodes that own `partition` and hold its records, in preference list order.
     pub fn owners(&self, partition: PartitionId) -> impl ExactSizeIterator<Item = NodeIndex> {
         self.first_owners(partition, self.holders)
     }
 
-    /// The first so many owners of `partition`.
+    /// The given number of owners of `partition`, from the start of the preference list.
     pub fn first_owners(
         &self,
         partition: PartitionId,
@@ -208,7 +209,8 @@ impl World {
         seats.unwrap_or_default().iter().map(|seat| self.index_of(*seat))
     }
 
-    /// The first so many nodes that are to own `partition`; none while its owners stay.
+    /// Like `first_owners`, for the future owners of `partition`; empty if its owners do not
+    /// change.
     pub fn first_targets(
         &self,
         partition: PartitionId,
@@ -218,12 +220,13 @@ impl World {
         seats.unwrap_or_default().iter().map(|seat| self.index_of(*seat))
     }
 
-    /// The nodes that are to own `partition` and to hold its records; none while its owners stay.
+    /// The future owners of `partition` that will hold its records; empty if its owners do not
+    /// change.
     pub fn targets(&self, partition: PartitionId) -> impl ExactSizeIterator<Item = NodeIndex> {
         self.first_targets(partition, self.holders)
     }
 
-    /// On how many owners records lie, each number once.
+    /// The distinct replica counts in use.
     #[must_use]
     pub fn replica_counts(&self) -> &BTreeSet<u8> {
         &self.replica_counts
@@ -240,20 +243,20 @@ impl World {
         self.nodes().filter(|node| self.is_up(*node))
     }
 
-    /// Whether `node` is up, and was told to hand over what it has, and go.
+    /// Whether `node` is up and was told to hand off its data and leave.
     #[must_use]
     pub fn is_leaving(&self, node: NodeIndex) -> bool {
         self.nodes[node.at()].life.as_ref().is_some_and(|life| life.is_leaving)
     }
 
-    /// Whether the newest ring names the node that is up on this machine, by its data.
+    /// Whether the newest ring lists the data identity of the node running on this machine.
     #[must_use]
     pub fn is_named(&self, node: NodeIndex) -> bool {
         let member = self.ring().and_then(|ring| ring.member(self.nodes[node.at()].seat));
         member.is_some_and(|member| self.id(node) == Some(member.id))
     }
 
-    /// Whether this member's memory of what it voted for is there, now or after its next start.
+    /// Whether this member still has its voting state, now or after its next start.
     #[must_use]
     pub fn can_vote(&self, member: &Member) -> bool {
         let machine = &self.nodes[self.index_of(member.seat()).at()];
@@ -314,13 +317,13 @@ impl World {
         })
     }
 
-    /// Whether `node` holds, of `partition`, whatever was acknowledged.
+    /// Whether `node` holds every acknowledged write of `partition`.
     #[must_use]
     pub fn has_caught_up(&self, node: NodeIndex, partition: PartitionId) -> bool {
         self.replica(node, partition).is_some_and(ReplicaStore::has_caught_up)
     }
 
-    /// Whether `node` counts, of `partition`, in the layout that it knows.
+    /// Whether the replica of `partition` on `node` counts in the layout that the node knows.
     #[must_use]
     pub fn counts(&self, node: NodeIndex, partition: PartitionId) -> bool {
         let has_ring = self.view(node).is_some_and(|view| view.ring.is_some());
@@ -336,8 +339,8 @@ impl World {
         known.is_some() && known == self.ring().map(epoch)
     }
 
-    /// Whether `node` knows how `partition` is laid out by the newest ring, and so answers whoever
-    /// follows that.
+    /// Whether `node` knows the layout of `partition` in the newest ring, and so answers nodes that
+    /// follow that ring.
     #[must_use]
     pub fn is_current(&self, node: NodeIndex, partition: PartitionId) -> bool {
         let shard = usize::from(shard_of(partition, self.cluster.shards));
@@ -347,7 +350,7 @@ impl World {
         known.is_some() && known.map(since) == self.ring().map(since)
     }
 
-    /// Whether a node says that it serves as many partitions as it owns by `ring`.
+    /// Whether a node reports serving as many partitions as it owns in `ring`.
     fn says_what_it_owns(&self, node: NodeIndex, ring: &Ring) -> bool {
         let Node { life, seat, .. } = &self.nodes[node.at()];
         let shards = life.iter().flat_map(|life| &life.shards);
@@ -362,20 +365,20 @@ impl World {
         lives.flat_map(|life| &life.shards).map(|shard| shard.recovering()).sum()
     }
 
-    /// Of how many partitions `node` says that an owner may have missed a write.
+    /// The number of partitions for which `node` reports that an owner may have missed a write.
     fn under_replicated(&self, node: NodeIndex) -> u32 {
         let life = self.nodes[node.at()].life.as_ref();
         life.map_or(0, |life| life.control.reconfigurator().known().own().under_replicated)
     }
 
-    /// How many partitions `node` says it holds something of that are others'.
+    /// The number of partitions for which `node` reports holding data without being an owner.
     #[must_use]
     pub fn strays(&self, node: NodeIndex) -> u32 {
         let life = self.nodes[node.at()].life.as_ref();
         life.map_or(0, |life| life.control.reconfigurator().known().own().strays)
     }
 
-    /// Whether no node waits for others to confirm what they were sent, or has more for them.
+    /// Whether no node is waiting for acknowledgements or has more to send.
     pub fn is_calm(&self) -> bool {
         self.nodes().all(|node| {
             let is_done =
@@ -384,8 +387,8 @@ impl World {
         })
     }
 
-    /// What each coordinator of a node keeps in its memory, and how many pages are on their way
-    /// beside it.
+    /// The in-memory state of each coordinator of a node, with the number of pages in flight on its
+    /// shard.
     pub fn kept(&self, node: NodeIndex) -> impl Iterator<Item = (UnderWay, usize)> {
         let life = self.nodes[node.at()].life.as_ref();
         let shards = life.into_iter().flat_map(|life| &life.shards);
@@ -398,7 +401,7 @@ impl World {
         life.map_or(0, |life| life.shards[usize::from(shard)].coordinator().inflight())
     }
 
-    /// Whether members are up whose newest versions of the wire differ.
+    /// Whether running members differ in their newest wire version.
     fn is_mixed(&self) -> bool {
         let named = self.up().filter(|node| self.is_named(*node));
         let mut newest =
@@ -407,30 +410,30 @@ impl World {
         newest.any(|other| Some(other) != first)
     }
 
-    /// Whether there are too few members to hold each record as often as it is to be held, and nobody
-    /// lets others in since nodes of several releases are up.
+    /// Whether there are fewer members than the replica count, and joins are blocked because nodes
+    /// run mixed releases.
     #[must_use]
     pub fn is_stunted(&self) -> bool {
         let members = self.up().filter(|node| self.is_named(*node)).count();
         self.is_mixed() && members < usize::from(self.holders)
     }
 
-    /// Whether all that was to happen has happened: see [`World::is_unfinished`].
+    /// Whether the cluster has fully settled: see [`World::is_unfinished`].
     #[must_use]
     pub fn is_whole(&self) -> bool {
         self.is_unfinished().is_none()
     }
 
-    /// What is still to happen before all nodes that are up are members of one settled ring and
-    /// nobody else is, each holds what it owns and nothing else, and all are linked, see each other
-    /// alive and are told of each other by discovery; `None` when nothing is.
+    /// What still keeps the cluster from being settled, or `None`. In a settled cluster, exactly
+    /// the running nodes are members of one settled ring, and each holds exactly what it owns. All
+    /// are linked, see each other alive, and have discovered each other.
     #[must_use]
     pub fn is_unfinished(&self) -> Option<String> {
         let Some(ring) = self.ring() else {
             return Some("there is no ring".to_owned());
         };
         let is_mixed = self.is_mixed();
-        // Nobody joins or goes by itself while releases are mixed.
+        // No node joins or leaves automatically while releases are mixed.
         let up: Vec<_> = self.up().filter(|node| !is_mixed || self.is_named(*node)).collect();
         if ring.is_moving() {
             return Some(format!("ring {} is moving", ring.epoch()));
@@ -438,7 +441,7 @@ impl World {
         if let Some(node) = up.iter().find(|node| !self.is_named(**node)) {
             return Some(format!("ring {} does not name {node} as it is", ring.epoch()));
         }
-        // Who wants to go goes all the same, but with others' joining, which waits.
+        // A requested leave still proceeds, but together with pending joins, which are blocked.
         let is_held = is_mixed && self.up().any(|node| !self.is_named(node));
         if let Some(node) = up.iter().find(|node| !is_held && self.is_leaving(**node)) {
             return Some(format!("{node} is to leave, and has not"));

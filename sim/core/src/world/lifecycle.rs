@@ -1,4 +1,4 @@
-//! Nodes that come and go because somebody wants it so, and what machines keep of them.
+//! Planned joins and leaves of nodes, and the state that their machines persist.
 
 use peer_ring_core::id::CallerId;
 use peer_ring_core::reconfiguration::paxos;
@@ -12,7 +12,7 @@ use crate::world::time::{Moment, Time};
 use crate::world::{Happening, NOBODY, World};
 
 impl World {
-    /// Tells a node to hand over what it has, and go. It is down when it has left.
+    /// Tells a node to hand off its data and leave. The node is down once it has left.
     pub fn leave(&mut self, node: NodeIndex) {
         self.count([24, node.0.into(), 0], &[], format_args!("{node} is to leave"));
         let Some(life) = &mut self.nodes[node.at()].life else {
@@ -25,7 +25,7 @@ impl World {
         self.agenda.push(self.now.at, Event::Node(node, NodeEvent::Leave { start }));
     }
 
-    /// Starts nodes that never came until there are as many as hold each record.
+    /// Starts nodes that never ran until the node count reaches the replica count.
     pub fn complete(&mut self) {
         let wanted = usize::from(self.holders);
         let stays = |node: &NodeIndex| self.is_up(*node) && !self.is_leaving(*node);
@@ -43,7 +43,7 @@ impl World {
         self.tell_control(node, ControlIn::Order { caller: CallerId(NOBODY), order });
     }
 
-    /// A node that has left stops.
+    /// Stops a node that has left.
     pub(super) fn stop(&mut self, node: NodeIndex, start: u32) {
         if self.nodes[node.at()].life_of(start).is_none() {
             return;
@@ -53,7 +53,7 @@ impl World {
         self.go_down(node, true);
     }
 
-    /// Ends the life on a machine, whatever it ends for.
+    /// Takes a node down, for any reason.
     pub(super) fn go_down(&mut self, node: NodeIndex, said_goodbye: bool) {
         self.hang_up(node);
         let now = self.now;
@@ -73,7 +73,7 @@ impl World {
         self.happened.push_back(Happening::Crashed(node));
     }
 
-    /// Takes all that a machine has kept; only while its node is down.
+    /// Erases a machine's disk; only while its node is down.
     pub fn wipe(&mut self, node: NodeIndex) {
         self.count([25, node.0.into(), 0], &[], format_args!("{node} has nothing left"));
         if let Some(disk) = &mut self.nodes[node.at()].disk {
@@ -81,8 +81,7 @@ impl World {
         }
     }
 
-    /// Begins to keep what a node must not forget. One that has nothing to keep it on goes on at
-    /// once.
+    /// Starts persisting a node's Paxos state. A node without a disk continues immediately.
     pub(super) fn keep(&mut self, node: NodeIndex, number: u64, state: paxos::State) {
         let now = self.now.at;
         let machine = &mut self.nodes[node.at()];
@@ -103,7 +102,7 @@ impl World {
         paused.is_some() || resumed_at.is_some_and(|at| at >= since)
     }
 
-    /// Whether a node has been there since then, with a disk that took all at once.
+    /// Like `was_awake`, and the disk that holds the node's records is healthy and was not full.
     #[must_use]
     pub fn was_there(&self, node: NodeIndex, since: Time) -> bool {
         let Node { disk, unkept, kept_again_at, .. } = &self.nodes[node.at()];
@@ -112,7 +111,7 @@ impl World {
         !(was_full && self.keeps_records()) && self.was_awake(node, since)
     }
 
-    /// Whether a node has been up and awake since then, with all that it is to have, and stays.
+    /// Whether a node has been up, unpaused and caught up from `since` on, and is not leaving.
     #[must_use]
     pub fn was_awake(&self, node: NodeIndex, since: Time) -> bool {
         let Node { life, crashed_at, recovering_at, .. } = &self.nodes[node.at()];
@@ -121,7 +120,7 @@ impl World {
         stays && !has_crashed && !self.was_silent(node, since) && *recovering_at < since
     }
 
-    /// When a node last lost its records, or could not believe them any more.
+    /// When a node last lost its records or could no longer trust them.
     #[must_use]
     pub fn blank_at(&self, node: NodeIndex) -> Moment {
         self.nodes[node.at()].blank_at
@@ -133,7 +132,7 @@ impl World {
         self.cluster.disk.is_some() && self.cluster.records.is_some()
     }
 
-    /// Begins to keep what has changed in a shard.
+    /// Starts persisting a shard's changes.
     pub(super) fn persist_records(&mut self, node: NodeIndex, index: u8, order: StorageOrder) {
         let (now, number) = (self.now.at, order.number);
         let machine = &mut self.nodes[node.at()];

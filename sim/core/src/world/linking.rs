@@ -1,15 +1,15 @@
-//! Links are made, and break, as production's do.
+//! Links are established and broken as in production.
 //!
-//! Of two nodes the one with the smaller name dials, if it knows the other. (The other one asks when
-//! it is not dialled for long. No link comes of that, so it is left out here.) The other one answers
-//! its hello with a welcome, whether it knows the first one or not, and has the link from then on;
-//! the first one has it when the welcome arrives. Whether the two may link, and in which version of
-//! the wire, is said by production's own handshake. A node that died or broke a link is missed by its
-//! peers a little later, or as soon as a cut is healed that kept the news away. While a peer is not
-//! known to be dead, no other one is let onto its seat.
+//! Of two nodes, the one with the smaller name dials, if it knows the other. (In production the
+//! other node asks when it has not been dialled for a long time. That creates no link, so it is not
+//! simulated.) The acceptor answers the hello with a welcome, whether or not it knows the dialler,
+//! and has the link from then on. The dialler has the link when the welcome arrives. The production
+//! handshake decides whether the two may link, and in which wire version. Peers notice a dead node
+//! or a broken link after a short delay, or as soon as a cut that blocked the notification heals.
+//! No other node is admitted to a peer's seat until that peer is known to be dead.
 //!
-//! At the address of a node that is away another one may be reached. It refuses a hello that is meant
-//! for the first, or else it would give up the link that it has with the sender.
+//! The address of a node that is down may reach another node. That node rejects a hello meant for
+//! the first; otherwise it would drop its own link to the sender.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -24,11 +24,11 @@ use crate::world::World;
 use crate::world::event::{Event, Hop, NodeEvent, NodeIndex, Session};
 use crate::world::network::{CONNECT_TIMEOUT, LANES, hops_from};
 
-/// How often the news of a broken link is told again while it cannot arrive.
+/// The retry interval for a broken-link notification that cannot be delivered.
 const NEWS_AGAIN_AFTER: Duration = Duration::from_millis(200);
 
 impl World {
-    /// Begins to keep links to a peer, if they are this node's to dial.
+    /// Starts maintaining links to a peer, if this node is the dialler.
     pub(super) fn connect(&mut self, node: NodeIndex, peer: Seat) {
         let hop = Hop { from: node, to: self.index_of(peer) };
         let is_new = self.nodes[node.at()].life.as_mut().is_some_and(|l| l.wanted.insert(hop.to));
@@ -40,7 +40,7 @@ impl World {
         }
     }
 
-    /// Keeps no link to a peer any more: those that stand are closed, and none is dialled.
+    /// Closes the links to a peer and stops dialling it.
     pub(super) fn disconnect(&mut self, node: NodeIndex, peer: Seat) {
         let hop = Hop { from: node, to: self.index_of(peer) };
         if let Some(life) = &mut self.nodes[node.at()].life {
@@ -49,7 +49,7 @@ impl World {
         self.hang_up_between(hop);
     }
 
-    /// Enters the next attempt to make a link; the one before it is over.
+    /// Schedules the next dial attempt, which ends the previous one.
     fn plan_dial(&mut self, hop: Hop, lane: Lane, after: Duration) {
         let attempt = self.network.new_attempt(hop, lane);
         let start = self.nodes[hop.from.at()].starts;
@@ -79,7 +79,7 @@ impl World {
             let pause = travel * 2 + self.network.dial_pause(hop, lane);
             return self.plan_dial(hop, lane, pause);
         };
-        // The next attempt begins if nothing has come of this one.
+        // Retry if this attempt times out.
         self.plan_dial(hop, lane, CONNECT_TIMEOUT);
         let attempt = attempt + 1;
         let hello =
@@ -87,7 +87,7 @@ impl World {
         self.agenda.push(self.now.at + travel, Event::Node(reached, hello));
     }
 
-    /// Who is there where a node is known to be.
+    /// The node reached at the address of `node`.
     fn reached_at(&self, node: NodeIndex) -> Option<NodeIndex> {
         let taker = self.readdressed.get(&node).copied();
         [Some(node), taker].into_iter().flatten().find(|reached| self.is_up(*reached))
@@ -133,7 +133,7 @@ impl World {
         self.link_up(hop, lane, Session { number, peer_start, wire });
     }
 
-    /// Which version of the wire two nodes speak, if one lets the other in, which has dialled.
+    /// The wire version of two nodes, if the acceptor admits the dialler.
     fn negotiate(&self, node: NodeIndex, dialled: Hop, lane: Lane) -> Option<WireVersion> {
         let expects = Some(self.nodes[dialled.to.at()].name.clone());
         let (identity, purpose) = (self.identity(dialled.from)?, Purpose::Link(lane));
@@ -142,7 +142,7 @@ impl World {
         WireVersion::of(accepted.protocol)
     }
 
-    /// What a node that is up says of itself.
+    /// The identity that a running node presents.
     fn identity(&self, node: NodeIndex) -> Option<Identity> {
         let machine = &self.nodes[node.at()];
         let life = machine.life.as_ref()?;
@@ -160,8 +160,8 @@ impl World {
         })
     }
 
-    /// A node takes a hello that was meant for another, and gives up the link that it has with the
-    /// sender. That drops the new one when it sees who has answered.
+    /// A node accepts a hello meant for another node, and drops its existing link to the sender.
+    /// The sender drops the new link when it sees which node answered.
     fn link_by_mistake(&mut self, hop: Hop, dialled: Hop, lane: Lane) {
         if self.network.session(hop, lane).is_some() {
             let Hop { from: node, to: peer } = hop;
@@ -194,12 +194,12 @@ impl World {
         if self.network.receives(hop.back(), lane, session.number) {
             return self.link_up(hop, lane, session);
         }
-        // The other one has hung up since: the connection ends, and nobody waits for it in vain.
+        // The peer has hung up meanwhile. The connection ends, so no node is left waiting for it.
         let pause = self.network.dial_pause(hop, lane);
         self.plan_dial(hop, lane, pause);
     }
 
-    /// The link over `hop` stands, as its sender sees it.
+    /// Marks the link over `hop` as up at the sender's end.
     fn link_up(&mut self, hop: Hop, lane: Lane, session: Session) {
         let replaced = self.network.open(self.now.at, hop, lane, session);
         if replaced.is_some() {
@@ -224,7 +224,7 @@ impl World {
         }
     }
 
-    /// Ends the sessions between two nodes that both go on.
+    /// Ends the sessions between two nodes that both keep running.
     pub(super) fn hang_up_between(&mut self, between: Hop) {
         for lane in LANES {
             self.send_reset(between, lane);
@@ -232,7 +232,7 @@ impl World {
         }
     }
 
-    /// Sends the sender of `hop` the news that its session is over.
+    /// Notifies the sender of `hop` that its session has ended.
     fn send_reset(&mut self, hop: Hop, lane: Lane) {
         let Some(session) = self.network.session(hop, lane) else {
             return;
@@ -256,7 +256,7 @@ impl World {
         self.break_off(hop, lane, session);
     }
 
-    /// Ends a session at the sender's end of `hop`, who has just learnt that it must.
+    /// Ends a session at the sender's end of `hop`, once the sender has learned that it is broken.
     pub(super) fn break_off(&mut self, hop: Hop, lane: Lane, session: u64) {
         self.network.close(self.now.at, hop, lane);
         if self.network.is_in(hop.back(), lane, session) {

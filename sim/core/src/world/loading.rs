@@ -9,7 +9,7 @@ use crate::world::World;
 use crate::world::event::{Event, NodeEvent, NodeIndex};
 
 impl World {
-    /// What `node` last ordered to be kept under this table key.
+    /// The last record that `node` submitted to its disk under this table key.
     #[must_use]
     pub fn on_disk(&self, node: NodeIndex, partition: PartitionId, key: &[u8]) -> Option<&Record> {
         self.nodes[node.at()].disk.as_ref()?.record(partition, key)

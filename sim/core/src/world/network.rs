@@ -1,10 +1,10 @@
-//! The network: between each two nodes two links, as production has them, one for each lane.
+//! The network: two links between each pair of nodes, one per lane, as in production.
 //!
-//! A link stands for the time of a **session**, and each end of it learns by itself that a session
-//! has begun or is over. What is sent outside a session does not leave the node; what arrives for
-//! a session that the receiver does not have open is dropped. So a message never reaches the
-//! successor of the node that it was meant for. Within a session messages keep their order, as on
-//! one TCP connection, unless a fault says otherwise.
+//! A link is up for the duration of a **session**. Each end learns independently that a session has
+//! started or ended. A message sent outside a session does not leave the node. A message for a
+//! session that the receiver does not have open is dropped. So a message never reaches the
+//! successor of its intended receiver. Within a session messages stay in order, as on one TCP
+//! connection, unless a fault reorders them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::world::event::{Hop, NodeIndex, Session};
 use crate::world::random::Stream;
 use crate::world::time::Time;
 
-/// The pauses between attempts to make a link, and how long one may take: production's.
+/// The dial backoff and the connect timeout, as in production.
 const BACKOFF_MIN: Duration = Duration::from_millis(50);
 const BACKOFF_MAX: Duration = Duration::from_secs(2);
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -26,11 +26,11 @@ pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Both lanes.
 pub const LANES: [Lane; 2] = [Lane::Foreground, Lane::Background];
 
-/// All links, and what is wrong with them.
+/// All links and their active faults.
 pub struct Network {
     nodes: usize,
     latency: Latency,
-    /// The ways on which everything takes just so long.
+    /// The hops with a fixed latency.
     fixed: BTreeMap<Hop, Duration>,
     ends: Vec<LinkEnd>,
     sessions: u64,
@@ -38,45 +38,45 @@ pub struct Network {
     broken: BTreeSet<u64>,
     faults: Vec<Active>,
     traffic: Traffic,
-    /// When the last of the changed messages arrives, and breaks its link.
+    /// When the last corrupted message arrives and breaks its link.
     damage_until: Time,
 }
 
-/// What happened to messages.
+/// Message counts by outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Traffic {
-    /// Those that left their node.
+    /// Messages that left their node.
     pub sent: u64,
-    /// Those that did not, since a queue was full.
+    /// Messages rejected because a queue was full.
     pub refused: u64,
-    /// Those that were lost on the way.
+    /// Messages lost in flight.
     pub lost: u64,
-    /// Those that were held up beyond their latency.
+    /// Messages delayed beyond their latency.
     pub delayed: u64,
-    /// Those that could overtake others.
+    /// Messages allowed to overtake others.
     pub reordered: u64,
-    /// Those that arrived twice.
+    /// Messages that arrived twice.
     pub duplicated: u64,
-    /// Those that were changed.
+    /// Messages that were corrupted.
     pub corrupted: u64,
 }
 
-/// What faults may know of a message on its way.
+/// The properties of a message in flight that faults can see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Packet {
-    /// From whom to whom it goes.
+    /// The sender and receiver.
     pub hop: Hop,
-    /// Over which of the two links.
+    /// The lane of the link.
     pub lane: Lane,
-    /// Whether it comes to the same when it arrives twice.
+    /// Whether the message is idempotent.
     pub is_repeatable: bool,
-    /// Whether it asks whether somebody is there, or says so.
+    /// Whether the message is a probe or a probe response.
     pub is_probe: bool,
     /// When it is sent.
     pub at: Time,
     /// How many bytes it has.
     pub bytes: u64,
-    /// How many times as likely as usual it is struck.
+    /// Multiplies the chance that a fault hits the message.
     pub intensity: u32,
 }
 
@@ -87,9 +87,9 @@ pub struct Arrivals {
     pub first: Option<Time>,
     /// When it arrives again, if it does.
     pub again: Option<Time>,
-    /// How its bytes are changed on the way, if they are.
+    /// The corruption applied in flight, if any.
     pub damage: Option<Damage>,
-    /// Whether it did not even leave its node.
+    /// Whether the message was rejected before it left its node.
     pub is_refused: bool,
 }
 
@@ -102,11 +102,11 @@ struct LinkEnd {
     attempt: u64,
     /// How many attempts failed since there was a session.
     failures: u32,
-    /// When it last was not as usual: a message was not just carried, or the link was made or broken.
+    /// When a fault last affected a message, or the link was established or broken.
     harmed_at: Time,
 }
 
-/// A fault of links that is there now.
+/// An active link fault.
 struct Active {
     id: u32,
     fault: Fault,
@@ -114,7 +114,7 @@ struct Active {
 }
 
 impl Network {
-    /// The network of `nodes` nodes; nobody is linked yet.
+    /// A network of `nodes` nodes with no links yet.
     #[must_use]
     pub fn new(seed: u64, nodes: u8, latency: Latency) -> Self {
         let mut ends = Vec::new();
@@ -152,13 +152,13 @@ impl Network {
         self.traffic
     }
 
-    /// The session that the sender of `hop` believes in.
+    /// The session that the sender of `hop` considers open.
     #[must_use]
     pub fn session(&self, hop: Hop, lane: Lane) -> Option<Session> {
         self.ends[self.slot(hop, lane)].session
     }
 
-    /// Opens a session at the sender's end of `hop`. The one that stood there before.
+    /// Opens a session at the sender's end of `hop`. Returns the previous session.
     pub fn open(&mut self, now: Time, hop: Hop, lane: Lane, session: Session) -> Option<Session> {
         let end = self.end(hop, lane);
         end.harmed_at = now;
@@ -173,9 +173,9 @@ impl Network {
         end.session = None;
     }
 
-    /// Whether both streams of the link have stood from `since` on as their sender sees them, and have
-    /// carried all that was sent, in time and in order. Commands wait for what comes over either: a
-    /// primary copies over the second one before it leads.
+    /// Whether both streams of the link have been up from `since` on, as seen by the sender, and
+    /// have delivered every message on time and in order. Commands can wait on either stream: a
+    /// primary copies data over the second before it leads.
     #[must_use]
     pub fn was_well(&self, hop: Hop, since: Time) -> bool {
         LANES
@@ -190,20 +190,19 @@ impl Network {
         self.session(hop, lane).is_some_and(|session| session.number == number)
     }
 
-    /// Ends a session; its ends are to be told. Nothing gets through any more.
+    /// Ends a session, so that nothing more is delivered. Its ends must still be notified.
     pub fn break_session(&mut self, number: u64) {
         self.broken.insert(number);
     }
 
-    /// Whether what was sent over a session to the sender of `hop` still gets to it.
+    /// Whether the sender of `hop` still receives messages sent to it over this session.
     #[must_use]
     pub fn receives(&self, hop: Hop, lane: Lane, number: u64) -> bool {
         self.is_in(hop, lane, number) && !self.broken.contains(&number)
     }
 
-    /// Whether every link between `up` stands, both ends of it know the same session, nothing that
-    /// was held up holds up what is sent from now on, and no changed message is on its way to break
-    /// a link.
+    /// Whether every link between the nodes in `up` is up with the same session at both ends, no
+    /// delayed message blocks new ones, and no corrupted message is in flight.
     #[must_use]
     pub fn is_whole(&self, now: Time, up: &[NodeIndex]) -> bool {
         let is_held_up = |end: &LinkEnd| end.last_arrival > now + self.latency.longest();
@@ -220,14 +219,14 @@ impl Network {
         })
     }
 
-    /// Begins another attempt to link over `hop`; all before it count no more. Its number.
+    /// Starts a dial attempt over `hop`, invalidating earlier attempts. Returns its number.
     pub fn new_attempt(&mut self, hop: Hop, lane: Lane) -> u64 {
         let end = self.end(hop, lane);
         end.attempt += 1;
         end.attempt
     }
 
-    /// Whether this is the latest attempt to link over `hop`, and the link does not stand.
+    /// Whether this is the latest dial attempt over `hop`, and the link is down.
     #[must_use]
     pub fn is_dialling(&self, hop: Hop, lane: Lane, attempt: u64) -> bool {
         let end = &self.ends[self.slot(hop, lane)];
@@ -242,13 +241,13 @@ impl Network {
         end.latency.span(&(pause / 2..=pause))
     }
 
-    /// The number of a session that was never used.
+    /// Allocates an unused session number.
     pub fn new_session(&mut self) -> u64 {
         self.sessions += 1;
         self.sessions
     }
 
-    /// How long something takes over `hop` that no fault but a cut can touch.
+    /// The latency over `hop` for traffic that only a cut can affect.
     pub fn latency(&mut self, hop: Hop, lane: Lane) -> Duration {
         if let Some(span) = self.fixed.get(&hop) {
             return *span;
@@ -257,18 +256,18 @@ impl Network {
         self.latency.draw(&mut self.ends[slot].latency)
     }
 
-    /// Lets everything take just so long over `hop` from now on.
+    /// Fixes the latency of `hop` at `span` from now on.
     pub fn fix_latency(&mut self, hop: Hop, span: Duration) {
         self.fixed.insert(hop, span);
     }
 
-    /// When something that follows all messages of `hop` arrives.
+    /// The arrival time of an event ordered after all messages on `hop`.
     pub fn travel_in_order(&mut self, now: Time, hop: Hop, lane: Lane) -> Time {
         let arrival = now + self.latency(hop, lane);
         self.keep_order(hop, lane, arrival)
     }
 
-    /// Sends a message, and says when it arrives.
+    /// Sends a message and returns when it arrives.
     pub fn send(&mut self, packet: Packet) -> Arrivals {
         let Packet { hop, lane, at: now, .. } = packet;
         let travel = self.latency(hop, lane);
@@ -293,7 +292,7 @@ impl Network {
         let first =
             if passage.may_overtake { arrival } else { self.keep_order(hop, lane, arrival) };
         if first.since(now) > self.latency.longest() {
-            // It waits for one before it that was held up.
+            // The message waits behind an earlier, delayed one.
             self.end(hop, lane).harmed_at = now;
         }
         let again = passage.again_after.map(|span| first + span);
@@ -303,8 +302,8 @@ impl Network {
         Arrivals { first: Some(first), again, damage: passage.damage, is_refused: false }
     }
 
-    /// Sends a datagram, and says when it arrives and with which bytes. No link carries it, so that it
-    /// goes with no order, and what is changed on the way breaks nothing.
+    /// Sends a datagram and returns its arrival times and bytes. Datagrams use no link, so they are
+    /// unordered and their corruption breaks no link.
     pub fn send_datagram(&mut self, now: Time, hop: Hop, bytes: Bytes) -> Vec<(Time, Bytes)> {
         let lane = Lane::Background;
         let travel = self.latency(hop, lane);
@@ -331,7 +330,7 @@ impl Network {
         [Some(first), again].into_iter().flatten().map(|at| (at, bytes.clone())).collect()
     }
 
-    /// Whether nothing at all gets over `hop`.
+    /// Whether `hop` is completely cut.
     #[must_use]
     pub fn is_cut(&self, now: Time, hop: Hop) -> bool {
         let cuts =
@@ -339,9 +338,9 @@ impl Network {
         self.faults.iter().any(cuts)
     }
 
-    /// Lets a fault meddle from now on.
+    /// Activates a fault.
     pub fn add(&mut self, id: u32, fault: Fault, began: Time, stream: Stream) {
-        // What befalls a node touches no message.
+        // Node faults do not affect messages.
         if !fault.kind().is_of_node() {
             let memory = Memory { stream, began, busy_until: Time::ZERO };
             self.faults.push(Active { id, fault, memory });
@@ -353,7 +352,7 @@ impl Network {
         self.faults.retain(|active| active.id != id);
     }
 
-    /// What all faults that are there do to this.
+    /// Applies all active faults to `packet`.
     fn pass(&mut self, packet: Packet) -> Passage {
         let mut passage = Passage::default();
         for Active { fault, memory, .. } in &mut self.faults {
@@ -382,7 +381,7 @@ impl Network {
     }
 }
 
-/// Every way between two of `nodes` nodes that starts at `from`.
+/// Every hop that starts at `from` in a network of `nodes` nodes.
 pub fn hops_from(from: NodeIndex, nodes: u8) -> impl Iterator<Item = Hop> {
     (0..nodes).map(NodeIndex).filter(move |to| *to != from).map(move |to| Hop { from, to })
 }

@@ -29,7 +29,7 @@ pub struct Node {
     pub seat: Seat,
     /// Its clocks.
     pub clock: Clock,
-    /// Whether it is one of those that found the cluster.
+    /// Whether the node is a founder of the cluster.
     is_founder: bool,
     /// The identities under which it has written, one for each start.
     pub was: Vec<NodeId>,
@@ -37,36 +37,37 @@ pub struct Node {
     pub starts: u32,
     /// Whether it was told to leave since it last started without its records.
     pub was_told_to_leave: bool,
-    /// The identity under which it was last told so. Others may act on that while the ring names it.
+    /// The identity under which the node was last told to leave. Peers may act on that while the
+    /// ring lists this identity.
     pub told_to_leave_as: Option<NodeId>,
     /// When it last lost its memory.
     pub crashed_at: Option<Moment>,
     /// The latest ring that it has known, in any of its starts.
     pub knew: Epoch,
-    /// The same, when it last lost its memory.
+    /// The value of `knew` when the node last lost its memory.
     pub knew_at_crash: Epoch,
-    /// When it last went down to come back without records that it could believe.
+    /// When the node last went down and was left without trustworthy records.
     pub blank_at: Moment,
-    /// What waits for it while it is paused, oldest first; `None` while it is not.
+    /// The events queued while the node is paused, oldest first; `None` when not paused.
     pub paused: Option<Vec<NodeEvent>>,
-    /// When it last went on after a pause.
+    /// When the node last resumed after a pause.
     pub resumed_at: Option<Time>,
-    /// When some replica of it last lacked what it was to have.
+    /// When one of the node's replicas last lacked data that it should hold.
     pub recovering_at: Time,
-    /// When it last handed a command on without saying until when that may be begun, since it did not
-    /// know its receiver's clock yet.
+    /// When the node last forwarded a command without a start deadline, because it did not know the
+    /// receiver's clock yet.
     pub handed_on_untimed: Option<Time>,
-    /// When it was told last that a write of its had been replaced meanwhile.
+    /// When the node last learned that one of its writes was superseded.
     pub superseded_at: Option<Time>,
-    /// When it was last of the release before, if it is not any more.
+    /// When the node last ran the previous release, if it no longer does.
     pub former_until: Option<Time>,
     /// Which versions of the wire it speaks from its next start on.
     pub wire: Protocols,
-    /// What it keeps from one start to the next, if it has anything to keep it on.
+    /// The disk, if any. It survives restarts.
     pub disk: Option<Disk>,
-    /// What its disk would have done since it takes nothing, oldest first; `None` while it takes all.
+    /// The disk events held back while the disk is full, oldest first; `None` when not full.
     pub unkept: Option<Vec<NodeEvent>>,
-    /// When its disk last took something again.
+    /// When the disk last resumed accepting writes.
     pub kept_again_at: Option<Time>,
     /// The node itself, while it is up.
     pub life: Option<Life>,
@@ -76,31 +77,31 @@ pub struct Node {
 
 /// A node that is up.
 pub struct Life {
-    /// Which start of the node this is.
+    /// The node's start number.
     pub start: u32,
-    /// The identity of its data: another one at every start that finds none.
+    /// The identity of the node's data. Every start without data creates a new one.
     pub id: NodeId,
-    /// The identity of its memory of what it voted for.
+    /// The identity of the node's voting state.
     pub vote: NodeId,
-    /// Whether it was told to hand over what it has, and go.
+    /// Whether the node was told to hand off its data and leave.
     pub is_leaving: bool,
-    /// Whom it keeps links to, as far as they are its to dial.
+    /// The peers to which the node maintains links as the dialler.
     pub wanted: BTreeSet<NodeIndex>,
     /// Which versions of the wire it speaks.
     pub wire: Protocols,
-    /// Within what its shards' wall clock keeps.
+    /// The bounds on the wall clock of the node's shards.
     pub clocks: ClockBounds,
     /// Membership and ring view.
     pub control: Control,
-    /// The rest, in as many shares as the node has threads.
+    /// The remaining actors, in one shard per thread.
     pub shards: Vec<Shard>,
-    /// For when each actor's next wake is on the agenda: the control actor's, then the shards'.
+    /// The time of each actor's next scheduled wake: the control actor's, then the shards'.
     armed: Vec<Option<Time>>,
     /// The ring that it proposed last.
     pub proposed: Option<Arc<Ring>>,
     /// The ring that each shard knows.
     pub rings: Vec<Option<Arc<Ring>>>,
-    /// When each shard has learnt all that the control actor has told it so far.
+    /// When each shard will have received all that the control actor has sent so far.
     learnt_at: Vec<Time>,
 }
 
@@ -159,7 +160,7 @@ impl Node {
         if !has_records {
             self.blank_at = self.crashed_at.unwrap_or_default();
         }
-        // What others have begun for the one that it still is goes on.
+        // The identity is unchanged, so a leave that peers have started for it continues.
         self.was_told_to_leave &= has_records;
         let state = self.disk.as_mut().map(|disk| disk.start(PersistedIdentity { id, vote }));
         let settings = |index| ShardSettings {
@@ -223,11 +224,11 @@ impl Node {
         me: Member,
         kept: paxos::State,
     ) -> ControlSettings {
-        // Before the first start there was no cluster that could come to it.
+        // Before the first start, no cluster existed that could contact the node.
         let is_first = self.starts == 1;
-        // One that comes later is told to found nothing: it comes to a cluster. Nor is one that comes
-        // back where there are such: with enough of them on its side of a partition it would found
-        // another cluster, since nobody there has ever heard of the first.
+        // A spare never founds a cluster; it joins one. If there are spares, a restarted node does
+        // not found one either. With enough spares on its side of a network partition it would
+        // found a second cluster, since no node there knows of the first.
         let is_told_to_found = self.is_founder && (is_first || cluster.spares.is_empty());
         let bootstrap_expect =
             if is_told_to_found { cluster.founders().count() } else { usize::MAX };
@@ -250,12 +251,12 @@ impl Node {
         }
     }
 
-    /// An identity that nobody has. Zero is nobody's ever.
+    /// An unused identity. Zero is never an identity.
     fn fresh_id(&mut self) -> NodeId {
         NodeId(self.ids.draw() | 1)
     }
 
-    /// Whether its disk takes nothing. Then what it would have done now is done when it has room.
+    /// Whether the disk is full. If so, `event` is deferred until the disk has room.
     pub fn is_held_up(&mut self, event: impl FnOnce() -> NodeEvent) -> bool {
         let Some(waiting) = &mut self.unkept else {
             return false;
@@ -264,13 +265,13 @@ impl Node {
         true
     }
 
-    /// The life with this number, if it is still that one.
+    /// The running node, if its start number is still `start`.
     pub fn life_of(&mut self, start: u32) -> Option<&mut Life> {
         self.life.as_mut().filter(|life| life.start == start)
     }
 
-    /// When the shard `index` learns what the control actor tells it at `time`: in the order in which it
-    /// is told, and not always at once.
+    /// When shard `index` receives a message that the control actor sends at `time`. Messages
+    /// arrive in order, but may be delayed.
     pub fn learns_at(&mut self, index: u8, time: Time, cluster: &Cluster) -> Time {
         if cluster.threads_apart.is_zero() {
             return time;
@@ -284,7 +285,7 @@ impl Node {
         *learnt_at
     }
 
-    /// When the wake of the actor at `actor` must be on the agenda, if it is not there yet.
+    /// The time for which to schedule the wake of `actor`, unless it is already scheduled.
     pub fn arm(&mut self, actor: ActorId, time: Time) -> Option<Time> {
         let life = self.life.as_mut()?;
         let at = self.clock.when(life.deadline(actor)?).max(time);
@@ -296,7 +297,7 @@ impl Node {
         Some(at)
     }
 
-    /// Forgets for when wakes are on the agenda: those that are there will be ignored.
+    /// Forgets the scheduled wakes. Wakes still on the agenda will be ignored.
     pub fn disarm(&mut self) {
         if let Some(life) = &mut self.life {
             life.armed.fill(None);
@@ -305,7 +306,7 @@ impl Node {
 }
 
 impl Life {
-    /// Takes the wake of the actor at `actor` off the agenda. Whether it is due, by its own clock.
+    /// Clears the scheduled wake of `actor`. Returns whether the actor is due by its own clock.
     pub fn is_due(&mut self, actor: ActorId, time: Time, now: Now) -> bool {
         let armed = &mut self.armed[slot(actor)];
         if armed.is_none_or(|armed| armed > time) {

@@ -1,4 +1,4 @@
-//! An operator at work: one who orders `ring recover` when nodes are gone for good.
+//! A simulated operator who orders `ring recover` when nodes are permanently lost.
 
 use std::time::Duration;
 
@@ -10,14 +10,14 @@ use crate::story::nodes;
 use crate::world::event::{Event, NodeIndex};
 use crate::world::{NOBODY, World};
 
-/// Under which number the operator waits; who is told to leave is told so by nobody.
+/// The operator's caller id. Leave orders use `NOBODY` instead.
 pub(super) const OPERATOR: CallerId = CallerId(NOBODY + 1);
-/// How long it takes to see that somebody is gone, and to try again.
+/// How long the operator takes to notice a lost node, and to retry.
 const LOOKS_EVERY: Duration = Duration::from_millis(250);
-/// How often an operator tries.
+/// The operator's maximum number of attempts.
 const TRIES_MAX: u32 = 60;
 
-/// An order to go on without nodes that are gone for good.
+/// An order to continue without permanently lost nodes.
 #[derive(Clone, Debug)]
 pub struct GoOnWithout {
     at: NodeIndex,
@@ -26,8 +26,8 @@ pub struct GoOnWithout {
 }
 
 impl World {
-    /// Lets an operator order `at`, or the next node after it that is there, to go on without these, who
-    /// are gone for good; again and again, until they are seen to be gone.
+    /// Makes an operator order `at`, or the next available node, to continue without the
+    /// permanently `lost` nodes. The operator retries until those nodes are seen to be gone.
     pub fn go_on_without(&mut self, at: NodeIndex, lost: Vec<NodeIndex>) {
         self.order_later(GoOnWithout { at, lost, tries_left: TRIES_MAX });
     }
@@ -65,7 +65,7 @@ impl World {
         self.tell_recorder(|recorder, now| recorder.mark(now, node, text));
     }
 
-    /// What came of an order: whoever was told to leave and cannot, stays.
+    /// Handles the result of an order. A node that cannot leave as ordered stays.
     pub(super) fn take_answer(
         &mut self,
         node: NodeIndex,

@@ -1,4 +1,4 @@
-//! What the actors ask for, performed: what the actix runtime does elsewhere.
+//! Performs the actors' outputs, as the actix runtime does in production.
 
 use std::panic::resume_unwind;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::world::time::Moment;
 use crate::world::{Activity, Happening, NOBODY, Packet, World, codec};
 
 impl World {
-    /// Lets a node's control actor handle something, and performs what follows.
+    /// Passes an input to a node's control actor and performs the outputs.
     pub(super) fn tell_control(&mut self, node: NodeIndex, input: ControlIn) {
         let now = self.node_now(node);
         let Some(life) = &mut self.nodes[node.at()].life else {
@@ -28,7 +28,7 @@ impl World {
         self.arm(node, ActorId::Control);
     }
 
-    /// Lets one of a node's shards handle something, and performs what follows.
+    /// Passes an input to one of a node's shards and performs the outputs.
     pub(super) fn tell_shard(&mut self, node: NodeIndex, index: u8, input: ShardIn) {
         let now = self.agreed_now(node);
         let Some(life) = &mut self.nodes[node.at()].life else {
@@ -46,7 +46,7 @@ impl World {
             match order {
                 ControlOut::Connect { name, .. } => self.connect(node, name.seat()),
                 ControlOut::Disconnect { seat } => self.disconnect(node, seat),
-                // A probe that does not get out is a probe that is not answered.
+                // An unsent probe counts as an unanswered probe.
                 ControlOut::Send { to, message } => drop(self.send(node, to, &message)),
                 ControlOut::View(view) => self.push_view(node, &view),
                 ControlOut::Clocks(bounds) => {
@@ -74,11 +74,11 @@ impl World {
                 }
                 ShardOut::Persist(order) => self.persist_records(node, index, order),
                 ShardOut::Load(load) => self.load(node, index, load),
-                // It waits its turn, as a message from one thread to another does.
+                // The report is queued, like a message between threads.
                 ShardOut::Report(report) => {
                     self.enter(node, |start| NodeEvent::Report { start, index, report });
                 }
-                // It has been printed where it happened.
+                // The panic was already printed where it happened.
                 ShardOut::AppPanicked(AppPanic { app, message, .. }) => {
                     resume_unwind(Box::new(format!("the app {app} panicked: {message}")));
                 }
@@ -91,13 +91,13 @@ impl World {
         }
     }
 
-    /// Enters something that happens at a node right after this.
+    /// Schedules an event at a node right after the current event.
     fn enter(&mut self, node: NodeIndex, event: impl FnOnce(u32) -> NodeEvent) {
         let start = self.nodes[node.at()].starts;
         self.agenda.push(self.now.at, Event::Node(node, event(start)));
     }
 
-    /// Tells a shard in the turn in which it sent that something did not get out.
+    /// Reports a failed send to a shard within the same turn.
     fn bounce(&mut self, node: NodeIndex, index: u8, input: ShardIn) {
         let now = self.agreed_now(node);
         if let Some(life) = &mut self.nodes[node.at()].life {
@@ -127,7 +127,7 @@ impl World {
         }
     }
 
-    /// Tells a shard what the node's control actor knows.
+    /// Passes the control actor's view to a shard.
     pub(super) fn teach(&mut self, node: NodeIndex, index: u8, view: View) {
         let Some(life) = &mut self.nodes[node.at()].life else {
             return;
@@ -145,7 +145,7 @@ impl World {
         }
     }
 
-    /// Takes note of what a shard has, now that something has happened to it.
+    /// Records a shard's state after it has handled an event.
     pub(super) fn look_at_shard(&mut self, node: NodeIndex, index: u8) {
         self.record_progress(node);
         let machine = &mut self.nodes[node.at()];
@@ -243,7 +243,7 @@ impl World {
         self.trace.add(self.now, facts, bytes, text);
     }
 
-    /// Counts what happens at a node.
+    /// Counts an event at a node.
     pub(super) fn note(&mut self, node: NodeIndex, event: &NodeEvent) {
         let (kind, other, bytes): (u64, u64, &[u8]) = match event {
             NodeEvent::Deliver { from, frame, .. } => (16, from.0.into(), &frame.bytes),
@@ -286,13 +286,13 @@ fn is_probe(body: &Body) -> bool {
     )
 }
 
-/// The link to the peer does not stand, or is full.
+/// The link to the peer is down or full.
 struct Unsent {
     /// The id of the request that was not sent, if it was one.
     request: Option<RequestId>,
 }
 
-/// An event in words.
+/// Formats an event as text.
 struct InWords<'a> {
     node: NodeIndex,
     event: &'a NodeEvent,

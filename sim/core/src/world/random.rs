@@ -1,8 +1,8 @@
 //! Randomness that is a function of the seed: one stream for each component that draws.
 //!
-//! A stream is keyed by what draws from it: the link from one node to another, the clock of a
-//! node, a client, a fault. So one that draws more, or is taken away, leaves the others' draws as
-//! they were, and a schedule from which a fault was removed differs in nothing else.
+//! A stream is keyed by its component: a link from one node to another, a node's clock, a client, a
+//! fault. A component that draws more, or is removed, does not change the draws of the others. So
+//! removing a fault from a schedule changes nothing else.
 //!
 //! The generator is wyrand (Wang Yi): a counter, and one multiplication to 128 bits.
 
@@ -18,7 +18,7 @@ use xxhash_rust::xxh3::Xxh3;
 pub struct Stream(u64);
 
 impl Stream {
-    /// The stream of one component: its kind, and the numbers that tell it from its siblings.
+    /// The stream of one component, identified by its `kind` and by `numbers` within that kind.
     #[must_use]
     pub fn new(seed: u64, kind: &str, numbers: &[u64]) -> Self {
         let mut key = Xxh3::with_seed(seed);
@@ -38,7 +38,7 @@ impl Stream {
 
     /// A number below `bound`, which is not zero.
     ///
-    /// Off from even by less than `bound` / 2^64: of no account here.
+    /// The bias is below `bound` / 2^64, which is negligible here.
     pub fn below(&mut self, bound: u64) -> u64 {
         assert!(bound > 0, "there is no number below zero");
         high(u128::from(self.draw()) * u128::from(bound))
@@ -93,25 +93,25 @@ impl Chance {
     /// It always happens.
     pub const CERTAIN: Self = Self(1_000_000);
 
-    /// So many in a hundred.
+    /// A chance in percent.
     #[must_use]
     pub fn percent(percent: u32) -> Self {
         Self::ppm(percent.saturating_mul(10_000))
     }
 
-    /// So many times as likely; certain when that is more.
+    /// Multiplies the chance by `factor`, capped at certainty.
     #[must_use]
     pub fn times(self, factor: u32) -> Self {
         Self::ppm(self.0.saturating_mul(factor))
     }
 
-    /// In how many of a thousand cases, rounded down.
+    /// The chance in parts per thousand, rounded down.
     #[must_use]
     pub fn per_mille(self) -> u16 {
         u16::try_from(self.0 / 1_000).expect("at most a thousand")
     }
 
-    /// So many in a million; certain when there are more.
+    /// A chance in parts per million, capped at certainty.
     #[must_use]
     pub fn ppm(ppm: u32) -> Self {
         Self(ppm.min(Self::CERTAIN.0))

@@ -1,4 +1,4 @@
-//! What a world tells its recorder, if it has one; all else goes on as without.
+//! Reports events to the world's optional recorder. Recording does not affect the run.
 
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::id::{CallerId, Epoch};
@@ -13,7 +13,7 @@ use crate::world::network::Arrivals;
 use crate::world::time::Time;
 
 impl World {
-    /// Writes down what happens from now on, in these words.
+    /// Starts recording events, described with `words`.
     pub fn record(&mut self, words: Box<dyn Words + Send>) {
         let names = self.nodes.iter().map(|node| node.name.to_string()).collect();
         let (partitions, longest) = (self.cluster.ring.partitions, self.cluster.latency.longest());
@@ -29,7 +29,7 @@ impl World {
         self.recorder = Some(recorder);
     }
 
-    /// What happened since it was told to write that down; `None` if it never was.
+    /// The events since recording started; `None` if it never started.
     #[must_use]
     pub fn story(&self) -> Option<Story> {
         self.recorder.as_ref().map(|recorder| recorder.story(self.now.at))
@@ -74,7 +74,8 @@ impl World {
         }
     }
 
-    /// Tells how far a node's replicas are. What the node says to peers is more cautious, and late.
+    /// Records the progress of a node's replicas. The node's reports to peers are more
+    /// conservative, and lag behind.
     pub(super) fn record_progress(&mut self, node: NodeIndex) {
         let (Some(recorder), Some(life)) = (&mut self.recorder, &self.nodes[node.at()].life) else {
             return;

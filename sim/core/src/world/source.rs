@@ -1,4 +1,4 @@
-//! The sources of discovery that a cluster may have: production's, with backends of the simulator.
+//! The discovery sources of a cluster: the production sources, with simulated backends.
 
 use std::fmt;
 use std::str::FromStr;
@@ -6,10 +6,10 @@ use std::str::FromStr;
 /// How the nodes of a cluster find each other.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Source {
-    /// Each has a list, which somebody writes anew when a machine comes or goes for good.
+    /// Each node has a list, which is rewritten when a machine is added or permanently removed.
     #[default]
     Static,
-    /// They ask for the records of a name.
+    /// Nodes query the DNS records of a name.
     Dns,
     /// They gossip.
     Swim,
@@ -22,11 +22,11 @@ pub enum Source {
 }
 
 impl Source {
-    /// All of them.
+    /// All sources.
     pub const ALL: [Self; 6] =
         [Self::Static, Self::Dns, Self::Swim, Self::Etcd, Self::Zookeeper, Self::Kubernetes];
 
-    /// What a configuration calls it.
+    /// The source's name in a configuration.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -46,7 +46,7 @@ impl fmt::Display for Source {
     }
 }
 
-/// No source is called so.
+/// No source has this name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("no source of discovery is called so")]
 pub struct UnknownSource;

@@ -1,7 +1,7 @@
 //! Virtual time: nanoseconds since the world began, the same for everything in it.
 //!
-//! Nobody inside the world sees it. Nodes see their own clocks ([`crate::world::clock`]), which
-//! may run and jump as they like; virtual time only says what happens before what.
+//! Nodes cannot see virtual time. They see their own clocks ([`crate::world::clock`]), which may
+//! drift and jump. Virtual time only orders events.
 
 use std::fmt;
 use std::ops::Add;
@@ -15,7 +15,7 @@ impl Time {
     /// The beginning of the world.
     pub const ZERO: Self = Self(0);
 
-    /// The point so long before this one, or the beginning.
+    /// The time `span` earlier, saturating at zero.
     #[must_use]
     pub fn before(self, span: Duration) -> Self {
         Self(self.0.saturating_sub(u64::try_from(span.as_nanos()).unwrap_or(u64::MAX)))
@@ -49,6 +49,6 @@ impl fmt::Display for Time {
 pub struct Moment {
     /// How many events came before it.
     pub event: u64,
-    /// The virtual time, for people.
+    /// The virtual time, for display.
     pub at: Time,
 }

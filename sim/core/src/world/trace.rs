@@ -1,8 +1,8 @@
 //! The trace: a running hash over everything that happens in a world.
 //!
-//! Two runs with equal hashes did the same things in the same order at the same times, to the
-//! last byte of the last message. That is what "deterministic" means here, and the tests hold the
-//! simulator to it. A trace that keeps its lines can also say where two runs part.
+//! Two runs with equal hashes did the same things in the same order at the same times, down to the
+//! last byte of every message. This is the meaning of "deterministic" here, and tests enforce it. A
+//! trace that keeps its lines can also show where two runs diverge.
 
 use std::fmt;
 
@@ -22,20 +22,20 @@ pub struct Trace {
 pub struct Line {
     /// When it happened.
     pub moment: Moment,
-    /// The hash up to it and with it.
+    /// The hash up to and including this event.
     pub hash: u64,
     /// What happened.
     pub text: String,
 }
 
 impl Trace {
-    /// A trace that keeps every line, for those who look for a difference.
+    /// A trace that keeps every line, for comparing runs.
     #[must_use]
     pub fn with_lines() -> Self {
         Self { hash: 0, lines: Some(Vec::new()) }
     }
 
-    /// Adds an event: its number and time, whatever else tells it from others, and its bytes.
+    /// Adds an event: its number and time, other identifying facts, and its bytes.
     pub fn add(&mut self, moment: Moment, facts: [u64; 3], bytes: &[u8], text: impl fmt::Display) {
         let [kind, one, other] = facts;
         let mut head = [0; 40];

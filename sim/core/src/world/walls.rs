@@ -1,4 +1,4 @@
-//! What the wall clocks of all nodes have shown: by that it is judged what may have expired.
+//! The history of all wall clocks, used to judge which records may have expired.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::world::node::Node;
 use crate::world::time::Time;
 use crate::world::{NodeIndex, World};
 
-/// By how much the clocks of nodes may differ before any of them doubts its own.
+/// The clock skew tolerated before a node distrusts its own clock.
 const CLOCKS_DIFFER_BY: Duration = Duration::from_millis(1_500);
 
 impl World {
@@ -20,13 +20,13 @@ impl World {
         shown.max().expect("a cluster has a node at least")
     }
 
-    /// The latest time until which a record may have expired: that which the clocks of a majority of
-    /// its owners may have shown, and by how much clocks may differ.
+    /// The latest expiry time at which a record may already have expired: the time that a majority
+    /// of its owners' clocks may have shown, plus the tolerated skew.
     ///
-    /// A node goes by what the others' clocks showed when it last heard of them, so one that was set
-    /// back may count as if it had not been. A node that has just started has not asked for the others'
-    /// time yet, and one of an earlier release does not tell its own: with such nodes any clock may have
-    /// been believed.
+    /// A node uses the last readings received from its peers, so a clock that was set back may
+    /// still count with its old time. A node that has just started has not asked for its peers'
+    /// time yet, and a node of an earlier release does not report its own. With such nodes, any
+    /// clock may have been trusted.
     #[must_use]
     pub fn agreed_wall(&self) -> Wall {
         let tells_time = |node: &Node| node.starts == 1 && node.wire == Protocols::OURS;
@@ -40,17 +40,17 @@ impl World {
         shown[shown.len() - majority].after(CLOCKS_DIFFER_BY).min(self.latest_wall())
     }
 
-    /// The latest time with which a write may be stamped that was asked for at `since` and times out now:
-    /// that which any clock has shown. `None` when some node has handed commands on meanwhile without
-    /// saying until when they may be begun.
+    /// The latest possible stamp of a write that was requested at `since` and times out now: the
+    /// latest time that any clock has shown. `None` if a node has meanwhile forwarded commands
+    /// without a start deadline.
     #[must_use]
     pub fn last_stamp(&self, since: Time) -> Option<Wall> {
         let says = |node: &Node| node.handed_on_untimed.is_none_or(|at| at < since);
         self.nodes.iter().all(says).then(|| self.latest_wall())
     }
 
-    /// Whether a node has handed commands on since then to an owner that had not told the time yet: a write
-    /// goes to that one alone.
+    /// Whether, from `since` on, a node has forwarded commands to an owner that had not reported
+    /// its time yet. A write then goes only to that owner.
     #[must_use]
     pub fn handed_on_untimed(&self, node: NodeIndex, since: Time) -> bool {
         self.nodes[node.at()].handed_on_untimed.is_some_and(|at| at >= since)

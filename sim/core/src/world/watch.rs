@@ -28,7 +28,8 @@ impl World {
         }
     }
 
-    /// Checks what a shard sends, if that is a write with a stamp of the layout that it goes by.
+    /// Checks a shard's outgoing message, if it is a write stamped with the layout that the shard
+    /// follows.
     pub(super) fn look_at_write(&mut self, node: NodeIndex, shard: u8, message: &Message) {
         let Message { epoch, body: Body::Request { request: Request::Execute(write), .. } } =
             message

@@ -140,11 +140,11 @@ struct SearchState {
     value: u32,
     /// By value: how many reads of it are still in the list.
     reads_left: Vec<u32>,
-    /// The bitset of lifted operations, folded to the width of the greatest number of operations
-    /// under way at once. Operations take turns in a slot, each being called after the one before
-    /// returned and so lifted after it; the slot's bit flips with every lift. Beside the first
-    /// return of the list this loses nothing: who returned before it is lifted, who was called
-    /// after it is not, and of each slot at most one operation is neither.
+    /// The bitset of lifted operations, folded to the width of the maximum number of concurrent
+    /// operations. Operations share a slot in turn: each is called after the previous one returned,
+    /// and so is lifted after it. The slot's bit flips with every lift. Given the first return of
+    /// the list, this loses no information. Operations that returned before it are lifted, those
+    /// called after it are not, and at most one operation per slot is neither.
     folded: SmallVec<[u64; 2]>,
 }
 

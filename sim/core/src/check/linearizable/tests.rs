@@ -1,4 +1,4 @@
-//! What the checker must see and must not see, told in the smallest histories that can show it.
+//! The smallest histories that show what the checker must accept and reject.
 
 use super::*;
 
@@ -31,7 +31,7 @@ fn verdict(operations: &[Operation]) -> Verdict<u64> {
     check(&operations.iter().map(|operation| (0, *operation)).collect(), Limit::default())
 }
 
-/// Asks both paths; the fast one may pass.
+/// Runs both paths. The fast path may not apply.
 fn is_linearizable(operations: &[Operation]) -> bool {
     let operations = in_order_of_invocation(operations);
     let by_search = check_by_search(&operations, Limit::default());

@@ -1,5 +1,5 @@
-//! The fast path: when each value read has one possible writer, the readers' whereabouts alone
-//! decide (Gibbons & Korach, "Testing shared memories", 1997).
+//! The fast path: when each value read has one possible writer, the timing of the reads alone
+//! decides (Gibbons & Korach, "Testing shared memories", 1997).
 //!
 //! A write and the reads of its value form a *cluster*; a write that nobody reads is a cluster by
 //! itself, and the reads of "absent" belong to an imaginary write before the history. In a

@@ -1,15 +1,15 @@
-//! `dns`: a zone has a record for each node, and nodes ask resolvers that remember.
+//! `dns`: a zone has a record for each node, and nodes query caching resolvers.
 //!
-//! The story: somebody enters a node's record when the node comes, and takes it out when the node
-//! has left; in some zones also while the node is down. A node asks one resolver or another. Each
-//! keeps what the zone's server told it for as long as the records live, and then asks again; so two
-//! resolvers say different things for a while, and what they say is old.
+//! A node's record is added when the node arrives and removed when it has left. Some zones also
+//! remove it while the node is down. A node may query any resolver. Each resolver caches the zone
+//! server's response for the TTL, and then queries again. So resolvers can be stale and disagree
+//! for a while.
 //!
-//! In an outage the server is away: resolvers go on with what they remember, then fail, unless they
-//! are of the kind that serves what is stale. When it is back it may have no record for a moment,
-//! which resolvers remember, too. A node whose news are stale reaches no resolver. Once the cluster
-//! is founded a question fails now and then, the server leaves a node out of every so manieth
-//! answer, another one each time, and so does a resolver that could not look up all.
+//! In an outage the server is down. Resolvers answer from their caches and then fail, unless they
+//! serve stale records. A restarted server may briefly have no records, which resolvers also cache.
+//! A node with stale discovery reaches no resolver. Once the cluster is founded, queries
+//! occasionally fail, and the server omits a different node from every nth response. A resolver
+//! whose look-up was incomplete also omits a node.
 //!
 //! | file | what it does |
 //! |---|---|
@@ -30,49 +30,49 @@ use crate::world::time::Time;
 use client::DnsClient;
 use zone::Zone;
 
-/// Both ends of it.
+/// The backend and the clients of this source.
 pub(super) struct Dns {
     zone: Zone,
     clients: BTreeMap<NodeIndex, DnsClient>,
 }
 
-/// What happens at one of them.
+/// An event at the backend or at a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DnsEvent {
-    /// At a client: it is to ask, or has waited long enough.
+    /// At a client: a query is due, or has timed out.
     Due,
-    /// At a client: a question is answered.
+    /// At a client: a response arrives.
     Answered {
-        /// Which one.
+        /// The query number.
         number: u32,
-        /// How.
+        /// The response.
         answer: Answer,
     },
-    /// At a resolver: a client asks.
+    /// At a resolver: a query arrives.
     Asked {
-        /// Whose client.
+        /// The client's node.
         node: NodeIndex,
-        /// In which start of the node.
+        /// The node's start number.
         start: u32,
-        /// Which of its questions this is.
+        /// The query number.
         number: u32,
     },
-    /// At the zone: it is to say what is true of this node.
+    /// At the zone: update this node's record.
     Entered(NodeIndex),
-    /// At the zone: it is to say what is true of all.
+    /// At the zone: update all records.
     Reloaded,
 }
 
 /// What a resolver answers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// There are these records, or none.
+    /// A set of records, possibly empty.
     Records {
-        /// Of whom.
+        /// The nodes that have a record.
         nodes: BTreeSet<NodeIndex>,
-        /// For how long that holds.
+        /// The time to live.
         ttl: Duration,
-        /// Whether all that was to be looked up was found.
+        /// Whether the look-up was complete.
         is_whole: bool,
     },
     /// There is no answer.
@@ -88,7 +88,7 @@ impl Dns {
 impl Ends for Dns {
     fn start(&mut self, room: &mut Room<'_>, node: NodeIndex) {
         self.zone.start(node);
-        // Who founds the cluster was entered before.
+        // The founders' records were added beforehand.
         match room.now {
             Time::ZERO => self.zone.enter(node),
             _ => self.zone.hurry(room, DnsEvent::Entered(node)),
@@ -142,7 +142,7 @@ impl Ends for Dns {
     fn turn(&mut self, room: &mut Room<'_>, turn: Turn) {
         match turn {
             Turn::Out | Turn::Stale(_) | Turn::Fresh(_) => {}
-            // Who asks is shown a node or not.
+            // Hiding is applied when a query is answered.
             Turn::Hidden(..) | Turn::Shown(..) => {}
             Turn::Back => {
                 self.zone.restart(room.now);

@@ -1,14 +1,14 @@
 //! `kubernetes`: each node is a pod, and its client lists and watches slices of pods.
 //!
-//! The story: a node starts in a pod, which stays while the node is down, only not ready; or which
-//! somebody takes away then, so that the next start has another one, in any slice. When the node has
-//! left, its pod is deleted. A controller hears of that a little later and writes slices
-//! anew, one after another. The API server tells of each write whoever watches.
+//! A node starts in a pod. While the node is down, the pod either stays but is not ready, or is
+//! removed, so that the next start gets a new pod in any slice. When the node has left, its pod is
+//! deleted. A controller notices shortly afterwards and rewrites the slices one by one. The API
+//! server reports each write to all watchers.
 //!
-//! An outage is one of the API server: connections break, and what the controller has missed it
-//! mends afterwards. Sometimes the server comes back from a backup. A node whose news are stale does
-//! not notice until its watch should have ended: either the connection is dead by then, or what was
-//! written meanwhile comes late.
+//! An outage takes down the API server. Connections break, and the controller catches up
+//! afterwards. Sometimes the server is restored from a backup. A node with stale discovery notices
+//! nothing until its watch should have ended. Either the connection is dead by then, or the writes
+//! made meanwhile arrive late.
 //!
 //! | file | what it does |
 //! |---|---|
@@ -33,50 +33,50 @@ use controller::Controller;
 use server::Server;
 use wire::{Question, ServerMessage};
 
-/// Both ends of it.
+/// The backend and the clients of this source.
 pub(super) struct Kubernetes {
     controller: Controller,
     server: Server,
     clients: BTreeMap<NodeIndex, KubernetesClient>,
 }
 
-/// What happens at one of them.
+/// An event at the backend or at a client.
 #[derive(Clone, Debug)]
 pub enum KubernetesEvent {
-    /// At a client: what it waits for may have lasted too long.
+    /// At a client: its deadline may have passed.
     Due,
-    /// At a client: it is told something, which belongs to that turn of its.
+    /// At a client: a server message for the given turn arrives.
     ServerMessage {
         /// Which turn.
         turn: u32,
-        /// What it is told.
+        /// The message.
         told: ServerMessage,
     },
-    /// At the server: a client asks.
+    /// At the server: a request arrives.
     Asked {
-        /// Whose client.
+        /// The client's node.
         node: NodeIndex,
-        /// In which start of the node.
+        /// The node's start number.
         start: u32,
         /// In which turn of the client.
         turn: u32,
-        /// What it asks.
+        /// The request.
         question: Question,
     },
-    /// At the server: it is time to say up to where nothing has happened.
+    /// At the server: a bookmark is due.
     Bookmark {
-        /// To whom.
+        /// The watching node.
         node: NodeIndex,
         /// In which watch.
         watch: u64,
     },
     /// At the server: a watch is over.
     Over {
-        /// Whose.
+        /// The node.
         node: NodeIndex,
-        /// Which.
+        /// The watch number.
         watch: u64,
-        /// Whether that comes out of order.
+        /// Whether the watch ends abnormally.
         is_broken: bool,
     },
     /// At the controller: pods may have changed.
@@ -89,7 +89,7 @@ impl Kubernetes {
         Self { controller, server, clients: BTreeMap::new() }
     }
 
-    /// Writes what the controller wants written, unless the server is away.
+    /// Applies the controller's writes, unless the server is down.
     fn reconcile(&mut self, room: &mut Room<'_>) {
         if room.outage.is_out() {
             return;
@@ -126,7 +126,7 @@ impl Ends for Kubernetes {
     fn at_node(&mut self, room: &mut Room<'_>, node: NodeIndex, word: DiscoveryEvent) {
         match word {
             DiscoveryEvent::Kubernetes(KubernetesEvent::Due) => self.client(node).due(room),
-            // What was on its way to a node that is cut off is lost, and the connection with it.
+            // A message in flight to a node that is cut off is lost, and so is the connection.
             DiscoveryEvent::Kubernetes(KubernetesEvent::ServerMessage { told, .. })
                 if room.outage.is_stale(node)
                     || room.outage.is_out() && !matches!(told, ServerMessage::Broken) =>

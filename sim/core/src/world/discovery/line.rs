@@ -1,8 +1,8 @@
-//! What clients of registries have in common: a line to the backend, attempts, and patience.
+//! The shared parts of registry clients: a line (connection) to the backend, attempts, and
+//! timeouts.
 //!
-//! A line that is dead loses nothing: what was sent waits until it is not dead any more, as TCP sends
-//! it again. It is for the ends to lose patience meanwhile; whatever comes of an attempt that one has
-//! given up is nobody's.
+//! A dead line loses nothing: messages wait until it recovers, as with TCP retransmission. Either
+//! end may time out meanwhile. Messages of an abandoned attempt are ignored.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,36 +16,36 @@ use crate::world::event::NodeIndex;
 use crate::world::random::Stream;
 use crate::world::time::Time;
 
-/// How long a word takes where it has not far to go.
+/// Message latency over a short distance.
 const WORD: std::ops::RangeInclusive<Duration> =
     Duration::from_micros(50)..=Duration::from_micros(500);
-/// What share of the longest that news take a question takes at most, and its answer as well: before
-/// the first news there are some of them.
+/// A request or a response takes at most the maximum notification latency divided by this, because
+/// several of them precede the first notification.
 const QUESTION_SHARE: u32 = 8;
 
-/// One attempt of one start of a node's client at the backend.
+/// One attempt of a node's client to use the backend, within one start of the node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Attempt {
-    /// Whose.
+    /// The node.
     pub node: NodeIndex,
-    /// Of which start of the node.
+    /// The node's start number.
     pub start: u32,
-    /// Which one.
+    /// The attempt number.
     pub number: u32,
 }
 
 /// The lines between nodes and the backend.
 pub(super) struct Lines {
-    /// Whether an answer may not overtake news, nor they it.
+    /// Whether responses and notifications stay in order with each other.
     is_one_stream: bool,
     lines: BTreeMap<NodeIndex, Line>,
 }
 
 struct Line {
     delays: Stream,
-    /// When the latest word of each pace comes to the node.
+    /// When the latest message of each pace arrives at the node.
     latest: BTreeMap<Pace, Time>,
-    /// What came while it was dead, and to which end, the oldest first.
+    /// The messages held while the line was dead, with their destinations, oldest first.
     waiting: Vec<(LineEnd, DiscoveryEvent)>,
 }
 
@@ -56,33 +56,33 @@ pub(super) enum LineEnd {
     Backend,
 }
 
-/// How fast a word goes.
+/// The latency class of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Pace {
-    /// As what somebody waits for.
+    /// A response that a client waits for.
     Answer,
-    /// As what nobody waits for.
+    /// A notification that no client waits for.
     News,
 }
 
 impl Lines {
-    /// Lines on which news and answers each keep their order.
+    /// Lines on which notifications and responses are ordered separately.
     pub fn of_two_streams() -> Self {
         Self { is_one_stream: false, lines: BTreeMap::new() }
     }
 
-    /// Lines on which all that comes to a node keeps its order.
+    /// Lines on which all messages to a node stay in order.
     pub fn of_one_stream() -> Self {
         Self { is_one_stream: true, lines: BTreeMap::new() }
     }
 
-    /// Sends a word to the backend.
+    /// Sends a message to the backend.
     pub fn ask(&mut self, room: &mut Room<'_>, node: NodeIndex, word: DiscoveryEvent) {
         let after = self.line(room, node).takes(room, Pace::Answer);
         room.at_backend(after, word);
     }
 
-    /// Sends a word to a node, after those of its kind that were sent before.
+    /// Sends a message to a node, ordered after earlier messages of its kind.
     pub fn tell(&mut self, room: &mut Room<'_>, node: NodeIndex, pace: Pace, word: DiscoveryEvent) {
         let stream = if self.is_one_stream { Pace::News } else { pace };
         let line = self.line(room, node);
@@ -92,7 +92,8 @@ impl Lines {
         room.at_node(latest.since(room.now), node, word);
     }
 
-    /// The word, which has come to an end of a line; `None` if it waits since the line is dead.
+    /// Returns a message that has reached an end of a line; `None` if it is held because the line
+    /// is dead.
     pub fn arrives(
         &mut self,
         room: &Room<'_>,
@@ -107,7 +108,7 @@ impl Lines {
         None
     }
 
-    /// The line is not dead any more: what has waited is there, before all that is on its way.
+    /// Restores the line. Held messages arrive before those in flight.
     pub fn mend(&mut self, room: &mut Room<'_>, node: NodeIndex) {
         for (end, word) in std::mem::take(&mut self.line(room, node).waiting) {
             match end {
@@ -117,7 +118,7 @@ impl Lines {
         }
     }
 
-    /// The node is down: what has waited is lost.
+    /// Discards the held messages of a node that is down.
     pub fn cut(&mut self, node: NodeIndex) {
         if let Some(line) = self.lines.get_mut(&node) {
             line.waiting.clear();
@@ -143,7 +144,7 @@ impl Line {
     }
 }
 
-/// Which attempt of a client's is the latest, and when it tries again.
+/// A client's latest attempt and its retry state.
 pub(super) struct Attempts {
     latest: Attempt,
     tries: Tries,
@@ -157,29 +158,29 @@ impl Attempts {
         Self { latest, tries: Tries::new(chances) }
     }
 
-    /// There is another one.
+    /// Starts a new attempt.
     pub fn begin(&mut self) -> Attempt {
         self.latest.number += 1;
         self.latest
     }
 
-    /// The backend has answered as it should.
+    /// Records a successful response from the backend.
     pub fn work(&mut self, now: Instant) {
         self.tries.work(now);
     }
 
-    /// The latest attempt is over. When the next one is due.
+    /// Ends the latest attempt. Returns when the next one is due.
     pub fn fail(&mut self, now: Instant) -> Instant {
         self.tries.fail(now)
     }
 }
 
-/// When a client's patience ends: there is one alarm at most.
+/// A client's timeout. At most one alarm is set.
 #[derive(Default)]
 pub(super) struct Alarm(Option<Instant>);
 
 impl Alarm {
-    /// Lets `word` come at the deadline, unless it comes before that anyway.
+    /// Schedules `word` at the deadline, unless it is already scheduled earlier.
     pub fn set(
         &mut self,
         room: &mut Room<'_>,
@@ -195,19 +196,19 @@ impl Alarm {
         }
     }
 
-    /// Whether this is the alarm that was set last. There is none then until it is set again.
+    /// Whether `tick` is the alarm that was set last. If so, the alarm is cleared.
     pub fn rings(&mut self, tick: Instant) -> bool {
         self.0.take_if(|set| *set == tick).is_some()
     }
 
-    /// Forgets that it was set.
+    /// Clears the alarm.
     pub fn clear(&mut self) {
         self.0 = None;
     }
 }
 
-/// Whether the backend hangs while it is out, instead of turning everybody away: whether a machine
-/// is gone, or a process.
+/// Whether the backend hangs during this outage (a dead machine) or rejects connections (a dead
+/// process).
 pub(super) fn hangs(room: &Room<'_>, outage: u64) -> bool {
     room.stream("outage", &[outage]).below(2) == 0
 }

@@ -1,8 +1,7 @@
-//! `static`: each node has a list, and somebody writes it anew when a machine comes or goes.
+//! `static`: each node has a list, which is rewritten when a machine is added or removed.
 //!
-//! A machine is there from the first start of a node on it until that has left; a crash changes
-//! nothing about it. Each node's list is written by itself, and each machine entered into it after a
-//! time of its own.
+//! A machine exists from its node's first start until that node has left; a crash does not remove
+//! it. Each node's list is updated independently, with a separate delay for each machine.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,9 +17,9 @@ use crate::world::random::Stream;
 /// All lists.
 pub(super) struct Lists {
     seed: u64,
-    /// The machines that are there.
+    /// The existing machines.
     there: BTreeSet<NodeIndex>,
-    /// How long it takes until the first node's list says what is true of the second.
+    /// The delay until the first node's list is up to date about the second node.
     delays: BTreeMap<(NodeIndex, NodeIndex), Stream>,
     clients: BTreeMap<NodeIndex, NodeList>,
 }
@@ -37,9 +36,9 @@ struct NodeList {
 /// What happens to a node's list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ListEvent {
-    /// It says what is true of this machine from now on.
+    /// The entry for this machine is updated.
     About(NodeIndex),
-    /// All is in it that was to be.
+    /// The list is complete.
     All,
 }
 

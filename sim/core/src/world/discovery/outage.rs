@@ -1,4 +1,4 @@
-//! What is wrong with discovery: for all, for a node, or between two.
+//! The active discovery faults: global, for one node, or between two nodes.
 
 use std::collections::BTreeMap;
 
@@ -12,37 +12,37 @@ pub(super) struct Outage {
     hidden: BTreeMap<(NodeIndex, NodeIndex), u32>,
 }
 
-/// What has begun, or is over.
+/// The start or end of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Turn {
-    /// The backend answers nobody from now on; of gossip nothing arrives.
+    /// The backend stops responding, and no gossip arrives.
     Out,
-    /// It is back.
+    /// The backend is back.
     Back,
-    /// Nothing new gets to this node from now on, though it may not notice.
+    /// This node stops receiving updates, though it may not notice.
     Stale(NodeIndex),
-    /// News get to it again.
+    /// This node receives updates again.
     Fresh(NodeIndex),
-    /// To the first node the second one is not there from now on.
+    /// The second node is now hidden from the first.
     Hidden(NodeIndex, NodeIndex),
-    /// It is there again, if it is there.
+    /// The second node is visible again, if it exists.
     Shown(NodeIndex, NodeIndex),
-    /// The clocks of this node go at another rate from now on.
+    /// This node's clock rate has changed.
     Clock(NodeIndex),
 }
 
 impl Outage {
-    /// Whether the backend answers nobody.
+    /// Whether the backend is down.
     pub fn is_out(&self) -> bool {
         self.outages > 0
     }
 
-    /// Whether nothing gets between this node and the backend.
+    /// Whether this node is cut off from the backend.
     pub fn is_stale(&self, node: NodeIndex) -> bool {
         self.stale.contains_key(&node)
     }
 
-    /// Whether nothing new gets to this node.
+    /// Whether this node receives no updates.
     pub fn is_blind(&self, node: NodeIndex) -> bool {
         self.is_out() || self.is_stale(node)
     }
@@ -80,14 +80,14 @@ impl Outage {
     }
 }
 
-/// Adds one to a count. Whether it is the first.
+/// Increments a count. Returns whether it was zero.
 fn raise<K: Ord>(counts: &mut BTreeMap<K, u32>, key: K) -> bool {
     let count = counts.entry(key).or_default();
     *count += 1;
     *count == 1
 }
 
-/// Takes one off a count. Whether it was the last.
+/// Decrements a count. Returns whether it has reached zero.
 fn lift<K: Ord>(counts: &mut BTreeMap<K, u32>, key: K) -> bool {
     let Some(count) = counts.get_mut(&key) else {
         return false;

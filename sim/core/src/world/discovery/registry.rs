@@ -1,7 +1,7 @@
 //! `etcd` and `zookeeper`: each node keeps an entry with a lease, and watches those of the others.
 //!
-//! At a node there is production's `Registry`, and in [`client`] what performs for it; [`store`] is
-//! the registry as far as that asks for it. It has one server, which is there or out.
+//! Each node runs the production `Registry`, and [`client`] performs its I/O. [`store`] implements
+//! the parts of the registry that it uses. There is one server, which is either up or down.
 
 mod client;
 mod store;
@@ -23,16 +23,16 @@ use crate::world::event::NodeIndex;
 /// Which registry it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Dialect {
-    /// A watch shows what stands in an entry now, and by which revision. Answers may overtake it.
+    /// A watch reports an entry's current value and revision. Responses may overtake watch events.
     Etcd,
-    /// A watch shows only which entry has changed, and that is read then. All that comes to a node
-    /// keeps its order.
+    /// A watch reports only which entry changed, and the client then reads it. All messages to a
+    /// node stay in order.
     Zookeeper,
 }
 
 impl Dialect {
-    /// How long the lease of a node lives without a word: as in production, or for so short a time
-    /// that it runs out now and then.
+    /// The TTL of a node's lease: either as in production, or so short that the lease sometimes
+    /// expires.
     fn ttl(self, room: &Room<'_>, node: NodeIndex) -> Duration {
         let ttls_s = match self {
             Self::Etcd => [2, 3, 10],
@@ -42,7 +42,7 @@ impl Dialect {
     }
 }
 
-/// Both ends of it.
+/// The backend and the clients of this source.
 pub(super) struct Registry {
     dialect: Dialect,
     store: Store,
@@ -50,71 +50,71 @@ pub(super) struct Registry {
     lines: Lines,
 }
 
-/// What happens at one of them.
+/// An event at the backend or at a client.
 #[derive(Clone, Debug)]
 pub enum RegistryEvent {
-    /// A client asks.
+    /// A client's request arrives.
     Asked {
-        /// In which attempt.
+        /// The client's attempt.
         by: Attempt,
-        /// The number of its question.
+        /// The request number.
         number: u32,
-        /// What.
+        /// The request.
         question: Question,
     },
-    /// A node that goes gives its lease back.
+    /// A leaving node revokes its lease.
     GivenBack {
         /// Which node.
         node: NodeIndex,
         /// The lease.
         lease: i64,
     },
-    /// It is looked whether a lease has run out.
+    /// A lease is checked for expiry.
     Looked {
         /// Which lease.
         lease: i64,
     },
     /// A client is answered.
     Answered {
-        /// In which attempt.
+        /// The client's attempt.
         to: Attempt,
-        /// The number of its question.
+        /// The request number.
         number: u32,
-        /// What; `None` when it is done, and no more is to be said.
+        /// The response; `None` for success without a result.
         answer: Option<In>,
     },
-    /// A client's watch shows something.
+    /// A client receives a watch event.
     Watched {
-        /// In which attempt.
+        /// The client's attempt.
         to: Attempt,
-        /// The number of the question that began the watch.
+        /// The number of the request that started the watch.
         watch: u32,
-        /// What.
+        /// The change.
         news: Change,
     },
     /// A client's connection is broken.
     Broken {
-        /// In which attempt.
+        /// The client's attempt.
         to: Attempt,
     },
-    /// A client's patience may have ended.
+    /// A client's deadline may have passed.
     Woken {
         /// When, on its clock.
         tick: Instant,
     },
 }
 
-/// What a client asks.
+/// A client's request.
 #[derive(Clone, Debug)]
 pub enum Question {
-    /// What production's decider wants to be asked.
+    /// A request from the production decider.
     Decided(Core),
-    /// To keep this lease alive once more; other questions do not wait for this one's answer.
+    /// A lease keep-alive. Other requests do not wait for its response.
     Beat {
         /// The lease.
         lease: i64,
     },
-    /// What stands under this name now.
+    /// Reads the current entry under this name.
     Read {
         /// The name.
         name: String,
@@ -173,7 +173,7 @@ impl Ends for Registry {
         };
         match word {
             RegistryEvent::Looked { lease } => self.store.look_at(room, &mut self.lines, lease),
-            // Nobody is left who would say it again.
+            // No client is left to retry this.
             RegistryEvent::GivenBack { node, lease } => {
                 if !room.outage.is_blind(node) {
                     self.store.revoke(room, &mut self.lines, lease);

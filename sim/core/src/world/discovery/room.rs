@@ -19,7 +19,7 @@ use crate::world::time::Time;
 pub(super) struct Room<'a> {
     pub(super) seed: u64,
     pub(super) now: Time,
-    /// How long a word takes at most between a node and the backend.
+    /// The maximum latency between a node and the backend.
     pub(super) within: Duration,
     pub(super) outage: &'a Outage,
     /// The nodes that found the cluster: seeds, where a source needs some.
@@ -31,31 +31,32 @@ pub(super) struct Room<'a> {
 
 /// What the ends of a source ask for.
 pub(super) enum Order {
-    /// This is said to the node.
+    /// Reports a fact to the node.
     Say(NodeIndex, Fact),
-    /// This happens then at the client of the node's present start.
+    /// Schedules an event at the client of the node's current start.
     AtNode { at: Time, node: NodeIndex, word: DiscoveryEvent },
-    /// This happens then at the backend.
+    /// Schedules an event at the backend.
     AtBackend { at: Time, word: DiscoveryEvent },
 }
 
 impl Room<'_> {
-    /// Says something to a node.
+    /// Reports a fact to a node.
     pub(super) fn say(&mut self, node: NodeIndex, fact: Fact) {
         self.orders.push(Order::Say(node, fact));
     }
 
-    /// Lets this happen at a node's client, in a while; never if the node goes down before.
+    /// Schedules an event at a node's client after a delay. It is dropped if the node goes down
+    /// first.
     pub(super) fn at_node(&mut self, after: Duration, node: NodeIndex, word: DiscoveryEvent) {
         self.orders.push(Order::AtNode { at: self.now + after, node, word });
     }
 
-    /// Lets this happen at the backend, in a while.
+    /// Schedules an event at the backend after a delay.
     pub(super) fn at_backend(&mut self, after: Duration, word: DiscoveryEvent) {
         self.orders.push(Order::AtBackend { at: self.now + after, word });
     }
 
-    /// Lets this happen at a node's client when the node's clock shows that tick.
+    /// Schedules an event at a node's client for when the node's clock shows `tick`.
     pub(super) fn when(&mut self, tick: Instant, node: NodeIndex, word: DiscoveryEvent) {
         let at = self.nodes[node.at()].clock.when(tick).max(self.now);
         self.orders.push(Order::AtNode { at, node, word });
@@ -66,17 +67,17 @@ impl Room<'_> {
         self.nodes[node.at()].clock.read(self.now)
     }
 
-    /// Which start of the node this is.
+    /// The node's start number.
     pub(super) fn starts(&self, node: NodeIndex) -> u32 {
         self.nodes[node.at()].starts
     }
 
-    /// How a node is called.
+    /// A node's name.
     pub(super) fn name(&self, node: NodeIndex) -> &NodeName {
         &self.nodes[node.at()].name
     }
 
-    /// What a node says of itself.
+    /// What a node advertises about itself.
     pub(super) fn sighting(&self, node: NodeIndex) -> Sighting {
         let name = self.name(node).clone();
         let address = name.to_string();
@@ -88,8 +89,8 @@ impl Room<'_> {
         Stream::new(self.seed, part, numbers)
     }
 
-    /// Sends a datagram: `word` makes of its bytes, as they arrive, what happens at the other node.
-    /// It may be lost, doubled, late, overtaken and changed, by the same faults as any message.
+    /// Sends a datagram. `word` turns the received bytes into the event at the other node. Faults
+    /// may drop, duplicate, delay, reorder or corrupt it like any message.
     pub(super) fn send_datagram(
         &mut self,
         hop: Hop,

@@ -1,9 +1,9 @@
-//! `swim`: an agent on each node that is up, and nothing behind them but the network.
+//! `swim`: an agent on each running node, with no backend but the network.
 //!
-//! What agents say to each other goes as datagrams, and so whatever is wrong with the network is
-//! wrong with gossip too. Discovery that is out, or stale at a node, or hides one node from another,
-//! is a network that carries everything but gossip. A node that leaves says goodbye for a while
-//! after it has gone down, as production's process does before it ends.
+//! Agents exchange datagrams, so network faults also affect gossip. A discovery outage, a stale
+//! node or a hidden node is modelled as a network that drops only gossip. A leaving node keeps
+//! saying goodbye for a while after it has gone down, as the production process does before it
+//! exits.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -22,41 +22,40 @@ use crate::world::random::Stream;
 /// Where agents listen.
 const PORT: u16 = 7946;
 
-/// How many nodes are everybody's seeds: founders, and then those that may come later, since founders
-/// leave.
+/// The number of seeds, shared by all nodes: founders first, then spares, since founders may leave.
 const SEEDS_MAX: usize = 5;
 
-/// What it takes to resolve the seeds' names, beyond what any word of discovery takes.
+/// The time to resolve the seeds' names, on top of the usual discovery latency.
 const RESOLVED_WITHIN: Duration = Duration::from_millis(1);
 
-/// How often news are passed on, and how long a node waits that hears of nobody. Who has caught up
-/// with the others' news says so after three rounds: with production's intervals, a cluster would be
-/// founded when the first faults have begun already.
+/// The gossip interval, and how long a node waits when it hears of no peer. A node reports having
+/// caught up after three rounds. With the production intervals, the first faults would begin before
+/// the cluster is founded.
 const GOSSIP_INTERVAL_MS: u64 = 80;
 const SETTLE_AFTER_MS: u64 = 240;
 
-/// How often nodes that are down, and seeds while a node is alone, are asked. Production's ten
-/// seconds are all that a cluster has to become whole in, and it may take more than one attempt.
+/// How often a node contacts peers that are down, and seeds while it is alone. Production's ten
+/// seconds are the entire time that a cluster has to become whole, which may take several attempts.
 const HEAL_INTERVAL_MS: u64 = 2_000;
 
-/// Further apart than faults set clocks: what production takes for replayed then would be all that
-/// a node says, for as long as its clock is wrong.
+/// Larger than any skew that faults cause. Otherwise all of a node's messages would be treated as
+/// replays for as long as its clock is wrong.
 const CLOCK_SKEW_MAX_MS: u64 = 3_600_000;
 
 /// All agents.
 pub(super) struct Gossip {
     clients: BTreeMap<NodeIndex, SwimAgent>,
-    /// Those of nodes that are down, which are still saying goodbye.
+    /// The agents of stopped nodes that are still saying goodbye.
     leaving: BTreeMap<NodeIndex, SwimAgent>,
 }
 
-/// The agent of a node, and what performs for it.
+/// A node's agent and its simulated I/O.
 struct SwimAgent {
     agent: Agent,
     /// How long it takes to resolve names.
     resolver: Stream,
     is_resolving: bool,
-    /// The tick for which its next wake is entered.
+    /// The tick of the next scheduled wake.
     armed: Option<Instant>,
 }
 
@@ -65,23 +64,23 @@ struct SwimAgent {
 pub enum SwimEvent {
     /// A datagram arrives.
     Datagram {
-        /// From whom.
+        /// The sender.
         from: NodeIndex,
-        /// What it says.
+        /// The payload.
         bytes: Bytes,
-        /// Whether that is not what was sent.
+        /// Whether the payload was corrupted.
         is_changed: bool,
     },
     /// The seeds' names are resolved.
     Resolved,
     /// Its deadline may have come.
     Wake,
-    /// That of an agent whose node has gone down may have come.
+    /// The deadline of a stopped node's agent may have come.
     WakeLeaving(NodeIndex),
 }
 
 impl SwimEvent {
-    /// What it brings from another node.
+    /// The payload from another node.
     pub(super) fn bytes(&self) -> &[u8] {
         match self {
             Self::Datagram { bytes, .. } => bytes,
@@ -117,7 +116,7 @@ impl SwimAgent {
 
     fn wake(&mut self, room: &mut Room<'_>, node: NodeIndex) {
         let now = room.clock(node);
-        // An earlier wake, of which nothing is left, or one for a clock that went faster then.
+        // An obsolete wake, or one scheduled while the clock ran faster.
         if self.armed.is_none_or(|armed| armed > now.tick) {
             return;
         }
@@ -150,7 +149,7 @@ impl SwimAgent {
         }
     }
 
-    /// The tick for which a wake has to be entered, if there is none early enough.
+    /// The tick for which to schedule a wake, unless one is scheduled early enough.
     fn arm(&mut self) -> Option<Instant> {
         let deadline = self.agent.deadline()?;
         if self.armed.is_some_and(|armed| armed <= deadline) {
@@ -233,14 +232,14 @@ impl Ends for Gossip {
                     client.arm_at_node(room, node);
                 }
             }
-            // Whatever is sent from now on is lost, or is not any more.
+            // This only changes whether datagrams sent from now on are lost.
             Turn::Out | Turn::Back => {}
             Turn::Stale(_) | Turn::Fresh(_) | Turn::Hidden(..) | Turn::Shown(..) => {}
         }
     }
 }
 
-/// Production's defaults, but for what is said above.
+/// The production defaults, except for the constants above.
 fn settings() -> Settings {
     Settings {
         keys: vec![Key::new("what all of them share")],
@@ -272,12 +271,12 @@ fn send(room: &mut Room<'_>, hop: Hop, bytes: Bytes) {
     });
 }
 
-/// Where a node hears gossip.
+/// A node's gossip address.
 fn place(node: NodeIndex) -> SocketAddr {
     SocketAddr::from(([10, 0, 0, node.0], PORT))
 }
 
-/// The node that hears gossip there.
+/// The node with this gossip address.
 fn at(place: SocketAddr) -> NodeIndex {
     match place {
         SocketAddr::V4(place) => NodeIndex(place.ip().octets()[3]),

@@ -1,4 +1,4 @@
-//! When a client tries its backend again: production's pauses, on the node's clock.
+//! When a client retries its backend: the production backoff, on the node's clock.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::world::random::Stream;
 /// The shortest and the longest pause; production's longest is longer.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
 
-/// What came of a client's attempts so far.
+/// A client's retry state.
 pub(super) struct Tries {
     retry: Retry,
     works_since: Option<Instant>,
@@ -22,13 +22,13 @@ impl Tries {
         Self { retry: Retry::new(PAUSES), works_since: None, chances }
     }
 
-    /// The backend has answered as it should.
+    /// Records a successful response from the backend.
     pub fn work(&mut self, now: Instant) {
         self.works_since.get_or_insert(now);
         self.retry.works();
     }
 
-    /// The latest attempt is over. When the next one is due.
+    /// Ends the latest attempt. Returns when the next one is due.
     pub fn fail(&mut self, now: Instant) -> Instant {
         if let Some(since) = self.works_since.take() {
             self.retry.broke(now.since(since));

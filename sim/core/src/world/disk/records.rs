@@ -1,7 +1,7 @@
-//! What a machine keeps of records, in the order in which it was asked to.
+//! The records that a machine persists, in submission order.
 //!
-//! What the operating system has survives the node's process; what is synced survives the loss of power,
-//! too. Of what comes after that some may survive, and nothing after what does not.
+//! Data written to the operating system survives a process crash. Synced data also survives a power
+//! loss. Of the later changes, only a prefix may survive.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -17,11 +17,11 @@ use crate::world::time::Time;
 /// Records on one machine's disk.
 #[derive(Clone, Debug, Default)]
 pub struct DiskRecords {
-    /// What is on the disk itself.
+    /// The synced contents.
     synced: Content,
-    /// What the operating system has besides, oldest first.
+    /// Changes written to the operating system but not synced, oldest first.
     written: Vec<Change>,
-    /// What was ordered and is not done, oldest first, with the shard that did.
+    /// Orders in flight, oldest first, each with its shard.
     under_way: VecDeque<(u8, Order)>,
     /// When the last sync begins, and when it ends.
     last_sync: Option<(Time, Time)>,
@@ -29,12 +29,12 @@ pub struct DiskRecords {
     pub busy_until: Time,
 }
 
-/// What is there when a node starts.
+/// The disk contents that a starting node finds.
 #[derive(Clone, Debug, Default)]
 pub struct Content {
-    /// Records, by where they belong and their table key.
+    /// Records by partition and table key.
     pub records: BTreeMap<(PartitionId, Bytes), Record>,
-    /// What each replica was in the ring.
+    /// Each replica's place in the ring.
     pub places: BTreeMap<PartitionId, PersistedPlace>,
 }
 
@@ -53,8 +53,8 @@ impl Content {
 }
 
 impl DiskRecords {
-    /// Begins to keep something for a shard, which takes so long to be written, and to be synced. When that is
-    /// done. Whatever waits for the disk when a sync begins is done with it.
+    /// Starts persisting a shard's order, with the given write and sync durations. Returns the
+    /// completion time. A sync completes all orders that are waiting when it starts.
     pub fn keep(
         &mut self,
         now: Time,
@@ -79,7 +79,7 @@ impl DiskRecords {
         done
     }
 
-    /// What `shard` ordered under this number is done, and so is all before it.
+    /// Completes order `number` of `shard` and all earlier orders.
     pub fn kept(&mut self, shard: u8, number: u64) {
         let is_it = |(by, order): &(u8, Order)| *by == shard && order.number == number;
         let Some(at) = self.under_way.iter().position(is_it) else {
@@ -93,7 +93,7 @@ impl DiskRecords {
         }
     }
 
-    /// The node's process dies, or the machine loses power: then only what is synced is sure to be there.
+    /// Simulates a process crash or a power loss. Only synced data is sure to survive a power loss.
     pub fn crash(&mut self, has_lost_power: bool, stream: &mut Stream) {
         let under_way = self.under_way.drain(..).flat_map(|(_, order)| order.changes);
         let unsure: Vec<_> = match has_lost_power {
@@ -107,7 +107,7 @@ impl DiskRecords {
         (self.last_sync, self.busy_until) = Default::default();
     }
 
-    /// Damages a record, if there is one. What its partition's replica was is not believed any more.
+    /// Corrupts a record, if there is one. The persisted place of its replica is no longer trusted.
     pub fn damage(&mut self, stream: &mut Stream) {
         let count = self.synced.records.len() as u64;
         let at = usize::try_from(stream.below(count.max(1))).expect("a length in memory");
@@ -117,13 +117,13 @@ impl DiskRecords {
         }
     }
 
-    /// What lies under a table key when all orders are done.
+    /// The record under a table key once all orders have completed.
     pub fn latest(&self, partition: PartitionId, key: &[u8]) -> Option<&Record> {
         let under_way = self.under_way.iter().flat_map(|(_, order)| &order.changes);
         self.after(self.written.iter().chain(under_way), partition, key)
     }
 
-    /// What lies under a table key by the orders that are done.
+    /// The record under a table key, counting only completed orders.
     pub fn persisted(&self, partition: PartitionId, key: &[u8]) -> Option<&Record> {
         self.after(self.written.iter(), partition, key)
     }
@@ -148,12 +148,13 @@ impl DiskRecords {
         self.synced.records.get(&(partition, Bytes::copy_from_slice(key)))
     }
 
-    /// What is there, after a crash.
+    /// The contents after a crash.
     pub fn content(&self) -> &Content {
         &self.synced
     }
 
-    /// Forgets what the replicas were in the ring: the node that starts is not believed to be the same.
+    /// Forgets the replicas' places in the ring, because the starting node is not trusted to be the
+    /// same node.
     pub fn forget_places(&mut self) {
         self.synced.places.clear();
     }
@@ -171,8 +172,8 @@ mod tests {
         Order { number, changes: vec![Change::Record { partition, key, record }], is_synced }
     }
 
-    /// How many of five orders are there after a crash: the first is synced, the next two are written, and
-    /// the last two under way.
+    /// How many of five orders survive a crash. The first is synced, the next two are written, and
+    /// the last two are in flight.
     fn left(seed: u64, has_lost_power: bool) -> usize {
         let mut stream = Stream::new(seed, "disk", &[]);
         let mut kept = DiskRecords::default();

@@ -1,4 +1,4 @@
-//! The definition taken at its word: every order of the operations is tried.
+//! The literal definition: every order of the operations is tried.
 
 use super::super::{Operation, prefix, returns_in_order};
 

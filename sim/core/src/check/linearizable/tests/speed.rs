@@ -13,7 +13,7 @@ use super::super::*;
 use super::read;
 use super::worlds::{Fate, Turn, Values, Wish, atomic_register};
 
-/// Numbers without a pattern, the same in every run (SplitMix; Steele, Lea & Flood 2014).
+/// Pseudo-random numbers, the same in every run (SplitMix; Steele, Lea & Flood 2014).
 struct Numbers(u64);
 
 impl Numbers {

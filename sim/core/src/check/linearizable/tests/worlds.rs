@@ -5,7 +5,7 @@ use proptest::prelude::*;
 
 use super::super::{Action, Operation, in_order_of_invocation};
 
-/// Operations thrown together: most such histories are not linearizable.
+/// Random operations. Most such histories are not linearizable.
 pub(super) fn any_history(operations: usize) -> impl Strategy<Value = Vec<Operation>> {
     prop::collection::vec(any_operation(), 0..=operations)
         .prop_map(|operations| in_order_of_invocation(&operations))
@@ -36,8 +36,8 @@ pub(super) fn with_unique_values(mut operations: Vec<Operation>) -> Vec<Operatio
     operations
 }
 
-/// One operation of an atomic register as a client lives it: how long it waits, how long until the
-/// operation takes effect and how long until the answer is there.
+/// The timing of one client operation on an atomic register: the wait before the call, the time
+/// until it takes effect, and the time until the reply.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Turn {
     pub(super) client: u32,
@@ -100,8 +100,8 @@ pub(super) fn all_wishes() -> impl Strategy<Value = Wish> {
     prop_oneof![2 => Just(Wish::Write), 1 => Just(Wish::Delete), 3 => Just(Wish::Read)]
 }
 
-/// The history of an atomic register: each client takes its turns one after the other, and the
-/// register does what they wish in the order of the effects. Linearizable by construction.
+/// The history of an atomic register. Each client takes its turns in sequence, and the register
+/// applies them in the order of their effects. Linearizable by construction.
 pub(super) fn atomic_register(turns: &[Turn], values: Values) -> Vec<Operation> {
     let clients = turns.iter().map(|turn| turn.client as usize + 1).max().unwrap_or(0);
     let mut clocks = vec![0; clients];
@@ -144,7 +144,7 @@ pub(super) fn atomic_register(turns: &[Turn], values: Values) -> Vec<Operation> 
     in_order_of_invocation(&operations)
 }
 
-/// Lets one read see what another one saw: mostly a lie, and a hard one to see through.
+/// Gives one read the result of another. This is usually a violation, and hard to detect.
 pub(super) fn with_a_lie(
     mut operations: Vec<Operation>,
     liar: prop::sample::Index,

@@ -1,4 +1,4 @@
-//! A node's client: production's directory, and what asks for it.
+//! A node's client: the production directory, with simulated queries.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,10 +14,10 @@ use crate::world::random::Stream;
 
 /// How long a resolver may take to answer.
 const TIMEOUT: Duration = Duration::from_secs(1);
-/// What a word takes even where all are near.
+/// Message latency even on a local network.
 const LEAST_MAX: Duration = Duration::from_millis(1);
 
-/// Production's, but for what runs are too short for.
+/// The production timings, except where runs are too short for them.
 fn pace() -> Pace {
     let millis = Duration::from_millis;
     Pace {
@@ -31,12 +31,12 @@ fn pace() -> Pace {
 /// The client of a node that is up.
 pub(super) struct DnsClient {
     node: NodeIndex,
-    /// Which start of the node this is.
+    /// The node's start number.
     pub start: u32,
     directory: Directory,
-    /// Counts questions: the answer to an earlier one comes too late.
+    /// Counts queries. A response to an earlier query is stale.
     number: u32,
-    /// Until when it waits for an answer, by the node's clock; `None` while there is no question.
+    /// The response deadline on the node's clock; `None` while no query is in flight.
     waits_until: Option<Instant>,
     draws: Stream,
 }
@@ -51,7 +51,7 @@ impl DnsClient {
         client
     }
 
-    /// It is time to ask, or no answer has come in time.
+    /// Handles a due query or a timeout.
     pub fn due(&mut self, room: &mut Room<'_>) {
         let tick = room.clock(self.node).tick;
         match self.waits_until {
@@ -62,7 +62,7 @@ impl DnsClient {
         }
     }
 
-    /// Takes an answer, if it is to what was asked last.
+    /// Handles a response, if it answers the latest query.
     pub fn answered(&mut self, room: &mut Room<'_>, number: u32, answer: Answer) {
         if number != self.number || self.waits_until.is_none() {
             return;
@@ -82,7 +82,7 @@ impl DnsClient {
         self.take(room, answer);
     }
 
-    /// A resolver answers, unless it lets a question go unanswered.
+    /// Sends a resolver's response, unless the resolver drops the query.
     pub fn is_answered(&mut self, room: &mut Room<'_>, number: u32, answer: Answer) {
         let is_silent = answer == Answer::Failed && self.draws.below(4) == 0;
         if !is_silent {
@@ -95,12 +95,12 @@ impl DnsClient {
         }
     }
 
-    /// What a resolver draws for this client.
+    /// The resolvers' random stream for this client.
     pub fn draws(&mut self) -> &mut Stream {
         &mut self.draws
     }
 
-    /// Puts what it waits for onto the agenda, where the clock says that is.
+    /// Schedules the client's deadline according to the node's clock.
     pub fn wind(&self, room: &mut Room<'_>) {
         if let Some(at) = self.waits_until.or(self.directory.deadline()) {
             room.when(at, self.node, DiscoveryEvent::Dns(DnsEvent::Due));
@@ -142,7 +142,7 @@ impl DnsClient {
         }
     }
 
-    /// Half of what a word may take there and back.
+    /// Half of a round-trip time.
     fn delay(&mut self, room: &Room<'_>) -> Duration {
         let most = room.within / 2 + LEAST_MAX;
         self.draws.span(&(Duration::ZERO..=most))

@@ -1,4 +1,4 @@
-//! The zone, the server that has it, and the resolvers between that and the nodes.
+//! The zone, its server, and the resolvers between the server and the nodes.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,44 +10,44 @@ use crate::world::event::NodeIndex;
 use crate::world::random::{Chance, Stream};
 use crate::world::time::Time;
 
-/// By then clusters are founded, and questions may begin to fail.
+/// Clusters are founded by this time, and queries may start to fail.
 const FOUNDED_AT: Time = Time(1_000_000_000);
 /// For how long a server that is back may have no records.
 const EMPTY_FOR: Duration = Duration::from_millis(500);
-/// How long a stale record is said to live: RFC 8767, section 4.
+/// The TTL given to a stale record: RFC 8767, section 4.
 const STALE_TTL: Duration = Duration::from_secs(30);
 
-/// The records of a name, and who remembers them.
+/// The records of a name, and the resolvers that cache them.
 pub(super) struct Zone {
     habits: Habits,
-    /// Whose records there should be.
+    /// The nodes that should have a record.
     there: BTreeSet<NodeIndex>,
-    /// Whose records there are.
+    /// The nodes that have a record.
     records: BTreeSet<NodeIndex>,
-    /// There are none until then.
+    /// The zone is empty until this time.
     empty_until: Time,
     resolvers: Vec<Option<Remembered>>,
     /// How many answers the server has given.
     answers: usize,
-    /// How many answers of resolvers lacked somebody.
+    /// How many resolver responses omitted a node.
     partial: usize,
     draws: Stream,
 }
 
-/// What this zone is like.
+/// The behaviour of this zone.
 struct Habits {
     ttl: Duration,
     /// Whether a node that is down has no record.
     has_only_living: bool,
-    /// Whether resolvers serve what is stale when they cannot ask.
+    /// Whether resolvers serve stale records when the server is unreachable.
     serves_stale: bool,
-    /// The server leaves a node out of every so manieth answer; never when zero.
+    /// The server omits a node from every nth response; never when zero.
     leaves_out_every: usize,
-    /// How many questions of nodes come to nothing, and how many to a part of the answer.
+    /// The chances that a query fails, and that its response is partial.
     fails: Chance,
 }
 
-/// What a resolver remembers.
+/// A resolver's cache entry.
 #[derive(Clone)]
 struct Remembered {
     nodes: BTreeSet<NodeIndex>,
@@ -75,18 +75,18 @@ impl Zone {
         self.there.insert(node);
     }
 
-    /// A node is down. Whether its record is to go.
+    /// A node is down. Returns whether its record must be removed.
     pub fn stop(&mut self, node: NodeIndex, said_goodbye: bool) -> bool {
         (said_goodbye || self.habits.has_only_living) && self.there.remove(&node)
     }
 
-    /// Lets something be written into the zone soon.
+    /// Schedules a zone update soon.
     pub fn hurry(&mut self, room: &mut Room<'_>, word: DnsEvent) {
         let after = self.draws.span(&(Duration::ZERO..=room.within / 2));
         room.at_backend(after, DiscoveryEvent::Dns(word));
     }
 
-    /// Enters a node's record, or takes it out.
+    /// Adds or removes a node's record.
     pub fn enter(&mut self, node: NodeIndex) {
         match self.there.contains(&node) {
             true => self.records.insert(node),
@@ -94,12 +94,12 @@ impl Zone {
         };
     }
 
-    /// Enters all records that there should be, and no others.
+    /// Brings all records up to date.
     pub fn enter_all(&mut self) {
         self.records.clone_from(&self.there);
     }
 
-    /// The server is there again, perhaps before the zone is.
+    /// Restarts the server, possibly before the zone is loaded.
     pub fn restart(&mut self, now: Time) {
         if self.draws.below(2) == 0 {
             self.empty_until = now + self.draws.span(&(Duration::ZERO..=EMPTY_FOR));
@@ -125,7 +125,7 @@ impl Zone {
         Answer::Records { nodes, ttl, is_whole }
     }
 
-    /// What a resolver remembers, or hears now, and how long that holds from now on.
+    /// A resolver's cached or freshly fetched records, and their remaining TTL.
     fn resolve(
         &mut self,
         room: &Room<'_>,
@@ -161,7 +161,7 @@ impl Zone {
     }
 }
 
-/// Takes one out, each in its turn, unless it is the only one.
+/// Removes one node, in rotation, unless it is the only one.
 fn leave_out(nodes: &mut BTreeSet<NodeIndex>, turn: usize) {
     if nodes.len() > 1
         && let Some(node) = nodes.iter().nth(turn % nodes.len()).copied()

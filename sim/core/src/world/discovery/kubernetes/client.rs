@@ -1,4 +1,4 @@
-//! A node's client: production's view, and what performs for it, attempt by attempt.
+//! A node's client: the production view, with simulated I/O and retries.
 
 use std::time::Duration;
 
@@ -14,9 +14,9 @@ use crate::world::event::NodeIndex;
 
 /// How long a watch lasts: production's is a minute, and runs are shorter than that.
 pub(super) const WATCH: Duration = Duration::from_secs(2);
-/// How long an answer may take, and a watch longer than it should last.
+/// The response timeout, and how long a watch may overrun.
 const TIMEOUT: Duration = Duration::from_secs(1);
-/// A watch that ends sooner, having said nothing, has failed.
+/// A watch that ends sooner without any event has failed.
 const WATCH_MIN: Duration = Duration::from_secs(1);
 /// How often in a row a fresh version may be gone already.
 const GONE_MAX: u32 = 2;
@@ -27,9 +27,9 @@ pub(super) struct KubernetesClient {
     view: View,
     tries: Tries,
     doing: Doing,
-    /// Counts questions and pauses: what belongs to an earlier one comes too late.
+    /// Counts requests and pauses. Messages of an earlier turn are stale.
     turn: u32,
-    /// When what it does has lasted long enough, by the node's clock.
+    /// The deadline of the current state, on the node's clock.
     deadline: Instant,
     gone: u32,
 }
@@ -44,7 +44,7 @@ enum Doing {
     /// It watches.
     Watching {
         since: Instant,
-        /// Whether the watch has said nothing yet.
+        /// Whether the watch has delivered no event yet.
         is_new: bool,
     },
 }
@@ -66,7 +66,7 @@ impl KubernetesClient {
         client
     }
 
-    /// Something that was awaited has not come, or a pause is over.
+    /// Handles a timeout or the end of a pause.
     pub fn due(&mut self, room: &mut Room<'_>) {
         if room.clock(self.wire.node).tick < self.deadline {
             return;
@@ -77,7 +77,7 @@ impl KubernetesClient {
         }
     }
 
-    /// Takes what the server says, if it still waits for that.
+    /// Handles a server message, if the client still waits for it.
     pub fn told(&mut self, room: &mut Room<'_>, turn: u32, told: ServerMessage) {
         if turn != self.turn {
             return;
@@ -109,14 +109,14 @@ impl KubernetesClient {
         }
     }
 
-    /// The server is gone: whoever waits for it is told so, or waits in vain.
+    /// The server is gone. A waiting client is either notified or left to time out.
     pub fn cut_off(&mut self, room: &mut Room<'_>) {
         if self.doing != Doing::Pausing {
             self.wire.fail(room, self.turn);
         }
     }
 
-    /// Puts its deadline onto the agenda, where the clock says that is.
+    /// Schedules the client's deadline according to the node's clock.
     pub fn wind(&self, room: &mut Room<'_>) {
         room.when(self.deadline, self.wire.node, DiscoveryEvent::Kubernetes(KubernetesEvent::Due));
     }
@@ -126,7 +126,7 @@ impl KubernetesClient {
         self.view(room, In::Started);
     }
 
-    /// Lists again, unless what was listed just now is gone every time.
+    /// Lists again, unless each freshly listed version is already gone.
     fn list_again(&mut self, room: &mut Room<'_>) {
         self.gone += 1;
         if self.gone > GONE_MAX {

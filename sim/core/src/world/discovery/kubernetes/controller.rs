@@ -1,4 +1,4 @@
-//! The pods there are, and how they are cut into slices.
+//! The pods and their assignment to slices.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,15 +10,15 @@ use crate::world::discovery::room::Room;
 use crate::world::event::NodeIndex;
 use crate::world::random::Stream;
 
-/// Most pods of a slice: few, so that there are several slices.
+/// The maximum number of pods per slice. It is small, so that there are several slices.
 const SLICE_MAX: usize = 3;
 
-/// A pod, as a slice tells of it.
+/// A pod's entry in a slice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Endpoint {
-    /// Whose pod.
+    /// The pod's node.
     pub node: NodeIndex,
-    /// Which of its pods, by the start for which it was made.
+    /// Identifies the pod by the node start for which it was created.
     pub pod: u32,
     pub is_ready: bool,
 }
@@ -26,7 +26,7 @@ pub(super) struct Endpoint {
 /// A slice that is to be written, or deleted.
 pub(super) type Write = (String, Option<Vec<Endpoint>>);
 
-/// Pods, and who cuts them into slices.
+/// The pods, and the controller that assigns them to slices.
 pub(super) struct Controller {
     pods: BTreeMap<NodeIndex, Endpoint>,
     /// How many slices there ever were.
@@ -51,7 +51,7 @@ impl Controller {
         self.hurry(room);
     }
 
-    /// A node is down: its pod goes with it if that was wanted, or if somebody takes it away.
+    /// A node is down. Its pod is deleted if the stop was planned, and sometimes otherwise.
     pub fn stop(&mut self, room: &mut Room<'_>, node: NodeIndex, said_goodbye: bool) {
         let numbers = [node.0.into(), room.starts(node).into()];
         let is_taken = room.stream("kubernetes pod goes", &numbers).below(3) == 0;
@@ -63,16 +63,16 @@ impl Controller {
         self.hurry(room);
     }
 
-    /// Looks at the pods soon.
+    /// Schedules a reconciliation soon.
     pub fn hurry(&mut self, room: &mut Room<'_>) {
         let after = self.draws.span(&(Duration::ZERO..=room.within / 2));
         room.at_backend(after, DiscoveryEvent::Kubernetes(KubernetesEvent::Reconcile));
     }
 
-    /// What must be written, in this order, so that slices tell what is true.
+    /// The ordered writes that bring the slices up to date.
     ///
-    /// A pod that is new goes into any slice that has room, and now and then one is moved: nobody
-    /// is promised where a pod is.
+    /// A new pod goes into any slice with room. Pods are occasionally moved, since their placement
+    /// is not guaranteed.
     pub fn reconcile(&mut self, slices: &BTreeMap<String, Slice>) -> Vec<Write> {
         let mut missing = self.pods.clone();
         let mut wanted = BTreeMap::new();

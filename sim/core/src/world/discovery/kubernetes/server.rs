@@ -1,7 +1,7 @@
-//! The API server: slices with versions, what happened to them of late, and watches.
+//! The API server: versioned slices, their recent history, and watches.
 //!
-//! Versions count all writes, also those that are none of ours, so they go on by themselves. What
-//! happened is known for a while; from before that nobody can watch.
+//! Versions count all writes, including unrelated ones, so they advance on their own. History is
+//! retained for a while. A watch cannot start from an older version.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::world::event::NodeIndex;
 use crate::world::random::Stream;
 use crate::world::time::Time;
 
-/// How often somebody else writes something.
+/// The interval between unrelated writes.
 const OTHERS_WRITE_EVERY: Duration = Duration::from_millis(100);
 /// By how much versions are raised after a restoration, so that none is given out twice.
 const RESTORED_BY: u64 = 1_000;
@@ -34,24 +34,24 @@ pub(super) struct Slice {
 pub(super) struct Server {
     draws: Stream,
     version: u64,
-    /// Up to when the writes of others are counted.
+    /// The time up to which unrelated writes are counted.
     counted: Time,
     slices: BTreeMap<String, Slice>,
     /// What happened since `compacted`, the oldest first.
     history: VecDeque<Change>,
-    /// The oldest version from which somebody can watch.
+    /// The oldest version from which a watch can start.
     compacted: u64,
-    /// The next one that will be that, and when.
+    /// The next value of `compacted`, and when it takes effect.
     marked: u64,
     compacts_at: Time,
     keeps_for: Duration,
     watches: BTreeMap<NodeIndex, Watch>,
     watch_count: u64,
-    /// What there was at some time.
+    /// An earlier snapshot of the slices.
     backup: BTreeMap<String, Slice>,
 }
 
-/// A write: of a slice, or of its end.
+/// A write or deletion of a slice.
 struct Change {
     version: u64,
     key: String,
@@ -62,7 +62,7 @@ struct Change {
 struct Watch {
     number: u64,
     turn: u32,
-    /// Up to which version it has been told all.
+    /// The version up to which all changes have been sent.
     told: u64,
 }
 
@@ -103,7 +103,8 @@ impl Server {
         self.history.push_back(Change { version, key, slice });
     }
 
-    /// Writes the slice of a node's pod as it is: somebody will see something else in it.
+    /// Rewrites the slice of a node's pod unchanged, because some client will now see it
+    /// differently.
     pub fn touch(&mut self, now: Time, node: NodeIndex) {
         let has_it = |slice: &Slice| slice.endpoints.iter().any(|pod| pod.node == node);
         let found = self.slices.iter().find(|(_, slice)| has_it(slice));
@@ -112,13 +113,12 @@ impl Server {
         }
     }
 
-    /// It is dead, and all watches with it.
+    /// Stops the server and all its watches.
     pub fn stop(&mut self) {
         self.watches.clear();
     }
 
-    /// It is there again, with all that it kept, or with what somebody had kept elsewhere. It knows
-    /// nothing of what happened before.
+    /// Restarts the server from its own data or from a backup. The history is lost.
     pub fn restart(&mut self, now: Time) {
         self.go_on(now);
         if self.draws.below(4) == 0 {
@@ -134,7 +134,7 @@ impl Server {
         self.watches.remove(&node);
     }
 
-    /// Answers a client, as far as the weather lets it.
+    /// Answers a client, as far as the current outage allows.
     pub fn answer(&mut self, room: &mut Room<'_>, wire: &mut Wire, turn: u32, question: &Question) {
         if room.outage.is_blind(wire.node) {
             return wire.fail(room, turn);
@@ -156,7 +156,7 @@ impl Server {
 
     fn watch(&mut self, room: &mut Room<'_>, wire: &mut Wire, turn: u32, version: u64) {
         if version < self.compacted {
-            // It says so at once, or as the first thing in the watch.
+            // The server reports this either immediately or as the first watch event.
             if wire.draws().below(2) == 0 {
                 wire.tell(room, turn, ServerMessage::Opened);
             }
@@ -184,8 +184,7 @@ impl Server {
         );
     }
 
-    /// Tells a watch what happened since it was last told something. While nothing gets through, it
-    /// waits.
+    /// Sends a watch its pending changes. They are held back while the client is unreachable.
     pub fn feed(&mut self, room: &mut Room<'_>, wire: &mut Wire) {
         if room.outage.is_blind(wire.node) {
             return;
@@ -204,7 +203,7 @@ impl Server {
         }
     }
 
-    /// Says in a watch up to where all was told.
+    /// Sends a bookmark: the version up to which the watch is complete.
     pub fn bookmark(&mut self, room: &mut Room<'_>, wire: &mut Wire, number: u64) {
         self.go_on(room.now);
         let watch = self.watches.get_mut(&wire.node).filter(|watch| watch.number == number);
@@ -230,7 +229,7 @@ impl Server {
         }
     }
 
-    /// Counts what others have written, and forgets what happened long ago.
+    /// Counts unrelated writes and compacts old history.
     fn go_on(&mut self, now: Time) {
         let passed = now.since(self.counted).as_nanos() / OTHERS_WRITE_EVERY.as_nanos();
         let passed = u32::try_from(passed).unwrap_or(u32::MAX);

@@ -1,4 +1,4 @@
-//! What goes between a node's client and the API server, and what becomes of it on the way.
+//! The messages between a node's client and the API server, and their delivery.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::world::event::NodeIndex;
 use crate::world::random::Stream;
 use crate::world::time::Time;
 
-/// What a word takes even where all are near.
+/// Message latency even on a local network.
 const LEAST_MAX: Duration = Duration::from_millis(1);
 
 /// What a client asks for.
@@ -23,21 +23,21 @@ pub enum Question {
     Watch(String),
 }
 
-/// What a client is told.
+/// A message to a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ServerMessage {
     /// Its watch has begun.
     Opened,
-    /// This, which is for the view.
+    /// An input for the view.
     Says(In),
     /// There is no answer, or no more: the connection is broken.
     Broken,
 }
 
-/// The way between a node's client and the API server.
+/// The connection between a node's client and the API server.
 pub(super) struct Wire {
     pub node: NodeIndex,
-    /// Which start of the node this is.
+    /// The node's start number.
     pub start: u32,
     draws: Stream,
     /// When the last answer arrives: none overtakes another.
@@ -71,7 +71,7 @@ impl Wire {
         room.at_node(self.arrives.since(room.now), self.node, word);
     }
 
-    /// Lets a question come to nothing: mostly the client is told so, if anything gets to it.
+    /// Fails a request. The client is usually notified, if it is reachable.
     pub fn fail(&mut self, room: &mut Room<'_>, turn: u32) {
         let is_told = self.draws.below(4) > 0;
         if is_told && room.outage.is_out() && !room.outage.is_stale(self.node) {
@@ -79,17 +79,17 @@ impl Wire {
         }
     }
 
-    /// Whether the connection does not outlast what is between its ends.
+    /// Whether the connection dies from the interruption between its ends.
     pub fn dies(&mut self) -> bool {
         self.draws.below(2) == 0
     }
 
-    /// What the server draws for this client.
+    /// The server's random stream for this client.
     pub fn draws(&mut self) -> &mut Stream {
         &mut self.draws
     }
 
-    /// Half of what a word may take there and back.
+    /// Half of a round-trip time.
     fn delay(&mut self, room: &Room<'_>) -> Duration {
         let most = room.within / 2 + LEAST_MAX;
         self.draws.span(&(Duration::ZERO..=most))

@@ -1,5 +1,5 @@
-//! What performs at a node for the registry: one question after another, a lease that is kept alive,
-//! a watch, and another attempt when one of them fails.
+//! Performs a node's registry I/O: sequential requests, lease keep-alives, a watch, and a retry
+//! when any of them fails.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::world::event::NodeIndex;
 
 /// How long an answer may take; production allows three seconds.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// The longest time between two questions for the lease's life, as in production.
+/// The maximum interval between lease keep-alives, as in production.
 const BEAT_MAX: Duration = Duration::from_secs(5);
 
 /// A node's client.
@@ -33,20 +33,20 @@ pub(super) struct RegistryClient {
 enum ClientState {
     /// The last attempt has failed.
     Resting { until: Instant },
-    /// There is one.
+    /// An attempt is in progress.
     Trying(Session),
 }
 
-/// What is open of an attempt.
+/// The state of an attempt in progress.
 struct Session {
     attempt: Attempt,
-    /// How many questions were asked.
+    /// The number of requests sent.
     questions: u32,
-    /// The question that all else waits for.
+    /// The request in flight, which blocks all other work.
     asked: Option<Asked>,
-    /// The question that began the watch.
+    /// The request that started the watch.
     watch: Option<u32>,
-    /// What the watch has shown, and nobody has looked at yet.
+    /// Watch events not yet processed.
     news: VecDeque<Change>,
     lease: Option<Kept>,
 }
@@ -61,16 +61,16 @@ struct Asked {
 /// A lease that is kept alive.
 struct Kept {
     lease: i64,
-    /// The question since which it is.
+    /// The request that started the keep-alives.
     since: u32,
     is_lost: bool,
     next_beat: Instant,
-    /// When the answer to the last beat is overdue, while there is none.
+    /// The response deadline of the last keep-alive, while it is unanswered.
     overdue: Option<Instant>,
 }
 
 impl RegistryClient {
-    /// One that has not begun.
+    /// A client that has not started.
     pub fn new(room: &Room<'_>, node: NodeIndex, dialect: Dialect) -> Self {
         Self {
             node,
@@ -96,7 +96,7 @@ impl RegistryClient {
         self.go_on(room, lines);
     }
 
-    /// Takes what the registry says.
+    /// Handles a message from the registry.
     pub fn take(&mut self, room: &mut Room<'_>, lines: &mut Lines, word: RegistryEvent) {
         let ClientState::Trying(session) = &mut self.state else {
             return;
@@ -122,7 +122,7 @@ impl RegistryClient {
         self.go_on(room, lines);
     }
 
-    /// Looks what is overdue.
+    /// Handles expired deadlines.
     pub fn wake(&mut self, room: &mut Room<'_>, lines: &mut Lines, tick: Instant) {
         if !self.alarm.rings(tick) {
             return;
@@ -139,7 +139,7 @@ impl RegistryClient {
         }
     }
 
-    /// Sets the alarm anew: the node's clock goes at another rate, or another deadline is next.
+    /// Resets the alarm after the node's clock rate or the next deadline has changed.
     pub fn wind(&mut self, room: &mut Room<'_>) {
         self.alarm.clear();
         self.set_alarm(room);
@@ -154,7 +154,7 @@ impl RegistryClient {
         self.alarm.set(room, self.node, deadline, word);
     }
 
-    /// Performs what is to be done, and looks at news, until there is something to wait for.
+    /// Performs pending work and processes watch events until the client must wait.
     fn go_on(&mut self, room: &mut Room<'_>, lines: &mut Lines) {
         while let ClientState::Trying(session) = &mut self.state
             && session.asked.is_none()
@@ -178,7 +178,7 @@ impl RegistryClient {
         self.set_alarm(room);
     }
 
-    /// Asks what all else waits for.
+    /// Sends a request that blocks all other work.
     fn ask(&mut self, room: &mut Room<'_>, lines: &mut Lines, question: Question) {
         let ClientState::Trying(session) = &mut self.state else {
             return;
@@ -216,7 +216,7 @@ impl RegistryClient {
         }
     }
 
-    /// Ends the attempt. What was decided is said; the rest will be asked for again.
+    /// Ends the attempt. Facts already decided are reported; the rest will be requested again.
     fn give_up(&mut self, room: &mut Room<'_>) {
         for order in self.out.drain() {
             if let Out::Say(fact) = order {
@@ -246,7 +246,7 @@ impl Session {
         number
     }
 
-    /// What is to be looked at next.
+    /// The next input to process.
     fn next(&mut self) -> Option<In> {
         let kept = self.lease.as_mut();
         self.news.pop_front().map(|news| In::Changed(vec![news])).or_else(|| {
@@ -282,7 +282,7 @@ impl Session {
         }
     }
 
-    /// When something is to be done, or is overdue. Who waits for an answer does nothing else.
+    /// The next deadline. A client that waits for a response does nothing else.
     fn deadline(&self) -> Option<Instant> {
         let of_lease =
             |kept: &Kept| kept.overdue.map_or(kept.next_beat, |it| it.min(kept.next_beat));

@@ -1,8 +1,8 @@
-//! A registry, as far as discovery asks for it: entries with revisions and leases, and a watch for
+//! The parts of a registry that discovery uses: entries with revisions and leases, and a watch for
 //! each connection.
 //!
-//! All of it survives an outage, after which every lease has its full time again; connections and
-//! their watches do not.
+//! Entries and leases survive an outage, after which every lease has its full TTL again.
+//! Connections and their watches do not survive.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,10 +17,10 @@ use crate::world::discovery::room::Room;
 use crate::world::event::NodeIndex;
 use crate::world::time::Time;
 
-/// How often it is looked which leases have run out.
+/// The interval between checks for expired leases.
 const LOOK_NS: u64 = 500_000_000;
 
-/// All that a registry has.
+/// The state of a registry.
 pub(super) struct Store {
     dialect: Dialect,
     revision: i64,
@@ -35,15 +35,15 @@ pub(super) struct Store {
 struct Lease {
     ttl: Duration,
     ends: Time,
-    /// When it is looked at next.
+    /// The time of the next expiry check.
     look: Time,
 }
 
-/// The latest attempt of a node that is known of.
+/// A node's latest known attempt.
 struct Session {
     attempt: Attempt,
     is_open: bool,
-    /// The question that began its watch.
+    /// The request that started its watch.
     watch: Option<u32>,
 }
 
@@ -61,7 +61,7 @@ impl Store {
         }
     }
 
-    /// Answers a question.
+    /// Answers a request.
     pub fn take(
         &mut self,
         room: &mut Room<'_>,
@@ -123,7 +123,7 @@ impl Store {
         }
     }
 
-    /// Nothing is answered from now on.
+    /// Stops answering requests.
     pub fn go_out(&mut self, room: &mut Room<'_>, lines: &mut Lines) {
         self.outages += 1;
         self.does_hang = hangs(room, self.outages);
@@ -135,7 +135,7 @@ impl Store {
         }
     }
 
-    /// Questions are answered again.
+    /// Resumes answering requests.
     pub fn come_back(&mut self, room: &mut Room<'_>) {
         for (number, lease) in &mut self.leases {
             lease.ends = room.now + lease.ttl;
@@ -143,7 +143,7 @@ impl Store {
         }
     }
 
-    /// A node is not shown another one's entry any more, or is shown it again: as if it were written.
+    /// Hides another node's entry from a node, or shows it again. The change looks like a write.
     pub fn show(
         &mut self,
         room: &mut Room<'_>,
@@ -210,7 +210,7 @@ impl Store {
         self.entries.get(&about).filter(|_| room.outage.shows(node, about))
     }
 
-    /// An entry was written or deleted: shows that to all who watch.
+    /// Notifies all watchers that an entry was written or deleted.
     fn tell_all(&mut self, room: &mut Room<'_>, lines: &mut Lines, about: NodeIndex) {
         self.revision += 1;
         for node in all(room) {
@@ -220,7 +220,7 @@ impl Store {
         }
     }
 
-    /// Shows what an entry is now to a node's watch, if it has one.
+    /// Sends an entry's current state to a node's watch, if it has one.
     fn tell(&self, room: &mut Room<'_>, lines: &mut Lines, node: NodeIndex, about: NodeIndex) {
         let session = self.sessions.get(&node).filter(|session| session.is_open);
         if let Some(Session { attempt, watch: Some(watch), .. }) = session {
@@ -244,7 +244,7 @@ impl Session {
 }
 
 impl Lease {
-    /// Enters the next look at it: the first after it may have run out.
+    /// Schedules the lease's next check: the first one after it may have expired.
     fn look_later(&mut self, room: &mut Room<'_>, lease: i64) {
         self.look = Time((self.ends.0 / LOOK_NS + 1) * LOOK_NS);
         let after = self.look.since(room.now);
@@ -252,7 +252,7 @@ impl Lease {
     }
 }
 
-/// Tells a client that its connection is no more, or that it cannot have one.
+/// Notifies a client that its connection is closed or refused.
 fn break_off(room: &mut Room<'_>, lines: &mut Lines, to: Attempt) {
     lines.tell(room, to.node, Pace::Answer, DiscoveryEvent::Registry(RegistryEvent::Broken { to }));
 }
