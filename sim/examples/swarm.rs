@@ -4,17 +4,16 @@
 //! `swarm --replay FILE [--planted NAME]`, or `swarm --events SEED|FILE`, or
 //! `swarm --explain SEED|FILE [--planted NAME] [--draw FILE.svg]`.
 //!
-//! Prints what it found, or each run's hash; exits with 1 if a promise was broken. With `--nodes`
-//! every cluster has so many nodes, three replicas, and majorities that answer. With `--planted` it
-//! makes that mistake, if it was built with `--cfg planted="any"`.
+//! Prints the failures or each run's hash, and exits with 1 on a violation. With `--nodes`, every
+//! cluster has N nodes, three replicas and majority quorums. `--planted` enables the named bug in a
+//! build with `--cfg planted="any"`.
 //!
-//! With `--report` it prints one line for programs: runs, nanoseconds, and of the first failure
-//! seed, checker, class, how many steps are left when its schedule is shrunk, and how many
-//! nanoseconds that took; `-` for what there is not. With `--keep` the shrunk schedule is written to
-//! `DIR/NAME.schedule`, where the name is that of the mistake. With `--replay` it carries out one
-//! schedule, and prints checker and class of what that breaks. With `--events` it prints each event
-//! of a seed or schedule, behind the hash up to it. With `--explain` it tells what happens by a
-//! schedule, or by what a seed that fails shrinks to; with `--draw` it writes a picture of that, too.
+//! `--report` prints one machine-readable line: runs, nanoseconds, and for the first failure its
+//! seed, checker, class, steps after shrinking and nanoseconds spent shrinking. Missing fields are
+//! `-`. `--keep` writes the shrunk schedule to `DIR/NAME.schedule`, named after the bug. `--replay`
+//! runs one schedule and prints the checker and class of its violation. `--events` prints each
+//! event of a seed or schedule after the running hash. `--explain` describes the run of a schedule,
+//! or the shrunk run of a failing seed, and `--draw` also writes its diagram.
 
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
@@ -32,7 +31,7 @@ use peer_ring_sim::story::{diagram, explain};
 use peer_ring_sim::world::trace::Trace;
 use peer_ring_sim::{planted, run};
 
-/// How long a schedule is shrunk at most.
+/// The time limit for shrinking.
 const SHRINKING_MAX: Duration = Duration::from_secs(30);
 
 fn main() -> ExitCode {
@@ -63,7 +62,7 @@ impl Arguments {
     }
 }
 
-/// Whether no promise was broken.
+/// Returns true if there was no violation.
 fn look(arguments: &Arguments) -> Result<bool, String> {
     let planted = arguments.after("--planted");
     if let Some(name) = planted {
@@ -106,7 +105,7 @@ fn look(arguments: &Arguments) -> Result<bool, String> {
     Ok(report.failures.is_empty())
 }
 
-/// Lets this program make the mistake called `name`.
+/// Enables the planted bug `name`.
 fn plant(name: &str) -> Result<(), String> {
     let bug = planted::find(name).map_err(|why| why.to_string())?;
     #[cfg(planted = "any")]
@@ -118,7 +117,7 @@ fn plant(name: &str) -> Result<(), String> {
     Err(format!("{} is not in this build: it needs --cfg planted=\"any\"", bug.name))
 }
 
-/// Carries out a schedule that was kept, and says what it breaks.
+/// Replays a saved schedule and prints its violation.
 fn replay(store: &Store, file: &Path) -> Result<bool, String> {
     let schedule = read(store, file)?;
     match run::run(store, &schedule.plan).violation {
@@ -134,7 +133,7 @@ fn replay(store: &Store, file: &Path) -> Result<bool, String> {
     }
 }
 
-/// Tells what happens by a schedule, or by what a seed that fails shrinks to, and draws it if it is to.
+/// Describes the run of a schedule, or the shrunk run of a failing seed, and optionally draws it.
 fn explain(store: &Store, what: &str, picture: Option<&Path>) -> Result<bool, String> {
     let text = match what.parse() {
         Ok(seed) => shrink(store, seed).0.shrunk,
@@ -167,7 +166,7 @@ fn read(store: &Store, file: &Path) -> Result<Schedule<Store>, String> {
     schedule::read(store, &text).map_err(|mistake| said(file, &mistake))
 }
 
-/// What the plan of a seed that failed comes down to, and how long it took to find that out.
+/// Shrinks the plan of a failing seed. Also returns the time taken.
 #[expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "it times the shrinker")]
 fn shrink(store: &Store, seed: u64) -> (Found, Duration) {
     let started = std::time::Instant::now();

@@ -1,4 +1,4 @@
-//! Names that modules had before. Each still leads to the module.
+//! Former module names, kept as aliases.
 
 macro_rules! former {
     ($($name:ident is $($now:ident)::+;)*) => {
@@ -30,14 +30,14 @@ former! {
     trace is world::trace;
 }
 
-/// It is `story::flight`, and the words of the key-value store are in `store`.
+/// Now `story::flight`. The key-value store's formatter is in `store`.
 #[deprecated(note = "the module has moved: see its first line")]
 pub mod flight {
     pub use peer_ring_sim_core::story::flight::*;
     pub use peer_ring_sim_kv::KvLexicon;
 }
 
-/// It is `store::history`.
+/// Now `store::history`.
 #[deprecated(note = "the module has moved: see its first line")]
 pub mod history {
     pub use peer_ring_sim_kv::history::*;

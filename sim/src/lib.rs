@@ -1,10 +1,10 @@
 //! A deterministic simulator for peer-ring: a whole cluster in one thread, under faults.
 //!
-//! [`Simulation`] runs *your* app: by hand, asked and hurt one step after another, or thousands of
-//! times, each with other clients and faults, and whatever you claim of it is checked.
+//! [`Simulation`] runs *your* app, either step by step with your own requests and faults, or
+//! thousands of times with random clients and faults while it checks your claims.
 //!
-//! The simulator itself is `peer-ring-sim-core`, which knows no app. The key-value [`store`] is
-//! peer-ring's own, in `peer-ring-sim-kv`: its workload, its claims and its scenes.
+//! The simulator itself is `peer-ring-sim-core`, which depends on no app. The workload, checkers
+//! and scenes for peer-ring's key-value [`store`] are in `peer-ring-sim-kv`.
 
 #![deny(missing_docs)]
 
@@ -22,13 +22,13 @@ pub use peer_ring_sim_kv as store;
 #[doc(inline)]
 pub use peer_ring_sim_kv::{planted, scene};
 
-/// Checkers: what every app is held to, and what the key-value store promises.
+/// Checkers for the guarantees of all apps and of the key-value store.
 pub mod check {
     pub use peer_ring_sim_core::check::*;
     pub use peer_ring_sim_kv::check::*;
 }
 
-/// The story of a run, for people: in words, as a diagram, or out of a node's recording.
+/// Human-readable accounts of a run: as text, as a diagram, or from a node's recording.
 pub mod story {
     pub use peer_ring_sim_core::story::*;
     pub use peer_ring_sim_kv::KvWords;

@@ -1,5 +1,5 @@
-//! What authors let clients of their app do: prepare, act on what they were told, and go on while the app
-//! changes from one version to the next.
+//! Tests the client features for app authors: setup commands, reactions to replies, and requests
+//! during an upgrade.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
@@ -13,10 +13,10 @@ use peer_ring_sim::{Seen, Simulation};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// Seats are held first, and confirmed by who holds them.
+/// A seat is first held, then confirmed by its holder.
 #[derive(Clone, Default)]
 struct Booking {
-    /// A bug: who confirms is not looked at.
+    /// A bug: the confirming client is not checked.
     confirms_anybody: bool,
 }
 
@@ -27,7 +27,7 @@ enum Order {
     Confirm { seat: u64, who: u64 },
 }
 
-/// Whether it was done.
+/// Whether the order succeeded.
 type Done = bool;
 
 impl App for Booking {
@@ -103,7 +103,7 @@ fn a_client_confirms_what_it_was_given() {
     assert!(found.to_string().contains("no_seat_is_sold_to_two"), "{found}");
 }
 
-/// A town's price: a number in the first version, and from the next one on what `Kept` says.
+/// A town's price: a number in the first version, and a `Kept` in later versions.
 #[derive(Clone)]
 struct Prices<Kept>(PhantomData<fn() -> Kept>);
 
@@ -113,13 +113,13 @@ enum Price {
     Get { town: u64 },
 }
 
-/// A type that a price can be kept as.
+/// A storage type for a price.
 trait Keeps: Clone + Serialize + DeserializeOwned + 'static {
     fn new(euros: u64) -> Self;
     fn euros(&self) -> u64;
 }
 
-/// The first version, and one that can read it: what is new stands last.
+/// The first version, and a compatible one that only adds at the end.
 #[derive(Clone, Serialize, Deserialize)]
 enum First {
     Euros(u64),
@@ -132,7 +132,7 @@ enum Compatible {
     Free,
 }
 
-/// One that does not read what the first has written.
+/// A version that cannot read the first version's records.
 #[derive(Clone, Serialize, Deserialize)]
 struct Changed {
     euros: u64,
@@ -214,7 +214,7 @@ fn upgraded<Kept: Keeps>() -> Campaign<UserApp<Prices<Kept>>> {
 #[test]
 fn an_upgrade_that_keeps_its_records_differently_is_found() {
     upgraded::<Compatible>().run();
-    // Whichever shows first: owners that hold different bytes, or a record that a node cannot read.
+    // Either failure may come first: owners with different bytes, or an unreadable record.
     let found = upgraded::<Changed>().find();
     assert!(found.is_some(), "each version writes prices in its own way");
 }

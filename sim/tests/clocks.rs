@@ -1,5 +1,5 @@
-//! A key that expires is there until a majority's clocks agree that it has: one clock that is hours
-//! ahead for some seconds takes nothing away, then or later.
+//! A key expires only when a majority of clocks agree. One clock that is hours ahead for a few
+//! seconds removes nothing, then or later.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
@@ -15,7 +15,7 @@ fn command(action: Action) -> Command {
     Command { namespace: Default::default(), quorum: Default::default(), action }
 }
 
-/// How many of the keys a node shows.
+/// How many of the keys a node returns.
 fn shown(sim: &mut Simulation<Kv>, node: &str) -> usize {
     let keys = (0..20).filter(|key: &u8| {
         let key = key.to_string().into();

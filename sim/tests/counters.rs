@@ -1,6 +1,5 @@
-//! The counter app, whose commands its partition's primary runs one at a time, on a cluster whose
-//! members come and go, fall apart and find together again: no acknowledged increment is lost, and
-//! none is counted twice.
+//! Tests a counter app whose commands run one at a time at the primary. Through joins, leaves and
+//! network partitions, no acknowledged increment is lost or counted twice.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
@@ -9,7 +8,7 @@ use peer_ring_core::key::Key;
 use peer_ring_sim::subject::journal::Entry;
 use peer_ring_sim::{Seen, Simulation};
 
-/// Counts, on three owners of which two must hold each number before it is told.
+/// Counters on three owners, two of which must hold a count before it is returned.
 #[derive(Clone)]
 struct Counters;
 
@@ -34,8 +33,8 @@ impl App for Counters {
     }
 }
 
-/// Every number is told once; what was told before somebody asked is less than what it is told; and
-/// no number is greater than there were increments by then.
+/// Every count is returned once, exceeds all counts returned before its call began, and does not
+/// exceed the number of increments so far.
 fn no_increment_is_lost_or_counted_twice(seen: &Seen<Counters>) -> Result<(), String> {
     for (entry, count) in seen.done() {
         let others = || seen.entries().iter().filter(|other| other.call == entry.call);

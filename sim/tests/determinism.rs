@@ -1,4 +1,4 @@
-//! A thousand seeds do the same, to the last byte of the last message, wherever they are run.
+//! A thousand seeds give byte-identical runs wherever they are run.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
@@ -33,7 +33,7 @@ fn hashes(seeds: u64) -> Vec<(u64, u64)> {
     report.hashes
 }
 
-/// The events of a seed, each with the hash up to it.
+/// The events of a seed, each with the running hash.
 fn events(seed: u64) -> Vec<String> {
     let watched = run::watch(&Store::default(), &plan(seed), Trace::with_lines());
     watched.lines.iter().map(|line| format!("{:016x} {line}", line.hash)).collect()

@@ -1,4 +1,4 @@
-//! What the simulator's resolvers do to production's directory.
+//! Tests the production DNS directory against simulated resolvers.
 
 #[path = "discovery/town.rs"]
 mod town;

@@ -1,4 +1,4 @@
-//! What the simulator's Kubernetes does to production's view of the pods.
+//! Tests the production view of the pods against simulated Kubernetes.
 
 #[path = "discovery/town.rs"]
 mod town;

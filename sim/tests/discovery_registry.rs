@@ -1,5 +1,4 @@
-//! What nodes are told by etcd and by ZooKeeper, whatever happens to those, to the nodes, and to the way
-//! between.
+//! Tests discovery through etcd and ZooKeeper under registry, node and network faults.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
@@ -15,12 +14,12 @@ const N1: NodeIndex = NodeIndex(0);
 const N2: NodeIndex = NodeIndex(1);
 const N3: NodeIndex = NodeIndex(2);
 const N4: NodeIndex = NodeIndex(3);
-/// The longest that leases live here, and are then looked at.
+/// The longest lease lifetime here, plus the delay until its expiry is checked.
 const LEASE: Duration = Duration::from_millis(10_500);
-/// Until what was missed is told.
+/// The time allowed for missed changes to be reported.
 const SOON: Duration = Duration::from_secs(5);
 
-/// Three nodes that have found each other, and one that may come: by each of the two.
+/// One cluster per registry, with three nodes that have found each other and one spare.
 fn founded(seed: u64) -> [Simulation<Kv>; 2] {
     [Source::Etcd, Source::Zookeeper].map(|source| {
         let swarm = Swarm::none().by([source]);

@@ -1,8 +1,8 @@
-//! Whole clusters that find each other by gossip: how fast all know of a change, and that nobody
-//! who is well is put away.
+//! Tests gossip discovery in whole clusters: how fast changes spread, and that no healthy node is
+//! removed.
 //!
-//! To *know* a node is to have been told of it by discovery and to hold it for alive, as a node's
-//! own membership says.
+//! A node *knows* a peer if discovery has reported the peer and the node's membership considers it
+//! alive.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
@@ -23,36 +23,35 @@ use peer_ring_sim::world::{Hop, NodeIndex, World};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Within so long each of a hundred nodes knows one that joins, and that one them, while a tenth of
-/// all that is sent is lost.
+/// The time limit for a hundred nodes and a joining node to know each other, with 10% message loss.
 const JOIN_MAX: Duration = Duration::from_secs(2);
 
-/// Within so long each of them holds one for down that hangs, and so closes none of its links.
+/// The time limit for all of them to mark a hung node as down. A hung node closes no links.
 const HANG_MAX: Duration = Duration::from_secs(8);
 
-/// A cluster, and time to let pass in it.
+/// A cluster in simulated time.
 struct Story {
     world: World,
     faults: Vec<(u32, Fault)>,
 }
 
-/// How long it took in a cluster of so many nodes.
+/// The times measured for one cluster size.
 #[derive(Debug)]
 struct Times {
-    /// Until all that were started at once knew each other.
+    /// Until all nodes that started together knew each other.
     formed: Duration,
-    /// Until all knew one that joined, and it knew all.
+    /// Until a joining node and all others knew each other.
     joined: Duration,
-    /// Until all held one for down that crashed, and whose links broke.
+    /// Until all nodes marked a crashed node, whose links broke, as down.
     crashed: Duration,
-    /// Until all held one for down that hung.
+    /// Until all nodes marked a hung node as down.
     hung: Duration,
-    /// Until all knew that one again, once it went on.
+    /// Until all nodes knew the hung node again after it resumed.
     back: Duration,
 }
 
 impl Story {
-    /// So many nodes that are started, and one that may come, while a share of all is lost.
+    /// Starts `nodes` nodes, with one spare and a message loss rate of `loss`.
     fn new(nodes: u8, loss: u32, seed: u64) -> Self {
         let mut cluster = Cluster::new(nodes + 1, 3.min(nodes));
         cluster.spares = [NodeIndex(nodes)].into();
@@ -69,7 +68,7 @@ impl Story {
         story
     }
 
-    /// A cluster that is whole.
+    /// A fully formed cluster.
     fn whole(nodes: u8, seed: u64) -> Self {
         let mut story = Self::new(nodes, 0, seed);
         story.until(SECOND * 30, |story| story.world.is_whole());
@@ -96,7 +95,7 @@ impl Story {
         while self.world.next(end).is_some() {}
     }
 
-    /// How long it took until something held.
+    /// Returns the time until `holds` is true.
     fn until(&mut self, most: Duration, holds: impl Fn(&Self) -> bool) -> Duration {
         let began: Time = self.world.now().at;
         while !holds(self) {
@@ -217,7 +216,7 @@ fn who_was_declared_dead_wrongly_comes_back_and_who_comes_later_is_told_of_it() 
     let mut story = Story::whole(5, 2);
     let (one, others) = (NodeIndex(3), [0, 1, 2, 4].map(NodeIndex));
     story.inject(Fault::Partition(Partition { one: [one].into(), other: others.into() }));
-    // Long enough for gossip too, which says nothing of it.
+    // Also long enough for gossip, which does not report it.
     story.run_for(SECOND * 15);
     assert!(story.all_hold_for_down(one));
     assert!(others.iter().all(|node| story.world.is_told(*node, one)));

@@ -1,4 +1,4 @@
-//! Every kind of fault, by its name in a schedule, does what it is there for.
+//! Every kind of fault has its intended effect when it is named in a schedule.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
@@ -13,8 +13,7 @@ use peer_ring_sim::store::Store;
 use peer_ring_sim::subject::journal::Entry;
 use peer_ring_sim::world::trace::Trace;
 
-/// Three nodes, of which two answer; from the second second on something is wrong, and a client
-/// puts and gets at n1.
+/// Three nodes with quorums of two. The fault starts at 2 s, and a client puts and gets at n1.
 fn suffer(fault: &str) -> Watched<Store> {
     run(&format!(
         "peer-ring schedule 2
@@ -46,7 +45,7 @@ fn says(watched: &Watched<Store>, text: &str) -> bool {
     watched.lines.iter().any(|line| line.text.contains(text))
 }
 
-/// How long the call with this number took; `None` when it was not done.
+/// The duration of call `id`; `None` if it did not succeed.
 fn took(watched: &Watched<Store>, id: u32) -> Option<Duration> {
     let entry = watched.journal.entries().iter().find(|entry| entry.id == id).unwrap();
     entry.reply()?;
@@ -165,7 +164,7 @@ fn severed_links_are_made_again() {
 fn a_crashed_node_loses_its_memory_and_is_filled_again() {
     let watched = suffer("fault #1 at 3s for 1s crash n1");
     assert!(says(&watched, "n1 crashes"));
-    // Asked after it came back with nothing.
+    // This call is sent after the node restarted empty.
     assert!(took(&watched, 3).is_some());
     assert!(watched.outcomes.marks.contains_key(&Mark::RecoveringAsked) || says(&watched, "Copy"));
 }
@@ -175,7 +174,7 @@ fn a_machine_without_power_keeps_what_its_disk_has() {
     let disks = "disks 1ms to 5ms\nrecords written\n";
     let watched = suffer(&format!("{disks}fault #1 at 3s for 1s unsynced n1"));
     assert!(says(&watched, "n1 crashes") && took(&watched, 3).is_some());
-    // It may lack what it has acknowledged, and so compares with the others.
+    // The node may have lost acknowledged writes, so it compares its records with the others.
     assert!(says(&watched, "Copy"));
 }
 
@@ -241,8 +240,8 @@ fn a_burst_is_refused_where_there_is_no_room_for_it() {
     assert!(suffer(fault).outcomes.marks.contains_key(&Mark::AdmissionFull));
 }
 
-/// Three nodes that found a cluster, and n4 that may come; n1 is asked to put at 2.1 s and to get
-/// after the heal. Rings change fast.
+/// Three founders and the spare n4. n1 receives a put at 2.1 s and a get after the heal. Rings
+/// change fast.
 fn churn(faults: &str) -> Watched<Store> {
     run(&format!(
         "peer-ring schedule 2
@@ -312,7 +311,7 @@ fn one_of_three_goes_on_when_an_operator_says_that_the_others_are_gone_for_good(
 fn an_address_that_changes_hands_costs_nobody_a_link() {
     let watched = suffer("fault #1 at 2s for 3s readdress n2 -> n3");
     assert!(says(&watched, "n3 is reached at the address of n2"));
-    // What n1 says to n2 meanwhile comes to n3, which stays linked with it.
+    // Meanwhile n1's messages for n2 reach n3, which stays linked with n1.
     assert!(says(&watched, "n3: Hello { peer: NodeIndex(0), peer_start: 1, expects: NodeIndex(1)"));
     assert!(!says(&watched, "n3: Reset { peer: NodeIndex(0)") && !is_slow(&watched));
 }
@@ -343,7 +342,7 @@ fn discovery_that_is_out_takes_nobody_away() {
     assert!(says(&watched, "discovery is out") && says(&watched, "discovery is back"));
 }
 
-/// How far the clock of n1 has come from the call of one number to that of the other.
+/// How far n1's clock advanced between the two calls.
 fn passed(watched: &Watched<Store>, ids: [u32; 2]) -> i64 {
     let entries = watched.journal.entries();
     let find = |id| entries.iter().find(|entry: &&Entry<_, _>| entry.id == id).unwrap();

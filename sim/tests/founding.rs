@@ -1,5 +1,5 @@
-//! A founder that crashes while a cluster is founded, with its memory or without, holds nobody up
-//! and leads to no second cluster; and the default swarm tries that.
+//! A founder that crashes during founding, with or without losing its state, neither blocks the
+//! others nor causes a second cluster. The default swarm covers this case.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
@@ -13,15 +13,15 @@ use peer_ring_sim::store::Store;
 use peer_ring_sim::world::time::Time;
 use peer_ring_sim::world::trace::Trace;
 
-/// Founders crash so soon after their start: with words that take 10 to 20 ms that is before, amid
-/// and just after the founding.
+/// Crash times after a founder's start. With latencies of 10 to 20 ms, they fall before, during and
+/// just after the founding.
 const CRASHES_MS: std::ops::Range<u64> = 1..240;
 
 fn schedule(nodes: u64, crashes: &[(u64, u64)], has_disks: bool) -> String {
     let seed = nodes * 1_000 + crashes[0].0;
     let disks = if has_disks { "disks 1ms to 5ms\n" } else { "" };
     let crashes = crashes.iter().enumerate().map(|(id, (node, at))| {
-        // The longest are over before it is looked whether all are in a ring.
+        // Even the longest crashes end before the check that all nodes are in a ring.
         let lasts = 50 + at * 37 % 900;
         format!("fault #{id} at {at}ms for {lasts}ms crash n{}\n", node + 1)
     });

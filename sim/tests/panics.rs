@@ -1,6 +1,6 @@
-//! A handler that panics is found, shrunk and told of, and its panic is printed once.
+//! A handler's panic is found, shrunk, reported, and printed once.
 //!
-//! What prints panics belongs to the whole process, so this test has one for itself.
+//! The panic hook is process-wide, so this test has its own process.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 

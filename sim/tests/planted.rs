@@ -1,7 +1,7 @@
-//! The simulator is itself tested: it must find bugs that were planted, and stay silent without.
+//! Tests the simulator itself: it must find every planted bug, and report nothing without one.
 //!
-//! All planted bugs are in one build that no normal build resembles. The default swarm is run with
-//! each of them in turn, with no hint of what to look for, until it is found.
+//! One special build contains all planted bugs. The default swarm runs with each in turn, without
+//! any hint, until it finds the bug.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
@@ -37,7 +37,7 @@ fn is_found(name: &str) {
     assert!(bug.checkers.contains(&checker.as_str()), "{name} is found by {checker}, seed {seed}");
 }
 
-/// A test for each planted bug that can be made, so that one that is missed has a name.
+/// Defines one test per available bug, so that a failure names the missed bug.
 macro_rules! each_is_found {
     ($($test:ident: $name:literal,)*) => {
         $(
@@ -168,7 +168,7 @@ each_is_found! {
     serves_and_denies_it_is_found: "serves-and-denies-it",
 }
 
-/// The shrunk schedule of a bug that is kept.
+/// The path of a bug's saved shrunk schedule.
 fn kept(name: &str) -> PathBuf {
     let kept = Path::new(env!("CARGO_MANIFEST_DIR")).join("schedules").join("planted");
     kept.join(format!("{name}.schedule"))

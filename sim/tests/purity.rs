@@ -1,13 +1,12 @@
-//! The pure crates stay pure: if they and the simulator build without a runtime, their actors
-//! cannot have reached for one.
+//! The pure crates and the simulator build without a runtime, so their actors cannot use one.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
 use std::collections::BTreeSet;
 use std::process::Command;
 
-/// What would give an actor a clock, a socket, a thread or a random source. (`rand` without `getrandom`
-/// draws from the seeds that it is given, and from nothing else.)
+/// Crates that would give an actor a clock, a socket, a thread or a random source. (`rand` without
+/// `getrandom` uses only the seeds it is given.)
 const FORBIDDEN: [&str; 11] = [
     "actix",
     "actix-rt",
@@ -22,7 +21,7 @@ const FORBIDDEN: [&str; 11] = [
     "tonic",
 ];
 
-/// Everything that `package` is built on, as cargo sees it, tests and build scripts left out.
+/// All dependencies of `package` according to cargo, except dev and build dependencies.
 fn dependencies(package: &str) -> BTreeSet<String> {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let manifest = concat!(env!("CARGO_MANIFEST_DIR"), "/../Cargo.toml");

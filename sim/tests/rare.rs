@@ -11,7 +11,7 @@ use peer_ring_sim::plan::{Plan, Swarm};
 use peer_ring_sim::run;
 use peer_ring_sim::store::{Mix, Store};
 
-/// Runs these seeds with what is given switched on. How often each branch was taken.
+/// Runs the seeds with `switches` enabled. Returns how often each branch was taken.
 fn taken(mix: Mix, seeds: Range<u64>, switches: &BTreeMap<Mark, u16>) -> BTreeMap<Mark, u64> {
     let store = Store { mix, ..Store::default() };
     let mut taken = BTreeMap::new();
@@ -41,7 +41,7 @@ fn runs_reach_most_of_the_rare_branches() {
 #[test]
 fn each_branch_that_may_be_switched_on_breaks_nothing() {
     let breaks_nothing = |mark: &Mark| {
-        // So many keys that some partitions have more than one record.
+        // Enough keys that some partitions have more than one record.
         let taken = taken(Mix::Wide, 0..40, &[(*mark, 50)].into());
         assert!(taken.get(mark).is_some_and(|count| *count > 0), "{mark} is never passed");
     };

@@ -1,6 +1,6 @@
-//! The README's counter, and a plain app that writes and reads notes, on every number of nodes and of
-//! the ring's replicas: their plans name three replicas, and nothing else says on how many their
-//! records lie. Whatever falls apart meanwhile, no acknowledged write is lost.
+//! Tests the README's counter and a simple notes app with every node count and ring replica count.
+//! Only their plans set the number of copies, which is three. No acknowledged write is lost under
+//! network partitions.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
@@ -11,7 +11,7 @@ use peer_ring_core::key::Key;
 use peer_ring_sim::{Seen, Simulation};
 use serde::{Deserialize, Serialize};
 
-/// Every number of nodes with every number of replicas that two of three can answer on.
+/// Every combination of node count and replica count that allows a quorum of two out of three.
 fn sizes() -> impl Iterator<Item = (u8, u8)> {
     (2..=7).flat_map(|nodes| (2..=7).map(move |replicas| (nodes, replicas)))
 }
@@ -86,7 +86,7 @@ fn add(name: usize, by: u64) -> Add {
     Add { name: format!("c{name}"), by }
 }
 
-/// Adds on both sides of a partition, the larger one of which goes on without the other.
+/// Adds on both sides of a network partition. The larger side continues without the other.
 fn totals_are_kept(nodes: u8, replicas: u8, apart: &[u8]) {
     let name = |node: &u8| format!("n{node}");
     let (one, other): (Vec<_>, Vec<_>) = (1..=nodes).partition(|node| apart.contains(node));
@@ -125,7 +125,7 @@ fn a_counter_keeps_what_was_added_on_either_side_of_a_partition() {
         }
     }
     for (nodes, replicas) in sizes() {
-        // One node alone, and as many as are fewer than the others.
+        // Isolate one node, then the largest minority.
         for count in [1, (nodes - 1) / 2] {
             let apart: Vec<_> = (0..count).map(|next| (replicas + next) % nodes + 1).collect();
             if !apart.is_empty() {
@@ -135,7 +135,7 @@ fn a_counter_keeps_what_was_added_on_either_side_of_a_partition() {
     }
 }
 
-/// Whoever adds is told at least what had been added before.
+/// An add returns at least the total added before it.
 fn no_total_is_less_than_was_added(seen: &Seen<Counters>) -> Result<(), String> {
     for (entry, total) in seen.done() {
         let was_before = |returned: Option<_>| returned.is_some_and(|at| at < entry.invoked);
@@ -150,7 +150,7 @@ fn no_total_is_less_than_was_added(seen: &Seen<Counters>) -> Result<(), String> 
     Ok(())
 }
 
-/// Nobody reads a note in whose place another one had been written before, nor nothing.
+/// No read returns an overwritten note, or finds nothing after a write.
 fn no_note_is_lost(seen: &Seen<Notes>) -> Result<(), String> {
     let written = |page: u8| {
         seen.entries().iter().filter_map(move |entry| match *entry.call {

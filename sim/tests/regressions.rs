@@ -1,4 +1,4 @@
-//! What once was wrong stays right: every schedule in `schedules/regressions` keeps all promises.
+//! Every schedule in `schedules/regressions` replays without a violation.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 

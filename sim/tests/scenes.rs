@@ -1,6 +1,6 @@
-//! Every scene comes to what was recorded of it.
+//! Every scene produces its recorded outcomes.
 //!
-//! `UPDATE_SCENES=1 cargo test -p peer-ring-sim --test scenes` records what it comes to now.
+//! `UPDATE_SCENES=1 cargo test -p peer-ring-sim --test scenes` records the current outcomes.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 

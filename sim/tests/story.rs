@@ -1,4 +1,5 @@
-//! Stories of whole runs: recording changes nothing, and what was sent for what is known.
+//! Stories of whole runs: recording does not affect the run, and messages are traced to their
+//! cause.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
@@ -81,7 +82,7 @@ fn a_story_tells_what_became_of_nodes_messages_and_operations() {
     let down = |kind: &&SpanKind| matches!(kind, SpanKind::Down(node) if node.0 == 1);
     assert_eq!(kinds.iter().filter(down).count(), 1);
     assert!(kinds.iter().any(|kind| matches!(kind, SpanKind::Paused(node) if node.0 == 2)));
-    // Each knows a ring, and whoever recovers waits for the node that was paused.
+    // Each node knows a ring, and a recovering node waits for the paused node.
     let lasting = story.spans.iter().filter(|span| span.end.is_none()).map(|span| span.kind);
     let (rings, others): (Vec<_>, Vec<_>) =
         lasting.partition(|kind| matches!(kind, SpanKind::Ring(_)));

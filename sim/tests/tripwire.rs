@@ -1,4 +1,4 @@
-//! A run asks the operating system for nothing, and an app that does is caught.
+//! A run makes no operating system calls, and an app that makes one is caught.
 //!
 //! Every test here watches the whole of a run from inside its process: see `peer_ring_tripwire`.
 
@@ -21,7 +21,7 @@ use peer_ring_sim::world::source::Source;
 use peer_ring_tripwire::{Resource, Touch, during, untouched};
 use serde::{Deserialize, Serialize};
 
-/// What an actor may not do.
+/// A forbidden action for an actor.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 enum Sin {
     None,
@@ -35,7 +35,7 @@ enum Sin {
     ReadTheEnvironment,
 }
 
-/// An app that does as it is told.
+/// An app that performs the requested forbidden action.
 #[derive(Clone)]
 struct Sinner;
 
@@ -72,7 +72,7 @@ impl App for Sinner {
     }
 }
 
-/// What a cluster touched that ran one command.
+/// The calls detected while a cluster runs one command.
 fn touched_by(sin: Sin) -> Vec<Touch> {
     let (could, touched) = during(|| {
         let mut simulation = Simulation::new(1).nodes(3).app(Sinner).start();
@@ -96,7 +96,7 @@ fn runs_of_the_default_swarm_touch_nothing() {
     }
 }
 
-/// Its libraries could: they can draw at random, and gossip must not let them.
+/// The gossip libraries can draw random numbers themselves, which gossip must prevent.
 #[test]
 fn runs_of_nodes_that_gossip_touch_nothing() {
     for seed in 0..20 {

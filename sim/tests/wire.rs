@@ -1,4 +1,4 @@
-//! Clusters whose nodes speak different versions of the wire, and frames that are damaged.
+//! Tests clusters with mixed wire versions, and corrupted frames.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
@@ -24,11 +24,11 @@ const KEYS: u64 = 10;
 const OLD: Protocols = Protocols { min: 1, max: 1 };
 const NEW: Protocols = Protocols { min: 3, max: 3 };
 
-/// A cluster under load: every few milliseconds some node is to put the next number under one of
-/// a few keys.
+/// A cluster under load: every few milliseconds, a node puts the next number under one of a few
+/// keys.
 struct Load {
     world: World,
-    /// What waits for its answer: the key and the number.
+    /// The key and number of each pending put.
     waiting: BTreeMap<CallerId, (u64, u64)>,
     /// The greatest number acknowledged, by key.
     acknowledged: BTreeMap<u64, u64>,
@@ -62,7 +62,7 @@ impl Load {
         load
     }
 
-    /// Works for a while.
+    /// Runs the load for `span`.
     fn work(&mut self, span: Duration) {
         let end = self.world.now().at + span;
         while self.world.now().at < end {
@@ -140,7 +140,7 @@ impl Load {
         }
     }
 
-    /// What is spoken from each node to each other one.
+    /// The wire version used from each node to each other node.
     fn spoken(&self) -> Vec<u32> {
         let nodes: Vec<_> = self.world.nodes().collect();
         let hops = nodes.iter().flat_map(|&from| nodes.iter().map(move |&to| Hop { from, to }));

@@ -1,13 +1,13 @@
-//! The simulator itself: a whole cluster in one thread, under faults, with any app on it.
+//! The simulator's core: runs any app on a whole cluster in one thread, under faults.
 //!
-//! It runs production's own actors, wired by production's own wiring; only what performs for them
-//! is its own: time, the network, and the crashes of nodes. Everything random comes from streams
-//! that are keyed by a seed, so whatever happens once can be made to happen again.
+//! It runs the production actors with the production wiring, and simulates only their environment:
+//! time, the network and node crashes. All randomness comes from streams keyed by a seed, so every
+//! run is reproducible.
 //!
-//! It knows no app. [`Simulation`] runs *yours*: by hand, asked, and given faults, one step after another, or
-//! thousands of times, each with other clients and faults, and whatever you claim of it is checked.
-//! peer-ring itself is tested in the same way by its key-value store, in `peer-ring-sim-kv`.
-//! `peer-ring-sim` names both.
+//! This crate depends on no app. [`Simulation`] runs *yours*, either step by step with your own
+//! requests and faults, or thousands of times with random clients and faults while it checks your
+//! claims. peer-ring itself is tested the same way through its key-value store, in
+//! `peer-ring-sim-kv`. `peer-ring-sim` re-exports both crates.
 //!
 //! ```text
 //! subject: an app, its clients' calls, its claims     (subject)
@@ -40,7 +40,7 @@ pub mod world;
 #[cfg(test)]
 mod sample;
 
-// Tests read recordings in the words of the store, which stand in a crate above this one.
+// Tests format recordings with the store's `Words`, which live in a crate above this one.
 #[cfg(test)]
 extern crate self as peer_ring_sim_core;
 

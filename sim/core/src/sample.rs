@@ -1,4 +1,4 @@
-//! A subject for tests: pages that anybody reads and writes.
+//! A subject for tests: pages that any client can read and write.
 
 use peer_ring_core::app::{App, Plan, Records};
 use peer_ring_core::key::Key;
@@ -12,7 +12,7 @@ pub struct Pages;
 
 impl App for Pages {
     const NAME: &'static str = "pages";
-    /// A page, and what is written on it; nothing when it is read.
+    /// A page and the number to write; `None` for a read.
     type Command = (u8, Option<u64>);
     type Reply = Option<u64>;
 

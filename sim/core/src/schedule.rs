@@ -1,4 +1,4 @@
-//! Schedules: a plan as a text that people read, edit, keep, and carry out again.
+//! Schedules: a plan as text that can be read, edited, saved and replayed.
 //!
 //! ```text
 //! peer-ring schedule 2
@@ -17,39 +17,39 @@
 //!
 //! # Grammar, version 2
 //!
-//! The first line names the version. Then comes one item a line, in any order; blank lines and
-//! comments go anywhere. Times are spans since the world began (`1.5s`, `300ms`, `20us`, `7ns`),
-//! nodes are `n1`, `n2` and so on, chances are percents.
+//! The first line gives the version. Items follow, one per line, in any order. Blank lines and
+//! comments may appear anywhere. Times are spans since the start of the run (`1.5s`, `300ms`,
+//! `20us`, `7ns`), nodes are `n1`, `n2` and so on, and chances are percentages.
 //!
-//! | line | how often | what it says |
+//! | line | how often | meaning |
 //! |---|---|---|
-//! | `app NAME SETTINGS` | once | the app, and whatever it has to be told |
-//! | `seed N` | once | what all randomness is keyed by |
+//! | `app NAME SETTINGS` | once | the app and its settings |
+//! | `seed N` | once | the seed of all randomness |
 //! | `cluster N nodes N replicas N shards` | once | the sizes |
-//! | `latency SPAN to SPAN and CHANCE SPAN to SPAN` | at most once | how long a message takes; and how long those do, of which there are so many, that take longer |
+//! | `latency SPAN to SPAN and CHANCE SPAN to SPAN` | at most once | the usual message latency; the share of slow messages, and their latency |
 //! | `patience SPAN then SPAN` | at most once | the deadline of a call; when its client gives up |
-//! | `intensity N` | at most once | how many times as likely a message is struck while something rare is under way |
+//! | `rise N` | at most once | multiplies the chance that a fault hits a message during a rare activity |
 //! | `heal at SPAN` | once | when all faults are over |
-//! | `strategy NAME` | at most once | how partitions are placed on nodes; `balanced` without it |
+//! | `strategy NAME` | at most once | how partitions are placed on nodes; `balanced` by default |
 //! | `room N` | at most once | how many commands a coordinator takes at once |
-//! | `spares NODE ...` | at most once | which nodes come later, if at all; the others found the cluster |
-//! | `discovery [by SOURCE] within SPAN` | at most once | how nodes find each other: by `static`, as without the line, `dns`, `swim`, `etcd`, `zookeeper` or `kubernetes`; and how long a word of that takes at most |
-//! | `disks SPAN to SPAN` | at most once | nodes keep what they voted for, and how long that takes; they have nothing to keep it on without it |
-//! | `records written` or `records synced` | at most once | nodes keep their records on the disks, too: replies wait until the system has them, or the disk; they are in memory alone without it |
-//! | `cache N B` | at most once | nodes that keep their records have so many bytes of values in memory, and read the rest from the disk |
-//! | `steward settles in SPAN patience SPAN evicts after SPAN` | at most once | when the ring changes; it may also say `evicts never` |
-//! | `transfers N pages N B/s` | at most once | how much a node moves at once and in a second |
-//! | `wire NODE N to N` | once a node | which versions of the wire it speaks at first; all of them without it |
-//! | `switch NAME CHANCE` | any | a rare branch of the actors is taken for no reason, until the heal |
-//! | `fault #ID at SPAN [during ACTIVITY] for SPAN KIND ...` | any | something goes wrong, then or as soon after as nodes are about such an activity (`write`, `forward`, `repair`, `fill`, `propose`, `move`, `sync`, `settle`, `drain`); each kind has words of its own |
-//! | `call #ID client N at SPAN at NODE ...` | any | a client asks; the words are the app's |
-//! | `found CLASS CHECKER` | at most once | what the run is known to break; without it, nothing |
+//! | `spares NODE ...` | at most once | which nodes join later, if at all; the others found the cluster |
+//! | `discovery [by SOURCE] within SPAN` | at most once | how nodes find each other: `static` (the default), `dns`, `swim`, `etcd`, `zookeeper` or `kubernetes`; and the maximum discovery delay |
+//! | `disks SPAN to SPAN` | at most once | nodes persist their votes, with this disk latency; by default they have no disks |
+//! | `records written` or `records synced` | at most once | nodes also persist records: replies wait until they are written to the operating system, or synced to disk; by default records are only in memory |
+//! | `cache N B` | at most once | nodes that persist records cache N bytes of values in memory, and read the rest from the disk |
+//! | `steward settles in SPAN patience SPAN evicts after SPAN` | at most once | when the ring changes; `evicts never` is also accepted |
+//! | `transfers N pages N B/s` | at most once | how much a node transfers at once and per second |
+//! | `wire NODE N to N` | once per node | the wire versions that the node initially supports; all by default |
+//! | `switch NAME CHANCE` | any | forces a rare branch in the actors with this chance, until the heal |
+//! | `fault #ID at SPAN [during ACTIVITY] for SPAN KIND ...` | any | a fault starts at that time, or at the next such activity (`write`, `forward`, `repair`, `fill`, `propose`, `move`, `sync`, `settle`, `drain`); each kind has its own arguments |
+//! | `call #ID client N at SPAN at NODE ...` | any | a client call, in the app's syntax |
+//! | `found CLASS CHECKER` | at most once | the run's known violation; none by default |
 //!
-//! In version 1 there was no `wire`: every node of such a file speaks version 1 of it.
+//! Version 1 had no `wire` line: every node in such a file uses wire version 1.
 //!
-//! Faults and clients draw from streams keyed by their ids, so any line can be taken out without
-//! changing what the others do. A file of an older version stays readable for ever; its version is
-//! raised when a line gets another meaning, or a missing one does.
+//! Faults and clients draw from streams keyed by their ids, so removing a line does not change what
+//! the others do. Older files always stay readable. The version is raised when the meaning of a
+//! line, or of its absence, changes.
 
 mod cluster;
 mod read;
@@ -65,22 +65,22 @@ use crate::subject::Subject;
 pub use read::{Mistake, app_of, read};
 pub use write::write;
 
-/// The version that is written. All up to it are read.
+/// The format version that is written. This and all earlier versions can be read.
 pub const VERSION: u32 = 2;
 
-/// A plan, and what came of it when it was written down.
+/// A plan and its recorded result.
 pub struct Schedule<S: Subject> {
-    /// What is to be carried out.
+    /// The plan to run.
     pub plan: Plan<S>,
-    /// What it is known to break.
+    /// The violation that the plan is known to cause.
     pub found: Option<Found>,
 }
 
-/// What a run is known to break.
+/// A violation that a run is known to cause.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Found {
-    /// Which sort of promise.
+    /// The class of the violation.
     pub class: Class,
-    /// Which checker says so.
+    /// The checker that reports it.
     pub checker: String,
 }

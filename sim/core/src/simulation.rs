@@ -1,6 +1,6 @@
-//! A cluster of simulated nodes that run your app: by hand, or by the thousand.
+//! A cluster of simulated nodes that run your app, step by step or in thousands of random runs.
 //!
-//! By hand, its nodes are asked and hurt one step after another:
+//! Step by step, you send the requests and inject the faults:
 //!
 //! ```
 //! use std::time::Duration;
@@ -21,11 +21,11 @@
 //! assert_eq!(found.value, "1");
 //! ```
 //!
-//! By the thousand, clients ask what a workload draws, while faults come and go, and checks say
-//! whether what they were answered is what was promised: see [`Campaign`].
+//! In a [`Campaign`], clients send commands drawn from a workload while faults come and go. Checks
+//! then verify the replies.
 //!
-//! The nodes are production's own actors, and the time in it is not real. A simulation is a
-//! function of its seed and of what is done to it.
+//! The nodes run the production actors in simulated time. A simulation is a function of its seed
+//! and of the operations applied to it.
 
 mod campaign;
 mod found;
@@ -52,12 +52,12 @@ use crate::world::cluster::Cluster;
 use crate::world::trace::Trace;
 use crate::world::{Happening, Hop, NodeIndex, World};
 
-/// How long a command may take when the caller does not say.
+/// The default timeout of a command.
 const TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a cluster may take to be founded, or to be whole again.
+/// The time limit for a cluster to be founded or to recover.
 const WHOLE_WITHIN: Duration = Duration::from_secs(30);
 
-/// What a simulation is built from.
+/// Configures a simulation.
 #[derive(Clone, Debug)]
 pub struct Builder {
     seed: u64,
@@ -76,7 +76,7 @@ pub struct Simulation<A> {
 }
 
 impl Simulation<()> {
-    /// A simulation of three nodes, to be told its app.
+    /// Starts building a simulation, with three nodes by default.
     #[must_use]
     #[expect(clippy::new_ret_no_self, reason = "it needs an app first")]
     pub fn new(seed: u64) -> Builder {
@@ -85,14 +85,14 @@ impl Simulation<()> {
 }
 
 impl Builder {
-    /// How many nodes there are.
+    /// Sets the number of nodes.
     #[must_use]
     pub fn nodes(self, nodes: u8) -> Self {
         Self { nodes, ..self }
     }
 
-    /// How many more may come later, none if nothing is said. By hand they are started like those
-    /// that crashed; in a campaign they come when they like, and nodes may go, too.
+    /// Sets the number of nodes that may join later; zero by default. In a manual simulation, start
+    /// them like crashed nodes. In a campaign they join at random times, and nodes may also leave.
     #[must_use]
     pub fn spares(self, spares: u8) -> Self {
         Self { spares, ..self }
@@ -116,7 +116,7 @@ impl Builder {
         Campaign::new(self.seed, UserApp::new(app, self.nodes, self.spares, self.replicas))
     }
 
-    /// Something that knows by itself how many nodes it has, and what is asked and promised.
+    /// Simulates a subject, which defines its own cluster sizes, workload and guarantees.
     #[must_use]
     pub fn subject<S: Subject>(self, subject: S) -> Campaign<S> {
         Campaign::new(self.seed, subject)
@@ -124,8 +124,8 @@ impl Builder {
 }
 
 impl<A: App> Campaign<UserApp<A>> {
-    /// Starts the nodes, and waits until the cluster is founded, to be asked and hurt by hand. They
-    /// find each other by the first of the swarm's sources: `static`, if nothing was said.
+    /// Starts the nodes for a manual simulation and waits until the cluster is founded. They use
+    /// the swarm's first discovery source, `static` by default.
     #[must_use]
     pub fn start(self) -> Simulation<A> {
         let source = self.options.faults.sources()[0];
@@ -143,20 +143,18 @@ impl<A: App> Campaign<UserApp<A>> {
 }
 
 impl<A: App> Simulation<A> {
-    /// Asks a node, and lets time pass until it has answered.
+    /// Sends a command to a node and advances time until it replies.
     ///
     /// # Errors
-    /// [`Failure`], as in production; a node that is down, or crashes meanwhile, is as one that
-    /// stops.
+    /// [`Failure`], as in production. A node that is down or crashes is reported as stopping.
     pub fn ask(&mut self, node: &str, command: A::Command) -> Result<A::Reply, Failure> {
         self.ask_within(node, command, TIMEOUT)
     }
 
-    /// Asks a node, and lets time pass until it has answered; it is given `timeout` for that.
+    /// Sends a command with `timeout` to a node and advances time until it replies.
     ///
     /// # Errors
-    /// [`Failure`], as in production; a node that is down, or crashes meanwhile, is as one that
-    /// stops.
+    /// [`Failure`], as in production. A node that is down or crashes is reported as stopping.
     pub fn ask_within(
         &mut self,
         node: &str,
@@ -172,7 +170,7 @@ impl<A: App> Simulation<A> {
         if is_down {
             return Err(Failure::Stopping { may_have_happened: false });
         }
-        // A node's clock may be slow, and it may be paused.
+        // The node may be paused or have a slow clock.
         let end = self.world.now().at + timeout * 2;
         while let Some(happening) = self.world.next(end) {
             match happening {
@@ -192,13 +190,13 @@ impl<A: App> Simulation<A> {
         Err(Failure::TimedOut { acked: 0, wanted: 1, may_have_happened })
     }
 
-    /// Lets time pass.
+    /// Advances time.
     pub fn run_for(&mut self, span: Duration) {
         let end = self.world.now().at + span;
         while self.world.next(end).is_some() {}
     }
 
-    /// Lets time pass until every node that is up is a member, linked, and holds what it owns.
+    /// Advances time until every running node is a member, is linked, and holds the data it owns.
     ///
     /// # Panics
     /// When that takes longer than half a minute, as it does while a member is down.
@@ -210,31 +208,31 @@ impl<A: App> Simulation<A> {
         }
     }
 
-    /// Takes a node's memory. It stays down until it is started.
+    /// Crashes a node, which loses its memory. It stays down until it is started.
     pub fn crash(&mut self, node: &str) {
         let node = self.index(node);
         self.world.crash(node);
     }
 
-    /// Tells a node to hand over what it has; it is down when it has done so.
+    /// Makes a node hand off its data and then stop.
     pub fn leave(&mut self, node: &str) {
         let node = self.index(node);
         self.world.leave(node);
     }
 
-    /// Starts a node that is down, or was never there, with nothing in its memory.
+    /// Starts a stopped or new node with empty memory.
     pub fn start(&mut self, node: &str) {
         let node = self.index(node);
         self.world.start(node);
     }
 
-    /// Lets a node do nothing until it is resumed.
+    /// Pauses a node until it is resumed.
     pub fn pause(&mut self, node: &str) {
         let node = self.index(node);
         self.world.pause(node);
     }
 
-    /// Lets a paused node go on.
+    /// Resumes a paused node.
     pub fn resume(&mut self, node: &str) {
         let node = self.index(node);
         self.world.resume(node);
@@ -246,19 +244,19 @@ impl<A: App> Simulation<A> {
         self.world.jump_clock(node, by_ms);
     }
 
-    /// Lets nothing through from one node to another, until healed.
+    /// Blocks all traffic from one node to another until healed.
     pub fn cut(&mut self, from: &str, to: &str) {
         let hop = Hop { from: self.index(from), to: self.index(to) };
         self.inject(Fault::Cut(Cut { hop }));
     }
 
-    /// Lets nothing through between two groups of nodes, until healed.
+    /// Blocks all traffic between two groups of nodes until healed.
     pub fn partition(&mut self, one: &[&str], other: &[&str]) {
         let group = |names: &[&str]| names.iter().map(|name| self.index(name)).collect();
         self.inject(Fault::Partition(Partition { one: group(one), other: group(other) }));
     }
 
-    /// Begins any fault, whatever it may break. It lasts until healed.
+    /// Injects any fault, even one that may break a guarantee. It lasts until healed.
     pub fn inject(&mut self, fault: Fault) {
         self.count += 1;
         fault.begin(self.count, &mut self.world);
@@ -278,13 +276,13 @@ impl<A: App> Simulation<A> {
         }
     }
 
-    /// A hash of everything that has happened: equal for equal seeds and deeds.
+    /// A hash of all events so far. The same seed and operations give the same hash.
     #[must_use]
     pub fn trace_hash(&self) -> u64 {
         self.world.trace().hash()
     }
 
-    /// The world, for a closer look.
+    /// The simulated world, for inspection.
     #[must_use]
     pub fn world(&self) -> &World {
         &self.world

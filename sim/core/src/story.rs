@@ -1,12 +1,12 @@
-//! The story of a run: who said what to whom, what went wrong meanwhile, and what clients saw.
+//! The story of a run: its messages, its faults, and what clients observed.
 //!
-//! It is plain data, for people: [`crate::story::diagram`] draws it. A world that was told to
-//! ([`World::record`](crate::world::World::record)) writes it down while it goes on; recording
-//! changes nothing of what happens. Whoever drives the world then says what only it knows: which
-//! client asked what, which promise was broken, and which operations are to blame.
+//! A story is plain data, which [`crate::story::diagram`] draws. A world records one after a call
+//! to [`World::record`](crate::world::World::record). Recording does not affect the run. The code
+//! that drives the world then adds what only it knows: the client of each request, the violation,
+//! and the operations to blame.
 //!
-//! What a message was sent *for* is followed from cause to effect: whatever a node sends in the
-//! turn in which it handles a message or a question was sent for the sake of that.
+//! Messages are traced to their cause: everything a node sends while it handles a message or
+//! request is attributed to that message or request.
 
 mod claims;
 pub mod diagram;
@@ -37,65 +37,65 @@ use crate::world::time::Time;
 pub struct Story {
     /// The names of the nodes, by number.
     pub nodes: Vec<String>,
-    /// What nodes said to each other, in the order in which they said it.
+    /// The messages between nodes, in send order.
     pub messages: Vec<Message>,
-    /// What lasted for a while.
+    /// States and faults that lasted for some time.
     pub spans: Vec<Span>,
-    /// What was asked of the nodes, in the order in which it was asked.
+    /// The client operations, in invocation order.
     pub operations: Vec<Operation>,
     /// The rings that were decided, in order.
     pub rings: Vec<Decided>,
-    /// The promise that was broken, if any was.
+    /// The violation, if any.
     pub violation: Option<Violation>,
     /// When the story ends.
     pub end: Time,
-    /// The names of whatever has one.
+    /// The display names of nodes and versions.
     pub(crate) names: Names,
     /// What the app's own checkers claim.
     pub(crate) claims: Claims,
 }
 
-/// Something that a node said to another, or tried to.
+/// A message that a node sent or tried to send.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
-    /// Who said it.
+    /// The sender.
     pub from: NodeIndex,
-    /// To whom.
+    /// The receiver.
     pub to: NodeIndex,
-    /// Over which of the two links between them.
+    /// Which of the two links between them it used.
     pub lane: Lane,
-    /// What, in a few words.
+    /// A short description.
     pub label: String,
-    /// What, in full.
+    /// The full description.
     pub detail: String,
-    /// Which operation it was said for, by its id, if it was for one.
+    /// The id of the operation that caused it, if any.
     pub cause: Option<u64>,
-    /// Which partition it is about, if it is about one.
+    /// The partition it concerns, if any.
     pub partition: Option<u16>,
-    /// Which ring it helps to decide, or tells, by its epoch.
+    /// The epoch of the ring that it helps to decide or announces.
     pub ring: Option<u64>,
-    /// Whether the violation speaks of it.
+    /// Whether the violation refers to it.
     pub is_guilty: bool,
-    /// Whether it only asks or says that a node is there.
+    /// Whether it is only a liveness probe or response.
     pub is_chatter: bool,
-    /// When it was said.
+    /// When it was sent.
     pub sent: Time,
     /// What became of it.
     pub fate: Fate,
 }
 
-/// What became of a message.
+/// The delivery outcome of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fate {
-    /// It did not leave its node, for the link did not stand.
+    /// It was not sent, because the link was down.
     Unsent,
-    /// It was lost on its way.
+    /// It was lost in transit.
     Lost,
     /// It arrived.
     Arrived {
-        /// When; more than one time if it was duplicated.
+        /// The arrivals; several if it was duplicated.
         arrivals: Vec<Arrival>,
-        /// Whether it took longer than any message does while nothing is wrong.
+        /// Whether it exceeded the maximum fault-free latency.
         is_late: bool,
     },
 }
@@ -103,7 +103,7 @@ pub enum Fate {
 /// One arrival of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Arrival {
-    /// When.
+    /// The arrival time.
     pub at: Time,
     /// What the receiver did with it.
     pub reception: Reception,
@@ -112,46 +112,46 @@ pub struct Arrival {
 /// What a receiver did with a message that arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reception {
-    /// The story ends before it did anything.
+    /// The story ends before the receiver handled the message.
     Pending,
-    /// It handled it, perhaps later, if it was paused.
+    /// The message was handled at this time, which may be after its arrival if the node was paused.
     Handled(Time),
-    /// It dropped it: it was sent over a link that is no more, or to a node that is down.
+    /// The message was dropped, because its link had closed or the receiver was down.
     Dropped,
 }
 
-/// Something that lasted for a while.
+/// A state or fault that lasted for some time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Span {
-    /// What.
+    /// The kind of span.
     pub kind: SpanKind,
-    /// More of it, in words.
+    /// A description.
     pub text: String,
-    /// Since when.
+    /// The start time.
     pub begin: Time,
-    /// Until when; `None` if the story ends before it.
+    /// The end time; `None` if the story ends first.
     pub end: Option<Time>,
 }
 
-/// What lasts for a while.
+/// The kind of a span.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SpanKind {
     /// A node is down.
     Down(NodeIndex),
-    /// A node does nothing.
+    /// A node is paused.
     Paused(NodeIndex),
-    /// A node does not hold all yet that it is to own.
+    /// A node still lacks some of the data that it is to own.
     Recovering(NodeIndex),
-    /// A node knows a ring, and none that is newer.
+    /// A ring is the newest that a node knows.
     Ring(NodeIndex),
-    /// A fault is there, with this id.
+    /// The fault with this id is active.
     Fault(u32),
-    /// Something happened to a node at one moment.
+    /// An instantaneous event on a node.
     Moment(NodeIndex),
 }
 
 impl SpanKind {
-    /// The node that it is about; `None` for a fault, which may strike several.
+    /// The affected node; `None` for a fault, which may affect several.
     #[must_use]
     pub fn node(self) -> Option<NodeIndex> {
         match self {
@@ -165,75 +165,76 @@ impl SpanKind {
     }
 }
 
-/// Something that was asked of a node.
+/// A client request to a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operation {
-    /// The number under which its caller waited.
+    /// The caller id.
     pub id: u64,
     /// The number of the call in its schedule, if it has one.
     pub call: Option<u32>,
-    /// Who asked, if that is known.
+    /// The client, if known.
     pub client: Option<String>,
-    /// Which node was asked.
+    /// The node that received the request.
     pub node: NodeIndex,
     /// The position of the key that it is about.
     pub key: u64,
-    /// The key as its client knows it, if the app says it.
+    /// The client-visible key, if the app provides it.
     pub key_name: Option<String>,
     /// The partition of the key.
     pub partition: u16,
-    /// On how many owners of the key it is to run.
+    /// The number of owners that it runs on.
     pub replicas: u8,
-    /// What was asked.
+    /// A description of the request.
     pub text: String,
-    /// When.
+    /// The invocation time.
     pub invoked: Time,
-    /// When the caller was answered, or ceased to wait.
+    /// When the caller got a reply or stopped waiting.
     pub returned: Option<Time>,
-    /// What came of it.
+    /// The outcome.
     pub outcome: Outcome,
-    /// What was answered.
+    /// A description of the reply.
     pub answer: String,
-    /// Whether the violation speaks of it.
+    /// Whether the violation refers to it.
     pub is_guilty: bool,
 }
 
-/// What came of an operation.
+/// The outcome of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// It was done.
+    /// It succeeded.
     Ok,
-    /// It was surely not done.
+    /// It definitely had no effect.
     Failed,
-    /// Nobody knows.
+    /// It may or may not have taken effect.
     Unknown,
 }
 
-/// A promise that was broken.
+/// A violated guarantee.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// Of what sort.
+    /// The class of the violation.
     pub class: String,
-    /// Which checker says so.
+    /// The checker that reported it.
     pub checker: String,
-    /// What was promised, in a sentence; empty if that is not known.
+    /// The guarantee in one sentence; empty if unknown.
     pub claim: String,
-    /// What it saw.
+    /// The checker's message.
     pub text: String,
-    /// When it came to light.
+    /// When it was detected.
     pub at: Time,
     /// The positions of the keys that it is about, as far as they are known.
     pub keys: BTreeSet<u64>,
     /// The partitions that it is about, those of the keys included.
     pub partitions: BTreeSet<u16>,
-    /// The ring that it is about, by its epoch, if it is about one and no partition.
+    /// The epoch of the affected ring, if the violation concerns a ring and no partition.
     pub ring: Option<u64>,
 }
 
 impl Story {
-    /// Says which promise was broken, in whose eyes, and which operations are to blame.
+    /// Records the violation, its checker, and the operations to blame.
     ///
-    /// It came to light when the last of them was answered, or at the end if none is named.
+    /// The detection time is when the last of these operations returned, or the end of the story if
+    /// there are none.
     pub fn accuse(
         &mut self,
         class: &str,
@@ -289,7 +290,7 @@ impl Message {
 }
 
 impl Span {
-    /// Whether it is there at some time from `from` to `to`.
+    /// Whether the span overlaps the interval from `from` to `to`.
     #[must_use]
     pub fn meets(&self, from: Time, to: Time) -> bool {
         let is_moment = self.end == Some(self.begin);

@@ -1,4 +1,4 @@
-//! The subject of a simulation: one or more apps, what their clients ask, and what is promised to them.
+//! The subject of a simulation: one or more apps, their workload and their guarantees.
 //!
 //! Everything else about a run (nodes, network, faults, clients' pace) is the same for every app.
 //! The key-value store is the subject that peer-ring itself is tested with; an author's app
@@ -23,16 +23,16 @@ use crate::subject::journal::{Entry, Journal};
 use crate::world::World;
 use crate::world::random::Stream;
 
-/// What is under test.
+/// The system under test.
 pub trait Subject: Sync + Sized {
-    /// What a client asks, as a schedule says it.
+    /// A client's call, as written in a schedule.
     type Call: Clone + Send;
-    /// What it is answered.
+    /// The reply to a call.
     type Reply;
-    /// What differs from run to run besides the sizes, shown as a schedule says it.
+    /// Per-run settings other than sizes. `Display` gives the schedule syntax.
     type Settings: Clone + Send + Sync + fmt::Display;
 
-    /// What is remembered during a run for what is checked in it.
+    /// State that the checks keep during a run.
     type Memory: Default;
 
     /// Its name, one word.
@@ -41,21 +41,21 @@ pub trait Subject: Sync + Sized {
     /// Draws the sizes and settings of a run.
     fn draw(&self, stream: &mut Stream) -> (Sizes, Self::Settings);
 
-    /// What all clients of a run ask, one call after another. What is drawn from `stream` holds
-    /// for the whole run.
+    /// Returns the generator of all calls in a run. Values drawn from `stream` apply to the whole
+    /// run.
     fn caller<'a>(
         &'a self,
         settings: &'a Self::Settings,
         stream: &mut Stream,
     ) -> Caller<'a, Self::Call>;
 
-    /// On how many of a partition's owners a record lies: of all of them, if not said otherwise.
+    /// How many of a partition's owners hold a record; all by default.
     fn holders(&self, _: &Self::Settings, replicas: u8) -> u8 {
         replicas
     }
 
-    /// On how many owners the records lie that these calls write, each number once; what is promised
-    /// holds for each of them.
+    /// The distinct replica counts of the records that these calls write. The guarantees hold for
+    /// each count.
     fn replica_counts(
         &self,
         settings: &Self::Settings,
@@ -68,18 +68,17 @@ pub trait Subject: Sync + Sized {
     /// The apps as nodes run them.
     fn apps(&self, settings: &Self::Settings) -> Apps;
 
-    /// The apps of the release before, where they differ: nodes run them that speak an older version of
-    /// the wire.
+    /// The apps of the previous release, if they differ. Nodes with an older wire version run them.
     fn former_apps(&self, _: &Self::Settings) -> Option<Apps> {
         None
     }
 
-    /// What is asked before all else, at once, while nothing has gone wrong yet.
+    /// The calls that are sent at once at the start, before any other call or fault.
     fn first_calls(&self, _: &Self::Settings) -> Vec<Self::Call> {
         Vec::new()
     }
 
-    /// What a client asks in fact when it is the turn of `planned`; `told` is what it was answered last.
+    /// The call that a client actually makes when `planned` is due. `told` is its last reply.
     fn choose(
         &self,
         _: &Self::Settings,
@@ -89,7 +88,7 @@ pub trait Subject: Sync + Sized {
         planned.clone()
     }
 
-    /// The question to a node that a call comes to.
+    /// Converts a call into a request to a node.
     fn ask(
         &self,
         settings: &Self::Settings,
@@ -97,36 +96,36 @@ pub trait Subject: Sync + Sized {
         asking: Asking<'_, Self::Reply>,
     ) -> Ask;
 
-    /// Whether the answer to a call can be read. One that another version of the app has written may not
-    /// be; nobody knows then what came of the call.
+    /// Whether a reply can be decoded. A reply from another version of the app may not be, and the
+    /// call's outcome is then unknown.
     fn can_read(&self, _: &Self::Call, _: &[u8]) -> bool {
         true
     }
 
-    /// The answer to a call, read from its app's encoding.
+    /// Decodes the reply to a call.
     fn read_reply(&self, call: &Self::Call, reply: &[u8]) -> Self::Reply;
 
-    /// Whether what is promised under these settings rules out a kind of fault.
+    /// Whether the guarantees under these settings exclude a kind of fault.
     fn rules_out(&self, _: &Self::Settings, _: Kind) -> bool {
         false
     }
 
-    /// Whether replicas that were asked all of this come to hold the same by themselves. What a command
-    /// writes may depend on what a replica held when it came there.
+    /// Whether replicas converge on their own after these calls. A command's writes may depend on
+    /// the replica's state when the command arrives.
     fn writes_alike(&self, _: &[Planned<Self::Call>]) -> bool {
         true
     }
 
-    /// What is asked at the very end, all at once, after these calls. It must bring all replicas
-    /// of what it touches to the same state, for that is checked then; nothing is when it is empty.
+    /// The final calls, sent all at once after the given calls. They must make all replicas of the
+    /// records they touch converge, which is then checked. An empty list skips the check.
     fn last_calls(&self, _: &Self::Settings, _: &[Planned<Self::Call>]) -> Vec<Self::Call> {
         Vec::new()
     }
 
-    /// Checks what can be seen at the moment in which a call was answered.
+    /// Runs checks at the moment a call is answered.
     ///
     /// # Errors
-    /// The promise that was broken.
+    /// The violation found.
     fn acknowledged(
         &self,
         _: &Self::Settings,
@@ -137,39 +136,39 @@ pub trait Subject: Sync + Sized {
         Ok(())
     }
 
-    /// Checks what can be seen when all was healed and nothing is on its way any more.
+    /// Runs checks when all faults are healed and nothing is in flight.
     ///
     /// # Errors
-    /// The promise that was broken.
+    /// The violation found.
     fn quiet(&self, _: &Self::Settings, _: &Self::Memory, _: &World) -> Result<(), Violation> {
         Ok(())
     }
 
-    /// Checks all that clients saw.
+    /// Checks everything the clients observed.
     ///
     /// # Errors
-    /// The first promise that was broken.
+    /// The first violation.
     fn judge(&self, settings: &Self::Settings, journal: &JournalOf<Self>) -> Result<(), Violation>;
 
-    /// A call, as a schedule says it: words on one line.
+    /// Formats a call for a schedule, on one line.
     fn write_call(&self, call: &Self::Call) -> String;
 
-    /// The call that [`Subject::write_call`] wrote.
+    /// Parses the output of [`Subject::write_call`].
     ///
     /// # Errors
-    /// What is wrong with it, in words.
+    /// A description of the parse error.
     fn read_call(&self, words: &str) -> Result<Self::Call, String>;
 
-    /// The settings that were shown.
+    /// Parses settings from their `Display` form.
     ///
     /// # Errors
-    /// What is wrong with them, in words.
+    /// A description of the parse error.
     fn read_settings(&self, words: &str) -> Result<Self::Settings, String>;
 
-    /// What an entry of the journal was answered, in a few words.
+    /// Formats the reply of a journal entry briefly.
     fn write_reply(&self, reply: &Self::Reply) -> String;
 
-    /// The words in which its story is told.
+    /// The formatter for this subject's stories.
     fn words(&self) -> Box<dyn Words + Send>;
 
     /// Scripts that are simpler than this one in the app's own terms: fewer keys, shorter values.
@@ -177,19 +176,19 @@ pub trait Subject: Sync + Sized {
         Vec::new()
     }
 
-    /// These settings for a cluster of so many nodes; `None` when they need more.
+    /// Adapts the settings to the given node count; `None` if they need more nodes.
     fn fit(&self, settings: &Self::Settings, _nodes: u8) -> Option<Self::Settings> {
         Some(settings.clone())
     }
 }
 
-/// Draws what clients ask, one call after another.
+/// Draws the clients' calls one at a time.
 pub type Caller<'a, C> = Box<dyn FnMut(&mut Stream) -> C + 'a>;
 
-/// What clients of a subject asked, and what came of it.
+/// The calls to a subject and their outcomes.
 pub type JournalOf<S> = Journal<<S as Subject>::Call, <S as Subject>::Reply>;
 
-/// One call to a subject, and what came of it.
+/// One call to a subject and its outcome.
 pub type EntryOf<S> = Entry<<S as Subject>::Call, <S as Subject>::Reply>;
 
 /// The sizes of a cluster.
@@ -197,7 +196,7 @@ pub type EntryOf<S> = Entry<<S as Subject>::Call, <S as Subject>::Reply>;
 pub struct Sizes {
     /// How many nodes.
     pub nodes: u8,
-    /// How many of them found the cluster; the others may come later, and then nodes may go, too.
+    /// The number of founders. Any other nodes may join later, and then nodes may also leave.
     pub founders: u8,
     /// How many of them own a partition.
     pub replicas: u8,
@@ -208,14 +207,14 @@ pub struct Sizes {
 /// What a command may depend on besides its call.
 #[derive(Debug)]
 pub struct Asking<'a, R> {
-    /// The number of the call, which no other one of the run has.
+    /// The call's id, unique within the run.
     pub id: u32,
-    /// What the wall clock shows of the node that is asked.
+    /// The wall-clock time on the receiving node.
     pub wall: Wall,
     /// How long its client waits.
     pub timeout: Duration,
-    /// What this client was answered last, if it was: it may act on that.
+    /// The client's last reply, if any.
     pub told: Option<&'a R>,
-    /// Whether the node that is asked runs the apps of the release before.
+    /// Whether the receiving node runs the previous release.
     pub is_former: bool,
 }

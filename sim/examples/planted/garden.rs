@@ -1,25 +1,26 @@
-//! The garden: one build with all bugs in it, and the swarm run in it with one of them, or none.
+//! The garden: one build that contains all planted bugs and runs the swarm with at most one
+//! enabled.
 //!
-//! The build has a target directory of its own, since one with other flags would replace the
-//! binaries of the usual build.
+//! The build has its own target directory, because its flags differ and it would otherwise replace
+//! the normal binaries.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-/// A built swarm that can make any of the planted bugs.
+/// A swarm binary that can enable any planted bug.
 pub struct Garden {
     swarm: PathBuf,
 }
 
-/// What came of one swarm.
+/// The result of one swarm.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Crop {
     /// How many seeds were run.
     pub seeds: u64,
     /// How long that took.
     pub elapsed: Duration,
-    /// What was found, if anything was.
+    /// The failure found, if any.
     pub found: Option<Found>,
 }
 
@@ -30,12 +31,11 @@ pub struct Found {
     pub seed: u64,
     /// The checker that saw it.
     pub checker: String,
-    /// The class of what it saw.
+    /// The class of the violation.
     pub class: String,
-    /// How many calls and faults are left when all is taken out of its schedule that the failure
-    /// does not need.
+    /// The number of calls and faults after shrinking.
     pub steps: u64,
-    /// How long that took.
+    /// The time spent shrinking.
     pub shrinking: Duration,
 }
 
@@ -43,7 +43,7 @@ impl Garden {
     /// Builds it, unless it is built already.
     ///
     /// # Errors
-    /// What cargo said, if it could not.
+    /// Cargo's output if the build fails.
     pub fn build() -> Result<Self, String> {
         let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
         let target = workspace.join("target").join("planted");
@@ -63,12 +63,11 @@ impl Garden {
         Ok(Self { swarm: target.join("release").join("examples").join(name) })
     }
 
-    /// Runs the default swarm on one thread from `first_seed` on, until something is found; with
-    /// the bug called `bug`, or with none. What is found is shrunk, and kept in the directory
-    /// `keep` if there is one.
+    /// Runs the default swarm on one thread from `first_seed` until a run fails, with `bug` enabled
+    /// if given. Shrinks the failure and saves it in the directory `keep`, if given.
     ///
     /// # Errors
-    /// What the swarm said, if it did not run.
+    /// The swarm's output if it failed to run.
     pub fn run(
         &self,
         bug: Option<&str>,
@@ -84,10 +83,11 @@ impl Garden {
         said(&mut swarm, Crop::parse)
     }
 
-    /// As [`Garden::run`] from the first seed, and shrinks nothing. The seed that found the bug, and the checker.
+    /// Like [`Garden::run`] from the first seed, without shrinking. Returns the seed and the
+    /// checker that found the bug.
     ///
     /// # Errors
-    /// What the swarm said, if it found nothing.
+    /// The swarm's output if it found nothing.
     pub fn find(&self, bug: &str, seeds: u64) -> Result<(u64, String), String> {
         let mut swarm = self.swarm();
         swarm.args(["0", &seeds.to_string(), "--jobs", "1", "--planted", bug]);
@@ -97,16 +97,16 @@ impl Garden {
         })
     }
 
-    /// The swarm, to be given its arguments.
+    /// The swarm command, without arguments.
     pub fn swarm(&self) -> Command {
         Command::new(&self.swarm)
     }
 
-    /// Carries out a schedule that was kept, with the bug called `bug`, or with none. The checker
-    /// that found something, if one did.
+    /// Replays a saved schedule, with `bug` enabled if given. Returns the checker that failed, if
+    /// any.
     ///
     /// # Errors
-    /// What the swarm said, if it did not run.
+    /// The swarm's output if it failed to run.
     pub fn replay(&self, bug: Option<&str>, schedule: &Path) -> Result<Option<String>, String> {
         let mut swarm = Command::new(&self.swarm);
         swarm.arg("--replay").arg(schedule);
@@ -117,10 +117,10 @@ impl Garden {
         })
     }
 
-    /// The hashes of the first so many seeds with no bug, with so many jobs.
+    /// The hashes of the first `seeds` seeds, run with `jobs` jobs and no bug.
     ///
     /// # Errors
-    /// What the swarm said, if it did not run.
+    /// The swarm's output if it failed to run.
     pub fn hashes(&self, seeds: u64, jobs: &str) -> Result<Vec<(u64, u64)>, String> {
         let mut swarm = Command::new(&self.swarm);
         swarm.args(["0", &seeds.to_string(), "--jobs", jobs, "--hashes"]);
@@ -133,10 +133,10 @@ impl Garden {
         })
     }
 
-    /// The events of a seed with no bug, each with the hash up to it.
+    /// The events of a seed with no bug, each with the running hash.
     ///
     /// # Errors
-    /// What the swarm said, if it did not run.
+    /// The swarm's output if it failed to run.
     pub fn events(&self, seed: u64) -> Result<Vec<String>, String> {
         let mut swarm = Command::new(&self.swarm);
         swarm.args(["--events", &seed.to_string()]);
@@ -144,7 +144,7 @@ impl Garden {
     }
 }
 
-/// What the swarm printed; or else why there is nothing.
+/// Runs the swarm and parses its output.
 fn said<T>(swarm: &mut Command, parse: impl Fn(&str) -> Option<T>) -> Result<T, String> {
     let output = swarm.output().map_err(|error| format!("no swarm: {error}"))?;
     let line = String::from_utf8_lossy(&output.stdout);

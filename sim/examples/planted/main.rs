@@ -1,11 +1,11 @@
 //! Looks for every planted bug, one after another, and prints a table:
 //! `planted [NAME ...] [--seeds N] [--json] [--keep DIR]`.
 //!
-//! The simulator is built once with all of them in it. Then the default swarm is run for each, on
-//! one thread and with no hint, until it is found; and once for none, which must be silent. What
-//! is found is shrunk, and written to `DIR/NAME.schedule` if it is to be kept. Ends
-//! with 1 if a bug was not found, or by a checker that should not have seen it, or if the control
-//! was not silent; with 2 if a bug is asked for that cannot be made.
+//! The simulator is built once with all bugs. The default swarm then runs for each bug, on one
+//! thread and with no hint, until it finds the bug. A control run without bugs must find nothing.
+//! Failures are shrunk and, with `--keep`, written to `DIR/NAME.schedule`. Exits with 1 if a bug is
+//! missed, an unexpected checker reports it, or the control fails. Exits with 2 if a requested bug
+//! is unavailable.
 
 #[allow(dead_code, reason = "the tests use the rest of it")]
 mod garden;
@@ -17,9 +17,9 @@ use std::process::ExitCode;
 use garden::{Crop, Found, Garden};
 use peer_ring_sim::planted::{self, Bug};
 
-/// How many seeds a bug is given unless `--seeds` says so.
+/// The number of seeds per bug, unless `--seeds` is given.
 const SEEDS: u64 = 60_000;
-/// How many of them the control runs.
+/// The number of seeds for the control run.
 const CONTROL_SEEDS: u64 = 2_000;
 
 /// A line of the table.
@@ -30,7 +30,7 @@ struct Row {
     is_as_it_should_be: bool,
 }
 
-/// A row as an object of JSON.
+/// A row as a JSON object.
 struct Json<'a>(&'a Row);
 
 fn main() -> ExitCode {
@@ -44,7 +44,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Whether all is as it should be.
+/// Returns whether all results are as expected.
 fn look() -> Result<bool, String> {
     let (mut seeds, mut is_json, mut keep, mut bugs) = (SEEDS, false, None, Vec::new());
     let mut words = std::env::args().skip(1);
@@ -127,7 +127,7 @@ impl fmt::Display for Row {
 
 impl fmt::Display for Json<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Names, sentences and checkers have no character that JSON would want escaped.
+        // Names, descriptions and checkers contain no characters that need JSON escaping.
         let Row { name, what, crop, is_as_it_should_be } = self.0;
         let (seeds, seconds) = (crop.seeds, crop.elapsed.as_secs_f64());
         write!(f, "{{\"bug\":\"{name}\",\"what\":\"{what}\",\"ok\":{is_as_it_should_be},")?;

@@ -1,4 +1,4 @@
-//! What clients ask of the store.
+//! Client calls to the store.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -7,69 +7,69 @@ use std::time::Duration;
 use peer_ring_sim_core::plan::Planned;
 use peer_ring_sim_core::schedule::span::Span;
 
-/// One request. What it writes is the number of the call, so that a read tells which it has seen.
+/// One request. A write stores its call number, so a read identifies the write it saw.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Call {
     /// Reads a key.
     Get {
-        /// Which.
+        /// The key.
         key: u32,
     },
     /// Reads a key at all of its replicas.
     Audit {
-        /// Which.
+        /// The key.
         key: u32,
     },
     /// Writes a value.
     Put {
-        /// Under which key.
+        /// The key.
         key: u32,
         /// How long the value is; at least eight bytes.
         bytes: u32,
-        /// For how long it lives, by the clock of the node that is asked; for ever if `None`.
+        /// The time to live, by the receiving node's clock; `None` for no expiry.
         lives: Option<Duration>,
     },
     /// Deletes a key.
     Delete {
-        /// Which.
+        /// The key.
         key: u32,
     },
-    /// Changes when the value expires that this client was told last, if it was one of this key; else
-    /// reads the key.
+    /// Changes the expiry of the value in the client's last reply, if that was for this key.
+    /// Otherwise reads the key.
     Expire {
-        /// Which key.
+        /// The key.
         key: u32,
-        /// For how long it lives from now on; for ever if `None`.
+        /// The new time to live; `None` for no expiry.
         lives: Option<Duration>,
     },
     /// Lists the keys of the partition that a key is in.
     List {
-        /// Which key.
+        /// The key.
         key: u32,
     },
     /// Deletes the keys of the partition that a key is in.
     Clear {
-        /// Which key.
+        /// The key.
         key: u32,
     },
-    /// Counts one more.
+    /// Increments a counter.
     Hit {
-        /// On which counter.
+        /// The counter.
         counter: u32,
     },
-    /// Asks for a count.
+    /// Reads a counter.
     Look {
-        /// Of which counter.
+        /// The counter.
         counter: u32,
     },
-    /// Asks for the counts of all counters of the partition that a counter is in.
+    /// Reads all counters in a counter's partition.
     Survey {
-        /// Which counter.
+        /// The counter.
         counter: u32,
     },
-    /// The same of all replicas.
+    /// Like `Survey`, but reads all replicas.
     AuditCounts {
-        /// Which counter.
+        /// The counter.
         counter: u32,
     },
 }
@@ -111,7 +111,7 @@ impl Call {
         }
     }
 
-    /// The same about another key, or counter.
+    /// The same call on another key or counter.
     #[must_use]
     fn with_key(self, key: u32) -> Self {
         let counter = key;
@@ -130,7 +130,7 @@ impl Call {
         }
     }
 
-    /// The same with the shortest value, if it is not that already.
+    /// The same call with the shortest value.
     fn shortest(self) -> Self {
         match self {
             Self::Put { key, lives, .. } => Self::Put { key, bytes: 8, lives },
@@ -166,7 +166,7 @@ impl fmt::Display for Call {
     }
 }
 
-/// The same calls with all values short; and with each key merged into the first one.
+/// Variants of the calls: with all values short, and with each key merged into the first.
 pub(super) fn simpler(calls: &[Planned<Call>]) -> Vec<Vec<Planned<Call>>> {
     let changed = |change: &dyn Fn(Call) -> Call| {
         let change = |planned: &Planned<Call>| Planned { call: change(planned.call), ..*planned };

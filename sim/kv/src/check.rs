@@ -1,4 +1,4 @@
-//! What the store promises: one claim a file, each with a control that shows that it can fail.
+//! The store's guarantees, one per file, each with a control test that shows its checker can fail.
 //!
 //! | the claim | of the clients' history |
 //! |---|---|
@@ -16,7 +16,8 @@
 //! | [`durable`] | what is acknowledged or shown is held by as many replicas as had to answer |
 //! | [`kept`] | what was acknowledged stays where every quorum meets it |
 //!
-//! `causal`, that a write is seen after all that its writer had seen, waits for version vectors.
+//! A `causal` checker (a write is seen after everything its writer had seen) is pending version
+//! vectors.
 
 pub mod counted;
 pub mod durable;
@@ -39,14 +40,14 @@ use peer_ring_sim_core::check::Violation;
 use crate::history::History;
 use crate::{Promise, Settings};
 
-/// Whether what clients saw is what they were promised, by every checker of histories in turn.
+/// Runs every history checker in turn.
 ///
 /// # Errors
-/// What the first of them has to say that is not content.
+/// The first violation.
 pub fn history(history: &History, settings: &Settings) -> Result<(), Violation> {
     lost_write::check(history)?;
     resurrection::check(history)?;
-    // Quorums of two reads must meet, or one may see what the next one does not.
+    // Read quorums must intersect, or a read may see a value that the next read misses.
     if 2 * settings.r > settings.n {
         session::check(history)?;
     }

@@ -1,7 +1,7 @@
-//! Counters: the app whose commands run at the partition's primary, beside the store.
+//! Counters: an app beside the store whose commands run at the partition's primary.
 //!
-//! The store never runs that code: its commands go to replicas at once. Here some write and some only
-//! read, and one reads many records.
+//! The store never exercises that path, because its commands go directly to the replicas. Some
+//! counter commands write, some only read, and one reads many records.
 
 use std::ops::{Bound, ControlFlow};
 
@@ -13,36 +13,36 @@ use serde::{Deserialize, Serialize};
 
 use crate::counter_name;
 
-/// Counts, on `n` owners of which `w` must hold a count before it is told.
+/// Counters on `n` owners, of which `w` must hold a count before it is returned.
 #[derive(Clone, Copy, Debug)]
 pub struct Counters {
-    /// On how many owners a count lies.
+    /// The number of replicas.
     pub n: u8,
-    /// How many of them answer a quorum read.
+    /// The read quorum.
     pub r: u8,
-    /// How many hold a count before it is told.
+    /// The write quorum.
     pub w: u8,
 }
 
-/// Something asked of a counter.
+/// A command for a counter.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Command {
-    /// Its name.
+    /// The counter's name.
     pub counter: String,
-    /// What.
+    /// The operation.
     pub action: Action,
 }
 
-/// What is asked of a counter.
+/// An operation on a counter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Action {
-    /// Counts one more, at the primary.
+    /// Increments the count at the primary.
     Hit,
-    /// Tells the count, at the primary.
+    /// Reads the count at the primary.
     Look,
-    /// Tells the counts of all counters of the partition, by a quorum.
+    /// Reads all counters of the partition from a quorum.
     Survey,
-    /// The same by all replicas.
+    /// Like `Survey`, but reads all replicas.
     Audit,
 }
 

@@ -1,8 +1,8 @@
-//! The history of a run: what the clients asked, and what came of it.
+//! The history of a run: the clients' operations and their outcomes.
 //!
-//! It is all that most checkers see, as it is all that clients see. An operation has a definite
-//! outcome or none: who was not answered, or was told that the write may have happened, does not
-//! know, and the write may take effect at any time after it was asked for, or never.
+//! Most checkers see only the history, just as clients do. An operation's outcome is unknown if the
+//! client got no reply, or a reply that the write may have happened. Such a write may take effect
+//! at any time after its invocation, or never.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -19,7 +19,7 @@ use peer_ring_sim_core::world::{NodeIndex, cluster};
 
 use crate::{self as store, Reply, Store, key_name, number};
 
-/// What the clients of a run did and saw, in the order in which they asked.
+/// The operations of a run, in invocation order.
 #[derive(Clone, Debug, Default)]
 pub struct History(Vec<Operation>);
 
@@ -28,52 +28,52 @@ pub struct History(Vec<Operation>);
 pub struct Operation {
     /// The number of the call.
     pub id: u32,
-    /// Which client.
+    /// The client.
     pub client: u32,
-    /// Which node it asked.
+    /// The node that received the call.
     pub node: NodeIndex,
-    /// On which key.
+    /// The key.
     pub key: u32,
-    /// What it asked.
+    /// The call.
     pub call: Call,
-    /// When it asked.
+    /// The invocation time.
     pub invoked: Moment,
-    /// What came of it.
+    /// The outcome.
     pub outcome: Outcome,
-    /// The latest time with which it may be stamped, once a node has said that its time is over and that
-    /// nobody knows what came of it; `None` also when nobody can say.
+    /// The latest stamp the operation can have, set when a node reports a timeout with an unknown
+    /// outcome. Also `None` if no bound is known.
     pub given_up: Option<Wall>,
 }
 
-/// What a client asks. Every value is written once, so that a value read says which write it saw.
+/// A client's call. Every value is written once, so a read identifies the write it saw.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Call {
     /// Reads the key.
     Get,
     /// Writes a value.
     Put {
-        /// Which.
+        /// The value.
         value: u64,
-        /// When it expires, on the clock of the node that was asked.
+        /// The expiry time, by the receiving node's clock.
         expires: Option<Wall>,
     },
     /// Deletes the key.
     Delete,
     /// Changes when a value expires, unless the key was written since.
     Touch {
-        /// Which value.
+        /// The value.
         value: u64,
-        /// Which version of it: a write may have been given another one since.
+        /// The value's version. The write may have been given a new version since.
         version: Version,
-        /// When it expires then, on the clock of the node that was asked.
+        /// The new expiry time, by the receiving node's clock.
         expires: Option<Wall>,
     },
-    /// Lists keys, and this one is not among them.
+    /// A key listing that lacks this key.
     Miss,
 }
 
 impl Call {
-    /// Whether it writes the key: what it leaves replaces what was there.
+    /// Whether the call overwrites the key.
     #[must_use]
     pub fn writes(&self) -> bool {
         match self {
@@ -82,7 +82,7 @@ impl Call {
         }
     }
 
-    /// When a value may be gone that it has left, or has touched.
+    /// The expiry time that the call sets, if any.
     #[must_use]
     pub fn expires(&self) -> Option<Wall> {
         match self {
@@ -92,30 +92,30 @@ impl Call {
     }
 }
 
-/// What came of an operation.
+/// The outcome of an operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Nobody knows: there is no answer yet, or there will never be one.
+    /// No reply has arrived, and one may never arrive.
     Unknown,
-    /// It was done.
+    /// The operation succeeded.
     Done(Done),
-    /// It was not done, and will not be.
+    /// The operation had no effect and never will.
     Failed {
-        /// When the client was told.
+        /// When the client got the failure.
         returned: Moment,
-        /// Why; `None` when there was nobody to be asked.
+        /// The cause; `None` if there was no node to send the call to.
         failure: Option<Failure>,
     },
 }
 
-/// The answer to an operation that was done.
+/// The result of a successful operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Done {
     /// When the client was answered.
     pub returned: Moment,
     /// The latest time that a majority of wall clocks had shown by then.
     pub latest_wall: Wall,
-    /// The earliest time that any wall clock showed while the operation was under way.
+    /// The earliest time on any wall clock while the operation was in flight.
     pub earliest_wall: Wall,
     /// What a [`Call::Get`] found.
     pub found: Option<u64>,
@@ -124,7 +124,7 @@ pub struct Done {
 }
 
 impl History {
-    /// What the clients of the store did and saw, key by key.
+    /// Converts journal entries into per-key operations.
     #[must_use]
     pub fn of(entries: &[EntryOf<Store>]) -> Self {
         let keys: BTreeSet<_> =
@@ -139,7 +139,7 @@ impl History {
                     let missed = missed.filter_map(|key| operation(entry, key, Call::Miss));
                     history.0.extend(missed);
                 }
-                // Nobody is told what it deleted.
+                // The reply does not list the deleted keys.
                 store::Call::Clear { .. } if entry.may_have_happened() => {
                     let cleared = beside().map(|key| unknown(entry, key, Call::Delete));
                     history.0.extend(cleared);
@@ -167,8 +167,8 @@ impl History {
         self.0.push(operation);
     }
 
-    /// The writes of which a node has said that their time is over, by their values, each with the latest
-    /// time with which it may be stamped.
+    /// The writes for which a node reported a timeout, by value, each with its latest possible
+    /// stamp.
     #[must_use]
     pub fn given_up(&self) -> BTreeMap<u64, (Wall, &Operation)> {
         let given_up = |write| match write {
@@ -180,7 +180,7 @@ impl History {
         self.0.iter().filter_map(given_up).collect()
     }
 
-    /// All operations in the order in which they were asked for.
+    /// All operations, in invocation order.
     #[must_use]
     pub fn operations(&self) -> &[Operation] {
         &self.0
@@ -188,7 +188,7 @@ impl History {
 }
 
 impl Operation {
-    /// The answer, if it was done.
+    /// The result, if the operation succeeded.
     #[must_use]
     pub fn done(&self) -> Option<&Done> {
         match &self.outcome {
@@ -204,8 +204,8 @@ impl Operation {
     }
 }
 
-/// An entry of the journal as an operation on its key; `None` when it is about others as well, or
-/// changes only when a value expires.
+/// Converts a journal entry into an operation on its key. Returns `None` if the entry involves
+/// other keys too, or only changes an expiry.
 #[must_use]
 pub fn of_one_key(entry: &EntryOf<Store>) -> Option<Operation> {
     use peer_ring_kv::Reply::Value;
@@ -223,7 +223,7 @@ pub fn of_one_key(entry: &EntryOf<Store>) -> Option<Operation> {
     operation(entry, entry.call.key(), call)
 }
 
-/// What an entry says of one key.
+/// An entry's operation on one key.
 fn operation(entry: &EntryOf<Store>, key: u32, call: Call) -> Option<Operation> {
     use peer_ring_kv::Reply as Said;
     let outcome = match &entry.outcome {
@@ -249,7 +249,7 @@ fn operation(entry: &EntryOf<Store>, key: u32, call: Call) -> Option<Operation> 
     Some(Operation { outcome, ..unknown(entry, key, call) })
 }
 
-/// The same when nobody knows what came of it.
+/// An entry's operation on one key, with an unknown outcome.
 fn unknown(entry: &EntryOf<Store>, key: u32, call: Call) -> Operation {
     let Entry { id, client, node, invoked, given_up, .. } = entry;
     let (id, client, node) = (*id, *client, *node);
@@ -273,7 +273,7 @@ fn are_together(one: u32, other: u32) -> bool {
     partition(one) == partition(other)
 }
 
-/// An operation by the name of its call, which makes it stand out in the picture; or without, as `{:#}`.
+/// Includes the call's name, which highlights it in the diagram. `{:#}` omits the name.
 impl fmt::Display for Operation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { id, client, node, key, call, invoked, outcome, given_up: _ } = self;

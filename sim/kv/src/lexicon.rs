@@ -1,3 +1,3 @@
-//! What the words of the store were called where a node's recording is told.
+//! The former name of the store's formatter for flight recordings.
 
 pub use crate::KvWords as KvLexicon;

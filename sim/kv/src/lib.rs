@@ -1,8 +1,8 @@
-//! The key-value store as a subject of the simulator: what peer-ring itself is tested with.
+//! The key-value store as a simulation subject, used to test peer-ring itself.
 //!
-//! [`Store`] says what clients ask of the store and which clusters are drawn, and [`check`] holds the
-//! store to what it promises. [`scene`]s are stories of the protocol as text, and [`planted`] is the
-//! list of the bugs by which all of this is itself tested.
+//! [`Store`] defines the workload and the clusters to draw, and [`check`] verifies the store's
+//! guarantees. [`scene`]s are protocol scenarios in text form. [`planted`] lists the deliberate
+//! bugs that test the simulator itself.
 
 #![deny(missing_docs)]
 
@@ -58,7 +58,7 @@ use crate::history::History;
 pub struct Store {
     /// Which clusters are drawn.
     pub profile: Profile,
-    /// What clients ask.
+    /// The request mix.
     pub mix: Mix,
 }
 
@@ -81,8 +81,8 @@ impl Subject for Store {
     fn draw(&self, stream: &mut Stream) -> (Sizes, Settings) {
         let topology = Topology::draw(self.profile, stream);
         let Topology { nodes, founders, replicas, n, r, w, shards, promise } = topology;
-        // One partition then has records on different numbers of its owners. There is a majority of them
-        // from the beginning: older nodes do not make do with fewer.
+        // One partition then has records with different replica counts. A majority of the owners
+        // must exist from the start, because older nodes cannot work with fewer.
         let may_differ = replicas > n && founders > replicas / 2;
         let counters_on = (may_differ && stream.below(2) == 0).then_some(replicas);
         let settings = Settings { n, r, w, promise, counters_on };
@@ -254,7 +254,8 @@ impl Subject for Store {
         if nodes >= n {
             return Some(Settings { counters_on, ..*settings });
         }
-        // As many as answered of more still answer, or else as many as keep what is promised.
+        // A quorum of all replicas stays all. Other quorums are capped at a majority, which
+        // preserves the guarantees.
         let fewer = |count: u8| if count == n { nodes } else { count.min(nodes / 2 + 1) };
         let keeps_promise = r + w > n && w > n / 2;
         let (r, w) = (fewer(r), fewer(w));
@@ -302,7 +303,7 @@ fn counter_name(counter: u32) -> String {
     format!("counter-{counter}")
 }
 
-/// What a call asks of a counter.
+/// The counter operation for a call.
 fn action(call: &Call) -> counters::Action {
     match call {
         Call::Hit { .. } => counters::Action::Hit,

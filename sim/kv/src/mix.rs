@@ -1,4 +1,4 @@
-//! Which mixtures of requests the store's clients make.
+//! The request mixes of the store's clients.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -7,10 +7,10 @@ use crate::counters;
 use crate::{Call, Promise};
 use peer_ring_sim_core::world::random::{Chance, Stream};
 
-/// What clients ask.
+/// A request mix.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Mix {
-    /// Another mixture in every run.
+    /// A different mix in every run.
     #[default]
     Drawn,
     /// All on one key.
@@ -23,7 +23,7 @@ pub enum Mix {
     Writes,
     /// As many deletes as writes.
     Deletes,
-    /// Values that expire, most of them.
+    /// Mostly values that expire.
     Expiring,
     /// Values of up to 200 kB.
     Big,
@@ -36,19 +36,19 @@ pub(super) struct Drawn {
     gets: Chance,
     deletes: Chance,
     expiring: Chance,
-    /// Of the calls after a read, how many change when what it found expires.
+    /// The chance that a call after a read changes the expiry of the value read.
     touches: Chance,
-    /// How many are asked once more, as by a client that tries again.
+    /// The chance that a call is repeated, like a client retry.
     repeats: Chance,
-    /// How many are about all keys of a partition.
+    /// The chance that a call covers all keys of a partition.
     whole: Chance,
-    /// How many are about counters.
+    /// The chance that a call is on counters.
     counts: Chance,
     bytes: RangeInclusive<u64>,
 }
 
 impl Mix {
-    /// All of them.
+    /// All mixes.
     pub const ALL: [Self; 8] = [
         Self::Drawn,
         Self::HotKey,
@@ -75,7 +75,7 @@ impl Mix {
         }
     }
 
-    /// The mixture of one run. What is linearizable has no expiry.
+    /// Draws the mix for one run. Linearizable runs use no expiry.
     pub(super) fn draw(self, promise: Promise, stream: &mut Stream) -> Drawn {
         let keys = *stream.pick(&[1, 1, 2, 2, 3, 3, 5, 12, 12, 100]);
         let gets = *stream.pick(&[20, 50, 80]);

@@ -1,9 +1,8 @@
-//! The planted bugs: what each of them does wrong, and who may notice.
+//! The planted bugs, and the checkers that may detect each.
 //!
-//! They stand in the actors themselves, behind [`peer_ring_core::planted!`]; this is their list.
-//! The simulator is tested by them: whoever runs the default swarm on a build that makes one of
-//! these mistakes must be told of it, with no hint of what to look for. Some belong to features
-//! that do not exist yet; they have their place here, and come alive with their feature.
+//! The bugs are in the actors themselves, behind [`peer_ring_core::planted!`]. They test the
+//! simulator: the default swarm must find each enabled bug without any hint. Some belong to
+//! features that do not exist yet, and become available with their feature.
 
 mod list;
 
@@ -12,44 +11,44 @@ pub use list::BUGS;
 use list::FORMER;
 use peer_ring_sim_core::check::Violation;
 
-/// A mistake that a build can be told to make.
+/// A bug that can be enabled in a build.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bug {
     /// Its name, as in `--cfg planted="NAME"`.
     pub name: &'static str,
     /// What goes wrong.
     pub what: &'static str,
-    /// The checkers that may report it; whichever of them sees it first.
+    /// The checkers that may be the first to report it.
     pub checkers: &'static [&'static str],
-    /// The feature that it is a mistake in, if that does not exist yet.
+    /// The feature that the bug needs, if it does not exist yet.
     pub waits_for: Option<&'static str>,
 }
 
-/// Why a bug cannot be looked for.
+/// Why a bug is unavailable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotPlanted<'a> {
-    /// There is none of that name.
+    /// No bug has that name.
     #[error("there is no planted bug called {name}")]
     Unknown {
-        /// That name.
+        /// The requested name.
         name: &'a str,
     },
-    /// What it is a mistake in does not exist yet.
+    /// The bug's feature does not exist yet.
     #[error("{name} ({what}) waits for {feature}")]
     Waiting {
         /// Its name.
         name: &'static str,
         /// What will go wrong.
         what: &'static str,
-        /// What it waits for.
+        /// The missing feature.
         feature: &'static str,
     },
 }
 
-/// The bug called `name`, if it can be made.
+/// Looks up an available bug by name.
 ///
 /// # Errors
-/// [`NotPlanted`], when there is none of that name or its feature does not exist yet.
+/// [`NotPlanted`] if the name is unknown or the bug's feature does not exist yet.
 pub fn find(name: &str) -> Result<&'static Bug, NotPlanted<'_>> {
     let known = FORMER.iter().find(|(former, _)| *former == name).map_or(name, |(_, now)| now);
     let bug = BUGS.iter().find(|bug| bug.name == known).ok_or(NotPlanted::Unknown { name })?;
@@ -60,13 +59,13 @@ pub fn find(name: &str) -> Result<&'static Bug, NotPlanted<'_>> {
     }
 }
 
-/// The bugs that can be made today.
+/// The bugs that are currently available.
 pub fn alive() -> impl Iterator<Item = &'static Bug> {
     BUGS.iter().filter(|bug| bug.waits_for.is_none())
 }
 
 impl Bug {
-    /// Whether `violation` is what this bug may lead to.
+    /// Whether this bug may cause `violation`.
     #[must_use]
     pub fn may_lead_to(&self, violation: &Violation) -> bool {
         self.checkers.contains(&violation.checker)

@@ -1,4 +1,4 @@
-//! What clients are answered.
+//! Replies to clients.
 
 use std::fmt;
 
@@ -9,11 +9,11 @@ use crate::number;
 /// An answer of one of the two apps.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
-    /// The store's.
+    /// A reply from the store.
     Store {
-        /// About which key.
+        /// The key.
         key: u32,
-        /// What it says.
+        /// The reply.
         reply: peer_ring_kv::Reply,
     },
     /// Counters with their counts.
@@ -21,7 +21,7 @@ pub enum Reply {
 }
 
 impl Reply {
-    /// What it says is under a key, if it says so.
+    /// The value that the reply reports for the key `wanted`, if any.
     #[must_use]
     pub fn value_of(&self, wanted: u32) -> Option<&Found> {
         match self {

@@ -1,9 +1,9 @@
-//! Scenes: short protocol stories as text, with the outcomes that the program recorded.
+//! Scenes: short protocol scenarios in text form, with recorded outcomes.
 //!
-//! A person writes the steps; under each, indented, stands what came of it. Playing a scene gives
-//! the same scene with the outcomes of today, so a change of behaviour is a change of text. The
-//! form is that of the `testdata` of etcd's raft. One scene plays on every [`Stage`]: in the
-//! simulator ([`Simulated`]), and in the actix runtime, with the same outcomes.
+//! The author writes the steps, and each step's outcome is recorded below it, indented. Playing a
+//! scene regenerates the outcomes, so a change in behaviour shows as a text diff. The format
+//! follows the `testdata` of etcd's raft. A scene has the same outcomes on every [`Stage`]: the
+//! simulator ([`Simulated`]) and the actix runtime.
 //!
 //! ```
 //! # use peer_ring_sim_kv as peer_ring_sim;
@@ -25,7 +25,7 @@
 //! # Grammar
 //!
 //! A line is a comment (`#` first), blank, an outcome (indented), or a step. The first step is
-//! `nodes`. Words are parted by blanks.
+//! `nodes`. Words are separated by spaces.
 //!
 //! ```text
 //! nodes COUNT [replicas COUNT]        the cluster begins; 3 replicas when it has so many nodes
@@ -62,12 +62,11 @@
 //! SPAN   = a number with `ms` or `s`
 //! ```
 //!
-//! Every step takes a millisecond, so that what it sets off at once has happened before the next
-//! one; `settle` takes 50 more, for what is under way. A message from `nA` to `nB` takes A + B
-//! milliseconds: no two answers come at one moment.
-//! Versions are numbered in the order in which a scene first shows them, with their writer:
-//! `2/n1` is the second, written through n1; `3/n1'` was written through n1 after it had started
-//! once more.
+//! Every step takes a millisecond, so its immediate effects happen before the next step. `settle`
+//! takes 50 more, for messages in flight. A message from `nA` to `nB` takes A + B milliseconds, so
+//! no two responses arrive together. Versions are numbered in order of first appearance, with their
+//! writer: `2/n1` is the second, written through n1; `3/n1'` was written through n1 after a
+//! restart.
 
 pub mod play;
 pub mod simulated;
@@ -98,12 +97,12 @@ pub struct Scene {
     lines: Vec<Line>,
 }
 
-/// One line of a scene that is no outcome.
+/// A scene line other than an outcome.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Line {
-    /// A comment, or nothing.
+    /// A comment or blank line.
     Remark(String),
-    /// A step as it was written, on which line, and what came of it.
+    /// A step with its line number, source text and outcome.
     Step { number: usize, text: String, step: Step, outcome: Vec<String> },
 }
 
@@ -120,10 +119,10 @@ pub struct SceneError {
 }
 
 impl Scene {
-    /// The scene that this text is; errors name `file`.
+    /// Parses a scene. Errors name `file`.
     ///
     /// # Errors
-    /// [`SceneError`] names the first line that is none of a scene.
+    /// [`SceneError`] names the first invalid line.
     pub fn parse(file: &str, text: &str) -> Result<Self, SceneError> {
         let mut scene = Self { file: file.to_owned(), lines: Vec::new() };
         for (number, line) in (1..).zip(text.lines()) {
@@ -151,8 +150,8 @@ impl Scene {
         }
     }
 
-    /// The first line in which `played`, the same scene with other outcomes, differs from this one,
-    /// in words; `None` when they are equal.
+    /// Describes the first line that differs in `played`, which is this scene with new outcomes.
+    /// Returns `None` if they are equal.
     #[must_use]
     pub fn difference(&self, played: &Self) -> Option<String> {
         let (recorded, now) = (self.to_string(), played.to_string());
@@ -162,7 +161,7 @@ impl Scene {
             number += 1;
             let (recorded, now) = (left.next(), right.next());
             if recorded == now {
-                // Of two texts that end together, all lines were equal.
+                // If both texts end here, all lines were equal.
                 recorded?;
                 continue;
             }
@@ -176,7 +175,7 @@ impl Scene {
         SceneError { file: self.file.clone(), line, problem }
     }
 
-    /// The same scene, where each step has come to what `perform` says.
+    /// The same scene with each step's outcome taken from `perform`.
     fn performed(
         &self,
         mut perform: impl FnMut(&Step) -> Result<Vec<String>, String>,

@@ -1,21 +1,22 @@
-//! What differs between runs of the store besides sizes.
+//! The store's per-run settings, other than sizes.
 
 use std::fmt;
 
 use crate::Promise;
 
-/// Quorums, and what is promised with them.
+/// Quorums and their guarantee.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// On how many nodes a key lies.
+    /// The number of replicas of a key.
     pub n: u8,
-    /// How many of those answer a read.
+    /// The read quorum.
     pub r: u8,
-    /// How many acknowledge a write.
+    /// The write quorum.
     pub w: u8,
-    /// What is promised.
+    /// The guarantee.
     pub promise: Promise,
-    /// On how many nodes counters lie, where that is another number; a majority of them answers.
+    /// The number of replicas of a counter, if it differs from `n`. Counters then use majority
+    /// quorums.
     pub counters_on: Option<u8>,
 }
 

@@ -1,4 +1,4 @@
-//! How the commands, replies and records of the store read, and those of the counters beside it.
+//! Formats the commands, replies and records of the store and the counters.
 
 use bytes::Bytes;
 use peer_ring_core::app::{App, decode};
@@ -12,7 +12,7 @@ use crate::check::{
 };
 use crate::counters::{self, Counters, Counts};
 
-/// Most counters of one reply that are named.
+/// The maximum number of counters listed per reply.
 const NAMED_MAX: usize = 3;
 
 /// What the checkers of the store and of the counters claim.
@@ -33,7 +33,7 @@ const CLAIMS: Claims = &[
     (session::NAME, "a client misses nothing that it has read or written itself"),
 ];
 
-/// The words of the key-value store. Keys of its default namespace go by their own name.
+/// The key-value store's formatter. Keys in the default namespace have no prefix.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct KvWords;
 
@@ -65,7 +65,7 @@ impl Words for KvWords {
         }
     }
 
-    /// The workload writes a number, filled up with dots to the length that was drawn.
+    /// The workload writes a number, padded with dots to the drawn length.
     fn value(&self, app: AppId, bytes: &[u8]) -> String {
         if is_counters(app) {
             return decode::<u64>(bytes).map_or_else(|_| plain(bytes), |count| count.to_string());
@@ -102,7 +102,7 @@ impl Words for KvWords {
 }
 
 impl KvWords {
-    /// What is asked of the store.
+    /// Formats a store command.
     fn action(self, app: AppId, bytes: &[u8]) -> Option<String> {
         let Command { namespace, action, .. } = decode(bytes).ok()?;
         let of = |key: &[u8]| named(namespace.name(), key);
@@ -133,7 +133,7 @@ fn is_counters(app: AppId) -> bool {
     app == AppId::of(Counters::NAME)
 }
 
-/// What is asked of a counter.
+/// Formats a counter command.
 fn counting(bytes: &[u8]) -> Option<String> {
     let counters::Command { counter, action } = decode(bytes).ok()?;
     let verb = match action {

@@ -1,4 +1,4 @@
-//! The simulator's own tools, tried on the store.
+//! Tests the simulator's tools on the store.
 
 mod explain;
 mod schedule;

@@ -1,4 +1,4 @@
-//! How many nodes, replicas and answers a run has, and what it may promise with them.
+//! A run's node count, replica count and quorums, and the guarantee they give.
 
 use peer_ring_sim_core::world::random::Stream;
 
@@ -7,56 +7,58 @@ use peer_ring_sim_core::world::random::Stream;
 pub struct Topology {
     /// How many nodes.
     pub nodes: u8,
-    /// How many of them found the cluster; the others come later, if at all.
+    /// The number of founders. The other nodes join later, if at all.
     pub founders: u8,
     /// How many of them own a partition.
     pub replicas: u8,
-    /// On how many of the owners a key lies.
+    /// How many of the owners hold a key.
     pub n: u8,
-    /// How many of those answer a read.
+    /// The read quorum.
     pub r: u8,
-    /// How many acknowledge a write.
+    /// The write quorum.
     pub w: u8,
     /// How many shards a node has.
     pub shards: u8,
-    /// What is promised.
+    /// The guarantee.
     pub promise: Promise,
 }
 
-/// What clients are promised.
+/// The guarantee to clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Promise {
-    /// No acknowledged write is lost, and replicas converge: where read and write quorums meet.
+    /// No acknowledged write is lost, and replicas converge. Requires read and write quorums to
+    /// intersect.
     LastWriteWins,
-    /// All of that, and single keys are linearizable: where every node owns everything, all
-    /// replicas answer, and none loses its memory.
+    /// In addition, single keys are linearizable. Requires that every node owns everything, all
+    /// replicas respond, and none loses its memory.
     Linearizable,
 }
 
 /// Which topologies a swarm draws from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Profile {
-    /// All that keep what they promise.
+    /// All topologies that meet their guarantee.
     #[default]
     Default,
-    /// Those that are linearizable.
+    /// The linearizable topologies.
     Linearizable,
-    /// Three nodes that promise to be linearizable and ask only one replica for each answer: the
-    /// control that shows that the checkers see what they should.
+    /// Three nodes that claim linearizability with quorums of one. This control shows that the
+    /// checkers detect violations.
     Weak,
-    /// This one.
+    /// One fixed topology.
     Only(Topology),
 }
 
 impl Topology {
-    /// Three replicas of which two answer, on as many nodes or more.
+    /// Three replicas with quorums of two, on three or more nodes.
     #[must_use]
     pub fn majority_of_three(nodes: u8) -> Self {
         let promise = Promise::LastWriteWins;
         Self { nodes, founders: nodes, replicas: 3, n: 3, r: 2, w: 2, shards: 1, promise }
     }
 
-    /// Five nodes, and rarely eight or nine: more than may vote. Majorities of three answer.
+    /// Five nodes, or rarely eight or nine, which exceeds the voter limit. Quorums are two of
+    /// three.
     fn five_or_more(stream: &mut Stream) -> Self {
         match stream.below(16) {
             0 => Self::majority_of_three(8),
@@ -66,46 +68,46 @@ impl Topology {
         }
     }
 
-    /// Five nodes that own everything, of which three answer.
+    /// Five nodes that own everything, with quorums of three.
     #[must_use]
     pub fn majority_of_five() -> Self {
         let promise = Promise::LastWriteWins;
         Self { nodes: 5, founders: 5, replicas: 5, n: 5, r: 3, w: 3, shards: 1, promise }
     }
 
-    /// Five nodes that own everything, on three of which a key lies; two of those answer.
+    /// Five nodes that own everything, with three replicas per key and quorums of two.
     #[must_use]
     pub fn three_of_five() -> Self {
         Self { replicas: 5, ..Self::majority_of_three(5) }
     }
 
-    /// Four nodes, and three replicas that all answer.
+    /// Four nodes and three replicas, with quorums of three.
     #[must_use]
     pub fn all_of_three() -> Self {
         let promise = Promise::LastWriteWins;
         Self { nodes: 4, founders: 4, replicas: 3, n: 3, r: 3, w: 3, shards: 1, promise }
     }
 
-    /// Four nodes, and three replicas that all take a write, so that one of them answers a read.
+    /// Four nodes and three replicas, with a write quorum of three and a read quorum of one.
     #[must_use]
     pub fn one_reads() -> Self {
         Self { r: 1, ..Self::all_of_three() }
     }
 
-    /// Three nodes that own everything and all answer.
+    /// Three nodes that own everything, with quorums of three.
     #[must_use]
     pub fn linearizable() -> Self {
         let promise = Promise::Linearizable;
         Self { nodes: 3, founders: 3, replicas: 3, n: 3, r: 3, w: 3, shards: 1, promise }
     }
 
-    /// Three nodes of which one answers, and which promise too much.
+    /// Three nodes with quorums of one and a guarantee they cannot meet.
     #[must_use]
     pub fn weak() -> Self {
         Self { r: 1, w: 1, ..Self::linearizable() }
     }
 
-    /// One to three nodes, to which others come: up to seven in all. Majorities answer.
+    /// One to three founders that grow to at most seven nodes, with majority quorums.
     fn growing(stream: &mut Stream) -> Self {
         let (replicas, n) = match stream.below(20) {
             0..12 => (3, 3),
@@ -121,7 +123,7 @@ impl Topology {
         Self { nodes, founders, replicas, n, r, w, ..Self::majority_of_three(nodes) }
     }
 
-    /// One of those that the profile allows.
+    /// Draws a topology that the profile allows.
     pub(crate) fn draw(profile: Profile, stream: &mut Stream) -> Self {
         let topology = match profile {
             Profile::Default => match stream.below(20) {
@@ -144,7 +146,7 @@ impl Topology {
 }
 
 impl Promise {
-    /// Both of them.
+    /// Both guarantees.
     pub const ALL: [Self; 2] = [Self::LastWriteWins, Self::Linearizable];
 
     /// Its name.

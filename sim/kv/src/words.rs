@@ -1,4 +1,4 @@
-//! Reading calls and settings of the store from the words of a schedule.
+//! Parses the store's calls and settings in a schedule.
 
 use crate::{Call, Promise, Settings};
 use peer_ring_sim_core::schedule::words::{Words, Wrong};

@@ -1,8 +1,8 @@
-//! Functions with the names of the C library's: each takes note and hands on to the real one.
+//! Wrappers named after C library functions. Each records the call and forwards it.
 //!
-//! Their types are those of the C library as far as a register goes: a pointer is a pointer to
-//! anything. `open` and its kin take their last argument only with some flags; it is handed on
-//! whether it is there or not, as the C library looks at it only if it is.
+//! The signatures match the C library's at register level, so all pointers are untyped. `open` and
+//! related functions take their last argument only with certain flags. It is always forwarded,
+//! because the C library reads it only when the flags require it.
 
 use std::ffi::{CStr, c_char, c_int, c_uint, c_void};
 use std::sync::atomic::{AtomicPtr, Ordering};
@@ -15,7 +15,7 @@ unsafe extern "C" {
     fn dlsym(handle: Any, name: *const c_char) -> Any;
 }
 
-/// Where the C library has a function; looked up once.
+/// The address of a C library function, looked up once.
 struct Real {
     name: &'static CStr,
     found: AtomicPtr<c_void>,
@@ -27,13 +27,13 @@ impl Real {
     }
 
     fn find(&self) -> Any {
-        /// The next library that has it, after the one that asks.
+        /// Selects the next library after the caller's that defines the symbol.
         const RTLD_NEXT: Any = std::ptr::without_provenance_mut(usize::MAX);
         let found = self.found.load(Ordering::Relaxed);
         if !found.is_null() {
             return found;
         }
-        // SAFETY: the handle is one that `dlsym` knows, and the name ends with a zero.
+        // SAFETY: the handle is valid for `dlsym`, and the name is NUL-terminated.
         let found = unsafe { dlsym(RTLD_NEXT, self.name.as_ptr()) };
         assert!(!found.is_null(), "the C library has no {:?}", self.name);
         self.found.store(found, Ordering::Relaxed);
@@ -41,13 +41,13 @@ impl Real {
     }
 }
 
-/// Defines functions that take note of a resource and hand on.
+/// Defines wrappers that record the use of a resource and forward the call.
 macro_rules! watch {
     ($resource:ident: $(fn $name:ident($($argument:ident: $of:ty),*) -> $returned:ty;)*) => {$(
-        /// Takes note, and hands on to the C library.
+        /// Records the call and forwards it to the C library.
         ///
         /// # Safety
-        /// As the C library's function of this name.
+        /// Same requirements as the C library function of this name.
         #[unsafe(no_mangle)]
         pub unsafe extern "C" fn $name($($argument: $of),*) -> $returned {
             type Function = unsafe extern "C" fn($($of),*) -> $returned;
@@ -60,7 +60,7 @@ macro_rules! watch {
             note(Resource::$resource, stringify!($name));
             // SAFETY: this is the C library's function of that name, which has that type.
             let real = unsafe { std::mem::transmute::<Any, Function>(REAL.find()) };
-            // SAFETY: the caller has promised what the C library's function asks for.
+            // SAFETY: the caller upholds the requirements of the C library function.
             unsafe { real($($argument),*) }
         }
     )*};

@@ -1,9 +1,9 @@
-//! Notices when code that must be a function of its seed asks the operating system for anything.
+//! Detects operating system calls in code that must be a function of its seed.
 //!
-//! A simulated run is worth its seed only while nothing in it comes from outside: no clock, no
-//! random numbers, no thread, no socket, no file, no environment. Types and lints keep peer-ring's
-//! own actors from such things. This catches what they miss, in an app author's actors and in
-//! whatever those depend on: [`during`] calls a closure and lists all that it asked for.
+//! A seed reproduces a run only if the run uses nothing external: no clock, random numbers,
+//! threads, sockets, files or environment. Types and lints enforce this for peer-ring's own actors.
+//! This crate catches what they miss, in an app's actors and their dependencies: [`during`] runs a
+//! closure and lists the calls it made.
 //!
 //! ```
 //! use peer_ring_tripwire::{Resource, during};
@@ -15,11 +15,11 @@
 //! assert_eq!(touched[0].resource, Resource::Clock);
 //! ```
 //!
-//! It works by being in the way. A program that contains this crate has functions of its own with
-//! the names of the C library's, which the linker prefers; each takes note, if a closure is being
-//! watched on its thread, and hands on to the real one. So the standard library is caught as well
-//! as any other code that goes through the C library; whoever makes system calls by hand is not.
-//! Only for Linux with the GNU C library; elsewhere this crate is empty.
+//! It works by symbol interposition. The crate defines functions with the same names as the C
+//! library's, and the linker prefers them. Each records the call if its thread is being watched,
+//! then forwards it to the real function. This catches the standard library and any other code that
+//! uses the C library, but not raw system calls. It requires Linux with the GNU C library;
+//! elsewhere this crate is empty.
 
 #![cfg(all(target_os = "linux", target_env = "gnu"))]
 #![deny(missing_docs)]
@@ -30,20 +30,20 @@ use std::backtrace::Backtrace;
 use std::cell::{Cell, RefCell};
 use std::fmt;
 
-/// What was asked of the operating system.
+/// The operating system resource that a call used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Resource {
-    /// The time, or to be woken later.
+    /// Reading the time, or sleeping.
     Clock,
-    /// Random numbers. A `HashMap` asks for some for its hashes.
+    /// Random numbers. A `HashMap` uses them to seed its hasher.
     Entropy,
     /// A thread or a process.
     Thread,
-    /// A socket, or the address of a name.
+    /// A socket or name resolution.
     Socket,
     /// A file.
     File,
-    /// A variable of the environment.
+    /// An environment variable.
     Environment,
 }
 
@@ -62,16 +62,16 @@ impl Resource {
     }
 }
 
-/// A call that was noticed.
+/// A detected call.
 #[derive(Clone, Debug)]
 pub struct Touch {
-    /// What it asked for.
+    /// The resource it used.
     pub resource: Resource,
     /// The C library's function.
     pub call: &'static str,
     /// How often it was called.
     pub count: u64,
-    /// Who called it first; not known for files, which whoever looks for that opens itself.
+    /// The backtrace of the first call. `None` for files, because taking a backtrace opens files.
     pub backtrace: Option<String>,
 }
 
@@ -91,13 +91,13 @@ thread_local! {
     static TOUCHED: RefCell<Vec<Touch>> = const { RefCell::new(Vec::new()) };
 }
 
-/// What `run` returns, and the calls that it made, each function once, in the order of the first.
+/// Returns the result of `run` and the functions it called, each once, in order of first call.
 ///
-/// It runs in a thread of its own, since the standard library draws the keys of a thread's hash
-/// maps once for all of them. Threads that it starts are noticed and not watched.
+/// `run` gets its own thread, because the standard library draws hash map keys only once per
+/// thread. Spawning a thread is detected, but the new thread is not watched.
 ///
 /// # Panics
-/// When `run` does.
+/// If `run` panics.
 pub fn during<T: Send>(run: impl FnOnce() -> T + Send) -> (T, Vec<Touch>) {
     let watched = || {
         IS_WATCHED.set(true);
@@ -109,10 +109,10 @@ pub fn during<T: Send>(run: impl FnOnce() -> T + Send) -> (T, Vec<Touch>) {
     outcome.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
-/// What `run` returns, if it touched nothing.
+/// Returns the result of `run` and asserts that it used no operating system resource.
 ///
 /// # Panics
-/// When it touched something: with all that, and where; and when `run` panics.
+/// If `run` panics or uses a resource. The message lists the calls and their locations.
 pub fn untouched<T: Send>(run: impl FnOnce() -> T + Send) -> T {
     let (returned, touched) = during(run);
     let lines: Vec<_> = touched.iter().map(Touch::to_string).collect();
@@ -124,9 +124,9 @@ pub fn untouched<T: Send>(run: impl FnOnce() -> T + Send) -> T {
     returned
 }
 
-/// Takes note of a call, if this thread is watched.
+/// Records a call if this thread is watched.
 fn note(resource: Resource, call: &'static str) {
-    // What follows makes calls itself.
+    // Suspend watching, because the code below makes such calls itself.
     if !IS_WATCHED.replace(false) {
         return;
     }
@@ -140,14 +140,14 @@ fn note(resource: Resource, call: &'static str) {
     IS_WATCHED.set(true);
 }
 
-/// The backtrace from whoever made this call.
+/// The backtrace, starting at the caller.
 fn whence(resource: Resource, call: &str) -> Option<String> {
-    // A backtrace opens files while it holds a lock; asked for from in there it would wait for it.
+    // A backtrace opens files while it holds a lock, so a nested backtrace would deadlock.
     if resource == Resource::File || std::thread::panicking() {
         return None;
     }
     let whole = Backtrace::force_capture().to_string();
-    // All up to the call itself is of this file, but for the line that says where the call lies.
+    // Skip this crate's frames up to the call itself, and the line with the call's location.
     let after =
         whole.split_once(&format!(": {call}\n")).and_then(|(_, rest)| rest.split_once('\n'));
     Some(after.map_or(whole.as_str(), |(_, rest)| rest).to_owned())

@@ -1,4 +1,4 @@
-//! The lines of a schedule by which members of a cluster come and go: read and written.
+//! Reads and writes the schedule lines about membership changes.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -14,7 +14,7 @@ use crate::world::NodeIndex;
 use crate::world::cluster::{Cluster, Discovery};
 use crate::world::source::Source;
 
-/// `NODE ...`: those that come later, if at all.
+/// `NODE ...`: the nodes that join later, if at all.
 pub(super) fn spares(mut words: Words<'_>) -> Result<BTreeSet<NodeIndex>, Wrong> {
     words.nodes(|_| false).map(|nodes| nodes.into_iter().collect())
 }
@@ -95,7 +95,7 @@ pub(super) fn cache(mut words: Words<'_>) -> Result<u64, Wrong> {
     Ok(bytes)
 }
 
-/// These lines of a cluster, without those that say what is usual.
+/// Writes these lines for a cluster, omitting defaults.
 pub(super) fn write(cluster: &Cluster) -> Vec<String> {
     let mut lines = Vec::new();
     if !cluster.spares.is_empty() {

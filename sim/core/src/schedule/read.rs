@@ -1,4 +1,4 @@
-//! Reading schedules: every mistake is named with its line.
+//! Parses schedules. Every error includes its line number.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -23,29 +23,29 @@ use crate::world::cluster::{Cluster, Discovery, Latency};
 use crate::world::time::Time;
 use crate::world::{Activity, NodeIndex};
 
-/// Most nodes of a cluster.
+/// The maximum number of nodes in a cluster.
 const NODES_MAX: u8 = 100;
-/// Most replicas of a partition.
+/// The maximum number of replicas per partition.
 const REPLICAS_MAX: u8 = 16;
-/// Most shards of a node.
+/// The maximum number of shards per node.
 const SHARDS_MAX: u8 = 16;
-/// Most clients of a run.
+/// The maximum number of clients in a run.
 const CLIENTS_MAX: u32 = 10_000;
 
-/// What is wrong with a schedule, and where.
+/// A parse error and its location.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {wrong}")]
 pub struct Mistake {
     /// The line, counted from one.
     pub line: usize,
-    /// What is wrong with it.
+    /// The error.
     pub wrong: Wrong,
 }
 
 /// The name of the app that a schedule is about.
 ///
 /// # Errors
-/// It is not a schedule, is of a version not known here, or names none.
+/// The text is not a schedule, has an unknown version, or names no app.
 pub fn app_of(text: &str) -> Result<String, Mistake> {
     let (_, lines) = lines(text)?;
     let mut named = lines.iter().filter_map(|line| line.text.strip_prefix("app "));
@@ -53,15 +53,15 @@ pub fn app_of(text: &str) -> Result<String, Mistake> {
     Ok(Words::new(words).peek().unwrap_or_default().to_owned())
 }
 
-/// The schedule that a text says, for this subject.
+/// Parses a schedule for this subject.
 ///
 /// # Errors
-/// The first mistake.
+/// The first parse error.
 pub fn read<S: Subject>(subject: &S, text: &str) -> Result<Schedule<S>, Mistake> {
     let (version, lines) = lines(text)?;
     let last = lines.last().map_or(1, |line| line.number);
     let mut draft = Draft::<S>::default();
-    // What the other lines are checked against comes first, wherever it stands.
+    // Parse the `cluster` line first, because the other lines are validated against it.
     for line in lines.iter().filter(|line| line.is_about("cluster")) {
         line.mistake(once(&draft.sizes, "cluster"))?;
         draft.sizes = Some(line.mistake(sizes(line.words()))?);
@@ -70,7 +70,7 @@ pub fn read<S: Subject>(subject: &S, text: &str) -> Result<Schedule<S>, Mistake>
     for line in lines.iter().filter(|line| !line.is_about("cluster")) {
         line.mistake(draft.take(subject, Words::about(sizes.nodes, line.text)))?;
     }
-    // Before version 2 of schedules there was one version of the wire.
+    // Before schedule version 2 there was only one wire version.
     let usual = match version {
         1 => Protocols::OURS.at_most(WireVersion::V1.number()),
         _ => Protocols::OURS,
@@ -78,7 +78,7 @@ pub fn read<S: Subject>(subject: &S, text: &str) -> Result<Schedule<S>, Mistake>
     draft.finish(sizes, usual).map_err(|name| missing(name, last))
 }
 
-/// A line with something on it.
+/// A non-empty line.
 struct Line<'a> {
     number: usize,
     text: &'a str,
@@ -89,7 +89,7 @@ impl<'a> Line<'a> {
         Words::new(self.text).peek() == Some(name)
     }
 
-    /// The words behind the first.
+    /// The words after the first.
     fn words(&self) -> Words<'a> {
         let mut words = Words::new(self.text);
         let _ = words.word("something");
@@ -101,7 +101,7 @@ impl<'a> Line<'a> {
     }
 }
 
-/// The version, which the first line says, and all other lines with something on them.
+/// Returns the version from the first line, and all other non-empty lines.
 fn lines(text: &str) -> Result<(u32, Vec<Line<'_>>), Mistake> {
     let mut lines = (1..).zip(text.lines()).map(|(number, line)| {
         let is_comment = line.trim_start().starts_with('#');
@@ -129,7 +129,7 @@ fn missing(name: &str, line: usize) -> Mistake {
     Mistake { line, wrong: Wrong(format!("the schedule ends without a line '{name} ...'")) }
 }
 
-/// What was read so far.
+/// A partly parsed schedule.
 struct Draft<S: Subject> {
     app: Option<S::Settings>,
     seed: Option<u64>,
@@ -302,7 +302,7 @@ fn unique(ids: &mut BTreeSet<u32>, id: u32, name: &str) -> Result<(), Wrong> {
     if ids.insert(id) { Ok(()) } else { Err(Wrong(format!("there is a {name} #{id} already"))) }
 }
 
-/// What `read` reads, which must be the last of the line.
+/// Calls `read`, which must consume the rest of the line.
 fn last<'a, T>(
     mut words: Words<'a>,
     read: impl Fn(&mut Words<'a>) -> Result<T, Wrong>,
@@ -334,7 +334,7 @@ fn sizes(mut words: Words<'_>) -> Result<Sizes, Wrong> {
     let replicas = count("replicas", REPLICAS_MAX)?;
     let shards = count("shards", SHARDS_MAX)?;
     words.end()?;
-    // Who is no founder is said elsewhere.
+    // The `spares` line lists the nodes that are not founders.
     Ok(Sizes { nodes, founders: nodes, replicas, shards })
 }
 

@@ -1,15 +1,15 @@
-//! Shrinking: a failing plan made as small as it can be while it fails in the same way.
+//! Shrinking: minimizes a failing plan while it still fails in the same way.
 //!
-//! The seed is never touched. What is not needed is taken away: faults first, then calls, then
-//! nodes, clients and whatever the app itself knows to be simpler (keys, long values); what is left
-//! of the faults is made plainer; at last all is moved together, to round times. A smaller plan
-//! counts only if the same checker fails in the same class and for the same cause, as far as that is
-//! known, so that one bug is not traded for another on the way.
+//! The seed never changes. The shrinker first removes unneeded faults, then calls, nodes and
+//! clients, and applies the app's own simplifications (fewer keys, shorter values). It then
+//! simplifies the remaining faults. Finally it moves the steps closer together, to round times. A
+//! smaller plan is accepted only if the same checker fails with the same class and, where known,
+//! the same cause. This avoids trading one bug for another.
 //!
-//! Taking away is *delta debugging* (Zeller and Hildebrandt, "Simplifying and isolating
-//! failure-inducing input", 2002): half of a list, then quarters, and so on down to single items,
-//! for as long as anything can go. Before that, calls are pinned to the times at which they were
-//! really made, so that each stays where it is when those before it go.
+//! Removal uses *delta debugging* (Zeller and Hildebrandt, "Simplifying and isolating
+//! failure-inducing input", 2002): halves of a list, then quarters, down to single items, until
+//! nothing can be removed. Calls are first pinned to the times at which they were actually made, so
+//! removing a call does not shift later calls.
 
 mod pieces;
 mod reworded;
@@ -25,26 +25,26 @@ use crate::subject::Subject;
 use crate::world::random::Stream;
 use crate::world::trace::Trace;
 
-/// How many plans beside the smallest one are tried for each of its steps until it is taken for
-/// that, and how many at most.
+/// The number of neighbouring plans to try per step before a plan counts as minimal, and the limit
+/// on the total.
 const WANDERINGS: usize = 200;
 const WANDERINGS_MAX: usize = 1_000;
 
-/// A plan that was made smaller.
+/// The result of shrinking.
 pub struct Shrunk<S: Subject> {
     /// The smallest plan found.
     pub plan: Plan<S>,
-    /// What it breaks.
+    /// The violation of the smallest plan.
     pub violation: Violation,
-    /// What the plan broke that it was made from.
+    /// The violation of the original plan.
     pub first: Violation,
     /// How many plans were tried.
     pub tried: u64,
 }
 
-/// Makes a plan smaller that breaks a promise; `None` when it breaks none.
+/// Shrinks a failing plan. Returns `None` if the plan does not fail.
 ///
-/// After each try `goes_on` is asked whether to go on; the smallest plan so far is the answer.
+/// Calls `goes_on` after each attempt. If it returns false, the result is the smallest plan so far.
 pub fn shrink<S: Subject>(
     subject: &S,
     plan: &Plan<S>,
@@ -75,7 +75,7 @@ fn shrink_quietly<S: Subject>(
         if shrink.wander() {
             continue;
         }
-        // What is close together is not easily moved apart: that comes when all else is done.
+        // Compress time last, because steps that are close together are hard to separate again.
         let steps = shrink.best.steps();
         shrink.hurry();
         if shrink.is_over || shrink.best.steps() == steps {
@@ -90,7 +90,7 @@ struct Shrinker<'a, S: Subject> {
     subject: &'a S,
     best: Plan<S>,
     violation: Violation,
-    /// What all violations have in common that count.
+    /// The cause that a violation must have to be accepted.
     cause: Option<String>,
     tried: u64,
     is_over: bool,
@@ -98,7 +98,7 @@ struct Shrinker<'a, S: Subject> {
 }
 
 impl<S: Subject> Shrinker<'_, S> {
-    /// What a plan breaks, if it fails in the same way.
+    /// Returns the plan's violation if it fails in the same way.
     fn violation_of(&mut self, plan: &Plan<S>) -> Option<Violation> {
         if self.is_over {
             return None;
@@ -109,9 +109,9 @@ impl<S: Subject> Shrinker<'_, S> {
         violation.filter(|it| it.is_like(&self.violation) && cause == self.cause)
     }
 
-    /// Takes a plan for the best one if it fails in the same way. Whether it did.
+    /// Makes `plan` the best plan if it fails in the same way. Returns whether it did.
     fn try_plan(&mut self, mut plan: Plan<S>) -> bool {
-        // As a schedule that is read has them.
+        // Use the same order as a parsed schedule.
         plan.calls.sort_by_key(|planned| (planned.at, planned.id));
         let Some(violation) = self.violation_of(&plan) else {
             return false;
@@ -121,8 +121,8 @@ impl<S: Subject> Shrinker<'_, S> {
         true
     }
 
-    /// Fixes the times of calls to those at which they were made, and leaves out what was not
-    /// asked before the violation.
+    /// Pins calls to the times at which they were made, and drops calls that were not made before
+    /// the violation.
     fn pin(&mut self, watched: &Watched<S>) {
         let mut plan = self.best.clone();
         plan.calls.retain_mut(|planned| {
@@ -154,7 +154,7 @@ impl<S: Subject> Shrinker<'_, S> {
         });
     }
 
-    /// Makes the plan smaller in every way there is, until none helps any more.
+    /// Applies every reduction until none makes progress.
     fn settle(&mut self) {
         let subject = self.subject;
         loop {
@@ -176,8 +176,8 @@ impl<S: Subject> Shrinker<'_, S> {
         }
     }
 
-    /// Takes the first of the plans that fails in the same way, and what is better than that, as
-    /// long as there is one. Each of the plans is to be simpler than that they were made from.
+    /// Repeatedly accepts the first candidate that fails in the same way. Each candidate must be
+    /// simpler than the plan it was derived from.
     fn improve(&mut self, simpler: impl Fn(&Plan<S>) -> Vec<Plan<S>>) {
         let mut is_better = true;
         while is_better && !self.is_over {
@@ -188,7 +188,8 @@ impl<S: Subject> Shrinker<'_, S> {
                 if self.try_plan(plan) {
                     is_better = true;
                     plans = simpler(&self.best).into_iter();
-                    // Those before it were tried, and are not likely to do now.
+                    // Skip the earlier candidates: they were tried already and are unlikely to work
+                    // now.
                     plans.by_ref().take(failed).for_each(drop);
                 } else if self.is_over {
                     return;
@@ -199,15 +200,15 @@ impl<S: Subject> Shrinker<'_, S> {
         }
     }
 
-    /// Lets everything happen as soon as it can.
+    /// Moves every step as early as possible.
     fn hurry(&mut self) {
         self.improve(sooner::with_shorter_faults);
         self.improve(sooner::with_shorter_pauses);
         self.take_away();
     }
 
-    /// Looks for a plan with fewer steps beside this one, and beside those that have as many.
-    /// Whether there is one.
+    /// Searches for a plan with fewer steps by a random walk through neighbouring plans of equal
+    /// size. Returns whether it found one.
     fn wander(&mut self) -> bool {
         let steps = self.best.steps();
         let mut stream = Stream::new(self.best.seed, "shrink", &[steps as u64]);

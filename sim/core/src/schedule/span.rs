@@ -3,10 +3,10 @@
 use std::fmt;
 use std::time::Duration;
 
-/// Units, the greatest first, in nanoseconds.
+/// Units in nanoseconds, largest first.
 const UNITS: [(&str, u64); 4] = [("s", 1_000_000_000), ("ms", 1_000_000), ("us", 1_000), ("ns", 1)];
 
-/// A span that is shown with the greatest unit of which it has at least one.
+/// A duration displayed in the largest unit that gives a value of at least one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Span(pub Duration);
 
@@ -28,7 +28,7 @@ impl fmt::Display for Span {
     }
 }
 
-/// The span that a word says; `None` when it says none, or one finer than a nanosecond.
+/// Parses a span. Returns `None` if it is malformed or finer than a nanosecond.
 #[must_use]
 pub fn read(word: &str) -> Option<Duration> {
     let number = word.trim_end_matches(|packet: char| packet.is_ascii_alphabetic());

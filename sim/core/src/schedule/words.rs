@@ -1,4 +1,4 @@
-//! Words: a line of a schedule, read from left to right.
+//! A tokenizer for one line of a schedule.
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,15 +11,15 @@ use crate::world::random::Chance;
 use crate::world::time::Time;
 use crate::world::{Hop, NodeIndex};
 
-/// What is left of a line.
+/// The unread rest of a line.
 #[derive(Clone, Copy, Debug)]
 pub struct Words<'a> {
     rest: &'a str,
-    /// How many nodes there are; no other is known.
+    /// The cluster size. Nodes beyond it are rejected.
     nodes: u8,
 }
 
-/// What is wrong with a line, in words.
+/// An error message about a line.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Wrong(pub String);
@@ -31,19 +31,19 @@ impl<'a> Words<'a> {
         Self { rest: line.trim(), nodes: u8::MAX }
     }
 
-    /// The words of a line about a cluster of so many nodes.
+    /// The words of a line about a cluster of `nodes` nodes.
     #[must_use]
     pub fn about(nodes: u8, line: &'a str) -> Self {
         Self { rest: line.trim(), nodes }
     }
 
-    /// All that is left, as it stands.
+    /// The rest of the line, verbatim.
     #[must_use]
     pub fn rest(self) -> &'a str {
         self.rest
     }
 
-    /// The next word, left where it is.
+    /// Returns the next word without consuming it.
     #[must_use]
     pub fn peek(&self) -> Option<&'a str> {
         self.rest.split_whitespace().next()
@@ -52,17 +52,17 @@ impl<'a> Words<'a> {
     /// The next word.
     ///
     /// # Errors
-    /// There is none; `wanted` says what should have been there.
+    /// The line has ended. `wanted` describes what was expected.
     pub fn word(&mut self, wanted: impl fmt::Display) -> Result<&'a str, Wrong> {
         let word = self.peek().ok_or_else(|| Wrong(format!("the line ends before {wanted}")))?;
         self.rest = self.rest[word.len()..].trim_start();
         Ok(word)
     }
 
-    /// Takes this very word.
+    /// Consumes the word `wanted`.
     ///
     /// # Errors
-    /// There is another one, or none.
+    /// The next word is different or missing.
     pub fn the(&mut self, wanted: &str) -> Result<(), Wrong> {
         match self.peek() {
             Some(word) if word != wanted => {
@@ -72,7 +72,7 @@ impl<'a> Words<'a> {
         }
     }
 
-    /// Takes this very word if it is the next one. Whether it was.
+    /// Consumes `wanted` if it is the next word. Returns whether it was.
     pub fn is_next(&mut self, wanted: &str) -> bool {
         self.the(wanted).is_ok()
     }
@@ -80,16 +80,16 @@ impl<'a> Words<'a> {
     /// A number.
     ///
     /// # Errors
-    /// The next word is none, or one out of range.
+    /// The next word is not a number, or is out of range.
     pub fn number<T: FromStr>(&mut self, what: &str) -> Result<T, Wrong> {
         let word = self.word(what)?;
         word.parse().map_err(|_| Wrong(format!("'{word}' is not {what}")))
     }
 
-    /// A number behind a sign, such as `#12`.
+    /// An id, such as `#12`.
     ///
     /// # Errors
-    /// The next word is none.
+    /// The next word is not an id.
     pub fn id(&mut self) -> Result<u32, Wrong> {
         let word = self.word("a number such as #12")?;
         let number = word.strip_prefix('#').and_then(|digits| digits.parse().ok());
@@ -99,7 +99,7 @@ impl<'a> Words<'a> {
     /// A node: `n1` and so on.
     ///
     /// # Errors
-    /// The next word is none.
+    /// The next word is not a node.
     pub fn node(&mut self) -> Result<NodeIndex, Wrong> {
         let node = node(self.word("a node")?)?;
         if node.0 < self.nodes {
@@ -108,20 +108,20 @@ impl<'a> Words<'a> {
         Err(Wrong(format!("there is no {node} among {} nodes", self.nodes)))
     }
 
-    /// A way from one node to another: `n1 -> n2`.
+    /// A hop from one node to another: `n1 -> n2`.
     ///
     /// # Errors
-    /// The next words are none.
+    /// The next words are not a hop.
     pub fn hop(&mut self) -> Result<Hop, Wrong> {
         let from = self.node()?;
         self.the("->")?;
         Ok(Hop { from, to: self.node()? })
     }
 
-    /// Nodes, at least one and each of them once, up to the end or a word that ends them.
+    /// One or more distinct nodes, up to the end of the line or a word that matches `is_end`.
     ///
     /// # Errors
-    /// A word is none.
+    /// A word is not a node.
     pub fn nodes(&mut self, is_end: impl Fn(&str) -> bool) -> Result<Vec<NodeIndex>, Wrong> {
         let mut nodes = Vec::new();
         while self.peek().is_some_and(|word| !is_end(word)) {
@@ -134,10 +134,10 @@ impl<'a> Words<'a> {
         if nodes.is_empty() { Err(Wrong("there are no nodes".to_owned())) } else { Ok(nodes) }
     }
 
-    /// A version of the wire.
+    /// A wire version.
     ///
     /// # Errors
-    /// The next word is none that we speak.
+    /// The next word is not a supported wire version.
     pub fn wire(&mut self) -> Result<WireVersion, Wrong> {
         let number = self.number("a version of the wire")?;
         let newest = WireVersion::NEWEST;
@@ -149,17 +149,17 @@ impl<'a> Words<'a> {
     /// A span of time: `1.5s`, `300ms`, `20us`, `7ns`.
     ///
     /// # Errors
-    /// The next word is none.
+    /// The next word is not a span.
     pub fn span(&mut self) -> Result<Duration, Wrong> {
         let word = self.word("a time such as 300ms")?;
         span::read(word)
             .ok_or_else(|| Wrong(format!("'{word}' is not a time such as 1.5s or 300ms")))
     }
 
-    /// A point in time: a span since the world began.
+    /// A point in time: a span since the start of the run.
     ///
     /// # Errors
-    /// The next word is none.
+    /// The next word is not a time.
     pub fn time(&mut self) -> Result<Time, Wrong> {
         self.span().map(|span| Time::ZERO + span)
     }
@@ -167,16 +167,16 @@ impl<'a> Words<'a> {
     /// A chance: `5%`, `0.02%`.
     ///
     /// # Errors
-    /// The next word is none.
+    /// The next word is not a chance.
     pub fn chance(&mut self) -> Result<Chance, Wrong> {
         let word = self.word("a chance such as 5%")?;
         word.parse().map_err(|()| Wrong(format!("'{word}' is not a chance such as 5% or 0.02%")))
     }
 
-    /// Nothing more.
+    /// Expects the end of the line.
     ///
     /// # Errors
-    /// There is more.
+    /// More words follow.
     pub fn end(&self) -> Result<(), Wrong> {
         match self.rest {
             "" => Ok(()),
@@ -185,10 +185,10 @@ impl<'a> Words<'a> {
     }
 }
 
-/// The node of this name.
+/// Parses a node name.
 ///
 /// # Errors
-/// It is not the name of one.
+/// The word is not a node name.
 pub fn node(word: &str) -> Result<NodeIndex, Wrong> {
     let number = word.strip_prefix('n').and_then(|digits| digits.parse::<u8>().ok());
     match number.and_then(|number| number.checked_sub(1)) {

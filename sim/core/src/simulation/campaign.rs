@@ -1,4 +1,4 @@
-//! A campaign: many runs of one subject, each with its own bad luck.
+//! A campaign: many runs of one subject, each with different random faults.
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -16,7 +16,7 @@ use crate::simulation::{Found, Seen, UserApp};
 use crate::subject::Subject;
 use crate::world::random::Stream;
 
-/// How many seeds are tried when nothing else is said.
+/// The default number of seeds.
 const SEEDS: u64 = 100;
 
 /// Many runs of one subject.
@@ -81,28 +81,28 @@ impl<S> Campaign<S> {
         Self { subject, seed, options, jobs: None, directory: None }
     }
 
-    /// Which faults are drawn; all of them when nothing is said.
+    /// Sets the faults to draw from; all by default.
     #[must_use]
     pub fn faults(mut self, faults: Swarm) -> Self {
         self.options.faults = faults;
         self
     }
 
-    /// How many seeds are tried, from the simulation's own one on.
+    /// Sets the number of seeds to try, starting at the simulation's seed.
     #[must_use]
     pub fn seeds(mut self, seeds: u64) -> Self {
         self.options.seeds = seeds;
         self
     }
 
-    /// On how many threads; on one for each core when nothing is said.
+    /// Sets the number of threads; one per core by default.
     #[must_use]
     pub fn jobs(mut self, jobs: NonZeroUsize) -> Self {
         self.jobs = Some(jobs);
         self
     }
 
-    /// Where a failure is written to; to a temporary directory when nothing is said.
+    /// Sets the directory for failure files; a temporary directory by default.
     #[must_use]
     pub fn directory(mut self, directory: impl Into<PathBuf>) -> Self {
         self.directory = Some(directory.into());
@@ -111,22 +111,23 @@ impl<S> Campaign<S> {
 }
 
 impl<A: App> Campaign<UserApp<A>> {
-    /// What clients ask: whatever is drawn.
+    /// Sets the function that draws the clients' commands.
     #[must_use]
     pub fn workload(mut self, draw: impl Fn(&mut Stream) -> A::Command + Sync + 'static) -> Self {
         self.subject.workload = Some(Box::new(draw));
         self
     }
 
-    /// What is asked before all else, at once, while nothing has gone wrong yet.
+    /// Sets commands that are sent at once at the start, before any other call or fault.
     #[must_use]
     pub fn first(mut self, commands: impl IntoIterator<Item = A::Command>) -> Self {
         self.subject.first = commands.into_iter().map(Arc::new).collect();
         self
     }
 
-    /// What a client does with an answer: whatever `react` makes of its last command that was done, and of
-    /// the reply, it asks next, at any node, and again until that is done. Else it asks what is drawn.
+    /// Sets how a client reacts to a reply. `react` receives the client's last successful command
+    /// and its reply. If it returns a command, the client sends that next, to any node, and retries
+    /// until it succeeds. Otherwise the client draws from the workload.
     #[must_use]
     pub fn then(
         mut self,
@@ -136,8 +137,9 @@ impl<A: App> Campaign<UserApp<A>> {
         self
     }
 
-    /// The version of the app before this one: in some runs some nodes still have it, while others are
-    /// upgraded, or go back. `command` says what its clients ask instead of this version's commands.
+    /// Sets the previous version of the app. In some runs, some nodes still run it while others are
+    /// upgraded or rolled back. `command` converts this version's commands to the previous
+    /// version's.
     #[must_use]
     pub fn former<B: App + Sync>(
         mut self,
@@ -148,7 +150,7 @@ impl<A: App> Campaign<UserApp<A>> {
         self
     }
 
-    /// Something that must be true of all that clients saw. It goes by the function's name.
+    /// Adds a check over everything the clients observed. The check is named after the function.
     #[must_use]
     pub fn check<F>(mut self, check: F) -> Self
     where
@@ -161,11 +163,11 @@ impl<A: App> Campaign<UserApp<A>> {
 }
 
 impl<S: Subject> Campaign<S> {
-    /// Carries out the runs; all of them keep what is promised.
+    /// Runs the campaign and asserts that no run violates a guarantee.
     ///
     /// # Panics
-    /// When one of them does not: with its seed, what was broken, and where its schedule, what that
-    /// shrank to, and a diagram were written to.
+    /// If a run fails. The message gives the seed, the violation, and the paths of the schedule,
+    /// the shrunk schedule and a diagram.
     pub fn run(&self) -> Report {
         let report = self.swarm();
         if let Some(finding) = report.failures.first() {
@@ -183,7 +185,7 @@ impl<S: Subject> Campaign<S> {
         swarm::run(&self.subject, &swarm::Options { jobs, ..self.options.clone() }, |_| {})
     }
 
-    /// Looks for a run that breaks a promise, and shrinks it.
+    /// Searches for a failing run and shrinks it.
     #[must_use]
     pub fn find(&self) -> Option<Found> {
         let report = self.swarm();
@@ -191,10 +193,10 @@ impl<S: Subject> Campaign<S> {
         Some(Found::new(&self.subject, &self.options.faults, finding.seed))
     }
 
-    /// Carries out a schedule that was kept.
+    /// Replays a saved schedule.
     ///
     /// # Errors
-    /// What is wrong with its text.
+    /// The schedule does not parse.
     pub fn replay(&self, schedule: &str) -> Result<Outcomes, Mistake> {
         let schedule = schedule::read(&self.subject, schedule)?;
         Ok(run::run(&self.subject, &schedule.plan))
@@ -207,10 +209,10 @@ impl<S: Subject> Campaign<S> {
     }
 }
 
-/// The name of a function, or of that which a closure stands in, from the path by which the compiler
-/// tells its type: `no_loss` of `shop::checks::no_loss<shop::carts::Carts>`.
+/// Extracts the name of a function, or of a closure's enclosing function, from its type name:
+/// `no_loss` from `shop::checks::no_loss<shop::carts::Carts>`.
 fn name_of(path: &'static str) -> &'static str {
-    // A pointer to a function does not tell which.
+    // The type of a function pointer does not name the function.
     if path.starts_with("fn(") || path.starts_with("for<") {
         return "check";
     }
@@ -218,12 +220,12 @@ fn name_of(path: &'static str) -> &'static str {
     path.rsplit("::").next().unwrap_or(path)
 }
 
-/// A path without the types in brackets at its end.
+/// Strips the trailing generic arguments from a path.
 fn without_arguments(path: &str) -> &str {
     let mut depth = 0;
     for (at, packet) in path.char_indices().rev() {
         match packet {
-            // That of an arrow closes nothing.
+            // The `>` in `->` is not a closing bracket.
             '>' if path[..at].ends_with('-') => {}
             '>' => depth += 1,
             '<' if depth == 1 => return &path[..at],

@@ -1,4 +1,4 @@
-//! A failure that was found: its schedule, what that shrank to, and a picture of it.
+//! A failure with its schedule, its shrunk schedule and a diagram.
 
 use std::fmt;
 use std::io;
@@ -12,48 +12,48 @@ use crate::schedule::{self, Schedule};
 use crate::story::diagram;
 use crate::subject::Subject;
 
-/// Most plans that are tried to make one smaller.
+/// The maximum number of plans to try while shrinking.
 const TRIES_MAX: u64 = 5_000;
 
-/// A run that broke a promise.
+/// A run that violated a guarantee.
 #[derive(Clone, Debug)]
 pub struct Found {
     /// Its app.
     pub app: String,
     /// Its seed.
     pub seed: u64,
-    /// What it broke, after it was shrunk.
+    /// The violation after shrinking.
     pub violation: Violation,
-    /// What it broke before.
+    /// The violation before shrinking.
     pub first: Violation,
-    /// What happened in it, as a schedule.
+    /// The full schedule.
     pub schedule: String,
-    /// The same with nothing in it that is not needed.
+    /// The shrunk schedule.
     pub shrunk: String,
-    /// How many calls and faults that has.
+    /// The number of calls and faults in the shrunk schedule.
     pub steps: usize,
-    /// A picture of it: one SVG file.
+    /// The diagram, as one SVG file.
     pub diagram: String,
-    /// The same as text, for a terminal.
+    /// The diagram as text, for a terminal.
     pub picture: String,
 }
 
-/// Where a failure was written to.
+/// The paths of a saved failure.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Files {
     /// Its schedule.
     pub schedule: PathBuf,
-    /// What that shrank to.
+    /// The shrunk schedule.
     pub shrunk: PathBuf,
     /// The picture.
     pub diagram: PathBuf,
 }
 
 impl Found {
-    /// What the plan of a seed, which breaks a promise, comes down to.
+    /// Shrinks the plan of a failing seed.
     ///
     /// # Panics
-    /// When it breaks none.
+    /// If the plan does not fail.
     #[must_use]
     pub fn new<S: Subject>(subject: &S, faults: &Swarm, seed: u64) -> Self {
         let plan = Plan::draw(subject, seed, faults);
@@ -61,7 +61,7 @@ impl Found {
         Self::of(subject, plan, shrunk.expect("a run that failed fails again"))
     }
 
-    /// A plan that breaks a promise, and what it shrank to.
+    /// Builds the result from a failing plan and its shrunk form.
     #[must_use]
     pub fn of<S: Subject>(subject: &S, plan: Plan<S>, shrunk: Shrunk<S>) -> Self {
         let Shrunk { plan: smaller, violation, first, .. } = shrunk;
@@ -77,10 +77,10 @@ impl Found {
         Self { app, seed, violation, first, schedule, shrunk, steps, diagram, picture }
     }
 
-    /// Writes all of it into a directory, which is made if it is not there.
+    /// Writes the files to a directory, creating it if needed.
     ///
     /// # Errors
-    /// What the system says.
+    /// Any I/O error.
     pub fn save(&self, directory: impl AsRef<Path>) -> io::Result<Files> {
         let directory = directory.as_ref();
         std::fs::create_dir_all(directory)?;

@@ -16,10 +16,10 @@ use crate::subject::journal::Journal;
 use crate::subject::{Asking, Caller, EntryOf, JournalOf, Sizes, Subject, ask};
 use crate::world::random::Stream;
 
-/// What clients asked of an app, and what they were answered.
+/// The commands that clients sent to an app, and their outcomes.
 pub type Seen<A> = Journal<Arc<<A as App>::Command>, <A as App>::Reply>;
 
-/// An app, what its clients ask, and what is claimed of it.
+/// An app with its workload and checks.
 pub struct UserApp<A: App> {
     pub(super) app: A,
     pub(super) nodes: u8,
@@ -32,18 +32,18 @@ pub struct UserApp<A: App> {
     pub(super) checks: Vec<(&'static str, Check<A>)>,
 }
 
-/// Draws what a client asks.
+/// Draws a client's command.
 pub(super) type Workload<A> = Box<dyn Fn(&mut Stream) -> <A as App>::Command + Sync>;
-/// Says what a client asks next that was answered so, if it is not what is drawn.
+/// Chooses a client's next command from its last reply; `None` uses the drawn command.
 pub(super) type Reaction<A> =
     Box<dyn Fn(&<A as App>::Command, &<A as App>::Reply) -> Option<<A as App>::Command> + Sync>;
 /// Looks for something that contradicts a claim.
 pub(super) type Check<A> = Box<dyn Fn(&Seen<A>) -> Result<(), String> + Sync>;
 
-/// Asks it what its own clients ask instead of a command.
+/// Converts a command into a request for the previous version.
 type AskFormer<A> = Box<dyn Fn(&<A as App>::Command, Duration) -> Ask + Sync>;
 
-/// The version of an app before this one.
+/// The previous version of an app.
 pub(super) struct Former<A: App> {
     apps: Box<dyn Fn() -> Apps + Sync>,
     ask: AskFormer<A>,
@@ -58,7 +58,7 @@ impl<A: App> UserApp<A> {
 }
 
 impl<A: App> Former<A> {
-    /// `app`, which clients ask what `command` makes of this version's commands.
+    /// Wraps `app`. `command` converts the current version's commands for it.
     pub fn new<B: App + Sync>(
         app: B,
         command: impl Fn(&A::Command) -> B::Command + Sync + 'static,
@@ -76,7 +76,7 @@ pub(super) fn apps_of(app: &impl App) -> Apps {
     apps
 }
 
-/// Nothing differs from run to run but what happens.
+/// Empty settings: only the events differ between runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Same;
 

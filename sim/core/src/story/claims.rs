@@ -1,4 +1,4 @@
-//! What each checker claims, in a sentence: who reads of a broken promise wants to know which.
+//! Each checker's guarantee in one sentence, for violation reports.
 
 use crate::check::{
     convergence, dropped, idle, links, liveness, moves, orders, overdue, prompt, proposals,
@@ -8,7 +8,7 @@ use crate::check::{
 /// The names of checkers, each with its claim.
 pub type Claims = &'static [(&'static str, &'static str)];
 
-/// What every app is held to.
+/// The guarantees that are checked for every app.
 pub const OF_ALL: Claims = &[
     ("panic", "no node panics"),
     (convergence::NAME, "in the end all owners of a key hold the same"),

@@ -1,7 +1,7 @@
 //! Diagrams: the story of a run as a picture, or as text for a terminal.
 //!
-//! Time runs downwards. What clients asked stands on the left, as in Jepsen's timelines; then comes
-//! a lane for each node with the messages between them, as in Lamport's diagrams; then the faults:
+//! Time runs downwards. Client operations are on the left, as in Jepsen's timelines. Next is a lane
+//! for each node with the messages between them, as in Lamport's diagrams. Faults are on the right:
 //!
 //! ```text
 //!    time     clients        n1       n2       n3      faults
@@ -12,14 +12,13 @@
 //!   0.2203  +----------+<-----|     -> | put    |      #
 //! ```
 //!
-//! The picture is made in three steps, one file each: what is shown (`scene`), where it stands
-//! (`layout`) and how it is drawn (`picture`). A run of some hundred operations is cut down to
-//! those that the violation speaks of and their neighbours on the same keys; talk that serves none
-//! of them is left out; stretches of time in which nothing is shown are squeezed, and marked. What
-//! was left out is said.
+//! A diagram is made in three steps, one file each: selection (`scene`), positioning (`layout`) and
+//! drawing (`picture`). A run with hundreds of operations is reduced to those that the violation
+//! refers to and their neighbours on the same keys. Unrelated messages are omitted. Idle periods
+//! are compressed and marked. The diagram lists what it omits.
 //!
-//! Time is not to scale: there is just so much room between two events that each is legible, and
-//! what happens later always stands lower.
+//! Time is not to scale. Events are just far enough apart to be legible, and later events are
+//! always lower.
 
 mod canvas;
 mod layout;
@@ -33,15 +32,16 @@ use crate::story::Story;
 /// What a diagram shows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {
-    /// Most operations. If there are more, the guilty ones are shown and some of their neighbours.
+    /// The maximum number of operations. Above it, only the blamed operations and some neighbours
+    /// are shown.
     pub operations_max: usize,
-    /// Most neighbours, on the same keys, that are shown with guilty operations if not all are.
+    /// The maximum number of neighbours on the same keys, when not all operations are shown.
     pub neighbours_max: usize,
-    /// Most messages.
+    /// The maximum number of messages.
     pub messages_max: usize,
-    /// Most faults and other things that last.
+    /// The maximum number of faults and other spans.
     pub spans_max: usize,
-    /// Whether messages are shown that serve no operation: probes, and data being moved.
+    /// Whether to show messages that belong to no operation: probes and data transfers.
     pub has_background: bool,
 }
 
@@ -57,7 +57,7 @@ impl Default for Options {
     }
 }
 
-/// The story as a picture: one SVG file that needs no other.
+/// Renders the story as a self-contained SVG file.
 #[must_use]
 pub fn svg(story: &Story, options: &Options) -> String {
     picture::draw(&scene::Scene::new(story, options))

@@ -1,4 +1,4 @@
-//! A run in words: what was asked, what went wrong, and what came of it, in the order of time.
+//! Describes a run as text: its requests, faults and outcomes in time order.
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -14,20 +14,21 @@ use crate::subject::journal::{Entry, Outcome};
 use crate::subject::{EntryOf, Subject};
 use crate::world::time::{Moment, Time};
 
-/// Most steps that are told; those before the violation matter most, so the first are left out.
+/// The maximum number of steps listed. The earliest are omitted, because the steps just before the
+/// violation matter most.
 const STEPS_MAX: usize = 200;
 
 /// What happened, and when.
 type Steps = Vec<(Moment, String)>;
 
-/// Carries out a plan, and tells what happens.
+/// Runs a plan and describes the run.
 #[must_use]
 pub fn explain<S: Subject>(subject: &S, plan: &Plan<S>) -> String {
     let (watched, story) = run::record(subject, plan);
     tell(subject, plan, &watched, &story)
 }
 
-/// Tells a run that was recorded.
+/// Describes a recorded run.
 #[must_use]
 pub fn tell<S: Subject>(
     subject: &S,
@@ -80,7 +81,7 @@ fn heading<S: Subject>(subject: &S, plan: &Plan<S>) -> String {
     format!("{name} {settings}{space}on {nodes} nodes{later}, seed {seed}\n\n")
 }
 
-/// What was broken, and who owned what that is about.
+/// Describes the violation and the owners of the affected data.
 fn verdict(story: &Story) -> String {
     let Some(violation) = &story.violation else {
         return "\nAll promises were kept.\n".to_owned();
@@ -145,7 +146,7 @@ fn tell_span(span: &Span, story: &Story, heal: Time, steps: &mut Steps) {
     }
 }
 
-/// Whether a message moves what the violation is about from one owner to another.
+/// Whether a message transfers the affected data between owners.
 fn moves_it(message: &Message, story: &Story) -> bool {
     let partitions = story.violation.as_ref().map(|violation| &violation.partitions);
     let is_about_it = |partition| partitions.is_some_and(|about| about.contains(&partition));

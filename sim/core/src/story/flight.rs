@@ -1,16 +1,16 @@
-//! Replays what a real node's flight recorder kept: the same actors through the same turns.
+//! Replays a real node's flight recording: runs the same actors through the same turns.
 //!
-//! A [`Recording`] says what a node's actors were built from and what each was given, and when.
-//! [`Replay`] builds those actors from production's own code, gives them the same, one turn after
-//! the other, and compares what they ask for with what the node's asked for. As long as that agrees
-//! they are where the node was, and everything in them can be looked at, up to the very turn of an
-//! incident. When it does not agree, the recording is of another build or something was decided by
-//! what no actor may know, and the replay says at which entry.
+//! A [`Recording`] holds the initial state of a node's actors and each input with its time.
+//! [`Replay`] builds the actors from the production code, feeds them the same inputs turn by turn,
+//! and compares their outputs with the recorded ones. While the outputs match, the actors are in
+//! the same state as the node was, and can be inspected up to the exact turn of an incident. A
+//! mismatch means that the recording is from another build, or that an actor depended on something
+//! other than its inputs. The replay then reports the entry.
 //!
-//! [`Words`] tells turns to people, [`Follow`] finds those that a key had to do with, and
-//! [`state`] is what the node believed. How keys and values read is the app's own:
-//! [`story::Words`](crate::story::Words).
-//! `peer-ring flight replay` does this for the key-value store; for an app of yours it is this:
+//! [`Words`] formats turns, [`Follow`] finds the turns that involve a key, and [`state`] describes
+//! the node's state. The app formats its own keys and values through
+//! [`story::Words`](crate::story::Words). `peer-ring flight replay` does this for the key-value
+//! store. For your own app:
 //!
 //! ```
 //! # use peer_ring_sim_core as peer_ring_sim;
@@ -56,15 +56,15 @@ use thiserror::Error;
 pub use follow::Follow;
 pub use words::Words;
 
-/// The actors of a recorded node, put through its turns.
+/// Replays the turns of a recorded node's actors.
 pub struct Replay {
     recording: Recording,
     next: usize,
     control: Control,
     shards: Vec<Shard>,
-    /// The views that control gave out.
+    /// The views that the control actor has published.
     views: Vec<View>,
-    /// How many of them each shard was given.
+    /// The number of views that each shard has received.
     given: Vec<usize>,
     scratch: Vec<u8>,
 }
@@ -74,15 +74,15 @@ pub struct Replay {
 pub struct Turn {
     /// The number of its entry, from zero.
     pub number: usize,
-    /// What the actor was given, and what came of it at the node.
+    /// The recorded input and outcome.
     pub entry: Entry,
-    /// What it asks for in the replay.
+    /// The actor's outputs in the replay.
     pub orders: Orders,
-    /// What its panic says, if it panics in the replay.
+    /// The panic message, if the actor panics in the replay.
     pub panic: Option<String>,
 }
 
-/// What an actor asks for in one turn.
+/// An actor's outputs in one turn.
 #[derive(Debug)]
 pub enum Orders {
     /// The control actor.
@@ -94,27 +94,27 @@ pub enum Orders {
 /// Why a recording cannot be replayed by these actors.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum CannotReplay {
-    /// It is of a node with other apps.
+    /// The recorded node ran different apps.
     #[error("the recording is of a node with the apps {recorded:?}, and here are {here:?}")]
     OtherApps {
-        /// The node's.
+        /// The recorded node's apps.
         recorded: Vec<String>,
-        /// Those given.
+        /// The apps passed to the replay.
         here: Vec<String>,
     },
-    /// What the node held at its start cannot be read.
+    /// The node's initial state cannot be read.
     #[error("{0}")]
     Unreadable(FlightError),
 }
 
-/// Why a replay goes no further.
+/// Why a replay stopped.
 #[derive(Debug, Error)]
 pub enum Halt {
-    /// The actor asks for something else than the node's did.
+    /// The actor's outputs differ from the recording.
     #[error("{0}")]
     Diverged(Box<Divergence>),
-    /// A shard was given a view that control has not given out: the entry in which it did was lost
-    /// with the end of the recording.
+    /// A shard received a view that the control actor has not published. The entry that published
+    /// it was lost at the end of the recording.
     #[error("entry {number}: a view whose making is not in the recording")]
     NoView {
         /// The entry.
@@ -125,21 +125,21 @@ pub enum Halt {
     Unreadable {
         /// The entry.
         number: usize,
-        /// Why.
+        /// The cause.
         error: FlightError,
     },
 }
 
-/// A turn that did not end as it did at the node.
+/// A turn whose outcome differs from the recording.
 #[derive(Debug, Error)]
 #[error(
     "entry {}: the node {}, and the replay {}",
     .turn.number, told(.turn.entry.outcome), told(*.here)
 )]
 pub struct Divergence {
-    /// The turn, as it went here.
+    /// The replayed turn.
     pub turn: Turn,
-    /// What came of it here.
+    /// The outcome in the replay.
     pub here: Outcome,
 }
 
@@ -151,10 +151,10 @@ fn told(outcome: Outcome) -> String {
 }
 
 impl Replay {
-    /// The actors of the recorded node, as they were at its start.
+    /// Builds the recorded node's actors in their initial state.
     ///
     /// # Errors
-    /// [`CannotReplay`] when they cannot be those.
+    /// [`CannotReplay`] if the actors cannot be rebuilt.
     pub fn new(recording: Recording, apps: &Apps) -> Result<Self, CannotReplay> {
         let header = recording.header();
         let here: Vec<_> = apps.names().map(str::to_owned).collect();
@@ -204,7 +204,7 @@ impl Replay {
         })
     }
 
-    /// What is replayed.
+    /// The recording being replayed.
     #[must_use]
     pub fn recording(&self) -> &Recording {
         &self.recording
@@ -231,14 +231,14 @@ impl Replay {
     /// Replays the next turn; `None` when there is none.
     ///
     /// # Errors
-    /// [`Halt`] says why the replay goes no further.
+    /// [`Halt`] if the replay cannot continue.
     pub fn turn(&mut self) -> Result<Option<Turn>, Halt> {
         let number = self.next;
         if number == self.recording.len() {
             return Ok(None);
         }
         let unreadable = |error| Halt::Unreadable { number, error };
-        // Once for the actor, which keeps it, and once to be shown.
+        // Decode twice: the actor consumes one copy, and the other is for display.
         let given = self.recording.entry(number).map_err(unreadable)?;
         let entry = self.recording.entry(number).map_err(unreadable)?;
         let done = self.perform(given.now, given.step).ok_or(Halt::NoView { number })?;
@@ -254,7 +254,7 @@ impl Replay {
         }
     }
 
-    /// Gives control an input, or wakes it, and keeps the views that it gives out.
+    /// Gives the control actor an input, or wakes it, and saves the views that it publishes.
     fn tell_control(&mut self, now: Now, input: Option<ControlIn>) -> Done<Orders> {
         let given = give(&mut self.control, now, input, &mut self.scratch);
         for order in &given.orders {
@@ -271,7 +271,7 @@ impl Replay {
         give(shard, now, input, &mut self.scratch).by(Orders::Shard)
     }
 
-    /// Gives an actor what it was given; `None` when that is not there.
+    /// Gives an actor its recorded input. Returns `None` if the input is unavailable.
     fn perform(&mut self, now: Now, step: Step) -> Option<Done<Orders>> {
         Some(match step {
             Step::Control(input) => self.tell_control(now, Some(input)),
@@ -288,7 +288,7 @@ impl Replay {
     }
 }
 
-/// What came of a turn here.
+/// The result of a replayed turn.
 struct Done<O> {
     orders: O,
     digest: Digest,

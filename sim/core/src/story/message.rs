@@ -1,4 +1,4 @@
-//! A message in words: what it says in a few, for a diagram, and what else is worth knowing of it.
+//! Formats a message as a short summary for diagrams, plus details.
 
 use bytes::Bytes;
 use peer_ring_core::app::{Kind, Plan};
@@ -15,22 +15,22 @@ use crate::story::names::Names;
 
 /// The bytes of an app's id, before the app's own key.
 const APP_BYTES: usize = 4;
-/// Most records and keys of one message that are named, when there is room.
+/// The maximum number of records or keys listed per message, when there is room.
 const NAMED_MAX: usize = 3;
 
-/// What something says: the gist of it, and the rest, which goes on where the gist ends.
+/// A description in two parts: a summary, and details that continue it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Phrase {
-    /// In a few words.
+    /// The summary.
     pub gist: String,
-    /// All else that is worth knowing.
+    /// The details.
     pub rest: String,
 }
 
-/// Puts messages into words.
+/// Formats messages.
 #[derive(Clone, Copy)]
 pub struct Teller<'a> {
-    /// The words of the apps.
+    /// The apps' formatter.
     pub words: &'a dyn Words,
     /// The names of nodes and versions.
     pub names: &'a Names,
@@ -53,7 +53,7 @@ impl std::fmt::Display for Phrase {
 }
 
 impl Teller<'_> {
-    /// What a message says; a reply in it is one of `app`, if that is known.
+    /// Formats a message. A reply in it is decoded for `app`, if known.
     #[must_use]
     pub fn message(&self, message: &Message, app: Option<AppId>) -> Phrase {
         let mut phrase = match &message.body {
@@ -152,7 +152,7 @@ impl Teller<'_> {
         }
     }
 
-    /// What a node says of itself.
+    /// Formats a node's status.
     #[must_use]
     pub fn status(&self, status: &NodeStatus) -> Phrase {
         let NodeStatus { epoch, member, wants, pending, strays, down, .. } = status;
@@ -171,7 +171,7 @@ impl Teller<'_> {
         Phrase::new(gist, format!(", says {}{down}", member.name))
     }
 
-    /// A ring, and who comes and goes by it.
+    /// Formats a ring with its joining and leaving members.
     #[must_use]
     pub fn ring(&self, ring: &Ring) -> Phrase {
         let (epoch, reason) = (ring.epoch(), ring.reason().in_words());
@@ -240,7 +240,7 @@ impl Teller<'_> {
         list(verb, all.first().cloned(), count, &all, rest)
     }
 
-    /// What lies under a key of a partition's table: the value, who wrote it, and until when it lives.
+    /// Formats a record of a partition's table: its value, writer and expiry.
     #[must_use]
     pub fn record(&self, key: &[u8], record: RecordRef<'_>) -> String {
         let RecordRef { freshness, value } = record;
@@ -250,7 +250,7 @@ impl Teller<'_> {
         format!("{value}, written {version}{}", expiry.unwrap_or_default())
     }
 
-    /// A key of a partition's table, in its app's words.
+    /// Formats a table key with its app's formatter.
     #[must_use]
     pub fn key(&self, key: &[u8]) -> String {
         match split(key) {
@@ -259,14 +259,14 @@ impl Teller<'_> {
         }
     }
 
-    /// A value that lies under a key of a partition's table, in its app's words.
+    /// Formats the value under a table key with its app's formatter.
     #[must_use]
     pub fn value(&self, key: &[u8], value: &[u8]) -> String {
         self.words.value(split(key).map_or(AppId(0), |(app, _)| app), value)
     }
 }
 
-/// A list of which the gist names the first.
+/// Formats a list. The summary names the first item.
 fn list(verb: &str, first: Option<String>, count: usize, all: &[String], rest: &str) -> Phrase {
     let Some(first) = first else {
         return Phrase::new(format!("{verb} nothing"), rest);
@@ -296,7 +296,7 @@ pub fn plan_of(plan: &Plan) -> String {
     format!("{kind} {} of {}", plan.need.of(plan.n), plan.n)
 }
 
-/// Whether a message only asks or says that a node is there, or where it stands.
+/// Whether a message only concerns a node's liveness or status.
 pub fn is_chatter(body: &Body) -> bool {
     match body {
         Body::Request { request, .. } => matches!(request, Request::Probe),
@@ -306,7 +306,7 @@ pub fn is_chatter(body: &Body) -> bool {
     }
 }
 
-/// Which partition a message is about, if it says so.
+/// The partition that a message refers to, if any.
 pub fn partition(body: &Body, partitions: Partitions) -> Option<u16> {
     match body {
         Body::Request { request, .. } => {
@@ -320,7 +320,7 @@ pub fn partition(body: &Body, partitions: Partitions) -> Option<u16> {
     }
 }
 
-/// The epoch of the ring that a message helps to decide, or tells.
+/// The epoch of the ring that a message helps to decide or announces.
 pub fn ring_of(body: &Body) -> Option<u64> {
     let epoch = match body {
         Body::Ring(ring) | Body::Paxos(PaxosMessage::Accept { ring, .. }) => ring.epoch(),
@@ -337,7 +337,7 @@ pub fn ring_of(body: &Body) -> Option<u64> {
     Some(epoch.0)
 }
 
-/// Of which app a request is, if it is of one.
+/// The app that a request belongs to, if any.
 pub fn app_of(request: &Request) -> Option<AppId> {
     match request {
         Request::Execute(Execute { app, .. }) | Request::Forward { app, .. } => Some(*app),
@@ -351,7 +351,7 @@ pub fn app_of(request: &Request) -> Option<AppId> {
     }
 }
 
-/// The command that a request brings, if it brings one.
+/// The command in a request, if any.
 pub fn command_of(request: &Request) -> Option<&Bytes> {
     match request {
         Request::Execute(Execute { command, .. }) | Request::Forward { command, .. } => {
@@ -367,7 +367,7 @@ pub fn command_of(request: &Request) -> Option<&Bytes> {
     }
 }
 
-/// Why a node refuses that knows the ring of this epoch.
+/// Describes a rejection by a node whose ring has this epoch.
 fn of_refusal(refusal: Refusal, epoch: Epoch) -> String {
     let why = match refusal {
         Refusal::NotOwner => "not owner",

@@ -1,5 +1,4 @@
-//! One name for each node, client and version, wherever something is told: in what a checker says, in the
-//! story of a run, and in its picture.
+//! Consistent names for nodes, clients and versions in checker messages, stories and diagrams.
 
 use std::collections::BTreeMap;
 
@@ -14,32 +13,32 @@ use crate::run::clients::{AUDITOR, EXTRA_CALLS_MAX, OPENER};
 use crate::world::NodeIndex;
 use crate::world::clock::EPOCH_MS;
 
-/// How many values of the counter there are in a stamp for each millisecond.
+/// The number of counter values per millisecond in a stamp.
 const COUNTS: u64 = 1 << 16;
 
-/// Most nodes of a simulated cluster.
+/// The maximum number of nodes in a simulated cluster.
 const NODES_MAX: u8 = 100;
 
 /// The names of nodes, and of what they wrote.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Names {
     seats: BTreeMap<Seat, String>,
-    /// Whose data has which identity.
+    /// The node name for each data identity.
     ids: BTreeMap<NodeId, String>,
-    /// What wrote each version: an operation's id, and what it asked.
+    /// The id and description of the operation that wrote each version.
     writes: BTreeMap<Version, (u64, String)>,
-    /// What a right wall clock showed at the time that is called zero.
+    /// The true wall-clock time that is displayed as zero.
     zero: Wall,
 }
 
 impl Names {
-    /// Names for what happens after `zero`, by the clock on the wall.
+    /// Creates names with times relative to the wall-clock time `zero`.
     #[must_use]
     pub fn since(zero: Wall) -> Self {
         Self { zero, ..Self::default() }
     }
 
-    /// The names in a simulated cluster, counted from its beginning.
+    /// Creates names for a simulated cluster, with times relative to its start.
     #[must_use]
     pub fn simulated() -> Self {
         let mut names = Self::since(Wall(EPOCH_MS));
@@ -48,18 +47,18 @@ impl Names {
         names
     }
 
-    /// Learns of a node.
+    /// Registers a node.
     pub fn learn(&mut self, name: &NodeName) {
         self.seats.entry(name.seat()).or_insert_with(|| name.to_string());
     }
 
-    /// Learns whose data has an identity. A node that has lost its data has another one since.
+    /// Registers a node's data identity. A node gets a new identity when it loses its data.
     pub fn learn_data(&mut self, name: &NodeName, id: NodeId) {
         self.learn(name);
         self.ids.entry(id).or_insert_with(|| name.to_string());
     }
 
-    /// Learns the names that a message tells.
+    /// Registers the names in a message.
     pub fn learn_from(&mut self, body: &Body) {
         let members = match body {
             Body::NodeStatus(status) => std::slice::from_ref(&status.member),
@@ -71,33 +70,33 @@ impl Names {
         }
     }
 
-    /// Learns which operation wrote a version.
+    /// Registers the operation that wrote a version.
     pub fn learn_write(&mut self, version: Version, id: u64, text: &str) {
         self.writes.entry(version).or_insert_with(|| (id, text.to_owned()));
     }
 
-    /// The operations whose versions a text speaks of: each version's name, the operation's id, and what
-    /// it asked.
+    /// For each version mentioned in `text`: its name, and the id and description of the operation
+    /// that wrote it.
     pub fn writes_in(&self, text: &str) -> Vec<(String, u64, &str)> {
         let named =
             self.writes.iter().map(|(at, (id, asked))| (self.version(*at), *id, &asked[..]));
         named.filter(|(name, ..)| says(text, name)).collect()
     }
 
-    /// The name of whoever is on `seat`.
+    /// The name of the node on `seat`.
     #[must_use]
     pub fn node(&self, seat: Seat) -> String {
         self.seats.get(&seat).cloned().unwrap_or_else(|| format!("{seat:?}"))
     }
 
-    /// A proposer's ballot: how many there were before, and whose it is.
+    /// Formats a ballot as its round and proposer.
     #[must_use]
     pub fn ballot(&self, Ballot { round, seat }: Ballot) -> String {
-        // The lower half tells a proposer's starts apart.
+        // The lower 32 bits distinguish a proposer's restarts.
         format!("{}/{}", round >> u32::BITS, self.node(seat))
     }
 
-    /// Who wrote something, when by its own clock, and under which ring.
+    /// Formats a version: its writer, the time on the writer's clock, and the ring.
     #[must_use]
     pub fn version(&self, version: Version) -> String {
         if version == Version::NONE {
@@ -106,11 +105,11 @@ impl Names {
         format!("{} under ring {}", self.stamp(version.stamp, version.node), version.epoch)
     }
 
-    /// Who gave a stamp, and when by its own clock.
+    /// Formats a stamp: the node that issued it and the time on that node's clock.
     #[must_use]
     pub fn stamp(&self, stamp: Stamp, node: NodeId) -> String {
         let mut seats = self.seats.values();
-        // Who is alone tells nobody its identity.
+        // A node without peers never announces its identity.
         let alone = seats.next().filter(|_| seats.next().is_none());
         let writer = self.ids.get(&node).or(alone).cloned().unwrap_or_else(|| node.to_string());
         let (at, count) = (self.time(stamp.wall()), stamp.0 % COUNTS);
@@ -118,7 +117,7 @@ impl Names {
         format!("by {writer} at {at}{count}")
     }
 
-    /// What lies under a key, by what wrote it.
+    /// Names a record by the write that produced it.
     #[must_use]
     pub fn record(&self, record: Option<&Record>) -> String {
         let Some(Record { freshness, value }) = record else {
@@ -134,7 +133,7 @@ impl Names {
         if value.is_none() { told + ", deleted" } else { told }
     }
 
-    /// What a wall clock shows, counted from when the telling begins.
+    /// Formats a wall-clock time relative to the start of the story.
     #[must_use]
     pub fn time(&self, wall: Wall) -> String {
         let sign = if wall < self.zero { "-" } else { "" };
@@ -143,7 +142,7 @@ impl Names {
     }
 }
 
-/// The name of a call: its number, which opener and auditor count back from the last ones of all.
+/// Names a call by its number. The opener's and auditor's ids count down from the top of the range.
 #[must_use]
 pub fn call(id: u32) -> String {
     match AUDITOR - id {
@@ -172,8 +171,7 @@ pub fn nodes(nodes: &[NodeIndex]) -> String {
     }
 }
 
-/// The key of a replica's record as its client knows it, if that is text: what an app puts before it is
-/// left out.
+/// The client-visible key of a replica's record, if it is text. The app's prefix is omitted.
 #[must_use]
 pub fn record_key(key: &[u8]) -> String {
     let own = key.get(size_of::<AppId>()..).unwrap_or(key);
@@ -182,7 +180,7 @@ pub fn record_key(key: &[u8]) -> String {
     shown.escape_ascii().to_string()
 }
 
-/// Whether a text says this name, and not one that is longer by some digits.
+/// Whether `text` contains `name` with no further digits after it.
 #[must_use]
 pub(crate) fn says(text: &str, name: &str) -> bool {
     let goes_on = |at: usize| text[at + name.len()..].starts_with(|it: char| it.is_ascii_digit());

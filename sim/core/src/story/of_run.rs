@@ -1,4 +1,4 @@
-//! What only a run knows of its story: who its clients are, and which operations broke a promise.
+//! Adds to a story what only the run knows: its clients, and the operations behind a violation.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,13 +8,13 @@ use crate::story::names::{call, client, says};
 use crate::subject::journal::Journal;
 use crate::world::time::Time;
 
-/// Shorter words are not looked for in what a checker says.
+/// The minimum length of a word to search for in a checker's message.
 const WORD_LETTERS_MIN: usize = 4;
 
 impl Story {
-    /// Names the clients, and says what was broken. To blame are the calls that the checker names, as
-    /// `call #12`, and those that wrote what it shows. A call waits for its answer under its place in the
-    /// journal.
+    /// Names the clients and records the violation. Blames the calls that the checker names, as in
+    /// `call #12`, and the calls that wrote the versions it mentions. A call's caller id is its
+    /// index in the journal.
     pub fn explain<C, R>(&mut self, journal: &Journal<C, R>, violation: Option<&Violation>) {
         let mut guilty = Vec::new();
         for (place, entry) in (0..).zip(journal.entries()) {
@@ -53,8 +53,8 @@ impl Story {
         }
     }
 
-    /// To blame for a wrong vote is what its voter said about the ballots that the text names. It came to
-    /// light when it had spoken of each of them.
+    /// For a wrong vote, blames the voter's messages about the ballots named in `text`. The
+    /// detection time is when the voter has sent a message about each ballot.
     fn accuse_votes(&mut self, text: &str) {
         let Some(violation) = self.violation.as_mut().filter(|violation| violation.ring.is_some())
         else {
@@ -76,14 +76,14 @@ impl Story {
     }
 }
 
-/// The number that a text has after a word.
+/// The number that follows `word` in `text`.
 fn number_after(word: &str, text: &str) -> Option<u64> {
     let (_, rest) = text.split_once(word)?;
     rest.split(|letter: char| !letter.is_ascii_digit()).next()?.parse().ok()
 }
 
-/// Whether a checker speaks of something by a name with a number that an operation has as well, as
-/// keys have in simulations.
+/// Whether a checker's message and an operation share a name with letters and digits, such as a
+/// simulated key.
 fn names(text: &str, operation: &str) -> bool {
     let ends_word = |letter: char| !letter.is_alphanumeric() && letter != '-' && letter != '_';
     let is_name = |word: &&str| {

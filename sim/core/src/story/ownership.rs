@@ -1,4 +1,4 @@
-//! Who owns a key, and who is to own it, from one ring to the next.
+//! The current and future owners of a key, ring by ring.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,36 +9,36 @@ use peer_ring_core::ring::Ring;
 use crate::story::{Operation, Story};
 use crate::world::time::Time;
 
-/// Most lines about owners.
+/// The maximum number of lines about owners.
 const LINES_MAX: usize = 12;
 
 /// A ring that was decided.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decided {
-    /// When the first node told it to another.
+    /// When a node first sent it to another.
     pub at: Time,
     /// The ring.
     pub ring: Arc<Ring>,
 }
 
-/// Who owns a key from some time on.
+/// The owners of a key from a given time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ownership {
-    /// Since when.
+    /// The start time.
     pub since: Time,
-    /// By which ring.
+    /// The ring's epoch.
     pub epoch: u64,
-    /// Why there is that ring.
+    /// The reason for the ring change.
     pub reason: &'static str,
-    /// Who owns it, the primary first.
+    /// The owners, primary first.
     pub owners: Vec<String>,
-    /// Who is to own it; empty while its owners stay.
+    /// The future owners; empty if the owners are not changing.
     pub targets: Vec<String>,
 }
 
 impl Story {
-    /// Who owned the keys of the violation, and who was to own them: a line for each, and one more for
-    /// each change from `begin` to `end`. Of a ring, who decides it.
+    /// Describes the current and future owners of the violation's keys: one line per key, plus one
+    /// per change between `begin` and `end`. For a violation about a ring, lists the voters.
     #[must_use]
     pub fn owners_in_words(&self, begin: Time, end: Time) -> Vec<String> {
         let Some(violation) = &self.violation else {
@@ -80,7 +80,7 @@ impl Story {
         lines
     }
 
-    /// Who owned a partition, each time that this changed: the first so many of its preference list.
+    /// A partition's owners after each change: the first `replicas` nodes of its preference list.
     #[must_use]
     pub fn ownership(&self, partition: u16, replicas: u8) -> Vec<Ownership> {
         let partition = PartitionId(partition);

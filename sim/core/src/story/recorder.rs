@@ -1,4 +1,4 @@
-//! The recorder: writes a story down while it happens.
+//! Records a story during a run.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,34 +27,33 @@ use crate::world::{Hop, NodeIndex};
 /// What a message is about.
 #[derive(Clone, Copy, Default)]
 struct About {
-    /// For which operation it is sent.
+    /// The operation that caused it.
     cause: Option<u64>,
-    /// On which partition.
+    /// The partition it concerns.
     partition: Option<u16>,
-    /// Whose reply it asks for.
+    /// The app whose reply it requests.
     app: Option<AppId>,
 }
 
-/// Writes a story down.
+/// Records a story.
 pub struct Recorder {
     story: Story,
     words: Box<dyn Words + Send>,
     names: Names,
     partitions: Partitions,
-    /// What a message takes at most while nothing is wrong.
+    /// The maximum fault-free latency.
     longest: Duration,
-    /// For which operation the event is that is being handled.
+    /// The operation that caused the current event.
     cause: Option<u64>,
-    /// What a request was about that was sent over a hop under this id.
+    /// The context of each request, by hop and request id.
     requests: BTreeMap<(Hop, u64), About>,
-    /// Which operation asked a command last.
+    /// The latest operation that sent each command.
     asked: BTreeMap<Bytes, u64>,
-    /// Which operation on a partition a node was last busy with.
+    /// The latest operation that each node handled on each partition.
     latest: BTreeMap<(NodeIndex, u16), u64>,
-    /// Of how many partitions that are others' each node last said that it holds something, when, and
-    /// under which ring.
+    /// The last reported epoch and number of orphaned partitions, by node and shard.
     strays: BTreeMap<NodeIndex, BTreeMap<u8, (Epoch, u32)>>,
-    /// Where the operations stand in the story that wait for an answer, and whose.
+    /// The story index and app of each pending operation.
     waiting: BTreeMap<u64, (usize, AppId)>,
 }
 
@@ -93,13 +92,13 @@ impl Recorder {
         }
     }
 
-    /// Something begins.
+    /// Begins a span.
     pub fn begin(&mut self, now: Time, kind: SpanKind, text: String) {
         self.cause = None;
         self.story.spans.push(Span { kind, text, begin: now, end: None });
     }
 
-    /// The latest of this kind is over, if there is one.
+    /// Ends the latest span of this kind, if any.
     pub fn end(&mut self, now: Time, kind: SpanKind) {
         self.cause = None;
         self.close(now, kind);
@@ -112,7 +111,7 @@ impl Recorder {
         }
     }
 
-    /// Something happens to a node at one moment.
+    /// Records an instantaneous event on a node.
     pub fn mark(&mut self, now: Time, node: NodeIndex, text: String) {
         let kind = SpanKind::Moment(node);
         self.story.spans.push(Span { kind, text, begin: now, end: Some(now) });
@@ -126,12 +125,12 @@ impl Recorder {
         self.story.spans.push(Span { kind, text, begin: now, end: None });
     }
 
-    /// A node loses its memory; who waits for it waits in vain.
+    /// Records a crash. The node's pending callers get no reply.
     pub fn crash(&mut self, now: Time, node: NodeIndex) {
         self.go(now, node, "down", &format!("{node} crashed"));
     }
 
-    /// A node has handed over what it had, and goes; who waits for it waits in vain.
+    /// Records that a node left after handoff. Its pending callers get no reply.
     pub fn leave(&mut self, now: Time, node: NodeIndex) {
         self.go(now, node, "gone", &format!("{node} left"));
     }
@@ -152,7 +151,7 @@ impl Recorder {
         });
     }
 
-    /// A node is asked.
+    /// Records a client request.
     pub fn ask(&mut self, now: Time, node: NodeIndex, is_up: bool, caller: CallerId, ask: &Ask) {
         let (returned, outcome, answer) = match is_up {
             true => (None, Outcome::Unknown, "no answer".to_owned()),
@@ -180,7 +179,7 @@ impl Recorder {
         });
     }
 
-    /// A caller is answered.
+    /// Records a reply to a caller.
     pub fn reply(&mut self, now: Time, caller: CallerId, result: &Result<Bytes, Failure>) {
         let (outcome, answer) = match result {
             Ok(reply) => {
@@ -193,7 +192,7 @@ impl Recorder {
         self.settle(now, caller, outcome, answer);
     }
 
-    /// A caller waits no more.
+    /// Records that a caller stopped waiting.
     pub fn abandon(&mut self, now: Time, caller: CallerId) {
         self.settle(now, caller, Outcome::Unknown, "gave up waiting".to_owned());
     }
@@ -207,14 +206,14 @@ impl Recorder {
         }
     }
 
-    /// A node begins to handle what a caller asked.
+    /// A node begins to handle a client request.
     pub fn handle_ask(&mut self, node: NodeIndex, caller: CallerId, ask: &Ask) {
         self.cause = Some(caller.0);
         self.asked.insert(ask.command.clone(), caller.0);
         self.latest.insert((node, self.partitions.of(ask.key).0), caller.0);
     }
 
-    /// A node begins to handle something that nobody said or asked.
+    /// A node begins to handle an event that is neither a message nor a client request.
     pub fn handle_own(&mut self) {
         self.cause = None;
     }
@@ -239,7 +238,8 @@ impl Recorder {
         }
     }
 
-    /// A node sends a message. Its number: the first is one, and zero is none of the story's.
+    /// Records a sent message and returns its number. Numbers start at one; zero means not
+    /// recorded.
     pub fn send(&mut self, now: Time, hop: Hop, said: &Said, arrivals: Option<Arrivals>) -> u64 {
         self.learn(now, &said.body);
         let About { cause, partition, app } = self.about(hop, &said.body);
@@ -279,7 +279,7 @@ impl Recorder {
         Teller { words: &*self.words, names: &self.names }
     }
 
-    /// Learns what a node tells everybody: names, and a ring that was decided.
+    /// Collects the names and decided rings that nodes announce.
     fn learn(&mut self, now: Time, body: &Body) {
         self.names.learn_from(body);
         match body {
@@ -308,7 +308,7 @@ impl Recorder {
         }
     }
 
-    /// A node lacks some of the partitions that it is to own, or has them all.
+    /// Records whether a node still lacks partitions that it is to own.
     pub(crate) fn see_recovery(&mut self, now: Time, node: NodeIndex, is_recovering: bool) {
         let kind = SpanKind::Recovering(node);
         let spans = &mut self.story.spans;
@@ -324,7 +324,7 @@ impl Recorder {
         }
     }
 
-    /// A shard of a node holds something of so many partitions that are others' under a ring.
+    /// Records that a shard holds data of `strays` partitions that it does not own in `epoch`.
     pub(crate) fn see_strays(
         &mut self,
         now: Time,
@@ -334,15 +334,15 @@ impl Recorder {
         strays: u32,
     ) {
         let before = self.strays.entry(node).or_default().insert(shard, (epoch, strays));
-        // Under another ring they may have become its own.
+        // In a different ring, the node may have become their owner.
         if before.is_some_and(|(known, before)| known == epoch && strays < before) {
             self.mark(now, node, "drops what it does not own".to_owned());
         }
     }
 
-    /// What a message is about. A response is about what its request was about. A request is for
-    /// the operation of the event being handled or, when only time has passed, for that which asked its
-    /// command, or for the latest on its partition.
+    /// Determines a message's context. A response inherits the context of its request. A request
+    /// belongs to the operation of the current event. After a timer, it belongs to the operation
+    /// that sent its command, or else to the latest operation on its partition.
     fn about(&mut self, hop: Hop, body: &Body) -> About {
         match body {
             Body::Request { id, request } => {

@@ -1,7 +1,7 @@
-//! Words for what an app's bytes say: whatever is told is told in the app's own language.
+//! Formats an app's bytes in the app's own terms.
 //!
-//! Between nodes there are only bytes. Whoever knows the apps can say what a command asks for; who
-//! does not, has [`Plain`], which shows what is text.
+//! Nodes exchange only bytes, so describing a command requires knowledge of its app. The fallback
+//! is [`Plain`], which shows bytes that are text.
 
 use std::marker::PhantomData;
 
@@ -12,10 +12,10 @@ use serde::Serialize;
 
 use crate::story::Claims;
 
-/// Most bytes of a value that are shown.
+/// The maximum number of bytes shown of a value.
 const SHOWN_BYTES_MAX: usize = 48;
 
-/// Says in a few words what bytes of an app mean.
+/// Formats an app's bytes as short descriptions.
 pub trait Words {
     /// A command.
     fn command(&self, _: AppId, bytes: &[u8]) -> String {
@@ -42,18 +42,18 @@ pub trait Words {
         &[]
     }
 
-    /// The key, as its client knows it, that a command is about; `None` if it is about no single one.
+    /// The client-visible key of a command; `None` unless the command has exactly one key.
     fn key_of_command(&self, _: AppId, _: &[u8]) -> Option<Bytes> {
         None
     }
 
-    /// The key, as its client knows it, whose record lies under this one of the app's.
+    /// The client-visible key for the app's record key.
     fn key_of_record(&self, _: AppId, _: &[u8]) -> Option<Bytes> {
         None
     }
 }
 
-/// Shows text as text, and of everything else how long it is.
+/// Shows text unchanged, and only the length of other data.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Plain;
 
@@ -84,7 +84,7 @@ fn json<T: Serialize, E>(decoded: Result<T, E>, bytes: &[u8]) -> String {
     json.unwrap_or_else(|| plain(bytes))
 }
 
-/// Text as it is, and of everything else how long it is.
+/// Returns text unchanged, and only the length of other data.
 #[must_use]
 pub fn plain(bytes: &[u8]) -> String {
     match std::str::from_utf8(bytes) {
@@ -93,7 +93,7 @@ pub fn plain(bytes: &[u8]) -> String {
     }
 }
 
-/// Bytes as a quoted text, the end left out when it is long.
+/// Formats bytes as quoted text, truncated if long.
 #[must_use]
 pub fn quoted(bytes: &[u8]) -> String {
     let head = &bytes[..bytes.len().min(SHOWN_BYTES_MAX)];

@@ -1,4 +1,4 @@
-//! A typed command as a node is asked it.
+//! Converts typed commands into requests to a node.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use peer_ring_core::app::{App, encode};
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::id::AppId;
 
-/// The question to a node that this command is.
+/// Builds the request for a command.
 #[must_use]
 pub fn of<A: App>(app: &A, command: &A::Command, timeout: Duration) -> Ask {
     Ask {

@@ -1,8 +1,8 @@
-//! The journal of a run: what clients asked, and what came of it.
+//! The journal of a run: the clients' calls and their outcomes.
 //!
-//! It is all that most checkers see, as it is all that clients see. A call has a definite outcome
-//! or none: who was not answered, or was told that the write may have happened, does not know, and
-//! the write may take effect at any time after it was asked for, or never.
+//! Most checkers see only the journal, just as clients do. A call's outcome is unknown if the
+//! client got no reply, or a reply that the write may have happened. Such a write may take effect
+//! at any time after its invocation, or never.
 
 use peer_ring_core::actor::Wall;
 use peer_ring_core::failure::Failure;
@@ -10,7 +10,7 @@ use peer_ring_core::failure::Failure;
 use crate::world::NodeIndex;
 use crate::world::time::Moment;
 
-/// What the clients of a run asked, in the order in which they asked.
+/// The calls of a run, in invocation order.
 #[derive(Clone, Debug)]
 pub struct Journal<C, R>(Vec<Entry<C, R>>);
 
@@ -19,45 +19,45 @@ pub struct Journal<C, R>(Vec<Entry<C, R>>);
 pub struct Entry<C, R> {
     /// The number of the call.
     pub id: u32,
-    /// Which client.
+    /// The client.
     pub client: u32,
-    /// Which node it asked.
+    /// The node that received the call.
     pub node: NodeIndex,
-    /// What it asked.
+    /// The call.
     pub call: C,
-    /// What the node's wall clock showed then.
+    /// The node's wall-clock time at invocation.
     pub wall: Wall,
-    /// When it asked.
+    /// The invocation time.
     pub invoked: Moment,
-    /// What came of it.
+    /// The outcome.
     pub outcome: Outcome<R>,
-    /// The latest time with which it may be stamped, once a node has said that its time is over and that
-    /// nobody knows what came of it; `None` also when nobody can say.
+    /// The latest stamp the call can have, set when a node reports a timeout with an unknown
+    /// outcome. Also `None` if no bound is known.
     pub given_up: Option<Wall>,
 }
 
-/// What came of a call.
+/// The outcome of a call.
 #[derive(Clone, Debug)]
 pub enum Outcome<R> {
-    /// Nobody knows: there is no answer yet, or there will never be one.
+    /// No reply has arrived, and one may never arrive.
     Unknown,
-    /// It was done.
+    /// The call succeeded.
     Done {
         /// When the client was answered.
         returned: Moment,
-        /// The earliest time that any wall clock showed while the call was under way.
+        /// The earliest time on any wall clock while the call was in flight.
         earliest_wall: Wall,
-        /// The latest time that a majority of wall clocks had shown by then: what expires later had
-        /// not expired.
+        /// The latest time that a majority of wall clocks had reached by the reply. A value with a
+        /// later expiry had not expired.
         latest_wall: Wall,
         /// The answer.
         reply: R,
     },
-    /// It was not done, and will not be.
+    /// The call had no effect and never will.
     Failed {
-        /// When the client was told.
+        /// When the client got the failure.
         returned: Moment,
-        /// Why; `None` when there was nobody to be asked.
+        /// The cause; `None` if there was no node to send the call to.
         failure: Option<Failure>,
     },
 }
@@ -69,13 +69,13 @@ impl<C, R> Default for Journal<C, R> {
 }
 
 impl<C, R> Journal<C, R> {
-    /// Adds a call, and gives it its place.
+    /// Adds a call and returns its index.
     pub fn begin(&mut self, entry: Entry<C, R>) -> usize {
         self.0.push(entry);
         self.0.len() - 1
     }
 
-    /// Says what came of a call, unless that was said before.
+    /// Sets a call's outcome, unless it is already set.
     pub fn end(&mut self, place: usize, outcome: Outcome<R>) {
         let entry = &mut self.0[place];
         match entry.outcome {
@@ -84,12 +84,12 @@ impl<C, R> Journal<C, R> {
         }
     }
 
-    /// Says that a node has given a call up, and the latest time with which it may be stamped.
+    /// Records that a node gave up on a call, and the latest stamp the call can have.
     pub fn give_up(&mut self, place: usize, last_stamp: Option<Wall>) {
         self.0[place].given_up = last_stamp;
     }
 
-    /// The call at this place.
+    /// The call at this index.
     #[must_use]
     pub fn get(&self, place: usize) -> &Entry<C, R> {
         &self.0[place]
@@ -101,14 +101,14 @@ impl<C, R> Journal<C, R> {
         &self.0
     }
 
-    /// The calls that were done, with their replies.
+    /// The successful calls with their replies.
     pub fn done(&self) -> impl Iterator<Item = (&Entry<C, R>, &R)> {
         self.0.iter().filter_map(|entry| Some((entry, entry.reply()?)))
     }
 }
 
 impl<C, R> Entry<C, R> {
-    /// The reply, if it was done.
+    /// The reply, if the call succeeded.
     #[must_use]
     pub fn reply(&self) -> Option<&R> {
         match &self.outcome {
@@ -117,7 +117,7 @@ impl<C, R> Entry<C, R> {
         }
     }
 
-    /// When the client was told what came of it, if it ever was.
+    /// When the client learned the outcome, if ever.
     #[must_use]
     pub fn returned(&self) -> Option<Moment> {
         match &self.outcome {

@@ -1,9 +1,10 @@
-//! Counters count: every hit is counted once, and nobody is told less than was told before.
+//! Every hit on a counter is counted once, and returned counts never decrease.
 //!
-//! Whoever hits a counter, or looks at it, is answered by its primary. Of two that do not overlap the
-//! later one is told more if it hits, and no less if it looks; and no count is greater than there can
-//! have been hits. So no two primaries lead at once, and each begins with what the one before it had
-//! told anybody. A survey reads from a quorum: it misses no hit that was told before.
+//! The primary answers hits and looks. Of two calls that do not overlap, the later one returns a
+//! greater count if it is a hit, and no smaller count if it is a look. No count exceeds the
+//! possible number of hits. So two primaries never lead at once, and each starts from the counts
+//! that its predecessor returned. A survey reads from a quorum and misses no hit acknowledged
+//! earlier.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +25,7 @@ struct Counted {
     by: By,
 }
 
-/// How a count was told.
+/// The kind of call that returned a count.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum By {
     Hit,
@@ -32,10 +33,10 @@ enum By {
     Survey,
 }
 
-/// Whether every counter counted.
+/// Checks every counter.
 ///
 /// # Errors
-/// The first call that was told a wrong count.
+/// The first call that returned a wrong count.
 pub fn check(entries: &[Entry<Call, Reply>]) -> Result<(), Violation> {
     let mut counters: BTreeMap<u32, (Vec<Counted>, Vec<u64>)> = BTreeMap::new();
     for entry in entries {
@@ -72,7 +73,7 @@ fn check_counter(told: &[Counted], hits: &[u64]) -> Result<(), String> {
             return Err(format!("call #{other} and call #{} are both told {}", hit.id, hit.count));
         }
     }
-    // What the primary told, in the order in which it did, each with the greatest count until then.
+    // The primary's replies in order, each with the greatest count so far.
     let mut before: Vec<_> = told.iter().filter(|told| told.by != By::Survey).collect();
     before.sort_by_key(|told| told.returned);
     let returned: Vec<_> = before.iter().map(|told| told.returned).collect();

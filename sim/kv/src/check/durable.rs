@@ -1,14 +1,13 @@
-//! An acknowledged write is held by as many replicas as were asked to hold it, and what a read
-//! shows by as many as answered it.
+//! A write quorum holds every acknowledged write, and a read quorum holds every value read.
 //!
-//! That is what the answer says; a write that is held by fewer is not lost yet, but the next crash
-//! may lose it, and the next reader miss it. So this looks into the replicas at the moment in which
-//! a client is answered: as many owners as had to answer must hold the version that was written or
-//! shown, or a newer one that replaced it. An owner that has lost what it held before, and is still
-//! being refilled, may be among them; one that lost its memory since the operation began may have held
-//! it too. Owners are those of the newest ring that anybody knows:
-//! whoever came to be one has copied what was acknowledged before. While a partition moves as many of
-//! those who are to own it must hold it, too. Where records are kept, a copy counts once it is on the disk.
+//! A write with fewer copies is not lost yet, but the next crash may lose it and the next read may
+//! miss it. So this checker inspects the replicas at the moment a client gets its reply. A quorum
+//! of owners must hold the version written or read, or a newer one. An owner that is still
+//! recovering lost data may count. An owner that lost its memory after the operation began may also
+//! have held the version. Owners come from the newest ring that any node knows, since a new owner
+//! has copied all earlier acknowledged writes. While a partition moves, a quorum of its future
+//! owners must also hold the version. If records are persisted, a copy counts only once it is on
+//! disk.
 
 use bytes::Bytes;
 use peer_ring_core::app::{App, table_key};
@@ -26,10 +25,10 @@ use peer_ring_sim_core::world::{NodeIndex, World};
 /// The name of this checker.
 pub const NAME: &str = "durable";
 
-/// Whether what has just been acknowledged or shown is held by `wanted` owners.
+/// Checks that `wanted` owners hold the version that was just acknowledged or read.
 ///
 /// # Errors
-/// How many hold it, when those are fewer.
+/// Fewer owners hold it. The violation reports how many.
 pub fn check(world: &World, operation: &Operation, wanted: u8) -> Result<(), Violation> {
     let Some(version) = newest::version(operation) else {
         return Ok(());
@@ -49,7 +48,7 @@ pub fn check(world: &World, operation: &Operation, wanted: u8) -> Result<(), Vio
         })
     };
     is_held(place.owners(world).collect())?;
-    // Whoever coordinated it knew that the partition moves if everybody did before.
+    // The coordinator knew of the move if all members knew before the operation began.
     let mut members = world.up().filter(|node| world.is_named(*node));
     let knew = members.all(|node| place.is_current(world, node));
     if knew && world.ring_seen_at() < operation.invoked.at {
@@ -58,18 +57,18 @@ pub fn check(world: &World, operation: &Operation, wanted: u8) -> Result<(), Vio
     Ok(())
 }
 
-/// Where the record of a key is.
+/// The location of a key's record.
 pub(super) struct Place {
     partition: PartitionId,
-    /// Under which key of the replica's table.
+    /// The key in the replica's table.
     stored: Bytes,
 }
 
 impl Place {
-    /// The place of a key of the store.
+    /// Locates a key of the store.
     pub(super) fn of(world: &World, key: u32) -> Self {
         let name = crate::key_name(key);
-        // The default namespace is the empty one: no more than the length of its name, zero.
+        // The default namespace has an empty name, so its prefix is just the length, zero.
         let stored = table_key(AppId::of(Kv::NAME), &[&[0], &name[..]].concat());
         Self { partition: world.cluster().ring.partitions.of(Key::new(&name)), stored }
     }
@@ -79,17 +78,17 @@ impl Place {
         world.owners(self.partition)
     }
 
-    /// Whether `node` can be asked for it by who knows the newest ring.
+    /// Whether `node` can serve the key to a coordinator with the newest ring.
     pub(super) fn is_current(&self, world: &World, node: NodeIndex) -> bool {
         world.is_current(node, self.partition)
     }
 
-    /// The version that `node` holds there; `None` when what it holds does not count.
+    /// The version that `node` holds; `None` if its copy does not count.
     pub(super) fn held(&self, world: &World, node: NodeIndex) -> Option<Version> {
         self.stored(world, node).filter(|_| world.counts(node, self.partition))
     }
 
-    /// The version that `node` holds there both in memory and, where records are kept, on its disk.
+    /// The version that `node` holds in memory and, if records are persisted, also on disk.
     fn persisted(&self, world: &World, node: NodeIndex) -> Option<Version> {
         let in_memory = self.stored(world, node)?;
         if !world.keeps_records() {

@@ -1,9 +1,8 @@
 //! Nothing is served after it has expired.
 //!
-//! A replica lets go of a value when its own wall clock shows the instant at which the value
-//! expires. Clocks are skewed, drift and jump, so nobody is held to an instant before the slowest
-//! of them has passed it: a value may be shown unless every clock was past its expiry for as long
-//! as the read was under way, from before it was asked until after it was answered.
+//! A replica drops a value when its own wall clock reaches the expiry time. Clocks are skewed,
+//! drift and jump, so the checker goes by the slowest clock. A read may return a value unless every
+//! clock was past its expiry for the whole duration of the read.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +15,7 @@ use peer_ring_sim_core::story::Names;
 /// The name of this checker.
 pub const NAME: &str = "expired";
 
-/// Whether no read shows a value that every clock says has expired.
+/// Checks that no read returns a value that has expired on every clock.
 ///
 /// # Errors
 /// The first read that does.
@@ -54,7 +53,7 @@ pub fn check(history: &History) -> Result<(), Violation> {
     })
 }
 
-/// All that says when one value expires.
+/// The operations that set one value's expiry.
 #[derive(Default)]
 struct Life<'a> {
     write: Option<&'a Operation>,
@@ -62,10 +61,11 @@ struct Life<'a> {
 }
 
 impl<'a> Life<'a> {
-    /// When it has expired for whoever reads it so, and what says that; `None` if it may live on.
+    /// The expiry that applies to `read`, and the operation that set it; `None` if the value may
+    /// never expire.
     ///
-    /// The last word counts that was acknowledged before. Whatever was said at the same time as that,
-    /// or since, may count instead, and then the latest of all is meant.
+    /// The last expiry acknowledged before the read applies. An expiry set concurrently with that
+    /// one, or later, may apply instead, so the result is the latest of them.
     fn end(&self, read: &Operation) -> Option<(Wall, &'a Operation)> {
         let write = self.write?;
         let shown = read.done()?.version;
@@ -73,7 +73,7 @@ impl<'a> Life<'a> {
             |it: &&Operation| matches!(it.call, Call::Touch { version, .. } if version == shown);
         let said = || std::iter::once(write).chain(self.touches.iter().copied().filter(is_of_it));
         let is_before = |it: &&Operation| returned(it).is_some_and(|at| at < read.invoked.event);
-        // Of a write that was still under way nobody knows which of its versions was touched.
+        // If the write was still in flight, it is unknown which of its versions was touched.
         let is_settled = self
             .touches
             .iter()

@@ -1,16 +1,17 @@
-//! What was acknowledged stays where every quorum meets it, whatever crashes and comes back.
+//! Every quorum includes a copy of each acknowledged write, across crashes and restarts.
 //!
-//! An acknowledged write is held by w of n owners, so at most n - w that can be asked lack it: too
-//! few to answer a read among themselves. An owner that loses its memory cannot be asked until it
-//! has got back what it may have acknowledged, and no owner before it knows the ring by which it is
-//! one. So this holds at every moment, and is looked at whenever an operation on the key ends, and
-//! for all keys when nothing goes on; a read that happens to ask just those owners that have
-//! forgotten need not come along.
+//! An acknowledged write is held by w of n owners, so at most n - w serving owners lack it: too few
+//! for a read quorum. An owner that loses its memory does not serve until it has recovered
+//! everything it may have acknowledged. No owner serves before it knows the ring that makes it an
+//! owner. So the invariant holds at all times. It is checked whenever an operation on the key ends,
+//! and for all keys when the cluster is idle. Detection does not depend on a read that happens to
+//! reach exactly the owners that lost the write.
 //!
-//! An owner that lost its records holds all that a majority had acknowledged by then, before it counts again.
+//! An owner that lost its records counts again only when it holds every write that a majority had
+//! acknowledged by then.
 //!
-//! Every owner holds it once nothing goes on, whether it was read or not: who missed a write is given
-//! it, also if whoever knew of that is gone.
+//! Once the cluster is idle, every owner holds the write, even if it was never read. An owner that
+//! missed a write is repaired, even if the node that knew of the miss is gone.
 
 use std::collections::BTreeMap;
 
@@ -28,12 +29,12 @@ use peer_ring_sim_core::world::{NodeIndex, World};
 /// The name of this checker.
 pub const NAME: &str = "kept";
 
-/// The newest write of each key that was acknowledged, and when it was.
+/// The newest acknowledged write of each key, and when it was acknowledged.
 #[derive(Debug, Default)]
 pub struct Kept(BTreeMap<u32, (Version, Moment)>);
 
 impl Kept {
-    /// Takes note of an operation that has just been answered.
+    /// Records an operation that has just returned.
     pub fn see(&mut self, now: Moment, operation: &Operation) {
         let Some(version) = newest::version(operation) else {
             return;
@@ -44,10 +45,10 @@ impl Kept {
         }
     }
 
-    /// Whether what was acknowledged of `key` by `w` owners is met by every quorum.
+    /// Checks that every quorum has a copy of the write to `key` that `w` owners acknowledged.
     ///
     /// # Errors
-    /// Which owners lack it, when those are more than may.
+    /// Too many owners lack the write. The violation lists them.
     pub fn check(&self, world: &World, key: u32, w: u8) -> Result<(), Violation> {
         let Some(&(wanted, acknowledged)) = self.0.get(&key) else {
             return Ok(());
@@ -69,8 +70,8 @@ impl Kept {
             .map_err(|text| violation(world, &text, wanted))
     }
 
-    /// Whether every owner holds what was acknowledged, now that nothing goes on and nobody has read:
-    /// whoever missed a write is given it.
+    /// Checks that every owner in an idle cluster holds the acknowledged writes. Missed writes must
+    /// be repaired without a read.
     ///
     /// # Errors
     /// The first owner that lacks a write.
@@ -91,7 +92,7 @@ impl Kept {
     /// [`Kept::check`] for every key.
     ///
     /// # Errors
-    /// The first that it fails for.
+    /// The first key that fails.
     pub fn check_all(&self, world: &World, w: u8) -> Result<(), Violation> {
         self.0.keys().try_for_each(|key| self.check(world, *key, w))
     }

@@ -1,8 +1,8 @@
-//! No late write: nothing is begun after its client was told that its time is over.
+//! No late write: a write never starts after its client has received a timeout.
 //!
-//! Of a write that timed out nobody knows whether it has happened. But it is begun until then or not at
-//! all: else it would be stamped later than what the same client has written since, and replace that.
-//! The stamp of what a read shows says when its write was begun.
+//! A write that timed out has an unknown outcome, but it must start before the timeout or not at
+//! all. Otherwise it could get a later stamp than the client's subsequent writes and replace them.
+//! The stamp of a value read shows when its write started.
 
 use std::time::Duration;
 
@@ -14,10 +14,10 @@ use peer_ring_sim_core::story::Names;
 /// The name of this checker.
 pub const NAME: &str = "late write";
 
-/// By how much the monotonic clocks of two nodes may differ from what each thinks of the other.
+/// The tolerated error in one node's estimate of another's monotonic clock.
 const SLACK: Duration = Duration::from_millis(200);
 
-/// Whether no read shows what was written when nobody waited for it any more.
+/// Checks that no read returns a value whose write started after its timeout.
 ///
 /// # Errors
 /// The first read that does.

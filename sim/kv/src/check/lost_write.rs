@@ -1,22 +1,22 @@
-//! No acknowledged write is lost: no read shows what an acknowledged write has replaced.
+//! No acknowledged write is lost: no read returns a value that an acknowledged write has replaced.
 //!
-//! With last-write-wins two writes that overlap in time may end either way. But a write that was
-//! asked for after another one had returned replaces it, however far clocks are apart; and a read
-//! that was asked for after a write had returned shows that write or something that replaced it or
-//! overlapped it. So, with quorums that meet (r + w > n), a read of a key may show a value only if
+//! With last-write-wins, either of two concurrent writes may win. But a write invoked after another
+//! has returned replaces it, regardless of clock skew. A read invoked after a write has returned
+//! sees that write, a later one or a concurrent one. So with intersecting quorums (r + w > n), a
+//! read may return a value only if
 //!
-//! - somebody wrote that value to that key, before the read returned, and was not told that the
-//!   write did not happen; and
+//! - a client wrote that value to that key before the read returned, and the write did not
+//!   definitely fail; and
 //! - there is no acknowledged write or delete of the key that began after the value's own write
 //!   had returned, and that had itself returned before the read began.
 //!
-//! Nothing may be shown if nothing may ever have been there, or by the same rule for deletes, and
-//! for values that may have expired by the clocks of a majority: one clock that is ahead for a while
-//! takes nothing away. A write with an unknown outcome has not returned: it may take effect at any
-//! time, and its value is excused for ever.
+//! A read may find no value if the key may never have been written. It may also find none, by the
+//! same rule as above, after a delete, or if the value may have expired on a majority of clocks.
+//! One clock that is temporarily ahead must not expire anything. A write with an unknown outcome
+//! never counts as returned: it may take effect at any time, so its value is always allowed.
 //!
-//! Moments are event numbers, which order all that happens in a run. Two operations with a moment
-//! in common overlap.
+//! Moments are event numbers, which totally order a run. Two operations overlap if they share a
+//! moment.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +26,7 @@ use peer_ring_sim_core::check::Violation;
 /// The name of this checker.
 pub const NAME: &str = "lost write";
 
-/// Whether every read shows what it may show.
+/// Checks that every read returns an allowed result.
 ///
 /// # Errors
 /// The first read that does not.
@@ -45,11 +45,11 @@ pub fn check(history: &History) -> Result<(), Violation> {
     keys.values().try_for_each(Key::check)
 }
 
-/// What happened to one key.
+/// The operations on one key.
 #[derive(Default)]
 struct Key<'a> {
     writes: Vec<&'a Operation>,
-    /// Changes of when a value expires.
+    /// Expiry changes.
     touches: Vec<&'a Operation>,
     reads: Vec<(&'a Operation, &'a Done)>,
 }
@@ -116,8 +116,7 @@ impl<'a> Key<'a> {
     }
 }
 
-/// Acknowledged writes in the order in which they returned, each with the one among it and those
-/// before it that was asked for last.
+/// Acknowledged writes in return order, each with the last-invoked write up to that point.
 struct Latest<'a>(Vec<(u64, &'a Operation)>);
 
 impl<'a> Latest<'a> {
@@ -134,7 +133,7 @@ impl<'a> Latest<'a> {
         Self(acked)
     }
 
-    /// Of the writes that had returned before `read` began, the one asked for last.
+    /// The last-invoked write among those that returned before `read` began.
     fn before(&self, read: &Operation) -> Option<&'a Operation> {
         let count = self.0.partition_point(|(returned, _)| *returned < read.invoked.event);
         self.0[..count].last().map(|(_, latest)| *latest)

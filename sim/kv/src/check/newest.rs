@@ -1,20 +1,19 @@
-//! The newest before: of the operations that had returned by a moment, the one of highest version.
+//! Finds the operation with the highest version among those that returned before a given moment.
 //!
-//! Versions of a key are ordered, and the quorums that wrote and read them meet. So of two
-//! operations that do not overlap the later one has met what the earlier one wrote or showed:
-//! that is what makes claims by version sound with last-write-wins, however far clocks are apart.
-//! A read of nothing has no version, since tombstones are not shown.
+//! A key's versions are ordered, and read and write quorums intersect. So if two operations do not
+//! overlap, the later one has seen the version that the earlier one wrote or read. This makes
+//! version-based checks sound under last-write-wins, regardless of clock skew. A read that finds no
+//! value has no version, because tombstones are not returned.
 
 use peer_ring_core::record::Version;
 
 use crate::history::Operation;
 
-/// Operations that were done, in the order in which they returned, each with the newest of it and
-/// those before it.
+/// Successful operations in return order, each with the newest version up to that point.
 pub struct Newest<'a>(Vec<(u64, Version, &'a Operation)>);
 
 impl<'a> Newest<'a> {
-    /// Of these operations, those that were done and have a version.
+    /// Indexes the operations that succeeded and have a version.
     pub fn of(operations: impl IntoIterator<Item = &'a Operation>) -> Self {
         let versioned = |operation: &'a Operation| {
             let version = version(operation)?;
@@ -39,7 +38,7 @@ impl<'a> Newest<'a> {
     }
 }
 
-/// The version of what an operation showed or wrote, if it was done and there is one.
+/// The version that a successful operation read or wrote, if any.
 pub fn version(operation: &Operation) -> Option<Version> {
     let done = operation.done()?;
     (done.version != Version::NONE).then_some(done.version)

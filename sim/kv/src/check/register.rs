@@ -1,4 +1,4 @@
-//! The store's history as that of plain registers, for the checker of linearizability.
+//! Converts the store's history to register operations for the linearizability checker.
 
 use crate::history::{Call, History, Operation, Outcome};
 use peer_ring_sim_core::check::Violation;
@@ -10,12 +10,12 @@ pub const NAME: &str = "linearizable";
 /// Whether every key behaved like one register.
 ///
 /// # Errors
-/// The shortest beginning of a key's history that no order explains.
+/// The shortest prefix of a key's history that is not linearizable.
 pub fn check(history: &History) -> Result<(), Violation> {
     let registers: linearizable::History<u32> =
         history.operations().iter().filter_map(on_register).collect();
     match linearizable::check(&registers, Limit::default()) {
-        // What was not decided within the limit is not held against anybody.
+        // A search that hits its limit is not a violation.
         Verdict::Linearizable | Verdict::Unknown { .. } => Ok(()),
         Verdict::NotLinearizable { key, prefix } => {
             let mut text = format!("no order of these operations on key-{key} explains the last");
@@ -31,7 +31,7 @@ pub fn check(history: &History) -> Result<(), Violation> {
     }
 }
 
-/// The operation as one on a register, if it says anything about one.
+/// The equivalent register operation, if any.
 fn on_register(operation: &Operation) -> Option<(u32, linearizable::Operation)> {
     let returned = match &operation.outcome {
         Outcome::Done(done) => Some(done.returned.event),
@@ -42,7 +42,7 @@ fn on_register(operation: &Operation) -> Option<(u32, linearizable::Operation)> 
         Call::Get => Action::Read { value: operation.done()?.found },
         Call::Put { value, .. } => Action::Write { value },
         Call::Delete => Action::Delete,
-        // Where keys are promised to be registers nobody asks this.
+        // Linearizable runs never make these calls.
         Call::Touch { .. } | Call::Miss => return None,
     };
     let (process, invoked) = (operation.client, operation.invoked.event);

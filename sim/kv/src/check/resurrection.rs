@@ -1,9 +1,8 @@
-//! No resurrection: what an acknowledged delete has removed is never shown again.
+//! No resurrection: a value removed by an acknowledged delete is never read again.
 //!
-//! When a delete returns, a quorum holds its tombstone or something newer. So a read that begins
-//! after that may show nothing, or a value that was written since; never one whose version is lower
-//! than the delete's. This holds for values whose own write nobody knows the outcome of, too, which
-//! is where the checker of lost writes has to be silent.
+//! When a delete returns, a quorum holds its tombstone or a newer record. So a later read may
+//! return no value or a value written since, but never a version lower than the delete's. This also
+//! covers writes with an unknown outcome, which the lost-write checker must allow.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +13,7 @@ use peer_ring_sim_core::check::Violation;
 /// The name of this checker.
 pub const NAME: &str = "resurrection";
 
-/// Whether no read shows what had been deleted when it began.
+/// Checks that no read returns a value that was deleted before the read began.
 ///
 /// # Errors
 /// The first read that does.

@@ -1,9 +1,9 @@
-//! No revived write: what timed out in doubt replaces nothing that was acknowledged after that.
+//! No revived write: a write that timed out never replaces a write acknowledged afterwards.
 //!
-//! It may still take effect. But its stamp was chosen before its client was told, so whoever was
-//! acknowledged with a later one comes after it, whatever the ring has become meanwhile: an owner that
-//! hung and still goes by the old ring acknowledges nothing any more once others write by the new one.
-//! [`super::lost_write`] excuses what ended in doubt for ever, and so does not see this.
+//! The timed-out write may still take effect. But its stamp was chosen before the client got the
+//! timeout, so an acknowledged write with a later stamp wins, even across ring changes. An owner
+//! that hung and still uses the old ring acknowledges nothing once others write under the new ring.
+//! [`super::lost_write`] always allows writes with an unknown outcome, so it misses this case.
 
 use peer_ring_sim_core::check::Violation;
 
@@ -13,7 +13,8 @@ use crate::history::{History, Operation};
 /// The name of this checker.
 pub const NAME: &str = "revived write";
 
-/// Whether no read shows what had timed out before something was acknowledged that was stamped later.
+/// Checks that no read returns a write that timed out before a write with a later stamp was
+/// acknowledged.
 ///
 /// # Errors
 /// The first read that does.

@@ -1,4 +1,4 @@
-//! Small histories for the controls of checkers: operations on one key, in a few words.
+//! Builds small single-key histories for the checkers' control tests.
 
 use peer_ring_core::actor::Wall;
 use peer_ring_core::hlc::Stamp;
@@ -9,13 +9,13 @@ use crate::history::{Call, Done, History, Operation, Outcome};
 use peer_ring_sim_core::world::NodeIndex;
 use peer_ring_sim_core::world::time::{Moment, Time};
 
-/// The version with this stamp; zero is that of nothing.
+/// The version with this stamp; zero means no value.
 pub fn version(stamp: u64) -> Version {
     Version { epoch: Epoch(stamp.min(1)), stamp: Stamp(stamp), node: NodeId(stamp.min(1)) }
 }
 
-/// A call of client 0 that was done, and the version of what it found or wrote. Clocks show the
-/// numbers of events.
+/// A successful call by client 0, with the version it read or wrote. Clock times equal event
+/// numbers.
 pub fn done(span: (u64, u64), call: Call, found: Option<u64>, stamp: u64) -> Operation {
     let outcome = Outcome::Done(Done {
         returned: moment(span.1),
@@ -27,7 +27,7 @@ pub fn done(span: (u64, u64), call: Call, found: Option<u64>, stamp: u64) -> Ope
     asked(span.0, call, outcome)
 }
 
-/// A call of client 0 of which nobody knows what came of it.
+/// A call by client 0 with an unknown outcome.
 pub fn unknown(invoked: u64, call: Call) -> Operation {
     asked(invoked, call, Outcome::Unknown)
 }
@@ -38,17 +38,17 @@ pub fn by(client: u32, operation: Operation) -> Operation {
     Operation { client, node, ..operation }
 }
 
-/// A call that writes a value for ever.
+/// A write without expiry.
 pub fn put(value: u64) -> Call {
     Call::Put { value, expires: None }
 }
 
-/// A call that writes a value until the clocks show `wall`.
+/// A write that expires at `wall`.
 pub fn put_until(value: u64, wall: u64) -> Call {
     Call::Put { value, expires: Some(Wall(wall)) }
 }
 
-/// These operations as a history, and the first line of what a checker says of it.
+/// Runs a checker on these operations and returns the first line of its message.
 pub fn verdict(
     check: fn(&History) -> Result<(), super::Violation>,
     operations: Vec<Operation>,

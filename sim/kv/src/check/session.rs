@@ -1,18 +1,18 @@
-//! Session guarantees: what a client has read or written itself, it does not miss later.
+//! Session guarantees: a client never misses a value that it has already read or written.
 //!
-//! The four of Terry and others, *Session Guarantees for Weakly Consistent Replicated Data* (1994),
-//! for each client on each key, at whatever nodes it asks:
+//! Checks the four guarantees of Terry et al., *Session Guarantees for Weakly Consistent Replicated
+//! Data* (1994), per client and key, across all nodes:
 //!
-//! - *read your writes*: a read shows no less than what the client has written;
-//! - *monotonic reads*: nor less than what it has read before;
-//! - *monotonic writes*: a write comes after those that the client has made before it;
-//! - *writes follow reads*: and after what it has read.
+//! - *read your writes*: a read is no older than the client's earlier writes;
+//! - *monotonic reads*: a read is no older than the client's earlier reads;
+//! - *monotonic writes*: a write is newer than the client's earlier writes;
+//! - *writes follow reads*: a write is newer than the client's earlier reads.
 //!
-//! "Less" and "after" are by version (see the file `newest.rs`). A read of nothing has no version:
-//! it is excused by a delete, or by a value that may have expired by the latest clock, that is not
-//! itself older than what the client knows. For monotonic reads the quorums of two reads must meet
-//! (2 r > n), as all majorities do: a reader is answered when as many replicas as answered hold
-//! what it is shown.
+//! "Older" and "newer" compare versions (see `newest.rs`). A read that finds no value has no
+//! version. It is allowed if there is a delete, or a value that may have expired by the latest
+//! clock, that is no older than the version the client knows. Monotonic reads require read quorums
+//! to intersect (2 r > n), as majorities do: a read returns only when a read quorum holds its
+//! result.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ use peer_ring_sim_core::check::Violation;
 /// The name of this checker.
 pub const NAME: &str = "session";
 
-/// Whether every client is given what its session guarantees.
+/// Checks the session guarantees for every client.
 ///
 /// # Errors
 /// The first operation that breaks a guarantee, and what it should have come after.
@@ -72,7 +72,7 @@ fn check_session(operations: &[&Operation], emptying: &[&Operation]) -> Result<(
     })
 }
 
-/// Whether there may be nothing after this operation.
+/// Whether this operation may leave the key without a value.
 fn may_empty(operation: &Operation) -> bool {
     let empties = operation.call == Call::Delete || operation.call.expires().is_some();
     empties && operation.may_have_happened()

@@ -1,4 +1,4 @@
-//! How long the checkers of histories take: at most what was promised, in any build.
+//! The history checkers stay within their promised time limit in any build.
 
 #![expect(
     clippy::disallowed_types,
@@ -16,12 +16,12 @@ use crate::{Promise, Settings};
 const OPERATIONS: u64 = 10_000;
 const CLIENTS: u64 = 10;
 
-/// Ten clients at work on `keys` registers, each of whose operations takes effect when it is asked.
+/// A history of ten clients on `keys` registers. Each operation takes effect at its invocation.
 fn large(keys: u64) -> History {
     let mut held: BTreeMap<u64, (u64, u64)> = BTreeMap::new();
     let mut history = History::default();
     for number in 1..=OPERATIONS {
-        // A number without a pattern, the same in every run.
+        // A deterministic pseudo-random number.
         let noise = number.wrapping_mul(0x9E37_79B9_7F4A_7C15).rotate_left(23);
         let key = noise % keys;
         let call = match noise / keys % 10 {
@@ -40,7 +40,8 @@ fn large(keys: u64) -> History {
             }
             _ => held.get(&key).map_or((None, 0), |(value, at)| (Some(*value), *at)),
         };
-        // Most of the others begin before it returns, and its own client after.
+        // Most other clients start an operation before this one returns; its own client starts
+        // after.
         let span = (number * CLIENTS, number * CLIENTS + CLIENTS * (CLIENTS - 1));
         let client = u32::try_from(number % CLIENTS).expect("a small number");
         let key = u32::try_from(key).expect("a small number");
@@ -62,6 +63,6 @@ fn timed(what: &str, history: &History) -> Duration {
 #[test]
 fn ten_thousand_operations_of_ten_clients_on_a_hundred_keys_are_checked_in_a_second() {
     assert!(timed("a hundred keys", &large(100)) < Duration::from_secs(1));
-    // Not asserted: few keys are harder, and no promise.
+    // Not asserted: few keys are harder to check, and no limit is promised for them.
     timed("three keys", &large(3));
 }

@@ -1,8 +1,8 @@
-//! All bugs, those first that came with the design, then the others by where they are made.
+//! All planted bugs: first those from the original design, then the rest by component.
 
 use super::Bug;
 
-/// A bug that can be made.
+/// An available bug.
 const fn bug(name: &'static str, what: &'static str, checkers: &'static [&'static str]) -> Bug {
     Bug { name, what, checkers, waits_for: None }
 }
@@ -22,7 +22,7 @@ const HINTS: &str = "hinted handoff";
 const COLLECTION: &str = "the removal of tombstones";
 const REGISTERS: &str = "linearizable registers";
 
-/// What a write that is not where it should be is noticed by.
+/// The checkers that detect a missing write.
 const LOST: &[&str] = &[
     "durable",
     "kept",
@@ -34,8 +34,8 @@ const LOST: &[&str] = &[
     "counted",
     "dropped",
 ];
-/// What notices a write that is in the wrong place, or cannot be read: it is missed where it should be,
-/// or the cluster never comes to rest.
+/// The checkers that detect a misplaced or unreadable write: either it is missing from its owners,
+/// or the cluster never settles.
 const LEFT_BEHIND: &[&str] = &[
     "durable",
     "kept",
@@ -49,7 +49,7 @@ const LEFT_BEHIND: &[&str] = &[
     "strays",
     "liveness",
 ];
-/// What a read that shows too little, or too much, is noticed by.
+/// The checkers that detect a read that returns too little or too much.
 const READ: &[&str] = &[
     "durable",
     "lost write",
@@ -60,10 +60,10 @@ const READ: &[&str] = &[
     "expired",
     "counted",
 ];
-/// What a cluster that does not become whole is noticed by.
+/// The checkers that detect a cluster that does not recover.
 const STUCK: &[&str] = &["liveness", "prompt"];
 
-/// What a frame that is not what was sent is noticed by.
+/// The checkers that detect a corrupted frame.
 const DAMAGED: &[&str] = &[
     "panic",
     "durable",
@@ -78,9 +78,9 @@ const DAMAGED: &[&str] = &[
     "liveness",
 ];
 
-/// What a cluster that decides two rings, or might have, is noticed by.
+/// The checkers that detect a cluster that decided, or could have decided, two rings.
 const SPLIT: &[&str] = &["votes", "ring", "liveness"];
-/// What something that is remembered for nobody is noticed by.
+/// The checkers that detect leaked state.
 const KEPT: &[&str] = &["resources"];
 
 /// Every planted bug.
@@ -244,7 +244,7 @@ pub const BUGS: &[Bug] = &[
     bug("expired-served", "a record is served after it has expired", &["expired"]),
     bug("one-clock-is-believed", "a record is gone as soon as one clock says so", LOST),
     bug("same-stamp", "a clock that does not advance gives the same stamp twice", LOST),
-    // Nodes that come back.
+    // Restarts.
     bug("trusted-at-once", "a node that lost its memory is trusted as if it had not", LOST),
     bug("blank-counts", "a recovering replica answers as if it held everything", &["recovering"]),
     bug("fill-one-short", "a recovering replica is trusted one source too early", LOST),
@@ -340,7 +340,7 @@ pub const BUGS: &[Bug] = &[
         "who is gone for good still decides after an operator's order",
         STUCK,
     ),
-    // What moves.
+    // Data movement.
     bug("places-go-by-seat", "who has a partition loses it to another of equal weight", &["moves"]),
     bug(
         "cut-off-is-not-offered",
@@ -417,7 +417,7 @@ pub const BUGS: &[Bug] = &[
     bug("swept-too-early", "an expiring record is swept two seconds too early", LOST),
 ];
 
-/// What bugs of the design were called before they had names.
+/// The former ids of the bugs from the original design.
 pub(super) const FORMER: &[(&str, &str)] = &[
     ("m01", "siblings-by-clock"),
     ("m02", "ties-by-arrival"),

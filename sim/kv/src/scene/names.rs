@@ -1,4 +1,4 @@
-//! Names: short ones for versions and identities, which are long numbers.
+//! Short names for versions and identities, which are long numbers.
 
 use peer_ring_core::id::NodeId;
 use peer_ring_core::record::Version;
@@ -13,12 +13,12 @@ pub struct Names {
 }
 
 impl Names {
-    /// Takes note that this is the identity of a node's data from now on.
+    /// Records a node's new data identity.
     pub fn started(&mut self, node: NodeIndex, id: NodeId) {
         self.writers.push((id, node));
     }
 
-    /// Numbers versions that have none yet, the older ones first.
+    /// Assigns numbers to new versions, oldest first.
     pub fn number(&mut self, mut versions: Vec<Version>) {
         versions.sort_unstable();
         for version in versions {
@@ -28,7 +28,7 @@ impl Names {
         }
     }
 
-    /// The name of a version, which it gets now if it has none: `version 1/n2`.
+    /// The name of a version, assigned on first use: `version 1/n2`.
     pub fn version(&mut self, version: Version) -> String {
         self.number(vec![version]);
         let at = self.versions.iter().position(|known| *known == version);

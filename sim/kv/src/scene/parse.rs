@@ -9,14 +9,14 @@ use peer_ring_sim_core::schedule::words::{Words, Wrong};
 use crate::scene::step::{Harm, Layout, Question, Quorums, Request, Show, Step};
 use crate::scene::ways;
 
-/// How long a request may take when the scene does not say.
+/// The default request timeout.
 const WITHIN: Duration = Duration::from_secs(2);
-/// How many owners a partition has when the scene does not say and there are as many nodes.
+/// The default number of owners per partition, if there are enough nodes.
 const REPLICAS: u8 = 3;
-/// The most nodes of a scene.
+/// The maximum number of nodes in a scene.
 const NODES_MAX: u8 = 9;
 
-/// The step that this line is.
+/// Parses a line as a step.
 pub fn step(line: &str) -> Result<Step, Wrong> {
     let mut words = Words::about(NODES_MAX, line);
     let step = match words.word("a step")? {
@@ -93,7 +93,7 @@ fn quorums(words: &mut Words<'_>, first: &str) -> Result<Step, Wrong> {
     Ok(Step::Quorums(quorums))
 }
 
-/// Takes the number after `word`, if `word` is one of a quorum. Whether it is.
+/// If `word` names a quorum setting, consumes the number after it and returns true.
 fn quorum(words: &mut Words<'_>, quorums: &mut Quorums, word: &str) -> Result<bool, Wrong> {
     let slot = match word {
         "n" => &mut quorums.n,
@@ -148,7 +148,7 @@ fn count(words: &mut Words<'_>, what: &str) -> Result<NonZeroU8, Wrong> {
     words.number(what)
 }
 
-/// A span of time to set a clock by, in milliseconds: `+500ms` or `-2s`.
+/// Parses a clock offset, such as `+500ms` or `-2s`, into milliseconds.
 fn shift_ms(words: &mut Words<'_>) -> Result<i64, Wrong> {
     let word = words.word("a time such as +500ms")?;
     let wrong = || Wrong(format!("'{word}' is not a time such as +500ms or -2s"));

@@ -1,4 +1,4 @@
-//! Playing: a scene's steps, one after another, on a stage.
+//! Plays a scene's steps in order on a stage.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,9 +16,9 @@ use crate::scene::{Scene, SceneError, tell};
 use peer_ring_sim_core::subject::ask;
 use peer_ring_sim_core::world::NodeIndex;
 
-/// What a step takes, so that what it sets off at once has happened before the next one.
+/// The duration of a step, which lets its immediate effects happen before the next step.
 const STEP: Duration = Duration::from_millis(1);
-/// How long `settle` waits, and how long it then lets arrive what is under way.
+/// The timeout of `settle`, and how long it then waits for messages in flight.
 const SETTLED_WITHIN: Duration = Duration::from_secs(30);
 const UNDER_WAY: Duration = Duration::from_millis(50);
 
@@ -55,7 +55,7 @@ struct Player<S> {
     open: BTreeMap<String, Open>,
 }
 
-/// A request whose answer nobody has waited for yet.
+/// A request whose reply has not been awaited yet.
 struct Open {
     node: NodeIndex,
     asked: CallerId,
@@ -64,7 +64,7 @@ struct Open {
     fate: Fate,
 }
 
-/// What became of a request so far.
+/// The state of a request.
 enum Fate {
     Unknown,
     /// It was answered before its node crashed.
@@ -144,7 +144,7 @@ impl<S: Stage> Player<S> {
         let asked = CallerId(self.asked);
         let ask = command(request, quorums.or(self.quorums), *within);
         self.stage.ask(*node, asked, ask);
-        // A paused node answers when it goes on, or not at all.
+        // A paused node replies after it resumes, or never.
         let (request, patience) = (request.clone(), *within * 2);
         let open = Open { node: *node, asked, request, patience, fate: Fate::Unknown };
         match label {
@@ -239,7 +239,7 @@ impl<S: Stage> Player<S> {
     }
 }
 
-/// A request as a node is asked it.
+/// Encodes a request for a node.
 fn command(request: &Request, quorums: Quorums, within: Duration) -> Ask {
     let q = if request.writes() { quorums.w } else { quorums.r };
     let action = match request.clone() {

@@ -1,4 +1,4 @@
-//! Showing: what lies in a cluster that no client sees.
+//! Shows cluster state that clients cannot see.
 
 use std::collections::BTreeSet;
 
@@ -16,22 +16,22 @@ use crate::scene::tally::Tally;
 use crate::scene::tell;
 use peer_ring_sim_core::world::NodeIndex;
 
-/// A cluster with what may be shown of it.
+/// A cluster to inspect.
 pub struct Gallery<'a, S> {
     /// The cluster.
     pub stage: &'a mut S,
     /// How many nodes it has.
     pub nodes: u8,
-    /// Those that are down.
+    /// The nodes that are down.
     pub down: &'a BTreeSet<NodeIndex>,
-    /// Those that are paused, into which nobody can look.
+    /// The paused nodes, which cannot be inspected.
     pub paused: &'a BTreeSet<NodeIndex>,
     /// Names for versions.
     pub names: &'a mut Names,
 }
 
 impl<S: Stage> Gallery<'_, S> {
-    /// What is to be shown, line by line.
+    /// Returns the output lines of a `show` step.
     pub fn show(&mut self, show: &Show) -> Result<Vec<String>, String> {
         match show {
             Show::Value(key) => self.held(key, store_key(key), tell::text),
@@ -139,7 +139,7 @@ fn partition(view: &View, key: &str) -> PartitionId {
     partitions.expect("only views with a ring are looked at").of(Key::from(key))
 }
 
-/// A key of the store's default namespace, as it stands in a table: its name is empty.
+/// The table key for a key in the store's default namespace, whose name is empty.
 fn store_key(key: &str) -> Bytes {
     let mut whole = BytesMut::with_capacity(1 + key.len());
     whole.put_u8(0);

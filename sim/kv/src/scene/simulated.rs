@@ -16,7 +16,7 @@ use peer_ring_sim_core::world::random::Chance;
 use peer_ring_sim_core::world::trace::Trace;
 use peer_ring_sim_core::world::{Happening, Hop, NodeIndex, World};
 
-/// The seed of every scene: nodes' identities follow from it, and with them who wins a tie.
+/// The seed of every scene. It determines the node identities, which break ties.
 pub const SEED: u64 = 7;
 
 const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(10);
@@ -27,13 +27,13 @@ pub struct Simulated {
     world: World,
     answers: BTreeMap<CallerId, Answer>,
     faults: Vec<(u32, Fault)>,
-    /// Ways that are slower than usual.
+    /// The delayed hops.
     late: Vec<Hop>,
     count: u32,
 }
 
 impl Simulated {
-    /// Lets time pass until `asked` is answered, or until a moment.
+    /// Advances time by `span`, or until `asked` is answered.
     fn run(&mut self, span: Duration, asked: Option<CallerId>) {
         let end = self.world.now().at + span;
         while asked.is_none_or(|asked| !self.answers.contains_key(&asked)) {

@@ -1,4 +1,4 @@
-//! The stage: a cluster on which a scene is played, whatever performs for its actors.
+//! The stage: a cluster that plays a scene, independent of the runtime that hosts its actors.
 
 use std::time::Duration;
 
@@ -16,60 +16,58 @@ use peer_ring_sim_core::world::{Hop, NodeIndex};
 /// An app's reply, or why there is none.
 pub type Answer = Result<Bytes, Failure>;
 
-/// A cluster to play on. Its nodes run the apps of [`apps`], and messages take what
-/// [`latency`] says.
+/// A cluster that plays scenes. Its nodes run [`apps`], and [`latency`] gives the message delays.
 ///
 /// Time passes in `wait`, `settle` and `answer` only.
 pub trait Stage {
-    /// A cluster that has been founded and is whole.
+    /// Creates a founded, healthy cluster.
     fn raise(layout: Layout) -> Self;
 
-    /// Asks a node that is up.
+    /// Sends a request to a running node.
     fn ask(&mut self, node: NodeIndex, asked: CallerId, ask: Ask);
 
-    /// Lets time pass until the answer is there, or for no longer than `patience`. An answer is
-    /// given out once.
+    /// Advances time until the reply arrives, for at most `patience`. Each reply is returned once.
     fn answer(&mut self, asked: CallerId, patience: Duration) -> Option<Answer>;
 
-    /// Lets time pass.
+    /// Advances time.
     fn wait(&mut self, span: Duration);
 
-    /// Lets time pass until every node is up, sees every other one alive, and has all its data.
-    /// Whether that came to be within `patience`.
+    /// Advances time until every node is up, sees all others as alive, and has all its data.
+    /// Returns whether that happened within `patience`.
     fn settle(&mut self, patience: Duration) -> bool;
 
-    /// Starts a node that is down, with nothing in its memory.
+    /// Starts a stopped node with empty memory.
     fn start(&mut self, node: NodeIndex);
 
-    /// Takes the memory of a node that is up, and every link it has.
+    /// Crashes a running node, which loses its memory and links.
     fn crash(&mut self, node: NodeIndex);
 
-    /// Lets a node that is up do nothing.
+    /// Pauses a running node.
     fn pause(&mut self, node: NodeIndex);
 
-    /// Lets a paused node go on, first with what has waited for it.
+    /// Resumes a paused node, which first handles its queued inputs.
     fn resume(&mut self, node: NodeIndex);
 
     /// Sets a node's wall clock forward, or back if `by_ms` is negative.
     fn jump_clock(&mut self, node: NodeIndex, by_ms: i64);
 
-    /// Lets something be wrong with a way.
+    /// Injects a fault on a hop.
     fn harm(&mut self, way: Hop, harm: Harm);
 
-    /// Lets nothing be wrong with any way.
+    /// Heals all hops.
     fn heal(&mut self);
 
-    /// The identity of the data of a node that is up.
+    /// The data identity of a running node.
     fn id(&self, node: NodeIndex) -> NodeId;
 
-    /// What a node that is up knows of its cluster.
+    /// A running node's view of the cluster.
     fn view(&mut self, node: NodeIndex) -> View;
 
-    /// What a node that is up and not paused holds of a record, under its key in the table.
+    /// A node's copy of the record under a table key. The node must be up and not paused.
     fn held(&mut self, node: NodeIndex, partition: PartitionId, key: &Bytes) -> Held;
 }
 
-/// What a replica holds of one record.
+/// A replica's copy of one record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Held {
     /// Whether the replica still misses data.
@@ -100,7 +98,7 @@ pub fn apps() -> peer_ring_core::app::Apps {
     apps
 }
 
-/// How long everything takes over a way with which nothing is wrong.
+/// The fault-free latency of a hop.
 #[must_use]
 pub fn latency(way: Hop) -> Duration {
     Duration::from_millis(2 + u64::from(way.from.0) + u64::from(way.to.0))

@@ -1,4 +1,4 @@
-//! Steps: what a scene can tell a cluster to do, and what it can ask of it.
+//! Steps: the actions and queries of a scene.
 
 use std::num::NonZeroU8;
 use std::time::Duration;
@@ -8,38 +8,38 @@ use peer_ring_sim_core::world::{Hop, NodeIndex};
 /// One step of a scene.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// The cluster begins.
+    /// Creates the cluster.
     Nodes(Layout),
     /// The replicas and quorums of the requests from here on.
     Quorums(Quorums),
-    /// A node is asked.
+    /// Sends a request to a node.
     Ask(Question),
-    /// The answer to an earlier question is waited for.
+    /// Waits for the reply to an earlier request.
     Answer(String),
-    /// A node loses its memory.
+    /// Crashes a node, which loses its memory.
     Crash(NodeIndex),
-    /// A node that is down starts, with nothing in its memory.
+    /// Starts a stopped node with empty memory.
     Start(NodeIndex),
-    /// A node does nothing from here on.
+    /// Pauses a node.
     Pause(NodeIndex),
-    /// A paused node goes on.
+    /// Resumes a paused node.
     Resume(NodeIndex),
-    /// A node's wall clock is set forward, or back.
+    /// Sets a node's wall clock forward or back.
     Clock {
-        /// Whose clock.
+        /// The node.
         node: NodeIndex,
-        /// By how many milliseconds.
+        /// The offset in milliseconds.
         by_ms: i64,
     },
-    /// Something is wrong with these ways until they are healed.
+    /// Injects a fault on these hops until they are healed.
     Harm(Vec<Hop>, Harm),
-    /// Nothing is wrong with any way any more.
+    /// Heals all hops.
     Heal,
-    /// Time passes.
+    /// Advances time.
     Wait(Duration),
-    /// Time passes until every node is up, linked and filled.
+    /// Advances time until every node is up, linked and recovered.
     Settle,
-    /// Something is looked at that no client sees.
+    /// Shows state that clients cannot see.
     Show(Show),
 }
 
@@ -52,7 +52,7 @@ pub struct Layout {
     pub replicas: u8,
 }
 
-/// Replicas and quorums; what is not said is left to the store.
+/// Replicas and quorums. Unset values use the store's defaults.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Quorums {
     /// How many replicas.
@@ -64,53 +64,53 @@ pub struct Quorums {
 }
 
 impl Quorums {
-    /// These, and where they say nothing, `others`.
+    /// Fills unset values from `others`.
     #[must_use]
     pub fn or(self, others: Self) -> Self {
         Self { n: self.n.or(others.n), r: self.r.or(others.r), w: self.w.or(others.w) }
     }
 }
 
-/// A question to a node.
+/// A request to a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Question {
-    /// Which node.
+    /// The receiving node.
     pub node: NodeIndex,
-    /// What is asked.
+    /// The request.
     pub request: Request,
     /// Replicas and quorums, where they differ from the scene's.
     pub quorums: Quorums,
-    /// How long it may take.
+    /// The timeout.
     pub within: Duration,
-    /// Under which name the answer is waited for later; when there is none, it is waited for here.
+    /// The name by which a later step awaits the reply. With `None`, this step waits for it.
     pub label: Option<String>,
 }
 
-/// What is asked.
+/// The operation requested.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    /// The store is to write a value.
+    /// Writes a value to the store.
     Put {
         /// Its key.
         key: String,
         /// The value.
         value: String,
     },
-    /// The store is to read a value.
+    /// Reads a value from the store.
     Get {
         /// Its key.
         key: String,
     },
-    /// The store is to delete a value.
+    /// Deletes a value from the store.
     Delete {
         /// Its key.
         key: String,
     },
-    /// The tally is to add to a sum, which its primary does.
+    /// Adds to a sum in the tally, at its primary.
     Add {
         /// The sum's key.
         key: String,
-        /// How much.
+        /// The amount to add.
         by: u64,
     },
 }
@@ -126,25 +126,25 @@ impl Request {
     }
 }
 
-/// What is wrong with a way.
+/// A fault on a hop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Harm {
-    /// Nothing gets over it, and no link can be made.
+    /// All traffic is blocked, and no link can be established.
     Cut,
-    /// Every message is lost, while links stand and can be made.
+    /// Every message is lost, but links stay up and can be established.
     Loss,
-    /// Everything is later by so much.
+    /// All traffic is delayed by this duration.
     Late(Duration),
 }
 
-/// What is looked at.
+/// The state to show.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Show {
-    /// What each owner holds of a value in the store.
+    /// Each owner's copy of a value in the store.
     Value(String),
-    /// What each owner holds of a sum in the tally.
+    /// Each owner's copy of a sum in the tally.
     Sum(String),
-    /// Whom a node thinks alive, suspect or down.
+    /// The peers that a node considers alive, suspect or down.
     Peers(NodeIndex),
     /// The owners of every partition.
     Ring,

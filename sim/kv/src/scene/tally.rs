@@ -8,12 +8,12 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Tally;
 
-/// Adds to a sum, and answers what it comes to.
+/// Adds to a sum and returns the new total.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Add {
     /// The sum's key.
     pub key: String,
-    /// How much.
+    /// The amount to add.
     pub by: u64,
     /// How many replicas there are.
     pub n: u8,

@@ -1,4 +1,4 @@
-//! Telling: what a node has answered, in words that a reviewer can read.
+//! Formats a node's replies as readable text.
 
 use peer_ring_core::app::decode;
 use peer_ring_core::failure::Failure;
@@ -62,7 +62,7 @@ fn refusal(failure: &Failure) -> String {
     format!("refused: {}{numbers}, may have happened: {may_have_happened}", failure.code())
 }
 
-/// What a client knows whose node has crashed before it answered.
+/// The outcome of a request whose node crashed before it replied.
 pub fn lost(request: &Request) -> String {
     format!("no answer: the node has crashed, may have happened: {}", yes_or_no(request.writes()))
 }

@@ -1,9 +1,9 @@
-//! Ways between nodes, as a scene names them.
+//! Parses the hops between nodes in a scene.
 
 use peer_ring_sim_core::schedule::words::{Words, Wrong, node};
 use peer_ring_sim_core::world::{Hop, NodeIndex};
 
-/// A way: `n1 -> n2`, or `n1 <-> n2` for both.
+/// A hop: `n1 -> n2`, or `n1 <-> n2` for both directions.
 pub fn between(words: &mut Words<'_>) -> Result<Vec<Hop>, Wrong> {
     let from = words.node()?;
     let arrow = words.word("'->'")?;
@@ -18,7 +18,7 @@ pub fn between(words: &mut Words<'_>) -> Result<Vec<Hop>, Wrong> {
     }
 }
 
-/// Every way between nodes of different groups: `n1 | n2 n3`.
+/// Every hop between nodes of different groups: `n1 | n2 n3`.
 pub fn apart(words: &mut Words<'_>) -> Result<Vec<Hop>, Wrong> {
     let mut placed: Vec<(usize, NodeIndex)> = Vec::new();
     let mut group = 0;

@@ -1,4 +1,4 @@
-//! A run in words, from the first call to the violation.
+//! Tests the description of a run, from the first call to the violation.
 
 use peer_ring_sim_core::schedule;
 use peer_ring_sim_core::story::explain::explain;

@@ -1,4 +1,4 @@
-//! What is written is read back, and what is wrong is named with its line.
+//! Schedules round-trip, and parse errors include their line number.
 
 use std::time::Duration;
 
@@ -52,7 +52,7 @@ fn a_schedule_written_by_hand_is_carried_out() {
     assert_eq!(schedule.plan.calls[0].id, 11);
     let outcomes = run::run(&store, &schedule.plan);
     assert_eq!(outcomes.violation, None);
-    // Both calls, and the last look at their key.
+    // Both calls, and the final audit of their key.
     assert_eq!(outcomes.operations.done, 3);
 }
 
@@ -115,7 +115,7 @@ fn a_schedule_of_version_1_speaks_version_1_of_the_wire_and_comes_to_what_it_did
 
 #[test]
 fn a_fault_may_wait_until_something_is_going_on() {
-    // The first call is a get: nobody writes before the second one.
+    // The first call is a get, so nothing is written before the second.
     let text = SMALL
         .replace("at 1.25s for 300ms partition n1 | n2 n3", "at 1s during write for 300ms crash n2")
         .replace(

@@ -28,7 +28,7 @@ fn a_shrunk_plan_fails_in_the_same_way_with_next_to_nothing_in_it() {
         assert!(shrunk.violation.is_like(&violation));
         assert_eq!(run::run(&store, &shrunk.plan).violation, Some(shrunk.violation));
         assert_eq!(shrunk.plan.seed, plan.seed);
-        // A write and a read that misses it need no more than themselves, and perhaps a fault.
+        // The failure needs only a write, a read that misses it, and perhaps a fault.
         assert!(shrunk.plan.steps() <= 4, "{} steps", shrunk.plan.steps());
     }
 }

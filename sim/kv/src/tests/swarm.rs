@@ -1,4 +1,4 @@
-//! Swarms: what many seeds come to, whoever carries them out.
+//! Tests the results of swarms, which do not depend on the threads that run them.
 
 use std::num::NonZeroUsize;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Taking pieces out of a list: halves, then quarters, down to single items.
 
-/// Finds a small part of a list of `len` items that still passes `test`, which is given, for each
-/// item that was left by the tests that passed so far, whether it is kept.
+/// Finds a small subset of `len` items that still passes `test`. `test` receives a keep flag for
+/// each item that remains after the tests that have passed so far.
 pub(super) fn remove(mut len: usize, mut test: impl FnMut(&[bool]) -> bool) {
     if len > 0 && test(&vec![false; len]) {
         return;
@@ -12,7 +12,7 @@ pub(super) fn remove(mut len: usize, mut test: impl FnMut(&[bool]) -> bool) {
         while start < len {
             let end = (start + size).min(len);
             let keep: Vec<_> = (0..len).map(|at| at < start || at >= end).collect();
-            // Nothing is left to keep: that was tried at the beginning.
+            // The empty list was already tried at the start.
             let is_all = start == 0 && end == len;
             if !is_all && test(&keep) {
                 len -= end - start;
@@ -24,7 +24,7 @@ pub(super) fn remove(mut len: usize, mut test: impl FnMut(&[bool]) -> bool) {
     }
 }
 
-/// Keeps those items for which `keep` says so.
+/// Retains the items whose flag in `keep` is true.
 pub(super) fn keep<T>(items: &mut Vec<T>, keep: &[bool]) {
     let mut keep = keep.iter();
     items.retain(|_| *keep.next().expect("as many as there are items"));

@@ -1,7 +1,7 @@
-//! Faults in other words: about other nodes, or of a plainer kind.
+//! Rewrites faults to target other nodes or to be of a simpler kind.
 //!
-//! A fault is changed by the words in which a schedule says it, so that each kind of fault is,
-//! whatever it has to say; words that say no fault are no candidate.
+//! A fault is changed through its schedule text, so the same code handles every kind of fault.
+//! Candidates that do not parse are discarded.
 
 use std::collections::BTreeSet;
 
@@ -10,11 +10,10 @@ use crate::schedule::words::{self, Words};
 use crate::world::random::Chance;
 use crate::world::{Hop, NodeIndex};
 
-/// Most nodes among which the ways are tried one by one.
+/// The largest cluster in which each hop is tried separately.
 const NODES_MAX: u8 = 5;
 
-/// The fault that is left when `gone` is taken away, and the nodes behind it are called by the
-/// name of the one before; `None` when it was about that node.
+/// The fault after `gone` is removed and later nodes are renumbered; `None` if it targeted `gone`.
 pub(super) fn without(fault: &Fault, gone: NodeIndex, nodes: u8) -> Option<Fault> {
     let said = fault.to_string();
     let left = said.split_whitespace().filter_map(|word| match words::node(word) {
@@ -25,12 +24,12 @@ pub(super) fn without(fault: &Fault, gone: NodeIndex, nodes: u8) -> Option<Fault
     read(&left.collect::<Vec<_>>(), nodes - 1)
 }
 
-/// What a node is called when `gone` is not there any more.
+/// The index of `node` after `gone` is removed.
 pub(super) fn moved(node: NodeIndex, gone: NodeIndex) -> NodeIndex {
     if node > gone { NodeIndex(node.0 - 1) } else { node }
 }
 
-/// Faults that are easier to follow than this one: with no chance in it, over one way alone.
+/// Simpler variants of a fault: without randomness, or limited to one hop.
 pub(super) fn plainer(fault: &Fault, nodes: u8) -> Vec<Fault> {
     let said = fault.to_string();
     let words: Vec<_> = said.split_whitespace().map(str::to_owned).collect();
@@ -76,12 +75,12 @@ pub(super) fn plainer(fault: &Fault, nodes: u8) -> Vec<Fault> {
     plainer
 }
 
-/// The same, over one way alone.
+/// Variants of the fault that are limited to one hop.
 fn narrower(words: &[String], nodes: u8) -> Vec<Fault> {
     let Some(kind) = words.first() else {
         return Vec::new();
     };
-    // The scope is what stands between the kind and the chance.
+    // The scope is between the kind and the chance.
     let chance = words.iter().position(|word| word.parse::<Chance>().is_ok());
     let Some(chance) = chance.filter(|_| !is_one_way(words)) else {
         return Vec::new();
@@ -104,14 +103,14 @@ fn certain(word: &str) -> String {
     if is_chance { Chance::CERTAIN.to_string() } else { word.to_owned() }
 }
 
-/// Each way from one node to another; none in a great cluster.
+/// Every hop between two nodes; empty for a large cluster.
 fn ways(nodes: u8) -> impl Iterator<Item = Hop> {
     let nodes = if nodes > NODES_MAX { 0 } else { nodes };
     let all = move || (0..nodes).map(NodeIndex);
     all().flat_map(move |from| all().filter(move |to| *to != from).map(move |to| Hop { from, to }))
 }
 
-/// Each node apart from all others; none in a great cluster.
+/// Faults that isolate one node each; empty for a large cluster.
 fn apart(nodes: u8) -> impl Iterator<Item = Fault> {
     let each = if (2..=NODES_MAX).contains(&nodes) { nodes } else { 0 };
     (0..each).map(move |apart| {

@@ -1,4 +1,4 @@
-//! Plans that are smaller in other ways: fewer nodes, fewer clients, a plainer network.
+//! Other reductions of a plan: fewer nodes, fewer clients, a simpler network.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -20,8 +20,8 @@ use crate::world::cluster::Latency;
 use crate::world::random::Chance;
 use crate::world::source::Source;
 
-/// The same without one node. What befell that one does not happen, and who asked it asks the
-/// one before. As many replicas stay as must answer: fewer would fail for that alone.
+/// Variants with one node removed. Its faults are dropped, and its calls go to the preceding node.
+/// Enough replicas remain for a quorum, or the plan would fail for that reason alone.
 pub(super) fn with_fewer_nodes<S: Subject>(subject: &S, plan: &Plan<S>) -> Vec<Plan<S>> {
     let nodes = plan.cluster.nodes;
     let had_quorums = has_quorums(subject, plan);
@@ -49,7 +49,7 @@ pub(super) fn with_fewer_nodes<S: Subject>(subject: &S, plan: &Plan<S>) -> Vec<P
     without.collect()
 }
 
-/// Whether there are as many replicas as must answer, for every call.
+/// Whether every call has enough replicas for its quorum.
 fn has_quorums<S: Subject>(subject: &S, plan: &Plan<S>) -> bool {
     let Plan { settings, cluster, .. } = plan;
     let has_quorum = |planned: &Planned<S::Call>| {
@@ -63,7 +63,7 @@ fn has_quorums<S: Subject>(subject: &S, plan: &Plan<S>) -> bool {
     panics::catch(|| plan.calls.iter().all(has_quorum)).unwrap_or(true)
 }
 
-/// All calls made by one client; the calls of one made by another; and clients numbered anew.
+/// Variants with all clients merged, with two clients merged, and with clients renumbered.
 pub(super) fn with_fewer_clients<S: Subject>(plan: &Plan<S>) -> Vec<Plan<S>> {
     let clients: BTreeSet<_> = plan.calls.iter().map(|planned| planned.client).collect();
     let renumbered = |number: &dyn Fn(u32) -> u32| {
@@ -86,7 +86,7 @@ pub(super) fn with_fewer_clients<S: Subject>(plan: &Plan<S>) -> Vec<Plan<S>> {
     fewer
 }
 
-/// All nodes asked by nobody but one; and what one was asked asked of another one.
+/// Variants in which all calls go to one node, or one node's calls go to another.
 pub(super) fn with_fewer_asked<S: Subject>(plan: &Plan<S>) -> Vec<Plan<S>> {
     let asked: BTreeSet<_> = plan.calls.iter().map(|planned| planned.node.0.into()).collect();
     let fewer = merged(&asked).into_iter().map(|(gone, one)| {
@@ -101,10 +101,10 @@ pub(super) fn with_fewer_asked<S: Subject>(plan: &Plan<S>) -> Vec<Plan<S>> {
     fewer.collect()
 }
 
-/// A rule by which some of a few numbers become one of them.
+/// A predicate that selects numbers, and the number that replaces them.
 type Merger = (Box<dyn Fn(u32) -> bool>, u32);
 
-/// All of them made one, and each made one with another.
+/// Mergers of all numbers into one, and of each pair.
 fn merged(numbers: &BTreeSet<u32>) -> Vec<Merger> {
     let mut merged: Vec<Merger> = Vec::new();
     if numbers.len() > 1 {
@@ -120,9 +120,9 @@ fn merged(numbers: &BTreeSet<u32>) -> Vec<Merger> {
     merged
 }
 
-/// The same with one shard, one version of the wire, enough room and usual placement, with no disks,
-/// nodes that know of each other at once and are all there from the beginning, with messages that
-/// all take as long, with no rare branch taken for no reason, and with faults that wait for nothing.
+/// Variants with one simplification each: one shard, one wire version, enough coordinator capacity,
+/// default placement, no disks, instant discovery, no spares, constant latency, no forced rare
+/// branches, or faults that do not wait for an activity.
 pub(super) fn without_extras<S: Subject>(plan: &Plan<S>) -> Vec<Plan<S>> {
     let millisecond = Duration::from_millis(1);
     let even = Latency {
@@ -208,7 +208,7 @@ pub(super) fn without_extras<S: Subject>(plan: &Plan<S>) -> Vec<Plan<S>> {
     smaller
 }
 
-/// The same with a fault of a plainer kind.
+/// Variants with one fault simplified.
 pub(super) fn with_plainer_faults<S: Subject>(plan: &Plan<S>) -> Vec<Plan<S>> {
     let mut plainer = Vec::new();
     for (place, fault) in plan.faults.iter().enumerate() {

@@ -1,5 +1,5 @@
-//! Sooner and shorter: less time between what happens, in round numbers, and faults that end when
-//! they have done their work.
+//! Compresses time: shorter gaps between steps, round numbers, and faults that last no longer than
+//! needed.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -8,10 +8,10 @@ use crate::plan::Plan;
 use crate::subject::Subject;
 use crate::world::time::Time;
 
-/// What happens on a founded cluster is not moved to before this.
+/// Steps on a founded cluster are never moved before this time.
 const FOUNDED: Time = Time(1_000_000_000);
 const MILLISECOND: u64 = 1_000_000;
-/// How long things may take, the shortest first.
+/// Candidate durations, shortest first.
 const SPANS: [u64; 10] = [
     0,
     MILLISECOND,
@@ -24,11 +24,11 @@ const SPANS: [u64; 10] = [
     2_000 * MILLISECOND,
     4_000 * MILLISECOND,
 ];
-/// What spans are made multiples of.
+/// The units to which spans are rounded.
 const GRAINS: [u64; 4] = [1_000 * MILLISECOND, 100 * MILLISECOND, 10 * MILLISECOND, MILLISECOND];
 
-/// The plan with one pause in it shorter, and all that comes after it as much earlier: the first
-/// pauses first, and each as short as can be first.
+/// Variants with one pause shortened and all later steps moved earlier by the same amount. Ordered
+/// by earliest pause, then by shortest duration.
 pub(super) fn with_shorter_pauses<S: Subject>(plan: &Plan<S>) -> Vec<Plan<S>> {
     let calls = plan.calls.iter().map(|planned| planned.at);
     let faults = plan.faults.iter().map(|fault| fault.at);
@@ -46,8 +46,8 @@ pub(super) fn with_shorter_pauses<S: Subject>(plan: &Plan<S>) -> Vec<Plan<S>> {
     sooner
 }
 
-/// The plan in which one fault is over sooner. Those that were there before anything else are as
-/// the world is, and stay.
+/// Variants in which one fault ends sooner. Faults present from the start are part of the
+/// environment and stay unchanged.
 pub(super) fn with_shorter_faults<S: Subject>(plan: &Plan<S>) -> Vec<Plan<S>> {
     let mut sooner = Vec::new();
     for (place, fault) in plan.faults.iter().enumerate() {
@@ -55,7 +55,7 @@ pub(super) fn with_shorter_faults<S: Subject>(plan: &Plan<S>) -> Vec<Plan<S>> {
             continue;
         }
         let lasts = u64::try_from(fault.lasts.as_nanos()).unwrap_or(u64::MAX);
-        // A fault that lasts for no time is none.
+        // A fault needs a nonzero duration.
         for shorter in shorter(lasts).into_iter().filter(|shorter| *shorter > 0) {
             let mut plan = plan.clone();
             plan.faults[place].lasts = Duration::from_nanos(shorter);
@@ -77,8 +77,8 @@ fn shorter(span: u64) -> Vec<u64> {
     spans
 }
 
-/// The plan in which what happens from `from` on happens earlier, after a pause of `shorter`
-/// and not `pause`.
+/// Moves all steps from `from` onwards earlier, so that the gap before them is `shorter` instead of
+/// `pause`.
 fn moved<S: Subject>(plan: &Plan<S>, from: Time, pause: u64, shorter: u64) -> Plan<S> {
     let move_up = |at: &mut Time| {
         if *at >= from {
@@ -101,7 +101,7 @@ mod tests {
     fn all_that_comes_after_a_pause_comes_as_much_earlier() {
         let plan = sample::campaign().plan(4);
         for sooner in with_shorter_pauses(&plan).into_iter().step_by(50) {
-            // What is made round may come a little later.
+            // Rounding may move a step slightly later.
             let pairs = sooner.calls.iter().zip(&plan.calls);
             let moved = pairs.map(|(now, before)| i128::from(now.at.0) - i128::from(before.at.0));
             let moves: BTreeSet<_> = moved.filter(|by| *by != 0).collect();

@@ -1,4 +1,4 @@
-//! What shrinking keeps, and how small it gets.
+//! Tests what shrinking preserves and how small its results are.
 
 use peer_ring_core::app::{self, App, Records};
 use peer_ring_core::key::Key;
@@ -8,13 +8,13 @@ use super::*;
 use crate::plan::Swarm;
 use crate::simulation::Simulation;
 
-/// An app with a mistake: it notes who looks at a page, and says that looking only reads.
+/// A buggy app: it records page views, but declares viewing read-only.
 #[derive(Clone)]
 struct Guests;
 
 impl App for Guests {
     const NAME: &'static str = "guests";
-    /// A page, and whether to look at it; else it is written.
+    /// A page, and whether to view it instead of writing it.
     type Command = (u8, bool);
     type Reply = ();
 

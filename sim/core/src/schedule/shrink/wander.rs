@@ -1,8 +1,8 @@
-//! Wandering: a plan from which nothing can go is left for one beside it from which something can.
+//! Wandering: escapes a local minimum by moving to a neighbouring plan that can shrink further.
 //!
-//! When a step goes, all that comes after it falls a little differently, and what failed by a
-//! narrow chance fails no more. So some of the rest is changed too: it happens at other times, is
-//! asked of other nodes, by other clients. The draws are keyed by the plan's seed, so shrinking gives the same plan each time.
+//! Removing a step shifts the timing of later steps, which can hide a narrow race. So some
+//! remaining steps also get different times, nodes or clients. The draws are keyed by the plan's
+//! seed, so shrinking is deterministic.
 
 use crate::plan::Plan;
 use crate::schedule::shrink::reworded;
@@ -11,7 +11,7 @@ use crate::world::NodeIndex;
 use crate::world::random::Stream;
 use crate::world::time::Time;
 
-/// The plan with some of its steps changed, and as often as not without one or two of them.
+/// Changes some steps of the plan and, half of the time, removes one or two.
 pub(super) fn beside<S: Subject>(plan: &Plan<S>, stream: &mut Stream) -> Plan<S> {
     let mut plan = plan.clone();
     for _ in 0..*stream.pick(&[0, 0, 1, 2]) {
@@ -61,14 +61,14 @@ fn change<S: Subject>(plan: &mut Plan<S>, stream: &mut Stream) {
             if stream.below(2) == 0 && !plainer.is_empty() {
                 fault.fault = stream.pick(&plainer).clone();
             } else if fault.at > Time::ZERO {
-                // What is wrong from the beginning stays so.
+                // Faults present from the start are not moved.
                 fault.at = near(fault.at, stream);
             }
         }
     }
 }
 
-/// A time within some milliseconds of this one, or some hundreds of them.
+/// A time within a few milliseconds, or a few hundred milliseconds, of `at`.
 fn near(at: Time, stream: &mut Stream) -> Time {
     let most = *stream.pick(&[2_000_000, 20_000_000, 500_000_000]);
     let by = stream.within(0..=2 * most);

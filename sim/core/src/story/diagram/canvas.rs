@@ -8,14 +8,14 @@ pub struct Canvas {
     out: String,
 }
 
-/// Where a text stands from its point.
+/// The alignment of text relative to its position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Anchor {
-    /// It begins there.
+    /// Left-aligned.
     Start,
-    /// Its middle is there.
+    /// Centred.
     Middle,
-    /// It ends there.
+    /// Right-aligned.
     End,
 }
 
@@ -29,7 +29,7 @@ impl Canvas {
         self.put(format_args!("<style>{style}</style>"));
     }
 
-    /// Says in words what the whole picture shows.
+    /// Adds the picture's title and description.
     pub fn describe(&mut self, title: &str, text: &str) {
         self.put(format_args!("<title>{}</title><desc>{}</desc>", escape(title), escape(text)));
     }
@@ -45,7 +45,7 @@ impl Canvas {
         self.put(format_args!("<g transform=\"translate(0 {y})\">"));
     }
 
-    /// Begins a group that says this when pointed at.
+    /// Begins a group with `title` as its tooltip.
     pub fn begin_group(&mut self, title: &str) {
         self.put(format_args!("<g><title>{}</title>", escape(title)));
     }
@@ -120,7 +120,7 @@ impl Canvas {
     }
 }
 
-/// The text as it may stand in an XML document, whatever it is.
+/// Escapes arbitrary text for XML.
 pub fn escape(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for letter in text.chars() {
@@ -131,7 +131,7 @@ pub fn escape(text: &str) -> String {
             '"' => out.push_str("&quot;"),
             '\'' => out.push_str("&apos;"),
             '\n' => out.push(letter),
-            // XML has no way to say these.
+            // XML cannot represent these characters.
             '\u{fffe}' | '\u{ffff}' => out.push('\u{fffd}'),
             _ if letter.is_control() => out.push('\u{fffd}'),
             _ => out.push(letter),

@@ -1,9 +1,9 @@
-//! Where everything stands.
+//! Computes the position of every element.
 //!
-//! All moments that are shown are sorted by time, and each is given the least height that is not
-//! above the one before it and leaves room for what must not overlap: labels between the same two
-//! lanes, boxes in one column, lines of text beside the faults. So nothing overlaps by
-//! construction, and nobody ever has to look for room.
+//! Events are sorted by time. Each gets the smallest y coordinate that is not above the previous
+//! event and that leaves room for labels between the same two lanes, boxes in the same column, and
+//! text beside the faults. So nothing overlaps by construction, and no search for free space is
+//! needed.
 
 mod across;
 mod down;
@@ -15,14 +15,14 @@ use crate::world::time::Time;
 
 /// The height of a line of text, in pixels.
 pub const LINE: i32 = 15;
-/// The width of a letter, in pixels, and a little more; all letters are as wide.
+/// The width of a monospace character in pixels, rounded up.
 pub const LETTER: i32 = 7;
 /// The width of the box of an operation.
 pub const BOX: i32 = 200;
-/// How far from its sender the cross of a lost message stands.
+/// The distance from the sender to the cross that marks a lost message.
 pub const LOST_AFTER: i32 = 26;
 
-/// Where everything of a scene stands; the top left corner is zero.
+/// The positions of a scene's elements. The origin is the top left corner.
 pub struct Layout {
     /// The right edge.
     pub width: i32,
@@ -36,30 +36,30 @@ pub struct Layout {
     pub boxes: Vec<Boxed>,
     /// The messages.
     pub arrows: Vec<Arrow>,
-    /// What lasts.
+    /// The spans.
     pub bars: Vec<Bar>,
     /// Where text beside the faults begins.
     pub faults_text: i32,
-    /// Times, and where they are.
+    /// The time labels and their positions.
     pub ticks: Vec<(i32, Time)>,
-    /// Where time was squeezed, and how much of it.
+    /// The positions and durations of compressed idle periods.
     pub idle: Vec<(i32, Duration)>,
-    /// Where the violation came to light.
+    /// The position at which the violation was detected.
     pub violation: Option<i32>,
 }
 
 /// An operation's box.
 #[derive(Clone, Default)]
 pub struct Boxed {
-    /// In which column.
+    /// The column index.
     pub column: usize,
-    /// Its top: when it was asked.
+    /// The top edge, at the invocation time.
     pub top: i32,
     /// Its bottom.
     pub bottom: i32,
-    /// Whether the bottom is when it was answered.
+    /// Whether the bottom edge marks the reply.
     pub is_answered: bool,
-    /// What stands in it.
+    /// The text in the box.
     pub lines: Vec<String>,
 }
 
@@ -68,13 +68,13 @@ pub struct Boxed {
 pub struct Arrow {
     /// Where it starts.
     pub sent: i32,
-    /// Where it ends, or those of it that arrive; one end if it is lost.
+    /// One end per arrival, or a single end if the message is lost.
     pub ends: Vec<i32>,
-    /// What stands beside each end.
+    /// The label at each end.
     pub labels: Vec<String>,
 }
 
-/// The bar of something that lasts.
+/// The bar of a span.
 #[derive(Clone, Default)]
 pub struct Bar {
     /// Where it begins.
@@ -83,16 +83,16 @@ pub struct Bar {
     pub bottom: i32,
     /// Where the text beside it begins.
     pub text: i32,
-    /// The middle of it.
+    /// The horizontal centre.
     pub x: i32,
-    /// What stands at its beginning.
+    /// The text at its start.
     pub lines: Vec<String>,
-    /// Whether its end is shown, and has a word of its own.
+    /// Whether its end is shown with its own label.
     pub has_end: bool,
 }
 
 impl Layout {
-    /// Gives everything its place.
+    /// Lays out a scene.
     pub fn new(scene: &Scene<'_>) -> Self {
         let mut layout = Self::across(scene);
         layout.go_down(scene);
@@ -100,7 +100,7 @@ impl Layout {
     }
 }
 
-/// A count as a number of pixels may be multiplied by it.
+/// Converts a count for pixel arithmetic.
 pub fn count(count: usize) -> i32 {
     i32::try_from(count.min(1 << 16)).expect("at most 65,536")
 }

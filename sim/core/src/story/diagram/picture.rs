@@ -1,4 +1,4 @@
-//! The picture: a scene, drawn where its layout says.
+//! Draws a scene as SVG according to its layout.
 
 mod heading;
 
@@ -11,7 +11,7 @@ use crate::story::{Fate, Message, Outcome, Reception, SpanKind};
 /// Longest tooltip, in letters.
 const TOOLTIP_MAX: usize = 1_000;
 
-/// Colours are told apart by people who see few of them, and none says anything alone.
+/// The palette is colour-blind safe, and no information is conveyed by colour alone.
 const STYLE: &str = "
 text{font-family:'DejaVu Sans Mono',Menlo,Consolas,monospace;font-size:11px;fill:#1a1a1a}
 .page{fill:#fff}
@@ -152,7 +152,7 @@ impl Picture<'_> {
         }
     }
 
-    /// The ways of questions to nodes, and of answers back.
+    /// Draws the client requests to nodes and their replies.
     fn draw_questions(&mut self) {
         for (boxed, shown) in self.layout.boxes.iter().zip(&self.scene.operations) {
             let Some(lane) = self.scene.lane(shown.operation.node) else {
@@ -310,7 +310,7 @@ fn class_of(outcome: Outcome) -> &'static str {
     }
 }
 
-/// The whole message, for who points at it.
+/// The full message, shown on hover.
 fn tooltip(said: &Said<'_>, scene: &Scene<'_>) -> String {
     let Message { from, to, label, detail, sent, fate, .. } = said.message;
     let (from, to) = (scene.story.name(*from), scene.story.name(*to));

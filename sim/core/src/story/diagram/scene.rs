@@ -1,4 +1,4 @@
-//! What of a story is shown: the guilty operations, their neighbours, and all that they caused.
+//! Selects the part of a story to show: the blamed operations, their neighbours, and their effects.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,35 +9,35 @@ use crate::story::{Message, Operation, Span, SpanKind, Story};
 use crate::world::NodeIndex;
 use crate::world::time::Time;
 
-/// Clusters up to this size are shown whole; of larger ones, the nodes that take part.
+/// Clusters up to this size show all nodes. Larger clusters show only the nodes involved.
 const NODES_ALWAYS_SHOWN: usize = 7;
 
 /// Longest headline, in letters.
 const HEADLINE_MAX: usize = 90;
 
-/// What of a story is shown.
+/// The part of a story that is shown.
 pub struct Scene<'a> {
-    /// All of it.
+    /// The whole story.
     pub story: &'a Story,
     /// The nodes with a lane.
     pub nodes: Vec<NodeIndex>,
-    /// The operations, in the order in which they were asked.
+    /// The operations, in invocation order.
     pub operations: Vec<Shown<'a>>,
     /// The messages, in the order in which they were sent.
     pub messages: Vec<Said<'a>>,
-    /// What lasts for a while.
+    /// The spans.
     pub spans: Vec<&'a Span>,
     /// When it begins.
     pub begin: Time,
     /// When it ends.
     pub end: Time,
-    /// What is left out, in words.
+    /// Descriptions of what is omitted.
     pub left_out: Vec<String>,
 }
 
 /// An operation that is shown.
 pub struct Shown<'a> {
-    /// By which letter it is known.
+    /// The letter that identifies it.
     pub letter: String,
     /// The operation.
     pub operation: &'a Operation,
@@ -49,29 +49,29 @@ pub struct Said<'a> {
     pub message: &'a Message,
     /// The letter of the operation that it serves; empty when it serves none.
     pub letter: String,
-    /// Whether it serves a guilty operation.
+    /// Whether it belongs to a blamed operation.
     pub is_guilty: bool,
 }
 
-/// The order of what happens at one time: that of cause and effect.
+/// The causal order of simultaneous events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Order {
     /// A message arrives.
     Arrived,
-    /// An operation that has waited for it is answered.
+    /// An operation that waited for the message returns.
     Answered,
-    /// Something that lasts is over.
+    /// A span ends.
     Ended,
-    /// Something that lasts begins.
+    /// A span begins.
     Begun,
-    /// In the turn of an operation, see [`Scene::turn`]: asked, sent, lost, answered at once.
+    /// Within an operation's turn (see [`Scene::turn`]): invoked, sent, lost, answered immediately.
     Turn(usize, u8),
-    /// The violation comes to light.
+    /// The violation is detected.
     Seen,
 }
 
 impl<'a> Scene<'a> {
-    /// Chooses from a story.
+    /// Selects what to show from a story.
     pub fn new(story: &'a Story, options: &Options) -> Self {
         let operations = choose_operations(story, options);
         let chosen = choose_messages(story, &operations, options);
@@ -85,11 +85,11 @@ impl<'a> Scene<'a> {
         scene
     }
 
-    /// Of those that are asked at one moment, the operation for which a message is sent then: one
-    /// for the first of all operations; zero for what was sent for anything else.
+    /// The one-based index of the message's operation, if the message was sent at the instant of
+    /// the invocation; otherwise zero.
     ///
-    /// What is asked at one moment is asked in turn, and what follows from it at once, follows
-    /// before the next turn.
+    /// Simultaneous operations are invoked in turn. The immediate effects of each come before the
+    /// next turn.
     pub fn turn(&self, said: &Said<'_>) -> usize {
         let is_its = |shown: &Shown<'_>| {
             shown.letter == said.letter && shown.operation.invoked == said.message.sent
@@ -102,18 +102,19 @@ impl<'a> Scene<'a> {
         self.nodes.iter().position(|shown| *shown == node)
     }
 
-    /// When something that lasts begins, as far as that is shown.
+    /// The start of a span, clipped to the scene.
     pub fn begin_of(&self, span: &Span) -> Time {
         span.begin.max(self.begin)
     }
 
-    /// When something that lasts ends, if that is shown: a ring is known until the next one is.
+    /// The end of a span, if shown. A ring's span lasts until the next ring is known.
     pub fn end_of(&self, span: &Span) -> Option<Time> {
         let end = span.end.filter(|_| !matches!(span.kind, SpanKind::Ring(_)));
         end.filter(|end| *end > self.begin_of(span) && *end <= self.end)
     }
 
-    /// What broke, in a line, and then what was promised, and what the checker saw; nothing if nothing did.
+    /// The violation's headline, then the guarantee and the checker's message; `None` if there is
+    /// no violation.
     pub fn accusation(&self) -> Option<(String, String)> {
         let violation = self.story.violation.as_ref()?;
         let promised = match &violation.claim[..] {
@@ -124,7 +125,7 @@ impl<'a> Scene<'a> {
         Some((shorten(&headline, HEADLINE_MAX), promised + &violation.text))
     }
 
-    /// The guilty operations, a line each.
+    /// The blamed operations, one per line.
     pub fn guilty(&self) -> Vec<String> {
         let guilty = self.operations.iter().filter(|shown| shown.operation.is_guilty);
         guilty
@@ -138,7 +139,7 @@ impl<'a> Scene<'a> {
             .collect()
     }
 
-    /// Who owned what the violation is about, a line each.
+    /// Lines that list the owners of the data affected by the violation.
     pub fn owners(&self) -> Vec<String> {
         self.story.owners_in_words(self.begin, self.end)
     }
@@ -170,7 +171,7 @@ impl<'a> Scene<'a> {
     }
 }
 
-/// Who asked which node.
+/// Names an operation's client and node.
 pub fn asked_by(operation: &Operation, story: &Story) -> String {
     let client = operation.client.as_deref().unwrap_or("client");
     format!("{client} at {}", story.name(operation.node))
@@ -181,7 +182,7 @@ fn choose_operations<'a>(story: &'a Story, options: &Options) -> Vec<Shown<'a>> 
     let is_about_ring = story.violation.as_ref().is_some_and(|violation| violation.ring.is_some());
     let all_or_none = if is_about_ring { 0 } else { all.len() };
     let mut chosen: Vec<usize> = (0..all_or_none).collect();
-    // What came after the violation explains nothing.
+    // Events after the violation cannot explain it.
     let seen = story.violation.as_ref().map_or(story.end, |violation| violation.at);
     chosen.retain(|at| all[*at].is_guilty || all[*at].invoked <= seen);
     if chosen.len() > options.operations_max {
@@ -273,7 +274,7 @@ fn said<'a>(message: &'a Message, operations: &[Shown<'_>]) -> Said<'a> {
     }
 }
 
-/// From the first to the last of what is shown.
+/// The time range of the events shown.
 fn window(story: &Story, operations: &[Shown<'_>], messages: &[Said<'_>]) -> (Time, Time) {
     let asked = operations.iter().map(|it| it.operation.invoked);
     let sent = messages.iter().map(|it| it.message.sent);
@@ -296,7 +297,7 @@ fn choose_nodes(story: &Story, operations: &[Shown<'_>], messages: &[Said<'_>]) 
     all.filter(|node| taking_part.contains(node)).collect()
 }
 
-/// What lasts at some time that is shown; and how much of that is one too many.
+/// Returns the spans that overlap the time range, and the number omitted because of the limit.
 fn choose_spans<'a>(
     story: &'a Story,
     nodes: &[NodeIndex],

@@ -1,8 +1,7 @@
-//! The text form: a line for each thing that happens, with the lanes beside it.
+//! The text diagram: one line per event, with the lanes beside it.
 //!
-//! A message has one line, where it arrives or where it was lost; how long ago it was sent stands
-//! in it. A lane shows `│` while its node is up, `┆` while it is paused, and nothing while it is
-//! down.
+//! A message has one line, at its arrival or loss, which includes the time since it was sent. A
+//! lane shows `│` while its node is up, `┆` while it is paused, and nothing while it is down.
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -15,13 +14,13 @@ use crate::world::time::Time;
 
 /// How many columns a lane takes.
 const LANE: usize = 8;
-/// Where in them its line is.
+/// The offset of the vertical line within a lane.
 const LINE: usize = 3;
-/// Longest line of words above the diagram.
+/// The maximum line length above the diagram.
 const WORDS: usize = 100;
 /// Longest text beside the lanes.
 const TEXT: usize = 90;
-/// Time in which nothing happens is marked from here on.
+/// The threshold for marking an idle period.
 const IDLE: Duration = Duration::from_millis(20);
 
 const KEY: &str = "\
@@ -31,14 +30,14 @@ A> asked    A< answered    A: message for A    ! guilty    ─▶ arrives    ─
 /// One line beside the lanes.
 struct Row {
     at: Time,
-    /// Of rows at one time, the order of cause and effect.
+    /// The causal order among simultaneous rows.
     rank: Order,
     is_guilty: bool,
     sign: Sign,
     text: String,
 }
 
-/// What stands on the lanes.
+/// A symbol drawn on the lanes.
 enum Sign {
     None,
     /// Something happens at this node.
@@ -185,7 +184,7 @@ fn add_message(said: &Said<'_>, turn: usize, rows: &mut Vec<Row>) {
 fn add_spans(scene: &Scene<'_>, rows: &mut Vec<Row>) {
     for span in &scene.spans {
         let Span { kind, text, .. } = span;
-        // What is said when it begins, where it has begun before, and when it ends.
+        // The labels for a span that begins, began earlier, or ends.
         let (sign, [begins, since, ends]) = match kind {
             SpanKind::Fault(id) => {
                 let words = ["begins: ", "", "ends"].map(|word| format!("#{id} {word}"));

@@ -62,7 +62,7 @@ fn span(kind: SpanKind, text: &str, begin: u64, end: Option<u64>) -> Span {
     Span { kind, text: text.to_owned(), begin: at(begin), end: end.map(at) }
 }
 
-/// A write that one replica misses, for the network is cut, and a read that finds the old value.
+/// A write that one replica misses because the network is cut, then a read of the old value.
 fn stale_read() -> Story {
     let handled = Reception::Handled(at(0));
     let mut story = Story {
@@ -105,7 +105,7 @@ fn stale_read() -> Story {
     story
 }
 
-/// A run of many operations, in which every name is as bad as can be.
+/// A run with many operations and worst-case names.
 fn huge() -> Story {
     let bad = "</text></svg><script>alert('x')</script>&amp;\u{0}\u{1b}\u{ffff}\"日本語".repeat(20);
     let nodes = (1..=40).map(|number| format!("{bad}{number}")).collect();
@@ -157,7 +157,7 @@ fn huge() -> Story {
     }
 }
 
-/// The names of all elements; panics unless each is closed in its turn.
+/// The names of all elements. Panics unless they are properly nested.
 fn elements(svg: &str) -> Vec<String> {
     let (mut open, mut all) = (Vec::new(), Vec::new());
     for piece in svg.split('<').skip(1) {

@@ -1,8 +1,8 @@
-//! Text cut to lines of so many columns.
+//! Wraps and truncates text to a column limit.
 
 use std::time::Duration;
 
-/// A time that has passed, in as few letters as say enough.
+/// Formats a duration compactly.
 pub fn amount(span: Duration) -> String {
     match span.as_millis() {
         0..1_000 => format!("{:.1} ms", span.as_secs_f64() * 1_000.0),
@@ -11,7 +11,7 @@ pub fn amount(span: Duration) -> String {
     }
 }
 
-/// How many columns a text takes: most letters of East Asia take two.
+/// The display width of a text. Most East Asian characters take two columns.
 pub fn columns(text: &str) -> usize {
     text.chars().map(columns_of).sum()
 }
@@ -20,7 +20,7 @@ fn columns_of(letter: char) -> usize {
     if letter < '\u{1100}' { 1 } else { 2 }
 }
 
-/// The text, or as much of its beginning as fits, with a mark that there is more.
+/// Truncates the text to `columns_max` and marks the truncation.
 pub fn shorten(text: &str, columns_max: usize) -> String {
     let text = clean(text);
     if columns(&text) <= columns_max {
@@ -30,7 +30,7 @@ pub fn shorten(text: &str, columns_max: usize) -> String {
     format!("{head}…")
 }
 
-/// The text in lines, broken at spaces where there are any; cut after so many lines.
+/// Wraps the text, at spaces where possible, and truncates it after `lines_max` lines.
 pub fn wrap(text: &str, columns_max: usize, lines_max: usize) -> Vec<String> {
     let mut lines = Vec::new();
     for line in text.lines() {
@@ -59,7 +59,7 @@ pub fn wrap(text: &str, columns_max: usize, lines_max: usize) -> Vec<String> {
     lines
 }
 
-/// Without what no line can show.
+/// The text without unprintable characters.
 fn clean(text: &str) -> String {
     text.chars().map(|letter| if letter.is_control() { ' ' } else { letter }).collect()
 }

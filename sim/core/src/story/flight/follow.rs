@@ -1,7 +1,7 @@
-//! Finds the turns that one key had to do with.
+//! Finds the turns that involve one key.
 //!
-//! A turn is about a key when what was given or ordered names it; and so are those that answer it,
-//! which bear no key but a caller's or a request's number.
+//! A turn involves a key if its input or outputs name the key. Responses carry no key, so they are
+//! matched by caller id or request id.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +20,7 @@ use crate::story::message::split;
 pub struct Follow<'a> {
     words: &'a dyn Words,
     key: Bytes,
-    /// Callers that asked for something about it.
+    /// The callers with a request for the key.
     callers: BTreeSet<CallerId>,
     /// This node's requests about it.
     ours: BTreeSet<RequestId>,
@@ -29,14 +29,14 @@ pub struct Follow<'a> {
 }
 
 impl<'a> Follow<'a> {
-    /// Follows this key of a client's.
+    /// Follows a client-visible key.
     #[must_use]
     pub fn new(key: Bytes, words: &'a dyn Words) -> Self {
         let (callers, ours, theirs) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         Self { words, key, callers, ours, theirs }
     }
 
-    /// Whether a turn is about the key. To be asked of every turn, in order.
+    /// Whether a turn involves the key. Call this for every turn, in order.
     pub fn is_about(&mut self, turn: &Turn) -> bool {
         let by_input = match &turn.entry.step {
             Step::Shard(_, input) => self.takes(input),

@@ -1,11 +1,11 @@
-//! What a replayed node believes: its ring, its peers, what is under way, and its records.
+//! Describes a replayed node's state: its ring, peers, work in flight and records.
 
 use std::ops::{Bound, ControlFlow};
 
 use crate::story::flight::{Replay, Words};
 use crate::story::message::split;
 
-/// What the node believes now, a line each.
+/// The node's current state, one item per line.
 #[must_use]
 pub fn lines(replay: &Replay, words: &Words<'_>) -> Vec<String> {
     let mut lines = Vec::new();

@@ -1,4 +1,4 @@
-//! A node alone, recorded as its runtime does it, and replayed.
+//! Records a single node the way the runtime does, and replays it.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use peer_ring_proto::flight::{Header, Recorder, record};
 use super::*;
 use crate::story::words::{self, quoted};
 
-/// The words of the store, as far as these tests speak of it.
+/// As much of the store's formatting as these tests need.
 struct KvWords;
 
 impl words::Words for KvWords {
@@ -56,7 +56,7 @@ impl words::Words for KvWords {
     }
 }
 
-/// A node of one shard, and what its recorder has kept of it.
+/// A node with one shard, and its recording.
 struct Recorded {
     file: Vec<u8>,
     apps: Apps,
@@ -164,7 +164,7 @@ fn get(key: &'static str) -> Command {
     command(Action::Get { key: key.into() })
 }
 
-/// A node that was asked to keep two values.
+/// A node that has stored two values.
 fn store() -> Recorded {
     let mut node = Recorded::with(Kv::default());
     node.ask(&Kv::default(), &put("a", "first"));
@@ -174,7 +174,7 @@ fn store() -> Recorded {
     node
 }
 
-/// All turns, and why there are no more.
+/// All turns, and the reason the replay stopped.
 fn turns(replay: &mut Replay) -> (Vec<Turn>, Option<Halt>) {
     let mut turns = Vec::new();
     loop {
@@ -243,12 +243,12 @@ fn edited(node: &Recorded, part: &[u8], edit: impl Fn(&mut [u8], usize)) -> (usi
     (found.unwrap(), halt)
 }
 
-/// Where the wall clock stands in an entry.
+/// The offset of the wall-clock time in an entry.
 const WALL_AT: usize = 9;
 
 #[test]
 fn an_entry_that_was_edited_is_where_the_replay_diverges() {
-    // Another time makes another stamp, of which the caller is told.
+    // A different time gives a different stamp, which appears in the reply.
     let (number, halt) = edited(&store(), b"first", |entry, _| entry[WALL_AT + 1] ^= 1);
     let Some(Halt::Diverged(divergence)) = halt else { panic!("{halt:?}") };
     assert_eq!(divergence.turn.number, number);

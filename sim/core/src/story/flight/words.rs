@@ -1,4 +1,4 @@
-//! Turns of a node's actors in words: a line for what was given, a line for each order.
+//! Formats actor turns: one line for the input and one for each output.
 
 use std::collections::BTreeMap;
 
@@ -21,27 +21,27 @@ use crate::story::flight::{Orders, Turn};
 use crate::story::message::{Teller, app_of, plan_of};
 use crate::story::names::Names;
 
-/// Tells turns, with peers by the names that discovery gave them.
+/// Formats turns, using the peers' names from discovery.
 pub struct Words<'a> {
     words: &'a dyn story::Words,
     names: Names,
-    /// Whose reply everybody waits for.
+    /// The app of each pending reply.
     replies: BTreeMap<Waiting, AppId>,
 }
 
-/// Somebody who waits for the reply of an app.
+/// A party that waits for an app's reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Waiting {
     /// A client of the node.
     Caller(CallerId),
-    /// A peer, for what it has asked of the node.
+    /// A peer that sent this node a request.
     Peer(Seat, RequestId),
-    /// The node, for what it has asked of a peer.
+    /// This node, which sent a peer a request.
     Own(Seat, RequestId),
 }
 
 impl<'a> Words<'a> {
-    /// Tells the turns of the node with this header.
+    /// Creates a formatter for the node with this header.
     #[must_use]
     pub fn new(header: &Header, words: &'a dyn story::Words) -> Self {
         let mut names = Names::since(header.started);
@@ -49,7 +49,7 @@ impl<'a> Words<'a> {
         Self { words, names, replies: BTreeMap::new() }
     }
 
-    /// Learns the names that a turn tells, and who waits for what. To be called with every turn.
+    /// Collects names and pending replies from a turn. Call this for every turn.
     pub fn learn(&mut self, turn: &Turn) {
         match &turn.entry.step {
             Step::Control(ControlIn::Fact(Fact::Seen(sighting))) => {
@@ -81,18 +81,18 @@ impl<'a> Words<'a> {
         }
     }
 
-    /// The name of whoever is on `seat`.
+    /// The name of the node on `seat`.
     #[must_use]
     pub fn name(&self, seat: Seat) -> String {
         self.names.node(seat)
     }
 
-    /// Puts messages and records into words.
+    /// A formatter for messages and records.
     pub(super) fn teller(&self) -> Teller<'_> {
         Teller { words: self.words, names: &self.names }
     }
 
-    /// What an actor was given.
+    /// Formats an actor's input.
     #[must_use]
     pub fn input(&self, step: &Step) -> String {
         match step {
@@ -103,7 +103,7 @@ impl<'a> Words<'a> {
         }
     }
 
-    /// What an actor asked for, a line each.
+    /// Formats an actor's outputs, one per line.
     #[must_use]
     pub fn orders(&self, orders: &Orders) -> Vec<String> {
         match orders {
@@ -251,7 +251,7 @@ impl<'a> Words<'a> {
         }
     }
 
-    /// What a voter keeps.
+    /// Formats a voter's persisted state.
     fn kept(&self, State { ring, promised, accepted }: &State) -> String {
         let ring =
             ring.as_ref().map_or_else(|| "no ring".to_owned(), |r| format!("ring {}", r.epoch()));
@@ -275,7 +275,7 @@ impl<'a> Words<'a> {
     }
 }
 
-/// The end of a request's number: enough to tell those apart that are under way together.
+/// The end of a request id, which is enough to distinguish concurrent requests.
 fn number(id: RequestId) -> String {
     let lane = if id.is_background() { "background " } else { "" };
     format!("{lane}#{:06x}", id.0 >> 8 & 0xff_ffff)

@@ -1,4 +1,4 @@
-//! What the checker must see, and must not see, in the smallest histories that can show it.
+//! Minimal histories that the checker must reject or accept.
 
 use peer_ring_core::actor::Wall;
 use peer_ring_core::failure::Failure;

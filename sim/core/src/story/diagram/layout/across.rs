@@ -1,5 +1,5 @@
-//! From left to right: columns of operations, lanes of nodes, bars of faults; and what stands in
-//! and beside them, which decides how wide they are.
+//! Horizontal layout: operation columns, node lanes and fault bars, and the labels that determine
+//! their widths.
 
 use crate::story::diagram::layout::{Arrow, BOX, Bar, Boxed, LETTER, LOST_AFTER, Layout, count};
 use crate::story::diagram::scene::{Said, Scene, asked_by};
@@ -7,11 +7,11 @@ use crate::story::diagram::wrap::{columns, shorten, wrap};
 use crate::story::{Arrival, Fate, Reception, Span, SpanKind};
 use crate::world::time::Time;
 
-/// Where the columns of operations begin; left of that stand times.
+/// The left edge of the operation columns. Time labels are to the left of it.
 const COLUMNS_AT: i32 = 104;
-/// The distance of two columns of operations.
+/// The distance between operation columns.
 const BOX_PITCH: i32 = BOX + 16;
-/// The least distance of two lanes.
+/// The minimum distance between lanes.
 const GAP_MIN: i32 = 130;
 /// Longest label of a message, in letters.
 const LABEL_MAX: usize = 26;
@@ -19,11 +19,11 @@ const LABEL_MAX: usize = 26;
 const CHIP_MAX: usize = 24;
 /// Longest line of text beside the faults, in letters.
 const FAULT_MAX: usize = 38;
-/// The distance of the bars of two faults.
+/// The distance between fault bars.
 const BAR: i32 = 14;
 
 impl Layout {
-    /// Everything's place from left to right.
+    /// Computes the horizontal positions.
     pub(super) fn across(scene: &Scene<'_>) -> Self {
         let arrows: Vec<Arrow> = scene.messages.iter().map(Arrow::of).collect();
         let labels = arrows.iter().flat_map(|arrow| &arrow.labels);
@@ -81,7 +81,7 @@ impl Arrow {
     }
 }
 
-/// Each client has a column, if there are few; else operations stand where there is room.
+/// With few clients, each gets its own column. Otherwise operations use any free column.
 fn boxes(scene: &Scene<'_>) -> (Vec<(i32, String)>, Vec<Boxed>) {
     let name = |at: usize| scene.operations[at].operation.client.clone().unwrap_or_default();
     let mut names: Vec<String> = (0..scene.operations.len()).map(name).collect();
@@ -110,7 +110,7 @@ fn boxes(scene: &Scene<'_>) -> (Vec<(i32, String)>, Vec<Boxed>) {
         boxes.push(Boxed { column, lines, ..Boxed::default() });
     }
     if is_by_client {
-        // Those of one client side by side.
+        // Keep each client's columns adjacent.
         let mut order: Vec<usize> = (0..taken.len()).collect();
         order.sort_by_key(|at| (taken[*at].0.clone(), *at));
         for boxed in &mut boxes {
@@ -129,7 +129,7 @@ fn boxes(scene: &Scene<'_>) -> (Vec<(i32, String)>, Vec<Boxed>) {
     (taken.into_iter().enumerate().map(named).collect(), boxes)
 }
 
-/// The bars, and in how many columns those of the faults stand.
+/// Returns the bars and the number of fault columns.
 fn bars(scene: &Scene<'_>, lanes: &[i32], faults_at: i32) -> (Vec<Bar>, i32) {
     let mut taken: Vec<Time> = Vec::new();
     let mut bars = Vec::new();
@@ -168,7 +168,7 @@ fn bars(scene: &Scene<'_>, lanes: &[i32], faults_at: i32) -> (Vec<Bar>, i32) {
     (bars, count(taken.len()))
 }
 
-/// How many letters stand beside the lane on which something lasts.
+/// The length of a span's label beside its lane, in characters.
 fn chip(span: &Span) -> usize {
     match span.kind.node() {
         None => 0,

@@ -1,4 +1,4 @@
-//! From top to bottom: every moment that is shown is given its height.
+//! Vertical layout: assigns a y coordinate to every event that is shown.
 
 use std::time::Duration;
 
@@ -7,21 +7,21 @@ use crate::story::diagram::layout::{LINE, Layout, count};
 use crate::story::diagram::scene::{Order, Scene};
 use crate::world::time::Time;
 
-/// Where the first moment stands.
+/// The y coordinate of the first event.
 const TOP: i32 = 44;
-/// Time in which nothing happens is squeezed from here on.
+/// The threshold for compressing an idle period.
 const IDLE: Duration = Duration::from_millis(20);
-/// The height that such a time is squeezed to.
+/// The height of a compressed idle period.
 const IDLE_HEIGHT: i32 = 46;
 
 impl Layout {
-    /// Gives everything its place from top to bottom.
+    /// Computes the vertical positions.
     pub(super) fn go_down(&mut self, scene: &Scene<'_>) {
         Pass { free: Free::new(scene, self), scene, y: TOP, last: None }.run(self);
     }
 }
 
-/// A moment that has a place.
+/// An event to position.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Mark {
     Arrived(usize, usize),
@@ -34,7 +34,7 @@ enum Mark {
     Seen,
 }
 
-/// From where on there is room, at each place that can be taken.
+/// The first free y coordinate in each area.
 struct Free {
     /// Between lanes: left of the first one, then right of each.
     gaps: Vec<i32>,
@@ -52,7 +52,7 @@ impl Free {
     }
 }
 
-/// The walk down the page.
+/// The state of the top-to-bottom pass.
 struct Pass<'a> {
     scene: &'a Scene<'a>,
     free: Free,
@@ -82,14 +82,14 @@ impl Pass<'_> {
         layout.height = bottom + 34;
     }
 
-    /// Goes down a little for the time that has passed, and for a long time not much more.
+    /// Moves down for the elapsed time. Long periods are compressed.
     fn pass_time(&mut self, at: Time, layout: &mut Layout) {
         let Some(last) = self.last.replace(at) else {
             return;
         };
         let passed = at.since(last);
         if passed > IDLE {
-            // Nothing that hangs below the last moment reaches into the gap.
+            // Start the gap below the labels of the previous event.
             let hanging = self.free.gaps.iter().copied().max().unwrap_or(self.y);
             let beside = self.free.faults.min(self.y + 2 * LINE);
             self.y = self.y.max(hanging).max(beside);
@@ -192,22 +192,21 @@ impl Pass<'_> {
         bar.bottom = self.y;
     }
 
-    /// Goes below all labels on the way from an operation to the node that is asked.
+    /// Moves below all labels between an operation and its node.
     fn clear_way(&mut self, at: usize) {
         let lane = self.scene.lane(self.scene.operations[at].operation.node).unwrap_or(0);
         let lowest = self.free.gaps[..=lane].iter().copied().max();
         self.y = self.y.max(lowest.unwrap_or(self.y));
     }
 
-    /// Takes a line of text between two lanes, at the first place from here on.
+    /// Reserves the next free text line between two lanes.
     fn take_gap(&mut self, gap: usize) {
         let free = &mut self.free.gaps[gap];
         self.y = self.y.max(*free);
         *free = self.y + LINE + 1;
     }
 
-    /// Between which lanes the label of a message stands: before its receiver, and beside its
-    /// sender.
+    /// The gaps for a message's label: next to the receiver, and next to the sender.
     fn sides(&self, at: usize) -> (usize, usize) {
         let message = self.scene.messages[at].message;
         let lane = |node| self.scene.lane(node).unwrap_or(0);
@@ -216,7 +215,7 @@ impl Pass<'_> {
     }
 }
 
-/// All that has a place in time, in the order of time.
+/// All events to position, in time order.
 fn marks(scene: &Scene<'_>) -> Vec<(Time, Mark)> {
     let mut marks = Vec::new();
     for (at, shown) in scene.operations.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! What stands above the picture: which promise was broken, what is left out, what signs mean.
+//! The diagram's heading: the violation, the omissions and the legend.
 
 use crate::story::diagram::canvas::{Anchor, Canvas};
 use crate::story::diagram::layout::{LETTER, LINE, count};
@@ -6,16 +6,16 @@ use crate::story::diagram::scene::Scene;
 use crate::story::diagram::wrap::wrap;
 
 const MARGIN: i32 = 24;
-/// The width of one sign of the legend with its meaning.
+/// The width of one legend entry.
 const SIGN: i32 = 232;
 /// The room below a paragraph.
 const PARAGRAPH: i32 = 8;
-/// Most lines of the checker's own words.
+/// The maximum number of lines of the checker's message.
 const WORDS_MAX: usize = 24;
 
-/// What stands above the picture.
+/// The heading above the diagram.
 pub struct Heading {
-    /// How much room it takes.
+    /// The height in pixels.
     pub height: i32,
     width: i32,
     headline: Option<String>,
@@ -26,7 +26,7 @@ pub struct Heading {
 }
 
 impl Heading {
-    /// What is to be said above a picture of this width.
+    /// Builds the heading for a diagram of this width.
     pub fn new(scene: &Scene<'_>, width: i32) -> Self {
         let letters = usize::try_from((width - 2 * MARGIN - 24) / LETTER).unwrap_or(40);
         let (headline, text) = scene.accusation().unzip();
@@ -46,12 +46,12 @@ impl Heading {
         heading
     }
 
-    /// What the picture shows, in a line.
+    /// A one-line title.
     pub fn title(&self) -> String {
         self.headline.clone().unwrap_or_else(|| "A run in which no promise was broken".to_owned())
     }
 
-    /// What the picture shows, for those who cannot see it.
+    /// A description for screen readers.
     pub fn description(&self) -> String {
         [&self.words[..], &self.guilty, &self.owners, &self.remarks].concat().join("\n")
     }
@@ -80,7 +80,7 @@ impl Heading {
         self.draw_legend(canvas);
     }
 
-    /// What stands in the panel below the headline: paragraphs that have lines.
+    /// The non-empty paragraphs in the panel below the headline.
     fn paragraphs(&self) -> impl Iterator<Item = (&'static str, &[String])> {
         let all = [("plain", &self.words[..]), ("strong", &self.guilty), ("plain", &self.owners)];
         all.into_iter().filter(|(_, lines)| !lines.is_empty())
@@ -121,7 +121,7 @@ impl Heading {
     }
 }
 
-/// A sign of the legend.
+/// A legend symbol.
 #[derive(Clone, Copy)]
 enum Sign {
     Box(&'static str),
