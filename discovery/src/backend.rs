@@ -43,7 +43,7 @@ pub(crate) async fn keep_at<B: Backend>(
         () = health.complain_for_ever() => Ok(()),
     };
     if timeout(GOODBYE_MAX, backend.goodbye()).await.is_err() {
-        tracing::warn!(source = B::NAME, "could not take back what it announced: no answer");
+        tracing::warn!(source = B::NAME, "could not withdraw this node's announcement: no answer");
     }
     end
 }

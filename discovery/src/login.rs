@@ -11,7 +11,7 @@ use crate::files::readable;
 pub(crate) fn check(user: Option<&str>, password_file: Option<&Path>) -> Result<(), BadSetting> {
     match (user, password_file) {
         (Some(_), None) => Err(BadSetting::new("password_file", "is missing; user needs one")),
-        (None, Some(_)) => Err(BadSetting::new("user", "is missing; password_file is somebody's")),
+        (None, Some(_)) => Err(BadSetting::new("user", "is missing; password_file needs a user")),
         (Some(_), Some(_)) | (None, None) => readable("password_file", password_file),
     }
 }

@@ -22,7 +22,7 @@ pub trait WhoIs: Send + Sync + 'static {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum NoName {
     /// There was no valid response. Any node may be at the address, including the previous one.
-    #[error("nobody says who is at {address}: {reason}")]
+    #[error("cannot identify the node at {address}: {reason}")]
     NoAnswer {
         /// The address.
         address: String,
@@ -30,7 +30,7 @@ pub enum NoName {
         reason: String,
     },
     /// A node of another cluster responded, so no node of this cluster is at the address.
-    #[error("at {address} is a node of another cluster: {reason}")]
+    #[error("the node at {address} belongs to another cluster: {reason}")]
     Foreign {
         /// The address.
         address: String,
@@ -44,7 +44,8 @@ pub(crate) struct Nobody;
 
 impl WhoIs for Nobody {
     fn who_is_at<'a>(&'a self, address: &'a str) -> BoxFuture<'a, Result<NodeName, NoName>> {
-        let (address, reason) = (address.to_owned(), "no node runs here that could ask".to_owned());
+        let (address, reason) =
+            (address.to_owned(), "no local node is running to send the request".to_owned());
         Box::pin(std::future::ready(Err(NoName::NoAnswer { address, reason })))
     }
 }

@@ -72,7 +72,7 @@ impl Reassembler {
             self.begin(stream)?;
         }
         let held_bytes = self.held_bytes + bytes.len();
-        check_size("what is in chunks", held_bytes, self.limits.reassembly_bytes_max)?;
+        check_size("the reassembly buffer", held_bytes, self.limits.reassembly_bytes_max)?;
         let room = || BytesMut::with_capacity(whole_len(&bytes).min(self.limits.message_bytes_max));
         let message = self.open.entry(stream).or_insert_with(room);
         let message_bytes = message.len() + bytes.len();
@@ -229,7 +229,7 @@ mod tests {
         let one = reassembler.push(piece(1, b"9", false)).unwrap_err();
         assert_eq!(one, WireError::TooLarge { what: "a message", bytes: 9, bytes_max: 8 });
         let all = reassembler.push(piece(2, b"12345", false)).unwrap_err();
-        let what = "what is in chunks";
+        let what = "the reassembly buffer";
         assert_eq!(all, WireError::TooLarge { what, bytes: 13, bytes_max: 12 });
 
         let mut reassembler = Reassembler::new(&small());

@@ -11,7 +11,7 @@ use thiserror::Error;
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum WireError {
     /// An item has more bytes than the limit.
-    #[error("{what} has {bytes} bytes, and may have {bytes_max}")]
+    #[error("{what} has {bytes} bytes, the maximum is {bytes_max}")]
     TooLarge {
         /// The item.
         what: &'static str,
@@ -43,7 +43,7 @@ pub enum WireError {
         max: u64,
     },
     /// A value of an enum that is unspecified, or that this version does not know.
-    #[error("{what} has no value {value}")]
+    #[error("{what} has the unknown value {value}")]
     NoSuchValue {
         /// Which enum.
         what: &'static str,
@@ -65,7 +65,7 @@ pub enum WireError {
         second: u32,
     },
     /// An invalid name.
-    #[error("{what} is no name")]
+    #[error("{what} is not a valid name")]
     BadName {
         /// Which name.
         what: &'static str,
@@ -74,7 +74,7 @@ pub enum WireError {
         reason: BadName,
     },
     /// A frame was corrupted in transit.
-    #[error("a frame whose checksum says {said:016x} and whose bytes say {found:016x}")]
+    #[error("a frame with checksum {said:016x}, whose bytes hash to {found:016x}")]
     Checksum {
         /// The checksum in the frame.
         said: u64,

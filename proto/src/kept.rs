@@ -55,10 +55,10 @@ const CHECKSUM_BYTES: usize = 8;
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum KeptError {
     /// The file does not start like a state file.
-    #[error("this is no file in which a node keeps who it is")]
+    #[error("this is not a node state file")]
     Foreign,
     /// The file is incomplete.
-    #[error("it was cut: it has {bytes} bytes, and should have at least {expected}")]
+    #[error("it is truncated: it has {bytes} bytes, and should have at least {expected}")]
     Torn {
         /// The actual size.
         bytes: usize,
@@ -66,7 +66,7 @@ pub enum KeptError {
         expected: usize,
     },
     /// The file is corrupt.
-    #[error("it was damaged: its checksum says {said:016x}, and its bytes say {found:016x}")]
+    #[error("it is damaged: its checksum is {said:016x}, but its bytes hash to {found:016x}")]
     Damaged {
         /// The checksum in the file.
         said: u64,
@@ -76,14 +76,14 @@ pub enum KeptError {
     /// Another version of peer-ring wrote it.
     #[error(
         "it is of version {found}, and this build reads version {VERSION}: the node ran a newer \
-         one, and must go on with that"
+         build, and cannot be downgraded"
     )]
     Version {
         /// Its version.
         found: u8,
     },
     /// The checksum is correct but the content is invalid.
-    #[error("its content is not what a node keeps: {0}")]
+    #[error("its content is not valid node state: {0}")]
     Malformed(#[from] WireError),
 }
 
@@ -113,7 +113,7 @@ pub fn decode(file: Bytes) -> Result<(PersistedIdentity, State), KeptError> {
         return Err(KeptError::Version { found: version });
     }
     let content = wire::PersistedIdentity::decode(content)
-        .map_err(|error| WireError::malformed("what a node keeps", &error))?;
+        .map_err(|error| WireError::malformed("a node's persisted state", &error))?;
     let who = PersistedIdentity {
         id: in_range("the identity of data", content.id, 1, u64::MAX).map(NodeId)?,
         vote: in_range("the identity of votes", content.vote, 1, u64::MAX).map(NodeId)?,

@@ -56,7 +56,7 @@ impl Default for Room {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Unsent {
     /// The queue for messages of this size is full.
-    #[error("{bytes} bytes wait already")]
+    #[error("{bytes} bytes are already queued")]
     Full {
         /// The queued bytes.
         bytes: usize,

@@ -106,7 +106,7 @@ fn knock(address: &str, timeout: Duration) -> anyhow::Result<()> {
         match &answer[..bytes] {
             [] => bail!("{address}: the connection was closed without an answer"),
             [b'H', b'T', b'T', b'P', ..] => {
-                bail!("{address} speaks HTTP: ask at the port for Redis clients, listen.resp")
+                bail!("{address} speaks HTTP: use the port for Redis clients, listen.resp")
             }
             _ => Ok(()),
         }

@@ -31,8 +31,8 @@ pub fn fit(config: &mut NodeConfig, files: u64) -> Option<Problem> {
         return None;
     }
     let problem = format!(
-        "{bound} connections for each of {fronts} fronts do not fit into the {files} files that this \
-         process may open (ulimit -Hn): it takes {fitting}"
+        "{bound} connections for each of {fronts} fronts do not fit into the {files} files that \
+         this process may open (ulimit -Hn): lowered to {fitting}"
     );
     let is_wished = *bound != Limits::default().connections_max;
     *bound = fitting;

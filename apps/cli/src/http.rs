@@ -89,7 +89,7 @@ async fn ask(
     };
     let place = || format!("{address}{path}");
     let in_doubt = match request.starts_with("POST") {
-        true => "; what was ordered may be done all the same",
+        true => "; the operation may still take effect",
         false => "",
     };
     match timeout_at(deadline, exchange(connection, request)).await {
@@ -129,7 +129,7 @@ async fn exchange(mut connection: TcpStream, request: String) -> anyhow::Result<
         sent.and(received)?;
         return Err(anyhow!(
             "the connection was closed without an answer; is this the port for Redis clients, \
-             listen.resp? Ask at listen.http"
+             listen.resp? Use listen.http"
         ));
     }
     Ok(answer)
@@ -153,11 +153,12 @@ fn parse(answer: &[u8]) -> anyhow::Result<NodeAnswer> {
 fn not_http(answer: &[u8]) -> &'static str {
     match answer {
         [b'-' | b'+', ..] => {
-            "the answer is Redis's and not HTTP: this may be listen.resp; ask at listen.http"
+            "the answer is RESP, not HTTP: this may be listen.resp; use listen.http"
         }
         // The first frame of HTTP/2, which peers speak: its length, then its type.
         [0, 0, _, 4, ..] => {
-            "the answer is not HTTP/1: this may be listen.peers, the port for peers; ask at listen.http"
+            "the answer is not HTTP/1: this may be listen.peers, the port for peers; use \
+             listen.http"
         }
         _ => "the answer is not HTTP",
     }
@@ -231,7 +232,7 @@ mod tests {
         assert!(matches!(answer, Err(AskError::Nobody(_))), "{answer:?}");
         let answer = post(&address, "/v1/leave", "").await;
         let Err(AskError::Nobody(error)) = answer else { panic!("{answer:?}") };
-        assert!(error.to_string().ends_with("may be done all the same"), "{error}");
+        assert!(error.to_string().ends_with("may still take effect"), "{error}");
         closing.join().unwrap();
     }
 

@@ -43,7 +43,7 @@ pub fn leave(options: &Options) -> Result<Exit, Failure> {
         let whom = &options.whom;
         whom.post("/v1/leave", "").await?;
         if !options.wait {
-            say("the node leaves; `peer-ring leave --wait` waits until it has left");
+            say("the node is leaving; `peer-ring leave --wait` waits until it has left");
             return Ok(Exit::Ok);
         }
         let mut shown = Shown::new();

@@ -45,7 +45,7 @@ pub fn start(log: &Log) -> anyhow::Result<()> {
         Format::Text => lines.try_init(),
         Format::Json => lines.json().flatten_event(true).try_init(),
     };
-    started.map_err(|error| anyhow!("logging has been started: {error}"))?;
+    started.map_err(|error| anyhow!("logging is already initialized: {error}"))?;
     LOG.get_or_init(|| output);
     std::panic::set_hook(Box::new(log_panic));
     Ok(())

@@ -85,10 +85,10 @@ pub fn node(options: &Options) -> Result<Exit, Failure> {
     let lowered = memory::fit(&mut config, memory);
     let doubts = [files, memory::doubts(&config, memory), reach::doubts(&config)];
     if options.check {
-        say("the configuration is right");
+        say("the configuration is valid");
         // The node itself reports when it cannot record.
         for doubt in doubts.into_iter().flatten().chain(machine::doubts(&config)) {
-            complain(format_args!("but look at {doubt}"));
+            complain(format_args!("warning: {doubt}"));
         }
         return Ok(Exit::Ok);
     }
@@ -141,7 +141,7 @@ async fn serve(
             }
             failure = server.failed() => return Err(failure),
             () = handle.left() => {
-                tracing::info!("no member any more: stopping");
+                tracing::info!("no longer a member: stopping");
                 tokio::time::sleep(LINGER).await;
                 return Ok(server);
             }
@@ -164,7 +164,7 @@ async fn reread_when_told(
         hangups.next().await;
         match reread(options) {
             Ok(members) => relist(list, members),
-            Err(error) => tracing::error!("not read again: {error:#}"),
+            Err(error) => tracing::error!("reload failed: {error:#}"),
         }
     }
 }
@@ -173,7 +173,7 @@ fn reread(options: &Options) -> anyhow::Result<Vec<Sighting>> {
     let file = options.file().context("there is no file")?;
     let config = load::load(Some(&file), &Surroundings::of_this_process()?)?;
     let listed = config.discovery.as_ref().and_then(Discovery::listed);
-    listed.context("only discovery.static has a list to read")?;
+    listed.context("only discovery.static has a list to reload")?;
     config.members()
 }
 
@@ -188,9 +188,9 @@ fn relist(list: &watch::Sender<Vec<Sighting>>, members: Vec<Sighting>) {
         *known = members;
         is_news
     }) {
-        tracing::info!(before, now, "discovery.static.members was read again");
+        tracing::info!(before, now, "discovery.static.members was reloaded");
     } else {
-        tracing::info!(now, "discovery.static.members was read again and has not changed");
+        tracing::info!(now, "discovery.static.members was reloaded and has not changed");
     }
 }
 
@@ -218,7 +218,9 @@ pub async fn stop(
             std::process::exit(asked.exit_code());
         }
         () = tokio::time::sleep(leave + 2 * grace + STOP_SLACK) => {
-            let cause = anyhow!("not stopped {STOP_SLACK:?} after twice its grace of {grace:?}");
+            let cause = anyhow!(
+                "still running {STOP_SLACK:?} after twice the grace period of {grace:?}"
+            );
             Err(Failure { exit: Exit::Failed, cause })
         }
     }

@@ -115,7 +115,7 @@ fn table(ring: &RingReport) -> String {
         thousands(*partitions)
     );
     if ring.is_moving {
-        text.push_str("\nmoving: `peer-ring transfers` shows how far it is");
+        text.push_str("\nmoving: `peer-ring transfers` shows the progress");
     }
     if ring.is_held {
         text.push_str("\nheld: it changes only with `peer-ring ring apply`");
@@ -160,7 +160,7 @@ cluster dev, ring 1 (00ff): 256 partitions, 2 owners each, balanced";
             moving.replace("\"state\": \"down\"", "\"state\": \"alive\", \"tenure\": \"joining\"");
         let said = table(&read(&moving).unwrap());
         assert!(said.contains("n2      alive, joining  z"), "{said}");
-        assert!(said.ends_with("moving: `peer-ring transfers` shows how far it is"), "{said}");
+        assert!(said.ends_with("moving: `peer-ring transfers` shows the progress"), "{said}");
     }
 
     #[test]
@@ -181,6 +181,6 @@ cluster dev, ring 1 (00ff): 256 partitions, 2 owners each, balanced";
     #[test]
     fn what_no_node_says_is_refused() {
         let error = read::<RingReport>("<html>").unwrap_err();
-        assert!(format!("{error:#}").starts_with("this is not what a peer-ring node answers"));
+        assert!(format!("{error:#}").starts_with("the response is not from a peer-ring node"));
     }
 }

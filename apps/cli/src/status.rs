@@ -176,22 +176,23 @@ impl Status {
         let mut lines = Vec::new();
         if *under > 0 {
             lines.push(format!(
-                "under-replicated: {} partitions, as {address} knows: an owner may miss writes that \
-                 were acknowledged without it",
+                "under-replicated: {} partitions, according to {address}: an owner may lack \
+                 writes that were acknowledged without it",
                 thousands(*under)
             ));
         }
         if *lost > 0 {
             lines.push(format!(
-                "lost: what was in {} partitions of {address}: no owner had it any more when the node \
-                 came back",
+                "lost: the data in {} partitions of {address}: no owner still had it when the \
+                 node came back",
                 thousands(*lost)
             ));
         }
         if self.partitions_in_doubt > 0 {
             lines.push(format!(
-                "in doubt: {} partitions of {address}: most owners had no records left when the node came \
-                 back; writes that the others had missed are lost, if there were any",
+                "in doubt: {} partitions of {address}: a majority of the owners had no records \
+                 left when the node came back; writes that the others had missed are lost, if \
+                 there were any",
                 thousands(self.partitions_in_doubt)
             ));
         }
@@ -325,9 +326,12 @@ h:1      dev      1 (0f)  2 of 3    1,234      5          0  1 and 2  no: 12 rep
 h:2      -        -            -        -      -          -  -        no answer
 ";
         let warnings = status.warnings();
-        assert!(warnings[0].starts_with("under-replicated: 3 partitions, as h:1 "), "{warnings:?}");
         assert!(
-            warnings[1].starts_with("lost: what was in 1,024 partitions of h:1"),
+            warnings[0].starts_with("under-replicated: 3 partitions, according to h:1: "),
+            "{warnings:?}"
+        );
+        assert!(
+            warnings[1].starts_with("lost: the data in 1,024 partitions of h:1"),
             "{warnings:?}"
         );
         assert!(warnings[2].starts_with("in doubt: 7 partitions of h:1"), "{warnings:?}");

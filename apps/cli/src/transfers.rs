@@ -151,7 +151,7 @@ mod tests {
             {"partition": 7, "kind": "join", "peers": ["n1", "n3"], "bytes": 512, "records": 5,
              "waits": {"code": "silent", "peer": "n3", "reason": "n3 does not answer"}},
             {"partition": 8, "kind": "join", "peers": ["n1"], "bytes": 0, "records": 0,
-             "waits": {"code": "turn", "peer": null, "reason": "others are before it"}}]}"#;
+             "waits": {"code": "turn", "peer": null, "reason": "queued behind other transfers"}}]}"#;
 
     #[test]
     fn it_says_how_far_everybody_is_and_why_a_transfer_is_stuck() {

@@ -84,7 +84,10 @@ pub fn wait(options: &Options) -> Result<Exit, Failure> {
                     return Ok(Exit::Ok);
                 }
                 Ok(None) => {
-                    let cause = anyhow!("it is so, but not yet for {} s", steady.as_secs_f64());
+                    let cause = anyhow!(
+                        "the condition is met, but has not held for {} s yet",
+                        steady.as_secs_f64()
+                    );
                     Failure { exit: Exit::Failed, cause }
                 }
                 Ok(Some(reason)) => Failure { exit: Exit::Failed, cause: anyhow!("{reason}") },
@@ -92,7 +95,7 @@ pub fn wait(options: &Options) -> Result<Exit, Failure> {
                 Err(failure) => return Err(failure),
             };
             if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
-                return Err(why.cause.context("not in time")).or_exit(why.exit);
+                return Err(why.cause.context("timed out")).or_exit(why.exit);
             }
             told.say(format!("{:#}", why.cause));
             sleep(PAUSE).await;
@@ -111,7 +114,7 @@ impl What {
     fn asked(&self) -> (&'static str, &'static str) {
         match self.safe_to_stop {
             true => ("/safe-to-stop", "the node may be stopped now"),
-            false => ("/v1/replicated", "all is replicated"),
+            false => ("/v1/replicated", "all data is replicated"),
         }
     }
 }

@@ -65,7 +65,7 @@ impl Whom {
 /// # Errors
 /// The body is not a valid response of a node.
 pub fn read<T: DeserializeOwned>(body: &str) -> anyhow::Result<T> {
-    serde_json::from_str(body).context("this is not what a peer-ring node answers")
+    serde_json::from_str(body).context("the response is not from a peer-ring node")
 }
 
 /// A runtime for a command that only sends requests.

@@ -227,7 +227,7 @@ impl Serving {
         let door = Door { listener, places, kept, metrics, full, stop, stall_timeout };
         handle.spawn(move || async move {
             if let Err(error) = door.open(serve).await {
-                tracing::error!(%error, "no client can be let in any more");
+                tracing::error!(%error, "cannot accept clients any more");
             }
         });
     }

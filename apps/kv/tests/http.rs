@@ -114,7 +114,7 @@ fn what_cannot_be_is_refused_with_its_name() {
         assert_eq!((told.status, &told.code()[..]), (status, code), "{method} {path}");
     }
     let told = get(http, "/v1/kv/default/k?x=1").json()["error"]["message"].to_string();
-    assert!(told.contains("\\\"x\\\"") && told.contains("known are n, r"), "{told}");
+    assert!(told.contains("\\\"x\\\"") && told.contains("expected one of: n, r"), "{told}");
     let told = ask(http, "PUT", "/v1/kv/default/k", &[0; 101]);
     assert_eq!((told.status, &told.code()[..]), (413, "too_large"));
     let chunks = format!("{}0\r\n\r\n", "20\r\n01234567890123456789012345678901\r\n".repeat(4));

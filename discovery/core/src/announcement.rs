@@ -103,9 +103,9 @@ impl Unread {
         let (name, problem) = self.first?;
         let more = match self.more {
             0 => String::new(),
-            more => format!(", and {more} more of its kind"),
+            more => format!(", and {more} more like it"),
         };
-        Some(format!("cannot read what stands under {name:?}{more}: {problem}"))
+        Some(format!("cannot read the entry {name:?}{more}: {problem}"))
     }
 }
 
@@ -156,7 +156,7 @@ mod tests {
         for name in ["a", "b", "c"] {
             unread.note(name, "it is odd".into());
         }
-        let line = "cannot read what stands under \"a\", and 2 more of its kind: it is odd";
+        let line = "cannot read the entry \"a\", and 2 more like it: it is odd";
         assert_eq!(unread.warning().as_deref(), Some(line));
     }
 

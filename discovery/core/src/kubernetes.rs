@@ -182,11 +182,10 @@ impl View {
             return;
         }
         let what = if all.is_empty() {
-            "no pod is found: the namespace, the service or selector, and the port's name must be \
-             theirs"
+            "no pod is found: check the namespace, the service or selector, and the port name"
         } else {
-            "this node is not among the pods: its name must be its pod's, and the service's \
-             selector must find that"
+            "this node is not among the pods: its name must equal its pod's name, and the \
+             service's selector must match that pod"
         };
         out.push(Out::Warn(format!("{}: {what}", self.own)));
     }

@@ -232,7 +232,7 @@ impl Registry {
                 // run.
                 if self.is_announced {
                     let warning = format!(
-                        "another node announces itself as {}, at {}: two nodes must not have one \
+                        "another node announces itself as {}, at {}: two nodes must not share a \
                          name",
                         node.name, node.address
                     );

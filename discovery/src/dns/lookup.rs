@@ -77,7 +77,9 @@ impl List {
         let label = host.split('.').next().unwrap_or_default();
         match NodeName::new(label) {
             Ok(name) => drop(self.nodes.entry(name).or_default().insert(address)),
-            Err(error) => self.problems.push(format!("{host} at {address} names no node: {error}")),
+            Err(error) => {
+                self.problems.push(format!("{host} at {address} is not a valid node name: {error}"))
+            }
         }
     }
 

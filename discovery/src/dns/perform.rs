@@ -123,7 +123,7 @@ impl Performer {
     /// Starts over after a failure.
     fn renew(&mut self) {
         if let Err(error) = self.asker.renew(&self.settings) {
-            tracing::debug!(%error, "whom to ask stays as it was");
+            tracing::debug!(%error, "keeping the previous DNS servers");
         }
     }
 
@@ -137,7 +137,7 @@ impl Performer {
     fn complain(&mut self, found: &Found) {
         if found.problems.is_empty() {
             if std::mem::take(&mut self.is_in_trouble) {
-                tracing::info!("dns tells of all nodes again");
+                tracing::info!("dns resolves all nodes again");
             }
             return;
         }
@@ -148,10 +148,10 @@ impl Performer {
             let problems = &found.problems;
             match found.answer {
                 Answer::Listed { .. } => {
-                    tracing::warn!(?problems, "not all that dns lists can be told of")
+                    tracing::warn!(?problems, "some nodes that dns lists cannot be resolved")
                 }
                 Answer::Nothing | Answer::Failed => {
-                    tracing::warn!(?problems, "dns tells of no node: those known stay known");
+                    tracing::warn!(?problems, "dns returned no nodes: keeping the known nodes");
                 }
             }
         }

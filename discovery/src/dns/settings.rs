@@ -100,7 +100,7 @@ impl Settings {
                 Ok(Query::Host { name: name("host", host)?, port })
             }
             (None, Some(_), _) => {
-                let problem = "is missing: say at which port the nodes of `host` are linked to";
+                let problem = "is missing: give the peer port of the nodes that `host` resolves to";
                 Err(BadSetting::new("port", problem))
             }
             (Some(_), None, Some(_)) => {
@@ -108,7 +108,7 @@ impl Settings {
                 Err(BadSetting::new("port", problem))
             }
             (Some(_), Some(_), _) => {
-                let problem = "only one of `srv` and `host` can say which nodes there are";
+                let problem = "only one of `srv` and `host` may be set";
                 Err(BadSetting::new("host", problem))
             }
             (None, None, _) => {
@@ -135,7 +135,7 @@ impl Settings {
 }
 
 fn name(field: &'static str, text: &str) -> Result<Name, BadSetting> {
-    let bad = |why| BadSetting::new(field, format!("{text:?} is no name: {why}"));
+    let bad = |why| BadSetting::new(field, format!("{text:?} is not a valid name: {why}"));
     match Name::from_utf8(text) {
         Ok(name) if !name.is_root() => Ok(name),
         Ok(_) => Err(bad("it is empty".to_owned())),
@@ -161,8 +161,8 @@ mod tests {
         assert!(said("{host: peers, port: 0}").starts_with("port: is missing"));
         assert!(said("{srv: peers, port: 1}").starts_with("port: goes with `host` only"));
         assert!(said("{srv: peers, host: peers, port: 1}").starts_with("host: only one of"));
-        assert!(said("srv: a..b").starts_with("srv: \"a..b\" is no name"));
-        assert!(said("srv: .").starts_with("srv: \".\" is no name"));
+        assert!(said("srv: a..b").starts_with("srv: \"a..b\" is not a valid name"));
+        assert!(said("srv: .").starts_with("srv: \".\" is not a valid name"));
     }
 
     #[test]

@@ -71,12 +71,12 @@ impl Settings {
             self.endpoint(endpoint)?;
         }
         if !self.prefix.ends_with('/') || self.prefix.len() < 2 {
-            let problem = format!("{:?} must end with a / and be more than it", self.prefix);
+            let problem = format!("{:?} must end with a / and not be just /", self.prefix);
             return Err(BadSetting::new("prefix", problem));
         }
         if self.lease_ttl_ms < 2_000 || !self.lease_ttl_ms.is_multiple_of(1_000) {
             let problem = format!(
-                "{} is not whole seconds, 2000 or more, as etcd wants it",
+                "{} is not whole seconds, 2000 or more, as etcd requires",
                 self.lease_ttl_ms
             );
             return Err(BadSetting::new("lease_ttl_ms", problem));
@@ -88,7 +88,10 @@ impl Settings {
                 return Err(BadSetting::new("key_file", "is missing; cert_file needs its key"));
             }
             (None, Some(_)) => {
-                return Err(BadSetting::new("cert_file", "is missing; key_file is that of one"));
+                return Err(BadSetting::new(
+                    "cert_file",
+                    "is missing; key_file needs its certificate",
+                ));
             }
             (Some(_), Some(_)) | (None, None) => {}
         }
@@ -114,7 +117,7 @@ impl Settings {
         match (is_tls, &self.ca_file) {
             (true, None) => Err(BadSetting::new(
                 "ca_file",
-                format!("is missing; {endpoint} needs the authority of its certificate"),
+                format!("is missing; {endpoint} needs a CA certificate"),
             )),
             (false, Some(_)) => {
                 bad(format!("{endpoint:?} must be https://, since ca_file is given"))

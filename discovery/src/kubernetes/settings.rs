@@ -94,7 +94,10 @@ impl Settings {
                 return Err(BadSetting::new("service", problem));
             }
             (true, true) => {
-                return Err(BadSetting::new("selector", "goes without service: give one of them"));
+                return Err(BadSetting::new(
+                    "selector",
+                    "conflicts with service: give only one of them",
+                ));
             }
         }
         match &self.port {
@@ -188,7 +191,9 @@ mod tests {
     fn every_mistake_names_its_field() {
         assert_eq!(good().check(), Ok(()));
         assert!(wrong(|it| it.service = None).starts_with("service: is missing; name"));
-        assert!(wrong(|it| it.selector = Some("a=b".into())).starts_with("selector: goes without"));
+        assert!(
+            wrong(|it| it.selector = Some("a=b".into())).starts_with("selector: conflicts with")
+        );
         assert!(wrong(|it| it.port = Port::Number(0)).starts_with("port: 0 is not"));
         assert!(wrong(|it| it.watch_ms = 500).starts_with("watch_ms: 500 is not whole seconds"));
         assert!(wrong(|it| it.api_url = Some("10.0.0.1".into())).starts_with("api_url: \"10.0.0"));

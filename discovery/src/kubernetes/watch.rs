@@ -84,7 +84,9 @@ impl Watching {
                     self.view.handle(input, &mut out);
                 }
                 Ok(None) if watch.since.elapsed() < WATCH_MIN => {
-                    return Err(Trouble::Outage("the API server ends a watch at once".into()));
+                    return Err(Trouble::Outage(
+                        "the API server closed the watch immediately".into(),
+                    ));
                 }
                 Ok(None) => {
                     gone = 0;
@@ -102,7 +104,7 @@ fn list_again(view: &mut View, gone: &mut u32, out: &mut Outbox<Out>) -> Result<
     view.handle(In::Gone, out);
     *gone += 1;
     if *gone > GONE_MAX {
-        return Err(Trouble::Outage("410 Gone for what was listed just now".into()));
+        return Err(Trouble::Outage("410 Gone immediately after listing".into()));
     }
     Ok(())
 }

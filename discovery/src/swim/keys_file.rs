@@ -62,7 +62,7 @@ impl KeysFile {
             let Some(news) = looks.news(look) else { continue };
             match keys_of(&path, news) {
                 Ok(keys) => {
-                    tracing::info!(file = %path.display(), "swim uses other keys from now on");
+                    tracing::info!(file = %path.display(), "swim reloaded its keys");
                     // Sending fails only if the receiver is gone, which ends the loop.
                     let _ = tell.send(keys).await;
                 }

@@ -195,8 +195,8 @@ impl Performer {
                 && self.strangers.is_due(from)
             {
                 tracing::warn!(
-                    "gossip from {from} is signed with another key, and not heard: all nodes must \
-                     share one of swim's keys"
+                    "gossip from {from} is signed with another key, and is ignored: all nodes \
+                     must share one of swim's keys"
                 );
             }
             if self.perform(&mut out).await {
@@ -254,11 +254,14 @@ impl Performer {
                 tracing::warn!(
                     name,
                     start,
-                    "declared dead in gossip time and again, and says that it lives: two nodes must \
-                     not have one name, and datagrams must get here"
+                    "this node is repeatedly declared dead in gossip, and refutes it: check that \
+                     no other node has its name, and that datagrams reach it"
                 );
             } else {
-                tracing::info!(start, "says again in gossip that it lives, and where");
+                tracing::info!(
+                    start,
+                    "announcing again in gossip that this node is alive, with its address"
+                );
             }
         }
         let now = self.agent.dropped();

@@ -88,7 +88,7 @@ async fn addresses(name: &str, bound: SocketAddr) -> Result<Vec<SocketAddr>, Str
     let found: Vec<_> = found.filter(|it| it.is_ipv4() == bound.is_ipv4()).collect();
     let family = if bound.is_ipv4() { "4" } else { "6" };
     if found.is_empty() {
-        return Err(format!("{name}: no address of IPv{family}, which `listen` is"));
+        return Err(format!("{name}: no IPv{family} address, which `listen` requires"));
     }
     Ok(found)
 }

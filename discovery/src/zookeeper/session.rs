@@ -112,7 +112,7 @@ impl Server for Ensemble {
             Ok(None) | Err(_) => false,
         };
         if is_own && let Err(error) = client.delete(&path, None).await {
-            tracing::debug!(%error, "could not delete the znode; it goes with the session");
+            tracing::debug!(%error, "could not delete the znode; it will expire with the session");
         }
     }
 }
@@ -245,7 +245,7 @@ impl Session {
 /// Connects to this server without sending a request, and describes the result.
 async fn knock(server: &str) -> String {
     match timeout(KNOCK_MAX, TcpStream::connect(server)).await {
-        Ok(Ok(_)) => format!("{server}: connected, and no session in time"),
+        Ok(Ok(_)) => format!("{server}: connected, but timed out waiting for a session"),
         Ok(Err(error)) => format!("{server}: cannot connect: {error}"),
         Err(_) => format!("{server}: no connection in time"),
     }

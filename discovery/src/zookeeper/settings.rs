@@ -88,7 +88,7 @@ impl Settings {
         }
         login::check(self.user.as_deref(), self.password_file.as_deref())?;
         if self.access.is_some_and(|access| access != Access::Open) && self.user.is_none() {
-            return Err(BadSetting::new("access", "needs a user; give one, or say open"));
+            return Err(BadSetting::new("access", "needs a user; give one, or use open"));
         }
         self.backoff.check()
     }

@@ -71,10 +71,10 @@ impl Message {
                 Request::Probe => "a peer's probe",
             },
             Body::Response { .. } => "a peer's response",
-            Body::Leaving => "a peer's leave-taking",
+            Body::Leaving => "a peer's leave notice",
             Body::NodeStatus(_) => "a peer's status",
             Body::Ring(_) => "a peer's ring",
-            Body::Paxos(_) => "a word about the next ring",
+            Body::Paxos(_) => "a Paxos message",
         }
     }
 }

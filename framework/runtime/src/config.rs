@@ -247,18 +247,21 @@ impl Config {
             return wrong("durability", "there is no directory to keep records in".to_owned());
         }
         if self.timeout.is_zero() {
-            return wrong("timeout", "a request needs time".to_owned());
+            return wrong("timeout", "must be greater than 0".to_owned());
         }
         if !self.members.is_empty() && self.own_entry().is_none() {
             return wrong("members", format!("this node, {}, is not among them", self.name));
         }
         self.check_own_entry()?;
         if self.changes.bootstrap_expect == Some(0) {
-            return wrong("changes.bootstrap_expect", "nobody founds no cluster".to_owned());
+            return wrong("changes.bootstrap_expect", "must be at least 1".to_owned());
         }
         let transfer::Settings { pages_max, bytes_per_second, timeout, .. } = self.transfers;
         if pages_max == 0 || bytes_per_second == 0 || timeout.is_zero() {
-            return wrong("transfers", "with a bound of 0 nothing would ever move".to_owned());
+            return wrong(
+                "transfers",
+                "pages_max, bytes_per_second and timeout must be greater than 0".to_owned(),
+            );
         }
         let membership::Settings { probe_interval, suspect_after, down_after } = self.membership;
         if probe_interval.is_zero() || suspect_after <= probe_interval {

@@ -55,8 +55,8 @@ pub enum DataError {
     },
     /// The state file cannot be decoded.
     #[error(
-        "{}: {source}: this node does not start without what it kept; bring the file back from a \
-         copy, or move the directory away, and the node comes back as one without data",
+        "{}: {source}: this node does not start without its persisted state; restore the file \
+         from a backup, or move the directory away, and the node comes back without data",
         .file.display()
     )]
     Unreadable {
@@ -73,7 +73,7 @@ pub enum DataError {
         source: StorageError,
     },
     /// The file is larger than any valid state file.
-    #[error("{}: {bytes} bytes are more than any node keeps there", .file.display())]
+    #[error("{}: {bytes} bytes is too large for a node state file", .file.display())]
     TooLarge {
         /// The file.
         file: PathBuf,
@@ -85,8 +85,8 @@ pub enum DataError {
 /// Advice for the operator when the records cannot be used.
 fn advice(error: &StorageError) -> &'static str {
     match error.is_for_want_of_room() {
-        true => "the node starts when the disk takes something again",
-        false => "without them, moved away, the node starts and is filled by the others",
+        true => "the node can start once the disk accepts writes again",
+        false => "move them away, and the node starts and recovers its data from its peers",
     }
 }
 

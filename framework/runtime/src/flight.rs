@@ -82,7 +82,7 @@ impl Flight {
         });
         match began {
             Ok((tape, path)) => {
-                tracing::info!(path = %path.display(), "recording what this node's actors are given");
+                tracing::info!(path = %path.display(), "recording this node's actor inputs");
                 Some(Self(tape))
             }
             Err(error) => {

@@ -353,15 +353,15 @@ impl Shared {
     /// Describes this node's disk problems for the operator.
     pub(crate) fn disk_troubles(&self) -> Vec<String> {
         let name = &self.name;
-        let mute = self
-            .vote_trouble()
-            .map(|trouble| format!("{name} casts no vote, since it cannot keep any: {trouble}"));
+        let mute = self.vote_trouble().map(|trouble| {
+            format!("{name} does not vote, since it cannot persist votes: {trouble}")
+        });
         let unkept = self.record_trouble();
         let given_up = self.records.as_ref().and_then(|shown| shown.given_up());
         let given_up = given_up.map(|trouble| {
             format!(
-                "{name} has its records in memory alone, since the disk took no more; start it again when \
-                 there is room: {trouble}"
+                "{name} has its records in memory only, since disk writes failed; restart it \
+                 when there is free space: {trouble}"
             )
         });
         let unreadable = self.records.as_ref().and_then(|shown| {
@@ -381,7 +381,7 @@ impl Shared {
     pub(crate) fn disk_trouble(&self) -> Option<String> {
         let mute = || {
             let trouble = self.vote_trouble().filter(|_| self.records.is_some())?;
-            Some(format!("{} cannot keep the ring: {trouble}", self.name))
+            Some(format!("{} cannot persist the ring: {trouble}", self.name))
         };
         self.record_trouble().or_else(mute)
     }
@@ -390,7 +390,7 @@ impl Shared {
     pub(crate) fn record_trouble(&self) -> Option<String> {
         let trouble = self.records.as_ref()?.trouble()?;
         Some(format!(
-            "{} cannot keep records, and so its copies do not count: {trouble}",
+            "{} cannot persist records, and so its copies do not count: {trouble}",
             self.name
         ))
     }

@@ -202,7 +202,7 @@ impl Links {
     fn down(&self, peer: &NodeName, lane: Lane, number: u64, end: &LinkEnd) {
         let seat = peer.seat();
         if let LinkEnd::Wire(error) = end {
-            tracing::warn!(%peer, %error, "the link is dropped for what the peer sent");
+            tracing::warn!(%peer, %error, "dropping the link: the peer sent invalid data");
             self.0.frames_damaged.fetch_add(error.is_damage().into(), Ordering::Relaxed);
         }
         lock(&self.0.table).leave(seat, lane, number);

@@ -82,7 +82,7 @@ pub enum StartError {
     #[error(transparent)]
     Data(#[from] DataError),
     /// There is no actix system on this thread, and none can be started.
-    #[error("no actix system can be started: the process may not have another thread")]
+    #[error("cannot start an actix system: the process cannot create another thread")]
     NoSystem,
     /// The node failed before it had a ring.
     #[error(transparent)]

@@ -66,7 +66,7 @@ impl fmt::Display for Doubt {
             Self::Left => "the node has run without them since they were written",
             Self::Copied => "the directory is a copy",
             Self::LostPower => "the machine went down while the node ran",
-            Self::Cut => "some are missing that were there",
+            Self::Cut => "some records are missing",
         })
     }
 }

@@ -54,7 +54,8 @@ impl Database {
         }
         let about = tables.about()?;
         if about.is_none() && !tables.is_empty()? {
-            let problem = "files are missing: nobody can tell whose records these are".to_owned();
+            let problem =
+                "files are missing: cannot tell which node these records belong to".to_owned();
             return Err(StorageError::Unreadable { directory: directory.to_owned(), problem });
         }
         Ok(Self {
@@ -245,7 +246,7 @@ impl Database {
         self.log.sync().map_err(|source| {
             // After a failed sync, the operating system treats the unwritten data as written.
             self.lost = Some(
-                "the disk has lost what it had taken: start the node again when `peer-ring wait \
+                "the disk has lost persisted data: start the node again when `peer-ring wait \
                  --safe-to-stop` says that it may be stopped",
             );
             self.failed(source)

@@ -174,7 +174,7 @@ impl<R: Fn(Report)> Work<R> {
         if let Some(mut database) = self.database.take()
             && let Err(error) = database.end()
         {
-            tracing::warn!(%error, "it is not noted that all records are kept");
+            tracing::warn!(%error, "cannot mark the records as fully persisted");
         }
     }
 
@@ -245,7 +245,7 @@ impl<R: Fn(Report)> Work<R> {
                 break;
             }
             if self.shown.get().waits.replace(text).is_none() {
-                tracing::error!(%error, "records cannot be kept, and so the copies of this node do not count");
+                tracing::error!(%error, "records cannot be persisted, and so the copies of this node do not count");
                 (self.report)(Report::Unkept(true));
             }
             if self.is_over {
@@ -262,7 +262,7 @@ impl<R: Fn(Report)> Work<R> {
             pause = (pause * 2).min(PAUSE_MAX);
         }
         if self.shown.get().waits.take().is_some() {
-            tracing::info!("records are kept again");
+            tracing::info!("records are persisted again");
             (self.report)(Report::Unkept(self.shown.damage().is_some()));
             self.database.iter().for_each(Database::reserve);
         }
@@ -304,7 +304,7 @@ impl<R: Fn(Report)> Work<R> {
         if database.forsake().is_err() {
             return false;
         }
-        tracing::error!(why, "records are in memory alone from now on: the disk takes no more");
+        tracing::error!(why, "records are in memory only from now on: disk writes failed");
         self.database = None;
         self.unmarked_since = None;
         self.pending.clear();

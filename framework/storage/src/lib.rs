@@ -121,7 +121,7 @@ fn said(error: &fjall::Error) -> String {
     let cause = cause(error);
     match cause.is::<io::Error>() {
         true => cause.to_string(),
-        false => format!("what is there is damaged ({cause})"),
+        false => format!("the stored data is damaged ({cause})"),
     }
 }
 

@@ -65,7 +65,7 @@ fn run(tables: &SharedTables, files: &Receiver<(PathBuf, u64)>) {
         }
         while let Some((file, last)) = waiting.front() {
             if let Err(error) = merge(tables, file, *last) {
-                tracing::warn!(%error, file = %file.display(), "a log cannot be merged yet, and takes room");
+                tracing::warn!(%error, file = %file.display(), "a log cannot be merged yet, and still uses disk space");
                 tables.close();
                 break;
             }

@@ -9,7 +9,7 @@ use crate::flight::VERSION;
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum FlightError {
     /// The file does not start like a recording.
-    #[error("this is no recording of a node's flight recorder")]
+    #[error("this is not a flight recording")]
     NotARecording,
     /// Another version of peer-ring wrote it.
     #[error("this recording is of version {found}, and this build reads version {VERSION}")]
@@ -18,7 +18,7 @@ pub enum FlightError {
         found: u32,
     },
     /// The file ends before the header is complete.
-    #[error("this recording was cut before the end of its header")]
+    #[error("this recording is truncated before the end of its header")]
     NoHeader,
     /// The checksum is correct but the content is invalid.
     #[error("{what} in the recording is malformed at its {part}")]

@@ -81,7 +81,11 @@ impl fmt::Display for Ending {
             }
             Self::Cut { lost_bytes: 0 } => f.write_str("the process was killed, or still runs"),
             Self::Cut { lost_bytes } => {
-                write!(f, "the recording was cut: {lost_bytes} bytes at its end are no entry")
+                write!(
+                    f,
+                    "the recording is truncated: its last {lost_bytes} bytes are not a complete \
+                     entry"
+                )
             }
         }
     }

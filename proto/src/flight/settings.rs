@@ -59,7 +59,7 @@ fn take_member(bytes: Bytes) -> Result<Member, WireError> {
 
 fn take_kept(bytes: Bytes) -> Result<State, WireError> {
     let kept = wire::PersistedIdentity::decode(bytes)
-        .map_err(|error| WireError::malformed("what a node keeps", &error))?;
+        .map_err(|error| WireError::malformed("a node's persisted state", &error))?;
     kept::to_state(kept)
 }
 

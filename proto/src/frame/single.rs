@@ -51,7 +51,7 @@ impl RawFrame {
             for field in fields("a batch", &body) {
                 let field = field?;
                 if field.number == MESSAGES && found.replace(field.payload("a batch")?).is_some() {
-                    let what = "messages of a frame for one";
+                    let what = "messages of a single-message frame";
                     return Err(WireError::TooMany { what, count: 2, count_max: 1 });
                 }
             }

@@ -11,7 +11,7 @@ use crate::hello::{Goodbye, Protocols};
 pub enum HelloRefusal {
     /// The two were configured for different clusters.
     #[error(
-        "node {} is of cluster {:?} and node {} of cluster {:?}: if they belong together, give \
+        "node {} is in cluster {:?} and node {} in cluster {:?}: if they belong together, give \
          both the same cluster name; if not, take each out of the other's list of peers",
         .ours.0, .ours.1, .theirs.0, .theirs.1
     )]
@@ -23,8 +23,8 @@ pub enum HelloRefusal {
     },
     /// There is no protocol that both speak.
     #[error(
-        "node {} speaks protocols {} and node {} {}: upgrade the older one; versions that are \
-         further apart than one release need a stop in between",
+        "node {} speaks protocols {} and node {} {}: upgrade the older one; versions more than \
+         one release apart need an intermediate upgrade",
         .ours.0, .ours.1, .theirs.0, .theirs.1
     )]
     IncompatibleProtocol {
@@ -59,10 +59,10 @@ pub enum HelloRefusal {
     },
     /// The two clusters have the same name but were founded separately.
     #[error(
-        "node {} is of cluster {}, which was founded apart from cluster {} of node {}: two such \
-         clusters never become one; keep one of them, and of the other stop each node, remove \
-         its data, and start it again, so that it joins; where nodes start together, let \
-         bootstrap_expect say how many they are",
+        "node {} is in cluster {}, which was founded separately from cluster {} of node {}: such \
+         clusters never merge; keep one, and for each node of the other: stop it, remove its \
+         data, and start it again, so that it joins; when nodes start together, set \
+         bootstrap_expect to their number",
         .ours.0, .ours.1, .theirs.1, .theirs.0
     )]
     FoundedApart {
@@ -74,9 +74,9 @@ pub enum HelloRefusal {
     /// Two nodes of one cluster have different rings at the same epoch. This must never happen.
     #[error(
         "nodes {} and {} of one cluster are both at ring epoch {epoch}, with different rings \
-         ({:016x} and {:016x}): that may only be when each was recovered by an operator without \
-         the other, and is else a bug to be reported; stop one of the two, remove its data, and \
-         start it again, so that it joins",
+         ({:016x} and {:016x}): either an operator recovered each without the other, or this is \
+         a bug to report; stop one of the two, remove its data, and start it again, so that it \
+         joins",
         .ours.0, .theirs.0, .ours.1, .theirs.1
     )]
     DifferentRing {
@@ -89,9 +89,9 @@ pub enum HelloRefusal {
     },
     /// The caller expects another node here.
     #[error(
-        "node {expected} was expected here, and this is node {ours}: the address that is known for \
-         {expected} is {ours}'s now; if {expected} is gone for good, take it out of the list of \
-         members, and if not, correct its address"
+        "node {expected} was expected here, and this is node {ours}: the known address of \
+         {expected} now belongs to {ours}; if {expected} is gone for good, take it out of the \
+         list of members, and if not, correct its address"
     )]
     AnotherNode {
         /// The refusing node.
@@ -102,7 +102,7 @@ pub enum HelloRefusal {
     /// The refusing node has no ring yet, and its own discovery did not find the refused node.
     #[error(
         "node {ours} waits for its cluster, and did not find this {theirs} by its own discovery: \
-         if they belong together, correct the address of {theirs} in what {ours} is told; if not, \
+         if they belong together, correct the address of {theirs} in {ours}'s discovery; if not, \
          give their clusters different names, and take {ours}'s address out of the other's list"
     )]
     NoContact {

@@ -126,7 +126,7 @@ fn whoever_does_not_belong_here_is_told_why() {
     };
     let foreign = Identity { cluster: "test".into(), ..n2() };
     let table = [
-        (foreign.clone(), Code::ForeignCluster, "node n1 is of cluster \"shop\" and node n2 of"),
+        (foreign.clone(), Code::ForeignCluster, "node n1 is in cluster \"shop\" and node n2 in"),
         (
             with_protocols(1, 1),
             Code::IncompatibleProtocol,
@@ -141,7 +141,7 @@ fn whoever_does_not_belong_here_is_told_why() {
         (
             Identity { cluster_id: ClusterId(0xc2), ..n2() },
             Code::FoundedApart,
-            "node n1 is of cluster 00000000000000c1, which was founded apart from cluster \
+            "node n1 is in cluster 00000000000000c1, which was founded separately from cluster \
              00000000000000c2 of node n2",
         ),
         (Identity { protocols: Protocols::OURS, ..foreign }, Code::ForeignCluster, "same cluster"),

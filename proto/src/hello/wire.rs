@@ -26,7 +26,7 @@ pub(crate) fn decode_hello(bytes: Bytes, limits: &Limits) -> Result<Hello, WireE
     };
     let expects = match hello.expects.as_str() {
         "" => None,
-        name => Some(node_name("the name of whom a hello expects", name)?),
+        name => Some(node_name("the node name that a hello expects", name)?),
     };
     Ok(Hello { identity: identity(hello.identity)?, purpose, expects })
 }
@@ -76,7 +76,7 @@ fn count_capabilities(bytes: &Bytes, limits: &Limits) -> Result<(), WireError> {
         if field.number != IDENTITY || !field.is_delimited {
             continue;
         }
-        for field in fields("who a node is", &bytes[field.at]) {
+        for field in fields("a node's identity", &bytes[field.at]) {
             count += usize::from(field?.number == CAPABILITIES);
             check_count("capabilities", count, limits.capabilities_max)?;
         }
@@ -89,7 +89,7 @@ fn node_name(what: &'static str, name: &str) -> Result<NodeName, WireError> {
 }
 
 fn identity(identity: Option<wire::Identity>) -> Result<Identity, WireError> {
-    let identity = identity.ok_or(WireError::Missing { what: "who the node is" })?;
+    let identity = identity.ok_or(WireError::Missing { what: "the node's identity" })?;
     check_name(&identity.cluster)
         .map_err(|reason| WireError::BadName { what: "a cluster's name", reason })?;
     let name = node_name("a node's name", &identity.name)?;

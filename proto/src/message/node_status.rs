@@ -36,7 +36,7 @@ impl TryFrom<wire::NodeStatus> for NodeStatus {
     fn try_from(status: wire::NodeStatus) -> Result<Self, WireError> {
         let wire::NodeStatus { cluster, epoch, member, wants, wire, pending, .. } = status;
         let wire::NodeStatus { strays, bytes, down, under_replicated, unkept, .. } = status;
-        let member = member.ok_or(WireError::Missing { what: "who stands there" })?.try_into()?;
+        let member = member.ok_or(WireError::Missing { what: "a status's member" })?.try_into()?;
         let (cluster, epoch) = (ClusterId(cluster), Epoch(epoch));
         let down = down.into_iter().map(Seat).collect();
         let wants = to_wants(wants)?;

@@ -35,7 +35,7 @@ impl From<PaxosMessage> for wire::Paxos {
 }
 
 pub(super) fn to_word(paxos: wire::Paxos, limits: &Limits) -> Result<PaxosMessage, WireError> {
-    let word = paxos.word.ok_or(WireError::Missing { what: "a word about the next ring" })?;
+    let word = paxos.word.ok_or(WireError::Missing { what: "a Paxos message" })?;
     Ok(match word {
         WireWord::Prepare(wire::Prepare { epoch, ballot }) => {
             PaxosMessage::Prepare { epoch: Epoch(epoch), ballot: to_ballot(ballot)? }

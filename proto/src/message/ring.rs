@@ -235,7 +235,7 @@ fn reason(value: i32) -> Result<Reason, WireError> {
         Ok(wire::Reason::Held) => Ok(Reason::Held),
         Ok(wire::Reason::Recovered) => Ok(Reason::Recovered),
         Ok(wire::Reason::Unspecified) | Err(_) => {
-            Err(WireError::NoSuchValue { what: "why there is a ring", value })
+            Err(WireError::NoSuchValue { what: "a ring's reason", value })
         }
     }
 }

@@ -52,10 +52,10 @@ fn what_cannot_be_a_ring_is_refused_and_says_why() {
         (|ring| ring.partitions = 8, "a ring cannot be decoded: its lists have 8 bytes and not 16"),
         (|ring| ring.replicas = 0, "the number of owners is 0, and must be from 1 to 16"),
         (|ring| ring.replicas = 17, "the number of owners is 17, and must be from 1 to 16"),
-        (|ring| ring.strategy = 0, "a ring's strategy has no value 0"),
-        (|ring| ring.strategy = 6, "a ring's strategy has no value 6"),
-        (|ring| ring.reason = 0, "why there is a ring has no value 0"),
-        (|ring| ring.reason = 9, "why there is a ring has no value 9"),
+        (|ring| ring.strategy = 0, "a ring's strategy has the unknown value 0"),
+        (|ring| ring.strategy = 6, "a ring's strategy has the unknown value 6"),
+        (|ring| ring.reason = 0, "a ring's reason has the unknown value 0"),
+        (|ring| ring.reason = 9, "a ring's reason has the unknown value 9"),
         (|ring| ring.members.clear(), "a ring cannot be decoded: member 0 of 0 is in its lists"),
         (
             |ring| ring.members.truncate(2),
@@ -63,11 +63,14 @@ fn what_cannot_be_a_ring_is_refused_and_says_why() {
         ),
         (|ring| ring.members.swap(0, 1), "its members are not in order"),
         (|ring| ring.members[1].name = "n1".into(), "its members are not in order"),
-        (|ring| ring.members[1].name = "n 1".into(), "a member's name is no name"),
-        (|ring| ring.members[1].zone = Some("\n".into()), "a member's zone is no name"),
-        (|ring| ring.members[1].tenure = 0, "a member's tenure has no value 0"),
-        (|ring| ring.members[1].tenure = 4, "a member's tenure has no value 4"),
-        (|ring| ring.members[1].address = "x".repeat(513), "a member's address has 513 bytes, and"),
+        (|ring| ring.members[1].name = "n 1".into(), "a member's name is not a valid name"),
+        (|ring| ring.members[1].zone = Some("\n".into()), "a member's zone is not a valid name"),
+        (|ring| ring.members[1].tenure = 0, "a member's tenure has the unknown value 0"),
+        (|ring| ring.members[1].tenure = 4, "a member's tenure has the unknown value 4"),
+        (
+            |ring| ring.members[1].address = "x".repeat(513),
+            "a member's address has 513 bytes, the maximum",
+        ),
         (|ring| ring.voters.clear(), "its voters are not its members"),
         (|ring| ring.voters[0] = 0, "its voters are not its members"),
         (|ring| ring.voters.reverse(), "its seats are not in order"),
@@ -111,8 +114,10 @@ fn each_partition_is_as_old_as_its_ring_at_most_and_has_one_age() {
     );
     assert!(with(runs(&[(0, 0)])).starts_with("partitions in a row is 0"));
     assert!(with(runs(&[(0, 4), (0, 1)])).starts_with("partitions in a row is 1, and must be"));
-    assert!(with(runs(&[(0, 3)])).contains("its partitions are not laid out by its epoch"));
-    assert!(with(Bytes::new()).contains("its partitions are not laid out by its epoch"));
+    assert!(
+        with(runs(&[(0, 3)])).contains("a partition's layout epoch is missing or out of range")
+    );
+    assert!(with(Bytes::new()).contains("a partition's layout epoch is missing or out of range"));
     assert!(with(Bytes::from_static(&[0])).starts_with("the age of partitions cannot be decoded"));
     assert!(with(vec![255; 11].into()).starts_with("the age of partitions cannot be decoded"));
 }
@@ -172,7 +177,7 @@ fn a_member_has_a_place_in_one_byte_as_long_as_that_holds_it() {
 fn a_word_says_all_that_belongs_to_it() {
     let ring = || Bytes::from(ring_of(three()).encode_to_vec());
     let chain = |word| refused(message::Body::Paxos(wire::Paxos { word })).to_string();
-    assert_eq!(chain(None), "a word about the next ring is missing");
+    assert_eq!(chain(None), "a Paxos message is missing");
     let without = "a ballot is missing";
     assert_eq!(chain(Some(Word::Prepare(wire::Prepare::default()))), without);
     assert_eq!(chain(Some(Word::Promise(wire::Promise::default()))), without);
@@ -182,8 +187,8 @@ fn a_word_says_all_that_belongs_to_it() {
     let no_ring = wire::Proposal { ballot: Some(wire::Ballot::default()), ring: Bytes::new() };
     assert!(chain(Some(Word::Accept(no_ring))).starts_with("the number of partitions is 0"));
     let status = |status| refused(message::Body::NodeStatus(Box::new(status))).to_string();
-    assert_eq!(status(wire::NodeStatus::default()), "who stands there is missing");
+    assert_eq!(status(wire::NodeStatus::default()), "a status's member is missing");
     let member = ring_of(three()).members.pop();
     let wants = wire::NodeStatus { member, wants: 3, ..Default::default() };
-    assert_eq!(status(wants), "what a node wants has no value 3");
+    assert_eq!(status(wants), "what a node wants has the unknown value 3");
 }

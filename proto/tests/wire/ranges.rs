@@ -24,16 +24,19 @@ fn numbers_outside_their_range_are_refused() {
         (forward(wire::Plan { n: 17, ..plan }), "a plan's n is 17, and must be from 1 to 16"),
         (forward(wire::Plan { need_count: 0, ..plan }), "a plan's need is 0, and must be from 1"),
         (forward(wire::Plan { need_count: 256, ..plan }), "a plan's need is 256"),
-        (forward(wire::Plan { need: 0, ..plan }), "a plan's need has no value 0"),
-        (forward(wire::Plan { kind: 0, ..plan }), "a plan's kind has no value 0"),
-        (forward(wire::Plan { kind: 4, ..plan }), "a plan's kind has no value 4"),
-        (forward(wire::Plan { reconcile: 0, ..plan }), "a plan's reconcile has no value 0"),
+        (forward(wire::Plan { need: 0, ..plan }), "a plan's need has the unknown value 0"),
+        (forward(wire::Plan { kind: 0, ..plan }), "a plan's kind has the unknown value 0"),
+        (forward(wire::Plan { kind: 4, ..plan }), "a plan's kind has the unknown value 4"),
+        (
+            forward(wire::Plan { reconcile: 0, ..plan }),
+            "a plan's reconcile has the unknown value 0",
+        ),
         (Body::Forward(wire::Forward::default()), "a forwarded command's plan is missing"),
         (Body::Forwarded(wire::Forwarded::default()), "a forwarded command's outcome is missing"),
-        (Body::Refused(wire::Refused { refusal: 0 }), "a refusal has no value 0"),
-        (Body::Refused(wire::Refused { refusal: -1 }), "a refusal has no value -1"),
-        (failure(code(0)), "a failure has no value 0"),
-        (failure(code(10)), "what was too large has no value 0"),
+        (Body::Refused(wire::Refused { refusal: 0 }), "a refusal has the unknown value 0"),
+        (Body::Refused(wire::Refused { refusal: -1 }), "a refusal has the unknown value -1"),
+        (failure(code(0)), "a failure has the unknown value 0"),
+        (failure(code(10)), "what was too large has the unknown value 0"),
         (failure(wire::Failure { acked: 256, ..code(1) }), "replicas that acknowledged is 256"),
         (failure(wire::Failure { partition: 65_536, ..code(4) }), "a partition is 65536"),
     ];
@@ -82,7 +85,7 @@ fn a_handshake_names_a_node_or_is_refused() {
     assert!(matches!(frame_of(wire::Hello::default()), Err(WireError::NoSuchValue { .. })));
     let expects = "n\n2".to_owned();
     let odd = wire::Hello { identity: Some(identity), purpose: 1, expects };
-    let what = "the name of whom a hello expects";
+    let what = "the node name that a hello expects";
     let reason = BadName::Character { found: '\n' };
     assert_eq!(frame_of(odd), Err(WireError::BadName { what, reason }));
 }

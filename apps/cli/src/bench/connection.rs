@@ -184,7 +184,7 @@ impl Client {
             let bytes = &talk.input[talk.start..talk.end];
             let Some((reply, length)) = resp::parse(bytes, value_bytes_max)? else { break };
             let Some(flight) = talk.flights.pop_front() else {
-                let example = format!("a reply that nobody waits for: {}", text_of(reply));
+                let example = format!("unexpected reply: {}", text_of(reply));
                 return Err(Lost { kind: "protocol", example });
             };
             ended += 1;

@@ -128,12 +128,12 @@ impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { workload, clients, pipeline, value_bytes, keys, .. } = self;
         let pace = match self.rate {
-            Some(rate) => format!("{} a second due", thousands(rate)),
-            None => "as fast as it goes".to_owned(),
+            Some(rate) => format!("target rate {}/s", thousands(rate)),
+            None => "no rate limit".to_owned(),
         };
         writeln!(
             f,
-            "{workload}: {clients} clients x {pipeline} under way, {value_bytes} bytes, {} keys, \
+            "{workload}: {clients} clients x {pipeline} in flight, {value_bytes} bytes, {} keys, \
              {pace}",
             thousands(*keys)
         )?;

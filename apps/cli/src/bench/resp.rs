@@ -33,7 +33,7 @@ pub enum ProtocolError {
     #[error("a line is longer than {LINE_BYTES_MAX} bytes")]
     LineTooLong,
     /// A number is malformed.
-    #[error("a number has other characters than digits")]
+    #[error("a number contains non-digit characters")]
     Number,
     /// A value is larger than any that was written.
     #[error("a value of {bytes} bytes is larger than {bytes_max}")]
@@ -44,7 +44,7 @@ pub enum ProtocolError {
         bytes_max: usize,
     },
     /// A value does not end at its declared length.
-    #[error("a value does not end where it was announced to")]
+    #[error("a value does not match its declared length")]
     NoEnd,
 }
 

@@ -121,7 +121,7 @@ fn more_replies_than_questions_are_an_error() {
         let _ = connection.write_all(&reply.repeat(12));
         let _ = connection.read(&mut [0; 64]);
     });
-    assert!(tally.errors["protocol"].example.contains("nobody waits"));
+    assert!(tally.errors["protocol"].example.contains("unexpected reply"));
 }
 
 #[test]

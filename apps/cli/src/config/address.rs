@@ -19,9 +19,9 @@ pub fn to_listen_on(text: &str) -> Result<SocketAddr, String> {
         Some(_) | None => {
             let port = port_in(trimmed);
             Err(format!(
-                "{text:?} is no address to listen on: give an IP and a port, such as \
-                 127.0.0.1:{port} for this machine alone, 0.0.0.0:{port} for all who can reach it, \
-                 or '[::1]:{port}'"
+                "{text:?} is not a valid listen address: give an IP and a port, such as \
+                 127.0.0.1:{port} for this machine only, 0.0.0.0:{port} for all interfaces, or \
+                 '[::1]:{port}'"
             ))
         }
     }
@@ -111,8 +111,8 @@ mod tests {
         assert_eq!(listens("[::]:7601").unwrap(), "[::]:7601");
         for text in ["6379", ":6379", "*:6379", "redis:6379", "::1:6379", "tcp://0.0.0.0:6379"] {
             let said = listens(text).unwrap_err();
-            assert!(said.starts_with(&format!("{text:?} is no address to listen on")), "{said}");
-            assert!(said.contains("127.0.0.1:6379 for this machine alone"), "{said}");
+            assert!(said.starts_with(&format!("{text:?} is not a valid listen address")), "{said}");
+            assert!(said.contains("127.0.0.1:6379 for this machine only"), "{said}");
         }
         for text in ["", "127.0.0.1", "127.0.0.1:", "127.0.0.1:70000", "off"] {
             assert!(listens(text).unwrap_err().contains("127.0.0.1:PORT"), "{text}");

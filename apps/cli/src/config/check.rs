@@ -130,8 +130,7 @@ impl Found {
     fn leads(&mut self, field: &str, address: &str) {
         if address::to_reach(address).is_some() && address::leads(address) == Leads::Nowhere {
             let problem = format!(
-                "{address} is all addresses of a machine, and leads no peer there: give the one at \
-                 which peers reach it"
+                "{address} is a wildcard address: give an address that peers can connect to"
             );
             self.add(field, problem);
         }
@@ -171,7 +170,7 @@ impl Found {
     fn node(&mut self, node: &Node) {
         match &node.name {
             Some(name) => self.name("node.name", name),
-            None => self.add("node.name", "is missing, and this host does not say its name"),
+            None => self.add("node.name", "is missing, and the host name is not available"),
         }
         if let Some(zone) = &node.zone {
             self.name("node.zone", zone);
@@ -195,7 +194,7 @@ impl Found {
                     self.add(field, format!("{address} is {name} already"));
                 }
                 Some((other, name)) => {
-                    self.add(field, format!("{address} has the port of {name}, {other}"));
+                    self.add(field, format!("{address} uses the same port as {name}, {other}"));
                 }
                 None => taken.push((address, field)),
             }
@@ -207,8 +206,8 @@ impl Found {
         let name = discovery.name();
         if config.ring.bootstrap_expect.is_none() {
             let problem = format!(
-                "is missing: {name} does not say how many nodes there are to be, so say how many \
-                 found the cluster, the same on all of them"
+                "is missing: {name} does not provide the cluster size; set the number of \
+                 founding nodes, the same on every node"
             );
             self.add("ring.bootstrap_expect", problem);
         }
@@ -216,8 +215,8 @@ impl Found {
         let leads_somewhere = !listens.ip().is_unspecified() && listens.port() != 0;
         if discovery.announces() && config.advertise.is_none() && !leads_somewhere {
             let problem = format!(
-                "is missing: {name} tells peers where this node is, and {listens} leads nowhere; \
-                 give host:port"
+                "is missing: {name} announces this node's address, and peers cannot connect to \
+                 {listens}; give host:port"
             );
             return self.add("advertise", problem);
         }
@@ -235,7 +234,7 @@ impl Found {
         let owners = config.replicas();
         if ring.strategy == Strategy::Full && owners > REPLICAS_MAX {
             let problem =
-                format!("full makes all {owners} members owners: it takes {REPLICAS_MAX} at most");
+                format!("full makes all {owners} members owners: the maximum is {REPLICAS_MAX}");
             self.add("ring.strategy", problem);
         }
         if ring.replicas == 0 || ring.replicas > REPLICAS_MAX {
@@ -320,7 +319,7 @@ impl Found {
             self.add("fronts.resp.namespace", problem);
         }
         if resp.idle_timeout_ms == Some(0) {
-            self.add("fronts.resp.idle_timeout_ms", "0 is not above 0; null is never");
+            self.add("fronts.resp.idle_timeout_ms", "0 is not above 0; use null for never");
         }
         self.wait("fronts.http.head_timeout_ms", http.head_timeout_ms);
         self.wait("fronts.http.body_timeout_ms", http.body_timeout_ms);
@@ -341,7 +340,8 @@ impl Found {
         let value_bytes_max = wire.value_bytes_max.saturating_sub(extra);
         if limits.value_bytes_max as usize > value_bytes_max {
             let problem = format!(
-                "{} is more than {value_bytes_max}, which peers take besides the longest key",
+                "{} is more than {value_bytes_max}, the most that peers accept with the longest \
+                 key",
                 limits.value_bytes_max
             );
             self.add("fronts.limits.value_bytes_max", problem);
@@ -360,7 +360,7 @@ impl Found {
             self.add(format!("{field}.{quorum}"), format!("{count} is not 1 to n, {n}"));
         }
         if namespace.ttl_ms == Some(0) {
-            self.add(format!("{field}.ttl_ms"), "0 is not above 0; null is for ever");
+            self.add(format!("{field}.ttl_ms"), "0 is not above 0; use null for no limit");
         }
     }
 }

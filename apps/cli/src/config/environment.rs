@@ -83,7 +83,7 @@ fn lay(
             [] => return Err(no_such_field(name)),
             [one, other, ..] => {
                 let problem = format!(
-                    "may be {} or {}: say it in the file, or as PEER_RING_NAMESPACES",
+                    "may be {} or {}: set it in the file, or in PEER_RING_NAMESPACES",
                     one.join("."),
                     other.join(".")
                 );
@@ -98,8 +98,8 @@ fn lay(
         let wrong = |problem| EnvironmentError { variable: name.clone(), problem };
         if let Some(other) = other_source(&whole, path) {
             return Err(wrong(format!(
-                "discovery.{other} is the source already, and a node has one; PEER_RING_DISCOVERY \
-                 replaces the whole block"
+                "discovery.{other} is the source already, and a node can have only one; \
+                 PEER_RING_DISCOVERY replaces the whole block"
             )));
         }
         let unfit = |error: YamlError| {
@@ -218,8 +218,8 @@ fn put(tree: &mut Value, path: &[String], value: Value) {
 }
 
 fn no_such_field(name: &str) -> EnvironmentError {
-    let problem = "no field of the configuration has this variable; `peer-ring node \
-                   --print-config` prints all fields"
+    let problem = "no configuration field matches this variable; `peer-ring node --print-config` \
+         prints all fields"
         .to_owned();
     EnvironmentError { variable: name.to_owned(), problem }
 }

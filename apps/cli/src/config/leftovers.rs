@@ -45,7 +45,7 @@ pub fn each_text(value: &Value, path: &mut String, see: &mut impl FnMut(&str, &s
 fn problem(field: &str, text: &str) -> Option<String> {
     if field.contains(".keys[") {
         let problem =
-            "is not a key, but stands for one: --print-config shows keys with --with-secrets";
+            "is a placeholder, not a key: add --with-secrets to --print-config to show keys";
         return (text == HIDDEN).then(|| problem.to_owned());
     }
     if text.is_empty() {
@@ -56,11 +56,11 @@ fn problem(field: &str, text: &str) -> Option<String> {
             .starts_with(|next: char| matches!(next, '{' | '(' | '_') || next.is_alphabetic())
     });
     if is_variable || text.contains("{{") {
-        return Some(format!("{text:?} has a variable that nobody has filled in: write its value"));
+        return Some(format!("{text:?} contains an unexpanded variable: write its value"));
     }
     let is_home = text == "~" || text.starts_with("~/");
     is_home
-        .then(|| format!("{text:?} begins with ~, which only a shell knows: write the whole path"))
+        .then(|| format!("{text:?} begins with ~, which only a shell expands: write the full path"))
 }
 
 #[cfg(test)]

@@ -57,8 +57,8 @@ pub fn filter(text: &str) -> Result<String, String> {
     match EnvFilter::try_new(&filter) {
         Ok(_) if is_right => Ok(filter),
         Ok(_) | Err(_) => Err(format!(
-            "{text:?} is no filter: give off, error, warn, info, debug or trace, or levels of parts, \
-             such as warn,peer_ring=debug"
+            "{text:?} is not a valid filter: give off, error, warn, info, debug or trace, or \
+             levels per module, such as warn,peer_ring=debug"
         )),
     }
 }

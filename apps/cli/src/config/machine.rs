@@ -36,7 +36,8 @@ pub fn check(config: &NodeConfig) -> Result<(), Problems> {
 pub fn doubts(config: &NodeConfig) -> Vec<Problem> {
     let taken = not_bound(config).filter(|(.., error)| error.kind() == ErrorKind::AddrInUse);
     let taken = taken.map(|(field, address, _)| {
-        let problem = format!("{address} is in use: if not by this node, it cannot start");
+        let problem =
+            format!("{address} is in use: if another process holds it, this node cannot start");
         Problem { field: field.to_owned(), problem }
     });
     taken.chain(problem("flight.directory", config.flight.directory.as_deref())).collect()
@@ -86,11 +87,11 @@ fn unusable(directory: &Path) -> Option<String> {
     let there = directory.ancestors().find(|path| path.exists()).unwrap_or(Path::new("."));
     let shown = there.display();
     if !there.is_dir() {
-        return Some(format!("{shown} is a file, and no directory"));
+        return Some(format!("{shown} is a file, not a directory"));
     }
     let real = there.canonicalize().unwrap_or_default();
     if OF_THE_SYSTEM.iter().any(|root| real.starts_with(root)) {
-        return Some(format!("{shown} is the system's, and no place for files"));
+        return Some(format!("{shown} is a system directory and cannot hold files"));
     }
     if let Err(error) = access(there, Access::WRITE_OK | Access::EXEC_OK) {
         return Some(format!("{shown}: this user cannot write there: {error}"));
@@ -103,7 +104,7 @@ fn unusable(directory: &Path) -> Option<String> {
     let mut left = left.into_iter().map(|(name, wanted)| (directory.join(name), wanted));
     let (file, _) = left.find(|(file, wanted)| file.exists() && access(file, *wanted).is_err())?;
     Some(format!(
-        "{}: this user cannot use it; another one, such as root, has made it: chown it",
+        "{}: this user cannot use it; another user, such as root, created it: chown it",
         file.display()
     ))
 }
@@ -161,7 +162,7 @@ mod tests {
     #[test]
     fn a_directory_of_the_system_is_no_place_for_data() {
         let said = said(|it| it.data.directory = Some("/proc/nope".into()));
-        assert_eq!(said, "data.directory: /proc is the system's, and no place for files");
+        assert_eq!(said, "data.directory: /proc is a system directory and cannot hold files");
     }
 
     #[test]
@@ -173,7 +174,7 @@ mod tests {
         std::fs::write(folder.path().join("file"), "").unwrap();
         let file = said(|it| it.data.directory = inside("file/data"));
         assert!(file.starts_with("data.directory: "), "{file}");
-        assert!(file.ends_with("is a file, and no directory"), "{file}");
+        assert!(file.ends_with("is a file, not a directory"), "{file}");
         let mut config = NodeConfig::default();
         config.flight.directory = inside("file/flight");
         assert_eq!(check(&config), Ok(()), "a node runs without recording");

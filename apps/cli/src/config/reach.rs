@@ -13,13 +13,12 @@ pub fn doubts(config: &NodeConfig) -> Option<Problem> {
     let elsewhere = elsewhere(config)?;
     let (field, told) = told(config);
     if leads(&told) == Leads::Home {
-        let problem =
-            format!("{told} leads each node to its own machine, and there are {elsewhere}");
+        let problem = format!("{told} is a loopback address, but there are {elsewhere}");
         return Some(Problem { field, problem });
     }
     let problem = format!(
-        "{listens} is reached from this machine alone, and there are {elsewhere}: 0.0.0.0:{} is \
-         reached from all, unless a tunnel leads here",
+        "{listens} is reachable only from this machine, but there are {elsewhere}: listen on \
+         0.0.0.0:{}, unless they connect through a tunnel",
         listens.port()
     );
     listens.ip().is_loopback().then(|| Problem { field: "listen.peers".to_owned(), problem })
@@ -46,7 +45,7 @@ fn elsewhere(config: &NodeConfig) -> Option<String> {
         let is_own = |name: &String| Some(name) == config.node.name.as_ref();
         let mut others = members.iter().filter(|member| !is_own(&member.name));
         let other = others.find(|member| leads(&member.address) == Leads::Somewhere)?;
-        return Some(format!("others, such as {} at {}", other.name, other.address));
+        return Some(format!("remote nodes, such as {} at {}", other.name, other.address));
     }
     let mut servers = Vec::new();
     each_text(&tree(config)["discovery"], &mut String::new(), &mut |_, text| {
@@ -57,10 +56,10 @@ fn elsewhere(config: &NodeConfig) -> Option<String> {
         }
     });
     if servers.is_empty() {
-        return Some(format!("others, whom {} finds", discovery.name()));
+        return Some(format!("remote nodes, discovered by {}", discovery.name()));
     }
     let (_, server) = servers.into_iter().find(|(way, _)| *way == Leads::Somewhere)?;
-    Some(format!("others, whom {server} knows"))
+    Some(format!("remote nodes, discovered through {server}"))
 }
 
 #[cfg(test)]
@@ -84,16 +83,18 @@ mod tests {
     fn a_node_that_listens_at_home_is_not_reached_by_others() {
         let two_hosts = members("a:7601", "b:7601");
         let doubt = said(&two_hosts);
-        assert!(doubt.starts_with("listen.peers: 127.0.0.1:7601 is reached from this"), "{doubt}");
-        assert!(doubt.contains("n2 at b:7601: 0.0.0.0:7601 is reached from all"), "{doubt}");
+        assert!(
+            doubt.starts_with("listen.peers: 127.0.0.1:7601 is reachable only from this"),
+            "{doubt}"
+        );
+        assert!(doubt.contains("n2 at b:7601: listen on 0.0.0.0:7601, unless"), "{doubt}");
         assert_eq!(said(&format!("{two_hosts}listen: {{peers: '0.0.0.0:7601'}}")), "");
     }
 
     #[test]
     fn a_loopback_address_beside_others_leads_them_home() {
         let doubt = said(&members("localhost:7601", "10.0.0.2:7601"));
-        let expected =
-            "discovery.static.members[0].address: localhost:7601 leads each node to its own";
+        let expected = "discovery.static.members[0].address: localhost:7601 is a loopback address";
         assert!(doubt.starts_with(expected), "{doubt}");
         assert_eq!(said(&members("localhost:7601", "127.0.0.1:7602")), "");
     }
@@ -103,7 +104,7 @@ mod tests {
         let zookeeper =
             |server| said(&format!("discovery: {{zookeeper: {{servers: ['{server}']}}}}"));
         assert!(
-            zookeeper("z:2181").contains("others, whom z:2181 knows"),
+            zookeeper("z:2181").contains("remote nodes, discovered through z:2181"),
             "{}",
             zookeeper("z:2181")
         );

@@ -285,9 +285,11 @@ impl Kind {
 
     fn wanted(self, max: u64) -> String {
         match self {
-            Self::Millis => "no time: give milliseconds, such as 2000, or 2s".to_owned(),
-            Self::Bytes => format!("no size up to {max}: give bytes, such as 67108864, or 64MiB"),
-            Self::Things => format!("no whole number from 0 to {max}"),
+            Self::Millis => "not a duration: give milliseconds, such as 2000, or 2s".to_owned(),
+            Self::Bytes => {
+                format!("not a size up to {max}: give bytes, such as 67108864, or 64MiB")
+            }
+            Self::Things => format!("not a whole number from 0 to {max}"),
         }
     }
 }

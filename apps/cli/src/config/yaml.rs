@@ -109,7 +109,7 @@ struct Words;
 impl MessageFormatter for Words {
     fn format_message<'a>(&self, error: &'a Error) -> Cow<'a, str> {
         if let Error::DuplicateMappingKey { key: Some(key), .. } = error {
-            return format!("duplicate key: {key} stands there twice").into();
+            return format!("duplicate key: {key} appears twice").into();
         }
         let said = UserMessageFormatter.format_message(error);
         let better = match said.as_ref() {
@@ -119,7 +119,7 @@ impl MessageFormatter for Words {
             }
             "expected sequence start" => "must be a list, such as [a, b]",
             "expected mapping start" => "must be a block, such as {name: value}",
-            "invalid socket address syntax" => "is no IP with a port, such as 10.0.0.53:53",
+            "invalid socket address syntax" => "is not an IP with a port, such as 10.0.0.53:53",
             _ => return said,
         };
         better.into()
@@ -142,6 +142,8 @@ fn unseen(text: &str) -> Option<String> {
     text.split('\n').zip(1..).find_map(|(line, number)| {
         let line = line.split('#').next().unwrap_or_default();
         let (_, name) = UNSEEN.iter().find(|(unseen, _)| line.contains(*unseen))?;
-        Some(format!("line {number} has {name}, which is no blank to YAML: type a blank instead"))
+        Some(format!(
+            "line {number} has {name}, which is not whitespace in YAML: use a plain space"
+        ))
     })
 }

@@ -179,18 +179,18 @@ impl Cluster {
                     Done::Left(of, ordered.map(drop).map_err(Into::into))
                 };
                 self.under_way.push(leave.boxed_local());
-                Ok(format!("{name} hands over what it owns"))
+                Ok(format!("{name} is handing off its partitions"))
             }
             NodeState::Killed => {
                 place.state = NodeState::Killed;
-                let other = other.ok_or_else(|| anyhow!("no other node runs that could do it"))?;
+                let other = other.ok_or_else(|| anyhow!("no other node is running to evict it"))?;
                 let evict = async move {
                     let change = Change { remove: vec![of.clone()], weights: Vec::new() };
                     let ordered = other.order(Order::Apply { epoch: None, change }).await;
                     Done::Evicted(of, ordered.map(drop).map_err(Into::into))
                 };
                 self.under_way.push(evict.boxed_local());
-                Ok(format!("{name} is evicted: others fill what it owned"))
+                Ok(format!("{name} is being evicted: other nodes recover its partitions"))
             }
             busy @ (NodeState::Starting | NodeState::Leaves(_)) => {
                 place.state = busy;
@@ -210,13 +210,13 @@ impl Cluster {
             }
             before @ (NodeState::Starting | NodeState::Killed) => {
                 place.state = before;
-                bail!("{name} does not run")
+                bail!("{name} is not running")
             }
         }
     }
 
     fn ring(&self) -> anyhow::Result<String> {
-        let handle = self.handle().ok_or_else(|| anyhow!("no node runs"))?;
+        let handle = self.handle().ok_or_else(|| anyhow!("no node is running"))?;
         let view = handle.view();
         let ring = view.ring.as_ref().ok_or_else(|| anyhow!("there is no ring yet"))?;
         let killed =
@@ -254,7 +254,7 @@ impl Cluster {
             }
             Done::Started(name, Err(failure)) => {
                 self.set(&name, NodeState::Killed);
-                format!("{name} does not start: {}", in_full(&failure.cause))
+                format!("{name} failed to start: {}", in_full(&failure.cause))
             }
             Done::Left(name, Ok(())) => {
                 if let Some(NodePlace {
@@ -273,7 +273,7 @@ impl Cluster {
             }
             Done::Evicted(name, Ok(())) => {
                 self.forget(&name);
-                format!("{name} is no member for long any more")
+                format!("{name} will be removed from the ring shortly")
             }
             Done::Left(name, Err(why)) | Done::Evicted(name, Err(why)) => {
                 if let Some(place) = self.nodes.get_mut(&name) {

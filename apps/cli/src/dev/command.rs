@@ -41,10 +41,7 @@ impl Command {
             ["ring"] => Self::Ring,
             ["help"] => Self::Help,
             _ => {
-                return Err(format!(
-                    "{:?} is nothing that can be typed here:\n{HELP}",
-                    line.trim()
-                ));
+                return Err(format!("{:?} is not a valid command:\n{HELP}", line.trim()));
             }
         };
         Ok(Some(command))

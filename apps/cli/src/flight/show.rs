@@ -132,7 +132,7 @@ impl<'a> Show<'a> {
         if self.options.json {
             return json!({ "state": lines, "records": records }).to_string();
         }
-        let mut text = String::from("\nWhat the node believed then:\n");
+        let mut text = String::from("\nNode state at that point:\n");
         for line in lines.iter().chain(records.iter().flatten()) {
             writeln!(text, "  {line}").expect("a string takes any text");
         }
@@ -164,9 +164,9 @@ impl<'a> Show<'a> {
         let went = match halt {
             Some(halt @ Halt::Diverged(_)) => format!("DIVERGED at {halt}"),
             Some(halt @ (Halt::NoView { .. } | Halt::Unreadable { .. })) => {
-                format!("no further: {halt}")
+                format!("the replay stopped: {halt}")
             }
-            None => "the actors did all that the node's did".to_owned(),
+            None => "the replay matches the recording".to_owned(),
         };
         format!("\nreplayed {replayed} of {entries} entries, printed {printed}: {went}")
     }

@@ -89,7 +89,7 @@ pub async fn cancel(Cancel { whom }: &Cancel) -> Result<Exit, Failure> {
         whom,
         "/v1/ring/cancel",
         "",
-        "cancelled; nothing changes by itself until `peer-ring ring apply`",
+        "cancelled; automatic changes are paused until `peer-ring ring apply`",
     )
     .await
 }
@@ -103,11 +103,11 @@ pub async fn recover(options: &Recover) -> Result<Exit, Failure> {
     if !options.yes {
         let stdin = std::io::stdin();
         if !stdin.is_terminal() {
-            let cause = anyhow!("nobody is there to be asked: --yes says that this is meant");
+            let cause = anyhow!("cannot prompt for confirmation: pass --yes to confirm");
             return Err(cause).or_exit(Exit::Usage);
         }
         let question = format!(
-            "What only {names} knew will be lost, see --help. Are they gone for good? [yes/no] "
+            "Data held only by {names} will be lost, see --help. Are they gone for good? [yes/no] "
         );
         if !is_meant(&question, stdin.lock())? {
             say("nothing was done");

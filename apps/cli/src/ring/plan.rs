@@ -51,7 +51,7 @@ pub async fn plan(options: &Options) -> Result<Exit, Failure> {
 
 fn weight(text: &str) -> Result<(String, u32), String> {
     let (name, weight) = text.split_once('=').ok_or("it is not NAME=W")?;
-    let weight = weight.parse().map_err(|_| format!("{weight:?} is no weight"))?;
+    let weight = weight.parse().map_err(|_| format!("{weight:?} is not a valid weight"))?;
     Ok((name.to_owned(), weight))
 }
 
@@ -72,7 +72,7 @@ impl Change {
 fn shown(plan: &ChangePlan) -> String {
     let ChangePlan { epoch, join, leave, before, after, moves, crowded, .. } = plan;
     if plan.is_empty {
-        return format!("nothing is to be changed in ring {epoch}");
+        return format!("nothing to change in ring {epoch}");
     }
     let mut table = Table::new([
         ("MEMBER", Side::Left),
@@ -121,7 +121,7 @@ fn shown(plan: &ChangePlan) -> String {
         text += &format!("\nwarning: {warning}");
     }
     if let Some(waits) = &plan.waits {
-        text += &format!("\nnot made by itself: {waits}");
+        text += &format!("\nnot applied automatically: {waits}");
     }
     text
 }
@@ -162,14 +162,14 @@ ring 7: n4 join; n2 leave; 256 copies of partitions to be made, about 1,000,000 
 100,000 bytes a second
 warning: 3 partitions would have two owners in one zone
 warning: n2 runs
-not made by itself: the ring is held";
+not applied automatically: the ring is held";
         assert_eq!(shown(&read(PLAN).unwrap()), expected);
     }
 
     #[test]
     fn a_plan_of_nothing_says_so() {
         let nothing = PLAN.replace("\"is_empty\": false", "\"is_empty\": true");
-        assert_eq!(shown(&read(&nothing).unwrap()), "nothing is to be changed in ring 7");
+        assert_eq!(shown(&read(&nothing).unwrap()), "nothing to change in ring 7");
     }
 
     #[test]

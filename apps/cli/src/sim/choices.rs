@@ -102,7 +102,7 @@ pub(super) fn topology(text: &str) -> Result<Profile, String> {
         let (name, value) = word.split_once('=').unwrap_or((word, ""));
         let number = || {
             let number = value.parse().ok().filter(|number| *number > 0);
-            number.ok_or_else(|| format!("'{word}': {name} is a number from 1 on"))
+            number.ok_or_else(|| format!("'{word}': {name} must be a number of at least 1"))
         };
         match name {
             "nodes" => topology.nodes = number()?,

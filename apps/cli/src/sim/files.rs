@@ -121,9 +121,9 @@ pub(super) fn replay(options: &Replay) -> Result<Exit, Failure> {
             say(format_args!("{class}: {checker}: {}", violation.text));
             match expected {
                 Some(expected) if expected == format!("{class} {checker}") => {
-                    say("that is what the schedule says");
+                    say("this matches what the schedule expects");
                 }
-                Some(expected) => say(format_args!("the schedule says: {expected}")),
+                Some(expected) => say(format_args!("the schedule expects: {expected}")),
                 None => {}
             }
         }
@@ -137,7 +137,7 @@ pub(super) fn shrink(options: &Shrink) -> Result<Exit, Failure> {
     let store = Store::default();
     let before = plan.steps();
     let Some(shrunk) = shrink::shrink(&store, &plan, |_| Instant::now() < end) else {
-        complain("all promises were kept: there is nothing to make smaller");
+        complain("all promises were kept: there is nothing to shrink");
         return Ok(Exit::Ok);
     };
     let (class, checker) = (shrunk.violation.class, shrunk.violation.checker.to_owned());

@@ -106,7 +106,7 @@ fn save(swarm: &Swarm, store: &Store, report: &Report) -> Result<Vec<Saved>, Fai
     let mut saved = Vec::new();
     for Finding { seed, .. } in report.failures.iter().take(SAVED_MAX) {
         if !swarm.json {
-            complain(format_args!("seed {seed} failed; making it smaller"));
+            complain(format_args!("seed {seed} failed; shrinking it"));
         }
         let plan = Plan::draw(store, *seed, &swarm.choices.swarm());
         let end = Instant::now() + swarm.shrink_limit;

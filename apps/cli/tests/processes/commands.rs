@@ -56,7 +56,7 @@ fn a_node_that_hangs_is_nobody_and_is_waited_for_no_longer_than_is_said() {
     let since = Instant::now();
     let (code, said) = run(&["wait", "--safe-to-stop", "--timeout", "1", "--address", &address]);
     assert_eq!(code, Some(69), "{said}");
-    assert!(said.contains("not in time: ") && said.contains("no answer in 1s"), "{said}");
+    assert!(said.contains("timed out: ") && said.contains("no answer in 1s"), "{said}");
     assert!(since.elapsed() < Duration::from_secs(5), "{:?}", since.elapsed());
     let since = Instant::now();
     let (code, said) = run(&["status", "--address", &[&address[..]; 4].join(",")]);
@@ -73,7 +73,7 @@ fn a_configuration_is_checked_and_printed_without_running() {
     let config = cluster.config(0);
     let config = config.to_str().unwrap();
     let (code, said) = run(&["node", "--check", "--config", config]);
-    assert_eq!((code, said.as_str()), (Some(0), "the configuration is right\n"));
+    assert_eq!((code, said.as_str()), (Some(0), "the configuration is valid\n"));
     let (code, printed) = run(&["node", "--print-config", "--config", config]);
     assert_eq!(code, Some(0), "{printed}");
     std::fs::write(config, &printed).unwrap();

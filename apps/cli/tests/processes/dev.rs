@@ -85,7 +85,7 @@ fn it_grows_and_shrinks_as_it_is_told_and_keeps_what_it_holds() {
     process.tell("ring");
     said(&process, "partitions owned: n2 256, n3 256, n4 256");
     process.tell("sing");
-    said(&process, "\"sing\" is nothing that can be typed here");
+    said(&process, "\"sing\" is not a valid command");
     process.signal("INT");
     let (code, said) = process.ended(Duration::from_secs(10));
     assert_eq!(code, Some(0), "{said}");

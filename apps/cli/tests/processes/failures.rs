@@ -222,7 +222,7 @@ fn records_that_no_owner_has_any_more_are_said_to_be_lost() {
     }
     let address = cluster.http(0).address().to_string();
     let (code, said) = run(&["status", "--address", &address]);
-    assert!(code == Some(0) && said.contains("\nlost: what was in 256 partitions"), "{said}");
+    assert!(code == Some(0) && said.contains("\nlost: the data in 256 partitions"), "{said}");
 }
 
 #[test]

@@ -103,7 +103,7 @@ fn a_node_that_was_killed_is_replayed_to_where_it_was() {
         "n2: alive, id ",
         "key-42 in partition ",
         ": \"value-42\", written by ",
-        ": the actors did all that the node's did",
+        ": the replay matches the recording",
     ] {
         assert!(said.contains(part), "{part} in {said}");
     }
@@ -185,7 +185,7 @@ fn what_is_no_recording_is_refused_by_its_name() {
     std::fs::write(&file, "something else").unwrap();
     let (code, said) = replay(&file, &[]);
     assert_eq!(code, Some(1), "{said}");
-    assert!(said.contains("x.flight: this is no recording of a node's flight recorder"), "{said}");
+    assert!(said.contains("x.flight: this is not a flight recording"), "{said}");
     let (code, said) = replay(&file, &["--desk", "x"]);
     assert_eq!(code, Some(64), "{said}");
     assert!(said.contains("it must be control, or like shard-0"), "{said}");

@@ -26,7 +26,7 @@ fn the_file_for_two_hosts_lets_them_reach_each_other() {
         let check = Process::start(&arguments, &[("PEER_RING_NODE_NAME", host)]);
         let (code, said) = check.ended(PATIENCE);
         assert_eq!(code, Some(0), "{said}");
-        assert!(!said.contains("this machine alone"), "{said}");
+        assert!(!said.contains("only from this machine"), "{said}");
     }
 }
 

@@ -90,7 +90,7 @@ fn who_is_missing_to_found_a_cluster_is_named_everywhere_and_need_not_come() {
     let mut client = cluster.http(0);
     until("n3 is waited for", PATIENCE, || {
         let answer = client.get("/readyz").map(|answer| answer.body).unwrap_or_default();
-        answer.contains("2 of 3 nodes are there (n1, n2); waiting for n3;")
+        answer.contains("2 of 3 nodes are present (n1, n2); waiting for n3;")
     });
     let address = listens(&cluster, 0, "http");
     let order = "peer-ring ring recover --lost n3";
@@ -98,7 +98,7 @@ fn who_is_missing_to_found_a_cluster_is_named_everywhere_and_need_not_come() {
         let (code, said) = run(&[question, "--address", &address]);
         assert!(code == Some(1) && said.contains(order), "{question}: {said}");
     }
-    until("the log names it", PATIENCE, || cluster.said(0).contains("(n1, n2), not there: n3;"));
+    until("the log names it", PATIENCE, || cluster.said(0).contains("(n1, n2), unreachable: n3;"));
     until("and warns", PATIENCE, || {
         let said = cluster.said(0);
         said.lines().any(|line| line.contains("WARN") && line.contains(order))
@@ -130,7 +130,10 @@ fn a_node_that_cannot_leave_while_another_is_down_says_so() {
     });
     cluster.launch(2);
     let (code, said) = process.ended(PATIENCE);
-    assert!(code == Some(0) && said.contains("left: others own what this node did"), "{said}");
+    assert!(
+        code == Some(0) && said.contains("left: other nodes now own this node's partitions"),
+        "{said}"
+    );
 }
 
 #[test]

@@ -60,7 +60,7 @@ fn who_is_refused_is_told_so_and_not_to_go_on_without_the_others() {
     let mut said = String::new();
     until("it says who refuses it", PATIENCE, || {
         said = cluster.http(0).get("/readyz").map(|answer| answer.body).unwrap_or_default();
-        said.contains("is there and refuses this node")
+        said.contains("is reachable but refuses this node")
     });
     assert!(!said.contains("--lost"), "{said}");
 }
@@ -139,7 +139,7 @@ fn a_wrong_variable_is_named() {
     let cluster = Cluster::stopped();
     let (code, said) = intruder(&cluster, 0, &[("PEER_RING_RING_REPLICAS", "three")]);
     assert_eq!(code, Some(78));
-    let expected = "\"three\" is no whole number from 0 to 255";
+    let expected = "\"three\" is not a whole number from 0 to 255";
     assert_eq!(said, format!("peer-ring: PEER_RING_RING_REPLICAS: {expected}\n"));
 }
 

@@ -170,7 +170,7 @@ fn a_cluster_grows_to_five_and_shrinks_to_three_under_load_and_nothing_is_lost()
         process.signal("TERM");
         let (code, said) = process.ended(PATIENCE);
         assert_eq!(code, Some(0), "{said}");
-        assert!(said.contains("left: others own what this node did"), "{said}");
+        assert!(said.contains("left: other nodes now own this node's partitions"), "{said}");
         cluster.wait_replicated();
     });
     all_is_there(&cluster, written, 3);
@@ -256,15 +256,18 @@ fn what_operators_ask_is_answered_in_words_and_in_json() {
     assert_eq!(code, Some(0), "{said}");
     assert!(said.contains("\"join\":[\"n2\"]"), "{said}");
     let (code, said) = asked(&["ring", "plan", "--remove", "n9"]);
-    assert_eq!((code, said.as_str()), (Some(1), "peer-ring: n9 is no member\n"));
+    assert_eq!((code, said.as_str()), (Some(1), "peer-ring: n9 is not a member\n"));
     let (code, said) = asked(&["ring", "apply", "--epoch", "77"]);
     assert!(code == Some(1) && said.contains("plan again"), "{said}");
     let (code, said) = asked(&["ring", "apply"]);
     assert!(code == Some(0) && said.contains(": begun"), "{said}");
     let (code, said) = asked(&["wait", "--replicated", "--timeout", "30"]);
-    assert!(code == Some(0) && said.ends_with("all is replicated\n"), "{said}");
+    assert!(code == Some(0) && said.ends_with("all data is replicated\n"), "{said}");
     let (code, said) = asked(&["wait", "--replicated", "--steady", "1", "--timeout", "30"]);
-    assert!(code == Some(0) && said.contains("it is so, but not yet for 1 s"), "{said}");
+    assert!(
+        code == Some(0) && said.contains("the condition is met, but has not held for 1 s yet"),
+        "{said}"
+    );
     let (code, said) = asked(&["wait", "--safe-to-stop", "--timeout", "0"]);
     assert!(code == Some(1) && said.contains("1 of its 2 owners"), "{said}");
     let (code, said) = asked(&["ring", "history"]);
@@ -276,7 +279,7 @@ fn what_operators_ask_is_answered_in_words_and_in_json() {
     let (code, said) = asked(&["ring", "recover", "--lost", "n2"]);
     assert!(code == Some(64) && said.contains("--yes"), "{said}");
     let (code, said) = asked(&["ring", "recover", "--lost", "n2", "--yes"]);
-    assert!(code == Some(1) && said.contains("n2 is there"), "{said}");
+    assert!(code == Some(1) && said.contains("n2 is reachable"), "{said}");
     let refused = cluster.client(0).get("/v1/ring/apply").unwrap();
     assert_eq!(refused.status, 405, "what changes something is posted");
     let refused = cluster.client(0).post("/v1/ring/apply", "{\"epochs\": 1}").unwrap();
@@ -314,11 +317,11 @@ fn a_list_of_members_is_read_again_on_sighup_and_a_bad_one_changes_nothing() {
             process.said().contains(says)
         });
     };
-    told(&before.replace("cluster:", "clutter:"), "not read again: ");
+    told(&before.replace("cluster:", "clutter:"), "reload failed: ");
     let one = before.find("    - {name: n1").unwrap();
     let (head, tail) = before.split_at(one);
     let longer = format!("{head}    - {{name: n9, address: '127.0.0.1:1'}}\n{tail}");
-    told(&longer, "discovery.static.members was read again");
+    told(&longer, "discovery.static.members was reloaded");
     assert!(process.said().contains("n9 at 127.0.0.1:1"), "{}", process.said());
     let answer = cluster.client(0).get("/readyz").unwrap();
     assert_eq!(answer.status, 200, "it goes on: {answer:?}");

@@ -51,7 +51,7 @@ fn a_failing_seed_is_written_down_made_small_explained_and_carried_out_again() {
     let words: Vec<_> = replay.unwrap().split(' ').collect();
     let (code, again) = run(&words);
     assert_eq!(code, Some(1), "{again}");
-    assert!(again.ends_with("that is what the schedule says\n"), "{again}");
+    assert!(again.ends_with("this matches what the schedule expects\n"), "{again}");
 
     let shrunk = words[2];
     let svg = shrunk.replace(".shrunk.schedule", ".svg");

@@ -129,7 +129,9 @@ fn where_all_directories_were_removed_no_node_may_be_stopped() {
             let says = |path| cluster.http(at).get(path).unwrap();
             let (ready, safe) = (says("/readyz"), says("/safe-to-stop"));
             let knows = ready.body.contains("removed while the node ran");
-            knows && ready.status == 503 && safe.body.contains("takes no records")
+            knows
+                && ready.status == 503
+                && safe.body.contains("cannot persist records or has lost some")
         });
     }
     assert_eq!(cluster.http(0).get("/v1/kv/default/k").unwrap().body, "v", "all is in memory");

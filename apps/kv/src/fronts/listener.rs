@@ -89,7 +89,7 @@ impl Door {
                 Ok(accepted) => accepted,
                 Err(error) => {
                     if let Some(times) = failures.count(Instant::now()) {
-                        tracing::warn!(%error, times, "clients could not be let in");
+                        tracing::warn!(%error, times, "failed to accept clients");
                     }
                     tokio::time::sleep(PAUSE).await;
                     continue;

@@ -135,20 +135,20 @@ impl Problem {
             Self::NoSuchKey => "there is no such key".to_owned(),
             Self::NoSuchNamespace(unknown) => unknown.to_string(),
             Self::NoSuchRoute => "there is no such route".to_owned(),
-            Self::NoSuchMethod => "this route does not know this method".to_owned(),
-            Self::BadPath => "the path is not percent-encoded as it should be".to_owned(),
+            Self::NoSuchMethod => "this route does not support this method".to_owned(),
+            Self::BadPath => "the path is not correctly percent-encoded".to_owned(),
             Self::BadParameter { name, problem } => format!("query parameter {name:?}: {problem}"),
             Self::KeyNamedTwice => {
-                "the key stands in more than one of path, query and headers".to_owned()
+                "the key is given in more than one of path, query and headers".to_owned()
             }
             Self::BadKeyHeader => {
-                "a key in the header peer-ring-key is there once, percent-encoded, and the query \
-                 says key_in=header"
+                "the peer-ring-key header must appear once, percent-encoded, with key_in=header \
+                 in the query"
                     .to_owned()
             }
-            Self::ConditionFailed => "the value has another version than If-Match names".to_owned(),
+            Self::ConditionFailed => "the value's version does not match If-Match".to_owned(),
             Self::ConditionalWrite { header } => {
-                format!("nothing was written: a write cannot depend on a condition yet ({header})")
+                format!("nothing was written: conditional writes are not supported yet ({header})")
             }
             Self::PartialWrite => {
                 "nothing was written: a value is written as a whole, without Content-Range"
@@ -158,7 +158,7 @@ impl Problem {
                 "nothing was written: the request comes from a page of another site".to_owned()
             }
             Self::NoBody { timeout_ms } => {
-                format!("the request's body has not come within {timeout_ms} ms, or broke off")
+                format!("the request body was incomplete, or did not arrive within {timeout_ms} ms")
             }
             Self::TooManyConnections => "max number of clients reached".to_owned(),
             Self::Failed(failure) => failure.to_string(),

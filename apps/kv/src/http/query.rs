@@ -43,7 +43,7 @@ impl Query {
             if !known.contains(&name) {
                 return Err(Problem::bad_parameter(
                     name,
-                    &format!("unknown here; known are {}", known.join(", ")),
+                    &format!("unknown parameter; expected one of: {}", known.join(", ")),
                 ));
             }
             if seen.contains(&name) {
@@ -83,9 +83,10 @@ impl Query {
     ) -> Result<Self, Problem> {
         let n = self.n.map_or(settings.n, |n| n.min(replicas));
         match self.q {
-            Some(q) if q > n => {
-                Err(Problem::bad_parameter(name, &format!("{q} of {n} replicas cannot answer")))
-            }
+            Some(q) if q > n => Err(Problem::bad_parameter(
+                name,
+                &format!("a quorum of {q} exceeds the {n} replicas"),
+            )),
             Some(_) | None => Ok(self),
         }
     }
@@ -103,7 +104,10 @@ fn ttl(value: &str) -> Result<Ttl, Problem> {
     let text = percent_decoded(&value.replace('+', " ")).and_then(|it| String::from_utf8(it).ok());
     let millis = text.and_then(|text| time::millis(&text)).filter(|ttl| *ttl > 0);
     let problem = || {
-        Problem::bad_parameter("ttl", "not a time above zero, such as 1500, 500ms, 30s or 1h30m")
+        Problem::bad_parameter(
+            "ttl",
+            "not a duration above zero, such as 1500, 500ms, 30s or 1h30m",
+        )
     };
     Ok(Ttl::For(Duration::from_millis(millis.ok_or_else(problem)?)))
 }

@@ -62,7 +62,7 @@ pub(super) fn names_key(uri: &Uri) -> bool {
 
 fn in_query(uri: &Uri) -> Option<Result<Vec<u8>, Problem>> {
     let key = query_decoded(parameter(uri, KEY)?);
-    let problem = || Problem::bad_parameter(KEY, "not percent-encoded as it should be");
+    let problem = || Problem::bad_parameter(KEY, "not correctly percent-encoded");
     Some(key.ok_or_else(problem))
 }
 

@@ -12,15 +12,18 @@ use crate::fronts::metrics::Class;
 const REPEATED_BYTES_MAX: usize = 128;
 
 const HELP: [Usage; 9] = [
-    ("(nothing)", "All commands, as INFO tells them."),
+    ("(nothing)", "Details of all commands, as INFO returns them."),
     ("COUNT", "How many commands there are."),
-    ("DOCS [name ...]", "What commands do, in words."),
+    ("DOCS [name ...]", "Descriptions of commands."),
     ("GETKEYS command [argument ...]", "The keys in a command."),
     ("GETKEYSANDFLAGS command [argument ...]", "The keys in a command, and what it does to them."),
     ("HELP", "This text."),
-    ("INFO [name ...]", "Arity, flags and places of the keys."),
+    ("INFO [name ...]", "Arity, flags and key positions."),
     ("LIST", "The names of all commands."),
-    ("LIST FILTERBY ACLCAT category | MODULE name | PATTERN pattern", "Some of these names."),
+    (
+        "LIST FILTERBY ACLCAT category | MODULE name | PATTERN pattern",
+        "The names that match the filter.",
+    ),
 ];
 
 /// Answers `COMMAND`.

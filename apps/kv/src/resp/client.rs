@@ -42,17 +42,17 @@ pub(super) const SUBCOMMANDS: [(&str, &str, i8); 18] = [
 const HELP: [Usage; 13] = [
     ("GETNAME", "The name of this connection."),
     ("HELP", "This text."),
-    ("ID", "The number of this connection."),
-    ("INFO", "All that is known of this connection."),
-    ("KILL address", "Ends the connection from there."),
+    ("ID", "The ID of this connection."),
+    ("INFO", "Details of this connection."),
+    ("KILL address", "Closes the connection from that address."),
     ("KILL [ID id] [ADDR address] [LADDR address] [TYPE type] [SKIPME yes | no]", "Ends some."),
-    ("LIST [ID id ... | TYPE type]", "The same of every connection, or of some."),
-    ("NO-EVICT ON | OFF", "Nothing: no client is ever evicted."),
-    ("NO-TOUCH ON | OFF", "Nothing: reading a key leaves no trace."),
-    ("REPLY ON", "Nothing: every request is answered."),
+    ("LIST [ID id ... | TYPE type]", "Details of all connections, or of those selected."),
+    ("NO-EVICT ON | OFF", "No effect: no client is ever evicted."),
+    ("NO-TOUCH ON | OFF", "No effect: reading a key leaves no trace."),
+    ("REPLY ON", "No effect: every request is answered."),
     ("SETINFO LIB-NAME | LIB-VER text", "Says which library the client uses."),
     ("SETNAME name", "Gives this connection a name."),
-    ("TRACKING ON | OFF [OPTIN] [OPTOUT] [NOLOOP]", "Whether the client keeps what it reads."),
+    ("TRACKING ON | OFF [OPTIN] [OPTOUT] [NOLOOP]", "Turns client-side caching on or off."),
 ];
 
 /// Answers `CLIENT`.

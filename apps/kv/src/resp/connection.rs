@@ -195,7 +195,7 @@ impl Connection {
             let input = self.start_requests().await?;
             self.session.node().client.flush();
             if self.session.is_overfull() {
-                return Err(Closed::Dropped("too many replies wait for it"));
+                return Err(Closed::Dropped("it has too many pending replies"));
             }
             self.send()?;
             self.check_memory();

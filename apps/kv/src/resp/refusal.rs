@@ -80,11 +80,13 @@ pub(super) enum Refusal {
     #[error("invalid username-password pair or user is disabled.")]
     WrongPassword,
     #[error(
-        "{command} with {option} is not supported: no command of this store decides by what the key holds"
+        "{command} with {option} is not supported: this store has no commands that depend on a \
+         key's current value"
     )]
     NeedsRegister { command: &'static str, option: &'static str },
     #[error(
-        "nothing between MULTI and EXEC is run: this store has no transactions yet; ask without one"
+        "nothing between MULTI and EXEC is run: this store has no transactions yet; send the \
+         commands without MULTI"
     )]
     InTransaction,
     #[error("Transaction discarded because of previous errors.")]

@@ -126,6 +126,6 @@ fn a_node_that_is_not_among_the_pods_after_a_whole_watch_is_warned() {
     let others = warned(vec![object("s", "9", &[("n0", "h:0")])]);
     assert!(others.contains("other: this node is not among the pods"), "{others}");
     let nobody = warned(vec![object("s", "9", &[])]);
-    assert!(nobody.contains("no pod is found: the namespace"), "{nobody}");
+    assert!(nobody.contains("no pod is found: check the namespace"), "{nobody}");
     assert_eq!(tell(&mut at_work(), In::Ended), [watch("10")]);
 }

@@ -188,5 +188,5 @@ fn what_cannot_be_read_takes_nobody_away() {
     let entries = [own(), garbage("a/b"), garbage("n2"), garbage("n3")];
     let orders = tell(&mut registry, listed(20, entries));
     let [Out::Warn(warning)] = &orders[..] else { panic!("{orders:?}") };
-    assert!(warning.contains("under \"a/b\", and 2 more of its kind"), "{warning}");
+    assert!(warning.contains("the entry \"a/b\", and 2 more like it"), "{warning}");
 }

@@ -80,7 +80,9 @@ impl Keys {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum BadKeys {
     /// There is no key.
-    #[error("is empty: give all nodes one secret, such as `openssl rand -hex 32` says")]
+    #[error(
+        "is empty: give all nodes the same secret, such as the output of `openssl rand -hex 32`"
+    )]
     None,
     /// There are too many keys.
     #[error("has {given}, at most {KEYS_MAX} may be in use")]
@@ -89,7 +91,7 @@ pub enum BadKeys {
         given: usize,
     },
     /// A key is short enough to be guessed.
-    #[error("number {number} has {bytes} bytes, a key has at least {KEY_BYTES_MIN}")]
+    #[error("key {number} has {bytes} bytes, the minimum is {KEY_BYTES_MIN}")]
     TooShort {
         /// The key's position, counted from 1.
         number: usize,

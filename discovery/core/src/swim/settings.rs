@@ -105,7 +105,7 @@ impl Settings {
     fn check_keys(&self) -> Result<(), BadSetting> {
         match (&self.keys_file, self.keys.is_empty()) {
             (Some(_), false) => {
-                Err(BadSetting::new("keys_file", "says what `keys` says too: give one of them"))
+                Err(BadSetting::new("keys_file", "conflicts with `keys`: give only one of them"))
             }
             // The code that reads the file validates its content.
             (Some(_), true) => Ok(()),
@@ -120,17 +120,18 @@ impl Settings {
 
     fn check_addresses(&self, own: &Sighting) -> Result<(), BadSetting> {
         if let Some(odd) = self.seeds.iter().find(|seed| split(seed).is_none()) {
-            let problem = format!("{odd:?} is no `host:port`");
+            let problem = format!("{odd:?} is not `host:port`");
             return Err(BadSetting::new("seeds", problem));
         }
         let advertised = self.advertised(own);
         let Some((host, port)) = split(&advertised) else {
-            let problem = format!("{advertised:?} is no `host:port`");
+            let problem = format!("{advertised:?} is not `host:port`");
             return Err(BadSetting::new("advertise", problem));
         };
         let is_nowhere = matches!(host, "0.0.0.0" | "::" | "[::]");
         if is_nowhere || (port == 0 && self.listen.port() != 0) {
-            let problem = format!("peers cannot send to {advertised:?}: say where they reach it");
+            let problem =
+                format!("peers cannot send to {advertised:?}: give an address that they can reach");
             return Err(BadSetting::new("advertise", problem));
         }
         Ok(())
@@ -147,12 +148,12 @@ impl Settings {
             ("clock_skew_max_ms", self.clock_skew_max_ms, 1_000),
         ];
         if let Some((field, given, least)) = times.into_iter().find(|(_, given, min)| given < min) {
-            return Err(BadSetting::new(field, format!("is {given}, at least {least} works")));
+            return Err(BadSetting::new(field, format!("is {given}, must be at least {least}")));
         }
         if self.probe_timeout_ms >= self.probe_interval_ms {
             let problem = format!(
-                "is {}: it must be less than probe_interval_ms, {}, so that others can be asked \
-                 within it",
+                "is {}: it must be less than probe_interval_ms, {}, to leave time for indirect \
+                 probes",
                 self.probe_timeout_ms, self.probe_interval_ms
             );
             return Err(BadSetting::new("probe_timeout_ms", problem));
@@ -163,14 +164,14 @@ impl Settings {
     fn check_sizes(&self, own: &Sighting) -> Result<(), BadSetting> {
         if !DATAGRAM_BYTES.contains(&self.datagram_bytes_max) {
             let (least, most) = (DATAGRAM_BYTES.start(), DATAGRAM_BYTES.end());
-            let problem = format!("is {}, from {least} to {most} works", self.datagram_bytes_max);
+            let problem = format!("is {}, must be from {least} to {most}", self.datagram_bytes_max);
             return Err(BadSetting::new("datagram_bytes_max", problem));
         }
         let (bytes, most) = (bytes(&self.said_of(own.clone())), self.identity_bytes_max());
         if bytes > most {
             let problem = format!(
-                "{} leaves {most} bytes for what a node says of itself, and name, address and zone \
-                 of this one take {bytes}: shorten them, or raise this",
+                "{} leaves {most} bytes for a node's identity, but this node's name, address and \
+                 zone take {bytes}: shorten them, or raise this",
                 self.datagram_bytes_max
             );
             return Err(BadSetting::new("datagram_bytes_max", problem));

@@ -33,15 +33,13 @@ pub enum RingError {
         replicas: u8,
     },
     /// Every member would own everything, and there are more than a command can address.
-    #[error(
-        "the strategy full makes all {members} members owners: it takes {REPLICAS_MAX} at most"
-    )]
+    #[error("the strategy full makes all {members} members owners: the maximum is {REPLICAS_MAX}")]
     TooManyForFull {
         /// How many members have a weight above zero.
         members: usize,
     },
     /// A ring received from a peer or read from disk is invalid.
-    #[error("that is no ring: {what}")]
+    #[error("invalid ring: {what}")]
     Malformed {
         /// What is wrong with it.
         what: &'static str,

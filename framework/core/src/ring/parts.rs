@@ -89,7 +89,7 @@ impl Parts {
         if self.layout_epochs.len() != partitions
             || self.layout_epochs.iter().any(|layout_epoch| *layout_epoch > self.epoch)
         {
-            return malformed("its partitions are not laid out by its epoch");
+            return malformed("a partition's layout epoch is missing or out of range");
         }
         let is_in_order = |seats: &[Seat]| seats.is_sorted_by(|one, other| one < other);
         if !is_in_order(&self.deposed) || !is_in_order(&self.voters) {
@@ -100,7 +100,7 @@ impl Parts {
         }
         for layout in self.target.iter().chain([&self.layout]) {
             if layout.lists().len() != partitions * layout.width() {
-                return malformed("it has not one list for each partition");
+                return malformed("it does not have exactly one list per partition");
             }
             if !layout.lists().iter().all(|seat| seats.contains(seat)) {
                 return malformed("its owners are not its members");

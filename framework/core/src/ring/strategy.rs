@@ -71,7 +71,7 @@ impl fmt::Display for Strategy {
 
 /// A name that no strategy has.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("'{name}' is not a strategy; balanced, tokens, rendezvous, modulo and full are")]
+#[error("'{name}' is not a strategy; use balanced, tokens, rendezvous, modulo or full")]
 pub struct UnknownStrategy {
     /// That name.
     pub name: String,
@@ -96,6 +96,6 @@ mod tests {
             assert_eq!(strategy.to_string().parse(), Ok(strategy));
         }
         let error = "Tokens".parse::<Strategy>().unwrap_err();
-        assert!(error.to_string().starts_with("'Tokens' is not a strategy; balanced, "));
+        assert!(error.to_string().starts_with("'Tokens' is not a strategy; use balanced, "));
     }
 }

@@ -37,16 +37,17 @@ impl Shared {
         if stats.partitions_in_doubt > 0 {
             tracing::error!(
                 partitions = stats.partitions_in_doubt,
-                "records may be lost: most owners of these partitions had restarted without any when \
-                 this node came back, and were filled by the rest, which may have missed some"
+                "records may be lost: when this node came back, a majority of the owners of \
+                 these partitions had restarted empty and recovered from the rest, which may \
+                 have missed writes"
             );
         }
         let partitions = stats.partitions_lost;
         if partitions > 0 {
             tracing::error!(
                 partitions,
-                "records are lost: of these partitions no owner has any, since most owners had lost theirs \
-                 when this node came back"
+                "records are lost: no owner has records of these partitions, since a majority of \
+                 the owners had lost theirs when this node came back"
             );
         }
         let Some(marker) = &self.past.marker else {
@@ -60,7 +61,7 @@ impl Shared {
                     Ok(()) => (is_marked, has_failed) = (has_records, false),
                     Err(error) if !has_failed => {
                         has_failed = true;
-                        tracing::warn!(%error, "it is not remembered whether this node holds records");
+                        tracing::warn!(%error, "cannot persist whether this node holds records");
                     }
                     Err(_) => {}
                 }

@@ -108,8 +108,7 @@ impl Persister {
                     }
                     Err(error) => {
                         source.note(Some(error.to_string()));
-                        tracing::error!(%error, again_in = ?pause, "votes cannot be kept, and so \
-                            are not cast");
+                        tracing::error!(%error, again_in = ?pause, "cannot persist votes, so this node does not vote");
                         let again = source.after(pause, (number, state));
                         pause = (pause * 2).min(PAUSE_MAX);
                         again

@@ -52,7 +52,8 @@ impl Stored {
                 let aside = database.set_aside()?;
                 tracing::warn!(
                     aside = %aside.display(),
-                    "records are set aside: there is no `node.kept` beside them that says whose they are"
+                    "records are set aside: there is no `node.kept` beside them to identify \
+                     their node"
                 );
                 database = Database::open(&directory, config.ring.partitions)?;
             }
@@ -61,7 +62,7 @@ impl Stored {
         match open() {
             Ok(stored) => Ok(Ok(stored)),
             Err(error) if reliance == Reliance::BestEffort && error.is_for_want_of_room() => {
-                tracing::error!(%error, "records are in memory alone: they cannot be kept there");
+                tracing::error!(%error, "records are in memory only: they cannot be persisted");
                 Ok(Err(error.to_string()))
             }
             Err(error) => Err(error),
@@ -83,7 +84,8 @@ impl Stored {
         if let Found::Doubtful(doubt) = self.found {
             tracing::warn!(
                 %doubt,
-                "the records on this node's disk may be old: they are compared with the others'"
+                "the records on this node's disk may be stale: comparing them with the other \
+                 owners"
             );
         }
         let (directory, durability) = (self.directory().display(), self.durability);
@@ -162,7 +164,8 @@ fn read(
             tracing::error!(
                 partition = partition.0,
                 lost,
-                "records on this node's disk are damaged: the partition is filled by its other owners"
+                "records on this node's disk are damaged: the partition is recovered from its \
+                 other owners"
             );
             places.retain(|(place, _)| *place != partition);
         }

@@ -131,7 +131,7 @@ impl Shared {
             Ok(Room::None) => Some(End::Full),
             Err(error) => {
                 let path = file.path().display();
-                tracing::warn!(%path, %error, "the flight recorder ends: it cannot write");
+                tracing::warn!(%path, %error, "the flight recorder stopped: it cannot write");
                 self.is_over.store(true, Ordering::Release);
                 *reel = None;
                 return;
@@ -151,11 +151,11 @@ fn conclude(file: File, end: End) {
     let path = path.display();
     match end {
         End::Stopped => {}
-        End::Full => tracing::warn!(%path, "the flight recorder ends: the recording is full"),
-        End::Behind => tracing::warn!(%path, "the flight recorder ends: the disk is too slow"),
+        End::Full => tracing::warn!(%path, "the flight recorder stopped: the recording is full"),
+        End::Behind => tracing::warn!(%path, "the flight recorder stopped: the disk is too slow"),
     }
     if let Err(error) = file.end(end) {
-        tracing::warn!(%path, %error, "the flight recorder cannot say why it ends");
+        tracing::warn!(%path, %error, "the flight recorder cannot record why it stopped");
     }
 }
 

@@ -124,7 +124,7 @@ fn warn_of_crowding(ring: &Ring) {
         tracing::warn!(partitions = owners, "there are two owners of a partition in one zone");
     }
     if fallbacks > 0 {
-        tracing::warn!(partitions = fallbacks, "the first fallback stands in the zone of an owner");
+        tracing::warn!(partitions = fallbacks, "the first fallback is in the zone of an owner");
     }
 }
 
@@ -185,8 +185,8 @@ impl NodePort<Control> for ControlPort {
             ControlIn::Leave => "the node's stop",
             ControlIn::Shard { .. } => "a shard's report",
             ControlIn::Order { .. } => "an operator's order",
-            ControlIn::Persisted(_) => "what has been kept",
-            ControlIn::Unkept(_) => "the disk's trouble, or its end",
+            ControlIn::Persisted(_) => "a persistence confirmation",
+            ControlIn::Unkept(_) => "a disk failure or recovery",
         }
     }
 }

@@ -275,7 +275,7 @@ impl NodePort<Shard> for ShardPort {
             ShardIn::Undelivered { .. } => "an undelivered request",
             ShardIn::LinkLost { .. } => "a lost link",
             ShardIn::Stopping => "the node's end",
-            ShardIn::Persisted(_) => "what the disk has",
+            ShardIn::Persisted(_) => "a persistence report",
             ShardIn::Loaded(_) => "values from the disk",
         }
     }

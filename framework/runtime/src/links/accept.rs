@@ -37,7 +37,7 @@ fn connections(listener: TcpListener) -> impl Stream<Item = std::io::Result<TcpS
                 Ok((connection, _)) => return Some((Ok(connection), (listener, false))),
                 Err(error) => {
                     if !std::mem::replace(&mut fails, true) {
-                        tracing::warn!(%error, "a peer could not be let in: trying again");
+                        tracing::warn!(%error, "failed to accept a peer: retrying");
                     }
                     sleep(PAUSE).await;
                 }
@@ -107,7 +107,7 @@ impl Acceptor {
         let hello = match self.first_word(&mut inbound).await {
             Ok(hello) => hello,
             Err(status) => {
-                tracing::warn!(from, reason = status.message(), "a connection said no hello");
+                tracing::warn!(from, reason = status.message(), "a connection sent no hello");
                 return Err(status);
             }
         };

@@ -26,7 +26,7 @@ const GOOD_LIFE: Duration = Duration::from_secs(1);
 #[derive(Debug, Error)]
 pub enum DialError {
     /// The address is invalid.
-    #[error("{address:?} is no address: {source}")]
+    #[error("{address:?} is not a valid address: {source}")]
     Address {
         /// The address as given.
         address: String,
@@ -57,7 +57,7 @@ pub enum DialError {
         found: NodeName,
     },
     /// The peer's response was not a handshake frame.
-    #[error("the peer answered with something that is no handshake: {0}")]
+    #[error("the peer's response is not a handshake: {0}")]
     Odd(String),
 }
 

@@ -27,7 +27,7 @@ pub(super) enum LinkEnd {
     #[error("the peer sent {0}")]
     Wire(#[from] WireError),
     /// The peer sent a frame of the handshake again.
-    #[error("the peer said hello or goodbye in the middle of a link")]
+    #[error("the peer sent hello or goodbye in the middle of a link")]
     OutOfTurn,
     /// This node's actors are gone.
     #[error("this node stops")]

@@ -64,7 +64,9 @@ impl Memory {
         let has_found_any = matches!(&stored, Some(Ok(stored)) if stored.has_found_any());
         let had_records = !has_found_any && marker.as_ref().is_some_and(Marker::is_set);
         if had_records {
-            tracing::warn!("this node held records and finds none on its disk: the others fill it");
+            tracing::warn!(
+                "this node held records but finds none on its disk: recovering them from its peers"
+            );
         }
         let past = Past { had_records, marker };
         let mut memory = Self { who, state: state.unwrap_or_default(), directory, past, stored };
@@ -75,7 +77,7 @@ impl Memory {
         match &mut memory.stored {
             Some(Ok(stored)) => stored.begin(who.id).map_err(DataError::from)?,
             Some(Err(_)) => {}
-            None => tracing::info!("records are in memory alone: no data directory is given"),
+            None => tracing::info!("records are in memory only: no data directory is given"),
         }
         Ok(memory)
     }
@@ -98,9 +100,10 @@ fn owner(vote: NodeId, state: &paxos::State, here: &NodeName) -> Option<NodeName
 fn anothers(directory: &Directory, owner: &NodeName, here: &NodeName) -> ConfigError {
     let directory = directory.path().display();
     let problem = format!(
-        "{directory} is the directory of {owner}, and this node is {here}, which must not vote as \
-         {owner}: give it a directory of its own, not a copy; if {owner} is called {here} from now on, \
-         an empty one, and `peer-ring ring apply --remove {owner}` lets the old name go"
+        "{directory} is the directory of {owner}, and this node is {here}, which must not vote \
+         as {owner}: give it a directory of its own, not a copy; if {owner} was renamed to \
+         {here}, give it an empty directory, and remove the old name with `peer-ring ring apply \
+         --remove {owner}`"
     );
     ConfigError { field: "data", problem }
 }
@@ -218,7 +221,7 @@ impl Parts {
                 // An accepted peer expects responses, so wait for the actors.
                 let _ = may_accept.wait_for(|has_begun| *has_begun).await;
                 if let Err(error) = links::listen(accepting, listener).await {
-                    tracing::error!(%error, "peers cannot be let in any more");
+                    tracing::error!(%error, "cannot accept peers any more");
                 }
             });
         });

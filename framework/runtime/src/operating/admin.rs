@@ -118,10 +118,11 @@ fn key_of(uri: &Uri) -> Result<Vec<u8>, (&'static str, &'static str)> {
     let in_path = uri.path().strip_prefix(OWNERS);
     match (in_path, parameter(uri, KEY)) {
         (None | Some(""), Some(key)) => {
-            query_decoded(key).ok_or(("bad_parameter", "key: not percent-encoded as it should be"))
+            query_decoded(key).ok_or(("bad_parameter", "key: not correctly percent-encoded"))
         }
-        (Some(key), None) => percent_decoded(key)
-            .ok_or(("bad_path", "the key is not percent-encoded as it should be")),
+        (Some(key), None) => {
+            percent_decoded(key).ok_or(("bad_path", "the key is not correctly percent-encoded"))
+        }
         (Some(_), Some(_)) => Err(("bad_parameter", "key: there is one in the path, too")),
         (None, None) => Err(("bad_parameter", "key: missing, and there is none in the path")),
     }

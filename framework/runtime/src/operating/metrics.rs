@@ -54,7 +54,11 @@ impl Collector for Latest {
             line.encode_gauge(&i64::try_from(value).unwrap_or(i64::MAX))
         };
         gauge("records", "Records with a value", shards.table.records)?;
-        gauge("tombstones", "Records that say that there is no value", shards.table.tombstones)?;
+        gauge(
+            "tombstones",
+            "Records that mark a deleted or expired value",
+            shards.table.tombstones,
+        )?;
         gauge(
             "records_bytes",
             "Bytes of keys and values, tombstones among them",
@@ -62,29 +66,29 @@ impl Collector for Latest {
         )?;
         let ring = stats.ring;
         let progress = ring.progress.unwrap_or_default();
-        gauge("replicas_pending", "Replicas that miss data still", progress.pending.into())?;
-        let strays = "Replicas of others' partitions that are not handed over yet";
+        gauge("replicas_pending", "Replicas that still lack data", progress.pending.into())?;
+        let strays = "Replicas that this node no longer owns and has not handed off yet";
         gauge("replicas_stray", strays, progress.strays.into())?;
-        let help = "Partitions with owners that may miss writes which this node acknowledged";
+        let help = "Partitions with owners that may lack writes which this node acknowledged";
         gauge("partitions_under_replicated", help, progress.under_replicated.into())?;
         let help = "Partitions whose records were lost while this node was away";
         gauge("partitions_lost", help, stats.partitions_lost)?;
         let help = "Partitions of which a minority of the owners had records left when this node came back";
         gauge("partitions_in_doubt", help, stats.partitions_in_doubt)?;
-        let help = "Whether this node casts no vote, since its data directory takes none";
+        let help = "Whether this node does not vote, because it cannot persist votes";
         gauge("votes_unkept", help, stats.is_mute.into())?;
         let help = "Whether this node keeps its records on disk";
         gauge("records_on_disk", help, stats.is_on_disk.into())?;
-        let help = "Whether this node acknowledges nothing, since its disk takes no records";
+        let help = "Whether this node acknowledges nothing, because it cannot persist records";
         gauge("records_unkept", help, stats.is_unkept.into())?;
-        let help = "Whether records are in memory alone since the disk took no more";
+        let help = "Whether records are in memory only, because disk writes failed";
         gauge("records_disk_given_up", help, stats.has_given_up_disk.into())?;
         gauge("cache_bytes", "Bytes of the values that are in memory", shards.table.cached_bytes)?;
         gauge("records_damaged", "Whether the disk has lost records", stats.is_damaged.into())?;
-        gauge("ring_epoch", "The ring's number, 0 while there is none", ring.epoch)?;
+        gauge("ring_epoch", "The ring's epoch, 0 if there is no ring", ring.epoch)?;
         gauge("ring_moving", "Whether partitions move", ring.is_moving.into())?;
         gauge("ring_members", "Members of the ring", ring.members as u64)?;
-        gauge("requests_inflight", "Requests under way", shards.inflight as u64)?;
+        gauge("requests_inflight", "Requests in flight", shards.inflight as u64)?;
         let mut counter = |name: &str, help: &str, value: u64| {
             let mut line = encoder.encode_descriptor(name, help, None, MetricType::Counter)?;
             line.encode_counter::<NoLabelSet, _, u64>(&value, None)
@@ -92,11 +96,11 @@ impl Collector for Latest {
         let counts = shards.counters;
         counter("reads_hedged", "Reads that turned to a spare replica", counts.hedged_reads)?;
         counter("reads_repaired", "Reads that updated stale replicas", counts.read_repairs)?;
-        counter("writes_restamped", "Writes stamped anew", counts.restamped_writes)?;
+        counter("writes_restamped", "Writes retried with a newer stamp", counts.restamped_writes)?;
         counter("requests_parked", "Requests that waited for a ring", counts.parked)?;
-        counter("requests_forwarded", "Requests handed on to an owner", counts.forwarded)?;
-        counter("frames_damaged", "Frames that were changed on their way", stats.frames_damaged)?;
-        let help = "Times that the disk was made to take the records that were written";
+        counter("requests_forwarded", "Requests forwarded to an owner", counts.forwarded)?;
+        counter("frames_damaged", "Frames corrupted in transit", stats.frames_damaged)?;
+        let help = "Syncs of written records to disk";
         counter("records_syncs", help, stats.records_syncs)?;
         counter("cache_loads", "Reads of evicted values from the disk", stats.values_loaded)?;
         counter(
@@ -106,14 +110,18 @@ impl Collector for Latest {
         )?;
         counter("records_expired", "Values that have expired", shards.table.expired)?;
         let moved = shards.moved;
-        counter("transfer_bytes_in", "Bytes of records that came", moved.bytes_in)?;
-        counter("transfer_bytes_out", "Bytes of records that went", moved.bytes_out)?;
-        counter("transfer_records_in", "Records that came", moved.records_in)?;
-        counter("transfer_records_out", "Records that went", moved.records_out)?;
-        counter("transfer_pages_same", "Pages that both ends had", moved.pages_same)?;
+        counter("transfer_bytes_in", "Bytes of records received", moved.bytes_in)?;
+        counter("transfer_bytes_out", "Bytes of records sent", moved.bytes_out)?;
+        counter("transfer_records_in", "Records received", moved.records_in)?;
+        counter("transfer_records_out", "Records sent", moved.records_out)?;
+        counter(
+            "transfer_pages_same",
+            "Pages that were identical on both nodes",
+            moved.pages_same,
+        )?;
         counter("replicas_drained", "Replicas that were handed over", moved.drained)?;
         counter("decrees_proposed", "Attempts to decide a ring", ring.decrees_proposed)?;
-        counter("decrees_learnt", "Rings that this node took in", ring.decrees_learnt)?;
+        counter("decrees_learnt", "Rings that this node learnt", ring.decrees_learnt)?;
         encode_failures(&mut encoder, &shards.failures)?;
         encode_links(&mut encoder, &stats)?;
         let mut line = encoder.encode_descriptor(
@@ -150,7 +158,7 @@ fn encode_failures(
 }
 
 fn encode_links(encoder: &mut DescriptorEncoder<'_>, stats: &NodeStats) -> fmt::Result {
-    let help = "Whether the link to a member, or a peer, stands";
+    let help = "Whether the link to a member or peer is up";
     let mut up = encoder.encode_descriptor("link_up", help, None, MetricType::Gauge)?;
     let standing = stats.links.iter().map(|link| (&link.peer, link.lane, 1));
     let missing = stats.missing_links.iter().map(|(peer, lane)| (peer, *lane, 0));
@@ -159,7 +167,7 @@ fn encode_links(encoder: &mut DescriptorEncoder<'_>, stats: &NodeStats) -> fmt::
     }
     type Of = fn(&LinkStats) -> u64;
     let lines: [(&str, &str, MetricType, Of); 4] = [
-        ("link_wire_version", "Spoken on the link", MetricType::Gauge, |link| {
+        ("link_wire_version", "Wire version used on the link", MetricType::Gauge, |link| {
             link.wire.number().into()
         }),
         ("link_queue_bytes", "Bytes that wait to be sent", MetricType::Gauge, |link| {

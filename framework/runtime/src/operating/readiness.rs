@@ -30,7 +30,7 @@ pub enum NotYet {
         epoch: u64,
     },
     /// Some of the node's shards have not applied the ring yet.
-    #[error("this node is taking ring {epoch} in")]
+    #[error("this node is applying ring {epoch}")]
     Behind {
         /// The ring's number.
         epoch: u64,
@@ -56,7 +56,7 @@ pub enum NotYet {
         state: PeerState,
     },
     /// A member has not reported its status for this ring, under the identity that the ring lists.
-    #[error("{name} has not taken ring {epoch} in")]
+    #[error("{name} has not applied ring {epoch} yet")]
     PeerBehind {
         /// Its name.
         name: NodeName,
@@ -72,7 +72,10 @@ pub enum NotYet {
         replicas: u32,
     },
     /// A member's disk rejects writes or has lost records, so its copies do not count.
-    #[error("the disk of {name} takes no records or has lost some, and so its copies do not count")]
+    #[error(
+        "the disk of {name} cannot persist records or has lost some, and so its copies do not \
+         count"
+    )]
     Unkept {
         /// Its name.
         name: NodeName,
@@ -85,8 +88,8 @@ pub enum NotYet {
     },
     /// Live owners may lack some acknowledged writes.
     #[error(
-        "{partitions} partitions are under-replicated: an owner may miss writes that were \
-         acknowledged without it, and is being given them"
+        "{partitions} partitions are under-replicated: an owner may lack writes that were \
+         acknowledged without it, and is catching up"
     )]
     UnderReplicated {
         /// How many partitions.

@@ -113,16 +113,16 @@ impl Shared {
             biased;
             left = left => match left {
                 Ok(()) => {
-                    tracing::info!("left: others own what this node did");
+                    tracing::info!("left: other nodes now own this node's partitions");
                     return true;
                 }
                 Err(error) => tracing::warn!(%error, "this node stops without leaving"),
             },
             () = tokio::time::sleep(timeout) => {
-                tracing::warn!(?timeout, "not left in time: this node stops as it is");
+                tracing::warn!(?timeout, "leave timed out: this node stops anyway");
             }
             () = self.until_nobody_stays() => {
-                tracing::warn!("all members leave: this node has nobody to hand over to, and stops");
+                tracing::warn!("all members are leaving: this node stops without a handoff");
             }
             () = progress => {}
         }
@@ -174,7 +174,7 @@ fn nobody_stays(ring: &Ring, here: Seat, leaving: &BTreeSet<Seat>) -> bool {
 fn is_over(stuck: &Stuck) -> Option<&'static str> {
     match stuck {
         Stuck::Voters { .. } => Some("the ring can be decided again"),
-        Stuck::Copies { .. } => Some("enough owners of all partitions are there again"),
+        Stuck::Copies { .. } => Some("enough owners of all partitions are reachable again"),
         Stuck::Awaited { .. }
         | Stuck::Refused { .. }
         | Stuck::Founding { .. }
@@ -241,15 +241,15 @@ fn waits_for(
             let silent: Vec<_> = silent.iter().map(NodeName::as_str).collect();
             let silent = match silent.as_slice() {
                 [] => String::new(),
-                silent => format!(", not there: {}", silent.join(", ")),
+                silent => format!(", unreachable: {}", silent.join(", ")),
             };
             let awaited = match count < expected {
                 true => "all of them",
-                false => "more than half of those that discovery names",
+                false => "a majority of the nodes that discovery lists",
             };
             format!(
                 "no ring yet: {count} of {expected} nodes seen ({seen}){silent}; the cluster is \
-                 founded when {awaited} are there"
+                 founded when {awaited} are present"
             )
         }
     }
@@ -267,7 +267,7 @@ fn lacks(why: &NotYet, here: Seat, ring: &Ring, health: &Health) -> String {
     let away: Vec<_> = away.map(|member| member.name.as_str()).collect();
     match away.as_slice() {
         [] => format!("not ready yet: {why}"),
-        away => format!("not ready yet: {why}; not there: {}", away.join(", ")),
+        away => format!("not ready yet: {why}; unreachable: {}", away.join(", ")),
     }
 }
 
@@ -310,10 +310,10 @@ mod tests {
         let alone = waits_for(&name("n1"), 3, &[], &[]);
         assert!(alone.starts_with("no ring yet: 1 of 3 nodes seen (n1);"), "{alone}");
         let two = waits_for(&name("n1"), 3, &[status("n2", 0)], &[name("n3")]);
-        assert!(two.contains("2 of 3 nodes seen (n1, n2), not there: n3;"), "{two}");
-        assert!(two.ends_with("founded when all of them are there"), "{two}");
+        assert!(two.contains("2 of 3 nodes seen (n1, n2), unreachable: n3;"), "{two}");
+        assert!(two.ends_with("founded when all of them are present"), "{two}");
         let enough = waits_for(&name("n1"), 1, &[], &[name("n2"), name("n3")]);
-        assert!(enough.ends_with("more than half of those that discovery names are there"));
+        assert!(enough.ends_with("a majority of the nodes that discovery lists are present"));
     }
 
     fn ring(members: &[&str]) -> Ring {
@@ -343,7 +343,7 @@ mod tests {
         let pending = NotYet::Pending { replicas: 7 };
         let ring = ring(&["n1", "n2"]);
         let said = lacks(&pending, name("n1").seat(), &ring, &Health::default());
-        let expected = "not ready yet: replicas are being filled from their peers; not there: n2";
+        let expected = "not ready yet: replicas are being filled from their peers; unreachable: n2";
         assert_eq!(said, expected);
     }
 
@@ -373,9 +373,9 @@ mod tests {
             away: vec![name("n3")],
         };
         let said = leaves(Some(&ring(&["n1", "n2", "n3"])), &[], Some(&stuck));
-        let expected = "leaving: ring 3 has not begun to move yet; n2 waits to leave, and ring 3 does \
-                        not change by itself: n3 is down; it does when n3 is back, or evicted; if n3 is \
-                        gone for good, `peer-ring ring apply --remove n3` goes on without";
+        let expected = "leaving: ring 3 has not begun to move yet; n2 waits to leave, and ring 3 \
+             does not change automatically: n3 is down; the ring changes when n3 is back, or \
+             evicted; if n3 is gone for good, run `peer-ring ring apply --remove n3` to continue";
         assert_eq!(said, expected);
     }
 }

@@ -88,7 +88,11 @@ fn every_mistake_is_named_with_its_line() {
         ("at 1.25s for", "at 1.25s during lunch for", "line 8: 'lunch' is not something"),
         ("heal at 2s", "heal at 2s\nwire n3 2 to 1", "line 8: 2 to 1 is no range"),
         ("heal at 2s", "heal at 2s\nwire n3 1 to 9", "line 8: there is no wire version 9"),
-        ("heal at 2s", "heal at 2s\nstrategy magic", "line 8: 'magic' is not a strategy; balanced"),
+        (
+            "heal at 2s",
+            "heal at 2s\nstrategy magic",
+            "line 8: 'magic' is not a strategy; use balanced",
+        ),
         ("heal at 2s", "heal at 2s\nswitch light 1%", "line 8: 'light' is not a branch"),
         ("for 300ms", "for 300", "line 8: '300' is not a time"),
         ("#11", "#12", "line 10: there is a call #12 already"),

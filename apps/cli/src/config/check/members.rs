@@ -33,7 +33,7 @@ impl Found {
             }
         }
         if members.iter().all(|member| member.weight == Some(0)) {
-            self.add(field, "has no member with a weight above 0, so nobody would own anything");
+            self.add(field, "has no member with a weight above 0, so no node would own partitions");
         }
         let Some(name) = &config.node.name else { return };
         match members.iter().position(|member| member.name == *name) {

@@ -89,7 +89,7 @@ fn a_full_ring_has_its_members_for_replicas_and_no_more_than_sixteen() {
     assert_eq!(full(16, Some(16)), "right");
     assert!(full(4, Some(5)).starts_with("namespaces.x.n: 5 is not 1 to "));
     let many = full(17, None);
-    assert_eq!(many, "ring.strategy: full makes all 17 members owners: it takes 16 at most");
+    assert_eq!(many, "ring.strategy: full makes all 17 members owners: the maximum is 16");
 }
 
 #[test]
@@ -107,7 +107,7 @@ fn a_quorum_is_no_larger_than_the_replicas() {
     let n = with(&Namespace { n: Some(4), ..base.clone() });
     assert_eq!(n, "namespaces.x.n: 4 is not 1 to ring.replicas, 3");
     let ttl = with(&Namespace { ttl_ms: Some(0), ..base });
-    assert_eq!(ttl, "namespaces.x.ttl_ms: 0 is not above 0; null is for ever");
+    assert_eq!(ttl, "namespaces.x.ttl_ms: 0 is not above 0; use null for no limit");
 }
 
 #[test]
@@ -142,7 +142,7 @@ fn no_two_members_share_a_name_or_an_address() {
 fn somebody_owns_something() {
     let nobody =
         said(|config| members(config).iter_mut().for_each(|member| member.weight = Some(0)));
-    assert!(nobody.contains("nobody would own anything"), "{nobody}");
+    assert!(nobody.contains("no node would own partitions"), "{nobody}");
 }
 
 #[test]
@@ -233,14 +233,14 @@ fn a_long_key_with_its_namespace_and_a_value_with_the_rest_of_the_key_fit_into_w
     assert_eq!(with_value_of(room), "right");
     let large = with_value_of(room + 1);
     assert!(large.starts_with("fronts.limits.value_bytes_max: "), "{large}");
-    assert!(large.contains("which peers take besides the longest key"), "{large}");
+    assert!(large.contains("the most that peers accept with the longest key"), "{large}");
 }
 
 #[test]
 fn the_log_level_is_a_filter() {
     assert_eq!(said(|config| config.log.level = "warn,peer_ring=debug".to_owned()), "right");
     let level = said(|config| config.log.level = "peer_ring=loud".to_owned());
-    assert!(level.starts_with("log.level: \"peer_ring=loud\" is no filter"), "{level}");
+    assert!(level.starts_with("log.level: \"peer_ring=loud\" is not a valid filter"), "{level}");
 }
 
 #[test]

@@ -44,7 +44,7 @@ fn text_is_taken_as_it_is() {
 fn a_value_of_another_kind_is_told_what_is_wanted() {
     let said = |name, text| with(&[(name, text)]).unwrap_err().to_string();
     let address = said("PEER_RING_LISTEN_PEERS", "[::1]:99999");
-    assert!(address.contains("\"[::1]:99999\" is no address to listen on"), "{address}");
+    assert!(address.contains("\"[::1]:99999\" is not a valid listen address"), "{address}");
     let list = said("PEER_RING_DISCOVERY_STATIC_MEMBERS", "a:1,b:1");
     assert!(list.contains("must be a list, such as [a, b]"), "{list}");
     let member = said("PEER_RING_DISCOVERY_STATIC_MEMBERS", "[{name: a, adress: 'b:1'}]");
@@ -99,7 +99,7 @@ fn a_field_of_a_namespace_leaves_the_rest_of_the_file() {
     ]);
     assert_eq!(more.unwrap().namespaces["cache"].n, Some(2));
     let unknown = laid(&[("PEER_RING_NAMESPACES_CACHE_N", "2")]).unwrap_err();
-    assert!(unknown.problem.starts_with("no field of the configuration"), "{unknown}");
+    assert!(unknown.problem.starts_with("no configuration field"), "{unknown}");
     let either = laid(&[
         ("PEER_RING_NAMESPACES_A_B_N", "2"),
         ("PEER_RING_NAMESPACES", "{a.b: {}, a_b: {}}"),
@@ -119,7 +119,7 @@ fn a_value_that_does_not_fit_names_the_variable() {
     let error = with(&[("PEER_RING_RING_PARTITIONS", "many")]).unwrap_err();
     assert_eq!(
         error.to_string(),
-        "PEER_RING_RING_PARTITIONS: \"many\" is no whole number from 0 to 4294967295"
+        "PEER_RING_RING_PARTITIONS: \"many\" is not a whole number from 0 to 4294967295"
     );
     let error = with(&[("PEER_RING_RING", "{partitons: 4}")]).unwrap_err();
     assert!(error.to_string().contains("unknown field `partitons`"), "{error}");

@@ -84,11 +84,14 @@ fn a_field_that_does_not_exist_is_named_with_its_line_and_shown() {
 #[test]
 fn a_wrong_value_is_named_with_its_line() {
     let said = refused("requests:\n  timeout_ms: 5x\n");
-    assert!(said.contains(": line 2: requests.timeout_ms: \"5x\" is no time"), "{said}");
+    assert!(said.contains(": line 2: requests.timeout_ms: \"5x\" is not a duration"), "{said}");
     let said = refused("listen:\n  peers: 127.0.0.1\n");
-    assert!(said.contains(": line 2: listen.peers: \"127.0.0.1\" is no address"), "{said}");
+    assert!(
+        said.contains(": line 2: listen.peers: \"127.0.0.1\" is not a valid listen address"),
+        "{said}"
+    );
     let said = refused("namespaces:\n  x:\n    n: 300\n");
-    assert!(said.contains(": line 3: namespaces.x.n: \"300\" is no whole number"), "{said}");
+    assert!(said.contains(": line 3: namespaces.x.n: \"300\" is not a whole number"), "{said}");
     let said = refused("ring:\n  strategy: magic\n");
     assert!(said.contains(": line 2: ring.strategy: unknown variant `magic`"), "{said}");
     assert!(said.contains("balanced, tokens, rendezvous, modulo, full"), "{said}");
@@ -101,9 +104,9 @@ fn what_is_no_yaml_is_refused_with_its_line() {
     let said = refused("ring: {\nlisten:\n");
     assert!(said.contains(": line "), "{said}");
     let twice = refused("cluster: a\ncluster: b\n");
-    assert!(twice.contains(": line 2: duplicate key: cluster stands there twice"), "{twice}");
+    assert!(twice.contains(": line 2: duplicate key: cluster appears twice"), "{twice}");
     let twice = refused("ring:\n  replicas: 1\n  replicas: 2\n");
-    assert!(twice.contains(": line 3: ring: duplicate key: replicas stands"), "{twice}");
+    assert!(twice.contains(": line 3: ring: duplicate key: replicas appears"), "{twice}");
     assert!(refused("cluster: a\n---\ncluster: b\n").contains("multiple"));
 }
 
@@ -155,9 +158,9 @@ fn what_a_source_cannot_work_with_is_named_with_what_to_do() {
     let said = wrong("discovery: {zookeeper: {}}\n");
     assert!(said.contains("discovery.zookeeper.servers: is empty; give one or more"), "{said}");
     let said = wrong("discovery: {dns: {host: peers}}\n");
-    assert!(said.contains("discovery.dns.port: is missing: say at which port"), "{said}");
+    assert!(said.contains("discovery.dns.port: is missing: give the peer port"), "{said}");
     let said = wrong("discovery: {swim: {seeds: ['a:1']}}\n");
-    assert!(said.contains("discovery.swim.keys: is empty: give all nodes one"), "{said}");
+    assert!(said.contains("discovery.swim.keys: is empty: give all nodes the same"), "{said}");
     let said = wrong("discovery: {swim: {keys_file: /no/such}}\n");
     assert!(said.contains("discovery.swim.keys_file: cannot read /no/such: "), "{said}");
     let said = wrong(
@@ -165,12 +168,18 @@ fn what_a_source_cannot_work_with_is_named_with_what_to_do() {
     );
     assert!(said.contains("discovery.kubernetes.ca_file: cannot read /no/such.pem"), "{said}");
     let said = wrong("discovery:\n  dns:\n    srv: a\n    ttl_min_ms: soon\n");
-    assert!(said.contains(": line 6: discovery.dns.ttl_min_ms: \"soon\" is no time"), "{said}");
+    assert!(
+        said.contains(": line 6: discovery.dns.ttl_min_ms: \"soon\" is not a duration"),
+        "{said}"
+    );
     let said = wrong("discovery:\n  swim:\n    sead: a\n");
     assert!(said.contains(": line 5: discovery.swim.sead: unknown field `sead`"), "{said}");
     let said =
         wrong("discovery: {zookeeper: {servers: ['a:1']}}\nlisten: {peers: '0.0.0.0:7601'}\n");
-    assert!(said.contains("advertise: is missing: zookeeper tells peers"), "{said}");
+    assert!(
+        said.contains("advertise: is missing: zookeeper announces this node's address"),
+        "{said}"
+    );
 }
 
 #[test]
@@ -219,7 +228,7 @@ fn secrets_are_printed_only_when_that_is_asked_for() {
     let printed = yaml::print(&config);
     assert!(printed.contains("(hidden)") && !printed.contains("a secret"), "{printed}");
     let said = refused(&printed);
-    assert!(said.contains("swim.keys[0]: is not a key, but stands for one"), "{said}");
+    assert!(said.contains("swim.keys[0]: is a placeholder, not a key"), "{said}");
     assert_eq!(load_text(&yaml::print_whole(&config), &[]).unwrap(), config);
 }
 

@@ -19,8 +19,9 @@ fn a_time_has_any_unit_and_is_in_milliseconds_without_one() {
     for text in ["60x", "soon", "-1", "1.5", "10us", "[1]"] {
         let said = refused(&format!("requests: {{timeout_ms: {text}}}"));
         assert!(said.starts_with("line 1: requests.timeout_ms: "), "{said}");
-        let is_shown =
-            said.ends_with(&format!("{text:?} is no time: give milliseconds, such as 2000, or 2s"));
+        let is_shown = said.ends_with(&format!(
+            "{text:?} is not a duration: give milliseconds, such as 2000, or 2s"
+        ));
         assert!(is_shown || text == "[1]", "{said}");
     }
 }
@@ -32,7 +33,10 @@ fn a_size_has_any_unit_and_is_in_bytes_without_one() {
         assert_eq!(config.transfers.bytes_per_second, 67_108_864, "{text}");
     }
     let said = refused("fronts: {limits: {memory_bytes_max: 8GiB}}");
-    assert!(said.contains("\"8GiB\" is no size up to 4294967295: give bytes, such as"), "{said}");
+    assert!(
+        said.contains("\"8GiB\" is not a size up to 4294967295: give bytes, such as"),
+        "{said}"
+    );
 }
 
 #[test]
@@ -67,7 +71,7 @@ fn a_number_that_counts_things_has_no_unit() {
     for text in ["3s", "auto", "300", "-1", "2.5", "''"] {
         let said = refused(&format!("ring: {{replicas: {text}}}"));
         let text = text.trim_matches('\'');
-        assert!(said.ends_with(&format!("{text:?} is no whole number from 0 to 255")), "{said}");
+        assert!(said.ends_with(&format!("{text:?} is not a whole number from 0 to 255")), "{said}");
     }
 }
 
@@ -113,7 +117,10 @@ fn a_field_without_a_value_is_named() {
 #[test]
 fn a_character_that_only_looks_like_a_blank_is_named_with_its_line() {
     let said = refused("cluster: a\nring:\u{a0}\n  partitions: 64\n");
-    assert!(said.contains("line 2 has a no-break space, which is no blank to YAML"), "{said}");
+    assert!(
+        said.contains("line 2 has a no-break space, which is not whitespace in YAML"),
+        "{said}"
+    );
     let said = refused("cluster: a # of\u{a0}ours\nrings: 1\n");
     assert!(!said.contains("no-break"), "{said}");
 }

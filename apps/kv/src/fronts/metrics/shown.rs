@@ -29,12 +29,15 @@ impl Collector for Shown {
         let lines: [Line; 4] = [
             ("kv_connections", "Clients' connections", MetricType::Gauge, |m| &m.open),
             ("kv_connections_opened", "Connections so far", MetricType::Counter, |m| &m.opened),
-            ("kv_connections_refused", "Connections beyond the bound", MetricType::Counter, |m| {
-                &m.refused
-            }),
+            (
+                "kv_connections_refused",
+                "Connections rejected at the connection limit",
+                MetricType::Counter,
+                |m| &m.refused,
+            ),
             (
                 "kv_connections_dropped",
-                "Connections closed for their clients' conduct",
+                "Connections closed because of client behaviour",
                 MetricType::Counter,
                 |m| &m.dropped,
             ),
@@ -76,7 +79,7 @@ impl Shown {
     /// Exports every outcome of every command, even at zero. A series that first appears with its
     /// first event would show no increase.
     fn encode_commands(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
-        let help = "Commands, and what became of them";
+        let help = "Commands, by outcome";
         let mut family =
             encoder.encode_descriptor("kv_commands", help, None, MetricType::Counter)?;
         for metrics in &self.0 {

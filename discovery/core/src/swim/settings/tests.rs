@@ -31,9 +31,9 @@ fn a_block_of_yaml_is_read_and_unknown_fields_are_refused() {
 #[test]
 fn a_cluster_without_a_key_is_refused() {
     let said = complaint(|it| it.keys.clear());
-    assert!(said.starts_with("keys: is empty: give all nodes one secret"), "{said}");
+    assert!(said.starts_with("keys: is empty: give all nodes the same secret"), "{said}");
     let said = complaint(|it| it.keys.push(Key::new("short")));
-    assert_eq!(said, "keys: number 2 has 5 bytes, a key has at least 16");
+    assert_eq!(said, "keys: key 2 has 5 bytes, the minimum is 16");
     let said = complaint(|it| it.keys = vec![Key::new("0123456789abcdef"); 9]);
     assert_eq!(said, "keys: has 9, at most 8 may be in use");
 }
@@ -41,7 +41,7 @@ fn a_cluster_without_a_key_is_refused() {
 #[test]
 fn keys_stand_in_the_settings_or_in_a_file_and_not_in_both() {
     let said = complaint(|it| it.keys_file = Some("/run/keys".into()));
-    assert_eq!(said, "keys_file: says what `keys` says too: give one of them");
+    assert_eq!(said, "keys_file: conflicts with `keys`: give only one of them");
     let of_file = Settings { keys: Vec::new(), keys_file: Some("/run/keys".into()), ..settings() };
     assert_eq!(of_file.check(&own()), Ok(()));
 }
@@ -49,15 +49,16 @@ fn keys_stand_in_the_settings_or_in_a_file_and_not_in_both() {
 #[test]
 fn addresses_that_lead_nowhere_are_refused() {
     let said = complaint(|it| it.seeds = vec!["a:1".to_owned(), "b".to_owned()]);
-    assert_eq!(said, "seeds: \"b\" is no `host:port`");
+    assert_eq!(said, "seeds: \"b\" is not `host:port`");
     for nowhere in ["0.0.0.0:7946", "[::]:7946", "a:0"] {
         let said = complaint(|it| it.advertise = Some(nowhere.to_owned()));
-        let wanted = format!("peers cannot send to {nowhere:?}: say where they reach it");
+        let wanted =
+            format!("peers cannot send to {nowhere:?}: give an address that they can reach");
         assert_eq!(said, format!("advertise: {wanted}"));
     }
     assert_eq!(
         complaint(|it| it.advertise = Some("a".to_owned())),
-        "advertise: \"a\" is no `host:port`"
+        "advertise: \"a\" is not `host:port`"
     );
 }
 
@@ -72,7 +73,7 @@ fn peers_send_where_they_link_unless_it_says_otherwise() {
 fn times_that_cannot_work_are_refused() {
     assert_eq!(
         complaint(|it| it.heal_interval_ms = 0),
-        "heal_interval_ms: is 0, at least 100 works"
+        "heal_interval_ms: is 0, must be at least 100"
     );
     let said = complaint(|it| it.probe_timeout_ms = 1_000);
     assert!(said.starts_with("probe_timeout_ms: is 1000: it must be less than"), "{said}");

@@ -44,7 +44,7 @@ pub enum OrderRefused {
     #[error("this node has no ring yet")]
     NoRing,
     /// The ring is not the one for which the change was planned.
-    #[error("the ring is {found} by now, and the plan was for ring {planned}: plan again")]
+    #[error("the ring is {found} now, but the plan was for ring {planned}: plan again")]
     Outdated {
         /// The epoch that it was planned for.
         planned: Epoch,
@@ -55,25 +55,25 @@ pub enum OrderRefused {
     #[error("a change is under way: wait until it has settled, or cancel it")]
     Busy,
     /// Nothing is to be changed.
-    #[error("nothing is to be changed")]
+    #[error("nothing to change")]
     Nothing,
     /// Nothing is under way.
     #[error("no change is under way")]
     Idle,
     /// There is no such member.
-    #[error("{name} is no member")]
+    #[error("{name} is not a member")]
     NotAMember {
         /// The name.
         name: NodeName,
     },
     /// A voter that was declared lost is reachable.
-    #[error("{name} is there: only who is gone for good can be left behind")]
+    #[error("{name} is reachable: only a node that is gone for good can be declared lost")]
     NotLost {
         /// Its name.
         name: NodeName,
     },
     /// Founding the cluster still waits for other nodes.
-    #[error("nothing is founded without {0}: {1} waited for, too", list(.silent, *.more), verb(.silent, *.more))]
+    #[error("the cluster cannot be founded without {0}: {1} also required", list(.silent, *.more), verb(.silent, *.more))]
     Awaited {
         /// The missing nodes that discovery lists, in order.
         silent: Vec<NodeName>,
@@ -82,10 +82,10 @@ pub enum OrderRefused {
     },
     /// The voters that are left suffice to decide as usual.
     #[error(
-        "nothing was done: enough voters are left to decide without this. Who is gone is evicted in \
-         time, or at once with `peer-ring ring apply --remove`. If that does not end, too many copies \
-         of some partitions are gone: start nodes under all the lost names, with empty data directories \
-         if need be, and what is left is copied to them"
+        "nothing was done: enough voters are left to decide without this. Lost nodes are evicted \
+         eventually, or at once with `peer-ring ring apply --remove`. If that does not finish, \
+         too many copies of some partitions are gone: start nodes under all the lost names, with \
+         empty data directories if need be, and the remaining data is copied to them"
     )]
     NotNeeded,
     /// Too few voters responded. The change may still be decided if they received it.
@@ -135,7 +135,7 @@ impl Plan {
 /// Lists the awaited nodes: those in `silent`, and `more` unnamed ones.
 fn list(silent: &[NodeName], more: usize) -> String {
     let named = silent.iter().map(NodeName::to_string);
-    let unnamed = (more > 0).then(|| format!("{more} that discovery does not name"));
+    let unnamed = (more > 0).then(|| format!("{more} that discovery does not list"));
     named.chain(unnamed).collect::<Vec<_>>().join(" and ")
 }
 

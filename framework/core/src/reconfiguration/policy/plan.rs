@@ -12,12 +12,13 @@ use crate::reconfiguration::policy::{
 use crate::ring::{Member, Ring};
 
 /// Why a change waits for members that are down.
-pub const MEMBER_DOWN: &str = "a member is down: it is made when that is back, or evicted";
+pub const MEMBER_DOWN: &str =
+    "a member is down: the change is applied when that member is back or evicted";
 
 /// Why no change can finish while too few owners of a partition are reachable.
-const TOO_FEW_COPIES: &str = "too many owners of some partitions are down, and until they are back no \
-                              change comes to its end; if they are gone for good, start nodes under all \
-                              of their names, with empty data directories if need be";
+const TOO_FEW_COPIES: &str = "too many owners of some partitions are down, and no change can \
+     finish until they are back; if they are gone for good, start nodes under all of their \
+     names, with empty data directories if need be";
 
 /// The desired membership after an operator's `change` and the automatic changes.
 ///
@@ -107,15 +108,18 @@ pub fn waits(
     if target.is_empty() {
         None
     } else if ring.is_held() {
-        Some("an operator has cancelled the last change: apply one to go on")
+        Some("an operator has cancelled the last change: apply a change to resume")
     } else if settings.change == ChangeMode::Manual && !is_own_wish {
         Some("ring.change is manual: apply it")
     } else if !known.is_of_one_version(ring) && !is_own_wish {
-        Some("nodes of two versions are running: it is made when all are of one")
+        Some(
+            "nodes of two versions are running: the change is applied when all run the same \
+             version",
+        )
     } else if target.members.iter().any(|member| !known.is_there(member.seat())) {
         Some(MEMBER_DOWN)
     } else if target.members.iter().all(|member| member.weight == 0) {
-        Some("nobody would be left to own anything")
+        Some("no node would be left to own partitions")
     } else {
         None
     }

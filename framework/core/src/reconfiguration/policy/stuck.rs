@@ -16,7 +16,7 @@ use crate::ring::{Member, Ring};
 pub enum Stuck {
     /// Too few nodes are reachable to found the cluster.
     #[error(
-        "no cluster is founded yet: {} of {expected} nodes are there ({}); {}",
+        "no cluster is founded yet: {} of {expected} nodes are present ({}); {}",
         .there.len(),
         list(.there),
         awaited(.silent, expected.saturating_sub(.there.len() + .silent.len()))
@@ -30,7 +30,7 @@ pub enum Stuck {
         silent: Vec<NodeName>,
     },
     /// An awaited peer is reachable but rejects this node.
-    #[error("{peer} is there and refuses this node: {reason}")]
+    #[error("{peer} is reachable but refuses this node: {reason}")]
     Refused {
         /// One of the rejecting peers.
         peer: NodeName,
@@ -40,8 +40,9 @@ pub enum Stuck {
     /// Some nodes have accepted a first ring, but these members of it have not responded. They may
     /// consider it decided.
     #[error(
-        "the cluster cannot be founded: it was about to be with {0}, who {verb} not there; that is \
-         waited for, and if {0} {verb} gone for good, `{order}` at one node founds it without",
+        "the cluster cannot be founded: waiting for {0}, which {verb} among the proposed \
+         founders but unreachable; if {0} {verb} gone for good, run `{order}` on one node to \
+         found it anyway",
         names(.silent),
         verb = is_or_are(.silent),
         order = order(.silent)
@@ -52,9 +53,9 @@ pub enum Stuck {
     },
     /// At most half of the discovered nodes are reachable. The others may have a ring.
     #[error(
-        "no cluster is founded: discovery names {0}, who {verb} not there and may have a ring, and \
-         more than half of those whom it names must be; only if {0} {verb} gone for good, and not \
-         cut off, `{order}` at one node founds a cluster without",
+        "no cluster is founded: discovery lists {0}, which {verb} unreachable and may have a \
+         ring, and a majority of the listed nodes must be reachable; only if {0} {verb} gone for \
+         good, and not cut off, run `{order}` on one node to found a cluster anyway",
         names(.silent),
         verb = is_or_are(.silent),
         order = order(.silent)
@@ -85,9 +86,10 @@ pub enum Stuck {
     },
     /// Too few owners of some partitions are reachable. No node takes over from the missing ones.
     #[error(
-        "{partitions} partitions of ring {epoch} have too few owners left to be copied from: {0} {1} \
-         not there; that is over when {0} {1} back; if {0} {1} gone for good, start nodes under all \
-         of these names, with empty data directories if need be, and what is left is copied to them",
+        "{partitions} partitions of ring {epoch} have too few owners left to be copied from: {0} \
+         {1} unreachable; this clears when {0} {1} back; if {0} {1} gone for good, start nodes \
+         under all of these names, with empty data directories if need be, and the remaining \
+         data is copied to them",
         names(.away),
         is_or_are(.away)
     )]
@@ -101,8 +103,8 @@ pub enum Stuck {
     },
     /// A move waits for an unreachable member that will not be evicted automatically.
     #[error(
-        "ring {epoch} moves until {0} {1} back; if {0} {1} gone for good, `peer-ring ring cancel` and \
-         then `peer-ring ring apply{2}` goes on without",
+        "ring {epoch} cannot settle until {0} {1} back; if {0} {1} gone for good, run `peer-ring \
+         ring cancel` and then `peer-ring ring apply{2}` to continue",
         names(.away),
         is_or_are(.away),
         removing(.away)
@@ -114,7 +116,7 @@ pub enum Stuck {
         away: Vec<NodeName>,
     },
     /// This node's request to join or leave is not carried out automatically.
-    #[error("{name} waits to {}, and ring {epoch} does not change by itself: {}", .wish.as_str(), why(reason, .away))]
+    #[error("{name} waits to {}, and ring {epoch} does not change automatically: {}", .wish.as_str(), why(reason, .away))]
     Change {
         /// This node.
         name: NodeName,
@@ -202,14 +204,14 @@ impl Stuck {
 
 /// Describes the nodes that founding waits for: those in `silent`, and `more` unnamed ones.
 fn awaited(silent: &[NodeName], more: usize) -> String {
-    let unnamed = format!("{more} that discovery does not name");
+    let unnamed = format!("{more} that discovery does not list");
     match (silent, more) {
         ([], _) => format!("waiting for {unnamed}"),
         (_, 0) => {
             let (who, verb) = (names(silent), is_or_are(silent));
             format!(
-                "waiting for {who}; only if {who} {verb} gone for good, and not cut off, `{}` at one \
-                 node founds it without",
+                "waiting for {who}; only if {who} {verb} gone for good, and not cut off, run \
+                 `{}` on one node to found it anyway",
                 order(silent)
             )
         }
@@ -219,7 +221,7 @@ fn awaited(silent: &[NodeName], more: usize) -> String {
 
 /// Which voters are missing, and how.
 fn missing(away: &[NodeName], lost: &[NodeName]) -> String {
-    let both = [(away, "not there"), (lost, "back without what it voted for")];
+    let both = [(away, "unreachable"), (lost, "back without persisted votes")];
     let said = both.into_iter().filter(|(who, _)| !who.is_empty());
     let said = said.map(|(who, what)| format!("{} {} {what}", names(who), is_or_are(who)));
     said.collect::<Vec<_>>().join(", ")
@@ -232,8 +234,8 @@ fn why(reason: &str, away: &[NodeName]) -> String {
     }
     let (who, verb) = (names(away), is_or_are(away));
     format!(
-        "{who} {verb} down; it does when {who} {verb} back, or evicted; if {who} {verb} gone for good, \
-         `peer-ring ring apply{}` goes on without",
+        "{who} {verb} down; the ring changes when {who} {verb} back, or evicted; if {who} {verb} \
+         gone for good, run `peer-ring ring apply{}` to continue",
         removing(away)
     )
 }
@@ -250,11 +252,11 @@ fn remedy(returns_help: bool, away: &[NodeName], lost: &[NodeName]) -> String {
     if returns_help {
         let (who, verb) = (names(away), is_or_are(away));
         return format!(
-            "it can again when {who} {verb} back; only if {who} {verb} gone for good, and not cut \
-             off, `{order}` at one node goes on without"
+            "it can change again when {who} {verb} back; only if {who} {verb} gone for good, and \
+             not cut off, run `{order}` on one node to continue"
         );
     }
-    format!("`{order}` at one node goes on without what they knew")
+    format!("run `{order}` on one node to continue without the lost votes")
 }
 
 /// The command that an operator runs to continue without `lost`.
@@ -286,6 +288,6 @@ mod tests {
         };
         let (away, lost) = (named(&["n2", "n3"]), named(&["n1"]));
         let said = missing(&away, &lost);
-        assert_eq!(said, "n2 and n3 are not there, n1 is back without what it voted for");
+        assert_eq!(said, "n2 and n3 are unreachable, n1 is back without persisted votes");
     }
 }

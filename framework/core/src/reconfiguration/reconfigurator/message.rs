@@ -117,8 +117,8 @@ pub struct Counters {
 pub enum NoRing {
     /// The cluster's partition count differs from this node's configuration.
     #[error(
-        "the cluster has {theirs} partitions, and this node was told {ours}: the number is chosen \
-         when a cluster is founded, set ring.partitions to {theirs}"
+        "the cluster has {theirs} partitions, but this node is configured with {ours}: the \
+         number is chosen when a cluster is founded, set ring.partitions to {theirs}"
     )]
     Partitions {
         /// The configured count.

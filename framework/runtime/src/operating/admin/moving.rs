@@ -162,8 +162,8 @@ impl<A: App + Sync> Names<'_, A> {
             Waits::Silent(_) => format!("{of} does not answer"),
             Waits::Recovering(_) => format!("{of} started without its data, too"),
             Waits::OtherRing(_) => format!("{of} does not know the ring yet"),
-            Waits::Busy(_) => format!("{of} has too much to do"),
-            Waits::Turn => "others are before it".to_owned(),
+            Waits::Busy(_) => format!("{of} is busy"),
+            Waits::Turn => "queued behind other transfers".to_owned(),
             Waits::Limit => "transfers.bytes_per_second is reached".to_owned(),
             Waits::Foreground => "clients' commands go first".to_owned(),
         };

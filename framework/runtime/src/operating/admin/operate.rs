@@ -76,7 +76,7 @@ async fn recover<A: App + Sync>(State(handle): State<Handle<A>>, body: Bytes) ->
         Err(error) => return bad_request(&error.to_string()),
     };
     match lost {
-        Ok(lost) if lost.is_empty() => bad_request("nobody is named who is lost"),
+        Ok(lost) if lost.is_empty() => bad_request("no lost node is named"),
         Ok(lost) => ordered(&handle, Order::Recover { lost }).await,
         Err(problem) => bad_request(&problem),
     }
@@ -145,7 +145,7 @@ fn change_of_query(query: &str) -> Result<Change, String> {
     for part in query.split('&').filter(|part| !part.is_empty()) {
         let (key, value) = part.split_once('=').ok_or(format!("{part:?} says nothing"))?;
         let value = percent_decoded(value).and_then(|value| String::from_utf8(value).ok());
-        let value = value.ok_or(format!("{part:?} is not percent-encoded as it should be"))?;
+        let value = value.ok_or(format!("{part:?} is not correctly percent-encoded"))?;
         let name = |name: &str| NodeName::new(name).map_err(|bad| format!("{part:?}: {bad}"));
         match key {
             "remove" => change.remove.push(name(&value)?),
@@ -155,7 +155,7 @@ fn change_of_query(query: &str) -> Result<Change, String> {
                 let (of, weight) = weight.ok_or(format!("{part:?} is not weight=NAME=NUMBER"))?;
                 change.weights.push((name(of)?, weight));
             }
-            _ => return Err(format!("there is no parameter {key:?}, but remove and weight")),
+            _ => return Err(format!("unknown parameter {key:?}: expected remove or weight")),
         }
     }
     Ok(change)
@@ -171,8 +171,8 @@ fn warnings(own: &NodeName, view: &View, change: &Change, plan: &Plan) -> Vec<St
         .filter(runs)
         .map(|name| {
             format!(
-                "{name} runs, and joins again by itself unless `ring.change` is `manual`: \
-                 `peer-ring leave` lets it go for good"
+                "{name} is running, and rejoins automatically unless `ring.change` is `manual`: \
+                 use `peer-ring leave` to remove it for good"
             )
         })
         .collect();

@@ -3,8 +3,8 @@
 use super::*;
 
 /// The reply to every command in a transaction.
-const REFUSED: &str = "-ERR nothing between MULTI and EXEC is run: this store has no transactions \
-                       yet; ask without one ";
+const REFUSED: &str = "-ERR nothing between MULTI and EXEC is run: this store has no \
+     transactions yet; send the commands without MULTI ";
 const ABORTED: &str = "-EXECABORT Transaction discarded because of previous errors. ";
 
 #[test]

@@ -324,5 +324,5 @@ fn who_is_being_filled_while_another_owner_is_gone_is_no_source() {
     nodes.stop("c");
     nodes.pass(Duration::from_secs(5));
     let said = stuck(&nodes).unwrap().to_string();
-    assert!(said.contains("that is over when c is back"), "{said}");
+    assert!(said.contains("this clears when c is back"), "{said}");
 }

@@ -55,7 +55,7 @@ fn one_that_cannot_reach_half_of_those_who_are_named_founds_nothing_and_says_so(
     nodes.pass(Duration::from_secs(60));
     assert_eq!(nodes.epoch("a"), Epoch::NONE);
     let said = nodes.nodes[&seat("a")].control.reconfigurator().stuck().unwrap().to_string();
-    assert!(said.contains("discovery names x, who is not there"), "{said}");
+    assert!(said.contains("discovery lists x, which is unreachable"), "{said}");
     assert!(said.contains("`peer-ring ring recover --lost x`"), "{said}");
     let caller = nodes.order("a", Order::Recover { lost: vec![name("x")] });
     nodes.pass(Duration::from_secs(1));
@@ -147,7 +147,7 @@ fn who_is_missing_to_found_a_cluster_is_named_and_an_operator_founds_it_without(
     nodes.pass(Duration::from_millis(100));
     let said = nodes.nodes[&seat("a")].control.reconfigurator().stuck().unwrap().to_string();
     let expected =
-        "2 of 4 nodes are there (a, b); waiting for x, and for 1 that discovery does not name";
+        "2 of 4 nodes are present (a, b); waiting for x, and for 1 that discovery does not list";
     assert!(said.ends_with(expected), "{said}");
     let caller = nodes.order("a", lost(&["x"]));
     let awaited = OrderRefused::Awaited { silent: Vec::new(), more: 1 };

@@ -46,7 +46,7 @@ fn who_alone_may_know_the_first_ring_is_waited_for_and_that_is_said() {
     let nodes = founder_lost();
     assert!(nodes.clusters.is_empty());
     let said = nodes.stuck("b").expect("a may have founded the cluster").to_string();
-    assert!(said.contains("`peer-ring ring recover --lost a` at one node"), "{said}");
+    assert!(said.contains("`peer-ring ring recover --lost a` on one node"), "{said}");
 }
 
 #[test]
@@ -122,8 +122,8 @@ fn half_of_the_voters_that_came_back_without_memory_are_named_with_what_to_order
     nodes.pass(Duration::from_secs(10));
     for at in ["a", "b", "c"] {
         let said = nodes.stuck(at).expect("one vote of three is left").to_string();
-        let order = "b and c are back without what it voted for; `peer-ring ring recover --lost b \
-                     c` at one node goes on without what they knew";
+        let order = "b and c are back without persisted votes; run `peer-ring ring recover \
+             --lost b c` on one node to continue without the lost votes";
         assert!(said.contains(order), "{said}");
     }
     let lost = ["b", "c"].map(name).to_vec();
