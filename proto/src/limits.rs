@@ -7,6 +7,7 @@ use peer_ring_core::peer::{Body, Entry, Message, Request, Response};
 use peer_ring_core::quorum::REPLICAS_MAX;
 use peer_ring_core::reconfiguration::node_status::NodeStatus;
 use peer_ring_core::reconfiguration::paxos::PaxosMessage;
+use peer_ring_core::record::Freshness;
 use peer_ring_core::ring::{Member, Ring};
 
 use crate::error::{WireError, check_count, check_size, in_range};
@@ -104,15 +105,12 @@ impl Limits {
             Request::Copy { after, until, .. } | Request::Compare { after, until, .. } => {
                 after.iter().chain(until).try_for_each(|key| self.check_key(key))
             }
-            Request::Offer { held, .. } => {
-                check_count("records of a message", held.len(), self.records_max)?;
-                held.iter().try_for_each(|(key, _)| self.check_key(key))
-            }
+            Request::Offer { held, .. } => self.check_held(held),
             Request::Forward { plan, command, .. } => {
                 check_plan(plan)?;
                 self.check_command(command.len())
             }
-            Request::Cancel { .. } | Request::Probe => Ok(()),
+            Request::Summarize(_) | Request::Cancel { .. } | Request::Probe => Ok(()),
         }
     }
 
@@ -127,6 +125,7 @@ impl Limits {
                 upto.iter().try_for_each(|key| self.check_key(key))?;
                 self.check_records(records)
             }
+            Response::Summarized(summarized) => self.check_held(summarized.summary.keys()),
             Response::Lacking { keys } => self.check_keys(keys),
             Response::Forwarded(Ok(reply)) => self.check_reply(reply.len()),
             Response::Forwarded(Err(_))
@@ -182,6 +181,11 @@ impl Limits {
         keys.iter().try_for_each(|key| self.check_key(key))
     }
 
+    fn check_held(&self, held: &[(Bytes, Freshness)]) -> Result<(), WireError> {
+        check_count("records of a message", held.len(), self.records_max)?;
+        held.iter().try_for_each(|(key, _)| self.check_key(key))
+    }
+
     fn check_records(&self, records: &[Entry]) -> Result<(), WireError> {
         check_count("records of a message", records.len(), self.records_max)?;
         records.iter().try_for_each(|Entry { key, record }| {
@@ -202,12 +206,14 @@ pub(crate) fn records_of(message: &Message) -> usize {
             Request::Execute(_)
             | Request::Copy { .. }
             | Request::Compare { .. }
+            | Request::Summarize(_)
             | Request::Forward { .. }
             | Request::Cancel { .. }
             | Request::Probe => 0,
         },
         Body::Response { response, .. } => match response {
             Response::Fetched { records } | Response::Copied { records, .. } => records.len(),
+            Response::Summarized(summarized) => summarized.summary.keys().len(),
             Response::Lacking { keys } => keys.len(),
             Response::Executed { .. }
             | Response::Superseded { .. }

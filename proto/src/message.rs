@@ -10,6 +10,7 @@ mod member;
 mod node_status;
 pub(crate) mod paxos;
 mod plan;
+mod pull;
 mod record;
 mod request;
 mod response;
@@ -92,11 +93,13 @@ fn repeated(body: u32) -> Option<u32> {
     const FETCH: u32 = 16;
     const FETCHED: u32 = 17;
     const COPIED: u32 = 19;
+    const COMPARED: u32 = 22;
     const OFFER: u32 = 23;
     const LACKING: u32 = 24;
     match body {
         FETCHED | COPIED | LACKING => Some(1),
         APPLY | FETCH | OFFER => Some(2),
+        COMPARED => Some(4),
         _ => None,
     }
 }
@@ -136,8 +139,8 @@ fn from_wire(message: wire::Message, limits: &Limits) -> Result<Message, WireErr
         WireBody::Superseded(superseded) => response(superseded.into()),
         WireBody::Applied(wire::Applied {}) => response(Response::Applied),
         WireBody::Fetched(fetched) => response(fetched.into()),
-        WireBody::Copied(copied) => response(copied.into()),
-        WireBody::Compared(wire::Compared { is_same }) => response(Response::Compared { is_same }),
+        WireBody::Copied(copied) => response(copied.try_into()?),
+        WireBody::Compared(compared) => response(compared.try_into()?),
         WireBody::Lacking(wire::Lacking { keys }) => response(Response::Lacking { keys }),
         WireBody::Forwarded(forwarded) => response(forwarded.try_into()?),
         WireBody::Alive(wire::Alive { wall_ms, tick }) => {

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | 1 | all of `peer.proto` but what is named below |
 //! | 2 | every frame ends with a checksum (`checksum.rs`) of the rest of it, which is verified before anything else is read; a request for pages says which node is recovering |
-//! | 3 | a probe response carries the responder's time; the node that forwards a write chooses its stamp; a quorum may follow the number of owners; refusals and failures describe errors within an app; a requester is notified while a large response is in flight |
+//! | 3 | a probe response carries the responder's time; the node that forwards a write chooses its stamp; a quorum may follow the number of owners; refusals and failures describe errors within an app; a requester is notified while a large response is in flight; comparisons and pages carry hash trees and watermarks |
 //!
 //! Versions 1 and 2 are released, so their fields and field numbers are fixed.
 //!
@@ -104,6 +104,11 @@ impl WireVersion {
 fn leave_out_version_3(body: &mut Body) {
     match body {
         Body::Alive(alive) => *alive = wire::Alive::default(),
+        Body::Compare(compare) => compare.pull = None,
+        Body::Compared(compared) => {
+            *compared = wire::Compared { is_same: compared.is_same, ..Default::default() }
+        }
+        Body::Copied(copied) => (copied.watermarks, copied.is_same) = Default::default(),
         Body::Forward(Forward { plan, until, stamp, .. }) => {
             (*until, *stamp) = (0, None);
             if let Some(plan) = plan.as_mut().filter(|plan| plan.need() == Need::UpTo) {

@@ -18,12 +18,13 @@ fn the_generated_files_are_those_of_the_proto_file() {
     let (here, out) =
         (Path::new(env!("CARGO_MANIFEST_DIR")), Path::new(env!("CARGO_TARGET_TMPDIR")));
     let files = protox::compile([here.join(FILE)], [here.join("proto")]).unwrap();
-    // The messages. The biggest by far and seldom sent is boxed; the others should stay small.
+    // The messages. Large parts that are seldom sent are boxed, so that a message stays small.
     tonic_prost_build::configure()
         .build_client(false)
         .build_server(false)
         .bytes(PACKAGE)
         .boxed(format!("{PACKAGE}.Message.body.node_status"))
+        .boxed(format!("{PACKAGE}.Compare.pull"))
         .out_dir(out)
         .compile_fds(files.clone())
         .unwrap();

@@ -223,7 +223,7 @@ ring:
   leave_on_stop: false
   leave_timeout_ms: 600000
 
-# Per-shard limits on data transfers when the ring changes.
+# Per-shard limits on data transfers between nodes, and the settings of repair.
 transfers:
   # Maximum number of pages (up to 256 KB each) requested or offered at a time.
   pages_max: 64
@@ -234,6 +234,14 @@ transfers:
   timeout_ms: 2000
   # Transfers wait while more than this many requests are in flight.
   foreground_max: 1024
+  # The interval at which the owners of a partition compare their records. 0 turns this exchange off,
+  # and with it the collection of tombstones. Use the same value on all nodes.
+  exchange_every_ms: 5000
+  # The minimum age of a tombstone that is collected.
+  tombstone_grace_ms: 10000
+  # The exchange copies every record to all owners. So it is off if the n of a namespace is less than
+  # ring.replicas, unless this is true.
+  fill_all_owners: false
 
 data:
   # The directory in which the node persists its records and its votes on the ring. It must not be

@@ -4,7 +4,7 @@ use clap::{CommandFactory, Parser, Subcommand};
 use clap_complete::Shell;
 
 use crate::exit::{self, Exit, Failure};
-use crate::{bench, dev, flight, leave, node, ring, sim, status, transfers, wait};
+use crate::{bench, dev, flight, leave, node, repair, ring, sim, status, transfers, wait};
 
 /// A Dynamo-like key-value store: a server, a whole cluster for a laptop, a load generator, and
 /// the simulator.
@@ -22,6 +22,7 @@ enum Command {
     Status(status::Options),
     Ring(ring::Options),
     Transfers(transfers::Options),
+    Repair(repair::Options),
     Wait(wait::Options),
     Leave(leave::Options),
     Bench(bench::options::Options),
@@ -51,6 +52,7 @@ impl Cli {
             Command::Status(options) => status::status(&options),
             Command::Ring(options) => ring::ring(&options),
             Command::Transfers(options) => transfers::transfers(&options),
+            Command::Repair(options) => repair::repair(options),
             Command::Wait(options) => wait::wait(&options),
             Command::Leave(options) => leave::leave(&options),
             Command::Bench(options) => bench::bench(&options),

@@ -17,6 +17,7 @@ mod leave;
 mod logging;
 mod node;
 mod output;
+mod repair;
 mod ring;
 mod server;
 mod signals;

@@ -11,7 +11,7 @@ use tracing::field::display;
 
 use crate::config::discovery::Discovery;
 use crate::config::load::{self, Surroundings};
-use crate::config::{NodeConfig, machine, memory, reach, yaml};
+use crate::config::{NodeConfig, machine, memory, namespaces, reach, yaml};
 use crate::exit::{Exit, Failure, OrExit, complain, say};
 use crate::server::Server;
 use crate::signals::{Hangups, Signals};
@@ -83,7 +83,12 @@ pub fn node(options: &Options) -> Result<Exit, Failure> {
     let files = descriptors::fit(&mut config, descriptors::raise());
     let memory = memory::limit();
     let lowered = memory::fit(&mut config, memory);
-    let doubts = [files, memory::doubts(&config, memory), reach::doubts(&config)];
+    let doubts = [
+        files,
+        memory::doubts(&config, memory),
+        reach::doubts(&config),
+        namespaces::doubts(&config),
+    ];
     if options.check {
         say("the configuration is valid");
         // The node itself reports when it cannot record.

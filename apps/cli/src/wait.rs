@@ -54,6 +54,14 @@ struct What {
     safe_to_stop: bool,
 }
 
+impl Options {
+    /// Waits until all data is replicated, and the other nodes have had time to report otherwise.
+    pub fn replicated(whom: Whom, timeout: Option<Duration>) -> Self {
+        let what = What { replicated: true, safe_to_stop: false };
+        Self { what, timeout, steady: Duration::from_secs(1), whom }
+    }
+}
+
 /// Why the condition does not hold.
 #[derive(Deserialize)]
 struct No {
@@ -104,7 +112,7 @@ pub fn wait(options: &Options) -> Result<Exit, Failure> {
 }
 
 /// A number of seconds, or a time with a unit.
-fn span(text: &str) -> Result<Duration, String> {
+pub fn span(text: &str) -> Result<Duration, String> {
     let seconds = text.parse().map(Duration::from_secs).ok();
     let span = seconds.or_else(|| time::parse(text));
     span.ok_or_else(|| "give seconds, such as 120, or 2m".to_owned())

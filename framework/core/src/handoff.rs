@@ -3,7 +3,10 @@
 //! A replica copies the acknowledged records that it lacks ([`incoming`]). A node that no longer
 //! owns a partition sends the owners the records they lack, and only then drops it ([`outgoing`]).
 //! Both stay within the limits of [`transfer`].
+//!
+//! Owners also compare their records periodically, and fetch what they lack ([`exchange`]).
 
+pub mod exchange;
 pub mod incoming;
 pub mod outgoing;
 pub mod transfer;

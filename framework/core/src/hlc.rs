@@ -32,6 +32,12 @@ impl Stamp {
         self < Self::LIMIT
     }
 
+    /// The first stamp of the millisecond `wall`.
+    #[must_use]
+    pub fn at(wall: Wall) -> Self {
+        Self(wall.0.min(Self::LIMIT.wall().0) << COUNTER_BITS)
+    }
+
     /// The stamp right after it.
     #[must_use]
     pub fn next(self) -> Self {
@@ -54,9 +60,8 @@ pub struct Clock {
 impl Clock {
     /// A stamp later than every one given or observed before, and not before `wall`.
     pub fn tick(&mut self, wall: Wall) -> Stamp {
-        let physical = wall.0.min(Stamp::LIMIT.wall().0) << COUNTER_BITS;
         let next = if crate::planted!("same-stamp") { self.last } else { self.last.next() };
-        self.last = Stamp(physical).max(next);
+        self.last = Stamp::at(wall).max(next);
         if self.last.wall().0 >= wall.0.saturating_add(1_000) {
             reached(Mark::ClockFarBehind);
         }

@@ -45,9 +45,9 @@
 //!   |    |  |  |  |     Executed, Superseded, Applied   '-|---------^--'    |
 //!   |    |  |  |  |                Wants, Orphaned, Merged|         | Merge, CaughtUp,
 //!   |    |  |  |  |                                       v         | TransferRequest, Drop
-//!   |    |  |  |  |                   IncomingHandoff, OutgoingHandoff      |
+//!   |    |  |  |  |         IncomingHandoff, OutgoingHandoff, Exchange      |
 //!   '----|--|--|--|---------------------------------------|-----------------'
-//!        |  |  |  |   Shard: one per thread               | Copy, Compare, Offer
+//!        |  |  |  |   Shard: one per thread               | Copy, Compare, Offer, Summarize
 //!     Ask|  |  |  | requests                              |
 //!        |  |  |  | responses                             v
 //!     callers  |  '-------- peers' coordinators, replica stores

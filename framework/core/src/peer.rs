@@ -18,6 +18,7 @@ use crate::key::Key;
 use crate::reconfiguration::node_status::NodeStatus;
 use crate::reconfiguration::paxos;
 use crate::record::{Freshness, Record, Version};
+use crate::replica::{Branch, Summary, Watermarks};
 use crate::ring::Ring;
 
 /// One message from a node to a peer.
@@ -66,6 +67,7 @@ impl Message {
                 Request::Copy { .. } => "a peer's copy request",
                 Request::Offer { .. } => "a peer's offer",
                 Request::Compare { .. } => "a peer's comparison",
+                Request::Summarize(_) => "a peer's pull",
                 Request::Forward { .. } => "a peer's forward request",
                 Request::Cancel { .. } => "a peer's cancel request",
                 Request::Probe => "a peer's probe",
@@ -162,6 +164,8 @@ pub enum Request {
         /// Table keys, and how fresh the sender's records under them are.
         held: Vec<(Bytes, Freshness)>,
     },
+    /// Describe a branch of this replica's hash tree.
+    Summarize(Box<Summarize>),
     /// Coordinate a client's command for a key that you own.
     Forward {
         /// The command's app.
@@ -216,6 +220,39 @@ pub struct Execute {
     pub wants_seen: bool,
 }
 
+/// A step of a pull by another owner.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Summarize {
+    /// Which partition.
+    pub partition: PartitionId,
+    /// The branch to describe.
+    pub branch: Branch,
+    /// The hash of that branch at the sender.
+    pub hash: u64,
+    /// The sender's watermarks.
+    pub marks: Watermarks,
+    /// Whether the receiver must pull from the sender, too.
+    pub asks_back: bool,
+}
+
+/// The response to a [`Summarize`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Summarized {
+    /// The description of the branch.
+    pub summary: Summary,
+    /// The responder's watermarks.
+    pub marks: Watermarks,
+}
+
+/// Tells the receiver of a page which of its own records are obsolete.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PageMarks {
+    /// The sender's watermarks.
+    pub marks: Watermarks,
+    /// Whether the records are omitted because the receiver has the same.
+    pub is_same: bool,
+}
+
 /// A table key and its record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
@@ -258,8 +295,12 @@ pub enum Response {
         upto: Option<Bytes>,
         /// Whether the responding replica is itself recovering, so its records may be incomplete.
         is_recovering: bool,
+        /// `None` if the replica has no watermarks, or the wire version lacks them.
+        marks: Option<Box<PageMarks>>,
     },
-    /// To [`Request::Compare`].
+    /// To [`Request::Summarize`].
+    Summarized(Box<Summarized>),
+    /// To [`Request::Compare`]. To [`Request::Summarize`]: the wire version has no hash trees.
     Compared {
         /// Whether this replica holds exactly the sender's records.
         is_same: bool,
@@ -333,6 +374,7 @@ impl Request {
     pub fn partition(&self, partition_of: impl Fn(Key) -> PartitionId) -> Option<PartitionId> {
         match self {
             Self::Execute(execute) => Some(execute.partition),
+            Self::Summarize(summarize) => Some(summarize.partition),
             Self::Apply { partition, .. }
             | Self::Fetch { partition, .. }
             | Self::Copy { partition, .. }
@@ -354,6 +396,7 @@ impl Request {
             | Self::Copy { .. }
             | Self::Compare { .. }
             | Self::Offer { .. }
+            | Self::Summarize(_)
             | Self::Cancel { .. }
             | Self::Probe => false,
         }

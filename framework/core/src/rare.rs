@@ -15,7 +15,7 @@ mod counted;
 mod marks;
 
 #[cfg(feature = "simulation")]
-pub use counted::{Chances, choose, take};
+pub use counted::{Chances, choose, take, times};
 pub use marks::Mark;
 
 /// Counts that this branch is taken.

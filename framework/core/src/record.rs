@@ -32,6 +32,12 @@ impl Version {
     /// The version of a key that was never written.
     pub const NONE: Self = Self { epoch: Epoch(0), stamp: Stamp::ZERO, node: NodeId(0) };
 
+    /// Whether this is the version of a [watermark](crate::replica::Watermark), not of a write.
+    #[must_use]
+    pub fn is_fence(&self) -> bool {
+        self.node == NodeId(0) && *self != Self::NONE
+    }
+
     /// Whether the stamp and the epoch are plausible, so that a replica may accept this version.
     #[must_use]
     pub fn is_credible(&self) -> bool {

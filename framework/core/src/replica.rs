@@ -9,15 +9,20 @@
 //! records are from earlier layouts, and so are older. See `place.rs` for the other states.
 
 mod changes;
+mod collect;
 mod counts;
 mod digest;
 mod memory;
 mod message;
 mod page;
 mod place;
+mod pull;
 mod table;
 mod transfer_request;
+mod tree;
+mod watermarks;
 
+use std::collections::BTreeMap;
 use std::ops::{Bound, ControlFlow};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -28,23 +33,28 @@ use bytes::Bytes;
 pub use counts::ReplicaCounts;
 pub use digest::digest;
 pub use memory::MemoryTable;
-pub use message::{ExecutedAndReplicated, In, Origin, Out, TransferRequest, Wants};
+pub use message::{ExecutedAndReplicated, In, Origin, Out, PageSource, TransferRequest, Wants};
 pub use page::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX, bytes_in};
+pub use pull::PullState;
 pub use table::{
     CacheMiss, HeldRecord, HeldValue, Replaces, SLOTS, Table, TableStats, Visit, slot,
 };
+pub use tree::{Branch, FANOUT, HashTree, Summary};
+pub use watermarks::{Watermark, Watermarks};
 
 use crate::actor::{Actor, Instant, Now, Outbox, Wall};
 use crate::app::{AppPanic, Apps, Effects, Grant, Records, seen};
 use crate::id::{AppId, Epoch, NodeId, PartitionId, Seat};
 use crate::panic::text_of;
-use crate::peer::{Entry, Execute, Refusal, Request, Response};
+use crate::peer::{Entry, Execute, PageMarks, Refusal, Request, Response};
 use crate::rare::{Mark, reached, switched_on};
 use crate::record::{Record, RecordRef, Version};
 use crate::ring::Ring;
 use crate::storage::{Change, PersistedPlace};
+use collect::Collector;
 use page::Page;
 use place::ReplicaPlace;
+use pull::Pull;
 
 /// Records examined in one expiry sweep, and the pause between sweeps.
 const SWEEP_RECORDS_MAX: usize = 256;
@@ -70,6 +80,9 @@ pub struct ReplicaStore {
     /// The changes to persist, if persistence is on, and the last persisted place.
     changes: Option<Vec<Change>>,
     persisted: PersistedPlace,
+    collector: Collector,
+    /// The pulls in progress, by the owner that they are from.
+    pulls: BTreeMap<Seat, Pull>,
 }
 
 /// Why a request was not executed.
@@ -114,13 +127,19 @@ impl ReplicaStore {
             listings_end_at: None,
             changes: None,
             persisted: PersistedPlace::default(),
+            collector: Collector::default(),
+            pulls: BTreeMap::new(),
         }
     }
 
     /// The table's statistics, including the number of expired values.
     #[must_use]
     pub fn stats(&self) -> TableStats {
-        TableStats { expired: self.expired, ..self.table.stats() }
+        TableStats {
+            expired: self.expired,
+            collected: self.collector.removed,
+            ..self.table.stats()
+        }
     }
 
     /// Whether the replica still lacks data that it may have acknowledged before it started, and so
@@ -173,7 +192,7 @@ impl ReplicaStore {
                 if *as_primary && !self.is_primary(from) {
                     return Err(Refusal::NotPrimary.into());
                 }
-                self.merge(records)?;
+                self.merge(records, self.ignored_below(from))?;
                 let mut epochs = records.iter().map(|it| it.record.freshness.version.epoch);
                 let counts = epochs.all(|epoch| self.place.counts_for(epoch));
                 self.answer_if(counts, Response::Applied)
@@ -193,9 +212,10 @@ impl ReplicaStore {
                 let is_same = page::is_same(self.table.as_ref(), after, until, *digest);
                 self.unless_recovering(Response::Compared { is_same })
             }
-            Request::Offer { held, .. } => {
-                self.unless_recovering(Response::Lacking { keys: self.lacking(held) })
-            }
+            Request::Offer { held, .. } => self.unless_recovering(Response::Lacking {
+                keys: self.lacking(held, self.ignored_below(from)),
+            }),
+            Request::Summarize(request) => self.summarize(now, request, out),
             Request::Forward { .. } | Request::Cancel { .. } | Request::Probe => {
                 unreachable!("the wiring gives these to others")
             }
@@ -254,7 +274,7 @@ impl ReplicaStore {
             return Ok(self.answer_if(counts, Response::Superseded { by }));
         }
         let writes = std::mem::take(&mut self.effects.writes);
-        let merged = self.merge(&writes);
+        let merged = self.merge(&writes, Watermark::NONE);
         self.effects.writes = writes;
         merged?;
         let seen = self.effects.take_seen();
@@ -270,15 +290,25 @@ impl ReplicaStore {
         as_primary: bool,
         out: &mut Outbox<Out>,
     ) -> Result<ExecutedAndReplicated, NotDone> {
-        let grant = if as_primary { Grant::ExecuteAndReplicate } else { Grant::WriteBehind };
-        let reply = self.run(now, app, command, grant(stamp), as_primary, out)?;
+        let past_fence =
+            Version { stamp: stamp.stamp.max(self.collector.marks.fence.stamp), ..stamp };
+        let grant = if as_primary {
+            Grant::ExecuteAndReplicate(past_fence)
+        } else {
+            Grant::WriteBehind(stamp)
+        };
+        let reply = self.run(now, app, command, grant, as_primary, out)?;
+        // The write is below the fence. The coordinator learns that when it sends it to all owners.
+        if self.effects.superseded.is_some() {
+            return Err(Refusal::NotReady.into());
+        }
         let records = std::mem::take(&mut self.effects.writes);
         let seen = seen::entries(self.effects.take_seen()).unwrap_or_default();
         let is_written = |key: &Bytes| records.iter().any(|entry| entry.key == *key);
         let read = seen.into_iter().map(|(key, _)| key).filter(|key| !is_written(key));
         let read = Page::of(self.table.as_ref(), read).into_records();
         let read = read.map_err(|miss| self.abandon(app, miss))?;
-        self.merge(&records)?;
+        self.merge(&records, Watermark::NONE)?;
         Ok(ExecutedAndReplicated { reply, records, read, latest: self.effects.latest })
     }
 
@@ -303,6 +333,7 @@ impl ReplicaStore {
             notes_scans: false,
             wall: now.wall,
             epoch,
+            marks: &self.collector.marks,
         };
         let outcome = catch_unwind(AssertUnwindSafe(|| handler.execute(&mut records, command)));
         if let Some(miss) = self.effects.miss.get_mut().take() {
@@ -352,16 +383,23 @@ impl ReplicaStore {
         until: Option<Bytes>,
         digest: u64,
     ) -> Result<Response, CacheMiss> {
-        let (records, upto) = page::copy(self.table.as_ref(), after, until, digest)?;
+        let table = self.table.as_ref();
+        let is_same = digest != 0 && page::is_same(table, after, until.as_deref(), digest);
+        let (records, upto) =
+            if is_same { (Vec::new(), until) } else { page::copy(table, after, until)? };
+        let marks = self.collector.marks;
+        let marks = (marks != Watermarks::NONE).then(|| PageMarks { marks, is_same }.into());
         if upto.is_none() && self.place.goes() && crate::planted!("deleted-before-the-ack") {
             self.clear();
         }
-        Ok(Response::Copied { records, upto, is_recovering: !self.place.has_caught_up() })
+        Ok(Response::Copied { records, upto, is_recovering: !self.place.has_caught_up(), marks })
     }
 
-    fn set_ring(&mut self, ring: Arc<Ring>, out: &mut Outbox<Out>) {
+    fn set_ring(&mut self, now: Now, ring: Arc<Ring>, out: &mut Outbox<Out>) {
         let was_orphaned = self.is_orphaned();
-        if self.place.set_ring(ring) {
+        if self.place.set_ring(ring, self.may_hold_obsolete()) {
+            self.pulls.clear();
+            self.restart_collector(now, out);
             if was_orphaned && !self.is_orphaned() {
                 reached(Mark::DrainStopped);
             }
@@ -404,6 +442,11 @@ impl ReplicaStore {
         self.expired += expired.len() as u64;
         for (key, record) in expired {
             reached(Mark::Swept);
+            if self.collector.marks.collected.covers(record.freshness) {
+                self.collect(key.into());
+                continue;
+            }
+            self.collector.see(record.view());
             self.table.put(&key, record.view());
             self.note(|| Entry { key: key.into(), record });
         }
@@ -425,7 +468,7 @@ impl Actor for ReplicaStore {
 
     fn handle(&mut self, now: Now, input: In, out: &mut Outbox<Out>) {
         match input {
-            In::Ring(ring) => self.set_ring(ring, out),
+            In::Ring(ring) => self.set_ring(now, ring, out),
             In::Request { from, id, epoch, ref request } => {
                 let answer = |response| Out::Answer { to: from, id, response };
                 match self.answer(now, from, epoch, request, out) {
@@ -444,36 +487,48 @@ impl Actor for ReplicaStore {
                     Err(NotDone::Missed(miss)) => out.push(Out::CacheMiss(input.into(), miss)),
                 }
             }
-            In::TransferRequest { to, id, ref wanted } => match self.put_into_words(wanted.clone())
-            {
-                Ok(request) => out.push(Out::Send { to, id, request }),
-                Err(miss) => out.push(Out::CacheMiss(input.into(), miss)),
-            },
-            In::Merge { id, records } => {
+            In::TransferRequest { to, id, ref wanted } => {
+                match self.transfer_request(to, wanted.clone()) {
+                    Ok(request) => out.push(Out::Send { to, id, request }),
+                    Err(miss) => out.push(Out::CacheMiss(input.into(), miss)),
+                }
+            }
+            In::Merge { id, records, source } => {
                 // No replica stores records that are not credible, so dropping such a page loses
                 // nothing.
                 let before =
                     crate::planted!("copied-and-not-on-disk").then(|| self.changes.clone());
-                let news = self.merge(&records).unwrap_or(0);
+                let news = self.merge_page(now, &records, &source, out).unwrap_or(0);
                 if let Some(before) = before {
                     self.changes = before;
                 }
                 out.push(Out::Merged { id, news });
             }
-            In::CaughtUp(counts) => self.place.set_caught_up(counts),
-            In::Joined(counts) => self.place.set_joined(counts),
+            In::Pulled { from, id, response } => {
+                let state = self.pulled(now, from, response, out);
+                out.push(Out::Pulled { id, state });
+            }
+            In::CaughtUp(counts) => {
+                self.place.set_caught_up(counts);
+                self.note_filled(now, out);
+            }
+            In::Joined(counts) => {
+                self.place.set_joined(counts);
+                self.note_filled(now, out);
+            }
             In::Leads(counts) => self.place.set_leads(counts),
             In::Drop => self.drop_all(out),
         }
+        self.plan_fence(now);
         self.sweep_at = self.sweep_at.or_else(|| self.next_sweep(now));
         self.listings_end_at = self.listings_end_at.or_else(|| self.next_end_of_listings(now));
     }
 
     fn deadline(&self) -> Option<Instant> {
-        self.sweep_at.into_iter().chain(self.listings_end_at).min()
+        self.sweep_at.into_iter().chain(self.listings_end_at).chain(self.collector.deadline()).min()
     }
 
-    fn wake(&mut self, now: Now, _: &mut Outbox<Out>) {
+    fn wake(&mut self, now: Now, out: &mut Outbox<Out>) {
         if self.sweep_at.is_some_and(|at| at <= now.tick) {
             self.sweep(now.wall);
             self.sweep_at = self.next_sweep(now);
@@ -482,6 +537,8 @@ impl Actor for ReplicaStore {
             self.table.drop_idle_slots();
             self.listings_end_at = self.next_end_of_listings(now);
         }
+        self.wake_collector(now, out);
+        self.plan_fence(now);
     }
 }
 

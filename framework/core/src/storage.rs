@@ -24,7 +24,7 @@ pub enum Durability {
 /// One item to persist, replacing its previous state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// A record.
+    /// A record, or the [watermarks](crate::replica::Watermarks::KEY) of its partition.
     Record {
         /// The record's partition.
         partition: PartitionId,
@@ -32,6 +32,13 @@ pub enum Change {
         key: Bytes,
         /// Its new state.
         record: Record,
+    },
+    /// A record is gone, and leaves no tombstone.
+    Removed {
+        /// The record's partition.
+        partition: PartitionId,
+        /// Its table key.
+        key: Bytes,
     },
     /// The partition's replica holds nothing any more.
     Cleared(PartitionId),

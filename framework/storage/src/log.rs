@@ -10,7 +10,8 @@
 //! checksum     8    XXH3-64 of the content, seeded with the number
 //! number       8    the previous frame's number plus one
 //! content           entries, each
-//!     kind          1    1: a record; 2: a replica's place; 3: a partition was emptied
+//!     kind          1    1: a record; 2: a replica's place; 3: a partition was emptied;
+//!                        4: a record was removed, which has no value
 //!     key length    4
 //!     value length  4
 //!     key, value         as in the tables; of an emptied partition its first position, and the next one's
@@ -34,7 +35,8 @@ use crate::format;
 pub(crate) use index::{Extent, LogIndex};
 
 const EXTENSION: &str = "log";
-const VERSION: u8 = 1;
+/// Version 1 has no removals.
+const VERSION: u8 = 2;
 const HEADER_BYTES: usize = 3 * 8;
 /// The maximum buffer capacity retained between frames.
 const FRAME_BYTES_KEPT: usize = 4 * 1024 * 1024;
@@ -45,6 +47,7 @@ pub(crate) enum Kind {
     Record = 1,
     Place = 2,
     Cleared = 3,
+    Removed = 4,
 }
 
 /// One log entry.
@@ -203,6 +206,11 @@ fn put(out: &mut Vec<u8>, partitions: Partitions, change: &Change) {
             format::put_record(out, key, record.view());
             (Kind::Record, value)
         }
+        Change::Removed { partition, key: table_key } => {
+            out.extend(begin(*partition));
+            out.extend_from_slice(table_key);
+            (Kind::Removed, out.len())
+        }
         Change::Place(partition, place) => {
             out.extend(begin(*partition));
             let value = out.len();
@@ -248,7 +256,7 @@ pub(crate) fn read<'a>(
     if *version == 0 {
         return Some(Read { last, is_whole: false });
     }
-    if *version != VERSION {
+    if *version > VERSION {
         return None;
     }
     while let Some((number, content, more)) = frame(rest) {
@@ -282,8 +290,9 @@ fn frame(bytes: &[u8]) -> Option<(u64, &[u8], &[u8])> {
 
 fn entry(mut bytes: &[u8]) -> Option<(Entry<'_>, &[u8])> {
     let [kind] = format::take(&mut bytes)?;
-    let kind =
-        [Kind::Record, Kind::Place, Kind::Cleared].into_iter().find(|it| *it as u8 == kind)?;
+    let kind = [Kind::Record, Kind::Place, Kind::Cleared, Kind::Removed]
+        .into_iter()
+        .find(|it| *it as u8 == kind)?;
     let key = u32::from_le_bytes(format::take(&mut bytes)?);
     let value = u32::from_le_bytes(format::take(&mut bytes)?);
     let (key, rest) = bytes.split_at_checked(key as usize)?;

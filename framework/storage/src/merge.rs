@@ -92,8 +92,8 @@ fn merge(shared: &SharedTables, file: &Path, last: u64) -> Result<(), StorageErr
 struct Outcome<'a> {
     /// The number of entries read.
     count: usize,
-    /// The last record for each key, with its entry number.
-    records: HashMap<&'a [u8], (usize, &'a [u8])>,
+    /// The last record for each key, with its entry number; `None` if it was removed.
+    records: HashMap<&'a [u8], (usize, Option<&'a [u8]>)>,
     places: BTreeMap<&'a [u8], &'a [u8]>,
     /// The cleared key ranges by start key, each with its entry number and end key.
     cleared: BTreeMap<&'a [u8], (usize, &'a [u8])>,
@@ -104,7 +104,8 @@ impl<'a> Outcome<'a> {
         let Entry { kind, key, value } = entry;
         self.count += 1;
         match kind {
-            Kind::Record => drop(self.records.insert(key, (self.count, value))),
+            Kind::Record => drop(self.records.insert(key, (self.count, Some(value)))),
+            Kind::Removed => drop(self.records.insert(key, (self.count, None))),
             Kind::Place => drop(self.places.insert(key, value)),
             Kind::Cleared => drop(self.cleared.insert(key, (self.count, value))),
         }
@@ -147,8 +148,8 @@ impl Tables {
     /// Applies the outcome of a log file whose last frame has the number `last`.
     fn take<'a>(&self, outcome: &Outcome<'a>, last: u64) -> fjall::Result<()> {
         let Outcome { records, places, cleared, .. } = outcome;
-        let stored = |(key, (_, record)): (&&'a [u8], &(usize, &'a [u8]))| {
-            (long_key::stored_key(key), Some(long_key::stored_value(key, record)))
+        let stored = |(key, (_, record)): (&&'a [u8], &(usize, Option<&'a [u8]>))| {
+            (long_key::stored_key(key), record.map(|it| long_key::stored_value(key, it)))
         };
         let mut sorted: Vec<_> = records.iter().map(stored).collect();
         for (begin, (_, end)) in cleared {

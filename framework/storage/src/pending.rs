@@ -38,7 +38,7 @@ impl Pending {
             (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         self.changes.reverse();
         self.changes.retain(|change| match change {
-            Change::Record { partition, key, .. } => {
+            Change::Record { partition, key, .. } | Change::Removed { partition, key } => {
                 !cleared.contains(partition) && records.insert((*partition, key.clone()))
             }
             Change::Place(partition, _) => places.insert(*partition),

@@ -125,6 +125,28 @@ fn what_is_cleared_is_gone_and_what_comes_after_it_is_not() {
 }
 
 #[test]
+fn a_removed_record_is_gone_from_the_log_and_from_the_tables() {
+    let folder = tempfile::tempdir().unwrap();
+    let long = "k".repeat(66_000);
+    let removed =
+        |key: &str| Change::Removed { partition: PartitionId(3), key: key.to_owned().into() };
+    let first = ["a", "b", &long].map(|key| record(3, key, None)).to_vec();
+    let second = vec![
+        record(3, "c", None),
+        removed("a"),
+        removed("b"),
+        removed("c"),
+        removed(&long),
+        record(3, "b", Some("again")),
+    ];
+    for changes in [first, second] {
+        let (keeper, numbers) = keeper(folder.path(), Durability::Interval);
+        keep(&keeper, &numbers, 1, changes);
+    }
+    assert_eq!(values(&open(folder.path()), 3), pairs(&[("b", "again")]));
+}
+
+#[test]
 fn another_node_and_a_copy_are_not_believed_and_have_the_records_all_the_same() {
     let folder = tempfile::tempdir().unwrap();
     let (first, copy) = (folder.path().join("first"), folder.path().join("copy"));

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use peer_ring_core::app::Plan;
 use peer_ring_core::coordinator::Ask;
-use peer_ring_core::id::{ActorId, AppId, CallerId, Epoch, NodeId, RequestId, Seat};
+use peer_ring_core::id::{ActorId, AppId, CallerId, Epoch, NodeId, PartitionId, RequestId, Seat};
 use peer_ring_core::key::Key;
 use peer_ring_core::membership::{Fact, Sighting};
 use peer_ring_core::peer::{Lane, Message};
@@ -46,6 +46,7 @@ mod kind {
     pub(super) const STOPPING: u8 = 18;
     pub(super) const UNKEPT: u8 = 19;
     pub(super) const LOADED: u8 = 20;
+    pub(super) const REPAIR: u8 = 21;
 }
 
 /// An input that can be recorded.
@@ -135,6 +136,10 @@ impl Recorded for ShardIn {
                 put_u64(into, *number);
                 put_u64(into, records.len() as u64);
                 records.iter().for_each(|it| held::put_entry(into, &it.key, it.record.view()));
+            }
+            Self::Repair(only) => {
+                into.push(kind::REPAIR);
+                put_u32(into, only.map_or(u32::MAX, |partition| partition.0.into()));
             }
             Self::Stopping => into.push(kind::STOPPING),
             Self::Persisted(number) => {
@@ -335,6 +340,7 @@ fn take_shard(cursor: &mut Cursor, kind: u8) -> Result<ShardIn, FlightError> {
             }
             ShardIn::Loaded(Loaded { number, records })
         }
+        kind::REPAIR => ShardIn::Repair(cursor.u32("partition")?.try_into().ok().map(PartitionId)),
         kind::STOPPING => ShardIn::Stopping,
         kind::KEPT => ShardIn::Persisted(cursor.u64("number")?),
         _ => return cursor.wrong("kind"),

@@ -165,11 +165,22 @@ pub(super) fn take_coordinator(cursor: &mut Cursor) -> Result<coordinator::Setti
 
 /// Encodes the limits on data transfers.
 pub(super) fn put_transfers(into: &mut Vec<u8>, settings: &transfer::Settings) {
-    let transfer::Settings { pages_max, bytes_per_second, timeout, foreground_max } = settings;
+    let transfer::Settings {
+        pages_max,
+        bytes_per_second,
+        timeout,
+        foreground_max,
+        exchange_every,
+        tombstone_grace,
+        fill_all_owners,
+    } = settings;
     put_u64(into, *pages_max as u64);
     put_u64(into, *bytes_per_second);
     put_span(into, *timeout);
     put_u64(into, *foreground_max as u64);
+    put_span(into, *exchange_every);
+    put_span(into, *tombstone_grace);
+    into.push((*fill_all_owners).into());
 }
 
 /// Decodes the limits on data transfers.
@@ -179,5 +190,8 @@ pub(super) fn take_transfers(cursor: &mut Cursor) -> Result<transfer::Settings, 
         bytes_per_second: cursor.u64("transfers")?,
         timeout: cursor.span("transfers")?,
         foreground_max: cursor.size("transfers")?,
+        exchange_every: cursor.span("transfers")?,
+        tombstone_grace: cursor.span("transfers")?,
+        fill_all_owners: cursor.flag("transfers")?,
     })
 }

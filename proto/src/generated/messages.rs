@@ -258,6 +258,8 @@ pub struct Compare {
     /// look whether it does.
     #[prost(bool, tag = "5")]
     pub asks_back: bool,
+    #[prost(message, optional, boxed, tag = "6")]
+    pub pull: ::core::option::Option<::prost::alloc::boxed::Box<Pull>>,
 }
 /// Say what you lack of what the sender holds, who owns the partition no more.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -358,13 +360,23 @@ pub struct Copied {
     /// The table key up to which the page goes; absent when it ends with the partition.
     #[prost(bytes = "bytes", optional, tag = "4")]
     pub upto: ::core::option::Option<::prost::bytes::Bytes>,
+    #[prost(bytes = "bytes", tag = "5")]
+    pub watermarks: ::prost::bytes::Bytes,
+    #[prost(bool, tag = "6")]
+    pub is_same: bool,
 }
 /// To Compare.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Compared {
     /// Whether this replica holds just what the sender does.
     #[prost(bool, tag = "1")]
     pub is_same: bool,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub watermarks: ::prost::bytes::Bytes,
+    #[prost(bytes = "bytes", tag = "3")]
+    pub children: ::prost::bytes::Bytes,
+    #[prost(message, repeated, tag = "4")]
+    pub held: ::prost::alloc::vec::Vec<Held>,
 }
 /// To Offer: the keys under which this replica holds nothing, or something older.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1198,3 +1210,5 @@ impl SizeOf {
         }
     }
 }
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Pull { #[prost(uint32, tag = "1")] pub depth: u32, #[prost(uint64, tag = "2")] pub path: u64, #[prost(bytes = "bytes", tag = "3")] pub watermarks: ::prost::bytes::Bytes, #[prost(bool, tag = "4")] pub asks_back: bool }

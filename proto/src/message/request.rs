@@ -8,6 +8,7 @@ use peer_ring_core::peer::{Execute, GivenStamp, Request};
 use peer_ring_core::record::Version;
 
 use crate::error::{WireError, in_range};
+use crate::message::pull::summarize;
 use crate::message::record::{from_entries, from_held, into_entries, into_held};
 use crate::wire::{self, message::Body as WireBody};
 
@@ -33,8 +34,16 @@ impl From<Request> for WireBody {
             }),
             Request::Compare { partition, after, until, digest, asks_back } => {
                 let partition = partition.0.into();
-                Self::Compare(wire::Compare { partition, after, until, digest, asks_back })
+                Self::Compare(wire::Compare {
+                    partition,
+                    after,
+                    until,
+                    digest,
+                    asks_back,
+                    pull: None,
+                })
             }
+            Request::Summarize(summarize) => Self::Compare((*summarize).into()),
             Request::Offer { partition, held } => Self::Offer(wire::Offer {
                 partition: partition.0.into(),
                 held: held.into_iter().map(into_held).collect(),
@@ -130,8 +139,12 @@ impl TryFrom<wire::Compare> for Request {
 
     #[inline]
     fn try_from(compare: wire::Compare) -> Result<Self, WireError> {
-        let wire::Compare { partition: number, after, until, digest, asks_back } = compare;
-        Ok(Self::Compare { partition: partition(number)?, after, until, digest, asks_back })
+        let wire::Compare { partition: number, after, until, digest, asks_back, pull } = compare;
+        let partition = partition(number)?;
+        Ok(match pull {
+            Some(pull) => Self::Summarize(summarize(partition, digest, &pull)?.into()),
+            None => Self::Compare { partition, after, until, digest, asks_back },
+        })
     }
 }
 

@@ -2,10 +2,11 @@
 
 use peer_ring_core::hlc::Stamp;
 use peer_ring_core::id::{Epoch, NodeId};
-use peer_ring_core::peer::{Refusal, Response};
+use peer_ring_core::peer::{PageMarks, Refusal, Response};
 use peer_ring_core::record::Version;
 
 use crate::error::WireError;
+use crate::message::pull;
 use crate::message::record::{from_entries, into_entries};
 use crate::wire::{self, forwarded::Outcome, message::Body as WireBody};
 
@@ -23,10 +24,21 @@ impl From<Response> for WireBody {
             Response::Fetched { records } => {
                 Self::Fetched(wire::Fetched { records: into_entries(records) })
             }
-            Response::Copied { records, upto, is_recovering } => {
-                Self::Copied(wire::Copied { records: into_entries(records), upto, is_recovering })
+            Response::Copied { records, upto, is_recovering, marks } => {
+                let (watermarks, is_same) =
+                    marks.map(|it| (it.marks.encode(), it.is_same)).unwrap_or_default();
+                Self::Copied(wire::Copied {
+                    records: into_entries(records),
+                    upto,
+                    is_recovering,
+                    watermarks,
+                    is_same,
+                })
             }
-            Response::Compared { is_same } => Self::Compared(wire::Compared { is_same }),
+            Response::Compared { is_same } => {
+                Self::Compared(wire::Compared { is_same, ..Default::default() })
+            }
+            Response::Summarized(summarized) => Self::Compared((*summarized).into()),
             Response::Lacking { keys } => Self::Lacking(wire::Lacking { keys }),
             Response::Forwarded(outcome) => {
                 let outcome = match outcome {
@@ -69,11 +81,15 @@ impl From<wire::Fetched> for Response {
     }
 }
 
-impl From<wire::Copied> for Response {
+impl TryFrom<wire::Copied> for Response {
+    type Error = WireError;
+
     #[inline]
-    fn from(copied: wire::Copied) -> Self {
-        let wire::Copied { records, upto, is_recovering } = copied;
-        Self::Copied { records: from_entries(records), upto, is_recovering }
+    fn try_from(copied: wire::Copied) -> Result<Self, WireError> {
+        let wire::Copied { records, upto, is_recovering, watermarks, is_same } = copied;
+        let marks = (!watermarks.is_empty()).then(|| pull::watermarks(&watermarks)).transpose()?;
+        let marks = marks.map(|marks| PageMarks { marks, is_same }.into());
+        Ok(Self::Copied { records: from_entries(records), upto, is_recovering, marks })
     }
 }
 

@@ -150,7 +150,12 @@ fn response() -> BoxedStrategy<Response> {
         Just(Response::Applied),
         entries().prop_map(|records| Response::Fetched { records }),
         (entries(), option::of(bytes(limits().key_bytes_max)), any::<bool>()).prop_map(
-            |(records, upto, is_recovering)| Response::Copied { records, upto, is_recovering }
+            |(records, upto, is_recovering)| Response::Copied {
+                records,
+                upto,
+                is_recovering,
+                marks: None
+            }
         ),
         any::<bool>().prop_map(|is_same| Response::Compared { is_same }),
         vec(bytes(limits().key_bytes_max), 0..=limits().records_max)

@@ -170,6 +170,9 @@ fn header_of_any_node() -> impl Strategy<Value = Header> {
                 hedge_after_max: span(4),
             };
             let transfers = transfer::Settings {
+                exchange_every: Duration::from_millis(numbers[0].into()),
+                tombstone_grace: Duration::from_millis(numbers[1].into()),
+                fill_all_owners: numbers[0] > numbers[1],
                 pages_max: numbers[5] as usize,
                 bytes_per_second: numbers[6].into(),
                 timeout: span(7),

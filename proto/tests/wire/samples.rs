@@ -8,11 +8,13 @@ use peer_ring_core::hlc::Stamp;
 use peer_ring_core::id::{AppId, ClusterId, Epoch, NodeId, NodeName, PartitionId, RequestId};
 use peer_ring_core::key::Key;
 use peer_ring_core::peer::{
-    Body, Entry, Execute, GivenStamp, Lane, Message, Refusal, Request, Response,
+    Body, Entry, Execute, GivenStamp, Lane, Message, PageMarks, Refusal, Request, Response,
+    Summarize, Summarized,
 };
 use peer_ring_core::quorum::Need;
 use peer_ring_core::reconfiguration::paxos::PaxosMessage;
 use peer_ring_core::record::{Freshness, Record, Version};
+use peer_ring_core::replica::{Branch, Summary, Watermark, Watermarks};
 use peer_ring_proto::hello::{Goodbye, Hello, Identity, Protocols, Purpose, RefusalCode, Welcome};
 use peer_ring_proto::{Chunk, Frame};
 
@@ -46,7 +48,7 @@ pub fn kind(message: &Message) -> &'static str {
             Request::Apply { .. } => "apply",
             Request::Fetch { .. } => "fetch",
             Request::Copy { .. } => "copy",
-            Request::Compare { .. } => "compare",
+            Request::Compare { .. } | Request::Summarize(_) => "compare",
             Request::Offer { .. } => "offer",
             Request::Forward { .. } => "forward",
             Request::Cancel { .. } => "cancel",
@@ -58,7 +60,7 @@ pub fn kind(message: &Message) -> &'static str {
             Response::Applied => "applied",
             Response::Fetched { .. } => "fetched",
             Response::Copied { .. } => "copied",
-            Response::Compared { .. } => "compared",
+            Response::Compared { .. } | Response::Summarized(_) => "compared",
             Response::Lacking { .. } => "lacking",
             Response::Forwarded(_) => "forwarded",
             Response::Alive { .. } => "alive",
@@ -182,7 +184,34 @@ pub fn since_version_2() -> Vec<Sample> {
 pub fn since_version_3() -> Vec<Sample> {
     let refused = |refusal| response(Response::Refused(refusal));
     let failed = |failure| response(Response::Forwarded(Err(failure)));
+    let [fence, complete, collected] =
+        [3, 2, 1].map(|epoch| Watermark { epoch: Epoch(epoch), stamp: VERSION.stamp });
+    let marks = Watermarks { fence, complete, collected };
+    let pull = Summarize {
+        partition: PARTITION,
+        branch: Branch::new(2, 0xab),
+        hash: DIGEST,
+        marks,
+        asks_back: true,
+    };
+    let summarized = |summary| response(Response::Summarized(Summarized { summary, marks }.into()));
+    let keys = entries().into_iter().map(|entry| (entry.key, entry.record.freshness));
+    let page_marks = Some(PageMarks { marks, is_same: true }.into());
     vec![
+        ("pull", request(Request::Summarize(pull.into()))),
+        ("same_branch", summarized(Summary::Same)),
+        ("children", summarized(Summary::Children(std::array::from_fn(|at| at as u64).into()))),
+        ("keys", summarized(Summary::Keys(keys.collect()))),
+        ("no_keys", summarized(Summary::Keys(Vec::new()))),
+        (
+            "marks",
+            response(Response::Copied {
+                records: vec![],
+                upto: Some("m".into()),
+                is_recovering: false,
+                marks: page_marks,
+            }),
+        ),
         ("up_to", forward(Plan::read(3, 2))),
         ("until", forward_until(Plan::write(3, 2), TICK, None)),
         ("stamp", forward_until(Plan::write(3, 2), TICK, Some(GIVEN))),
@@ -200,7 +229,7 @@ fn responses() -> Vec<Sample> {
     let refused = |refusal| response(Response::Refused(refusal));
     let copied = |records, upto: Option<&'static str>, is_recovering| {
         let upto = upto.map(Bytes::from);
-        response(Response::Copied { records, upto, is_recovering })
+        response(Response::Copied { records, upto, is_recovering, marks: None })
     };
     let mut all = vec![
         ("plain", response(Response::Executed { reply: "done".into(), seen: Bytes::new() })),

@@ -7,6 +7,8 @@
 //! | the claim | |
 //! |---|---|
 //! | [`convergence`] | replicas hold the same in the end |
+//! | [`collected`] | no tombstone is left in the end |
+//! | [`overdue`] | a forwarded command starts within its timeout or not at all |
 //! | [`dropped`] | nothing is dropped before every owner holds it |
 //! | [`strays`] | in the end records are stored only on their owners |
 //! | [`ring`] | one ring per epoch, no node goes back, and every partition owned by distinct nodes |
@@ -31,6 +33,7 @@
 //! | `rate limit`: no more is let through than was stated | the rate limiter |
 //! | `queue`: at least once, and in order where that is promised | the queue |
 
+pub mod collected;
 pub mod convergence;
 pub mod dropped;
 pub mod idle;

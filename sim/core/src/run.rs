@@ -19,7 +19,7 @@ use peer_ring_core::failure::Failure;
 use peer_ring_core::rare::{self, Chances, Mark};
 
 use crate::check::{
-    Class, Violation, convergence, idle, links, liveness, prompt, resources, strays,
+    Class, Violation, collected, convergence, idle, links, liveness, prompt, resources, strays,
 };
 use crate::faults::Kind;
 use crate::faults::timetable::Timetable;
@@ -29,6 +29,7 @@ use crate::story::{self, Story};
 use crate::subject::journal::{Entry, Outcome};
 use crate::subject::{EntryOf, JournalOf, Subject};
 use crate::world::clock::HEARD_WITHIN;
+use crate::world::cluster::Cluster;
 use crate::world::time::{Moment, Time};
 use crate::world::trace::{Line, Trace};
 use crate::world::{Happening, Traffic, World};
@@ -166,6 +167,8 @@ struct SoFar {
     calls: usize,
     /// How many rings there had been.
     rings: usize,
+    /// How many writes to all replicas had been older than the grace period, and ended in doubt.
+    fenced: u64,
 }
 
 impl<'a, S: Subject> Run<'a, S> {
@@ -272,6 +275,7 @@ impl<'a, S: Subject> Run<'a, S> {
         // Nodes that were cut off receive the writes they missed, and large values take time.
         self.drive_until(CALM_WITHIN, |run| run.world.is_calm())?;
         self.subject.quiet(&self.plan.settings, &self.memory, &self.world)?;
+        let expired = self.await_exchange()?;
         let has_lost = self.timetable.has_lost_writes(&self.plan.cluster);
         if !has_lost && self.subject.writes_alike(&self.plan.calls) {
             convergence::check(&self.world)?;
@@ -279,8 +283,32 @@ impl<'a, S: Subject> Run<'a, S> {
         self.world.listen();
         self.drive_for(idle::LISTENED_FOR)?;
         self.world.talk().check()?;
+        // A value that expires gives the exchange work to do.
+        if expired == Some(self.world.expired()) {
+            self.world.talk().check_pulls(self.plan.cluster.transfers.exchange_every)?;
+        }
         self.world.hush();
         Ok(())
+    }
+
+    /// Waits until the exchange has made all replicas equal, without any read, and collected all
+    /// tombstones. Returns the number of values that had expired by then; `None` without an exchange.
+    fn await_exchange(&mut self) -> Result<Option<u64>, Broken> {
+        let end = self.world.now().at + CALM_WITHIN;
+        while self.world.exchanges() {
+            let verdict = convergence::check_first(&self.world, self.plan.cluster.ring.replicas)
+                .and_then(|()| collected::check(&self.world));
+            let expired = self.world.expired();
+            // The last fence is raised, and the last pulls end.
+            let Cluster { transfers, latency, .. } = &self.plan.cluster;
+            self.drive_for(
+                transfers.tombstone_grace + latency.longest() * 4 + Duration::from_millis(500),
+            )?;
+            if verdict.is_ok() || self.world.now().at > end {
+                return Ok(verdict.map(|()| Some(expired))?);
+            }
+        }
+        Ok(None)
     }
 
     fn look_at_all(&mut self) -> Result<(), Broken> {
@@ -301,14 +329,15 @@ impl<'a, S: Subject> Run<'a, S> {
 
     fn so_far(&self) -> SoFar {
         let calls = self.clients.journal().entries().len();
-        SoFar { calls, rings: self.world.rings().count() }
+        SoFar { calls, rings: self.world.rings().count(), fenced: rare::times(Mark::FencedInPart) }
     }
 
     /// Checks that every call after `since` succeeded, if there are nodes to serve it. A call in
     /// flight during a ring change may have an unknown outcome, for example because a link broke
     /// briefly.
     fn check_done(&self, since: SoFar) -> Result<(), Broken> {
-        if self.world.is_stunted() || self.so_far().rings > since.rings {
+        let now = self.so_far();
+        if self.world.is_stunted() || now.rings > since.rings || now.fenced > since.fenced {
             return Ok(());
         }
         let entries = &self.clients.journal().entries()[since.calls..];

@@ -25,6 +25,7 @@ mod decided;
 mod discovery;
 mod disk;
 pub mod event;
+mod exchange;
 mod inject;
 mod inspect;
 mod latency;
@@ -50,8 +51,9 @@ use peer_ring_core::actor::{Actor, Now, Outbox};
 use peer_ring_core::app::Apps;
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::failure::Failure;
-use peer_ring_core::id::{ActorId, CallerId, Seat};
+use peer_ring_core::id::{ActorId, CallerId, PartitionId, Seat};
 use peer_ring_core::peer::{Body, Lane};
+use peer_ring_core::replica::Watermark;
 use peer_ring_core::wiring::{ControlIn, ControlOut, ShardIn, ShardOut, actor_of, shard_of};
 use peer_ring_proto::Limits;
 
@@ -111,6 +113,8 @@ pub struct World {
     rings: Rings,
     /// When a node last learned of a new ring.
     ring_seen_at: Time,
+    /// The highest watermarks that nodes had before a crash or a ring change.
+    collected: BTreeMap<PartitionId, Watermark>,
     votes: Votes,
     dropped: Dropped,
     happened: VecDeque<Happening>,
@@ -202,6 +206,7 @@ impl World {
             orders: Orders::default(),
             talk: Talk::default(),
             refusals: 0,
+            collected: BTreeMap::new(),
             wrong_step: None,
             nobodies: Vec::new(),
             nobodies_count: 0,

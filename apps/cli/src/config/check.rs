@@ -286,6 +286,10 @@ impl Found {
             self.add("transfers.bytes_per_second", "0 is not above 0");
         }
         self.wait("transfers.timeout_ms", millis::of(transfers.timeout));
+        if !transfers.exchange_every.is_zero() {
+            self.wait("transfers.exchange_every_ms", millis::of(transfers.exchange_every));
+        }
+        self.wait("transfers.tombstone_grace_ms", millis::of(transfers.tombstone_grace));
         self.positive("transfers.foreground_max", transfers.foreground_max);
     }
 

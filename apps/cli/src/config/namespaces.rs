@@ -5,6 +5,9 @@ use std::num::NonZeroU8;
 use peer_ring_kv::namespace;
 use serde::{Deserialize, Serialize};
 
+use super::NodeConfig;
+use super::check::Problem;
+
 /// Replication and expiry of a namespace's records.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -30,4 +33,14 @@ impl Namespace {
         let n = NonZeroU8::new(self.n.unwrap_or(replicas))?;
         Some(namespace::Settings { n, r: count(self.r)?, w: count(self.w)?, ttl_ms: self.ttl_ms })
     }
+}
+
+/// Warns of a namespace that turns the exchange off.
+pub fn doubts(config: &NodeConfig) -> Option<Problem> {
+    let is_wanted = !config.transfers.exchange_every.is_zero() && !config.transfers.fill_all_owners;
+    let has_fewer = |namespace: &Namespace| namespace.n.is_some_and(|n| n < config.replicas());
+    let (name, _) = config.namespaces.iter().find(|(_, it)| is_wanted && has_fewer(it))?;
+    let problem = "it is less than ring.replicas, so the exchange is off and no tombstone is collected: \
+        make them equal, or set transfers.fill_all_owners";
+    Some(Problem { field: format!("namespaces.{name}.n"), problem: problem.to_owned() })
 }

@@ -43,6 +43,11 @@ impl Client {
         self.ask("PUT", path, body)
     }
 
+    /// Sends a DELETE. Returns `None` if there is no response.
+    pub fn delete(&mut self, path: &str) -> Option<Answer> {
+        self.ask("DELETE", path, "")
+    }
+
     /// Sends a POST. Returns `None` if there is no response.
     pub fn post(&mut self, path: &str, body: &str) -> Option<Answer> {
         self.ask("POST", path, body)

@@ -14,6 +14,7 @@ mod outputs;
 mod readme;
 mod recovery;
 mod refusals;
+mod repair;
 mod ring_changes;
 mod sim;
 mod storage;

@@ -22,7 +22,7 @@ use crate::id::{AppId, Epoch};
 use crate::peer::Entry;
 use crate::rare::{Mark, reached};
 use crate::record::{Freshness, Record, RecordRef, Version};
-use crate::replica::{CacheMiss, HeldRecord, Table};
+use crate::replica::{CacheMiss, HeldRecord, Table, Watermarks};
 
 /// What a command is allowed to do to records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,6 +89,7 @@ pub struct Records<'a> {
     pub(crate) notes_scans: bool,
     pub(crate) wall: Wall,
     pub(crate) epoch: Epoch,
+    pub(crate) marks: &'a Watermarks,
 }
 
 impl Records<'_> {
@@ -122,7 +123,8 @@ impl Records<'_> {
         self.get(key).map(decode).transpose()
     }
 
-    /// The record under `key`, be it live, expired or a tombstone.
+    /// The record under `key`, be it live, expired or a tombstone. The last two are collected after
+    /// a while.
     pub fn record(&mut self, key: impl AsRef<[u8]>) -> Option<RecordRef<'_>> {
         self.effects.has_looked.set(true);
         self.select(key.as_ref());
@@ -189,8 +191,11 @@ impl Records<'_> {
         // expiry. The shorter expiry may be the later touch, so it gets a higher stamp.
         let is_touched_since =
             |stamp| held.version == version && (held.touched, held.expires) > (stamp, until);
+        let is_obsolete = held == Freshness::NONE && self.marks.collected.is_above(version);
+        let fence = self.marks.fence.version();
         let touched = match self.grant {
             Grant::Read => return self.overstep(),
+            _ if is_obsolete && !crate::planted!("touch-revives") => return,
             Grant::Write(_) | Grant::WriteBehind(_) | Grant::ExecuteAndReplicate(_)
                 if held.version > version && !crate::planted!("touch-undoes-a-write") =>
             {
@@ -198,6 +203,9 @@ impl Records<'_> {
             }
             Grant::Write(by) if is_touched_since(by.stamp) => {
                 return self.meet(Version { stamp: held.touched, ..by });
+            }
+            Grant::Write(by) | Grant::WriteBehind(by) if by.stamp < fence.stamp => {
+                return self.meet(Version { epoch: by.epoch, ..fence });
             }
             Grant::ExecuteAndReplicate(by) if is_touched_since(by.stamp) => held.touched.next(),
             Grant::Write(by) | Grant::WriteBehind(by) | Grant::ExecuteAndReplicate(by) => by.stamp,
@@ -268,9 +276,16 @@ impl Records<'_> {
     fn write(&mut self, key: &[u8], value: Option<Bytes>, expires: Option<Wall>) {
         let key = table_key(self.app, key);
         let held = self.table.get(&key).map_or(Version::NONE, |r| r.freshness.version);
+        let fence = self.marks.fence.version();
         let version = match self.grant {
             Grant::Read => return self.overstep(),
             Grant::Write(by) if is_newer(held, by) => return self.meet(held),
+            Grant::Write(by) | Grant::WriteBehind(by)
+                if held < by && by < fence && !crate::planted!("fence-is-ignored") =>
+            {
+                reached(Mark::WriteFenced);
+                return self.meet(fence);
+            }
             Grant::ExecuteAndReplicate(by) if (held.epoch, held.stamp) >= (by.epoch, by.stamp) => {
                 reached(Mark::LeadPastHeld);
                 Version { epoch: held.epoch, stamp: held.stamp.next(), ..by }

@@ -135,6 +135,7 @@ impl Coordinator {
             | Response::Fetched { .. }
             | Response::Copied { .. }
             | Response::Compared { .. }
+            | Response::Summarized(_)
             | Response::Lacking { .. }
             | Response::Alive { .. } => Verdict::Wait,
         }

@@ -138,6 +138,8 @@ pub struct Write {
     pub tally: Tally,
     pub answers: SmallVec<[ReplicaAnswer; 3]>,
     pub newest: Version,
+    /// The replicas whose fence stopped the write. They hold nothing newer.
+    pub fenced: Replicas,
     pub sent_at: Instant,
 }
 

@@ -168,6 +168,7 @@ pub(super) fn replicate_answer(op: &mut Op, index: u8, response: &Response) -> V
             | Response::Fetched { .. }
             | Response::Copied { .. }
             | Response::Compared { .. }
+            | Response::Summarized(_)
             | Response::Lacking { .. }
             | Response::Forwarded(_)
             | Response::Alive { .. } => false,

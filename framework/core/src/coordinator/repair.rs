@@ -104,6 +104,7 @@ impl Coordinator {
             | Response::Superseded { .. }
             | Response::Copied { .. }
             | Response::Compared { .. }
+            | Response::Summarized(_)
             | Response::Lacking { .. }
             | Response::Forwarded(_)
             | Response::Alive { .. }
@@ -128,9 +129,9 @@ impl Coordinator {
         if missing.is_empty() {
             repair.fetching = repair.fetching.without(Replicas::only(source));
         } else if missing.len() == missed {
-            // The source has lost the records it reported, so no replica is known to hold them.
+            // The source has collected or lost the records it reported.
             reached(Mark::RepairSourceForgot);
-            return gone(op, source);
+            return Verdict::Park(Again::Start, op.not_met(false));
         } else {
             reached(Mark::RepairFetchedMore);
             self.fetch(op, id, source, missing, out);

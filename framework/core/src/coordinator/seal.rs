@@ -80,6 +80,7 @@ impl Coordinator {
             | Response::Applied
             | Response::Copied { .. }
             | Response::Compared { .. }
+            | Response::Summarized(_)
             | Response::Lacking { .. }
             | Response::Forwarded(_)
             | Response::Alive { .. } => false,

@@ -94,6 +94,11 @@ impl Unconfirmed {
 
     /// Records the missing confirmations of an acknowledged command, if it is a write.
     pub fn acknowledged(&mut self, now: Now, id: RequestId, op: &Op, out: &mut Outbox<Out>) {
+        if let Stage::Write(Write { fenced, .. }) = &op.stage {
+            for index in fenced.iter() {
+                out.push(Out::Missed { partition: op.partition, owner: op.seat(index) });
+            }
+        }
         match &op.stage {
             Stage::Write(Write { tally, .. })
             | Stage::Replicate(Replicate { tally, has_written: true, .. }) => {
@@ -154,10 +159,12 @@ impl Unconfirmed {
         let is_held = match response {
             // A recovering replica still stores the write.
             Response::Refused(refusal) => *refusal == Refusal::Recovering,
-            Response::Executed { .. } | Response::Superseded { .. } | Response::Applied => true,
+            Response::Superseded { by } => !by.is_fence(),
+            Response::Executed { .. } | Response::Applied => true,
             Response::Fetched { .. }
             | Response::Copied { .. }
             | Response::Compared { .. }
+            | Response::Summarized(_)
             | Response::Lacking { .. }
             | Response::Forwarded(_)
             | Response::Alive { .. } => false,

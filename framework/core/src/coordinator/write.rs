@@ -63,6 +63,7 @@ impl Coordinator {
             },
             answers: SmallVec::new(),
             newest: Version::NONE,
+            fenced: Replicas::default(),
             sent_at: now.tick,
         }));
     }
@@ -87,7 +88,9 @@ impl Coordinator {
                 }
             }
             Response::Superseded { by } => {
-                write.tally.supersede(index);
+                if write.tally.supersede(index) && by.is_fence() {
+                    write.fenced.insert(index);
+                }
                 write.newest = write.newest.max(by);
             }
             Response::Refused(refusal) => {
@@ -101,6 +104,7 @@ impl Coordinator {
             | Response::Fetched { .. }
             | Response::Copied { .. }
             | Response::Compared { .. }
+            | Response::Summarized(_)
             | Response::Lacking { .. }
             | Response::Forwarded(_)
             | Response::Alive { .. } => {}
@@ -147,6 +151,11 @@ impl Coordinator {
                 Verdict::End(Err(op.not_met(true)))
             }
             WriteState::Superseded => Verdict::WriteAgain,
+            // A fence is no later write, so a replica that it stopped lacks this one.
+            WriteState::Done if write.fenced.count() > 0 && !write.tally.is_met() => {
+                reached(Mark::FencedInPart);
+                Verdict::End(Err(op.not_met(true)))
+            }
             WriteState::Done => match self.one_reply(op, &write.answers) {
                 Ok(reply) => Verdict::End(Ok(reply)),
                 // The write succeeded, but its reply cannot be determined.

@@ -96,6 +96,12 @@ impl OutgoingHandoff {
         self.deliveries.values().filter(|delivery| delivery.stays).count()
     }
 
+    /// Whether `partition` is one of those.
+    #[must_use]
+    pub fn repairs(&self, partition: PartitionId) -> bool {
+        self.deliveries.get(&partition).is_some_and(|delivery| delivery.stays)
+    }
+
     /// The ring, while it is settled.
     fn settled(&self) -> Option<&Arc<Ring>> {
         self.ring.as_ref().filter(|ring| !ring.is_moving())

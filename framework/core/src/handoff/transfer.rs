@@ -5,6 +5,7 @@ mod budget;
 mod pages;
 mod turns;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -31,6 +32,26 @@ pub struct Settings {
     /// With more commands than this in flight, transfers are throttled to one page every 100 ms.
     /// Commands that are waiting for a new ring do not count.
     pub foreground_max: usize,
+    /// The interval at which owners compare their records. Zero turns the exchange off, and with it
+    /// the collection of tombstones.
+    #[serde(rename = "exchange_every_ms", with = "crate::millis")]
+    pub exchange_every: Duration,
+    /// The minimum age of a tombstone that is collected. A write that is delayed for longer may
+    /// need a second round trip.
+    #[serde(rename = "tombstone_grace_ms", with = "crate::millis")]
+    pub tombstone_grace: Duration,
+    /// Whether the exchange runs although an app stores records on fewer than all owners. It copies
+    /// those records to all owners.
+    pub fill_all_owners: bool,
+}
+
+impl Settings {
+    /// Whether the exchange runs among so many `owners`, for apps that declare these replica counts.
+    #[must_use]
+    pub fn exchanges(&self, owners: usize, counts: &BTreeSet<u8>) -> bool {
+        let are_on_all = counts.iter().all(|count| usize::from(*count) >= owners);
+        !self.exchange_every.is_zero() && (are_on_all || self.fill_all_owners)
+    }
 }
 
 impl Default for Settings {
@@ -40,6 +61,9 @@ impl Default for Settings {
             bytes_per_second: 64 * 1024 * 1024,
             timeout: Duration::from_secs(2),
             foreground_max: 1_024,
+            exchange_every: Duration::from_secs(5),
+            tombstone_grace: Duration::from_secs(10),
+            fill_all_owners: false,
         }
     }
 }
@@ -134,6 +158,12 @@ pub struct Counters {
     pub found_empty: u64,
     /// Replicas that recovered from the remaining owners after a majority lost their records.
     pub filled_by_few: u64,
+    /// Pulls that the exchange has completed.
+    pub pulls: u64,
+    /// Records that it has fetched.
+    pub records_pulled: u64,
+    /// Bytes of their keys and values.
+    pub bytes_pulled: u64,
 }
 
 impl Counters {
@@ -150,5 +180,8 @@ impl Counters {
         self.refused_busy += other.refused_busy;
         self.found_empty += other.found_empty;
         self.filled_by_few += other.filled_by_few;
+        self.pulls += other.pulls;
+        self.records_pulled += other.records_pulled;
+        self.bytes_pulled += other.bytes_pulled;
     }
 }

@@ -51,6 +51,12 @@ pub fn take() -> BTreeMap<Mark, u64> {
     Mark::ALL.iter().map(taken).filter(|(_, count)| *count > 0).collect()
 }
 
+/// How often one branch was taken on this thread since the last [`take`].
+#[must_use]
+pub fn times(mark: Mark) -> u64 {
+    REACHED.with(|reached| reached[mark as usize].get())
+}
+
 pub(super) fn count(mark: Mark) {
     REACHED.with(|reached| reached[mark as usize].update(|count| count + 1));
 }

@@ -89,6 +89,14 @@ marks! {
         ClockFarBehind "clock-far-behind" "A stamp is a second or more ahead of the wall clock.";
         CountsForFewer "counts-for-fewer" "A command is for so many owners that its replica is not whole for yet.";
         AppPanicked "app-panicked" "An app panics on a command, and nothing of it is kept.";
+        // The exchange, and the collection of tombstones.
+        TreeDescended "tree-descended" "A pull compares the children of a branch.";
+        RecordPulled "record-pulled" "A pull fetches a record that its replica lacked.";
+        WriteFenced "write-fenced" "A write is below the fence.";
+        FencedInPart "fenced-in-part" "A write that needs all replicas is below the fence of some.";
+        TombstoneCollected "tombstone-collected" "A tombstone is removed.";
+        ObsoleteIgnored "obsolete-ignored" "An old record arrives for a key that has no record any more.";
+        ObsoleteRemoved "obsolete-removed" "A replica removes a leftover record that a complete owner lacks.";
         // Evicted values.
         CacheMiss "cache-miss" "A request waits for values from the disk.";
         LoadOutdated "load-outdated" "A value comes from the disk that is in memory by now, or replaced.";

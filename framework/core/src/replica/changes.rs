@@ -1,9 +1,11 @@
 //! Changes to a replica's table, tracked for persistence if that is on.
 
+use bytes::Bytes;
+
 use crate::peer::{Entry, Refusal};
 use crate::rare::{Mark, reached};
 use crate::record::RecordRef;
-use crate::replica::{ReplicaStore, replaces};
+use crate::replica::{ReplicaStore, Watermark, Watermarks, replaces};
 use crate::storage::{Change, PersistedPlace};
 
 impl ReplicaStore {
@@ -20,7 +22,12 @@ impl ReplicaStore {
 
     /// Loads a persisted record.
     pub fn load(&mut self, key: &[u8], record: RecordRef<'_>) {
-        self.table.put(key, record);
+        if key != Watermarks::KEY {
+            self.collector.see(record);
+            self.table.put(key, record);
+        } else if !crate::planted!("watermarks-not-read-again") {
+            self.collector.marks = record.value.and_then(Watermarks::decode).unwrap_or_default();
+        }
     }
 
     /// Evicts values; see [`Table::evict`](crate::replica::Table::evict).
@@ -54,20 +61,42 @@ impl ReplicaStore {
         }
     }
 
+    /// Removes a record, and leaves no tombstone.
+    pub(super) fn remove(&mut self, key: Bytes) {
+        self.table.remove(&key);
+        if let Some(changes) = &mut self.changes {
+            changes.push(Change::Removed { partition: self.partition, key });
+        }
+    }
+
     pub(super) fn clear(&mut self) {
+        self.collector.marks = Watermarks::NONE;
         self.table.clear();
         self.changes.iter_mut().for_each(|it| it.push(Change::Cleared(self.partition)));
     }
 
     /// Stores the `records` that are fresher than the table's, and returns their number. Stores
-    /// nothing if any record is not credible.
-    pub(super) fn merge(&mut self, records: &[Entry]) -> Result<usize, Refusal> {
-        if !records.iter().all(|entry| entry.record.freshness.is_credible()) {
+    /// nothing if any record is not credible. A record below `obsolete` is stored only in place of
+    /// another one.
+    pub(super) fn merge(
+        &mut self,
+        records: &[Entry],
+        obsolete: Watermark,
+    ) -> Result<usize, Refusal> {
+        if !records
+            .iter()
+            .all(|entry| entry.record.freshness.is_credible() && entry.key != Watermarks::KEY)
+        {
             reached(Mark::NotCredible);
             return Err(Refusal::BadCommand);
         }
         let mut news = 0;
         for entry in records {
+            let freshness = entry.record.freshness;
+            if obsolete.is_above(freshness.version) && self.table.get(&entry.key).is_none() {
+                reached(Mark::ObsoleteIgnored);
+                continue;
+            }
             if !self.table.put_if(&entry.key, entry.record.view(), replaces) {
                 reached(Mark::OlderIgnored);
                 if crate::planted!("older-on-the-disk") {
@@ -75,7 +104,12 @@ impl ReplicaStore {
                 }
                 continue;
             }
+            if entry.record.value.is_none() && self.collector.marks.collected.covers(freshness) {
+                self.collect(entry.key.clone());
+                continue;
+            }
             news += 1;
+            self.collector.see(entry.record.view());
             self.note(|| entry.clone());
         }
         Ok(news)

@@ -19,6 +19,7 @@ use std::ops::Bound;
 use crate::record::RecordRef;
 use crate::replica::memory::block::{Block, Tag};
 use crate::replica::table::{HeldRecord, Replaces, SlotIndex, Table, TableStats, Visit};
+use crate::replica::tree::{Branch, HashTree, path_of};
 
 /// With fewer records than this, tombstones included, each page of a listing scans all records.
 const INDEXED_RECORDS_MIN: u64 = 512;
@@ -32,6 +33,7 @@ pub struct MemoryTable {
     /// The lower key bound of each block except the first, which holds all lower keys.
     bounds: Vec<Box<[u8]>>,
     stats: TableStats,
+    tree: HashTree,
     /// The block whose values are evicted next.
     hand: usize,
     /// The slot indexes of listings in progress. A listing is read-only but leaves an index.
@@ -50,7 +52,7 @@ impl MemoryTable {
     pub fn new() -> Self {
         let blocks = vec![Block::default()];
         let (stats, indexes) = (TableStats::default(), RefCell::default());
-        Self { blocks, bounds: Vec::new(), stats, hand: 0, indexes }
+        Self { blocks, bounds: Vec::new(), stats, tree: HashTree::EMPTY, hand: 0, indexes }
     }
 
     /// The index of the block that would hold `key`.
@@ -66,6 +68,18 @@ impl MemoryTable {
             at = self.block_of(key);
         }
         self.blocks[at].insert(tag, key, record);
+    }
+
+    /// Joins the block `upper` to the one before it, if they have few records.
+    fn join_if_small(&mut self, upper: usize) {
+        if (1..self.blocks.len()).contains(&upper)
+            && self.blocks[upper - 1].may_join(&self.blocks[upper])
+        {
+            let block = self.blocks.remove(upper);
+            self.blocks[upper - 1].join(block);
+            self.bounds.remove(upper - 1);
+            self.hand -= usize::from(self.hand >= upper);
+        }
     }
 
     /// Takes the index of `prefix` out, if there is one.
@@ -117,7 +131,8 @@ impl Table for MemoryTable {
     }
 
     fn put_if(&mut self, key: &[u8], record: RecordRef<'_>, replaces: Replaces) -> bool {
-        let (at, tag) = (self.block_of(key), Tag::of(key));
+        let path = path_of(key);
+        let (at, tag) = (self.block_of(key), Tag::of_path(path));
         let mut had_value = false;
         if let Some(index) = self.blocks[at].find(tag, key) {
             let held = self.blocks[at].get(index);
@@ -126,16 +141,51 @@ impl Table for MemoryTable {
             }
             had_value = held.value.is_some();
             count(&mut self.stats, key, held, -1);
+            self.tree.toggle(path, held.freshness);
             self.blocks[at].replace(index, key, record);
         } else {
             self.insert(at, tag, key, record);
         }
         count(&mut self.stats, key, record.into(), 1);
+        self.tree.toggle(path, record.freshness);
         let has_value = record.value.is_some();
         if has_value != had_value {
             self.indexes.get_mut().iter_mut().for_each(|index| index.slots.note(key, has_value));
         }
         true
+    }
+
+    fn remove(&mut self, key: &[u8]) {
+        let (at, path) = (self.block_of(key), path_of(key));
+        let Some(index) = self.blocks[at].find(Tag::of_path(path), key) else {
+            return;
+        };
+        let held = self.blocks[at].get(index);
+        count(&mut self.stats, key, held, -1);
+        self.tree.toggle(path, held.freshness);
+        if held.value.is_some() {
+            self.indexes.get_mut().iter_mut().for_each(|index| index.slots.note(key, false));
+        }
+        self.blocks[at].remove(index);
+        self.join_if_small(at + 1);
+        self.join_if_small(at);
+    }
+
+    fn tree(&self) -> &HashTree {
+        &self.tree
+    }
+
+    fn scan_branch(&self, branch: Branch, visit: &mut Visit<'_>) {
+        let mut records = self.blocks.iter().flat_map(|block| block.iter_branch(branch));
+        // The visitor knows whether it stopped the scan.
+        let _ = records.try_for_each(|held| visit(held.key(), held.record()));
+    }
+
+    fn scan_tombstones(&self, from: &[u8], visit: &mut Visit<'_>) {
+        let tombstones = self.blocks[self.block_of(from)..].iter().flat_map(Block::tombstones);
+        let mut tombstones = tombstones.skip_while(|held| held.key() < from);
+        // The visitor knows whether it stopped the scan.
+        let _ = tombstones.try_for_each(|held| visit(held.key(), held.record()));
     }
 
     fn scan(&self, from: Bound<&[u8]>, visit: &mut Visit<'_>) {

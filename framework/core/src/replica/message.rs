@@ -7,9 +7,9 @@ use bytes::Bytes;
 use crate::app::AppPanic;
 use crate::hlc::Stamp;
 use crate::id::{AppId, Epoch, NodeId, RequestId, Seat};
-use crate::peer::{Entry, Refusal, Request, Response};
+use crate::peer::{Entry, PageMarks, Refusal, Request, Response};
 use crate::record::Version;
-use crate::replica::{CacheMiss, ReplicaCounts};
+use crate::replica::{CacheMiss, PullState, ReplicaCounts};
 use crate::ring::Ring;
 
 /// The sender of a request.
@@ -32,7 +32,7 @@ pub enum In {
         from: Origin,
         /// The request's id, for the answer.
         id: RequestId,
-        /// The ring under which it was sent.
+        /// The layout epoch under which it was sent.
         epoch: Epoch,
         /// The request.
         request: Request,
@@ -68,6 +68,17 @@ pub enum In {
         id: RequestId,
         /// The records.
         records: Vec<Entry>,
+        /// The page that they are from.
+        source: PageSource,
+    },
+    /// The response to a request of a pull.
+    Pulled {
+        /// The owner that responded.
+        from: Seat,
+        /// The request's id.
+        id: RequestId,
+        /// The response.
+        response: Response,
     },
     /// This replica now holds the writes acknowledged before it started, for these replica counts.
     CaughtUp(ReplicaCounts),
@@ -110,6 +121,26 @@ pub enum TransferRequest {
         /// Their keys.
         keys: Vec<Bytes>,
     },
+    /// Start a pull: [`Request::Summarize`].
+    StartPull {
+        /// Whether the peer must pull from this replica, too.
+        asks_back: bool,
+    },
+    /// Continue a pull: [`Request::Summarize`] or [`Request::Fetch`].
+    ContinuePull,
+}
+
+/// The range of a copied page, and the state of the replica that sent it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct PageSource {
+    /// The key after which the page begins.
+    pub after: Option<Bytes>,
+    /// Its last key; `None` when it ends with the table.
+    pub upto: Option<Bytes>,
+    /// Whether the sender is recovering.
+    pub is_recovering: bool,
+    /// The sender's watermarks, if it has any.
+    pub marks: Option<Box<PageMarks>>,
 }
 
 /// The data that a replica must copy from other owners.
@@ -170,6 +201,15 @@ pub enum Out {
         /// How many of its records were new here.
         news: usize,
     },
+    /// The result of [`In::Pulled`].
+    Pulled {
+        /// The request's id.
+        id: RequestId,
+        /// The state of its pull.
+        state: PullState,
+    },
+    /// The replica's watermarks have changed.
+    WatermarksMoved,
     /// This input needs evicted values and had no effect. Resubmit it once they are loaded.
     CacheMiss(Box<In>, CacheMiss),
     /// An app panicked.

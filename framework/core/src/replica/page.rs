@@ -131,17 +131,12 @@ pub(super) fn is_same(
 }
 
 /// The records of `table` after `after` and up to `until`, and the last key covered. The range is
-/// cut short if it does not fit in one response. Returns no records if the range matches the
-/// requester's `digest`.
+/// cut short if it does not fit in one response.
 pub(super) fn copy(
     table: &dyn Table,
     after: Option<&[u8]>,
     until: Option<Bytes>,
-    digest: u64,
 ) -> Result<(Vec<Entry>, Option<Bytes>), CacheMiss> {
-    if digest != 0 && is_same(table, after, until.as_deref(), digest) {
-        return Ok((Vec::new(), until));
-    }
     let mut page = Page::default();
     let mut upto = until.clone();
     table.scan(after.map_or(Bound::Unbounded, Bound::Excluded), &mut |key, record| {

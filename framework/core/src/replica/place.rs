@@ -46,6 +46,8 @@ pub(super) struct ReplicaPlace {
     node: NodeId,
     /// Whether the node restarted with its records.
     is_restored: bool,
+    /// Whether it is a target that may hold obsolete records from an earlier time as an owner.
+    has_leftovers: bool,
     ring: Option<Arc<Ring>>,
     role: Role,
     caught_up: ReplicaCounts,
@@ -64,6 +66,7 @@ impl ReplicaPlace {
             seat,
             node,
             is_restored: false,
+            has_leftovers: false,
             ring: None,
             role: Role::Outsider,
             caught_up: ReplicaCounts::NONE,
@@ -100,7 +103,7 @@ impl ReplicaPlace {
     }
 
     /// Adopts a newer ring. Returns whether the partition's layout changed.
-    pub fn set_ring(&mut self, ring: Arc<Ring>) -> bool {
+    pub fn set_ring(&mut self, ring: Arc<Ring>, may_hold_obsolete: bool) -> bool {
         let layout_epoch = ring.layout_epoch(self.partition);
         let not_its = self.not_its();
         let before =
@@ -109,6 +112,11 @@ impl ReplicaPlace {
             return false;
         }
         let was = self.role;
+        // No tombstone is collected while the partition moves.
+        let has_moved_throughout = was == Role::Target
+            && self.counts()
+            && before.is_some_and(|(known, _)| known.next() == layout_epoch);
+        self.has_leftovers = may_hold_obsolete && !has_moved_throughout;
         self.role = self.role_now();
         // There was no earlier layout, and this one names the current run of the node.
         let is_first = layout_epoch == Epoch::NONE.next() && !self.is_restored;
@@ -202,7 +210,8 @@ impl ReplicaPlace {
     /// Whether this replica counts towards quorums. An outsider is not asked.
     pub fn counts(&self) -> bool {
         match self.role {
-            Role::Outsider | Role::Target => true,
+            Role::Outsider => true,
+            Role::Target => !self.has_leftovers || !self.joined.is_none(),
             Role::Owner { .. } => self.has_caught_up(),
             Role::Unnamed => false,
         }
@@ -215,7 +224,7 @@ impl ReplicaPlace {
     pub fn counts_for(&self, epoch: Epoch) -> bool {
         let is_new = !self.is_restored || crate::planted!("lost-partition-counts");
         let is_of_this_layout = epoch == self.layout_epoch() && is_new;
-        self.counts() || matches!(self.role, Role::Owner { .. }) && is_of_this_layout
+        self.counts() || self.role != Role::Unnamed && is_of_this_layout
     }
 
     /// Whether the replica holds the writes that the partition's owners acknowledged.
@@ -240,6 +249,28 @@ impl ReplicaPlace {
             begins(self.wants());
         }
         Err(Refusal::NotReady)
+    }
+
+    /// Whether `seat` is that of an owner or a target.
+    pub fn has_replica(&self, seat: Seat) -> bool {
+        self.ring.as_ref().is_some_and(|ring| ring.has_replica(self.partition, seat))
+    }
+
+    /// The owners, if the partition does not move and this replica has caught up.
+    fn settled_owners(&self) -> Option<&[Seat]> {
+        let ring = self.ring.as_ref().filter(|_| self.has_caught_up())?;
+        let is_settled = ring.targets(self.partition, ring.target_replicas()).is_none();
+        is_settled.then(|| ring.owners(self.partition, ring.replicas()))
+    }
+
+    /// The same without this node.
+    pub fn other_settled_owners(&self) -> Option<impl Iterator<Item = Seat>> {
+        Some(self.settled_owners()?.iter().copied().filter(|owner| *owner != self.seat))
+    }
+
+    /// Whether this replica is the one that raises the partition's fence.
+    pub fn starts_collections(&self) -> bool {
+        self.settled_owners().is_some_and(|owners| owners.first() == Some(&self.seat))
     }
 
     /// Whether the replica is neither an owner nor a target.

@@ -10,6 +10,7 @@ pub(super) use slots::SlotIndex;
 pub use slots::{SLOTS, slot};
 
 use crate::record::RecordRef;
+use crate::replica::{Branch, HashTree};
 
 /// Called with each key and record of a scan. Returns whether to continue.
 pub type Visit<'a> = dyn FnMut(&[u8], HeldRecord<'_>) -> ControlFlow<()> + 'a;
@@ -37,6 +38,18 @@ pub trait Table: Send {
     /// Stores the record if `key` is absent or `replaces(new, held)` is true. Returns whether it
     /// was stored.
     fn put_if(&mut self, key: &[u8], record: RecordRef<'_>, replaces: Replaces) -> bool;
+
+    /// Removes the record under `key`, if there is one.
+    fn remove(&mut self, key: &[u8]);
+
+    /// The hash tree of all records.
+    fn tree(&self) -> &HashTree;
+
+    /// Visits the records of a branch of that tree.
+    fn scan_branch(&self, branch: Branch, visit: &mut Visit<'_>);
+
+    /// Visits the tombstones from the key `from` on, in the order of their keys.
+    fn scan_tombstones(&self, from: &[u8], visit: &mut Visit<'_>);
 
     /// Visits records in the order of their keys.
     fn scan(&self, from: Bound<&[u8]>, visit: &mut Visit<'_>);
@@ -82,6 +95,8 @@ pub struct TableStats {
     pub evicted_bytes: u64,
     /// Values that have expired since startup. The replica counts these, not the table.
     pub expired: u64,
+    /// Tombstones collected since startup. The replica counts these, too.
+    pub collected: u64,
 }
 
 impl TableStats {
@@ -100,5 +115,6 @@ impl TableStats {
         self.cached_bytes += other.cached_bytes;
         self.evicted_bytes += other.evicted_bytes;
         self.expired += other.expired;
+        self.collected += other.collected;
     }
 }

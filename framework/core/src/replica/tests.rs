@@ -97,7 +97,7 @@ impl World {
     fn copy(&mut self, after: Option<Bytes>) -> (Vec<Entry>, bool, bool) {
         let partition = PartitionId(0);
         match self.asked(Request::Copy { partition, after, until: None, digest: 0, node: None }) {
-            Response::Copied { records, upto, is_recovering } => {
+            Response::Copied { records, upto, is_recovering, .. } => {
                 (records, upto.is_some(), is_recovering)
             }
             other => panic!("{other:?}"),

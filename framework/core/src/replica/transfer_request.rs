@@ -2,22 +2,28 @@
 
 use bytes::Bytes;
 
+use crate::id::Seat;
 use crate::peer::Request;
 use crate::record::Freshness;
 use crate::replica::page::{self, Outline, PAGE_RECORDS_MAX, Page};
-use crate::replica::{CacheMiss, ReplicaStore, TransferRequest};
+use crate::replica::{CacheMiss, ReplicaStore, TransferRequest, Watermark};
 
 impl ReplicaStore {
-    /// The keys of `held` that are missing or older here.
-    pub(super) fn lacking(&self, held: &[(Bytes, Freshness)]) -> Vec<Bytes> {
-        let is_lacking = |(key, freshness): &&(Bytes, Freshness)| {
-            self.table.get(key).is_none_or(|record| record.freshness < *freshness)
+    /// The keys of `held` that are older here, or missing and not below `obsolete`.
+    pub(super) fn lacking(&self, held: &[(Bytes, Freshness)], obsolete: Watermark) -> Vec<Bytes> {
+        let is_lacking = |(key, freshness): &&(Bytes, Freshness)| match self.table.get(key) {
+            Some(record) => record.freshness < *freshness,
+            None => !obsolete.is_above(freshness.version),
         };
         held.iter().filter(is_lacking).map(|(key, _)| key.clone()).collect()
     }
 
     /// Builds the request to a peer for `wanted`.
-    pub(super) fn put_into_words(&self, wanted: TransferRequest) -> Result<Request, CacheMiss> {
+    pub(super) fn transfer_request(
+        &mut self,
+        to: Seat,
+        wanted: TransferRequest,
+    ) -> Result<Request, CacheMiss> {
         let (partition, table) = (self.partition, self.table.as_ref());
         Ok(match wanted {
             TransferRequest::Copy { after, node } => {
@@ -32,6 +38,11 @@ impl ReplicaStore {
                 let held = page::held(table, after.as_deref(), until.as_deref());
                 Request::Offer { partition, held }
             }
+            TransferRequest::StartPull { asks_back } => {
+                self.pulls.remove(&to);
+                self.pull_request(to, asks_back)
+            }
+            TransferRequest::ContinuePull => self.pull_request(to, false),
             TransferRequest::Give { keys } => {
                 // At most one page of keys, so the records fit in one message.
                 let keys = keys.into_iter().take(PAGE_RECORDS_MAX);

@@ -62,10 +62,21 @@ impl Cluster {
     }
 
     pub fn with_shards(partitions: u32, shards: u8, members: &[&str]) -> Self {
+        // The exchange would hide the mistakes of other repairs.
+        let transfers = transfer::Settings { exchange_every: Duration::ZERO, ..Default::default() };
+        Self::with_transfers(partitions, shards, members, transfers)
+    }
+
+    pub fn with_transfers(
+        partitions: u32,
+        shards: u8,
+        members: &[&str],
+        transfers: transfer::Settings,
+    ) -> Self {
         let ids = members.iter().zip(1..).map(|(member, id)| sample::member(member, id));
         let mut cluster = Self {
             ring: sample::ring_from(partitions, 3, ids.collect()),
-            transfers: transfer::Settings::default(),
+            transfers,
             reports: Vec::new(),
             now: Now { wall: Wall(1_000_000), ..Now::default() },
             wire: VecDeque::new(),
@@ -278,7 +289,7 @@ impl Cluster {
         Now { wall: self.now.wall.after(self.nodes[&seat].ahead), ..self.now }
     }
 
-    fn tell(&mut self, seat: Seat, index: usize, input: ShardIn) {
+    pub fn tell(&mut self, seat: Seat, index: usize, input: ShardIn) {
         let (now, mut out) = (self.now_at(seat), Outbox::new());
         self.nodes.get_mut(&seat).unwrap().shards[index].handle(now, input, &mut out);
         self.perform(seat, out);

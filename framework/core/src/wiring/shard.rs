@@ -7,12 +7,13 @@ mod loads;
 mod message;
 mod peer;
 mod progress;
+mod pulls;
 mod route;
 mod ticks;
 mod valve;
 
 use std::cmp::Reverse;
-use std::collections::{BinaryHeap, VecDeque};
+use std::collections::{BTreeSet, BinaryHeap, VecDeque};
 use std::sync::Arc;
 
 pub use message::{ShardIn, ShardOut, ShardSettings};
@@ -20,13 +21,14 @@ pub use progress::Owned;
 
 use crate::actor::{Actor, Instant, Now, Outbox};
 use crate::coordinator::{self, Abandon, Coordinator};
+use crate::handoff::exchange::{self, Exchange};
 use crate::handoff::incoming::{self, IncomingHandoff};
 use crate::handoff::outgoing::{self, OutgoingHandoff};
-use crate::handoff::transfer::{Counters, TransferWindow};
+use crate::handoff::transfer::{self, Counters, TransferWindow};
 use crate::id::{ActorId, CallerId, PartitionId, RequestId, Seat};
 use crate::key::Partitions;
 use crate::peer::Lane;
-use crate::replica::{self, MemoryTable, ReplicaStore, TableStats};
+use crate::replica::{self, MemoryTable, PullState, ReplicaStore, TableStats};
 use crate::ring::Ring;
 use crate::view::View;
 use crate::wiring::shard_of;
@@ -44,6 +46,10 @@ pub struct Shard {
     coordinator: Coordinator,
     incoming: IncomingHandoff,
     outgoing: OutgoingHandoff,
+    exchange: Exchange,
+    transfers: transfer::Settings,
+    /// The replica counts that the apps declare.
+    replica_counts: BTreeSet<u8>,
     ticks: Ticks,
     /// By partition; `None` for those of other shards.
     replicas: Vec<Option<ReplicaStore>>,
@@ -55,9 +61,8 @@ pub struct Shard {
     from_replica: Outbox<replica::Out>,
     from_incoming: Outbox<incoming::Out>,
     from_outgoing: Outbox<outgoing::Out>,
-    /// Transfers are throttled above this many commands in flight. The next two fields hold the
-    /// throttle's state.
-    foreground_max: usize,
+    from_exchange: Outbox<exchange::Out>,
+    /// Whether transfers are throttled, because too many commands are in flight.
     is_foreground_busy: bool,
     window: TransferWindow,
     /// Counts the transfers that this shard's replicas have served or rejected.
@@ -86,6 +91,7 @@ enum Step {
     Replica(PartitionId, replica::In),
     IncomingHandoff(incoming::In),
     OutgoingHandoff(outgoing::In),
+    Exchange(exchange::In),
 }
 
 impl Shard {
@@ -118,9 +124,11 @@ impl Shard {
             coordinator: Coordinator::new(seat, run, actor, coordinator, apps)
                 .hearing_of_own(durability.is_some())
                 .doubting_own(cache.is_some()),
-            foreground_max: transfers.foreground_max,
             outgoing: OutgoingHandoff::new(run, actor, &transfers),
-            incoming: IncomingHandoff::new(seat, run, actor, &transfers, counts),
+            incoming: IncomingHandoff::new(seat, run, actor, &transfers, counts.clone()),
+            exchange: Exchange::new(seat, run, actor, &transfers),
+            transfers,
+            replica_counts: counts,
             ticks,
             armed: vec![None; replicas.len()],
             replicas,
@@ -130,6 +138,7 @@ impl Shard {
             from_replica: Outbox::new(),
             from_incoming: Outbox::new(),
             from_outgoing: Outbox::new(),
+            from_exchange: Outbox::new(),
             is_foreground_busy: false,
             window: TransferWindow::default(),
             counters: Counters::default(),
@@ -204,6 +213,7 @@ impl Shard {
             }
             self.steps.push_back(Step::IncomingHandoff(incoming::In::Ring(ring.clone())));
             self.steps.push_back(Step::OutgoingHandoff(outgoing::In::Ring(ring.clone())));
+            self.plan_exchange(ring);
             let replicas = &self.replicas;
             let has = |partition: &PartitionId| replicas[usize::from(partition.0)].is_some();
             self.ticks.set_ring(now, ring, self.partitions.iter().filter(has));
@@ -214,6 +224,7 @@ impl Shard {
             }
         }
         self.steps.push_back(Step::OutgoingHandoff(outgoing::In::Health(Arc::clone(&view.health))));
+        self.steps.push_back(Step::Exchange(exchange::In::Health(Arc::clone(&view.health))));
         self.steps.push_back(Step::Coordinator(coordinator::In::View(view)));
     }
 
@@ -255,6 +266,9 @@ impl Shard {
     fn page_undelivered(&mut self, id: RequestId) {
         self.steps.push_back(match self.outgoing.awaits(id) {
             true => Step::OutgoingHandoff(outgoing::In::Undelivered { id }),
+            false if self.exchange.awaits(id) => {
+                Step::Exchange(exchange::In::Settled { id, state: PullState::Failed })
+            }
             false => Step::IncomingHandoff(incoming::In::Undelivered { id }),
         });
     }
@@ -282,6 +296,10 @@ impl Shard {
             ShardIn::LinkLost { seat, lane: Lane::Background } => {
                 self.steps.push_back(Step::IncomingHandoff(incoming::In::LinkLost(seat)));
                 self.steps.push_back(Step::OutgoingHandoff(outgoing::In::LinkLost(seat)));
+                self.steps.push_back(Step::Exchange(exchange::In::LinkLost(seat)));
+            }
+            ShardIn::Repair(only) => {
+                self.steps.push_back(Step::Exchange(exchange::In::Repair(only)))
             }
             ShardIn::Stopping => self.ticks.stop(),
             // The responses that waited for this are already in `steps`.
@@ -300,6 +318,8 @@ impl Shard {
         self.route_incoming();
         self.outgoing.wake(now, &mut self.from_outgoing);
         self.route_outgoing();
+        self.exchange.wake(now, &mut self.from_exchange);
+        self.route_exchange();
         self.wake_replicas(now, out);
         while let Some(ring) = &self.ring
             && let Some(ask) = self.ticks.next(now, ring)
@@ -330,8 +350,9 @@ impl Actor for Shard {
 
     fn deadline(&self) -> Option<Instant> {
         let replicas = self.timers.peek().map(|Reverse((at, _))| *at);
-        let movers = [self.incoming.deadline(), self.outgoing.deadline(), self.said.deadline()];
-        let others = [self.coordinator.deadline(), replicas, self.ticks.deadline()];
+        let movers = [self.incoming.deadline(), self.outgoing.deadline(), self.exchange.deadline()];
+        let others =
+            [self.coordinator.deadline(), replicas, self.ticks.deadline(), self.said.deadline()];
         movers.into_iter().chain(others).flatten().min()
     }
 

@@ -1,5 +1,6 @@
 mod control;
 mod evicted;
+mod exchange;
 mod moving;
 mod storm;
 

@@ -274,6 +274,7 @@ impl NodePort<Shard> for ShardPort {
             ShardIn::Peer { message, .. } => message.kind(),
             ShardIn::Undelivered { .. } => "an undelivered request",
             ShardIn::LinkLost { .. } => "a lost link",
+            ShardIn::Repair(_) => "a request for a repair",
             ShardIn::Stopping => "the node's end",
             ShardIn::Persisted(_) => "a persistence report",
             ShardIn::Loaded(_) => "values from the disk",

@@ -116,9 +116,10 @@ fn refusal_of(message: &Message) -> Option<Message> {
         return None;
     };
     let response = match response {
-        Response::Executed { .. } | Response::Fetched { .. } | Response::Copied { .. } => {
-            Response::Refused(Refusal::Overloaded)
-        }
+        Response::Executed { .. }
+        | Response::Fetched { .. }
+        | Response::Copied { .. }
+        | Response::Summarized(_) => Response::Refused(Refusal::Overloaded),
         Response::Forwarded(Ok(_)) => {
             // It is not known here whether the command was a write.
             let (acked, wanted, may_have_happened) = (0, 0, true);

@@ -16,6 +16,7 @@
 //! | `GET /v1/ring/history` | earlier rings |
 //! | `GET /v1/transfers` | transfers to and from this node, and its peers' progress |
 //! | `GET /v1/replicated` | whether every member has all its data |
+//! | `POST /v1/repair` | makes the owners compare their records now: `{"partition": 7}`, or all of this node's |
 //! | `POST /v1/leave` | hands off the node's partitions; `GET` reports whether that is done |
 //!
 //! A readiness check returns 200, or 503 with a reason. A failed order returns the reason and
@@ -26,6 +27,7 @@ pub mod api;
 mod moving;
 mod operate;
 mod origin;
+mod repair;
 
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri, header};

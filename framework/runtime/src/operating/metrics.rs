@@ -89,39 +89,7 @@ impl Collector for Latest {
         gauge("ring_moving", "Whether partitions move", ring.is_moving.into())?;
         gauge("ring_members", "Members of the ring", ring.members as u64)?;
         gauge("requests_inflight", "Requests in flight", shards.inflight as u64)?;
-        let mut counter = |name: &str, help: &str, value: u64| {
-            let mut line = encoder.encode_descriptor(name, help, None, MetricType::Counter)?;
-            line.encode_counter::<NoLabelSet, _, u64>(&value, None)
-        };
-        let counts = shards.counters;
-        counter("reads_hedged", "Reads that turned to a spare replica", counts.hedged_reads)?;
-        counter("reads_repaired", "Reads that updated stale replicas", counts.read_repairs)?;
-        counter("writes_restamped", "Writes retried with a newer stamp", counts.restamped_writes)?;
-        counter("requests_parked", "Requests that waited for a ring", counts.parked)?;
-        counter("requests_forwarded", "Requests forwarded to an owner", counts.forwarded)?;
-        counter("frames_damaged", "Frames corrupted in transit", stats.frames_damaged)?;
-        let help = "Syncs of written records to disk";
-        counter("records_syncs", help, stats.records_syncs)?;
-        counter("cache_loads", "Reads of evicted values from the disk", stats.values_loaded)?;
-        counter(
-            "cache_loads_failed",
-            "Reads of evicted values that failed",
-            stats.values_unreadable,
-        )?;
-        counter("records_expired", "Values that have expired", shards.table.expired)?;
-        let moved = shards.moved;
-        counter("transfer_bytes_in", "Bytes of records received", moved.bytes_in)?;
-        counter("transfer_bytes_out", "Bytes of records sent", moved.bytes_out)?;
-        counter("transfer_records_in", "Records received", moved.records_in)?;
-        counter("transfer_records_out", "Records sent", moved.records_out)?;
-        counter(
-            "transfer_pages_same",
-            "Pages that were identical on both nodes",
-            moved.pages_same,
-        )?;
-        counter("replicas_drained", "Replicas that were handed over", moved.drained)?;
-        counter("decrees_proposed", "Attempts to decide a ring", ring.decrees_proposed)?;
-        counter("decrees_learnt", "Rings that this node learnt", ring.decrees_learnt)?;
+        encode_counters(&mut encoder, &stats)?;
         encode_failures(&mut encoder, &shards.failures)?;
         encode_links(&mut encoder, &stats)?;
         let mut line = encoder.encode_descriptor(
@@ -136,6 +104,39 @@ impl Collector for Latest {
         let (sum, count) = (shards.latency.sum_ns as f64 / 1e9, shards.latency.count());
         line.encode_histogram::<NoLabelSet>(sum, count, &buckets, None)
     }
+}
+
+fn encode_counters(encoder: &mut DescriptorEncoder<'_>, stats: &NodeStats) -> fmt::Result {
+    let NodeStats { shards, ring, .. } = stats;
+    let mut counter = |name: &str, help: &str, value: u64| {
+        let mut line = encoder.encode_descriptor(name, help, None, MetricType::Counter)?;
+        line.encode_counter::<NoLabelSet, _, u64>(&value, None)
+    };
+    let counts = shards.counters;
+    counter("reads_hedged", "Reads that turned to a spare replica", counts.hedged_reads)?;
+    counter("reads_repaired", "Reads that updated stale replicas", counts.read_repairs)?;
+    counter("writes_restamped", "Writes retried with a newer stamp", counts.restamped_writes)?;
+    counter("requests_parked", "Requests that waited for a ring", counts.parked)?;
+    counter("requests_forwarded", "Requests forwarded to an owner", counts.forwarded)?;
+    counter("frames_damaged", "Frames corrupted in transit", stats.frames_damaged)?;
+    let help = "Syncs of written records to disk";
+    counter("records_syncs", help, stats.records_syncs)?;
+    counter("cache_loads", "Reads of evicted values from the disk", stats.values_loaded)?;
+    counter("cache_loads_failed", "Reads of evicted values that failed", stats.values_unreadable)?;
+    counter("records_expired", "Values that have expired", shards.table.expired)?;
+    let moved = shards.moved;
+    counter("transfer_bytes_in", "Bytes of records received", moved.bytes_in)?;
+    counter("transfer_bytes_out", "Bytes of records sent", moved.bytes_out)?;
+    counter("transfer_records_in", "Records received", moved.records_in)?;
+    counter("transfer_records_out", "Records sent", moved.records_out)?;
+    counter("transfer_pages_same", "Pages that were identical on both nodes", moved.pages_same)?;
+    counter("exchange_pulls", "Completed comparisons with another owner", moved.pulls)?;
+    counter("exchange_records", "Records that the exchange fetched", moved.records_pulled)?;
+    counter("exchange_bytes", "Bytes of the records that it fetched", moved.bytes_pulled)?;
+    counter("tombstones_collected", "Tombstones that were removed", shards.table.collected)?;
+    counter("replicas_drained", "Replicas that were handed over", moved.drained)?;
+    counter("decrees_proposed", "Attempts to decide a ring", ring.decrees_proposed)?;
+    counter("decrees_learnt", "Rings that this node learnt", ring.decrees_learnt)
 }
 
 /// Exports a counter for every code, because a counter that appears with its first event shows no

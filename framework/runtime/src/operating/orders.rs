@@ -7,14 +7,14 @@ use actix::Addr;
 use futures::channel::oneshot;
 use peer_ring_core::actor::Actor;
 use peer_ring_core::handoff::transfer::Transfer;
-use peer_ring_core::id::{Epoch, Seat};
+use peer_ring_core::id::{Epoch, PartitionId, Seat};
 use peer_ring_core::reconfiguration::node_status::NodeStatus;
 use peer_ring_core::reconfiguration::policy::{Change, Order, OrderRefused, Past, Plan, Stuck};
-use peer_ring_core::wiring::{Control, Shard};
+use peer_ring_core::wiring::{Control, Shard, ShardIn};
 use thiserror::Error;
 
 use crate::handle::{Handle, Shared};
-use crate::host::actor_host::{ActorHost, Calls, Look, NodePort};
+use crate::host::actor_host::{ActorHost, Calls, Inputs, Look, NodePort};
 use crate::host::control_port::Ordered;
 use crate::node::stop::Phase;
 use crate::operating::readiness::{NotYet, Sight};
@@ -92,6 +92,20 @@ impl<A> Handle<A> {
         }
         transfers.sort_by_key(|transfer| (transfer.partition, transfer.kind));
         transfers
+    }
+
+    /// Makes this node and the other owners compare their records of one partition, or of all that
+    /// this node owns, without waiting for the next round. [`Handle::replicated`] shows the end.
+    ///
+    /// Returns the number of partitions. It is zero while the ring moves, or the exchange is off.
+    pub async fn repair(&self, only: Option<PartitionId>) -> usize {
+        let mut count = 0;
+        for shard in &self.shared.shards {
+            shard.do_send(Inputs(vec![ShardIn::Repair(only)]));
+            let exchanged = look(shard, Shard::exchanged).await.unwrap_or_default();
+            count += only.map_or(exchanged.len(), |only| exchanged.contains(&only).into());
+        }
+        count
     }
 
     /// Starts handing off this node's partitions so that it can leave. [`Handle::left`] waits for

@@ -26,16 +26,29 @@ pub const NAME: &str = "convergence";
 /// # Errors
 /// The first record that two of them do not agree on.
 pub fn check(world: &World) -> Result<(), Violation> {
+    check_first(world, world.holders())
+}
+
+/// The same for the first `count` owners of each partition.
+pub(crate) fn check_first(world: &World, count: u8) -> Result<(), Violation> {
     world.cluster().ring.partitions.iter().try_for_each(|partition| {
+        // Each owner removes these in its own time.
+        let collected = world.collected(partition);
+        let is_collected = |it: &Record| {
+            (it.value.is_none() || it.freshness.expires != 0) && collected.covers(it.freshness)
+        };
         let held = |owner: NodeIndex| {
             let replica = world.replica(owner, partition)?;
             let whole = records(replica.table(), |key, held| match held.cached() {
                 Some(record) => Some(record.to_record()),
                 None => world.on_disk(owner, partition, key).cloned(),
             });
-            Some((owner, whole.into_iter().filter_map(|(key, it)| Some((key, it?))).collect()))
+            let whole = whole.into_iter().filter_map(|(key, it)| Some((key, it?)));
+            Some((owner, whole.filter(|(_, record)| !is_collected(record)).collect()))
         };
-        check_partition(partition, world.owners(partition).filter_map(held), || world.names())
+        check_partition(partition, world.first_owners(partition, count).filter_map(held), || {
+            world.names()
+        })
     })
 }
 

@@ -2,8 +2,8 @@
 //!
 //! Needless work breaks no other guarantee, but costs every node: repeated messages, repeated
 //! comparisons, unwanted proposals. So once the cluster has healed and settled, this checker
-//! listens for a while. Nodes may still probe each other and send periodic statuses. No other
-//! message is allowed.
+//! listens for a while. Nodes may still probe each other and send periodic statuses. Owners may
+//! find, once a round, that they hold the same. No other message is allowed.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,6 +12,7 @@ use peer_ring_core::peer::{Body, Request, Response};
 
 use crate::check::Violation;
 use crate::world::Hop;
+use crate::world::cluster::partitions;
 
 /// The name of this checker.
 pub const NAME: &str = "idle";
@@ -27,6 +28,8 @@ const STATUSES_MAX: u32 = 2;
 pub struct Talk {
     is_heard: bool,
     statuses: BTreeMap<Hop, u32>,
+    /// The number of requests of the exchange.
+    pulls: BTreeMap<Hop, u32>,
     needless: Option<String>,
 }
 
@@ -46,6 +49,14 @@ impl Talk {
             Body::Request { request: Request::Probe, .. }
             | Body::Response { response: Response::Alive { .. }, .. }
             | Body::Leaving => return,
+            Body::Request { id, request: Request::Summarize(_) | Request::Fetch { .. } }
+                if id.is_background() =>
+            {
+                *self.pulls.entry(hop).or_default() += 1;
+                return;
+            }
+            // Background work is judged by its requests.
+            Body::Response { id, .. } if id.is_background() => return,
             Body::NodeStatus(_) => {
                 let count = self.statuses.entry(hop).or_default();
                 *count += 1;
@@ -60,6 +71,23 @@ impl Talk {
             Body::Paxos(_) => "speaks of another ring".to_owned(),
         };
         self.needless = Some(format!("{}, which nobody needs: {hop}", what));
+    }
+
+    /// Checks that an exchange with this interval needed one request a round for each partition.
+    ///
+    /// # Errors
+    /// The first link that carried more.
+    pub fn check_pulls(&self, every: Duration) -> Result<(), Violation> {
+        // Clocks drift, and a round may be under way when listening begins.
+        let rounds = LISTENED_FOR.as_nanos() / every.as_nanos() + 2;
+        let most = rounds * u128::from(partitions().count());
+        match self.pulls.iter().find(|(_, count)| u128::from(**count) > most) {
+            None => Ok(()),
+            Some((hop, count)) => Err(Violation::new(
+                NAME,
+                format!("at rest a node sends {count} requests of the exchange: {hop}"),
+            )),
+        }
     }
 
     /// Checks that no unnecessary message was sent.
@@ -80,7 +108,7 @@ fn of_request(request: &Request) -> &'static str {
         Request::Apply { .. } => "a write",
         Request::Fetch { .. } => "records",
         Request::Copy { .. } => "a copy",
-        Request::Compare { .. } | Request::Offer { .. } => "a comparison",
+        Request::Compare { .. } | Request::Offer { .. } | Request::Summarize(_) => "a comparison",
         Request::Cancel { .. } | Request::Probe => "nothing",
     }
 }

@@ -23,6 +23,7 @@ pub fn to_be_refused(request: &Request, lost: Epoch) -> Option<PartitionId> {
         Request::Apply { partition, records, .. } => {
             records.iter().any(|it| it.record.freshness.version.epoch <= lost).then_some(*partition)
         }
+        Request::Summarize(pull) => Some(pull.partition),
         Request::Fetch { partition, .. }
         | Request::Compare { partition, .. }
         | Request::Offer { partition, .. } => Some(*partition),

@@ -45,6 +45,7 @@ pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S>
     cluster.records = records.filter(|_| cluster.disk.is_some());
     let caches = [None, None, None, None, Some(0), Some(40)];
     cluster.cache_bytes_max = cluster.records.and(*Stream::new(seed, "cache", &[]).pick(&caches));
+    exchange(&mut cluster, &mut Stream::new(seed, "exchange", &[]));
     let apart = *Stream::new(seed, "threads", &[]).pick(&[0, 0, 0, 1, 30]);
     cluster.threads_apart = Duration::from_millis(apart);
     cluster.discovery.source = *Stream::new(seed, "source", &[]).pick(swarm.sources());
@@ -150,6 +151,16 @@ fn switches(swarm: &Swarm, stream: &mut Stream) -> BTreeMap<Mark, u16> {
     });
     let drawn: BTreeMap<_, _> = drawn.collect();
     if is_on && swarm.has_switches() { drawn } else { BTreeMap::new() }
+}
+
+/// Mostly a short grace period, so that tombstones are collected amid the faults. Some runs have no
+/// exchange, which would hide the mistakes of other repairs.
+fn exchange(cluster: &mut Cluster, stream: &mut Stream) {
+    let every = *stream.pick(&[0, 0, 1_000, 2_000, 5_000]);
+    if every > 0 {
+        cluster.transfers.exchange_every = Duration::from_millis(every);
+        cluster.transfers.tombstone_grace = Duration::from_millis(*stream.pick(&[20, 200, 1_000]));
+    }
 }
 
 fn patience(stream: &mut Stream) -> Patience {

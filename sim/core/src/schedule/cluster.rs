@@ -11,7 +11,7 @@ use peer_ring_core::storage::Durability;
 use crate::schedule::span::Span;
 use crate::schedule::words::{Words, Wrong};
 use crate::world::NodeIndex;
-use crate::world::cluster::{Cluster, Discovery};
+use crate::world::cluster::{self, Cluster, Discovery};
 use crate::world::source::Source;
 
 /// `NODE ...`: the nodes that join later, if at all.
@@ -73,7 +73,17 @@ pub(super) fn transfers(mut words: Words<'_>) -> Result<transfer::Settings, Wron
     if pages_max == 0 || bytes_per_second == 0 {
         return Err(Wrong("nothing would ever be moved".to_owned()));
     }
-    Ok(transfer::Settings { pages_max, bytes_per_second, ..transfer::Settings::default() })
+    Ok(transfer::Settings { pages_max, bytes_per_second, ..cluster::transfers() })
+}
+
+/// `every SPAN grace SPAN`.
+pub(super) fn exchange(mut words: Words<'_>) -> Result<(Duration, Duration), Wrong> {
+    words.the("every")?;
+    let every = words.span()?;
+    words.the("grace")?;
+    let grace = words.span()?;
+    words.end()?;
+    Ok((every, grace))
 }
 
 /// `written` or `synced`.
@@ -134,9 +144,18 @@ pub(super) fn write(cluster: &Cluster) -> Vec<String> {
         let (settles, patience) = (Span(settle_delay), Span(patience));
         lines.push(format!("steward settles in {settles} patience {patience} evicts {evicts}"));
     }
-    let transfer::Settings { pages_max, bytes_per_second, .. } = cluster.transfers;
-    if cluster.transfers != transfer::Settings::default() {
+    let transfer::Settings { pages_max, bytes_per_second, exchange_every, tombstone_grace, .. } =
+        cluster.transfers;
+    let usual = cluster::transfers();
+    if (pages_max, bytes_per_second) != (usual.pages_max, usual.bytes_per_second) {
         lines.push(format!("transfers {pages_max} pages {bytes_per_second} B/s"));
+    }
+    if !exchange_every.is_zero() {
+        lines.push(format!(
+            "exchange every {} grace {}",
+            Span(exchange_every),
+            Span(tombstone_grace)
+        ));
     }
     lines
 }

@@ -147,6 +147,7 @@ struct Draft<S: Subject> {
     cache_bytes_max: Option<u64>,
     threads_apart: Option<Duration>,
     policy: Option<policy::Settings>,
+    exchange: Option<(Duration, Duration)>,
     transfers: Option<transfer::Settings>,
     wire: BTreeMap<NodeIndex, Protocols>,
     switches: BTreeMap<Mark, u16>,
@@ -176,6 +177,7 @@ impl<S: Subject> Default for Draft<S> {
             cache_bytes_max: None,
             threads_apart: None,
             policy: None,
+            exchange: None,
             transfers: None,
             wire: BTreeMap::new(),
             switches: BTreeMap::new(),
@@ -214,6 +216,7 @@ impl<S: Subject> Draft<S> {
                 set(&mut self.threads_apart, "threads", last(words, |words| words.span())?)
             }
             "steward" => set(&mut self.policy, "steward", cluster::policy(words)?),
+            "exchange" => set(&mut self.exchange, "exchange", cluster::exchange(words)?),
             "transfers" => set(&mut self.transfers, "transfers", cluster::transfers(words)?),
             "wire" => {
                 let (node, wire) = wire(words)?;
@@ -266,7 +269,10 @@ impl<S: Subject> Draft<S> {
         cluster.cache_bytes_max = self.cache_bytes_max;
         cluster.threads_apart = self.threads_apart.unwrap_or_default();
         cluster.policy = self.policy.unwrap_or_default();
-        cluster.transfers = self.transfers.unwrap_or_default();
+        cluster.transfers = self.transfers.unwrap_or(cluster.transfers);
+        if let Some(exchange) = self.exchange {
+            (cluster.transfers.exchange_every, cluster.transfers.tombstone_grace) = exchange;
+        }
         let latency = self.latency.unwrap_or_else(|| cluster.latency.clone());
         let timeout = Duration::from_secs(1);
         let patience = Patience { timeout, patience: timeout + Duration::from_millis(100) };

@@ -1,8 +1,8 @@
 //! Each checker's guarantee in one sentence, for violation reports.
 
 use crate::check::{
-    convergence, dropped, idle, links, liveness, moves, orders, overdue, prompt, proposals,
-    recovering, resources, ring, sealed, strays, votes,
+    collected, convergence, dropped, idle, links, liveness, moves, orders, overdue, prompt,
+    proposals, recovering, resources, ring, sealed, strays, votes,
 };
 
 /// The names of checkers, each with its claim.
@@ -12,6 +12,7 @@ pub type Claims = &'static [(&'static str, &'static str)];
 pub const OF_ALL: Claims = &[
     ("panic", "no node panics"),
     (convergence::NAME, "in the end all owners of a key hold the same"),
+    (collected::NAME, "no tombstone is left in the end"),
     (dropped::NAME, "nobody drops a record before every owner holds it"),
     (links::NAME, "a hello for another node ends no link, and a peer without a link is down"),
     (liveness::NAME, "a cluster in which nothing is wrong any more works again, and soon"),

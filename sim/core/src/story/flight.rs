@@ -185,7 +185,7 @@ impl Replay {
                     shards[usize::from(index)].load(partition, &key, record.view());
                 }
                 Change::Place(partition, place) => places.push((partition, place)),
-                Change::Cleared(_) => {}
+                Change::Removed { .. } | Change::Cleared(_) => {}
             }
         }
         if header.has_records {

@@ -8,6 +8,7 @@ use peer_ring_core::peer::{Body, Entry, Execute, Message, Refusal, Request, Resp
 use peer_ring_core::reconfiguration::node_status::{NodeStatus, Wants};
 use peer_ring_core::reconfiguration::paxos::{Ballot, PaxosMessage};
 use peer_ring_core::record::RecordRef;
+use peer_ring_core::replica::{Summary, Watermark, Watermarks};
 use peer_ring_core::ring::{Ring, Tenure};
 
 use crate::story::Words;
@@ -105,6 +106,10 @@ impl Teller<'_> {
             Request::Compare { partition, .. } => {
                 Phrase::short(format!("compare partition {partition}"))
             }
+            Request::Summarize(pull) => Phrase::new(
+                format!("pull partition {}", pull.partition),
+                self.watermarks(&pull.marks),
+            ),
             Request::Offer { partition, held } => {
                 let rest = format!(" of partition {partition}");
                 self.with_keys("offer", held.iter().map(|(key, _)| &key[..]), &rest)
@@ -121,17 +126,28 @@ impl Teller<'_> {
     fn response(&self, response: &Response, app: Option<AppId>, epoch: Epoch) -> Phrase {
         match response {
             Response::Executed { reply, .. } => Phrase::short(self.reply(app, reply)),
+            Response::Superseded { by } if by.is_fence() => Phrase::short("below the fence"),
             Response::Superseded { by } => {
                 Phrase::new("has a newer one", format!(", written {}", self.names.version(*by)))
             }
             Response::Applied => Phrase::short("applied"),
             Response::Fetched { records } if records.is_empty() => Phrase::short("yes, no records"),
             Response::Fetched { records } => self.with_records("fetched", records, ""),
-            Response::Copied { records, upto, is_recovering } => {
+            Response::Copied { records, upto, is_recovering, .. } => {
                 let more = if upto.is_some() { ", and there is more" } else { "" };
                 match is_recovering {
                     true => self.with_records("recovering, copied", records, more),
                     false => self.with_records("copied", records, more),
+                }
+            }
+            Response::Summarized(summarized) => {
+                let rest = self.watermarks(&summarized.marks);
+                match &summarized.summary {
+                    Summary::Same => Phrase::new("the same", rest),
+                    Summary::Children(_) => Phrase::new("hashes of the branch", rest),
+                    Summary::Keys(keys) => {
+                        self.with_keys("I hold", keys.iter().map(|(key, _)| &key[..]), &rest)
+                    }
                 }
             }
             Response::Compared { is_same: true } => Phrase::short("the same"),
@@ -215,6 +231,14 @@ impl Teller<'_> {
                 Phrase::new(gist, " promised")
             }
         }
+    }
+
+    fn watermarks(&self, Watermarks { fence, complete, collected }: &Watermarks) -> String {
+        let all = [("fenced", fence), ("complete", complete), ("collected", collected)].into_iter();
+        let describe = |(name, it): (&str, &Watermark)| {
+            format!(", {name} up to {} of ring {}", self.names.time(it.stamp.wall()), it.epoch)
+        };
+        all.filter(|(_, it)| **it != Watermark::NONE).map(describe).collect()
     }
 
     fn with_records(&self, verb: &str, records: &[Entry], rest: &str) -> Phrase {
@@ -345,6 +369,7 @@ pub fn app_of(request: &Request) -> Option<AppId> {
         | Request::Fetch { .. }
         | Request::Copy { .. }
         | Request::Compare { .. }
+        | Request::Summarize(_)
         | Request::Offer { .. }
         | Request::Cancel { .. }
         | Request::Probe => None,
@@ -361,6 +386,7 @@ pub fn command_of(request: &Request) -> Option<&Bytes> {
         | Request::Fetch { .. }
         | Request::Copy { .. }
         | Request::Compare { .. }
+        | Request::Summarize(_)
         | Request::Offer { .. }
         | Request::Cancel { .. }
         | Request::Probe => None,

@@ -55,7 +55,10 @@ impl Activity {
                 Request::Fetch { .. } => Some(Self::Repair),
                 Request::Copy { .. } => Some(Self::of_copy(is_moving())),
                 Request::Compare { .. } | Request::Offer { .. } => Some(Self::Drain),
-                Request::Execute(_) | Request::Cancel { .. } | Request::Probe => None,
+                Request::Execute(_)
+                | Request::Summarize(_)
+                | Request::Cancel { .. }
+                | Request::Probe => None,
             },
             Body::Response { id, response } => match response {
                 Response::Forwarded(_) => Some(Self::Forward),
@@ -66,6 +69,7 @@ impl Activity {
                 Response::Applied => Some(Self::Write),
                 Response::Executed { .. }
                 | Response::Superseded { .. }
+                | Response::Summarized(_)
                 | Response::Alive { .. }
                 | Response::Refused(_) => None,
             },

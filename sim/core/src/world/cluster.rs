@@ -94,7 +94,7 @@ impl Cluster {
             membership: membership::Settings::default(),
             coordinator: coordinator::Settings::default(),
             policy: policy::Settings::default(),
-            transfers: transfer::Settings::default(),
+            transfers: transfers(),
             discovery: Discovery::default(),
             disk: None,
             records: None,
@@ -109,6 +109,13 @@ impl Cluster {
     pub fn founders(&self) -> impl Iterator<Item = NodeIndex> {
         (0..self.nodes).map(NodeIndex).filter(|node| !self.spares.contains(node))
     }
+}
+
+/// The transfer settings of a schedule that names none. The exchange is off, so that schedules
+/// without an `exchange` line keep their meaning.
+pub(crate) fn transfers() -> transfer::Settings {
+    let exchange_every = Duration::ZERO;
+    transfer::Settings { exchange_every, fill_all_owners: true, ..transfer::Settings::default() }
 }
 
 /// The number of partitions. It is small, so that records share partitions.

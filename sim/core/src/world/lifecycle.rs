@@ -55,6 +55,7 @@ impl World {
 
     /// Takes a node down, for any reason.
     pub(super) fn go_down(&mut self, node: NodeIndex, said_goodbye: bool) {
+        self.note_collected(node);
         self.hang_up(node);
         let now = self.now;
         let machine = &mut self.nodes[node.at()];

@@ -136,6 +136,7 @@ impl World {
         let epoch = |ring: &Option<Arc<Ring>>| ring.as_ref().map(|ring| ring.epoch());
         let is_another = epoch(known) != epoch(&view.ring);
         known.clone_from(&view.ring);
+        self.note_collected(node);
         self.tell_shard(node, index, ShardIn::View(view));
         if is_another {
             self.ring_seen_at = self.now.at;
@@ -169,7 +170,12 @@ impl World {
                 let mut replicas = shards.flat_map(Shard::replicas);
                 let replica = replicas.find(|(held, _)| *held == partition);
                 if let Some((_, replica)) = replica.filter(|(_, replica)| replica.has_caught_up()) {
-                    self.dropped.compare(node, partition, &records, owner, replica.table());
+                    // An owner takes nothing below its fence from a former owner.
+                    let (mut due, fence) = (records.clone(), replica.watermarks().fence);
+                    due.retain(|key, it| {
+                        !fence.is_above(it.version) || replica.table().get(key).is_some()
+                    });
+                    self.dropped.compare(node, partition, &due, owner, replica.table());
                 }
             }
         }

@@ -65,6 +65,11 @@ pub(super) struct Place {
 }
 
 impl Place {
+    /// The version at which the key counts as deleted where it has no record.
+    pub(super) fn collected(&self, world: &World) -> Version {
+        world.collected(self.partition).version()
+    }
+
     /// Locates a key of the store.
     pub(super) fn of(world: &World, key: u32) -> Self {
         let name = crate::key_name(key);
@@ -95,13 +100,17 @@ impl Place {
             return Some(in_memory);
         }
         let record = world.persisted(node, self.partition, &self.stored);
-        Some(in_memory.min(record.map_or(Version::NONE, |record| record.freshness.version)))
+        Some(
+            in_memory.min(
+                record.map_or_else(|| self.collected(world), |record| record.freshness.version),
+            ),
+        )
     }
 
     /// The version that `node` holds there, whether or not it counts.
     fn stored(&self, world: &World, node: NodeIndex) -> Option<Version> {
         let record = world.replica(node, self.partition)?.table().get(&self.stored);
-        Some(record.map_or(Version::NONE, |record| record.freshness.version))
+        Some(record.map_or_else(|| self.collected(world), |record| record.freshness.version))
     }
 }
 

@@ -65,6 +65,8 @@ impl Kept {
         let was_refilled =
             |owner: &&NodeIndex| is_majority && world.blank_at(**owner) > acknowledged;
         let refilled: Vec<_> = lacking.iter().filter(was_refilled).copied().collect();
+        // Nothing is collected above a write before every owner holds it.
+        let most = if wanted < place.collected(world) { 0 } else { most };
         verdict(key, &lacking, most)
             .and(verdict(key, &refilled, 0))
             .map_err(|text| violation(world, &text, wanted))

@@ -19,7 +19,6 @@ const fn waiting(
 
 const SIBLINGS: &str = "siblings";
 const HINTS: &str = "hinted handoff";
-const COLLECTION: &str = "the removal of tombstones";
 const REGISTERS: &str = "linearizable registers";
 
 /// The checkers that detect a missing write.
@@ -105,11 +104,10 @@ pub const BUGS: &[Bug] = &[
         HINTS,
     ),
     waiting("hint-counted-as-strict", "a hint counts towards a strict quorum", &["session"], HINTS),
-    waiting(
+    bug(
         "tombstone-goes-when-reachable-have-it",
         "a tombstone goes when the reachable owners have it",
         LOST,
-        COLLECTION,
     ),
     waiting(
         "version-vector-starts-again",
@@ -251,6 +249,25 @@ pub const BUGS: &[Bug] = &[
     bug("one-page-is-all", "a replica that was copied in part is taken for copied", LOST),
     bug("suspect-for-ever", "a suspect node that answers stays suspect", STUCK),
     bug("checksum", "nobody looks whether a frame arrives as it was sent", DAMAGED),
+    // The exchange, and the collection of tombstones.
+    bug(
+        "one-round-is-all",
+        "the exchange stops after its first round",
+        &["convergence", "collected"],
+    ),
+    bug("touch-not-in-the-tree", "the hash tree ignores a change of expiry", LOST),
+    bug("fence-is-ignored", "a replica accepts a write below its fence", LOST),
+    bug("obsolete-is-taken", "an old record is stored after its tombstone was collected", LOST),
+    bug("leftovers-stay", "a former owner that joins again keeps its obsolete records", LOST),
+    bug("same-page-is-empty", "a page that is omitted as equal is taken for empty", LOST),
+    bug("watermark-before-the-pages", "a replica that is being filled ignores old records", LOST),
+    bug("touch-revives", "a late touch brings back a value whose tombstone was collected", LOST),
+    bug(
+        "expired-goes-at-once",
+        "an expired record goes before all owners know of its expiry",
+        LOST,
+    ),
+    bug("watermarks-not-read-again", "a restarted node has forgotten its watermarks", LOST),
     // Links.
     bug("hello-for-another", "nobody looks whom a hello is meant for", &["links"]),
     // Sources of discovery.

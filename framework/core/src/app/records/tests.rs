@@ -31,6 +31,7 @@ impl World {
 
     fn records(&mut self) -> Records<'_> {
         Records {
+            marks: &Watermarks::NONE,
             table: &self.table,
             effects: &mut self.effects,
             app: AppId::of(crate::sample::APP),

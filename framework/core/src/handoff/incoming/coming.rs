@@ -11,7 +11,7 @@ use crate::handoff::transfer::{Page, RETRY_PAUSE, Waits, rest_after};
 use crate::id::{RequestId, Seat};
 use crate::peer::{Entry, Response};
 use crate::rare::{Mark, reached, switched_on};
-use crate::replica::bytes_in;
+use crate::replica::{PageSource, bytes_in};
 
 impl IncomingHandoff {
     pub(super) fn answer(
@@ -28,12 +28,19 @@ impl IncomingHandoff {
         if page.peer != from || page.known.is_some() {
             return;
         }
+        let after = page.after.clone();
         self.pages.hear(now.tick, from);
         if switched_on(Mark::PageThrownAway) {
             return self.give_up(now, id, RETRY_PAUSE, None, out);
         }
-        if let Response::Copied { records, upto, is_recovering } = response {
-            return self.take_in(now, id, records, PageResult { upto, is_recovering }, out);
+        if let Response::Copied { records, upto, is_recovering, marks } = response {
+            return self.take_in(
+                now,
+                id,
+                records,
+                PageSource { after, upto, is_recovering, marks },
+                out,
+            );
         }
         let (at_least, waits) = rest_after(from, &response);
         self.give_up(now, id, at_least, waits, out);
@@ -62,17 +69,21 @@ impl IncomingHandoff {
         now: Now,
         id: RequestId,
         records: Vec<Entry>,
-        came: PageResult,
+        source: PageSource,
         out: &mut Outbox<Out>,
     ) {
         let Some(page) = self.pages.get_mut(id) else {
             return;
         };
         let partition = page.partition;
-        page.known = Some(came);
+        page.known =
+            Some(PageResult { upto: source.upto.clone(), is_recovering: source.is_recovering });
         if records.is_empty() {
             self.counters.pages_same += 1;
-            return self.merged(now, id, 0, out);
+            return match source.marks {
+                Some(_) => out.push(Out::Merge { partition, id, records, source }),
+                None => self.merged(now, id, 0, out),
+            };
         }
         let (count, bytes) = (records.len() as u64, bytes_in(&records));
         self.pages.gate.spend(now.tick, bytes);
@@ -83,7 +94,7 @@ impl IncomingHandoff {
             work.records += count;
             work.bytes += bytes;
         }
-        out.push(Out::Merge { partition, id, records });
+        out.push(Out::Merge { partition, id, records, source });
     }
 
     /// Continues after a page's records have been merged.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::handoff::transfer::Kind;
 use crate::id::{NodeId, PartitionId, RequestId, Seat};
 use crate::peer::{Entry, Response};
-use crate::replica::{ReplicaCounts, TransferRequest, Wants};
+use crate::replica::{PageSource, ReplicaCounts, TransferRequest, Wants};
 use crate::ring::Ring;
 
 /// The inputs of incoming handoff.
@@ -78,6 +78,8 @@ pub enum Out {
         id: RequestId,
         /// The records.
         records: Vec<Entry>,
+        /// The page that they are from.
+        source: PageSource,
     },
     /// The replica of this partition has completed this kind of copy for these replica counts.
     Done(PartitionId, Kind, ReplicaCounts),

@@ -125,7 +125,7 @@ impl World {
         }
         let (id, _) = self.take_asked(index).expect("was asked");
         let upto = records.last().filter(|_| has_more).map(|entry| entry.key.clone());
-        let response = Response::Copied { records, upto, is_recovering };
+        let response = Response::Copied { records, upto, is_recovering, marks: None };
         self.tell(In::Answer { from: self.owner(index), id, response });
     }
 
@@ -361,7 +361,8 @@ fn a_refusal_teaches_nothing_and_is_no_reason_to_give_up() {
 fn an_answer_under_anothers_id_is_not_believed() {
     let mut world = World::of(3);
     let (id, _) = world.take_asked(1).unwrap();
-    let response = Response::Copied { records: Vec::new(), upto: None, is_recovering: false };
+    let response =
+        Response::Copied { records: Vec::new(), upto: None, is_recovering: false, marks: None };
     world.tell(In::Answer { from: world.owner(2), id, response: response.clone() });
     world.has_data(2);
     assert!(!world.has_caught_up());
@@ -437,7 +438,8 @@ fn an_answer_that_comes_after_the_next_ring_still_tells_who_is_blank() {
     assert_ne!(next.layout_epoch(PartitionId(0)), world.ring.layout_epoch(PartitionId(0)));
     world.tell(In::Ring(Arc::new(next)));
     world.want(FILL);
-    let response = Response::Copied { records: Vec::new(), upto: None, is_recovering: true };
+    let response =
+        Response::Copied { records: Vec::new(), upto: None, is_recovering: true, marks: None };
     world.tell(In::Answer { from: world.owner(1), id, response });
     // Both owners lost their records, and that one has since started afresh.
     world.has_data(1);

@@ -7,11 +7,10 @@
 use std::cell::Cell;
 use std::ops::Bound;
 
-use xxhash_rust::xxh3::xxh3_64;
-
 use crate::record::RecordRef;
 use crate::replica::memory::packed::Packed;
 use crate::replica::table::HeldRecord;
+use crate::replica::tree::{Branch, path_of};
 
 /// Maximum number of records in a block: each has one bit in a `u64`.
 pub const BLOCK_RECORDS_MAX: usize = u64::BITS as usize;
@@ -35,7 +34,12 @@ pub struct Tag(u16);
 impl Tag {
     /// The tag of this key.
     pub fn of(key: &[u8]) -> Self {
-        let [low, high, ..] = xxh3_64(key).to_le_bytes();
+        Self::of_path(path_of(key))
+    }
+
+    /// The tag of the key with this path in the hash tree.
+    pub fn of_path(path: u64) -> Self {
+        let [low, high, ..] = path.to_le_bytes();
         Self(u16::from_le_bytes([low, high]))
     }
 }
@@ -67,6 +71,47 @@ impl Block {
         let with_gap = |bits: u64| bits & below | (bits & !below) << 1;
         self.cached = with_gap(self.cached) | cached_bit(at, record);
         self.used.update(with_gap);
+    }
+
+    /// Removes the record with this index.
+    pub fn remove(&mut self, at: usize) {
+        self.tags.remove(at);
+        self.records.remove(at);
+        let below = (1 << at) - 1;
+        for bits in [&mut self.cached, self.used.get_mut()] {
+            *bits = *bits & below | *bits >> 1 & !below;
+        }
+    }
+
+    /// Whether one of two blocks is empty, or both together fill at most half a block.
+    pub fn may_join(&self, upper: &Self) -> bool {
+        let (own, other) = (self.records.len(), upper.records.len());
+        own.min(other) == 0 || own + other <= BLOCK_RECORDS_MAX / 2
+    }
+
+    /// Appends the records of the next block.
+    pub fn join(&mut self, upper: Self) {
+        if !upper.records.is_empty() {
+            self.cached |= upper.cached << self.records.len();
+            *self.used.get_mut() |= upper.used.get() << self.records.len();
+            self.tags.extend(upper.tags);
+            self.records.extend(upper.records);
+        }
+    }
+
+    /// The records of a branch of the hash tree. Their tags rule out nearly all others.
+    pub fn iter_branch(&self, branch: Branch) -> impl Iterator<Item = &Packed> {
+        let is_in = move |(tag, held): &(&Tag, &Packed)| {
+            branch.matches(tag.0.into(), u16::MAX.into())
+                && branch.matches(path_of(held.key()), u64::MAX)
+        };
+        self.tags.iter().zip(&self.records).filter(is_in).map(|(_, held)| held)
+    }
+
+    /// The tombstones. Records whose values are in memory are skipped unread.
+    pub fn tombstones(&self) -> impl Iterator<Item = &Packed> {
+        let uncached = self.records.iter().enumerate().filter(|(at, _)| self.cached >> at & 1 == 0);
+        uncached.map(|(_, held)| held).filter(|held| held.record().value.is_none())
     }
 
     /// Evicts unpinned values that were not read since the last call. Returns the bytes freed.

@@ -237,3 +237,32 @@ fn eviction_ends_with_the_block_that_frees_enough() {
         TableStats { cached_bytes: before.cached_bytes - 64 * 5, evicted_bytes: 64 * 5, ..before }
     );
 }
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(32))]
+    #[test]
+    fn removals_leave_the_table_as_if_the_records_had_never_been_there(
+        keys in prop::collection::vec((any::<[u8; 2]>(), any::<bool>(), 0..8u8), 0..1500),
+    ) {
+        let (mut table, mut fresh) = (MemoryTable::new(), MemoryTable::new());
+        let mut left = BTreeMap::new();
+        for (key, has_value, _) in &keys {
+            let record = RecordRef { value: has_value.then_some(b"v"), ..live(b"") };
+            table.put(key, record);
+            left.insert(key, record);
+        }
+        for (key, ..) in keys.iter().filter(|(.., fate)| *fate > 0) {
+            table.remove(key);
+            left.remove(key);
+        }
+        left.iter().for_each(|(key, record)| fresh.put(*key, *record));
+        prop_assert!(left.keys().all(|key| table.get(*key) == fresh.get(*key)));
+        prop_assert!(table.blocks.len() <= 1 + left.len() / 8);
+        let [one, other] = [table, fresh].map(|mut table| {
+            table.evict(u64::MAX, &|_| false);
+            let hashes = crate::replica::tree::children(&table, Branch::ROOT);
+            (scanned(&table, Bound::Unbounded, usize::MAX), table.stats(), hashes)
+        });
+        prop_assert_eq!(one, other);
+    }
+}

@@ -85,7 +85,7 @@ fn copy_all(asking: &mut World, source: &mut World) -> usize {
         let Some(Out::Send { request, .. }) = said.into_iter().next() else { panic!() };
         let Response::Copied { records, upto, .. } = source.asked(request) else { panic!() };
         came += records.len();
-        asking.tell(In::Merge { id: ID, records });
+        asking.tell(In::Merge { id: ID, records, source: PageSource::default() });
         assert!(upto.is_none() || upto > after, "it goes on");
         after = upto;
         if after.is_none() {

@@ -44,7 +44,7 @@ fn a_stamp_that_nobody_could_get_past_is_refused() {
     assert_eq!(world.run(&set("k", 1), Some(at_limit)), refused(Refusal::BadCommand));
     assert_eq!(world.apply(vec![entry("k", 1, u64::MAX)]), refused(Refusal::BadCommand));
     let records = vec![entry("k", 1, u64::MAX)];
-    let said = world.tell(In::Merge { id: ID, records });
+    let said = world.tell(In::Merge { id: ID, records, source: PageSource::default() });
     assert!(matches!(said[..], [Out::Merged { id: ID, news: 0 }]));
     assert_eq!(world.store.stats(), TableStats::default());
 }

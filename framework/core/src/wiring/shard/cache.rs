@@ -108,7 +108,7 @@ impl Cache {
             Change::Record { key, record, .. } => {
                 key.len() + record.value.as_ref().map_or(0, Bytes::len)
             }
-            Change::Cleared(_) | Change::Place(..) => 0,
+            Change::Removed { .. } | Change::Cleared(_) | Change::Place(..) => 0,
         };
         let bytes = changes.iter().map(bytes_of).sum::<usize>() as u64;
         if bytes > 0 {

@@ -108,7 +108,7 @@ impl Shard {
                 replica::In::Request { request, .. } => request.writes(),
                 replica::In::ExecuteAndReplicate { .. } => true,
                 replica::In::TransferRequest { wanted, .. } => {
-                    matches!(wanted, TransferRequest::Copy { .. })
+                    matches!(wanted, TransferRequest::Copy { .. } | TransferRequest::ContinuePull)
                 }
                 _ => false,
             }

@@ -7,7 +7,7 @@ use crate::app::Apps;
 use crate::coordinator::{self, Ask};
 use crate::failure::Failure;
 use crate::handoff::transfer;
-use crate::id::{CallerId, NodeId, RequestId, Seat};
+use crate::id::{CallerId, NodeId, PartitionId, RequestId, Seat};
 use crate::key::Partitions;
 use crate::peer::{Lane, Message};
 use crate::reconfiguration::node_status::Report;
@@ -78,6 +78,8 @@ pub enum ShardIn {
         /// Which of the links to it.
         lane: Lane,
     },
+    /// An operator asks the owners of this partition, or of all, to compare their records now.
+    Repair(Option<PartitionId>),
     /// The node is about to stop, so app ticks end.
     Stopping,
     /// The [`ShardOut::Persist`] with this number and all earlier ones have completed.

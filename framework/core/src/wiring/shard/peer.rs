@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::actor::{Now, Outbox};
 use crate::coordinator::{self, Abandon, Ask};
+use crate::handoff::exchange;
 use crate::handoff::incoming;
 use crate::handoff::outgoing;
 use crate::id::{Epoch, PartitionId, RequestId, Seat};
@@ -35,6 +36,8 @@ impl Shard {
                 }
                 self.steps.push_back(if !id.is_background() {
                     Step::Coordinator(coordinator::In::Answer { from, id, response })
+                } else if self.exchange.awaits(id) {
+                    Step::Exchange(exchange::In::Answer { from, id, response })
                 } else if self.outgoing.awaits(id) {
                     Step::OutgoingHandoff(outgoing::In::Answer { from, id, response })
                 } else {
@@ -105,9 +108,14 @@ impl Shard {
             | Request::Copy { .. }
             | Request::Compare { .. }
             | Request::Offer { .. }
+            | Request::Summarize(_)
             | Request::Probe => {
                 if let Request::Compare { asks_back: true, .. } = request {
                     self.look_back(partition, from);
+                }
+                if matches!(&request, Request::Summarize(it) if it.asks_back) {
+                    let input = exchange::In::AskedBack { partition, owner: from };
+                    self.steps.push_back(Step::Exchange(input));
                 }
                 let from = Origin::Peer(from);
                 let input = replica::In::Request { from, id, epoch, request };
@@ -189,6 +197,7 @@ fn begins_a_page(request: &Request) -> bool {
         | Request::Apply { .. }
         | Request::Fetch { .. }
         | Request::Offer { .. }
+        | Request::Summarize(_)
         | Request::Forward { .. }
         | Request::Cancel { .. }
         | Request::Probe => false,

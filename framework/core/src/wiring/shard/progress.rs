@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use crate::actor::{Instant, Now, Outbox};
-use crate::handoff::transfer::{Counters, Transfer};
+use crate::handoff::transfer::{Counters, Kind, Transfer};
+use crate::id::{PartitionId, Seat};
 use crate::reconfiguration::node_status::{Progress, Report};
 use crate::wiring::ShardOut;
 use crate::wiring::shard::Shard;
@@ -61,7 +62,7 @@ impl Shard {
             progress.strays += u32::from(replica.is_orphaned());
             progress.bytes += replica.stats().bytes;
         }
-        let under_replicated = self.outgoing.under_replicated();
+        let under_replicated = self.outgoing.under_replicated() + self.overdue_pulls().len();
         progress.under_replicated = u32::try_from(under_replicated).unwrap_or(u32::MAX);
         progress
     }
@@ -69,10 +70,29 @@ impl Shard {
     /// The transfers in progress, by partition.
     #[must_use]
     pub fn transfers(&self) -> Vec<Transfer> {
-        let mut transfers: Vec<_> =
-            self.incoming.transfers().chain(self.outgoing.transfers()).collect();
+        let mut transfers: Vec<_> = self
+            .incoming
+            .transfers()
+            .chain(self.outgoing.transfers())
+            .chain(self.overdue_pulls())
+            .collect();
         transfers.sort_by_key(|transfer| (transfer.partition, transfer.kind));
         transfers
+    }
+
+    /// The partitions with overdue pulls, except those that outgoing handoff repairs anyway.
+    fn overdue_pulls(&self) -> Vec<Transfer> {
+        let overdue = self.exchange.overdue().filter(|(it, _)| !self.outgoing.repairs(*it));
+        let overdue: Vec<_> = overdue.collect();
+        let describe = |pulls: &[(PartitionId, Seat)]| Transfer {
+            partition: pulls[0].0,
+            kind: Kind::Repair,
+            peers: pulls.iter().map(|(_, owner)| *owner).collect(),
+            bytes: 0,
+            records: 0,
+            waits: None,
+        };
+        overdue.chunk_by(|one, other| one.0 == other.0).map(describe).collect()
     }
 
     /// The cumulative transfer counters.
@@ -81,6 +101,7 @@ impl Shard {
         let mut sum = self.counters;
         sum.add(self.incoming.counters());
         sum.add(self.outgoing.counters());
+        sum.add(self.exchange.counters());
         sum
     }
 

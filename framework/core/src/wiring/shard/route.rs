@@ -2,6 +2,7 @@
 
 use crate::actor::{Actor, Now, Outbox};
 use crate::coordinator;
+use crate::handoff::exchange;
 use crate::handoff::incoming;
 use crate::handoff::outgoing;
 use crate::handoff::transfer::Kind;
@@ -38,6 +39,10 @@ impl Shard {
                 self.incoming.handle(now, input, &mut self.from_incoming);
                 self.route_incoming();
             }
+            Step::Exchange(input) => {
+                self.exchange.handle(now, input, &mut self.from_exchange);
+                self.route_exchange();
+            }
             Step::OutgoingHandoff(input) => {
                 self.outgoing.handle(now, input, &mut self.from_outgoing);
                 self.route_outgoing();
@@ -69,7 +74,7 @@ impl Shard {
     /// count, since they may be waiting for the very data being transferred.
     fn weigh_foreground(&mut self) {
         let under_way = self.coordinator.inflight() - self.coordinator.parked();
-        let is_busy = under_way > self.foreground_max;
+        let is_busy = under_way > self.transfers.foreground_max;
         if is_busy != self.is_foreground_busy {
             self.is_foreground_busy = is_busy;
             self.steps.push_back(Step::IncomingHandoff(incoming::In::ForegroundBusy(is_busy)));
@@ -164,6 +169,12 @@ impl Shard {
                 replica::Out::Merged { id, news } => {
                     self.steps.push_back(Step::IncomingHandoff(incoming::In::Merged { id, news }));
                 }
+                replica::Out::Pulled { id, state } => {
+                    self.steps.push_back(Step::Exchange(exchange::In::Settled { id, state }));
+                }
+                replica::Out::WatermarksMoved => {
+                    self.steps.push_back(Step::Exchange(exchange::In::WatermarksMoved(partition)));
+                }
                 replica::Out::CacheMiss(input, miss) => {
                     self.begin_load(partition, *input, miss, out)
                 }
@@ -216,6 +227,7 @@ impl Shard {
             | Request::Fetch { .. }
             | Request::Copy { .. }
             | Request::Offer { .. }
+            | Request::Summarize(_)
             | Request::Forward { .. }
             | Request::Cancel { .. }
             | Request::Probe => {}
@@ -247,8 +259,8 @@ impl Shard {
                 incoming::Out::Ask { to, id, partition, wanted } => {
                     (partition, replica::In::TransferRequest { to, id, wanted })
                 }
-                incoming::Out::Merge { partition, id, records } => {
-                    (partition, replica::In::Merge { id, records })
+                incoming::Out::Merge { partition, id, records, source } => {
+                    (partition, replica::In::Merge { id, records, source })
                 }
                 incoming::Out::Done(partition, kind, counts) => (
                     partition,
@@ -293,6 +305,7 @@ fn is_about_moves(input: &replica::In) -> bool {
         | replica::In::ExecuteAndReplicate { .. }
         | replica::In::TransferRequest { .. }
         | replica::In::Merge { .. }
+        | replica::In::Pulled { .. }
         | replica::In::Leads(_) => false,
     }
 }

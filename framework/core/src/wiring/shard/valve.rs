@@ -13,8 +13,9 @@ use std::collections::VecDeque;
 
 use crate::actor::Outbox;
 use crate::coordinator;
-use crate::peer::{Body, Message, Response};
+use crate::peer::{Body, Message, Request, Response};
 use crate::reconfiguration::node_status::Report;
+use crate::replica::Watermarks;
 use crate::storage::{Change, Durability, Order};
 use crate::wiring::ShardOut;
 
@@ -83,7 +84,12 @@ impl Valve {
     ) {
         if !changes.is_empty() {
             self.is_unsynced = true;
-            self.order(changes, self.durability == Durability::Synced, out);
+            // Other owners remove tombstones when they learn of this replica's watermarks.
+            let is_watermark =
+                |it: &Change| matches!(it, Change::Record { key, .. } if key == Watermarks::KEY);
+            let is_synced =
+                self.durability == Durability::Synced || changes.iter().any(is_watermark);
+            self.order(changes, is_synced, out);
             self.changed = self.ordered;
         }
         for word in said {
@@ -150,9 +156,14 @@ fn waits_for(word: &Word) -> WaitsFor {
             ..
         }) => match response {
             Response::Forwarded(_) | Response::Refused(_) => WaitsFor::Nothing,
+            Response::Summarized(_) | Response::Fetched { .. } => WaitsFor::Kept,
             _ if id.is_background() => WaitsFor::Synced,
             _ => WaitsFor::Kept,
         },
+        Word::Out(ShardOut::Send {
+            message: Message { body: Body::Request { request: Request::Summarize(_), .. }, .. },
+            ..
+        }) => WaitsFor::Kept,
         Word::Out(ShardOut::Report(Report::Progress(_))) => WaitsFor::Synced,
         Word::Out(
             ShardOut::Send { .. }

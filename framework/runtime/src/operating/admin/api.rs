@@ -152,6 +152,19 @@ pub struct RecoverOrder {
     pub lost: Vec<String>,
 }
 
+/// The request of `POST /v1/repair`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RepairOrder {
+    pub partition: Option<u16>,
+}
+
+/// The response to `POST /v1/repair`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct RepairStarted {
+    pub partitions: usize,
+}
+
 /// The answer to an order.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct OrderDecided {

@@ -15,6 +15,7 @@ use peer_ring_core::view::{PeerState, View};
 use super::api::{
     ApplyOrder, ChangePlan, HasLeft, OrderDecided, PastRing, ProcessId, RecoverOrder, RingHistory,
 };
+use super::repair::repair;
 use super::{percent_decoded, refuse};
 use crate::handle::Handle;
 use crate::operating::orders::OrderError;
@@ -27,6 +28,7 @@ pub(super) fn router<A: App + Sync>() -> axum::Router<Handle<A>> {
         .route("/v1/ring/cancel", post(cancel))
         .route("/v1/ring/recover", post(recover))
         .route("/v1/ring/history", get(history))
+        .route("/v1/repair", post(repair))
         .route("/v1/leave", get(has_left).post(leave))
 }
 

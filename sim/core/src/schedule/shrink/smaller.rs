@@ -6,7 +6,6 @@ use std::time::Duration;
 use peer_ring_core::actor::Wall;
 use peer_ring_core::app;
 use peer_ring_core::coordinator;
-use peer_ring_core::handoff::transfer;
 use peer_ring_core::ring::Strategy;
 use peer_ring_proto::hello::Protocols;
 
@@ -16,7 +15,7 @@ use crate::run::panics;
 use crate::schedule::shrink::reworded::{self, moved};
 use crate::subject::{Asking, Subject};
 use crate::world::NodeIndex;
-use crate::world::cluster::Latency;
+use crate::world::cluster::{self, Latency};
 use crate::world::random::Chance;
 use crate::world::source::Source;
 
@@ -179,8 +178,8 @@ pub(super) fn without_extras<S: Subject>(plan: &Plan<S>) -> Vec<Plan<S>> {
     if !plan.cluster.threads_apart.is_zero() {
         smaller.push(changed(&|plan| plan.cluster.threads_apart = Duration::ZERO));
     }
-    if plan.cluster.transfers != transfer::Settings::default() {
-        smaller.push(changed(&|plan| plan.cluster.transfers = transfer::Settings::default()));
+    if plan.cluster.transfers != cluster::transfers() {
+        smaller.push(changed(&|plan| plan.cluster.transfers = cluster::transfers()));
     }
     if !plan.cluster.spares.is_empty() {
         let joins = |fault: &Scheduled| matches!(fault.fault, Fault::Join(_));

@@ -69,6 +69,7 @@ impl<'a> Follow<'a> {
             ShardIn::Undelivered { id, .. } => self.ours.contains(id),
             ShardIn::View(_)
             | ShardIn::LinkLost { .. }
+            | ShardIn::Repair(_)
             | ShardIn::Stopping
             | ShardIn::Persisted(_)
             | ShardIn::Loaded(_) => false,
@@ -120,13 +121,17 @@ impl<'a> Follow<'a> {
             Request::Forward { app, command, .. } => self.names(*app, command),
             Request::Cancel { key } => *key == Key::new(&self.key),
             Request::Offer { held, .. } => held.iter().any(|(key, _)| self.is_under(key)),
-            Request::Copy { .. } | Request::Compare { .. } | Request::Probe => false,
+            Request::Copy { .. }
+            | Request::Compare { .. }
+            | Request::Summarize(_)
+            | Request::Probe => false,
         }
     }
 
     fn brings(&self, response: &Response) -> bool {
         match response {
             Response::Fetched { records } | Response::Copied { records, .. } => self.holds(records),
+            Response::Summarized(it) => it.summary.keys().iter().any(|(key, _)| self.is_under(key)),
             Response::Lacking { keys } => keys.iter().any(|key| self.is_under(key)),
             Response::Executed { .. }
             | Response::Compared { .. }

@@ -157,6 +157,10 @@ impl<'a> Words<'a> {
             ShardIn::Loaded(loaded) => {
                 format!("load {} is done: {} values", loaded.number, loaded.records.len())
             }
+            ShardIn::Repair(None) => "an operator asks for a repair".to_owned(),
+            ShardIn::Repair(Some(only)) => {
+                format!("an operator asks for a repair of partition {only}")
+            }
             ShardIn::Stopping => "the node is about to stop".to_owned(),
             ShardIn::Persisted(number) => format!("kept on disk: all up to {number}"),
         }

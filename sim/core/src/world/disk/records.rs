@@ -44,6 +44,9 @@ impl Content {
             Change::Record { partition, key, record } => {
                 self.records.insert((partition, key), record);
             }
+            Change::Removed { partition, key } => {
+                self.records.remove(&(partition, key));
+            }
             Change::Cleared(partition) => self.records.retain(|(other, _), _| *other != partition),
             Change::Place(partition, place) => {
                 self.places.insert(partition, place);
@@ -141,8 +144,16 @@ impl DiskRecords {
                 {
                     return Some(record);
                 }
+                Change::Removed { partition: of, key: under }
+                    if *of == partition && under == key =>
+                {
+                    return None;
+                }
                 Change::Cleared(of) if *of == partition => return None,
-                Change::Record { .. } | Change::Cleared(_) | Change::Place(..) => {}
+                Change::Record { .. }
+                | Change::Removed { .. }
+                | Change::Cleared(_)
+                | Change::Place(..) => {}
             }
         }
         self.synced.records.get(&(partition, Bytes::copy_from_slice(key)))

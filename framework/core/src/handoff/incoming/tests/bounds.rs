@@ -24,7 +24,7 @@ impl World {
 }
 
 fn empty() -> Response {
-    Response::Copied { records: Vec::new(), upto: None, is_recovering: false }
+    Response::Copied { records: Vec::new(), upto: None, is_recovering: false, marks: None }
 }
 
 #[test]

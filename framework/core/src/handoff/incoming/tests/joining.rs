@@ -105,7 +105,8 @@ fn the_order_of_owners_alone_may_make_one_join_who_is_to_have_what_lies_on_the_f
             world.asked.iter().position(|(to, ..)| *to == from).expect("was asked")
         });
         let (_, id, _) = world.asked.remove(at);
-        let response = Response::Copied { records: Vec::new(), upto: None, is_recovering: false };
+        let response =
+            Response::Copied { records: Vec::new(), upto: None, is_recovering: false, marks: None };
         world.tell(In::Answer { from, id, response });
         world.done.len()
     };
@@ -169,7 +170,8 @@ fn all_begins_anew_when_the_partition_is_laid_out_anew() {
     assert!(world.asked.is_empty());
     world.want(JOIN);
     assert_eq!(world.asked.len(), 1);
-    let response = Response::Copied { records: Vec::new(), upto: None, is_recovering: false };
+    let response =
+        Response::Copied { records: Vec::new(), upto: None, is_recovering: false, marks: None };
     world.tell(In::Answer { from: world.owner(1), id: late, response });
     world.is_same(0);
     assert_eq!(world.done, []);
@@ -238,7 +240,7 @@ fn what_clients_wait_for_is_not_behind_passes_that_have_begun() {
         let (from, id, _) = world.asked.remove(0);
         let records = vec![entry(key, 1, 10)];
         let upto = Some(records[0].key.clone());
-        let response = Response::Copied { records, upto, is_recovering: false };
+        let response = Response::Copied { records, upto, is_recovering: false, marks: None };
         world.tell(In::Answer { from, id, response });
         (world.asked.len(), world.said_recovering)
     };

@@ -1,0 +1,62 @@
+//! Copies heal without reads, and deleted keys leave nothing behind.
+
+use crate::harness::growing::{Growing, PATIENCE};
+use crate::harness::process::run;
+use crate::harness::until;
+
+fn three(more: &str) -> Growing {
+    let mut cluster = Growing::new(more);
+    (0..3).for_each(|at| cluster.launch(at));
+    cluster.wait_replicated();
+    cluster
+}
+
+fn put(cluster: &Growing, count: u32, query: &str) {
+    let mut client = cluster.client(0);
+    for key in 0..count {
+        assert_eq!(client.put(&format!("/v1/kv/default/k{key}?{query}"), "v").unwrap().status, 204);
+    }
+}
+
+/// Whether every running node holds so many values, and no tombstone.
+fn all_hold(cluster: &Growing, records: u64) -> bool {
+    let held = |at| ["peer_ring_records", "peer_ring_tombstones"].map(|it| cluster.metric(at, it));
+    cluster.running().into_iter().all(|at| held(at) == [Some(records), Some(0)])
+}
+
+#[test]
+fn an_operator_starts_a_repair() {
+    let cluster = three("ring: {bootstrap_expect: 3}\ntransfers: {exchange_every_ms: 600000}\n");
+    put(&cluster, 50, "n=2");
+    assert!(!all_hold(&cluster, 50));
+    let address = cluster.http(0).to_string();
+    let (code, said) = run(&["repair", "--partition", "256", "--address", &address]);
+    assert!(code == Some(1) && said.contains("numbered 0 to 255"), "{said}");
+    let (code, said) = run(&["repair", "--address", &address]);
+    assert!(code == Some(0) && said.contains("partitions to compare: 256"), "{said}");
+    assert!(all_hold(&cluster, 50));
+}
+
+#[test]
+fn a_node_that_was_away_during_a_delete_and_its_collection_brings_nothing_back() {
+    let mut cluster = three(
+        "ring: {bootstrap_expect: 3, partitions: 16, settle_delay_ms: 100, evict_after_ms: 2000}\n\
+         transfers: {exchange_every_ms: 1000, tombstone_grace_ms: 200}\n\
+         data: {directory: '{folder}/n{at}'}\n",
+    );
+    put(&cluster, 100, "w=3");
+    cluster.kill(2);
+    let mut client = cluster.client(0);
+    for key in 10..100 {
+        until("the key is deleted", PATIENCE, || {
+            client.delete(&format!("/v1/kv/default/k{key}")).is_some_and(|it| it.status < 500)
+        });
+    }
+    until("the tombstones are collected", PATIENCE, || all_hold(&cluster, 10));
+    (0..2).for_each(|at| cluster.kill(at));
+    (0..3).for_each(|at| cluster.launch(at));
+    cluster.wait_replicated();
+    until("all three hold the rest", PATIENCE, || all_hold(&cluster, 10));
+    let status = |key| cluster.client(2).get(&format!("/v1/kv/default/{key}?r=3")).unwrap().status;
+    assert_eq!(["k9", "k10"].map(status), [200, 404]);
+}

@@ -1,0 +1,337 @@
+//! The exchange (anti-entropy): the owners of a partition converge without any read.
+//!
+//! In each round, every replica of a settled ring **pulls** from every other owner: it compares
+//! hash trees and fetches the records that it lacks. Equal replicas need one request and one
+//! response. This actor schedules the pulls; the [replica](crate::replica) carries them out.
+//!
+//! A pull is **overdue** if none has succeeded for two rounds, or if an operator has asked for a
+//! repair. A partition with an overdue pull from a live owner counts as under-replicated.
+
+mod message;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+pub use message::{In, Out};
+
+use crate::actor::{Actor, Instant, Now, Outbox};
+use crate::handoff::transfer::{Counters, Settings, TransferBudget};
+use crate::id::{ActorId, Epoch, NodeId, PartitionId, RequestId, RequestIds, Seat};
+use crate::peer::Response;
+use crate::replica::{PullState, TransferRequest, bytes_in};
+use crate::ring::Ring;
+use crate::view::{Health, PeerState};
+
+/// Maximum number of requests in flight. Their work delays the commands that queue behind them.
+const INFLIGHT_MAX: usize = 16;
+/// The pause before failed pulls start again.
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
+/// How often the timeout doubles for a pull that keeps timing out. A large value takes long.
+const DOUBLINGS_MAX: u32 = 5;
+
+/// Schedules the pulls of one shard.
+pub struct Exchange {
+    seat: Seat,
+    settings: Settings,
+    health: Arc<Health>,
+    ids: RequestIds,
+    pulls: BTreeMap<Source, ScheduledPull>,
+    /// The pulls whose next request can be sent.
+    queue: VecDeque<Source>,
+    /// The requests in flight, with their deadlines.
+    inflight: BTreeMap<RequestId, (Source, Instant)>,
+    budget: TransferBudget,
+    round_at: Option<Instant>,
+    retry_at: Option<Instant>,
+    counters: Counters,
+}
+
+/// A partition, and the owner to pull it from.
+type Source = (PartitionId, Seat);
+
+/// The schedule of the pulls from one source.
+#[derive(Default)]
+struct ScheduledPull {
+    layout_epoch: Epoch,
+    phase: Phase,
+    /// Why a pull must start before the next round.
+    wanted: Option<Cause>,
+    /// The start of the last pull that succeeded.
+    synced_at: Instant,
+    is_overdue: bool,
+    timeouts: u32,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Phase {
+    #[default]
+    Idle,
+    Queued,
+    Running {
+        since: Instant,
+        cause: Cause,
+    },
+}
+
+/// Why a pull starts. Each cause includes the ones before it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Cause {
+    Routine,
+    /// An operator has asked the other owner for a repair.
+    AskedBack,
+    /// An operator has asked this node for a repair.
+    Operator,
+}
+
+impl Exchange {
+    /// The exchange of `actor`, in the run `run` of the node on `seat`.
+    #[must_use]
+    pub fn new(seat: Seat, run: NodeId, actor: ActorId, settings: &Settings) -> Self {
+        Self {
+            seat,
+            settings: settings.clone(),
+            health: Arc::default(),
+            // Far from the ids that the handoffs of the same actor draw.
+            ids: RequestIds::new(actor, NodeId(run.0 ^ 1 << 63)),
+            pulls: BTreeMap::new(),
+            queue: VecDeque::new(),
+            inflight: BTreeMap::new(),
+            budget: TransferBudget::new(settings),
+            round_at: None,
+            retry_at: None,
+            counters: Counters::default(),
+        }
+    }
+
+    /// Whether it waits for the response to the request `id`.
+    #[must_use]
+    pub fn awaits(&self, id: RequestId) -> bool {
+        self.inflight.contains_key(&id)
+    }
+
+    /// Its cumulative counters.
+    #[must_use]
+    pub fn counters(&self) -> Counters {
+        self.counters
+    }
+
+    /// The partitions that are exchanged.
+    #[must_use]
+    pub fn partitions(&self) -> BTreeSet<PartitionId> {
+        self.pulls.keys().map(|(partition, _)| *partition).collect()
+    }
+
+    /// The partitions with an overdue pull from a live owner, each with that owner.
+    pub fn overdue(&self) -> impl Iterator<Item = (PartitionId, Seat)> {
+        let overdue = self.pulls.iter().filter(|(_, pull)| pull.is_overdue);
+        overdue.map(|(source, _)| *source).filter(|(_, owner)| is_alive(&self.health, *owner))
+    }
+
+    fn set_ring(&mut self, now: Now, ring: &Ring, partitions: Vec<PartitionId>) {
+        let mut before = std::mem::take(&mut self.pulls);
+        for partition in partitions {
+            let layout_epoch = ring.layout_epoch(partition);
+            let owners = ring.owners(partition, ring.replicas()).iter();
+            for source in owners.filter(|it| **it != self.seat).map(|owner| (partition, *owner)) {
+                // A new owner has just been filled, and a restarted one compares all its pages.
+                let new = || ScheduledPull { synced_at: now.tick, ..ScheduledPull::default() };
+                let mut pull = before.remove(&source).unwrap_or_else(new);
+                if std::mem::replace(&mut pull.layout_epoch, layout_epoch) != layout_epoch {
+                    pull.give_up();
+                }
+                self.pulls.insert(source, pull);
+            }
+        }
+        let is_on =
+            |source: &Source| self.pulls.get(source).is_some_and(|it| it.phase != Phase::Idle);
+        self.queue.retain(is_on);
+        self.inflight.retain(|_, (source, _)| is_on(source));
+        let round_at = self.round_at.unwrap_or(now.tick + self.settings.exchange_every);
+        self.round_at = (!self.pulls.is_empty()).then_some(round_at);
+        self.queue_wanted();
+    }
+
+    fn begin_round(&mut self, now: Now, out: &mut Outbox<Out>) {
+        let every = self.settings.exchange_every;
+        self.round_at = Some(now.tick + every).filter(|_| !crate::planted!("one-round-is-all"));
+        for pull in self.pulls.values_mut() {
+            pull.wanted.get_or_insert(Cause::Routine);
+            // Rounds are the only check, so this must not wait for the end of the second one.
+            pull.is_overdue |= now.tick.since(pull.synced_at) > every * 3 / 2;
+        }
+        self.queue_wanted();
+        out.push(Out::Progress);
+    }
+
+    /// Asks for the pulls from the sources `first` to `last`.
+    fn want(&mut self, first: Source, last: Source, cause: Cause) {
+        for (source, pull) in self.pulls.range_mut(first..=last) {
+            pull.wanted = pull.wanted.max(Some(cause));
+            pull.is_overdue |= cause > Cause::Routine;
+            self.queue.extend(pull.enqueue().then_some(*source));
+        }
+    }
+
+    fn queue_wanted(&mut self) {
+        for (source, pull) in &mut self.pulls {
+            self.queue.extend(pull.enqueue().then_some(*source));
+        }
+    }
+
+    fn has_room(&self) -> bool {
+        self.inflight.len() < INFLIGHT_MAX.min(self.settings.pages_max)
+    }
+
+    /// Sends as many requests as the limits allow.
+    fn send(&mut self, now: Now, out: &mut Outbox<Out>) {
+        while self.has_room()
+            && self.budget.closed(now.tick, false).is_none()
+            && let Some(source @ (partition, to)) = self.queue.pop_front()
+        {
+            let pull = self.pulls.get_mut(&source).expect("only scheduled pulls are queued");
+            if !is_alive(&self.health, to) {
+                pull.give_up();
+                continue;
+            }
+            let wanted = match pull.phase {
+                Phase::Running { .. } => TransferRequest::ContinuePull,
+                Phase::Idle | Phase::Queued => {
+                    let cause = pull.wanted.take().unwrap_or(Cause::Routine);
+                    pull.phase = Phase::Running { since: now.tick, cause };
+                    TransferRequest::StartPull { asks_back: cause == Cause::Operator }
+                }
+            };
+            let id = self.ids.draw().in_background();
+            let deadline = now.tick + self.settings.timeout * (1 << pull.timeouts);
+            self.inflight.insert(id, (source, deadline));
+            out.push(Out::Ask { to, id, partition, wanted });
+        }
+    }
+
+    fn answer(
+        &mut self,
+        now: Now,
+        from: Seat,
+        id: RequestId,
+        response: Response,
+        out: &mut Outbox<Out>,
+    ) {
+        let Some(&((partition, _), _)) = self.inflight.get(&id).filter(|(it, _)| it.1 == from)
+        else {
+            return;
+        };
+        if let Response::Fetched { records } = &response {
+            let bytes = bytes_in(records);
+            self.budget.spend(now.tick, bytes);
+            self.counters.records_pulled += records.len() as u64;
+            self.counters.bytes_pulled += bytes;
+        }
+        out.push(Out::Pulled { partition, from, id, response });
+    }
+
+    /// Ends the request `id`.
+    fn settle(&mut self, now: Now, id: RequestId, state: PullState) {
+        let Some((source, _)) = self.inflight.remove(&id) else {
+            return;
+        };
+        let pull = self.pulls.get_mut(&source).expect("only scheduled pulls are in flight");
+        match (state, pull.phase) {
+            (PullState::Continues, _) => self.queue.push_front(source),
+            (PullState::Done, Phase::Running { since, .. }) => {
+                self.counters.pulls += 1;
+                (pull.phase, pull.synced_at, pull.timeouts) = (Phase::Idle, since, 0);
+                pull.is_overdue = pull.wanted > Some(Cause::Routine);
+                self.queue.extend(pull.enqueue().then_some(source));
+            }
+            (PullState::Done | PullState::Failed, _) => {
+                pull.give_up();
+                self.retry_at.get_or_insert(now.tick + RETRY_PAUSE);
+            }
+        }
+    }
+
+    /// The requests in flight whose owner and deadline satisfy `is_lost`.
+    fn lost(&self, is_lost: impl Fn(Seat, Instant) -> bool) -> Vec<(RequestId, Source)> {
+        let lost = self.inflight.iter().filter(|(_, (source, at))| is_lost(source.1, *at));
+        lost.map(|(id, (source, _))| (*id, *source)).collect()
+    }
+}
+
+impl ScheduledPull {
+    /// Marks a pull as queued that is wanted and not under way. Returns whether it was.
+    fn enqueue(&mut self) -> bool {
+        let is_due = self.phase == Phase::Idle && self.wanted.is_some();
+        if is_due {
+            self.phase = Phase::Queued;
+        }
+        is_due
+    }
+
+    /// Abandons the pull, which stays wanted.
+    fn give_up(&mut self) {
+        if let Phase::Running { cause, .. } = std::mem::take(&mut self.phase) {
+            self.wanted = self.wanted.max(Some(cause));
+        }
+    }
+}
+
+fn is_alive(health: &Health, seat: Seat) -> bool {
+    health.state(seat) == PeerState::Alive
+}
+
+impl Actor for Exchange {
+    type In = In;
+    type Out = Out;
+
+    fn handle(&mut self, now: Now, input: In, out: &mut Outbox<Out>) {
+        let (first, last) = (Seat(0), Seat(u64::MAX));
+        match input {
+            In::Ring { ring, partitions } => self.set_ring(now, &ring, partitions),
+            In::Health(health) => {
+                self.health = health;
+                self.queue_wanted();
+                out.push(Out::Progress);
+            }
+            In::WatermarksMoved(it) => self.want((it, first), (it, last), Cause::Routine),
+            In::Repair(only) => {
+                let [from, to] = [0, u16::MAX].map(|end| only.unwrap_or(PartitionId(end)));
+                self.want((from, first), (to, last), Cause::Operator);
+                out.push(Out::Progress);
+            }
+            In::AskedBack { partition, owner } => {
+                self.want((partition, owner), (partition, owner), Cause::AskedBack);
+            }
+            In::Answer { from, id, response } => self.answer(now, from, id, response, out),
+            In::Settled { id, state } => self.settle(now, id, state),
+            In::LinkLost(seat) => {
+                for (id, _) in self.lost(|owner, _| owner == seat) {
+                    self.settle(now, id, PullState::Failed);
+                }
+            }
+        }
+        self.send(now, out);
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        let timeouts = self.inflight.values().map(|(_, at)| *at);
+        let budget = (self.has_room() && !self.queue.is_empty()).then(|| self.budget.opens_at());
+        timeouts.chain(self.round_at).chain(self.retry_at).chain(budget).min()
+    }
+
+    fn wake(&mut self, now: Now, out: &mut Outbox<Out>) {
+        for (id, source) in self.lost(|_, deadline| deadline <= now.tick) {
+            self.settle(now, id, PullState::Failed);
+            self.pulls
+                .entry(source)
+                .and_modify(|it| it.timeouts = DOUBLINGS_MAX.min(it.timeouts + 1));
+        }
+        if self.round_at.is_some_and(|at| at <= now.tick) {
+            self.begin_round(now, out);
+        }
+        if self.retry_at.take_if(|at| *at <= now.tick).is_some() {
+            self.queue_wanted();
+        }
+        self.send(now, out);
+    }
+}

@@ -1,0 +1,286 @@
+//! Tombstone collection: a tombstone is removed once no older record of its key can come back.
+//!
+//! The owners of a settled partition raise three [`Watermarks`], one after the other:
+//!
+//! 1. When tombstones have outlived a grace period, the first owner raises the **fence** past them.
+//!    An owner that knows the fence treats a write below it as superseded, and the coordinator
+//!    stamps that write again. So no new record appears below the fence.
+//! 2. An owner is **complete** up to the fence when it has pulled from every other owner (`pull.rs`)
+//!    after that owner knew the fence. It then holds every tombstone below, and nothing that one
+//!    of them replaces.
+//! 3. When all owners report that they are complete, on disk, the partition is **collected** up to
+//!    there. Each owner removes the tombstones that this watermark covers.
+//!
+//! The watermarks travel with the pulls. No step relies on a clock: the grace period only keeps
+//! the fence away from writes in flight. An owner that is down stops step 2 until it is back or
+//! evicted.
+//!
+//! From then on, an old record of a key that a complete replica lacks is obsolete. Such records
+//! come in three ways:
+//!
+//! - A delayed message brings one, or a former owner hands one over. It is ignored.
+//! - A replica that recovers or joins has one left from earlier. It removes the old records that
+//!   the pages of a complete source lack, and serves no read until then.
+//! - A command touches a value that it read before the delete. The touch does nothing.
+//!
+//! Owners that have caught up never remove a live record because another one lacks it.
+
+use std::collections::BTreeMap;
+use std::ops::{Bound, ControlFlow};
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::actor::{Instant, Now, Outbox};
+use crate::id::Seat;
+use crate::peer::{Entry, Refusal};
+use crate::rare::{Mark, reached};
+use crate::record::{Freshness, Record, RecordRef};
+use crate::replica::{Origin, Out, PageSource, ReplicaStore, Watermark, Watermarks};
+
+/// The number of tombstones examined in one step of a removal, and the pause between steps.
+const STEP_RECORDS_MAX: usize = 4096;
+const STEP_PAUSE: Duration = Duration::from_millis(5);
+
+/// One replica's state in the protocol.
+#[derive(Default)]
+pub(super) struct Collector {
+    pub marks: Watermarks,
+    /// The number of tombstones removed.
+    pub removed: u64,
+    /// The grace period; `None` if this replica starts no collection.
+    grace: Option<Duration>,
+    /// Covers every tombstone that the table has held.
+    wanted: Watermark,
+    /// The next fence, and the end of its grace period.
+    next_fence: Option<(Watermark, Instant)>,
+    /// Each owner's watermarks at the start of the last pull that was completed in this layout.
+    pulled: BTreeMap<Seat, Watermarks>,
+    /// How complete the best source was that this replica has copied in this layout.
+    copied: Watermark,
+    /// The key at which the removal continues, and when.
+    removal: Option<(Bytes, Instant)>,
+}
+
+impl Collector {
+    /// Notes a record that is put into the table.
+    pub fn see(&mut self, record: RecordRef<'_>) {
+        if record.value.is_none() {
+            self.wanted = self.wanted.join(Watermark::past(record.freshness));
+        }
+    }
+
+    /// Whether the table still has tombstones that other owners have removed.
+    pub fn is_removing(&self) -> bool {
+        self.removal.is_some()
+    }
+
+    pub fn deadline(&self) -> Option<Instant> {
+        let removal = self.removal.as_ref().map(|(_, at)| *at);
+        self.next_fence.map(|(_, at)| at).into_iter().chain(removal).min()
+    }
+}
+
+impl ReplicaStore {
+    /// Lets this replica start the collection of tombstones that are older than `grace`.
+    pub fn collect_after(&mut self, grace: Option<Duration>) {
+        self.collector.grace = grace;
+    }
+
+    /// Its watermarks, for inspection.
+    #[must_use]
+    pub fn watermarks(&self) -> Watermarks {
+        self.collector.marks
+    }
+
+    /// Whether its leftover records may include some whose tombstones others have collected.
+    pub(super) fn may_hold_obsolete(&self) -> bool {
+        self.collector.grace.is_some() && !self.table.stats().is_empty()
+    }
+
+    /// Starts the grace period of the next fence, if there are tombstones above the last one.
+    pub(super) fn plan_fence(&mut self, now: Now) {
+        let Collector { marks, grace, wanted, next_fence, .. } = &mut self.collector;
+        let next = marks.fence.join(*wanted);
+        if next != marks.fence && next_fence.is_none() && self.place.starts_collections() {
+            *next_fence = grace.map(|grace| (next, now.tick + grace));
+        }
+    }
+
+    pub(super) fn wake_collector(&mut self, now: Now, out: &mut Outbox<Out>) {
+        if let Some((fence, _)) = self.collector.next_fence.take_if(|(_, at)| *at <= now.tick)
+            && fence.version().is_credible()
+        {
+            self.learn(now, Watermarks { fence, ..Watermarks::NONE }, out);
+            self.advance(now, out);
+        }
+        if let Some((from, _)) = self.collector.removal.take_if(|(_, at)| *at <= now.tick) {
+            self.remove_tombstones(now, &from);
+        }
+    }
+
+    /// Forgets what holds for one layout only.
+    pub(super) fn restart_collector(&mut self, now: Now, out: &mut Outbox<Out>) {
+        let collector = &mut self.collector;
+        (collector.next_fence, collector.pulled, collector.copied) = Default::default();
+        if self.place.has_caught_up() {
+            // A restart may have interrupted a removal.
+            self.remove_tombstones(now, b"");
+            self.advance(now, out);
+        } else {
+            let marks = Watermarks { complete: Watermark::NONE, ..self.collector.marks };
+            self.set_marks(now, marks, out);
+        }
+    }
+
+    /// Adopts the watermarks of another owner that hold for the whole partition.
+    pub(super) fn learn(&mut self, now: Now, theirs: Watermarks, out: &mut Outbox<Out>) {
+        let own = self.collector.marks;
+        let (fence, collected) = (own.fence.max(theirs.fence), own.collected.max(theirs.collected));
+        self.set_marks(now, Watermarks { fence, collected, ..own }, out);
+    }
+
+    /// Notes a completed pull from `owner`, which had the watermarks `theirs` at its start.
+    pub(super) fn note_pull(
+        &mut self,
+        now: Now,
+        owner: Seat,
+        theirs: Watermarks,
+        out: &mut Outbox<Out>,
+    ) {
+        self.collector.pulled.insert(owner, theirs);
+        self.advance(now, out);
+    }
+
+    /// Notes that this replica has recovered or joined.
+    pub(super) fn note_filled(&mut self, now: Now, out: &mut Outbox<Out>) {
+        let Collector { marks, copied, .. } = self.collector;
+        self.set_marks(now, Watermarks { complete: marks.complete.max(copied), ..marks }, out);
+        self.remove_tombstones(now, b"");
+        self.advance(now, out);
+    }
+
+    /// Records from `sender` below this are ignored if the table has no record of their key.
+    pub(super) fn ignored_below(&self, sender: Origin) -> Watermark {
+        match sender {
+            _ if crate::planted!("obsolete-is-taken") => Watermark::NONE,
+            // No owner pulls from a former owner, so its records are new to all of them.
+            Origin::Peer(seat) if !self.place.has_replica(seat) => self.collector.marks.fence,
+            Origin::Peer(_) | Origin::Here => self.collector.marks.obsolete_below(),
+        }
+    }
+
+    /// Merges a page of an incoming handoff. Returns the number of new records.
+    pub(super) fn merge_page(
+        &mut self,
+        now: Now,
+        records: &[Entry],
+        source: &PageSource,
+        out: &mut Outbox<Out>,
+    ) -> Result<usize, Refusal> {
+        if source.is_recovering {
+            return self.merge(records, self.collector.marks.collected);
+        }
+        if self.place.has_caught_up() {
+            return self.merge(records, self.collector.marks.obsolete_below());
+        }
+        if let Some(theirs) = &source.marks {
+            self.learn(now, theirs.marks, out);
+            if !theirs.is_same || crate::planted!("same-page-is-empty") {
+                self.remove_obsolete(records, source, theirs.marks.obsolete_below());
+            }
+            if source.upto.is_none() {
+                self.collector.copied = self.collector.copied.max(theirs.marks.complete);
+            }
+        }
+        let is_early = crate::planted!("watermark-before-the-pages");
+        self.merge(records, if is_early { self.collector.marks.collected } else { Watermark::NONE })
+    }
+
+    /// Removes the records in the range of a page that are below `watermark` and not in the page.
+    fn remove_obsolete(&mut self, page: &[Entry], source: &PageSource, watermark: Watermark) {
+        let mut obsolete = Vec::new();
+        let from = source.after.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
+        self.table.scan(from, &mut |key, record| {
+            if source.upto.as_ref().is_some_and(|upto| key > upto) {
+                return ControlFlow::Break(());
+            }
+            let is_in_page = page.binary_search_by(|entry| entry.key[..].cmp(key)).is_ok();
+            if watermark.is_above(record.freshness.version) && !is_in_page {
+                obsolete.push(Bytes::copy_from_slice(key));
+            }
+            ControlFlow::Continue(())
+        });
+        for key in obsolete.into_iter().filter(|_| !crate::planted!("leftovers-stay")) {
+            reached(Mark::ObsoleteRemoved);
+            self.remove(key);
+        }
+    }
+
+    /// Raises the watermarks as far as the completed pulls prove.
+    fn advance(&mut self, now: Now, out: &mut Outbox<Out>) {
+        let Some(others) = self.place.other_settled_owners() else {
+            return;
+        };
+        let own = self.collector.marks;
+        let (mut fenced, mut complete) = (own.fence, own.fence);
+        for owner in others {
+            let theirs = self.collector.pulled.get(&owner).copied().unwrap_or_default();
+            if theirs.fence < own.fence && crate::planted!("tombstone-goes-when-reachable-have-it")
+            {
+                continue;
+            }
+            (fenced, complete) = (fenced.min(theirs.fence), complete.min(theirs.complete));
+        }
+        let collected = own.collected.max(complete.min(fenced));
+        self.set_marks(
+            now,
+            Watermarks { complete: own.complete.max(fenced), collected, ..own },
+            out,
+        );
+    }
+
+    fn set_marks(&mut self, now: Now, marks: Watermarks, out: &mut Outbox<Out>) {
+        let before = std::mem::replace(&mut self.collector.marks, marks);
+        if before == marks {
+            return;
+        }
+        let record = || Record { freshness: Freshness::NONE, value: Some(marks.encode()) };
+        self.note(|| Entry { key: Bytes::from_static(Watermarks::KEY), record: record() });
+        out.push(Out::WatermarksMoved);
+        if before.collected != marks.collected {
+            self.remove_tombstones(now, b"");
+        }
+    }
+
+    /// Removes collected tombstones from the key `from` on, a bounded number at a time.
+    fn remove_tombstones(&mut self, now: Now, from: &[u8]) {
+        let collected = self.collector.marks.collected;
+        if collected == Watermark::NONE {
+            return;
+        }
+        let (mut covered, mut examined, mut next) = (Vec::new(), 0, None);
+        self.table.scan_tombstones(from, &mut |key, record| {
+            if examined == STEP_RECORDS_MAX {
+                next = Some((Bytes::copy_from_slice(key), now.tick + STEP_PAUSE));
+                return ControlFlow::Break(());
+            }
+            examined += 1;
+            if collected.covers(record.freshness) {
+                covered.push(Bytes::copy_from_slice(key));
+            }
+            ControlFlow::Continue(())
+        });
+        self.collector.removal = next;
+        for key in covered {
+            self.collect(key);
+        }
+    }
+
+    /// Removes a record that is deleted or expired, and covered by the watermark.
+    pub(super) fn collect(&mut self, key: Bytes) {
+        reached(Mark::TombstoneCollected);
+        self.collector.removed += 1;
+        self.remove(key);
+    }
+}

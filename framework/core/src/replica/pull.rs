@@ -1,0 +1,145 @@
+//! A pull: one replica fetches the records that another owner has and it lacks.
+//!
+//! The replica sends the hash of its table. Where hashes differ, it descends the other owner's hash
+//! tree (`tree.rs`) down to lists of keys, and fetches the fresher records. One request is in flight
+//! at a time. The [exchange](crate::handoff::exchange) decides when a pull starts.
+
+use bytes::Bytes;
+
+use crate::actor::{Now, Outbox};
+use crate::id::Seat;
+use crate::peer::{Entry, Refusal, Request, Response, Summarize, Summarized};
+use crate::rare::{Mark, reached};
+use crate::replica::{Branch, Out, ReplicaStore, Summary, Watermark, Watermarks, tree};
+
+/// The state of a pull after a response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PullState {
+    /// It needs another request.
+    Continues,
+    /// The replica holds all that the other owner held at the start.
+    Done,
+    /// It must start again.
+    Failed,
+}
+
+/// A pull in progress.
+pub(super) struct Pull {
+    /// The other owner's watermarks in its first response.
+    theirs: Option<Watermarks>,
+    /// The branches that may differ. The last one is next.
+    branches: Vec<Branch>,
+    /// The keys to fetch before that.
+    keys: Vec<Bytes>,
+    /// This replica's `collected` watermark at the last request.
+    collected: Watermark,
+}
+
+impl ReplicaStore {
+    /// The next request of the pull from `owner`, or the first of a new pull.
+    pub(super) fn pull_request(&mut self, owner: Seat, asks_back: bool) -> Request {
+        let (partition, marks) = (self.partition, self.collector.marks);
+        let pull = self.pulls.entry(owner).or_insert_with(|| Pull {
+            theirs: None,
+            branches: vec![Branch::ROOT],
+            keys: Vec::new(),
+            collected: Watermark::NONE,
+        });
+        pull.collected = marks.collected;
+        match pull.branches.last() {
+            Some(&branch) if pull.keys.is_empty() => {
+                let hash = tree::hash(self.table.as_ref(), branch);
+                Request::Summarize(Summarize { partition, branch, hash, marks, asks_back }.into())
+            }
+            Some(_) | None => Request::Fetch { partition, keys: pull.keys.clone() },
+        }
+    }
+
+    /// Answers another owner's pull.
+    pub(super) fn summarize(
+        &mut self,
+        now: Now,
+        request: &Summarize,
+        out: &mut Outbox<Out>,
+    ) -> Response {
+        if !self.place.has_caught_up() {
+            return Response::Refused(Refusal::Recovering);
+        }
+        self.learn(now, request.marks, out);
+        if self.collector.is_removing() {
+            return Response::Refused(Refusal::Overloaded);
+        }
+        let summary = tree::summarize(self.table.as_ref(), request.branch, request.hash);
+        Response::Summarized(Summarized { summary, marks: self.collector.marks }.into())
+    }
+
+    /// Handles the response of `owner` to the last request of a pull.
+    pub(super) fn pulled(
+        &mut self,
+        now: Now,
+        owner: Seat,
+        response: Response,
+        out: &mut Outbox<Out>,
+    ) -> PullState {
+        let Some(mut pull) = self.pulls.remove(&owner).filter(|_| self.place.has_caught_up())
+        else {
+            return PullState::Failed;
+        };
+        let taken = match response {
+            Response::Summarized(summarized) => {
+                self.learn(now, summarized.marks, out);
+                pull.theirs.get_or_insert(summarized.marks);
+                self.take_summary(&mut pull, summarized.summary)
+            }
+            Response::Fetched { records } => self.take_fetched(&mut pull, &records),
+            // The owner speaks an older version of the wire, which has no hash trees.
+            Response::Compared { .. } => return PullState::Done,
+            _ => None,
+        };
+        match taken.and(pull.theirs) {
+            None => PullState::Failed,
+            Some(theirs) if pull.branches.is_empty() && pull.keys.is_empty() => {
+                self.note_pull(now, owner, theirs, out);
+                PullState::Done
+            }
+            Some(_) => {
+                self.pulls.insert(owner, pull);
+                PullState::Continues
+            }
+        }
+    }
+
+    fn take_summary(&self, pull: &mut Pull, summary: Summary) -> Option<()> {
+        // During a removal most branches differ, for no reason.
+        let branch = pull.branches.pop().filter(|_| !self.collector.is_removing())?;
+        match summary {
+            Summary::Same => {}
+            Summary::Keys(held) => pull.keys = self.lacking(&held, Watermark::NONE),
+            Summary::Children(theirs) => {
+                reached(Mark::TreeDescended);
+                let own = tree::children(self.table.as_ref(), branch);
+                for index in (0..tree::FANOUT).filter(|at| ![0, own[*at]].contains(&theirs[*at])) {
+                    pull.branches.push(branch.child(index)?);
+                }
+            }
+        }
+        Some(())
+    }
+
+    fn take_fetched(&mut self, pull: &mut Pull, records: &[Entry]) -> Option<()> {
+        // The response may be older than a tombstone that was removed since the request.
+        if pull.collected != self.collector.marks.collected {
+            return None;
+        }
+        // A response may end early. It omits the keys whose records are gone.
+        let answered = match records.last() {
+            Some(last) => pull.keys.iter().position(|key| *key == last.key)? + 1,
+            None => pull.keys.len(),
+        };
+        pull.keys.drain(..answered);
+        if self.merge(records, Watermark::NONE).ok()? > 0 {
+            reached(Mark::RecordPulled);
+        }
+        Some(())
+    }
+}

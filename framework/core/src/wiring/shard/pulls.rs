@@ -1,0 +1,52 @@
+//! Connects the exchange to the replicas that carry out its pulls.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use crate::handoff::exchange;
+use crate::id::PartitionId;
+use crate::replica;
+use crate::ring::Ring;
+use crate::wiring::shard::{Shard, Step};
+
+impl Shard {
+    /// The partitions that this shard exchanges with other owners.
+    #[must_use]
+    pub fn exchanged(&self) -> BTreeSet<PartitionId> {
+        self.exchange.partitions()
+    }
+
+    /// Selects the partitions that are exchanged under `ring`, and whose tombstones are collected.
+    pub(super) fn plan_exchange(&mut self, ring: &Arc<Ring>) {
+        let mut partitions = Vec::new();
+        for (partition, store) in self.partitions.iter().zip(&mut self.replicas) {
+            let Some(store) = store else { continue };
+            let owners = ring.owners(partition, ring.replicas());
+            let is_on = self.transfers.exchanges(owners.len(), &self.replica_counts);
+            store.collect_after(is_on.then_some(self.transfers.tombstone_grace));
+            if is_on && !ring.is_moving() && owners.contains(&self.seat) {
+                partitions.push(partition);
+            }
+        }
+        let ring = Arc::clone(ring);
+        self.steps.push_back(Step::Exchange(exchange::In::Ring { ring, partitions }));
+    }
+
+    pub(super) fn route_exchange(&mut self) {
+        while let Some(order) = self.from_exchange.pop() {
+            match order {
+                exchange::Out::Ask { to, id, partition, wanted } => {
+                    let input = replica::In::TransferRequest { to, id, wanted };
+                    self.steps.push_back(Step::Replica(partition, input));
+                }
+                exchange::Out::Pulled { partition, from, id, response } => {
+                    let input = replica::In::Pulled { from, id, response };
+                    self.steps.push_back(Step::Replica(partition, input));
+                }
+                exchange::Out::Progress => {
+                    self.has_moved |= self.exchange.overdue().next().is_some()
+                }
+            }
+        }
+    }
+}
