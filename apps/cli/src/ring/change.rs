@@ -38,21 +38,23 @@ pub struct Cancel {
     whom: WhomAndHow,
 }
 
-/// Continues without permanently lost voters, when too few remain for a majority.
+/// Continues without permanently lost members, when too few voters or copies remain.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Up to seven members vote on every ring change, and a majority of these voters must be available.
 If that majority is permanently lost, the ring cannot change. This command makes the remaining
 members the voters, on the sole authority of the node that receives it.
 
+It also helps when a majority of some partition's owners is lost, so that no eviction can finish.
+
 Recovery may lose:
   - ring changes that only the lost nodes knew of. If a lost node turns out to be alive, you must
     empty its data directory before it contacts the cluster again.
   - records whose copies were all on the lost nodes, and acknowledged writes whose quorum had its
     last copies there. Those copies no longer count.
-The lost nodes remain members, and are evicted like any member that is down. Nodes that came back
-without data are members again, and vote. Run this command on one node only: the node with the
-highest ring in `peer-ring status`. The other nodes learn of it.
+The lost nodes are removed from the ring, and other members take their places and copy what is
+left. Nodes that came back without data stay members, and vote again. Run this command on one node
+only: the node with the highest ring in `peer-ring status`. The other nodes learn of it.
 
 If there is no ring yet, this command founds the cluster without the nodes that the others wait for
 (because they are listed, or may have founded it already). The log, `/readyz` and

@@ -154,15 +154,40 @@ fn who_lost_most_copies_of_a_partition_gets_the_rest_when_all_lost_names_start_a
     });
     let (_, said) = run(&["ring", "plan", "--address", &address]);
     assert!(said.contains("start nodes under all of their names"), "{said}");
-    let order = ["ring", "recover", "--lost", "n2", "n3", "--yes", "--address", &address];
+    let order = ["ring", "recover", "--lost", "n2", "--yes", "--address", &address];
     let (code, said) = run(&order);
-    assert!(code == Some(1) && said.contains("start nodes under all the lost names"), "{said}");
+    assert!(code == Some(1) && said.contains("nothing was done"), "{said}");
     cluster.launch(1);
     cluster.launch(2);
     cluster.wait_replicated();
     for key in 0..100 {
         let got = cluster.client(1).get(&format!("/v1/kv/default/k{key}")).unwrap();
         assert_eq!((got.status, got.body.as_str()), (200, "v"), "k{key}");
+    }
+}
+
+#[test]
+fn the_last_copy_serves_quorums_after_a_recovery() {
+    // Of three nodes the voters' majority is lost, too. Of five it is not.
+    for nodes in [3, 5] {
+        let mut cluster = Growing::new("ring: {settle_delay_ms: 100}\n");
+        (0..nodes).for_each(|at| cluster.launch(at));
+        cluster.wait_replicated();
+        let mut client = cluster.client(0);
+        for key in 0..100 {
+            assert_eq!(
+                client.put(&format!("/v1/kv/default/k{key}?n=3&w=3"), "v").unwrap().status,
+                204
+            );
+        }
+        (1..3).for_each(|at| cluster.kill(at));
+        let address = cluster.http(0).to_string();
+        let order = ["ring", "recover", "--lost", "n2", "n3", "--yes", "--address", &address];
+        until("the order is carried out", PATIENCE, || run(&order).0 == Some(0));
+        cluster.wait_replicated();
+        for key in 0..100 {
+            assert_eq!(client.get(&format!("/v1/kv/default/k{key}")).unwrap().body, "v", "k{key}");
+        }
     }
 }
 

@@ -182,6 +182,22 @@ fn a_recovered_ring_is_far_ahead_and_lost_members_have_no_vote() {
 }
 
 #[test]
+fn owners_that_are_left_keep_their_partitions_when_others_are_gone() {
+    for strategy in [Strategy::Balanced, Strategy::Tokens, Strategy::Modulo, Strategy::Full] {
+        let ring = founded(&[0, 1, 2, 3, 4, 5].into(), strategy);
+        let gone = [member(1).seat(), member(2).seat()];
+        let after = ring.without(Wall(0), &gone).unwrap();
+        for partition in ring.partitions().iter() {
+            let mut left = ring.owners(partition, ring.replicas()).to_vec();
+            left.retain(|seat| !gone.contains(seat));
+            let owners = after.owners(partition, after.replicas());
+            assert!(owners.starts_with(&left) && owners.len() == usize::from(after.replicas()));
+            assert!(owners.iter().all(|seat| after.member(*seat).is_some()));
+        }
+    }
+}
+
+#[test]
 fn voters_are_spread_over_zones() {
     let zoned = |number: u8| {
         let zone = if number < 6 { "a" } else { "b" };

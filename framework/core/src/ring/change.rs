@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use crate::actor::Wall;
 use crate::id::{ClusterId, Epoch, PartitionId, Seat};
 use crate::ring::blueprint::{check_seats, place};
-use crate::ring::{Blueprint, Member, Parts, Ring, RingError, Tenure};
+use crate::ring::{Blueprint, Layout, Member, Parts, Ring, RingError, Tenure};
 
 /// The maximum number of voters. In a larger cluster, the voters are spread over zones.
 pub const VOTERS_MAX: usize = 7;
@@ -189,8 +189,31 @@ impl Ring {
         self.succeed(now, Parts { is_held, reason: Reason::Held, ..self.to_parts() })
     }
 
-    /// The ring in which `lost` are no longer voters. They remain members and are evicted like any
-    /// member that is down. Any state that only they had is lost.
+    /// The settled ring without the members `gone`, which hand nothing over. A move is abandoned.
+    ///
+    /// Every other owner keeps its partitions. New owners take the free places, and recover from
+    /// the owners that are left.
+    ///
+    /// # Errors
+    /// [`RingError`] when the remaining members make no ring.
+    pub fn without(&self, now: Wall, gone: &[Seat]) -> Result<Self, RingError> {
+        let mut parts = Parts { target: None, reason: Reason::Recovered, ..self.to_parts() };
+        parts.members.retain(|member| !gone.contains(&member.seat()));
+        parts.become_members();
+        parts.voters = choose_voters(&parts.members);
+        let placed =
+            place(parts.strategy, parts.partitions, parts.replicas, &parts.members, Some(self))?;
+        let list = |partition| {
+            let owners = self.owners(partition, self.replicas());
+            let new = placed.preference(partition).iter().filter(|seat| !owners.contains(seat));
+            owners.iter().filter(|seat| !gone.contains(seat)).chain(new).take(placed.width())
+        };
+        let lists = parts.partitions.iter().flat_map(list).copied().collect();
+        parts.layout = Layout::new(placed.replicas(), placed.width(), lists);
+        Ok(self.succeed(now, parts))
+    }
+
+    /// The ring in which `lost` are no longer voters. Any state that only they had is lost.
     ///
     /// Its epoch is far ahead of any ring that the lost voters may have decided unannounced. The
     /// distance depends on `by`, the seat that received the order.

@@ -19,6 +19,8 @@ pub const NAME: &str = "orders";
 pub struct Orders {
     /// The remaining and total voters at the last order; `None` if there is no ring.
     left: Option<(usize, usize)>,
+    /// Whether the last one named a majority of some partition's owners.
+    lacks_copies: bool,
     is_to_be_tried_again: bool,
     wrong: Option<String>,
 }
@@ -27,6 +29,12 @@ impl Orders {
     /// Records that a node which knows `ring` is about to be ordered to continue without `lost`.
     pub fn expect(&mut self, ring: Option<&Ring>, lost: &[NodeName]) {
         self.is_to_be_tried_again = false;
+        self.lacks_copies = ring.is_some_and(|ring| {
+            ring.partitions().iter().any(|partition| {
+                let owners = ring.owners(partition, ring.replicas());
+                lost.iter().filter(|name| owners.contains(&name.seat())).count() * 2 > owners.len()
+            })
+        });
         self.left = ring.map(|ring| {
             let voters = ring.voters();
             let stays = |seat: &&_| !lost.iter().any(|name| name.seat() == **seat);
@@ -47,7 +55,7 @@ impl Orders {
         };
         let is_needed = left * 2 <= voters;
         let what = match result {
-            Ok(_) if !is_needed => "goes on without the others",
+            Ok(_) if !is_needed && !self.lacks_copies => "goes on without the others",
             Err(OrderRefused::NotNeeded) if is_needed => "does not go on without the others",
             Ok(_) | Err(_) => return,
         };

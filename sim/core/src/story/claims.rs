@@ -21,7 +21,7 @@ pub const OF_ALL: Claims = &[
     (
         orders::NAME,
         "nodes go on without others by an operator's order where half or more of the voters are gone, \
-         and only there",
+         or most owners of a partition, and only there",
     ),
     (overdue::NAME, "a command that is handed on is begun within its time or not at all"),
     (prompt::NAME, "a command is done, and soon, while a quorum is up, linked and awake"),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use peer_ring_core::ring::{Member, Ring, Tenure};
+use peer_ring_core::ring::{Member, Reason, Ring, Tenure};
 
 use crate::check::{Violation, moves, ring};
 use crate::world::World;
@@ -26,7 +26,11 @@ impl World {
             before.voters().iter().filter(|seat| !self.can_vote(member(**seat))).collect();
         let lost: Vec<_> = lost.into_iter().map(|seat| self.index_of(*seat)).collect();
         self.votes.decided((ring.epoch(), ring.fingerprint()), &voters, |it| lost.contains(&it));
-        self.judge(moves::check(&before, ring).and_then(|()| self.check_evicted(&before, ring)));
+        if ring.reason() != Reason::Recovered {
+            self.judge(
+                moves::check(&before, ring).and_then(|()| self.check_evicted(&before, ring)),
+            );
+        }
     }
 
     /// Checks a leaving node. A majority of the voters on the next ring must know that the node is

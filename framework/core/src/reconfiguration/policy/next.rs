@@ -169,3 +169,10 @@ fn lacks_primaries(ring: &Ring) -> bool {
             owners.iter().position(is_fit).is_none_or(|first| first > 1)
         })
 }
+
+/// Whether every partition can still be copied without the members `gone`.
+#[must_use]
+pub fn can_evict(ring: &Ring, gone: &[Seat]) -> bool {
+    let left = ring.members().iter().map(Member::seat).filter(|it| !gone.contains(it)).collect();
+    ring.partitions().iter().all(|it| can_be_copied(ring.owners(it, ring.replicas()), &left))
+}

@@ -82,10 +82,8 @@ pub enum OrderRefused {
     },
     /// The voters that are left suffice to decide as usual.
     #[error(
-        "nothing was done: enough voters are left to decide without this. Lost nodes are evicted \
-         eventually, or at once with `peer-ring ring apply --remove`. If that does not finish, \
-         too many copies of some partitions are gone: start nodes under all the lost names, with \
-         empty data directories if need be, and the remaining data is copied to them"
+        "nothing was done: enough voters are left to decide without this, and enough owners to copy \
+         from. Lost nodes are evicted eventually, or at once with `peer-ring ring apply --remove`"
     )]
     NotNeeded,
     /// Too few voters responded. The change may still be decided if they received it.

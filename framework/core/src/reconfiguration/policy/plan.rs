@@ -18,7 +18,7 @@ pub const MEMBER_DOWN: &str =
 /// Why no change can finish while too few owners of a partition are reachable.
 const TOO_FEW_COPIES: &str = "too many owners of some partitions are down, and no change can \
      finish until they are back; if they are gone for good, start nodes under all of their \
-     names, with empty data directories if need be";
+     names, with empty data directories if need be, or run `peer-ring ring recover`";
 
 /// The desired membership after an operator's `change` and the automatic changes.
 ///

@@ -89,7 +89,7 @@ pub enum Stuck {
         "{partitions} partitions of ring {epoch} have too few owners left to be copied from: {0} \
          {1} unreachable; this clears when {0} {1} back; if {0} {1} gone for good, start nodes \
          under all of these names, with empty data directories if need be, and the remaining \
-         data is copied to them",
+         data is copied to them; or continue without them with `peer-ring ring recover`",
         names(.away),
         is_or_are(.away)
     )]

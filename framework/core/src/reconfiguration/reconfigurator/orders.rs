@@ -19,6 +19,14 @@ pub(super) struct Waiting {
     epoch: Epoch,
 }
 
+/// The ring that continues without lost members.
+enum Recovery {
+    /// Too few voters are left to decide it.
+    Imposed(Arc<Ring>),
+    /// The voters decide it as usual.
+    Proposed(Arc<Ring>),
+}
+
 impl Reconfigurator {
     pub(super) fn order(
         &mut self,
@@ -35,10 +43,15 @@ impl Reconfigurator {
                 return out.push(Out::Answer { caller, result });
             }
             Order::Recover { lost } if self.ring().is_none() => self.found_without(now, &lost),
-            Order::Recover { lost } => {
-                let result = self.recover(now, &lost, out);
-                return out.push(Out::Answer { caller, result });
-            }
+            Order::Recover { lost } => match self.recover(now, &lost) {
+                Ok(Recovery::Imposed(ring)) => {
+                    self.learn(now, &ring, out);
+                    self.tell_everybody_ring(now, out);
+                    return out.push(Out::Answer { caller, result: Ok(ring.epoch()) });
+                }
+                Ok(Recovery::Proposed(ring)) => Ok(ring),
+                Err(refused) => Err(refused),
+            },
         };
         match result {
             Err(refused) => out.push(Out::Answer { caller, result: Err(refused) }),
@@ -116,12 +129,7 @@ impl Reconfigurator {
         Ok(self.epoch())
     }
 
-    fn recover(
-        &mut self,
-        now: Now,
-        lost: &[NodeName],
-        out: &mut Outbox<Out>,
-    ) -> Result<Epoch, OrderRefused> {
+    fn recover(&self, now: Now, lost: &[NodeName]) -> Result<Recovery, OrderRefused> {
         let ring = Arc::clone(self.known_ring()?);
         let mut seats: Vec<Seat> = Vec::new();
         for name in lost {
@@ -133,10 +141,16 @@ impl Reconfigurator {
             }
             seats.push(name.seat());
         }
+        // A node that is back without its data stays an owner, and recovers.
+        let gone: Vec<_> =
+            seats.iter().copied().filter(|it| self.known.present(*it).is_none()).collect();
         let voters = ring.voters();
         let left = voters.iter().filter(|seat| !seats.contains(seat)).count();
         if left * 2 > voters.len() && !crate::planted!("recovers-without-need") {
-            return Err(OrderRefused::NotNeeded);
+            if policy::can_evict(&ring, &gone) {
+                return Err(OrderRefused::NotNeeded);
+            }
+            return Ok(Recovery::Proposed(ring.without(now.wall, &gone)?.into()));
         }
         let ring = match left {
             // No voter remains, so the members that have returned become the voters.
@@ -152,9 +166,8 @@ impl Reconfigurator {
         if ring.members().iter().all(|member| seats.contains(&member.seat())) {
             return Err(OrderRefused::NotAMember { name: self.known.own().member.name.clone() });
         }
-        let recovered = Arc::new(ring.recover(now.wall, &seats, self.seat));
-        self.learn(now, &recovered, out);
-        self.tell_everybody_ring(now, out);
-        Ok(recovered.epoch())
+        let all_stay = gone.is_empty() || crate::planted!("the-lost-go-on-voting");
+        let ring = if all_stay { ring } else { ring.without(now.wall, &gone)?.into() };
+        Ok(Recovery::Imposed(ring.recover(now.wall, &seats, self.seat).into()))
     }
 }
