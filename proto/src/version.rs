@@ -4,7 +4,7 @@
 //! |---|---|
 //! | 1 | all of `peer.proto` but what is named below |
 //! | 2 | every frame ends with a checksum (`checksum.rs`) of the rest of it, which is verified before anything else is read; a request for pages says which node is recovering |
-//! | 3 | a probe response carries the responder's time; the node that forwards a write chooses its stamp; a quorum may follow the number of owners; refusals and failures describe errors within an app; a requester is notified while a large response is in flight; comparisons and pages carry hash trees and watermarks |
+//! | 3 | a probe response carries the responder's time; the node that forwards a write chooses its stamp; a quorum may follow the number of owners; refusals and failures describe errors within an app, and lack of memory; a requester is notified while a large response is in flight; comparisons and pages carry hash trees and watermarks |
 //!
 //! Versions 1 and 2 are released, so their fields and field numbers are fixed.
 //!
@@ -116,6 +116,7 @@ fn leave_out_version_3(body: &mut Body) {
             }
         }
         Body::Refused(refused) => match refused.refusal() {
+            Refusal::OutOfMemory => refused.set_refusal(Refusal::Overloaded),
             Refusal::UnreadableRecord | Refusal::Panicked => {
                 refused.set_refusal(Refusal::BadCommand);
             }
@@ -123,6 +124,7 @@ fn leave_out_version_3(body: &mut Body) {
         },
         Body::Forwarded(Forwarded { outcome: Some(Outcome::Failure(failure)) }) => {
             match failure.code() {
+                FailureCode::OutOfMemory => failure.set_code(FailureCode::QuorumNotMet),
                 FailureCode::UnreadableRecord | FailureCode::Panicked => {
                     failure.set_code(FailureCode::BadCommand);
                 }

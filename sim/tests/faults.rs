@@ -188,6 +188,14 @@ fn a_node_whose_disk_is_full_serves_its_clients_all_the_same() {
 }
 
 #[test]
+fn a_node_whose_memory_is_full_serves_its_clients_through_the_others() {
+    let calls = "call #4 client 1 at 2s at n1 put key-1\ncall #5 client 1 at 3s at n1 get key-1";
+    let watched = suffer(&format!("fault #1 at 1s for 6s full-memory n1\n{calls}"));
+    assert!(watched.outcomes.marks.contains_key(&Mark::MemoryFull));
+    assert!((1..=5).all(|call| took(&watched, call).is_some()));
+}
+
+#[test]
 fn a_slow_disk_keeps_no_client_waiting() {
     let disks = "disks 1ms to 5ms\nrecords synced\n";
     let watched = suffer(&format!("{disks}fault #1 at 1s for 6s slow-disk n1"));

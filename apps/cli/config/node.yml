@@ -259,6 +259,9 @@ data:
   # always stay in memory. null keeps all values in memory. A node with this limit never continues
   # without its disk.
   cache_bytes_max: null
+  # The memory that records may take. The node warns at 80 %, and refuses new data at the limit. If
+  # unset, it is two thirds of what requests leave of the memory of the machine or its control group.
+  memory_bytes_max: null
 
 requests:
   # The request timeout, unless the client sets one. Large writes get one extra second per 4 MiB.

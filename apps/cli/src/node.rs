@@ -83,6 +83,7 @@ pub fn node(options: &Options) -> Result<Exit, Failure> {
     let files = descriptors::fit(&mut config, descriptors::raise());
     let memory = memory::limit();
     let lowered = memory::fit(&mut config, memory);
+    memory::limit_records(&mut config, memory.into_iter().chain(memory::of_machine()).min());
     let doubts = [
         files,
         memory::doubts(&config, memory),

@@ -104,6 +104,14 @@ pub enum Failure {
         /// Whether the command may have taken effect somewhere.
         may_have_happened: bool,
     },
+    /// The command would add data, and an owner of its key has reached its memory limit.
+    #[error("out of memory: an owner of the key has reached its memory limit{}",
+        if *.may_have_happened { "; the write may have happened" } else { "" }
+    )]
+    OutOfMemory {
+        /// Whether the command may have taken effect somewhere.
+        may_have_happened: bool,
+    },
 }
 
 /// What was too large.
@@ -130,7 +138,7 @@ impl std::fmt::Display for SizeOf {
 
 impl Failure {
     /// Every value that [`Failure::code`] can return.
-    pub const CODES: [&'static str; 14] = [
+    pub const CODES: [&'static str; 15] = [
         "quorum_not_met",
         "timed_out",
         "overloaded",
@@ -145,6 +153,7 @@ impl Failure {
         "too_large",
         "wrong_epoch",
         "stopping",
+        "out_of_memory",
     ];
 
     /// Whether the command may have taken effect although it was not acknowledged.
@@ -154,6 +163,7 @@ impl Failure {
             Self::QuorumNotMet { may_have_happened, .. }
             | Self::TimedOut { may_have_happened, .. }
             | Self::WrongEpoch { may_have_happened }
+            | Self::OutOfMemory { may_have_happened }
             | Self::Stopping { may_have_happened } => *may_have_happened,
             Self::Overloaded
             | Self::PrimaryDown { .. }
@@ -186,6 +196,7 @@ impl Failure {
             Self::TooLarge { .. } => "too_large",
             Self::WrongEpoch { .. } => "wrong_epoch",
             Self::Stopping { .. } => "stopping",
+            Self::OutOfMemory { .. } => "out_of_memory",
         }
     }
 }

@@ -351,6 +351,8 @@ pub enum Refusal {
     UnreadableRecord,
     /// The app panicked on the command.
     Panicked,
+    /// The request would add data, and this node has reached its memory limit.
+    OutOfMemory,
     /// This node has no ring yet.
     NotReady,
 }

@@ -17,6 +17,7 @@ mod message;
 mod page;
 mod place;
 mod pull;
+mod room;
 mod table;
 mod transfer_request;
 mod tree;
@@ -36,6 +37,7 @@ pub use memory::MemoryTable;
 pub use message::{ExecutedAndReplicated, In, Origin, Out, PageSource, TransferRequest, Wants};
 pub use page::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX, bytes_in};
 pub use pull::PullState;
+pub use room::Room;
 pub use table::{
     CacheMiss, HeldRecord, HeldValue, Replaces, SLOTS, Table, TableStats, Visit, slot,
 };
@@ -80,6 +82,7 @@ pub struct ReplicaStore {
     /// The changes to persist, if persistence is on, and the last persisted place.
     changes: Option<Vec<Change>>,
     persisted: PersistedPlace,
+    room: Room,
     collector: Collector,
     /// The pulls in progress, by the owner that they are from.
     pulls: BTreeMap<Seat, Pull>,
@@ -127,6 +130,7 @@ impl ReplicaStore {
             listings_end_at: None,
             changes: None,
             persisted: PersistedPlace::default(),
+            room: Room::Free,
             collector: Collector::default(),
             pulls: BTreeMap::new(),
         }
@@ -192,6 +196,7 @@ impl ReplicaStore {
                 if *as_primary && !self.is_primary(from) {
                     return Err(Refusal::NotPrimary.into());
                 }
+                self.check_room(records, Room::Reserve)?;
                 self.merge(records, self.ignored_below(from))?;
                 let mut epochs = records.iter().map(|it| it.record.freshness.version.epoch);
                 let counts = epochs.all(|epoch| self.place.counts_for(epoch));
@@ -353,7 +358,10 @@ impl ReplicaStore {
         match self.effects {
             Effects { has_misread: true, .. } => Err(Refusal::UnreadableRecord.into()),
             Effects { has_overstepped: true, .. } => Err(Refusal::BadCommand.into()),
-            Effects { .. } => Ok(reply),
+            Effects { .. } => {
+                self.check_room(&self.effects.writes, Room::Free)?;
+                Ok(reply)
+            }
         }
     }
 

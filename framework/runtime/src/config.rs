@@ -69,6 +69,9 @@ pub struct Config {
     /// The maximum bytes of values in memory. Other values are read from disk on demand. Keys
     /// always stay in memory. If unset, all values stay in memory.
     pub cache_bytes_max: Option<u64>,
+    /// The memory that records may take, divided evenly among the shards; `None` for no limit. At the
+    /// limit, commands that add data fail. Copies from other owners may take a tenth more.
+    pub memory_bytes_max: Option<u64>,
     /// Failure detection settings.
     pub membership: membership::Settings,
     /// Limits on request coordination.
@@ -211,6 +214,7 @@ impl Config {
             data: None,
             durability: None,
             cache_bytes_max: None,
+            memory_bytes_max: None,
             membership: membership::Settings::default(),
             coordinator: coordinator::Settings::default(),
             timeout: Duration::from_secs(2),

@@ -195,6 +195,7 @@ impl<A: App + Sync> Builder<A> {
         let start = move || Parts::start(&settings, memory, apps, listener, listens_at);
         let parts = system::start_in_one(start)??;
         let mut node = parts.into_node(&config, self.app, self.others, listens_at);
+        node.handle.shared.limit_memory();
         node.discover(source);
         node.watch();
         Ok(node)
@@ -215,6 +216,7 @@ impl Parts {
             cluster: config.cluster.clone(),
             timeout: config.timeout,
             partitions: config.ring.partitions,
+            memory_bytes_max: config.memory_bytes_max,
             shards: self.shards,
             arbiters: self.arbiters.iter().map(Arbiter::handle).collect::<Vec<ArbiterHandle>>(),
             next_arbiter: AtomicUsize::new(0),
@@ -390,6 +392,7 @@ impl<A: App> Node<A> {
                 never = shared.say_what_is_new() => match never {},
                 never = shared.say_what_is_stuck() => match never {},
                 never = shared.say_why_it_is_not_ready() => match never {},
+                never = shared.watch_memory() => match never {},
                 never = shared.say_what_is_lost() => match never {},
             }
         });

@@ -47,6 +47,7 @@ mod kind {
     pub(super) const UNKEPT: u8 = 19;
     pub(super) const LOADED: u8 = 20;
     pub(super) const REPAIR: u8 = 21;
+    pub(super) const MEMORY_LIMIT: u8 = 22;
 }
 
 /// An input that can be recorded.
@@ -140,6 +141,10 @@ impl Recorded for ShardIn {
             Self::Repair(only) => {
                 into.push(kind::REPAIR);
                 put_u32(into, only.map_or(u32::MAX, |partition| partition.0.into()));
+            }
+            Self::MemoryLimit(bytes) => {
+                into.push(kind::MEMORY_LIMIT);
+                put_u64(into, *bytes);
             }
             Self::Stopping => into.push(kind::STOPPING),
             Self::Persisted(number) => {
@@ -341,6 +346,7 @@ fn take_shard(cursor: &mut Cursor, kind: u8) -> Result<ShardIn, FlightError> {
             ShardIn::Loaded(Loaded { number, records })
         }
         kind::REPAIR => ShardIn::Repair(cursor.u32("partition")?.try_into().ok().map(PartitionId)),
+        kind::MEMORY_LIMIT => ShardIn::MemoryLimit(cursor.u64("bytes")?),
         kind::STOPPING => ShardIn::Stopping,
         kind::KEPT => ShardIn::Persisted(cursor.u64("number")?),
         _ => return cursor.wrong("kind"),

@@ -818,7 +818,7 @@ pub enum Refusal {
     Behind = 9,
     /// From protocol 3 on; before it, BAD_COMMAND.
     UnreadableRecord = 10,
-    Panicked = 11,
+    Panicked = 11, OutOfMemory = 12,
 }
 impl Refusal {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -838,7 +838,7 @@ impl Refusal {
             Self::NotReady => "REFUSAL_NOT_READY",
             Self::Behind => "REFUSAL_BEHIND",
             Self::UnreadableRecord => "REFUSAL_UNREADABLE_RECORD",
-            Self::Panicked => "REFUSAL_PANICKED",
+            Self::Panicked => "REFUSAL_PANICKED", Self::OutOfMemory => "",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -1129,7 +1129,7 @@ pub enum FailureCode {
     Stopping = 12,
     /// From protocol 3 on; before it, BAD_COMMAND.
     UnreadableRecord = 13,
-    Panicked = 14,
+    Panicked = 14, OutOfMemory = 15,
 }
 impl FailureCode {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -1152,7 +1152,7 @@ impl FailureCode {
             Self::WrongEpoch => "FAILURE_CODE_WRONG_EPOCH",
             Self::Stopping => "FAILURE_CODE_STOPPING",
             Self::UnreadableRecord => "FAILURE_CODE_UNREADABLE_RECORD",
-            Self::Panicked => "FAILURE_CODE_PANICKED",
+            Self::Panicked => "FAILURE_CODE_PANICKED", Self::OutOfMemory => "",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.

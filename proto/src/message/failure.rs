@@ -44,6 +44,7 @@ impl From<Failure> for wire::Failure {
             },
             Failure::WrongEpoch { .. } => with(FailureCode::WrongEpoch),
             Failure::Stopping { .. } => with(FailureCode::Stopping),
+            Failure::OutOfMemory { .. } => with(FailureCode::OutOfMemory),
         }
     }
 }
@@ -79,6 +80,7 @@ impl TryFrom<wire::Failure> for Failure {
             },
             Ok(FailureCode::WrongEpoch) => Self::WrongEpoch { may_have_happened },
             Ok(FailureCode::Stopping) => Self::Stopping { may_have_happened },
+            Ok(FailureCode::OutOfMemory) => Self::OutOfMemory { may_have_happened },
             Ok(FailureCode::Unspecified) | Err(_) => {
                 return Err(WireError::NoSuchValue { what: "a failure", value: failure.code });
             }

@@ -124,6 +124,7 @@ impl TryFrom<wire::Refused> for Response {
             Ok(wire::Refusal::Behind) => Refusal::Behind,
             Ok(wire::Refusal::UnreadableRecord) => Refusal::UnreadableRecord,
             Ok(wire::Refusal::Panicked) => Refusal::Panicked,
+            Ok(wire::Refusal::OutOfMemory) => Refusal::OutOfMemory,
             Ok(wire::Refusal::Unspecified) | Err(_) => return Err(wrong),
         };
         Ok(Self::Refused(refusal))
@@ -145,6 +146,7 @@ impl From<Refusal> for wire::Refusal {
             Refusal::Behind => Self::Behind,
             Refusal::UnreadableRecord => Self::UnreadableRecord,
             Refusal::Panicked => Self::Panicked,
+            Refusal::OutOfMemory => Self::OutOfMemory,
         }
     }
 }

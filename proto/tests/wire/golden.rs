@@ -155,6 +155,7 @@ fn what_version_3_says_reaches_older_nodes_in_their_words() {
         assert_eq!(said("up_to", version), older("forward", "read"));
         assert_eq!(said("marks", version), older("copied", "same"));
         assert_eq!(said("keys", version), older("compared", "other"));
+        assert_eq!(said("out_of_memory", version), older("refused", "overloaded"));
         assert_eq!(said("time", version), older("alive", "alive"));
         assert_eq!(said("panicked", version), older("refused", "bad_command"));
         assert_eq!(said("unreadable_record", version), older("refused", "bad_command"));

@@ -221,6 +221,8 @@ pub fn since_version_3() -> Vec<Sample> {
         ("panicked", refused(Refusal::Panicked)),
         ("unreadable_record", failed(Failure::UnreadableRecord)),
         ("panicked", failed(Failure::Panicked)),
+        ("out_of_memory", refused(Refusal::OutOfMemory)),
+        ("out_of_memory", failed(Failure::OutOfMemory { may_have_happened: true })),
     ]
 }
 

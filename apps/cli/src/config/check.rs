@@ -87,6 +87,10 @@ pub fn check(config: &NodeConfig) -> Result<(), Problems> {
         found.namespace(name, namespace, config.replicas());
     }
     found.fronts(config);
+    if config.data.memory_bytes_max.is_some_and(|it| it <= config.data.cache_bytes_max.unwrap_or(0))
+    {
+        found.add("data.memory_bytes_max", "it must be above 0, and above data.cache_bytes_max");
+    }
     if config.data.cache_bytes_max.is_some() && config.data.directory.is_none() {
         found.add("data.cache_bytes_max", "there is no data.directory to read values from");
     }

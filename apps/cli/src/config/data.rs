@@ -31,6 +31,9 @@ pub struct Data {
     /// The maximum bytes of values in memory. Other values are read from disk. If unset, all values
     /// are in memory.
     pub cache_bytes_max: Option<u64>,
+    /// The memory that records may take. If unset, it follows from the memory of the machine or of the
+    /// control group.
+    pub memory_bytes_max: Option<u64>,
 }
 
 impl From<Durability> for peer_ring::Durability {

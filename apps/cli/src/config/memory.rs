@@ -1,4 +1,4 @@
-//! Fits the request limits to the memory limit of the process.
+//! Fits the limits of requests and records to the memory limit of the process.
 
 use std::fs;
 use std::path::Path;
@@ -76,16 +76,33 @@ pub fn fit(config: &mut NodeConfig, limit: Option<u64>) -> Option<String> {
 }
 
 /// Warns if the memory that clients and peers can tie up exceeds the control group's limit. Records
-/// need additional memory and have no limit.
+/// need additional memory.
 pub fn doubts(config: &NodeConfig, limit: Option<u64>) -> Option<Problem> {
     let limit = limit?;
     let bounds = bounds(config);
     let (bounds, limit) = (bounds >= limit).then_some((ByteSize(bounds), ByteSize(limit)))?;
     let problem = format!(
         "requests alone may take {bounds} with the bounds of fronts, requests and links, and memory is \
-         limited to {limit}: lower them, and leave room for records, which have no bound"
+         limited to {limit}: lower them, and leave room for records"
     );
     Some(Problem { field: "fronts.limits.memory_bytes_max".to_owned(), problem })
+}
+
+/// Gives records the memory that requests leave of `memory`, unless their limit is configured. A third
+/// of that is set aside for the reserve, the allocator and the storage engine.
+pub fn limit_records(config: &mut NodeConfig, memory: Option<u64>) {
+    let left = memory.map(|memory| (memory - bounds(config).min(memory / 2)) / 3 * 2);
+    // A cache that fills the limit would leave no room for keys.
+    let least = config.data.cache_bytes_max.map_or(0, |cache| cache.saturating_add(cache / 4));
+    config.data.memory_bytes_max =
+        config.data.memory_bytes_max.or(left.map(|left| left.max(least)));
+}
+
+/// The memory of the machine, on Linux.
+pub fn of_machine() -> Option<u64> {
+    let info = fs::read_to_string("/proc/meminfo").ok()?;
+    let total = info.lines().find_map(|line| line.strip_prefix("MemTotal:")?.strip_suffix("kB"))?;
+    total.trim().parse::<u64>().ok()?.checked_mul(1024)
 }
 
 /// The maximum total memory that requests can hold.
@@ -194,5 +211,16 @@ mod tests {
         assert_eq!(limit("0::/a\n"), None);
         write("a/b/memory.max", "3000\n");
         assert_eq!(limit("0::/a/b\n"), Some(3_000));
+    }
+
+    #[test]
+    fn records_get_a_limit_unless_they_have_one() {
+        let mut config = NodeConfig::default();
+        limit_records(&mut config, None);
+        assert_eq!(config.data.memory_bytes_max, None);
+        for memory in [3 << 28, 1 << 40] {
+            limit_records(&mut config, Some(memory));
+            assert_eq!(config.data.memory_bytes_max, Some(1 << 28));
+        }
     }
 }

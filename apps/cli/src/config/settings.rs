@@ -58,6 +58,7 @@ impl NodeConfig {
         node.transfers = self.transfers.clone();
         node.data.clone_from(&self.data.directory);
         node.cache_bytes_max = self.data.cache_bytes_max;
+        node.memory_bytes_max = self.data.memory_bytes_max;
         node.durability = self.data.durability.map(Into::into);
         node.membership = self.membership.clone();
         node.coordinator = self.requests.coordinator();

@@ -60,3 +60,17 @@ fn a_node_that_was_away_during_a_delete_and_its_collection_brings_nothing_back()
     let status = |key| cluster.client(2).get(&format!("/v1/kv/default/{key}?r=3")).unwrap().status;
     assert_eq!(["k9", "k10"].map(status), [200, 404]);
 }
+
+#[test]
+fn nodes_at_their_memory_limit_serve_reads_and_take_writes_again_after_deletes() {
+    let cluster = three("ring: {bootstrap_expect: 3}\ndata: {memory_bytes_max: 100KB}\n");
+    let (mut client, value) = (cluster.client(0), "v".repeat(10_000));
+    let mut put = |key: u32| client.put(&format!("/v1/kv/default/k{key}?w=3"), &value).unwrap();
+    assert!((0..10).all(|key| put(key).status == 204));
+    let refused = put(10);
+    assert!(refused.status == 507 && refused.body.contains("out_of_memory"), "{}", refused.body);
+    until("the log warns", PATIENCE, || cluster.said(1).contains("% of its memory limit"));
+    assert_eq!(cluster.client(1).get("/v1/kv/default/k0").unwrap().body, value);
+    assert_eq!(cluster.client(1).delete("/v1/kv/default/k0?w=3").unwrap().status, 204);
+    assert_eq!(put(10).status, 204);
+}

@@ -189,6 +189,7 @@ impl Problem {
 fn status(failure: &Failure) -> StatusCode {
     match failure {
         Failure::TimedOut { .. } => StatusCode::GATEWAY_TIMEOUT,
+        Failure::OutOfMemory { .. } => StatusCode::INSUFFICIENT_STORAGE,
         Failure::Overloaded => StatusCode::TOO_MANY_REQUESTS,
         Failure::TooLarge { .. } => StatusCode::PAYLOAD_TOO_LARGE,
         Failure::UnknownApp { .. }

@@ -198,6 +198,7 @@ pub(super) fn code(failure: &Failure) -> &'static str {
         Failure::TooLarge { .. } => "TOOLARGE",
         Failure::WrongEpoch { .. } => "RINGCHANGED",
         Failure::Stopping { .. } => "STOPPING",
+        Failure::OutOfMemory { .. } => "OOM",
         Failure::UnknownApp { .. }
         | Failure::BadCommand
         | Failure::UnreadableRecord
@@ -221,6 +222,7 @@ pub(super) fn is_refusal(failure: &Failure) -> bool {
         | Failure::UnreadableRecord
         | Failure::Panicked
         | Failure::WrongEpoch { .. }
+        | Failure::OutOfMemory { .. }
         | Failure::Stopping { .. } => false,
     }
 }
@@ -250,6 +252,7 @@ mod tests {
             Failure::Panicked,
             Failure::WrongEpoch { may_have_happened },
             Failure::Stopping { may_have_happened },
+            Failure::OutOfMemory { may_have_happened },
         ] {
             let begins = format!("| `{}` | ", code(&failure));
             let mut rows = readme.lines().filter(|line| line.starts_with(&begins));

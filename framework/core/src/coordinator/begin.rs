@@ -42,6 +42,7 @@ impl Coordinator {
             refusal: None,
             turned_away: Replicas::default(),
             kept: Replicas::default(),
+            full: None,
             was_parked: false,
             pause: Duration::ZERO,
             goes_on_at: None,

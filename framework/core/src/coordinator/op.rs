@@ -63,6 +63,9 @@ pub struct Op {
     pub turned_away: Replicas,
     /// Recovering replicas. They store this attempt's writes but do not count towards the quorum.
     pub kept: Replicas,
+    /// A replica that has refused records for lack of memory. It cannot be repaired, so a read that
+    /// starts again avoids it.
+    pub full: Option<Seat>,
     /// Whether it ever waited for another ring.
     pub was_parked: bool,
     /// How long it was parked the last time under this ring.
@@ -194,6 +197,7 @@ pub fn is_about_the_ring(refusal: Refusal) -> bool {
         | Refusal::NotReady => true,
         Refusal::Recovering
         | Refusal::Overloaded
+        | Refusal::OutOfMemory
         | Refusal::UnknownApp
         | Refusal::BadCommand
         | Refusal::UnreadableRecord
@@ -214,6 +218,7 @@ fn is_the_app_s(refusal: Refusal) -> bool {
         | Refusal::NotPrimary
         | Refusal::Recovering
         | Refusal::Overloaded
+        | Refusal::OutOfMemory
         | Refusal::NotReady => false,
     }
 }
@@ -227,6 +232,7 @@ fn may_be_done_all_the_same(refusal: Refusal) -> bool {
         | Refusal::NotPrimary
         | Refusal::Recovering
         | Refusal::Overloaded
+        | Refusal::OutOfMemory
         | Refusal::UnknownApp
         | Refusal::BadCommand
         | Refusal::UnreadableRecord
@@ -400,6 +406,9 @@ impl Op {
     /// Records a refusal by the replica or owner at `index`.
     pub fn refused_by(&mut self, index: u8, refusal: Refusal) {
         self.refusal = Some(refusal);
+        if refusal == Refusal::OutOfMemory {
+            self.full = Some(self.seat(index));
+        }
         if refusal == Refusal::Recovering {
             self.kept.insert(index);
         }
@@ -436,6 +445,7 @@ impl Op {
             }
             // The replica has the record, and only lacks room for the response.
             Some(Refusal::Overloaded) if !self.plan.writes() => Failure::Overloaded,
+            _ if self.full.is_some() => Failure::OutOfMemory { may_have_happened },
             Some(_) | None => Failure::QuorumNotMet { acked, wanted, may_have_happened },
         }
     }
@@ -449,6 +459,7 @@ impl Op {
             Refusal::UnreadableRecord => Failure::UnreadableRecord,
             Refusal::Panicked => Failure::Panicked,
             Refusal::Overloaded => Failure::Overloaded,
+            Refusal::OutOfMemory => Failure::OutOfMemory { may_have_happened: false },
             Refusal::NotReady => Failure::NotReady,
             Refusal::NotOwner | Refusal::NotPrimary | Refusal::WrongEpoch | Refusal::Behind => {
                 Failure::WrongEpoch { may_have_happened: false }

@@ -35,6 +35,14 @@ impl Coordinator {
         if op.quorums.are_two() {
             reached(Mark::JointRead);
         }
+        if let Some(index) = op.full.take().and_then(|seat| op.index_of(seat)) {
+            let mut without = read.tally;
+            without.fail(index);
+            if !without.is_out_of_reach() && !crate::planted!("full-is-asked-again") {
+                read.tally = without;
+                read.asked.push((index, now.tick));
+            }
+        }
         let mut asked = Replicas::default();
         while let Some(index) = self.ask(now, id, op, &mut read, op.quorums.wanting(asked), out) {
             asked.insert(index);

@@ -97,6 +97,7 @@ marks! {
         TombstoneCollected "tombstone-collected" "A tombstone is removed.";
         ObsoleteIgnored "obsolete-ignored" "An old record arrives for a key that has no record any more.";
         ObsoleteRemoved "obsolete-removed" "A replica removes a leftover record that a complete owner lacks.";
+        MemoryFull "memory-full" "A replica refuses a write for lack of memory.";
         // Evicted values.
         CacheMiss "cache-miss" "A request waits for values from the disk.";
         LoadOutdated "load-outdated" "A value comes from the disk that is in memory by now, or replaced.";

@@ -10,7 +10,7 @@ use crate::actor::{Now, Outbox};
 use crate::id::Seat;
 use crate::peer::{Entry, Refusal, Request, Response, Summarize, Summarized};
 use crate::rare::{Mark, reached};
-use crate::replica::{Branch, Out, ReplicaStore, Summary, Watermark, Watermarks, tree};
+use crate::replica::{Branch, Out, ReplicaStore, Room, Summary, Watermark, Watermarks, tree};
 
 /// The state of a pull after a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -137,6 +137,7 @@ impl ReplicaStore {
             None => pull.keys.len(),
         };
         pull.keys.drain(..answered);
+        self.check_room(records, Room::Reserve).ok()?;
         if self.merge(records, Watermark::NONE).ok()? > 0 {
             reached(Mark::RecordPulled);
         }

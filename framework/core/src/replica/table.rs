@@ -99,7 +99,17 @@ pub struct TableStats {
     pub collected: u64,
 }
 
+/// The memory that a record takes besides its key and value: its head, its place in a block that is
+/// partly filled, and the allocator's rounding.
+const RECORD_OVERHEAD_BYTES: u64 = 80;
+
 impl TableStats {
+    /// An estimate of the memory that the records take.
+    #[must_use]
+    pub fn memory_bytes(&self) -> u64 {
+        self.bytes - self.evicted_bytes + (self.records + self.tombstones) * RECORD_OVERHEAD_BYTES
+    }
+
     /// Whether there is nothing, not even a tombstone.
     #[must_use]
     pub fn is_empty(&self) -> bool {

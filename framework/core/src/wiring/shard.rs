@@ -4,6 +4,7 @@ mod cache;
 mod doubt;
 mod kept;
 mod loads;
+mod memory;
 mod message;
 mod peer;
 mod progress;
@@ -34,6 +35,7 @@ use crate::view::View;
 use crate::wiring::shard_of;
 use cache::Cache;
 use loads::Loads;
+use memory::MemoryUse;
 use progress::Said;
 use ticks::Ticks;
 use valve::Valve;
@@ -74,6 +76,7 @@ pub struct Shard {
     valve: Option<Valve>,
     /// `None` if eviction is off.
     cache: Option<Cache>,
+    memory: MemoryUse,
     loads: Loads,
     /// This turn's replica responses to the coordinator that must wait for persistence.
     answers: Vec<coordinator::In>,
@@ -130,6 +133,7 @@ impl Shard {
             transfers,
             replica_counts: counts,
             ticks,
+            memory: MemoryUse::new(replicas.len()),
             armed: vec![None; replicas.len()],
             replicas,
             timers: BinaryHeap::new(),
@@ -255,6 +259,7 @@ impl Shard {
             self.armed[slot] = None;
             if let Some(store) = &mut self.replicas[slot] {
                 store.wake(now, &mut self.from_replica);
+                self.memory.count(partition, store, self.cache.is_some());
                 self.touch(partition);
                 self.arm(partition);
                 self.route_replica(partition, out);
@@ -301,6 +306,7 @@ impl Shard {
             ShardIn::Repair(only) => {
                 self.steps.push_back(Step::Exchange(exchange::In::Repair(only)))
             }
+            ShardIn::MemoryLimit(bytes) => self.memory.bytes_max = bytes,
             ShardIn::Stopping => self.ticks.stop(),
             // The responses that waited for this are already in `steps`.
             ShardIn::Persisted(_) => {}

@@ -1,6 +1,7 @@
 mod control;
 mod evicted;
 mod exchange;
+mod memory;
 mod moving;
 mod storm;
 

@@ -275,6 +275,7 @@ impl NodePort<Shard> for ShardPort {
             ShardIn::Undelivered { .. } => "an undelivered request",
             ShardIn::LinkLost { .. } => "a lost link",
             ShardIn::Repair(_) => "a request for a repair",
+            ShardIn::MemoryLimit(_) => "the memory limit",
             ShardIn::Stopping => "the node's end",
             ShardIn::Persisted(_) => "a persistence report",
             ShardIn::Loaded(_) => "values from the disk",

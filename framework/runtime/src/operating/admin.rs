@@ -84,7 +84,8 @@ async fn ring<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
             let here = handle.name().seat();
             let mut answer = ring_report(handle.cluster(), here, ring, &view);
             let stuck = handle.stuck().await.map(|stuck| stuck.to_string());
-            let troubles: Vec<_> = handle.shared.disk_troubles().into_iter().chain(stuck).collect();
+            let mut troubles = handle.shared.disk_troubles();
+            troubles.extend(handle.shared.memory_trouble().await.into_iter().chain(stuck));
             answer.stuck = (!troubles.is_empty()).then(|| troubles.join("; "));
             Json(answer).into_response()
         }

@@ -84,6 +84,12 @@ impl Collector for Latest {
         let help = "Whether records are in memory only, because disk writes failed";
         gauge("records_disk_given_up", help, stats.has_given_up_disk.into())?;
         gauge("cache_bytes", "Bytes of the values that are in memory", shards.table.cached_bytes)?;
+        gauge("memory_bytes", "Estimated memory that records take", shards.table.memory_bytes())?;
+        gauge(
+            "memory_bytes_max",
+            "The limit on that, 0 if there is none",
+            stats.memory_bytes_max.unwrap_or(0),
+        )?;
         gauge("records_damaged", "Whether the disk has lost records", stats.is_damaged.into())?;
         gauge("ring_epoch", "The ring's epoch, 0 if there is no ring", ring.epoch)?;
         gauge("ring_moving", "Whether partitions move", ring.is_moving.into())?;

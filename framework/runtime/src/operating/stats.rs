@@ -41,6 +41,8 @@ pub struct NodeStats {
     pub missing_links: Vec<(NodeName, Lane)>,
     /// Frames from peers that were corrupted in transit. Each one closed its link.
     pub frames_damaged: u64,
+    /// The memory that records may take, if there is a limit.
+    pub memory_bytes_max: Option<u64>,
     /// Partitions that were empty on all owners when this node restarted, although the node had
     /// held records. The node remembers that only with a data directory.
     pub partitions_lost: u64,

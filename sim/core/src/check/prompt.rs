@@ -99,6 +99,7 @@ fn is_for_want_of_nodes(failure: &Failure) -> bool {
         | Failure::BadCommand
         | Failure::UnreadableRecord
         | Failure::Panicked
+        | Failure::OutOfMemory { .. }
         | Failure::TooLarge { .. }
         | Failure::Stopping { .. } => false,
     }

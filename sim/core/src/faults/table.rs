@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 
 use crate::faults::{
     BitRot, Blackout, Burst, Circle, Corrupt, Crash, Cut, Delay, DiscoveryOutage, Drift, Drop,
-    Duplicate, Evict, FailingDisk, FaultEffect, Flap, FullDisk, Join, Jump, Leave,
+    Duplicate, Evict, FailingDisk, FaultEffect, Flap, FullDisk, FullMemory, Join, Jump, Leave,
     PartialDiscovery, Partition, Pause, ProbeLoss, Readdress, Recover, Reorder, Replace, Sever,
     Slow, SlowDisk, StaleDiscovery, Swizzle, Unsynced, Upgrade,
 };
@@ -374,6 +374,14 @@ faults! {
         is_of_node: true,
         is_healed: true,
         loses_writes: false,
+        lasts_ms: 200..=5_000,
+    }
+    /// A node has no memory for more records.
+    FullMemory {
+        name: "full-memory",
+        is_of_node: true,
+        is_healed: true,
+        loses_writes: true,
         lasts_ms: 200..=5_000,
     }
 }

@@ -74,6 +74,7 @@ pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S>
             let mut stream = Stream::new(seed, "addresses", &[]);
             let nodes = cluster.nodes;
             faults.extend(faults::readdress(nodes, turmoil, swarm, is_ruled_out, &mut stream));
+            faults.extend(faults::memory(nodes, turmoil, swarm, is_ruled_out, &mut stream));
             let mut stream = Stream::new(seed, "gone", &[]);
             match gone::draw(&cluster, turmoil, swarm, is_ruled_out, &mut stream) {
                 Some((gone, true)) if subject.first_calls(&settings).is_empty() => {

@@ -111,7 +111,7 @@ pub(super) fn draw(
     let is_drawn_here = |kind: &Kind| {
         !Kind::CHURN.contains(kind)
             && ![Kind::Readdress, Kind::Recover].contains(kind)
-            && ![Kind::Unsynced, Kind::Blackout, Kind::FailingDisk].contains(kind)
+            && ![Kind::Unsynced, Kind::Blackout, Kind::FailingDisk, Kind::FullMemory].contains(kind)
             && !DISKS.contains(kind)
     };
     for kind in Kind::ALL.iter().copied().filter(is_drawn_here) {
@@ -164,6 +164,25 @@ pub(super) fn reads(
 ) -> Vec<Scheduled> {
     let is_ruled_out = |kind| cluster.cache_bytes_max.is_none() || is_ruled_out(kind);
     now_and_then(Kind::FailingDisk, cluster.nodes, turmoil, swarm, is_ruled_out, stream)
+}
+
+/// In every twelfth run a node or two run out of memory.
+pub(super) fn memory(
+    nodes: u8,
+    turmoil: Duration,
+    swarm: &Swarm,
+    is_ruled_out: impl Fn(Kind) -> bool,
+    stream: &mut Stream,
+) -> Vec<Scheduled> {
+    let is_drawn = stream.below(3) == 0;
+    now_and_then(
+        Kind::FullMemory,
+        nodes,
+        turmoil,
+        swarm,
+        |kind| !is_drawn || is_ruled_out(kind),
+        stream,
+    )
 }
 
 /// In every fourth run machines lose power or are replaced, one by one, or all lose power at once.

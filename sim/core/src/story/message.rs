@@ -403,6 +403,7 @@ fn of_refusal(refusal: Refusal, epoch: Epoch) -> String {
         Refusal::Overloaded => "overloaded",
         Refusal::UnknownApp => "unknown app",
         Refusal::BadCommand => "bad command",
+        Refusal::OutOfMemory => "out of memory",
         Refusal::UnreadableRecord => "unreadable record",
         Refusal::Panicked => "panicked",
         Refusal::NotReady => "not ready",

@@ -5,11 +5,14 @@ use peer_ring_core::storage::Durability;
 use peer_ring_core::wiring::ControlIn;
 use peer_ring_proto::hello::Protocols;
 
+use peer_ring_core::wiring::ShardIn;
+
 use crate::faults::Fault;
 use crate::story::SpanKind;
 use crate::world::disk::Disk;
 use crate::world::event::{Event, Hop, NodeIndex};
 use crate::world::random::Stream;
+use crate::world::time::Time;
 use crate::world::{NOBODY, World};
 
 impl World {
@@ -109,6 +112,20 @@ impl World {
     pub fn fail_disk(&mut self, node: NodeIndex, is_failing: bool) {
         let now = if is_failing { "failing" } else { "readable again" };
         self.change_disk(node, [44, is_failing.into()], now, |disk| disk.is_failing = is_failing);
+    }
+
+    /// Sets the memory limit of a node to nothing, or lifts it.
+    pub fn fill_memory(&mut self, node: NodeIndex, is_full: bool) {
+        let (now, bytes, until) = match is_full {
+            true => ("full", 0, Time(u64::MAX)),
+            false => ("free again", u64::MAX, self.now.at),
+        };
+        self.count([45, node.0.into(), bytes], &[], format_args!("the memory of {node} is {now}"));
+        self.tell_recorder(|recorder, at| recorder.mark(at, node, format!("its memory is {now}")));
+        self.nodes[node.at()].full_until = Some(until);
+        for index in 0..self.cluster.shards {
+            self.tell_shard(node, index, ShardIn::MemoryLimit(bytes));
+        }
     }
 
     fn change_disk(

@@ -106,10 +106,11 @@ impl World {
     /// Like `was_awake`, and the disk that holds the node's records is healthy and was not full.
     #[must_use]
     pub fn was_there(&self, node: NodeIndex, since: Time) -> bool {
-        let Node { disk, unkept, kept_again_at, .. } = &self.nodes[node.at()];
+        let Node { disk, unkept, kept_again_at, full_until, .. } = &self.nodes[node.at()];
         let is_faulty = disk.as_ref().is_some_and(|disk| disk.is_slow || disk.is_failing);
         let was_full = unkept.is_some() || is_faulty || kept_again_at.is_some_and(|at| at >= since);
-        !(was_full && self.keeps_records()) && self.was_awake(node, since)
+        let had_memory = full_until.is_none_or(|until| until < since);
+        had_memory && !(was_full && self.keeps_records()) && self.was_awake(node, since)
     }
 
     /// Whether a node has been up, unpaused and caught up from `since` on, and is not leaving.

@@ -69,6 +69,8 @@ pub struct Node {
     pub unkept: Option<Vec<NodeEvent>>,
     /// When the disk last resumed accepting writes.
     pub kept_again_at: Option<Time>,
+    /// Until when its memory was full, if it ever was.
+    pub full_until: Option<Time>,
     /// The node itself, while it is up.
     pub life: Option<Life>,
     ids: Stream,
@@ -132,6 +134,7 @@ impl Node {
             paused: None,
             unkept: None,
             kept_again_at: None,
+            full_until: None,
             resumed_at: None,
             recovering_at: Time::ZERO,
             wire,

@@ -268,6 +268,11 @@ pub const BUGS: &[Bug] = &[
         LOST,
     ),
     bug("watermarks-not-read-again", "a restarted node has forgotten its watermarks", LOST),
+    bug(
+        "full-is-asked-again",
+        "a read keeps asking a replica that has no room for its repair",
+        &["prompt"],
+    ),
     // Links.
     bug("hello-for-another", "nobody looks whom a hello is meant for", &["links"]),
     // Sources of discovery.

@@ -53,6 +53,7 @@ fn refusal(failure: &Failure) -> String {
         | Failure::UnknownApp { .. }
         | Failure::BadCommand
         | Failure::UnreadableRecord
+        | Failure::OutOfMemory { .. }
         | Failure::Panicked
         | Failure::TooLarge { .. }
         | Failure::WrongEpoch { .. }

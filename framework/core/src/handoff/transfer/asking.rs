@@ -69,7 +69,7 @@ pub(crate) fn rest_after(peer: Seat, response: &Response) -> (Duration, Option<W
         Refusal::WrongEpoch | Refusal::Behind | Refusal::NotReady => {
             (Duration::ZERO, Some(Waits::OtherRing(peer)))
         }
-        Refusal::Overloaded => (Duration::ZERO, Some(Waits::Busy(peer))),
+        Refusal::Overloaded | Refusal::OutOfMemory => (Duration::ZERO, Some(Waits::Busy(peer))),
         Refusal::Recovering => (RETRY_PAUSE, Some(Waits::Recovering(peer))),
         Refusal::NotOwner
         | Refusal::NotPrimary

@@ -56,6 +56,11 @@ impl Cache {
         self.count_at(partition.0.into(), store);
     }
 
+    /// The bytes of the values in memory.
+    pub fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
     fn count_at(&mut self, at: usize, store: &ReplicaStore) {
         let bytes = store.stats().cached_bytes;
         self.bytes = self.bytes + bytes - std::mem::replace(&mut self.shares[at].bytes, bytes);

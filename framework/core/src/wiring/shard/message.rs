@@ -80,6 +80,8 @@ pub enum ShardIn {
     },
     /// An operator asks the owners of this partition, or of all, to compare their records now.
     Repair(Option<PartitionId>),
+    /// From now on the records of this shard may take so many bytes of memory.
+    MemoryLimit(u64),
     /// The node is about to stop, so app ticks end.
     Stopping,
     /// The [`ShardOut::Persist`] with this number and all earlier ones have completed.

@@ -9,8 +9,9 @@ use crate::handoff::transfer::Kind;
 use crate::id::{CallerId, PartitionId, RequestId, Seat};
 use crate::peer::{Refusal, Request, Response};
 use crate::rare::{Mark, reached};
-use crate::replica::{self, Origin, bytes_in};
+use crate::replica::{self, Origin, Room, TransferRequest, bytes_in};
 use crate::wiring::ShardOut;
+use crate::wiring::shard::cache::Cache;
 use crate::wiring::shard::{Shard, Step};
 
 impl Shard {
@@ -61,13 +62,27 @@ impl Shard {
             reached(Mark::DiskBehind);
             return self.refuse(partition, &input, Refusal::Overloaded, out);
         }
+        let room = self.memory.room(self.cache.as_ref().map_or(0, Cache::bytes));
+        // The copy that makes this node an owner waits until there is room.
+        if room == Room::Full && self.is_fill(partition, &input) {
+            return self.refuse(partition, &input, Refusal::OutOfMemory, out);
+        }
         self.has_moved |= is_about_moves(&input) && !crate::planted!("arrival-unsaid");
         if let Some(store) = &mut self.replicas[usize::from(partition.0)] {
+            store.set_room(room);
             store.handle(now, input, &mut self.from_replica);
+            self.memory.count(partition, store, self.cache.is_some());
             self.touch(partition);
             self.arm(partition);
             self.route_replica(partition, out);
         }
+    }
+
+    /// Whether `input` requests a page for a replica that has not caught up.
+    fn is_fill(&self, partition: PartitionId, input: &replica::In) -> bool {
+        let store = self.replicas[usize::from(partition.0)].as_ref();
+        matches!(input, replica::In::TransferRequest { wanted: TransferRequest::Copy { .. }, .. })
+            && store.is_some_and(|store| !store.has_caught_up())
     }
 
     /// Tells the handoffs when throttling for client load starts or ends. Parked commands do not

@@ -70,6 +70,7 @@ impl<'a> Follow<'a> {
             ShardIn::View(_)
             | ShardIn::LinkLost { .. }
             | ShardIn::Repair(_)
+            | ShardIn::MemoryLimit(_)
             | ShardIn::Stopping
             | ShardIn::Persisted(_)
             | ShardIn::Loaded(_) => false,

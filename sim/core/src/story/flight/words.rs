@@ -161,6 +161,7 @@ impl<'a> Words<'a> {
             ShardIn::Repair(Some(only)) => {
                 format!("an operator asks for a repair of partition {only}")
             }
+            ShardIn::MemoryLimit(bytes) => format!("records may take {bytes} bytes of memory"),
             ShardIn::Stopping => "the node is about to stop".to_owned(),
             ShardIn::Persisted(number) => format!("kept on disk: all up to {number}"),
         }

@@ -1,0 +1,58 @@
+//! Sets the memory limit of the shards, and warns when records come near it.
+
+use std::convert::Infallible;
+use std::future::pending;
+use std::time::Duration;
+
+use peer_ring_core::wiring::ShardIn;
+
+use crate::handle::Shared;
+use crate::host::actor_host::Inputs;
+
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// The percentage of the limit at which the warning begins, and the one below which it ends.
+const WARN_FROM: u64 = 80;
+const WARN_UNTIL: u64 = 75;
+
+impl Shared {
+    /// Gives each shard its share of the limit.
+    pub(crate) fn limit_memory(&self) {
+        let Some(bytes_max) = self.memory_bytes_max else { return };
+        for shard in &self.shards {
+            shard.do_send(Inputs(vec![ShardIn::MemoryLimit(bytes_max / self.shards.len() as u64)]));
+        }
+    }
+
+    /// The warning, if records take at least `percent` of the limit.
+    async fn memory_warning(&self, percent: u64) -> Option<String> {
+        let bytes_max = self.memory_bytes_max?;
+        let used = self.stats().await.shards.table.memory_bytes() * 100 / bytes_max.max(1);
+        (used >= percent).then(|| {
+            format!(
+                "the records of {} take {used} % of its memory limit of {bytes_max} bytes; at the limit \
+                 it refuses new data: delete keys, add nodes, or raise data.memory_bytes_max",
+                self.name
+            )
+        })
+    }
+
+    /// Describes a shortage of memory for the operator.
+    pub(crate) async fn memory_trouble(&self) -> Option<String> {
+        self.memory_warning(WARN_FROM).await
+    }
+
+    /// Logs the start and the end of each shortage, for as long as the future is polled.
+    pub(crate) async fn watch_memory(&self) -> Infallible {
+        let mut is_short = false;
+        while self.memory_bytes_max.is_some() {
+            tokio::time::sleep(LOOK_EVERY).await;
+            let warning = self.memory_warning(if is_short { WARN_UNTIL } else { WARN_FROM }).await;
+            match (std::mem::replace(&mut is_short, warning.is_some()), warning) {
+                (false, Some(warning)) => tracing::warn!("{warning}"),
+                (true, None) => tracing::info!("records have enough memory again"),
+                (false, None) | (true, Some(_)) => {}
+            }
+        }
+        pending().await
+    }
+}
