@@ -165,6 +165,16 @@ each_is_found! {
     the_lost_go_on_voting_is_found: "the-lost-go-on-voting",
     places_go_by_seat_is_found: "places-go-by-seat",
     cut_off_is_not_offered_is_found: "cut-off-is-not-offered",
+    tombstone_goes_when_reachable_have_it_is_found: "tombstone-goes-when-reachable-have-it",
+    one_round_is_all_is_found: "one-round-is-all",
+    touch_not_in_the_tree_is_found: "touch-not-in-the-tree",
+    fence_is_ignored_is_found: "fence-is-ignored",
+    obsolete_is_taken_is_found: "obsolete-is-taken",
+    leftovers_stay_is_found: "leftovers-stay",
+    same_page_is_empty_is_found: "same-page-is-empty",
+    watermark_before_the_pages_is_found: "watermark-before-the-pages",
+    touch_revives_is_found: "touch-revives",
+    full_is_asked_again_is_found: "full-is-asked-again",
     serves_and_denies_it_is_found: "serves-and-denies-it",
 }
 

@@ -182,6 +182,11 @@ impl Coordinator {
         self
     }
 
+    /// Expects from now on that the local replica may refuse a write that others acknowledge.
+    pub(crate) fn doubt_own(&mut self) {
+        self.unconfirmed.doubts_own = true;
+    }
+
     /// Whether a command waits for the answer to the request `id`, and has time left.
     #[must_use]
     pub fn awaits(&self, now: Now, id: RequestId) -> bool {

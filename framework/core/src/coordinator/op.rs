@@ -63,9 +63,11 @@ pub struct Op {
     pub turned_away: Replicas,
     /// Recovering replicas. They store this attempt's writes but do not count towards the quorum.
     pub kept: Replicas,
-    /// A replica that has refused records for lack of memory. It cannot be repaired, so a read that
-    /// starts again avoids it.
-    pub full: Option<Seat>,
+    /// Replicas that had no room for a request. They may have none for a repair, so a read that
+    /// starts again avoids them.
+    pub full: Replicas,
+    /// Whether one of them was at its memory limit.
+    pub is_out_of_memory: bool,
     /// Whether it ever waited for another ring.
     pub was_parked: bool,
     /// How long it was parked the last time under this ring.
@@ -406,8 +408,9 @@ impl Op {
     /// Records a refusal by the replica or owner at `index`.
     pub fn refused_by(&mut self, index: u8, refusal: Refusal) {
         self.refusal = Some(refusal);
-        if refusal == Refusal::OutOfMemory {
-            self.full = Some(self.seat(index));
+        self.is_out_of_memory |= refusal == Refusal::OutOfMemory;
+        if matches!(refusal, Refusal::OutOfMemory | Refusal::Overloaded) {
+            self.full.insert(index);
         }
         if refusal == Refusal::Recovering {
             self.kept.insert(index);
@@ -445,7 +448,7 @@ impl Op {
             }
             // The replica has the record, and only lacks room for the response.
             Some(Refusal::Overloaded) if !self.plan.writes() => Failure::Overloaded,
-            _ if self.full.is_some() => Failure::OutOfMemory { may_have_happened },
+            _ if self.is_out_of_memory => Failure::OutOfMemory { may_have_happened },
             Some(_) | None => Failure::QuorumNotMet { acked, wanted, may_have_happened },
         }
     }

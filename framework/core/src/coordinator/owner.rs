@@ -105,7 +105,8 @@ impl Coordinator {
     fn lead_refused(&mut self, now: Now, mut op: Box<Op>, refusal: Refusal, out: &mut Outbox<Out>) {
         match (op.plan.kind, refusal) {
             (Kind::Write, refusal)
-                if refusal == Refusal::Recovering || is_about_the_ring(refusal) =>
+                if matches!(refusal, Refusal::Recovering | Refusal::OutOfMemory)
+                    || is_about_the_ring(refusal) =>
             {
                 if refusal == Refusal::Recovering {
                     reached(Mark::LeadWhileRecovering);

@@ -35,7 +35,7 @@ impl Coordinator {
         if op.quorums.are_two() {
             reached(Mark::JointRead);
         }
-        if let Some(index) = op.full.take().and_then(|seat| op.index_of(seat)) {
+        for index in op.full.within(op.quorums.all()).iter() {
             let mut without = read.tally;
             without.fail(index);
             if !without.is_out_of_reach() && !crate::planted!("full-is-asked-again") {

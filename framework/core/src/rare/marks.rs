@@ -142,6 +142,7 @@ marks! {
         ReadRefused "read-refused" "A replica refuses to be read, as if it were not ready.";
         PageCutShort "page-cut-short" "An answer of many records ends after the first.";
         PageThrownAway "page-thrown-away" "A page that arrived is taken as lost.";
+        HandoverPutOff "handover-put-off" "An owner is too busy for a former owner, whose records grow stale.";
         SourceThoughtBusy "source-thought-busy" "A node hands no data over, as if it were busy.";
         PeerThoughtSuspect "peer-thought-suspect" "A peer is suspected that answers.";
         ProposedOutOfTurn "proposed-out-of-turn" "A ring is proposed by one whose turn it is not.";

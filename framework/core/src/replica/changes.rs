@@ -25,7 +25,7 @@ impl ReplicaStore {
         if key != Watermarks::KEY {
             self.collector.see(record);
             self.table.put(key, record);
-        } else if !crate::planted!("watermarks-not-read-again") {
+        } else {
             self.collector.marks = record.value.and_then(Watermarks::decode).unwrap_or_default();
         }
     }

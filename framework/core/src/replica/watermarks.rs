@@ -31,8 +31,7 @@ impl Watermark {
     /// Whether a tombstone's write, touch and expiry are all below this watermark.
     #[must_use]
     pub fn covers(self, tombstone: Freshness) -> bool {
-        let is_early = crate::planted!("expired-goes-at-once");
-        self.is_above(tombstone.version) && (last_event(tombstone) < self.stamp || is_early)
+        self.is_above(tombstone.version) && last_event(tombstone) < self.stamp
     }
 
     /// The lowest version that is not below it. No node writes it, since none has the id zero.
@@ -97,5 +96,30 @@ impl Watermarks {
             watermark.version().is_credible().then_some(watermark)
         };
         Some(Self { fence: next()?, complete: next()?, collected: next()? })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sample::freshness;
+
+    #[test]
+    fn an_old_write_is_not_covered_before_its_touch_and_its_expiry_are() {
+        let written = freshness(5);
+        for later in
+            [Freshness { touched: Stamp(6), ..written }, Freshness { expires: 1, ..written }]
+        {
+            assert!(!Watermark::past(written).covers(later));
+            assert!(Watermark::past(later).covers(later));
+        }
+    }
+
+    #[test]
+    fn watermarks_that_are_cut_or_not_credible_are_rejected() {
+        let marks = Watermarks { complete: Watermark::past(freshness(5)), ..Watermarks::NONE };
+        assert_eq!(Watermarks::decode(&marks.encode()), Some(marks));
+        assert_eq!(Watermarks::decode(&marks.encode()[1..]), None);
+        assert_eq!(Watermarks::decode(&[u8::MAX; 48]), None);
     }
 }

@@ -76,6 +76,8 @@ pub struct Shard {
     valve: Option<Valve>,
     /// `None` if eviction is off.
     cache: Option<Cache>,
+    /// The partitions whose local replica has missed a write that this shard coordinated.
+    own_misses: BTreeSet<PartitionId>,
     memory: MemoryUse,
     loads: Loads,
     /// This turn's replica responses to the coordinator that must wait for persistence.
@@ -133,6 +135,7 @@ impl Shard {
             transfers,
             replica_counts: counts,
             ticks,
+            own_misses: BTreeSet::new(),
             memory: MemoryUse::new(replicas.len()),
             armed: vec![None; replicas.len()],
             replicas,

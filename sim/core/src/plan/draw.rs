@@ -101,6 +101,12 @@ pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S>
     if has_short_pages && swarm.has_switches() && !cluster.spares.is_empty() {
         switches.insert(Mark::PageCutShort, 500);
     }
+    // A former owner seldom has records left when it gets a partition back.
+    let is_put_off = Stream::new(seed, "handover", &[]).below(3) == 0;
+    let collects = !cluster.transfers.exchange_every.is_zero();
+    if is_put_off && collects && swarm.has_switches() && !cluster.spares.is_empty() {
+        switches.insert(Mark::HandoverPutOff, 1_000);
+    }
     Plan { seed, settings, cluster, patience, calls, faults, heal, switches, intensity }
 }
 

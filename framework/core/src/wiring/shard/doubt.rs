@@ -45,9 +45,19 @@ impl Shard {
 
     /// Handles an acknowledged write that the local replica missed.
     pub(super) fn doubt_own(&mut self, partition: PartitionId) {
+        self.own_misses.insert(partition);
         let ring = self.ring.clone().filter(|ring| ring.has_replica(partition, self.seat));
         if let Some(ring) = ring.filter(|_| !crate::planted!("own-miss-is-forgotten")) {
             self.compare_both_ways(&ring, partition);
+        }
+    }
+
+    /// Handles a repair by `sender`. If the local replica has missed writes that this node
+    /// coordinated, it could not give them to the other owners that missed them.
+    pub(super) fn pass_repair_on(&mut self, partition: PartitionId, sender: Seat) {
+        if let Some(ring) = self.ring.clone().filter(|_| self.own_misses.contains(&partition)) {
+            let owners = ring.owners(partition, ring.replicas()).iter();
+            self.doubt(partition, owners.filter(|owner| **owner != sender), false);
         }
     }
 

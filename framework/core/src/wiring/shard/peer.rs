@@ -132,7 +132,9 @@ impl Shard {
             return false;
         }
         if !self.is_foreground_busy {
-            return switched_on(Mark::SourceThoughtBusy);
+            let is_former = self.ring.as_ref().is_some_and(|it| !it.has_replica(partition, peer));
+            return switched_on(Mark::SourceThoughtBusy)
+                || is_former && switched_on(Mark::HandoverPutOff);
         }
         let is_open = self.window.is_open(now.tick);
         if is_open {

@@ -63,6 +63,9 @@ impl Shard {
             return self.refuse(partition, &input, Refusal::Overloaded, out);
         }
         let room = self.memory.room(self.cache.as_ref().map_or(0, Cache::bytes));
+        if room < Room::Free {
+            self.coordinator.doubt_own();
+        }
         // The copy that makes this node an owner waits until there is room.
         if room == Room::Full && self.is_fill(partition, &input) {
             return self.refuse(partition, &input, Refusal::OutOfMemory, out);
@@ -154,6 +157,9 @@ impl Shard {
                     }
                 }
                 replica::Out::Answer { to: Origin::Peer(to), id, response } => {
+                    if id.is_background() && response == Response::Applied {
+                        self.pass_repair_on(partition, to);
+                    }
                     self.note_answer(partition, &response);
                     let layout_epoch = self.layout_epoch(partition);
                     self.respond(to, id, layout_epoch, response, out);
