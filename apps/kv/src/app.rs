@@ -237,6 +237,9 @@ impl App for Kv {
                 records.touch(record_key(namespace, &key), version, value, expires);
                 done(records, false)
             }
+            Action::Keys { from, limit, .. } if *namespace == Namespace::index() => {
+                Reply::Keys(namespace_names(records, from, limit))
+            }
             Action::Keys { from, limit, .. } => Reply::Keys(keys(records, namespace, from, limit)),
             Action::Count { .. } => Reply::Count(count(records, namespace)),
             Action::Clear { .. } => Reply::Count(clear(records, namespace)),
@@ -277,6 +280,25 @@ fn keys(records: &Records<'_>, namespace: &Namespace, from: u64, limit: u32) -> 
         lowest.offer(&key[prefix.len()..]);
         if lowest.is_full() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });
+    lowest.into_page()
+}
+
+/// Lists the namespaces that have keys. Visits only the first key of each.
+fn namespace_names(records: &Records<'_>, from: u64, limit: u32) -> page::Page {
+    let mut lowest = page::Lowest::new(from, limit);
+    let mut next = Some(RecordKey::new());
+    while let Some(start) = next.take() {
+        records.scan_keys(Bound::Included(&start), |whole| {
+            let Some((name, key)) = split_record_key(whole) else {
+                return ControlFlow::Continue(());
+            };
+            lowest.offer(name.as_bytes());
+            let prefix = next.insert(RecordKey::from_slice(&whole[..whole.len() - key.len()]));
+            // The last byte is zero or part of a text, so it is never 255.
+            *prefix.last_mut().expect("a prefix begins with a length") += 1;
+            ControlFlow::Break(())
+        });
+    }
     lowest.into_page()
 }
 

@@ -23,6 +23,7 @@
 //! At the connection limit, a few extra connections are accepted. Each may make one request that
 //! does not access keys, so the node still responds to probes and operators.
 
+mod backup;
 mod conditions;
 mod problem;
 mod query;
@@ -96,6 +97,7 @@ impl Front {
         metrics: Arc<Metrics>,
     ) -> Self {
         let api = routes::Api {
+            handle: handle.clone(),
             client: KvClient::new(handle.clone()),
             limits: config.limits,
             body_timeout: Duration::from_millis(http.body_timeout_ms),

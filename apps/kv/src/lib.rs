@@ -16,6 +16,8 @@ pub mod page;
 pub mod ttl;
 
 #[cfg(feature = "server")]
+pub mod backup;
+#[cfg(feature = "server")]
 pub mod client;
 #[cfg(feature = "server")]
 pub mod fronts;

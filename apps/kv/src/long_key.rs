@@ -81,7 +81,8 @@ pub(crate) fn name(kept: &[u8], value: Bytes) -> Option<Bytes> {
     Some([kept.get(..PLAIN_BYTES_MAX)?, &rest].concat().into())
 }
 
-fn kept_key(key: &[u8]) -> Bytes {
+/// The stored form of a long key.
+pub(crate) fn kept_key(key: &[u8]) -> Bytes {
     let (beginning, rest) = key.split_at(PLAIN_BYTES_MAX);
     [beginning, &xxh3_128(rest).to_be_bytes()].concat().into()
 }

@@ -10,6 +10,9 @@ use serde::{Deserialize, Serialize};
 /// The namespace that always exists. It is used when a client names none.
 pub const DEFAULT: &str = "default";
 
+/// The name of [`Namespace::index`]. Clients cannot use it, because it is not a valid name.
+const INDEX: &str = "*";
+
 /// The name of a namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Namespace(String);
@@ -22,6 +25,12 @@ impl Namespace {
     pub fn new(name: &str) -> Result<Self, BadName> {
         check_name(name)?;
         Ok(Self(if name == DEFAULT { String::new() } else { name.to_owned() }))
+    }
+
+    /// A virtual namespace that can only be listed. Its keys are the names of the namespaces that
+    /// have keys, configured or not. Nodes of earlier releases list it as empty.
+    pub(crate) fn index() -> Self {
+        Self(INDEX.to_owned())
     }
 
     /// Its name.

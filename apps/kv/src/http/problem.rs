@@ -49,6 +49,10 @@ pub(super) enum Problem {
         /// The body timeout.
         timeout_ms: u128,
     },
+    /// The body of a restore is not a list of entries.
+    BadBatch,
+    /// The cluster failed during a batch, so some entries may have been written.
+    BatchFailed(Failure),
     /// The connection limit is reached.
     TooManyConnections,
     /// The cluster could not execute the request.
@@ -72,13 +76,14 @@ impl Problem {
             | Self::BadParameter { .. }
             | Self::KeyNamedTwice
             | Self::BadKeyHeader
+            | Self::BadBatch
             | Self::ConditionFailed
             | Self::ConditionalWrite { .. }
             | Self::PartialWrite
             | Self::CrossOrigin
             | Self::NoBody { .. }
             | Self::Failed(Failure::TooLarge { .. }) => true,
-            Self::TooManyConnections | Self::Failed(_) => false,
+            Self::TooManyConnections | Self::BatchFailed(_) | Self::Failed(_) => false,
         }
     }
 
@@ -100,13 +105,14 @@ impl Problem {
             | Self::BadParameter { .. }
             | Self::KeyNamedTwice
             | Self::BadKeyHeader
+            | Self::BadBatch
             | Self::PartialWrite => StatusCode::BAD_REQUEST,
             Self::CrossOrigin => StatusCode::FORBIDDEN,
             Self::ConditionFailed => StatusCode::PRECONDITION_FAILED,
             Self::ConditionalWrite { .. } => StatusCode::NOT_IMPLEMENTED,
             Self::NoBody { .. } => StatusCode::REQUEST_TIMEOUT,
             Self::TooManyConnections => StatusCode::SERVICE_UNAVAILABLE,
-            Self::Failed(failure) => status(failure),
+            Self::BatchFailed(failure) | Self::Failed(failure) => status(failure),
         }
     }
 
@@ -117,6 +123,7 @@ impl Problem {
             Self::NoSuchRoute => "unknown_route",
             Self::NoSuchMethod => "unknown_method",
             Self::BadPath => "bad_path",
+            Self::BadBatch => "bad_batch",
             Self::BadParameter { .. } => "bad_parameter",
             Self::KeyNamedTwice => "key_named_twice",
             Self::BadKeyHeader => "bad_key_header",
@@ -126,7 +133,7 @@ impl Problem {
             Self::CrossOrigin => "cross_origin",
             Self::NoBody { .. } => "no_body",
             Self::TooManyConnections => "too_many_connections",
-            Self::Failed(failure) => failure.code(),
+            Self::BatchFailed(failure) | Self::Failed(failure) => failure.code(),
         }
     }
 
@@ -136,6 +143,7 @@ impl Problem {
             Self::NoSuchNamespace(unknown) => unknown.to_string(),
             Self::NoSuchRoute => "there is no such route".to_owned(),
             Self::NoSuchMethod => "this route does not support this method".to_owned(),
+            Self::BadBatch => "nothing was written: the body is not a list of entries".to_owned(),
             Self::BadPath => "the path is not correctly percent-encoded".to_owned(),
             Self::BadParameter { name, problem } => format!("query parameter {name:?}: {problem}"),
             Self::KeyNamedTwice => {
@@ -161,12 +169,13 @@ impl Problem {
                 format!("the request body was incomplete, or did not arrive within {timeout_ms} ms")
             }
             Self::TooManyConnections => "max number of clients reached".to_owned(),
-            Self::Failed(failure) => failure.to_string(),
+            Self::BatchFailed(failure) | Self::Failed(failure) => failure.to_string(),
         }
     }
 
     fn may_have_happened(&self) -> bool {
         match self {
+            Self::BatchFailed(_) => true,
             Self::Failed(failure) => failure.may_have_happened(),
             Self::NoSuchKey
             | Self::NoSuchNamespace(_)
@@ -176,6 +185,7 @@ impl Problem {
             | Self::BadParameter { .. }
             | Self::KeyNamedTwice
             | Self::BadKeyHeader
+            | Self::BadBatch
             | Self::ConditionFailed
             | Self::ConditionalWrite { .. }
             | Self::PartialWrite

@@ -12,16 +12,17 @@ use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use bytes::Bytes;
+use peer_ring::Handle;
 use peer_ring::admin::is_cross_origin;
 use peer_ring_core::failure::{Failure, SizeOf};
 use peer_ring_core::record::Version;
 use serde_json::json;
 
-use super::conditions;
 use super::problem::Problem;
 use super::query::{KEYS, Query};
 use super::target::{KEY, KEY_IN, Target, in_url, names_key};
-use crate::app::Expiry;
+use super::{backup, conditions};
+use crate::app::{Expiry, Kv};
 use crate::client::KvClient;
 use crate::cursor::Cursor;
 use crate::fronts::budget::{Budget, NoRoom, Share};
@@ -30,6 +31,7 @@ use crate::fronts::metrics::{Class, Metrics, Named, Outcome};
 
 /// The state that the handlers share.
 pub(super) struct Api {
+    pub handle: Handle<Kv>,
     pub client: KvClient,
     pub limits: Limits,
     pub body_timeout: Duration,
@@ -63,6 +65,7 @@ pub(super) fn router(api: Api) -> Router {
         .route("/v1/kv/{namespace}", get(list_or_read).put(write_named).delete(delete_named))
         .route("/v1/kv/{namespace}/", of_a_key.clone())
         .route("/v1/kv/{namespace}/{*key}", of_a_key)
+        .merge(backup::router())
         .with_state(Arc::new(api))
 }
 
@@ -122,7 +125,7 @@ async fn write(State(api): State<Arc<Api>>, request: Request) -> Response {
         let client = api.client_of(&target, query, "w")?;
         check_origin(&parts.headers)?;
         conditions::check_write(&parts.method, &parts.headers)?;
-        let (value, _share) = api.value(declared, body).await?;
+        let (value, _share) = api.body(declared, body, api.limits.value_bytes_max.into()).await?;
         let written = client.put(target.key, value, query.ttl).await?;
         let mut response = StatusCode::NO_CONTENT.into_response();
         describe(response.headers_mut(), written.version, written.expires);
@@ -201,8 +204,12 @@ impl Api {
     }
 
     /// Reads a request body of `declared` bytes. Returns it with its share of the memory budget.
-    async fn value(&self, declared: Option<u64>, body: Body) -> Result<(Bytes, Share), Problem> {
-        let bytes_max = u64::from(self.limits.value_bytes_max);
+    pub(super) async fn body(
+        &self,
+        declared: Option<u64>,
+        body: Body,
+        bytes_max: u64,
+    ) -> Result<(Bytes, Share), Problem> {
         let too_large = |bytes| Failure::TooLarge { what: SizeOf::Value, bytes, bytes_max };
         // A body of undeclared length is assumed to have the maximum size.
         let expected = declared.unwrap_or(bytes_max);
@@ -224,7 +231,7 @@ impl Api {
 }
 
 /// Rejects a cross-origin write from a browser.
-fn check_origin(headers: &HeaderMap) -> Result<(), Problem> {
+pub(super) fn check_origin(headers: &HeaderMap) -> Result<(), Problem> {
     if is_cross_origin(headers) { Err(Problem::CrossOrigin) } else { Ok(()) }
 }
 
@@ -234,7 +241,7 @@ fn in_memory(bytes: u64) -> usize {
 }
 
 /// The declared length of the request body, if any.
-fn declared_bytes(headers: &HeaderMap) -> Option<u64> {
+pub(super) fn declared_bytes(headers: &HeaderMap) -> Option<u64> {
     let length = headers.get(header::CONTENT_LENGTH).and_then(|length| length.to_str().ok());
     length.and_then(|length| length.parse().ok())
 }

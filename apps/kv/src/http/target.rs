@@ -52,7 +52,7 @@ impl Target {
 
 /// Whether a path belongs to the key-value store.
 pub(super) fn is_about_keys(uri: &Uri) -> bool {
-    uri.path().starts_with(PREFIX)
+    [PREFIX, "/v1/backup/", "/v1/restore/"].iter().any(|prefix| uri.path().starts_with(prefix))
 }
 
 /// Whether the query specifies a key or its location.

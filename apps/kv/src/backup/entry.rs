@@ -1,0 +1,130 @@
+//! The entries of a backup, and their encoding in files and in HTTP bodies.
+//!
+//! A list is a count (4 bytes) and that many entries. An entry is its expiry time (8 bytes, zero
+//! for none), its key and its value. Key and value each follow their length (4 bytes). Numbers are
+//! big-endian.
+
+use bytes::{Buf, BufMut, Bytes};
+
+use crate::app::Expiry;
+
+/// The maximum size of the entries in a batch. A larger entry is a batch by itself.
+pub(crate) const BATCH_BYTES_MAX: usize = 1024 * 1024;
+
+/// The size of an entry's expiry time and two lengths.
+const NUMBERS_BYTES: usize = 16;
+
+/// A key and its value, as a client sees them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Entry {
+    /// The whole key, even if it is stored in shortened form.
+    pub key: Bytes,
+    /// The value.
+    pub value: Bytes,
+    /// The expiry time, if any.
+    pub expires: Option<Expiry>,
+}
+
+/// Some entries of one namespace in one partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Page {
+    /// The entries. A page may be empty even if it is not the last.
+    pub entries: Vec<Entry>,
+    /// The slot at which the next page starts; `None` after the last page.
+    pub next: Option<u64>,
+}
+
+impl Entry {
+    /// The size of its encoding.
+    pub(super) fn bytes(&self) -> usize {
+        NUMBERS_BYTES + self.key.len() + self.value.len()
+    }
+}
+
+impl Page {
+    /// The next slot (8 bytes, all ones for none), then the list of entries.
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        bytes.put_u64(self.next.unwrap_or(u64::MAX));
+        encode(&self.entries, &mut bytes);
+        bytes
+    }
+
+    /// Decodes a node's response; `None` if it is incomplete or malformed.
+    #[must_use]
+    pub fn decode(mut bytes: Bytes) -> Option<Self> {
+        let next = Some(bytes.try_get_u64().ok()?).filter(|slot| *slot != u64::MAX);
+        Some(Self { entries: decode(bytes)?, next })
+    }
+}
+
+/// Encodes `entries` as lists that each fit into one request.
+pub fn batches(mut entries: &[Entry]) -> impl Iterator<Item = Vec<u8>> {
+    std::iter::from_fn(move || {
+        let mut bytes = 0;
+        let fitting = entries.iter().take_while(|entry| {
+            bytes += entry.bytes();
+            bytes <= BATCH_BYTES_MAX
+        });
+        let count = fitting.count().max(1);
+        let mut batch = Vec::new();
+        encode(entries.split_off(..count)?, &mut batch);
+        Some(batch)
+    })
+}
+
+/// Appends a list.
+pub(super) fn encode(entries: &[Entry], to: &mut Vec<u8>) {
+    to.reserve(size_of::<u32>() + entries.iter().map(Entry::bytes).sum::<usize>());
+    to.put_u32(u32::try_from(entries.len()).expect("pages are bounded"));
+    for Entry { key, value, expires } in entries {
+        to.put_u64(expires.map_or(0, |at| at.0));
+        put_field(key, to);
+        put_field(value, to);
+    }
+}
+
+/// Decodes a list; `None` unless `bytes` are exactly one list.
+pub(crate) fn decode(mut bytes: Bytes) -> Option<Vec<Entry>> {
+    let mut entries = Vec::new();
+    for _ in 0..bytes.try_get_u32().ok()? {
+        let expires = Some(bytes.try_get_u64().ok()?).filter(|at| *at != 0).map(Expiry);
+        let (key, value) = (take_field(&mut bytes)?, take_field(&mut bytes)?);
+        entries.push(Entry { key, value, expires });
+    }
+    bytes.is_empty().then_some(entries)
+}
+
+pub(super) fn put_field(field: &[u8], to: &mut Vec<u8>) {
+    to.put_u32(u32::try_from(field.len()).expect("the limits of keys and values are 32 bits"));
+    to.put_slice(field);
+}
+
+pub(super) fn take_field(bytes: &mut Bytes) -> Option<Bytes> {
+    let length = bytes.try_get_u32().ok()? as usize;
+    (length <= bytes.len()).then(|| bytes.split_to(length))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn entry(value_bytes: usize) -> Entry {
+        Entry { key: "k".into(), value: vec![7; value_bytes].into(), expires: Some(Expiry(5)) }
+    }
+
+    #[test]
+    fn only_a_whole_page_is_decoded() {
+        let page = Page { entries: vec![entry(0), entry(3)], next: Some(9) };
+        let bytes = Bytes::from(page.encode());
+        assert!((0..bytes.len()).all(|end| Page::decode(bytes.slice(..end)).is_none()));
+        assert_eq!(Page::decode(bytes), Some(page));
+    }
+
+    #[test]
+    fn a_large_entry_is_a_batch_by_itself() {
+        let entries = [1, 2, BATCH_BYTES_MAX, 3].map(entry);
+        let counts = batches(&entries).map(|batch| decode(batch.into()).unwrap().len());
+        assert_eq!(counts.collect::<Vec<_>>(), [2, 1, 1]);
+    }
+}

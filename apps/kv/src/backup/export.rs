@@ -1,0 +1,75 @@
+//! Reads a partition for a backup: lists its keys, then reads each value.
+//!
+//! The listing is the union of a quorum's keys, so it misses no acknowledged write. The read of a
+//! value compares versions, so it drops a key whose delete some replica has missed.
+
+use bytes::Bytes;
+use peer_ring::{Failure, Handle, Key};
+
+use super::entry::{Entry, Page};
+use super::latest::Latest;
+use crate::app::{Found, Kv};
+use crate::long_key;
+use crate::namespace::Namespace;
+use crate::page::slot;
+
+/// The number of keys after which a page ends.
+const PAGE_KEYS_MAX: u32 = 2_048;
+
+/// Bytes of entries after which a page ends.
+const PAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
+
+/// The namespaces to read in the partition that starts at `start`: the configured ones, and all
+/// others that have keys there.
+pub(crate) async fn namespaces(handle: &Handle<Kv>, start: Key) -> Result<Vec<String>, Failure> {
+    let mut names: Vec<_> = handle.app().namespaces().names().map(str::to_owned).collect();
+    let index = Namespace::index();
+    let mut next = Some(0);
+    while let Some(from) = next {
+        let listed = Latest::new(handle, &index).keys(start, from, PAGE_KEYS_MAX).await?;
+        names.extend(listed.keys.iter().map(|name| String::from_utf8_lossy(name).into_owned()));
+        next = listed.next;
+    }
+    names.sort_unstable();
+    names.dedup();
+    Ok(names)
+}
+
+/// The page from slot `from` on, in the partition that starts at `start`.
+pub(crate) async fn page(
+    handle: &Handle<Kv>,
+    namespace: &Namespace,
+    start: Key,
+    from: u64,
+) -> Result<Page, Failure> {
+    let mut latest = Latest::new(handle, namespace);
+    let listed = latest.keys(start, from, PAGE_KEYS_MAX).await?;
+    let mut unread = &listed.keys[..];
+    let (mut entries, mut bytes) = (Vec::new(), 0);
+    while !unread.is_empty() {
+        for found in latest.wave(unread).await? {
+            let key = unread.split_off_first().expect("each value has a key");
+            if let Some(found) = found {
+                let entry = entry(key.clone(), found).ok_or(Failure::UnreadableRecord)?;
+                bytes += entry.bytes();
+                entries.push(entry);
+            }
+            // A page can end only between two slots.
+            if bytes >= PAGE_BYTES_MAX && unread.first().is_some_and(|next| slot(next) > slot(key))
+            {
+                return Ok(Page { entries, next: Some(slot(key) + 1) });
+            }
+        }
+    }
+    Ok(Page { entries, next: listed.next })
+}
+
+/// Converts a stored record to an entry; `None` if the record of a long key is malformed.
+fn entry(key: Bytes, Found { value, expires, .. }: Found) -> Option<Entry> {
+    if !long_key::stands_for_longer(&key) {
+        return Some(Entry { key, value, expires });
+    }
+    let key = long_key::name(&key, value.clone())?;
+    let value = value.slice(long_key::extra_bytes(key.len())..);
+    Some(Entry { key, value, expires })
+}

@@ -1,0 +1,101 @@
+//! The routes that `peer-ring backup` and `peer-ring restore` use.
+//!
+//! | route | response |
+//! |---|---|
+//! | `GET /v1/backup` | [`StoreSettings`] |
+//! | `GET /v1/backup/{partition}` | the names of the namespaces to read there |
+//! | `GET /v1/backup/{partition}/{namespace}/{slot}` | a [page](crate::backup::Page) |
+//! | `POST /v1/restore/{namespace}/all`, or `/missing`, with a batch | [`Restored`] |
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::rejection::PathRejection;
+use axum::extract::{Path, State};
+use axum::http::HeaderMap;
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use peer_ring::{Failure, Key};
+use serde::Deserialize;
+
+use super::problem::Problem;
+use super::routes::{Api, check_origin, declared_bytes};
+use crate::backup::{BATCH_BYTES_MAX, Restored, StoreSettings, decode, export, import};
+use crate::client::UnknownNamespace;
+use crate::namespace::Namespace;
+
+/// The variable parts of a path, if they are valid.
+type Parts<T> = Result<Path<T>, PathRejection>;
+
+/// Which keys of a batch are written.
+#[derive(Clone, Copy, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Keys {
+    All,
+    Missing,
+}
+
+/// The routes.
+pub(super) fn router() -> Router<Arc<Api>> {
+    Router::new()
+        .route("/v1/backup", get(settings))
+        .route("/v1/backup/{partition}", get(namespaces))
+        .route("/v1/backup/{partition}/{namespace}/{slot}", get(page))
+        .route("/v1/restore/{namespace}/{keys}", post(restore))
+}
+
+async fn settings(State(api): State<Arc<Api>>) -> Json<StoreSettings> {
+    Json(StoreSettings {
+        namespaces: api.handle.app().namespaces().names().map(str::to_owned).collect(),
+        key_bytes_max: api.limits.key_bytes_max,
+        value_bytes_max: api.limits.value_bytes_max,
+    })
+}
+
+async fn namespaces(
+    State(api): State<Arc<Api>>,
+    path: Parts<usize>,
+) -> Result<Json<Vec<String>>, Problem> {
+    let Path(partition) = path.or(Err(Problem::NoSuchRoute))?;
+    Ok(Json(export::namespaces(&api.handle, start_of(&api, partition)?).await?))
+}
+
+async fn page(
+    State(api): State<Arc<Api>>,
+    path: Parts<(usize, String, u64)>,
+) -> Result<Vec<u8>, Problem> {
+    let Path((partition, name, slot)) = path.or(Err(Problem::NoSuchRoute))?;
+    let namespace = Namespace::new(&name).or(Err(UnknownNamespace { name }))?;
+    Ok(export::page(&api.handle, &namespace, start_of(&api, partition)?, slot).await?.encode())
+}
+
+async fn restore(
+    State(api): State<Arc<Api>>,
+    path: Parts<(String, Keys)>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Json<Restored>, Problem> {
+    let Api { handle, limits, .. } = &*api;
+    let Path((name, keys)) = path.or(Err(Problem::NoSuchRoute))?;
+    let namespace = handle.app().namespaces().find(&name).ok_or(UnknownNamespace { name })?;
+    check_origin(&headers)?;
+    let entry_bytes_max = u64::from(limits.key_bytes_max) + u64::from(limits.value_bytes_max);
+    let bytes_max = BATCH_BYTES_MAX as u64 + entry_bytes_max;
+    let (batch, _share) = api.body(declared_bytes(&headers), body, bytes_max).await?;
+    let entries = decode(batch).ok_or(Problem::BadBatch)?;
+    for entry in &entries {
+        limits.check_key(&entry.key)?;
+        limits.check_value(&entry.value)?;
+    }
+    let restored = match keys {
+        Keys::All => import::all(handle, &namespace, &entries).await,
+        Keys::Missing => import::missing(handle, &namespace, &entries).await,
+    };
+    restored.map(Json).map_err(Problem::BatchFailed)
+}
+
+/// The first position of a partition.
+fn start_of(api: &Api, partition: usize) -> Result<Key, Problem> {
+    let partitions = api.handle.view().ring.as_ref().ok_or(Failure::NotReady)?.partitions();
+    Ok(partitions.start(partitions.iter().nth(partition).ok_or(Problem::NoSuchRoute)?))
+}
