@@ -4,7 +4,9 @@ use clap::{CommandFactory, Parser, Subcommand};
 use clap_complete::Shell;
 
 use crate::exit::{self, Exit, Failure};
-use crate::{bench, dev, flight, leave, node, repair, ring, sim, status, transfers, wait};
+use crate::{
+    backup, bench, dev, flight, leave, node, repair, restore, ring, sim, status, transfers, wait,
+};
 
 /// A Dynamo-like key-value store: a server, a whole cluster for a laptop, a load generator, and
 /// the simulator.
@@ -25,6 +27,8 @@ enum Command {
     Repair(repair::Options),
     Wait(wait::Options),
     Leave(leave::Options),
+    Backup(backup::Options),
+    Restore(restore::Options),
     Bench(bench::options::Options),
     Sim(sim::Options),
     Flight(flight::Options),
@@ -55,6 +59,8 @@ impl Cli {
             Command::Repair(options) => repair::repair(options),
             Command::Wait(options) => wait::wait(&options),
             Command::Leave(options) => leave::leave(&options),
+            Command::Backup(options) => backup::backup(&options),
+            Command::Restore(options) => restore::restore(&options),
             Command::Bench(options) => bench::bench(&options),
             Command::Sim(options) => sim::sim(&options),
             Command::Flight(options) => flight::flight(&options),
@@ -91,6 +97,7 @@ mod tests {
     fn every_command_that_is_shown_is_understood() {
         let pages = [
             include_str!("../../../README.md"),
+            include_str!("../../kv/README.md"),
             include_str!("../../../examples/kubernetes/README.md"),
         ];
         let blocks = pages.iter().flat_map(|page| page.split("```sh\n").skip(1));

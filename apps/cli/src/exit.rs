@@ -88,6 +88,14 @@ pub struct Failure {
     pub cause: anyhow::Error,
 }
 
+impl Failure {
+    /// Puts `context` before the cause, and keeps the exit status.
+    #[must_use]
+    pub fn context(self, context: impl Display) -> Self {
+        Self { cause: self.cause.context(context.to_string()), ..self }
+    }
+}
+
 impl<E: Into<anyhow::Error>> From<E> for Failure {
     fn from(cause: E) -> Self {
         Self { exit: Exit::Failed, cause: cause.into() }

@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
+use bytes::Bytes;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
@@ -18,13 +19,17 @@ const ANSWER_BYTES_MAX: u64 = 64 * 1024 * 1024;
 /// The default timeout for the whole exchange.
 pub const TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The limits of a [`binary`] exchange, which may carry the largest value that a node stores.
+const BINARY_BYTES_MAX: u64 = u32::MAX as u64;
+const BINARY_TIMEOUT: Duration = Duration::from_secs(120);
+
 /// A node's response.
 #[derive(Debug, PartialEq, Eq)]
-pub struct NodeAnswer {
+pub struct NodeAnswer<Body = String> {
     /// The status code.
     pub status: u16,
-    /// The body, as text.
-    pub body: String,
+    /// The body.
+    pub body: Body,
 }
 
 /// Why a request failed.
@@ -75,12 +80,44 @@ pub async fn post(address: &str, path: &str, body: &str) -> Result<NodeAnswer, A
     ask(address, path, request("POST", address, path, body), TIMEOUT).await
 }
 
+/// Sends a request whose body and response are any bytes. The caller must detect a response that
+/// was cut short.
+///
+/// # Errors
+/// As [`get`].
+pub async fn binary(
+    method: &str,
+    address: &str,
+    path: &str,
+    body: &[u8],
+) -> Result<NodeAnswer<Bytes>, AskError> {
+    let length = body.len();
+    let head =
+        format!("{method} {path} HTTP/1.0\r\nHost: {address}\r\nContent-Length: {length}\r\n\r\n");
+    let request = [head.as_bytes(), body].concat();
+    let answer =
+        Bytes::from(send(address, path, &request, BINARY_TIMEOUT, BINARY_BYTES_MAX).await?);
+    let (status, body) = split(&answer).context(not_http(&answer)).map_err(AskError::Odd)?;
+    Ok(NodeAnswer { status, body: answer.slice_ref(body) })
+}
+
 async fn ask(
     address: &str,
     path: &str,
     request: String,
     limit: Duration,
 ) -> Result<NodeAnswer, AskError> {
+    let answer = send(address, path, request.as_bytes(), limit, ANSWER_BYTES_MAX).await?;
+    parse(&answer).with_context(|| format!("{address}{path}")).map_err(AskError::Odd)
+}
+
+async fn send(
+    address: &str,
+    path: &str,
+    request: &[u8],
+    limit: Duration,
+    bytes_max: u64,
+) -> Result<Vec<u8>, AskError> {
     let deadline = Instant::now() + limit;
     let connection = match timeout_at(deadline, TcpStream::connect(address)).await {
         Ok(Ok(connection)) => connection,
@@ -88,12 +125,12 @@ async fn ask(
         Err(_) => return Err(AskError::Nobody(anyhow!("{address}: no connection in {limit:.0?}"))),
     };
     let place = || format!("{address}{path}");
-    let in_doubt = match request.starts_with("POST") {
+    let in_doubt = match request.starts_with(b"POST") {
         true => "; the operation may still take effect",
         false => "",
     };
-    match timeout_at(deadline, exchange(connection, request)).await {
-        Ok(Ok(answer)) => parse(&answer).with_context(place).map_err(AskError::Odd),
+    match timeout_at(deadline, exchange(connection, request, bytes_max)).await {
+        Ok(Ok(answer)) => Ok(answer),
         Ok(Err(error)) => Err(AskError::Nobody(anyhow!("{}: {error:#}{in_doubt}", place()))),
         Err(_) => Err(AskError::Nobody(anyhow!("{}: no answer in {limit:.0?}{in_doubt}", place()))),
     }
@@ -120,10 +157,14 @@ fn request(method: &str, host: &str, path: &str, body: &str) -> String {
 }
 
 /// Sends the request and returns the whole response, which is never empty.
-async fn exchange(mut connection: TcpStream, request: String) -> anyhow::Result<Vec<u8>> {
-    let sent = connection.write_all(request.as_bytes()).await;
+async fn exchange(
+    mut connection: TcpStream,
+    request: &[u8],
+    bytes_max: u64,
+) -> anyhow::Result<Vec<u8>> {
+    let sent = connection.write_all(request).await;
     let mut answer = Vec::new();
-    let received = connection.take(ANSWER_BYTES_MAX + 1).read_to_end(&mut answer).await;
+    let received = connection.take(bytes_max + 1).read_to_end(&mut answer).await;
     // A server that responds before reading the whole request may then close the connection.
     if answer.is_empty() {
         sent.and(received)?;
@@ -140,13 +181,19 @@ fn parse(answer: &[u8]) -> anyhow::Result<NodeAnswer> {
         return Err(anyhow!("the answer is larger than {ANSWER_BYTES_MAX} bytes"));
     }
     let unlike_http = || not_http(answer);
-    let text = std::str::from_utf8(answer).ok().with_context(unlike_http)?;
-    let (head, body) = text.split_once("\r\n\r\n").with_context(unlike_http)?;
+    let (status, body) = split(answer).with_context(unlike_http)?;
+    let body = std::str::from_utf8(body).ok().with_context(unlike_http)?;
+    Ok(NodeAnswer { status, body: body.to_owned() })
+}
+
+/// The status code and the body of a response; `None` if it is not HTTP.
+fn split(answer: &[u8]) -> Option<(u16, &[u8])> {
+    let end = answer.windows(4).position(|bytes| bytes == b"\r\n\r\n")?;
+    let head = std::str::from_utf8(&answer[..end]).ok()?;
     let mut words = head.split([' ', '\r']);
     let is_http = words.next().is_some_and(|word| word.starts_with("HTTP/1."));
     let status = words.next().and_then(|word| word.parse().ok()).filter(|_| is_http);
-    let status = status.with_context(unlike_http)?;
-    Ok(NodeAnswer { status, body: body.to_owned() })
+    Some((status?, &answer[end + 4..]))
 }
 
 /// Guesses from a non-HTTP response which port was reached.

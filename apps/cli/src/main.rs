@@ -1,10 +1,11 @@
 //! The binary `peer-ring`: a server, a whole cluster for a laptop, a load generator and the
 //! simulator.
 //!
-//! Each command has a file: `dev`, `node`, `status`, `ring`, `transfers`, `wait`, `leave`, `bench`,
-//! `sim`, `flight`. They share the configuration (`config`), a node with its fronts (`server`),
-//! requests to a running node (`whom`, `http`), and exit codes (`exit`).
+//! Each command has a file: `dev`, `node`, `status`, `ring`, `transfers`, `wait`, `leave`, `backup`,
+//! `restore`, `bench`, `sim`, `flight`. They share the configuration (`config`), a node with its
+//! fronts (`server`), requests to a running node (`whom`, `http`), and exit codes (`exit`).
 
+mod backup;
 mod bench;
 mod cli;
 mod config;
@@ -18,6 +19,7 @@ mod logging;
 mod node;
 mod output;
 mod repair;
+mod restore;
 mod ring;
 mod server;
 mod signals;

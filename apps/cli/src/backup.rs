@@ -1,0 +1,158 @@
+//! `peer-ring backup`: copies the keys of a running cluster into a file.
+
+mod draft;
+pub mod progress;
+pub mod remote;
+
+use std::collections::BTreeMap;
+use std::io::{BufWriter, Write};
+use std::path::PathBuf;
+use std::time::{Instant, UNIX_EPOCH};
+
+use anyhow::{Context, anyhow};
+use bytesize::ByteSize;
+use clap::Args;
+use futures::stream::{self, TryStreamExt};
+use peer_ring::admin::api::RingReport;
+use peer_ring_kv::backup::Page;
+use peer_ring_kv::backup::file::{Block, Header, Writer};
+use tokio::sync::mpsc;
+
+use crate::exit::{Exit, Failure, OrExit, complain, say};
+use crate::signals::Signals;
+use crate::whom::runtime;
+use draft::Draft;
+use progress::{Progress, keys};
+use remote::{REQUESTS_MAX, Remote};
+
+/// Copies the keys of a running cluster into a file.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = "\
+The backup holds every write and delete that was acknowledged before it began, in all namespaces.
+It is not a snapshot: later writes may or may not be included. FILE appears only when it is complete.
+
+A majority of each partition's owners must answer, and at least n - w + 1 of them. So one of three
+nodes may be down, unless a namespace has w = 1 or fewer than three replicas.
+
+Examples:
+  peer-ring backup monday.backup
+  peer-ring backup latest.backup --overwrite --address 127.0.0.1:7502
+  peer-ring backup n2.backup --node n2")]
+pub struct Options {
+    /// The file to write.
+    file: PathBuf,
+    /// Copy only the partitions that this node owns. The node may be down.
+    #[arg(long, value_name = "NAME")]
+    node: Option<String>,
+    /// Replace FILE if it exists, once the new backup is complete.
+    #[arg(long)]
+    overwrite: bool,
+    #[command(flatten)]
+    remote: Remote,
+}
+
+/// The number of keys in each namespace.
+type Counts = BTreeMap<String, u64>;
+
+/// Makes a backup.
+///
+/// # Errors
+/// A partition cannot be read, or the file cannot be written.
+pub fn backup(options: &Options) -> Result<Exit, Failure> {
+    runtime()?.block_on(async {
+        // An unhandled signal would leave the temporary file behind.
+        let mut signals = Signals::new().or_exit(Exit::System)?;
+        tokio::select! {
+            biased;
+            _ = signals.next() => Err(anyhow!("interrupted; no backup was written").into()),
+            outcome = run(options) => outcome,
+        }
+    })
+}
+
+async fn run(Options { file, node, overwrite, remote }: &Options) -> Result<Exit, Failure> {
+    let began = Instant::now();
+    let began_at_ms = u64::try_from(UNIX_EPOCH.elapsed()?.as_millis())?;
+    let draft = Draft::new(file, *overwrite)?;
+    let settings = remote.settings().await?;
+    let ring = remote.ring().await?;
+    let partitions = partitions(&ring, node.as_deref())?;
+    let header = Header { cluster: ring.cluster, node: node.clone(), began_at_ms };
+
+    let (sender, blocks) = mpsc::channel(1);
+    let writing = async {
+        let written = write(draft.file(), &header, blocks).await;
+        written.with_context(|| format!("cannot write {}", file.display())).or_exit(Exit::System)
+    };
+    let ((), counts) = futures::try_join!(read(remote, &partitions, sender), writing)?;
+    if remote.ring().await?.cluster_id != ring.cluster_id {
+        return Err(
+            anyhow!("the node now belongs to another cluster; no backup was written").into()
+        );
+    }
+    let size = ByteSize(draft.publish()?);
+
+    let (total, time) = (keys(counts.values().sum()), began.elapsed());
+    let part = format!("{} of {} partitions", partitions.len(), ring.partitions);
+    say(format_args!("backed up {total} from {part} to {} ({size}) in {time:.1?}", file.display()));
+    for (name, count) in counts {
+        say(format_args!("  {name}: {}", keys(count)));
+        if !settings.namespaces.contains(&name) {
+            complain(format_args!(
+                "namespace {name} is not configured, so it was read with the n and w of default"
+            ));
+        }
+    }
+    Ok(Exit::Ok)
+}
+
+/// The partitions that `node` owns, or all partitions.
+fn partitions(ring: &RingReport, node: Option<&str>) -> anyhow::Result<Vec<usize>> {
+    let all = 0..ring.owners.len();
+    let Some(node) = node else {
+        return Ok(all.collect());
+    };
+    let names: Vec<_> = ring.members.iter().map(|member| member.name.as_str()).collect();
+    let unknown = || format!("{node} is not a member; the members are {}", names.join(", "));
+    let member = names.iter().position(|name| *name == node).with_context(unknown)?;
+    Ok(all.filter(|partition| ring.owners[*partition].contains(&member)).collect())
+}
+
+/// Reads the partitions, several at a time.
+async fn read(
+    remote: &Remote,
+    partitions: &[usize],
+    to: mpsc::Sender<Block>,
+) -> Result<(), Failure> {
+    let progress = Progress::new(partitions.len() as u64, "partitions");
+    let each = async |partition: &usize| {
+        for namespace in remote.namespaces(*partition).await? {
+            let mut from = Some(0);
+            while let Some(slot) = from {
+                let Page { entries, next } = remote.page(*partition, &namespace, slot).await?;
+                if !entries.is_empty() {
+                    to.send(Block { namespace: namespace.clone(), entries }).await?;
+                }
+                from = next;
+            }
+        }
+        progress.advance(1);
+        Ok(())
+    };
+    stream::iter(partitions.iter().map(Ok)).try_for_each_concurrent(REQUESTS_MAX, each).await
+}
+
+async fn write(
+    file: impl Write,
+    header: &Header,
+    mut blocks: mpsc::Receiver<Block>,
+) -> std::io::Result<Counts> {
+    let mut writer = Writer::new(BufWriter::new(file), header)?;
+    let mut counts = Counts::new();
+    while let Some(block) = blocks.recv().await {
+        writer.block(&block)?;
+        *counts.entry(block.namespace).or_default() += block.entries.len() as u64;
+    }
+    writer.finish()?;
+    Ok(counts)
+}

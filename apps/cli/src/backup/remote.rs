@@ -1,0 +1,126 @@
+//! The requests of a backup or a restore, retried after transient errors.
+
+use std::time::{Duration, Instant};
+
+use anyhow::anyhow;
+use bytes::Bytes;
+use clap::Args;
+use peer_ring::admin::api::{ErrorBody, RingReport};
+use peer_ring_kv::backup::{Page, Restored, StoreSettings};
+use serde::de::DeserializeOwned;
+
+use crate::exit::Failure;
+use crate::http::{self, AskError, NodeAnswer, segment};
+use crate::whom::{Whom, read};
+
+/// The maximum number of requests in flight.
+pub const REQUESTS_MAX: usize = 4;
+
+/// The pause before a retry doubles from the minimum to the maximum.
+const PAUSE_MIN: Duration = Duration::from_millis(50);
+const PAUSE_MAX: Duration = Duration::from_secs(2);
+
+/// The status codes of errors that may pass.
+const TRANSIENT: [u16; 5] = [408, 429, 502, 503, 504];
+
+/// The node through which the cluster is read or written.
+#[derive(Clone, Debug, Args)]
+pub struct Remote {
+    #[command(flatten)]
+    whom: Whom,
+    /// How long to retry a request after a transient error, such as a missing quorum.
+    #[arg(long, value_name = "SECONDS", default_value_t = 30)]
+    retry_for: u64,
+}
+
+impl Remote {
+    /// The node's settings. This request is not retried, so a wrong address is reported at once.
+    pub async fn settings(&self) -> Result<StoreSettings, Failure> {
+        let address = &self.whom.address;
+        let answer = http::get(address, "/v1/backup").await.map_err(AskError::into_failure)?;
+        match answer.status {
+            200 => Ok(read(&answer.body)?),
+            404 => {
+                Err(anyhow!("{address} does not support backups; is it an older release?").into())
+            }
+            status => Err(rejection(status, answer.body.as_bytes())),
+        }
+    }
+
+    /// The current ring.
+    pub async fn ring(&self) -> Result<RingReport, Failure> {
+        self.ask("GET", "/v1/ring", &[], json).await
+    }
+
+    /// The namespaces to read in a partition.
+    pub async fn namespaces(&self, partition: usize) -> Result<Vec<String>, Failure> {
+        let names = self.ask("GET", &format!("/v1/backup/{partition}"), &[], json).await;
+        names.map_err(|failure| failure.context(format!("cannot back up partition {partition}")))
+    }
+
+    /// The page that starts at `slot`.
+    pub async fn page(
+        &self,
+        partition: usize,
+        namespace: &str,
+        slot: u64,
+    ) -> Result<Page, Failure> {
+        let path = format!("/v1/backup/{partition}/{}/{slot}", segment(namespace));
+        self.ask("GET", &path, &[], Page::decode).await.map_err(|failure| {
+            failure
+                .context(format!("cannot back up namespace {namespace} in partition {partition}"))
+        })
+    }
+
+    /// Writes a batch of entries.
+    pub async fn restore(
+        &self,
+        namespace: &str,
+        batch: &[u8],
+        only_missing: bool,
+    ) -> Result<Restored, Failure> {
+        let keys = if only_missing { "missing" } else { "all" };
+        self.ask("POST", &format!("/v1/restore/{}/{keys}", segment(namespace)), batch, json).await
+    }
+
+    async fn ask<T>(
+        &self,
+        method: &str,
+        path: &str,
+        body: &[u8],
+        decode: fn(Bytes) -> Option<T>,
+    ) -> Result<T, Failure> {
+        let address = &self.whom.address;
+        let (mut pause, mut failing_since) = (PAUSE_MIN, None);
+        loop {
+            let failure = match http::binary(method, address, path, body).await {
+                Ok(NodeAnswer { status: 200, body }) => match decode(body) {
+                    Some(decoded) => return Ok(decoded),
+                    None => anyhow!("{address}{path}: the response is incomplete").into(),
+                },
+                Ok(NodeAnswer { status, body }) if TRANSIENT.contains(&status) => {
+                    rejection(status, &body)
+                }
+                Ok(NodeAnswer { status, body }) => return Err(rejection(status, &body)),
+                Err(error) => error.into_failure(),
+            };
+            if failing_since.get_or_insert_with(Instant::now).elapsed().as_secs() >= self.retry_for
+            {
+                return Err(failure.context(format!("gave up after {} s", self.retry_for)));
+            }
+            tokio::time::sleep(pause).await;
+            pause = PAUSE_MAX.min(2 * pause);
+        }
+    }
+}
+
+fn json<T: DeserializeOwned>(body: Bytes) -> Option<T> {
+    serde_json::from_slice(&body).ok()
+}
+
+fn rejection(status: u16, body: &[u8]) -> Failure {
+    match serde_json::from_slice(body) {
+        Ok(ErrorBody { error }) => anyhow!(error.message).into(),
+        Err(_) => anyhow!("status {status}: {}", String::from_utf8_lossy(body)).into(),
+    }
+}

@@ -1,0 +1,98 @@
+//! What a backup file contains, and whether a cluster can accept it.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::fs::File;
+use std::io::BufReader;
+
+use anyhow::ensure;
+use peer_ring::Wall;
+use peer_ring_kv::backup::StoreSettings;
+use peer_ring_kv::backup::file::{FileError, Header, Reader};
+
+use crate::backup::progress::keys;
+use crate::utc::Utc;
+
+/// The summary of an intact backup file.
+pub struct Contents {
+    header: Header,
+    namespaces: BTreeMap<String, Sizes>,
+}
+
+/// The sizes of one namespace.
+#[derive(Default)]
+struct Sizes {
+    keys: u64,
+    key_bytes_max: usize,
+    value_bytes_max: usize,
+}
+
+impl Contents {
+    /// Reads and verifies the whole file.
+    pub fn verify(file: &File) -> Result<Self, FileError> {
+        let (header, mut reader) = Reader::open(BufReader::new(file))?;
+        let mut namespaces = BTreeMap::<_, Sizes>::new();
+        while let Some(block) = reader.block()? {
+            let sizes = namespaces.entry(block.namespace).or_default();
+            for entry in block.entries {
+                sizes.keys += 1;
+                sizes.key_bytes_max = sizes.key_bytes_max.max(entry.key.len());
+                sizes.value_bytes_max = sizes.value_bytes_max.max(entry.value.len());
+            }
+        }
+        Ok(Self { header, namespaces })
+    }
+
+    /// The number of keys.
+    pub fn keys(&self) -> u64 {
+        self.namespaces.values().map(|sizes| sizes.keys).sum()
+    }
+
+    /// Leaves out namespaces. An unknown name is an error, since a typo would overwrite the keys
+    /// that the operator meant to keep.
+    pub fn skip(&mut self, names: &[String]) -> anyhow::Result<()> {
+        for name in names {
+            ensure!(
+                self.namespaces.contains_key(name),
+                "the backup has no namespace {name} to skip"
+            );
+        }
+        self.namespaces.retain(|name, _| !names.contains(name));
+        Ok(())
+    }
+
+    /// Checks that a node with these settings accepts every entry.
+    pub fn check_fit(&self, node: &StoreSettings) -> anyhow::Result<()> {
+        for (name, sizes) in &self.namespaces {
+            ensure!(
+                node.namespaces.contains(name),
+                "the cluster has no namespace {name}; add it to `namespaces` on every node, or use \
+                 --skip-namespace {name}"
+            );
+            for (what, bytes, limit) in [
+                ("key", sizes.key_bytes_max, node.key_bytes_max),
+                ("value", sizes.value_bytes_max, node.value_bytes_max),
+            ] {
+                ensure!(
+                    bytes <= limit as usize,
+                    "namespace {name} has a {what} of {bytes} bytes, but the node's \
+                     fronts.limits.{what}_bytes_max is {limit}"
+                );
+            }
+        }
+        Ok(())
+    }
+}
+
+impl fmt::Display for Contents {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Header { cluster, node, began_at_ms } = &self.header;
+        let node = node.as_ref().map(|node| format!("node {node} in ")).unwrap_or_default();
+        let began = Utc(Wall(*began_at_ms));
+        write!(f, "verified the backup of {node}cluster {cluster} from {began}")?;
+        for (name, sizes) in &self.namespaces {
+            write!(f, "\n  {name}: {}", keys(sizes.keys))?;
+        }
+        Ok(())
+    }
+}
