@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "all of it is tests")]
 
+mod backup;
 mod bench;
 mod commands;
 mod dev;

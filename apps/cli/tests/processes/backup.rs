@@ -1,0 +1,252 @@
+//! A backup holds what was acknowledged, and a restore writes it into any cluster.
+
+use std::fs::{self, File};
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::thread;
+use std::time::Duration;
+
+use peer_ring_kv::Expiry;
+use peer_ring_kv::backup::Entry;
+use peer_ring_kv::backup::file::{Block, Header, Reader, Writer};
+use tempfile::TempDir;
+
+use crate::harness::cluster::Cluster;
+use crate::harness::growing::{Growing, PATIENCE};
+use crate::harness::http::Client;
+use crate::harness::process::Process;
+use crate::harness::until;
+
+/// A backup file, alone in its folder.
+struct Backup(TempDir);
+
+impl Backup {
+    fn new() -> Self {
+        Self(tempfile::tempdir().unwrap())
+    }
+
+    /// A file with these entries in the default namespace.
+    fn of(entries: &[Entry]) -> Self {
+        let backup = Self::new();
+        let file = File::create(backup.path()).unwrap();
+        let mut writer = Writer::new(file, &Header::default()).unwrap();
+        writer.block(&Block { namespace: "default".into(), entries: entries.into() }).unwrap();
+        writer.finish().unwrap();
+        backup
+    }
+
+    fn path(&self) -> PathBuf {
+        self.0.path().join("test.backup")
+    }
+
+    fn files(&self) -> usize {
+        fs::read_dir(&self.0).unwrap().count()
+    }
+
+    /// The entries of all namespaces, sorted by key.
+    fn entries(&self) -> Vec<Entry> {
+        let (_, mut reader) = Reader::open(File::open(self.path()).unwrap()).unwrap();
+        let blocks = std::iter::from_fn(|| reader.block().unwrap());
+        let mut entries: Vec<_> = blocks.flat_map(|block| block.entries).collect();
+        entries.sort_by_key(|entry| entry.key.clone());
+        entries
+    }
+
+    fn start(&self, command: &str, node: SocketAddr) -> Process {
+        let (path, node) = (self.path(), node.to_string());
+        let words = command.split(' ').chain([path.to_str().unwrap(), "--address", &node]);
+        Process::start(&words.collect::<Vec<_>>(), &[])
+    }
+
+    /// Runs a command on the file, and checks its exit code and a part of its output.
+    #[track_caller]
+    fn expect(&self, command: &str, node: SocketAddr, code: i32, output: &str) {
+        let (exit, said) = self.start(command, node).ended(2 * PATIENCE);
+        assert!(exit == Some(code) && said.contains(output), "{exit:?}: {said}");
+    }
+}
+
+fn entry(key: impl Into<Vec<u8>>, value: impl Into<Vec<u8>>) -> Entry {
+    Entry { key: key.into().into(), value: value.into().into(), expires: None }
+}
+
+fn numbered(count: u32) -> Vec<Entry> {
+    (0..count).map(|number| entry(format!("k{number:05}"), number.to_string())).collect()
+}
+
+fn cluster_of(nodes: usize, settings: &str) -> Growing {
+    let mut cluster = Growing::new(settings);
+    (0..nodes).for_each(|at| cluster.launch(at));
+    cluster.wait_replicated();
+    cluster
+}
+
+/// Starts or restarts three nodes that keep their records in `data`.
+fn restart(cluster: &mut Cluster, data: &TempDir, settings: &str) {
+    for at in 0..3 {
+        let data = format!("data: {{directory: '{}/{at}'}}", data.path().display());
+        cluster.kill(at);
+        cluster.write_config(at, &format!("{data}\nring: {{partitions: 8}}\n{settings}"));
+    }
+    (0..3).for_each(|at| cluster.launch(at));
+    (0..3).for_each(|at| cluster.wait_ready(at));
+}
+
+fn put(client: &mut Client, path: &str, value: &str) {
+    let path = format!("/v1/kv/{path}");
+    until("a write succeeds", PATIENCE, || client.put(&path, value).unwrap().status == 204);
+}
+
+#[test]
+fn a_backup_under_load_survives_a_kill_and_fits_a_cluster_of_another_shape() {
+    let mut source = Cluster::start();
+    Backup::of(&numbered(5_000)).expect("restore", source.http_address(0), 0, "restored 5,000");
+    let acknowledged = Arc::new(AtomicU64::new(0));
+    let (mut client, count) = (source.http(1), Arc::downgrade(&acknowledged));
+    let writer = thread::spawn(move || {
+        while let Some(count) = count.upgrade() {
+            put(&mut client, &format!("default/w{}", count.load(Ordering::SeqCst)), "written");
+            count.fetch_add(1, Ordering::SeqCst);
+        }
+    });
+    until("there is load", PATIENCE, || acknowledged.load(Ordering::SeqCst) > 200);
+    let (backup, before) = (Backup::new(), acknowledged.load(Ordering::SeqCst));
+    let running = backup.start("backup", source.http_address(0));
+    until("the backup has begun", PATIENCE, || backup.files() == 1);
+    source.kill(2);
+    let (code, said) = running.ended(PATIENCE);
+    assert_eq!(code, Some(0), "{said}");
+    drop(acknowledged);
+    writer.join().unwrap();
+
+    let target = cluster_of(4, "ring: {partitions: 16}");
+    backup.expect("restore", target.http(0), 0, "restored");
+    let mut client = target.client(3);
+    for number in 0..before {
+        assert_eq!(client.get(&format!("/v1/kv/default/w{number}")).unwrap().body, "written");
+    }
+    backup.expect("backup --overwrite", target.http(1), 0, "16 of 16 partitions");
+    assert!(backup.entries().starts_with(&numbered(5_000)));
+}
+
+#[test]
+fn unusual_entries_come_back_unchanged_and_expired_ones_do_not() {
+    let cluster = cluster_of(1, "ring: {partitions: 2}\nnamespaces: {default: {ttl_ms: 1}}");
+    let mut entries = vec![entry("", ""), entry(*b"\0\xff\r\n", *b"\xfe\0")];
+    entries.extend(numbered(5_000));
+    entries.extend((0..5).map(|number| entry([b'l', number], vec![number; 5 << 20])));
+    entries.push(entry(vec![b'm'; 300_000], "of a long key"));
+    entries.push(Entry { expires: Some(Expiry(4_102_444_800_000)), ..entry("until", "2100") });
+    entries.push(Entry { expires: Some(Expiry(1_000)), ..entry("was", "1970") });
+    let backup = Backup::of(&entries);
+    backup.expect("restore", cluster.http(0), 0, "skipped 1 expired");
+    backup.expect("backup --overwrite", cluster.http(0), 0, "5,009 keys");
+    assert!(backup.entries() == entries[..5_009]);
+    backup.expect("restore --only-missing", cluster.http(0), 0, "skipped 5,009 already present");
+}
+
+#[test]
+fn a_stale_replica_neither_hides_a_write_nor_revives_a_delete() {
+    let (mut cluster, data) = (Cluster::stopped(), tempfile::tempdir().unwrap());
+    restart(&mut cluster, &data, "namespaces: {default: {r: 1}}");
+    put(&mut cluster.http(0), "default/deleted?w=3", "old");
+    cluster.kill(2);
+    put(&mut cluster.http(0), "default/added", "new");
+    assert_eq!(cluster.http(0).delete("/v1/kv/default/deleted").unwrap().status, 204);
+    cluster.kill(0);
+    cluster.launch(2);
+    until("n3 answers", PATIENCE, || cluster.http(2).get("/healthz").is_some());
+    let backup = Backup::new();
+    backup.expect("backup", cluster.http_address(2), 0, "1 key ");
+    assert_eq!(backup.entries(), [entry("added", "new")]);
+}
+
+#[test]
+fn a_write_quorum_of_one_makes_the_backup_wait_for_every_owner() {
+    let (mut cluster, data) = (Cluster::stopped(), tempfile::tempdir().unwrap());
+    restart(&mut cluster, &data, "namespaces: {fast: {w: 1}}");
+    cluster.kill(2);
+    let (backup, node) = (Backup::new(), cluster.http_address(0));
+    backup.expect("backup --retry-for 1", node, 1, "cannot back up namespace fast");
+    assert_eq!(backup.files(), 0);
+
+    let interrupted = backup.start("backup", node);
+    until("the backup has begun", PATIENCE, || backup.files() == 1);
+    interrupted.signal("INT");
+    assert_eq!((interrupted.ended(PATIENCE).0, backup.files()), (Some(1), 0));
+
+    let waiting = backup.start("backup", node);
+    thread::sleep(Duration::from_millis(300));
+    cluster.launch(2);
+    assert_eq!(waiting.ended(PATIENCE).0, Some(0));
+}
+
+#[test]
+fn a_namespace_that_is_no_longer_configured_is_backed_up() {
+    let (mut cluster, data) = (Cluster::stopped(), tempfile::tempdir().unwrap());
+    restart(&mut cluster, &data, "namespaces: {old: {}, new: {}}");
+    for path in ["default/k", "new/k", "old/k"] {
+        put(&mut cluster.http(0), path, path);
+    }
+    restart(&mut cluster, &data, "namespaces: {new: {}}");
+    let (backup, node) = (Backup::new(), cluster.http_address(0));
+    backup.expect("backup", node, 0, "old: 1 key");
+    backup.expect("restore", node, 1, "nothing was restored: the cluster has no namespace old");
+    backup.expect("restore --skip-namespace odl", node, 64, "no namespace odl");
+    backup.expect("restore --skip-namespace old", node, 0, "restored 2 keys");
+    let target = cluster_of(1, "namespaces: {old: {}, new: {}}");
+    backup.expect("restore", target.http(0), 0, "restored 3 keys");
+    assert_eq!(target.client(0).get("/v1/kv/old/k").unwrap().body, "old/k");
+}
+
+#[test]
+fn the_backup_of_a_node_holds_the_keys_that_it_owns() {
+    let cluster = cluster_of(2, "ring: {partitions: 8, replicas: 1}");
+    let (backup, mut entries) = (Backup::new(), numbered(100));
+    Backup::of(&entries).expect("restore", cluster.http(0), 0, "restored 100 keys");
+    backup.expect("backup --node n9", cluster.http(0), 1, "n9 is not a member");
+    backup.expect("backup --node n2", cluster.http(0), 0, "4 of 8 partitions");
+    let mut client = cluster.client(0);
+    entries.retain(|entry| {
+        let owners = client.get(&format!("/v1/ring/owners/{}", entry.key.escape_ascii()));
+        owners.unwrap().body.contains("n2")
+    });
+    assert_eq!(backup.entries(), entries);
+}
+
+#[test]
+fn only_missing_keeps_current_values_and_a_plain_restore_replaces_them() {
+    let cluster = cluster_of(1, "");
+    let (mut client, backup) = (cluster.client(0), Backup::new());
+    put(&mut client, "default/changed", "old");
+    put(&mut client, "default/deleted", "old");
+    backup.expect("backup", cluster.http(0), 0, "2 keys");
+    put(&mut client, "default/changed", "new");
+    assert_eq!(client.delete("/v1/kv/default/deleted").unwrap().status, 204);
+    backup.expect("backup", cluster.http(0), 1, "exists; --overwrite replaces it");
+    backup.expect("restore --only-missing", cluster.http(0), 0, "restored 1 key ");
+    assert_eq!(client.get("/v1/kv/default/changed").unwrap().body, "new");
+    assert_eq!(client.get("/v1/kv/default/deleted").unwrap().body, "old");
+    backup.expect("restore", cluster.http(0), 0, "restored 2 keys");
+    assert_eq!(client.get("/v1/kv/default/changed").unwrap().body, "old");
+}
+
+#[test]
+fn nothing_is_restored_from_a_file_that_is_cut_damaged_or_too_large() {
+    let cluster = cluster_of(1, "fronts: {limits: {value_bytes_max: 65536}}");
+    let backup = Backup::of(&numbered(10));
+    backup.expect("restore --check", cluster.http(0), 0, "default: 10 keys");
+    let whole = fs::read(backup.path()).unwrap();
+    let (last, cut) = whole.split_last().unwrap();
+    let damaged = [cut, &[!last]].concat();
+    for (bytes, error) in [(cut, "incomplete"), (&damaged, "damaged"), (b"hi", "not a peer-ring")] {
+        fs::write(backup.path(), bytes).unwrap();
+        backup.expect("restore", cluster.http(0), 65, error);
+    }
+    let large = Backup::of(&[entry("small", ""), entry("large", vec![0; 2 << 20])]);
+    large.expect("restore", cluster.http(0), 1, "value_bytes_max is 65536");
+    assert_eq!(cluster.client(0).post("/v1/restore/default/all", "no batch").unwrap().status, 400);
+    assert_eq!(cluster.metric(0, "peer_ring_records"), Some(0));
+}
