@@ -336,8 +336,8 @@ fronts:
     output_bytes_max: 134217728
     stall_timeout_ms: 30000
     # Maximum total bytes of requests and replies across a front's connections, not counting small
-    # ones. A request that does not fit gets an overload error. Records have no limit, so leave room
-    # for them. If a control group limits memory, the node lowers this limit,
+    # ones. A request that does not fit gets an overload error. Records have a limit of their own,
+    # data.memory_bytes_max. If a control group limits memory, the node lowers this limit,
     # requests.inflight_bytes_max and both queue limits of links to fit into half of that memory, and
     # logs it. Only limits at their defaults are lowered.
     memory_bytes_max: 1073741824

@@ -258,8 +258,24 @@ pub struct Compare {
     /// look whether it does.
     #[prost(bool, tag = "5")]
     pub asks_back: bool,
+    /// From protocol 3 on: if present, this is a step of a pull, and `digest` is the hash of this branch of the
+    /// sender's hash tree. The range of keys is empty, so a node that skips this field has nothing to do.
     #[prost(message, optional, boxed, tag = "6")]
     pub pull: ::core::option::Option<::prost::alloc::boxed::Box<Pull>>,
+}
+/// A request to describe a branch of the receiver's hash tree.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Pull {
+    #[prost(uint32, tag = "1")]
+    pub depth: u32,
+    #[prost(uint64, tag = "2")]
+    pub path: u64,
+    /// The sender's fence, complete and collected watermarks: epoch and stamp of each, 64 bits, little-endian.
+    #[prost(bytes = "bytes", tag = "3")]
+    pub watermarks: ::prost::bytes::Bytes,
+    /// Whether the receiver must pull from the sender, too.
+    #[prost(bool, tag = "4")]
+    pub asks_back: bool,
 }
 /// Say what you lack of what the sender holds, who owns the partition no more.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -360,8 +376,10 @@ pub struct Copied {
     /// The table key up to which the page goes; absent when it ends with the partition.
     #[prost(bytes = "bytes", optional, tag = "4")]
     pub upto: ::core::option::Option<::prost::bytes::Bytes>,
+    /// From protocol 3 on: the sender's watermarks, as in Pull; empty if it has none.
     #[prost(bytes = "bytes", tag = "5")]
     pub watermarks: ::prost::bytes::Bytes,
+    /// With watermarks: whether the records are omitted because the receiver has the same.
     #[prost(bool, tag = "6")]
     pub is_same: bool,
 }
@@ -371,10 +389,13 @@ pub struct Compared {
     /// Whether this replica holds just what the sender does.
     #[prost(bool, tag = "1")]
     pub is_same: bool,
+    /// From protocol 3 on, in response to a pull: the sender's watermarks, as in Pull.
     #[prost(bytes = "bytes", tag = "2")]
     pub watermarks: ::prost::bytes::Bytes,
+    /// If the branch differs and has many records: the hashes of its 16 children, 64 bits each, little-endian.
     #[prost(bytes = "bytes", tag = "3")]
     pub children: ::prost::bytes::Bytes,
+    /// If it differs and has few: those records.
     #[prost(message, repeated, tag = "4")]
     pub held: ::prost::alloc::vec::Vec<Held>,
 }
@@ -818,7 +839,9 @@ pub enum Refusal {
     Behind = 9,
     /// From protocol 3 on; before it, BAD_COMMAND.
     UnreadableRecord = 10,
-    Panicked = 11, OutOfMemory = 12,
+    Panicked = 11,
+    /// From protocol 3 on: the request would add data, and this node has reached its memory limit.
+    OutOfMemory = 12,
 }
 impl Refusal {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -838,7 +861,8 @@ impl Refusal {
             Self::NotReady => "REFUSAL_NOT_READY",
             Self::Behind => "REFUSAL_BEHIND",
             Self::UnreadableRecord => "REFUSAL_UNREADABLE_RECORD",
-            Self::Panicked => "REFUSAL_PANICKED", Self::OutOfMemory => "",
+            Self::Panicked => "REFUSAL_PANICKED",
+            Self::OutOfMemory => "REFUSAL_OUT_OF_MEMORY",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -856,6 +880,7 @@ impl Refusal {
             "REFUSAL_BEHIND" => Some(Self::Behind),
             "REFUSAL_UNREADABLE_RECORD" => Some(Self::UnreadableRecord),
             "REFUSAL_PANICKED" => Some(Self::Panicked),
+            "REFUSAL_OUT_OF_MEMORY" => Some(Self::OutOfMemory),
             _ => None,
         }
     }
@@ -1129,7 +1154,9 @@ pub enum FailureCode {
     Stopping = 12,
     /// From protocol 3 on; before it, BAD_COMMAND.
     UnreadableRecord = 13,
-    Panicked = 14, OutOfMemory = 15,
+    Panicked = 14,
+    /// From protocol 3 on: with may_have_happened.
+    OutOfMemory = 15,
 }
 impl FailureCode {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -1152,7 +1179,8 @@ impl FailureCode {
             Self::WrongEpoch => "FAILURE_CODE_WRONG_EPOCH",
             Self::Stopping => "FAILURE_CODE_STOPPING",
             Self::UnreadableRecord => "FAILURE_CODE_UNREADABLE_RECORD",
-            Self::Panicked => "FAILURE_CODE_PANICKED", Self::OutOfMemory => "",
+            Self::Panicked => "FAILURE_CODE_PANICKED",
+            Self::OutOfMemory => "FAILURE_CODE_OUT_OF_MEMORY",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -1173,6 +1201,7 @@ impl FailureCode {
             "FAILURE_CODE_STOPPING" => Some(Self::Stopping),
             "FAILURE_CODE_UNREADABLE_RECORD" => Some(Self::UnreadableRecord),
             "FAILURE_CODE_PANICKED" => Some(Self::Panicked),
+            "FAILURE_CODE_OUT_OF_MEMORY" => Some(Self::OutOfMemory),
             _ => None,
         }
     }
@@ -1210,5 +1239,3 @@ impl SizeOf {
         }
     }
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Pull { #[prost(uint32, tag = "1")] pub depth: u32, #[prost(uint64, tag = "2")] pub path: u64, #[prost(bytes = "bytes", tag = "3")] pub watermarks: ::prost::bytes::Bytes, #[prost(bool, tag = "4")] pub asks_back: bool }

@@ -53,11 +53,6 @@ impl Client {
         self.ask("POST", path, body)
     }
 
-    /// Sends a DELETE. Returns `None` if there is no response.
-    pub fn delete(&mut self, path: &str) -> Option<Answer> {
-        self.ask("DELETE", path, "")
-    }
-
     /// A raw connection, for sending invalid requests.
     pub fn raw(&self) -> TcpStream {
         TcpStream::connect(self.address).unwrap()
