@@ -35,6 +35,8 @@ pub struct Exchange {
     seat: Seat,
     settings: Settings,
     health: Arc<Health>,
+    /// The peers whose links speak a wire version without the exchange.
+    outdated: BTreeSet<Seat>,
     ids: RequestIds,
     pulls: BTreeMap<Source, ScheduledPull>,
     /// The pulls whose next request can be sent.
@@ -92,6 +94,7 @@ impl Exchange {
             seat,
             settings: settings.clone(),
             health: Arc::default(),
+            outdated: BTreeSet::new(),
             // Far from the ids that the handoffs of the same actor draw.
             ids: RequestIds::new(actor, NodeId(run.0 ^ 1 << 63)),
             pulls: BTreeMap::new(),
@@ -125,7 +128,7 @@ impl Exchange {
     /// The partitions with an overdue pull from a live owner, each with that owner.
     pub fn overdue(&self) -> impl Iterator<Item = (PartitionId, Seat)> {
         let overdue = self.pulls.iter().filter(|(_, pull)| pull.is_overdue);
-        overdue.map(|(source, _)| *source).filter(|(_, owner)| is_alive(&self.health, *owner))
+        overdue.map(|(source, _)| *source).filter(|(_, owner)| self.takes_part(*owner))
     }
 
     fn set_ring(&mut self, now: Now, ring: &Ring, partitions: Vec<PartitionId>) {
@@ -179,6 +182,10 @@ impl Exchange {
         }
     }
 
+    fn takes_part(&self, seat: Seat) -> bool {
+        self.health.state(seat) == PeerState::Alive && !self.outdated.contains(&seat)
+    }
+
     fn has_room(&self) -> bool {
         self.inflight.len() < INFLIGHT_MAX.min(self.settings.pages_max)
     }
@@ -189,8 +196,9 @@ impl Exchange {
             && self.budget.closed(now.tick, false).is_none()
             && let Some(source @ (partition, to)) = self.queue.pop_front()
         {
+            let takes_part = self.takes_part(to);
             let pull = self.pulls.get_mut(&source).expect("only scheduled pulls are queued");
-            if !is_alive(&self.health, to) {
+            if !takes_part {
                 pull.give_up();
                 continue;
             }
@@ -221,6 +229,9 @@ impl Exchange {
         else {
             return;
         };
+        if let Response::Compared { .. } = response {
+            self.outdated.insert(from);
+        }
         if let Response::Fetched { records } = &response {
             let bytes = bytes_in(records);
             self.budget.spend(now.tick, bytes);
@@ -276,10 +287,6 @@ impl ScheduledPull {
     }
 }
 
-fn is_alive(health: &Health, seat: Seat) -> bool {
-    health.state(seat) == PeerState::Alive
-}
-
 impl Actor for Exchange {
     type In = In;
     type Out = Out;
@@ -305,6 +312,9 @@ impl Actor for Exchange {
             In::Answer { from, id, response } => self.answer(now, from, id, response, out),
             In::Settled { id, state } => self.settle(now, id, state),
             In::LinkLost(seat) => {
+                if self.outdated.remove(&seat) {
+                    self.retry_at.get_or_insert(now.tick + RETRY_PAUSE);
+                }
                 for (id, _) in self.lost(|owner, _| owner == seat) {
                     self.settle(now, id, PullState::Failed);
                 }

@@ -187,7 +187,12 @@ impl ReplicaStore {
         if let Some(theirs) = &source.marks {
             self.learn(now, theirs.marks, out);
             if !theirs.is_same || crate::planted!("same-page-is-empty") {
-                self.remove_obsolete(records, source, theirs.marks.obsolete_below());
+                // An owner may hold the last copy of what an incomplete source lacks.
+                let below = match self.place.is_returning() {
+                    true => theirs.marks.collected,
+                    false => theirs.marks.obsolete_below(),
+                };
+                self.remove_obsolete(records, source, below);
             }
             if source.upto.is_none() {
                 self.collector.copied = self.collector.copied.max(theirs.marks.complete);

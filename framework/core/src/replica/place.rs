@@ -251,6 +251,11 @@ impl ReplicaPlace {
         Err(Refusal::NotReady)
     }
 
+    /// Whether it is a former owner that joins again, with records from that time.
+    pub fn is_returning(&self) -> bool {
+        self.role == Role::Target && self.has_leftovers
+    }
+
     /// Whether `seat` is that of an owner or a target.
     pub fn has_replica(&self, seat: Seat) -> bool {
         self.ring.as_ref().is_some_and(|ring| ring.has_replica(self.partition, seat))

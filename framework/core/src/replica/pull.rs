@@ -89,11 +89,9 @@ impl ReplicaStore {
             Response::Summarized(summarized) => {
                 self.learn(now, summarized.marks, out);
                 pull.theirs.get_or_insert(summarized.marks);
-                self.take_summary(&mut pull, summarized.summary)
+                self.take_summary(now, &mut pull, summarized.summary)
             }
             Response::Fetched { records } => self.take_fetched(&mut pull, &records),
-            // The owner speaks an older version of the wire, which has no hash trees.
-            Response::Compared { .. } => return PullState::Done,
             _ => None,
         };
         match taken.and(pull.theirs) {
@@ -109,12 +107,21 @@ impl ReplicaStore {
         }
     }
 
-    fn take_summary(&self, pull: &mut Pull, summary: Summary) -> Option<()> {
+    fn take_summary(&self, now: Now, pull: &mut Pull, summary: Summary) -> Option<()> {
         // During a removal most branches differ, for no reason.
         let branch = pull.branches.pop().filter(|_| !self.collector.is_removing())?;
         match summary {
             Summary::Same => {}
-            Summary::Keys(held) => pull.keys = self.lacking(&held, Watermark::NONE),
+            Summary::Keys(mut held) => {
+                // The other owner's sweep may not have reached a value that was collected here.
+                let collected = self.collector.marks.collected;
+                held.retain(|(key, it)| {
+                    !(it.is_expired(now.wall)
+                        && collected.covers(*it)
+                        && self.table.get(key).is_none())
+                });
+                pull.keys = self.lacking(&held, Watermark::NONE);
+            }
             Summary::Children(theirs) => {
                 reached(Mark::TreeDescended);
                 let own = tree::children(self.table.as_ref(), branch);

@@ -21,15 +21,22 @@ impl ReplicaStore {
         self.room = room;
     }
 
-    /// Refuses `records` that add data, if there is less room than `needed`.
-    pub(super) fn check_room(&self, records: &[Entry], needed: Room) -> Result<(), Refusal> {
-        let grows = |Entry { key, record }: &Entry| match (&record.value, self.table.get(key)) {
-            (Some(value), Some(held)) => value.len() > held.value_bytes(),
+    /// Whether storing `records` would add data.
+    #[must_use]
+    pub fn would_grow(&self, records: &[Entry]) -> bool {
+        records.iter().any(|Entry { key, record }| match (&record.value, self.table.get(key)) {
+            (Some(value), Some(held)) => {
+                record.freshness > held.freshness && value.len() > held.value_bytes()
+            }
             (Some(_), None) => true,
             // Deletes must work, and their tombstones are collected.
             (None, _) => false,
-        };
-        if self.room < needed && records.iter().any(grows) {
+        })
+    }
+
+    /// Refuses `records` that add data, if there is less room than `needed`.
+    pub(super) fn check_room(&self, records: &[Entry], needed: Room) -> Result<(), Refusal> {
+        if self.room < needed && self.would_grow(records) {
             reached(Mark::MemoryFull);
             return Err(Refusal::OutOfMemory);
         }

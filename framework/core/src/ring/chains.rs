@@ -186,7 +186,7 @@ fn owners_that_are_left_keep_their_partitions_when_others_are_gone() {
     for strategy in [Strategy::Balanced, Strategy::Tokens, Strategy::Modulo, Strategy::Full] {
         let ring = founded(&[0, 1, 2, 3, 4, 5].into(), strategy);
         let gone = [member(1).seat(), member(2).seat()];
-        let after = ring.without(Wall(0), &gone).unwrap();
+        let after = ring.without(Wall(0), &gone, &[member(3).seat()]).unwrap();
         for partition in ring.partitions().iter() {
             let mut left = ring.owners(partition, ring.replicas()).to_vec();
             left.retain(|seat| !gone.contains(seat));

@@ -192,11 +192,12 @@ impl Ring {
     /// The settled ring without the members `gone`, which hand nothing over. A move is abandoned.
     ///
     /// Every other owner keeps its partitions. New owners take the free places, and recover from
-    /// the owners that are left.
+    /// the owners that are left. Members that are `away` are chosen last: they may not know yet that
+    /// an earlier move took the partition from them.
     ///
     /// # Errors
     /// [`RingError`] when the remaining members make no ring.
-    pub fn without(&self, now: Wall, gone: &[Seat]) -> Result<Self, RingError> {
+    pub fn without(&self, now: Wall, gone: &[Seat], away: &[Seat]) -> Result<Self, RingError> {
         let mut parts = Parts { target: None, reason: Reason::Recovered, ..self.to_parts() };
         parts.members.retain(|member| !gone.contains(&member.seat()));
         parts.become_members();
@@ -206,7 +207,13 @@ impl Ring {
         let list = |partition| {
             let owners = self.owners(partition, self.replicas());
             let new = placed.preference(partition).iter().filter(|seat| !owners.contains(seat));
-            owners.iter().filter(|seat| !gone.contains(seat)).chain(new).take(placed.width())
+            let (last, first): (Vec<_>, Vec<_>) = new.partition(|seat| away.contains(seat));
+            owners
+                .iter()
+                .filter(|seat| !gone.contains(seat))
+                .chain(first)
+                .chain(last)
+                .take(placed.width())
         };
         let lists = parts.partitions.iter().flat_map(list).copied().collect();
         parts.layout = Layout::new(placed.replicas(), placed.width(), lists);

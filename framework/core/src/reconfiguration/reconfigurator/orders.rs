@@ -144,13 +144,14 @@ impl Reconfigurator {
         // A node that is back without its data stays an owner, and recovers.
         let gone: Vec<_> =
             seats.iter().copied().filter(|it| self.known.present(*it).is_none()).collect();
+        let away = self.known.unreachable(ring.members().iter().map(|it| it.seat()));
         let voters = ring.voters();
         let left = voters.iter().filter(|seat| !seats.contains(seat)).count();
         if left * 2 > voters.len() && !crate::planted!("recovers-without-need") {
             if policy::can_evict(&ring, &gone) {
                 return Err(OrderRefused::NotNeeded);
             }
-            return Ok(Recovery::Proposed(ring.without(now.wall, &gone)?.into()));
+            return Ok(Recovery::Proposed(ring.without(now.wall, &gone, &away)?.into()));
         }
         let ring = match left {
             // No voter remains, so the members that have returned become the voters.
@@ -167,7 +168,7 @@ impl Reconfigurator {
             return Err(OrderRefused::NotAMember { name: self.known.own().member.name.clone() });
         }
         let all_stay = gone.is_empty() || crate::planted!("the-lost-go-on-voting");
-        let ring = if all_stay { ring } else { ring.without(now.wall, &gone)?.into() };
+        let ring = if all_stay { ring } else { ring.without(now.wall, &gone, &away)?.into() };
         Ok(Recovery::Imposed(ring.recover(now.wall, &seats, self.seat).into()))
     }
 }

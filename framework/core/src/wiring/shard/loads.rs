@@ -131,7 +131,9 @@ impl Shard {
                 let outcome = Err(if as_primary { refusal } else { Refusal::NotReady });
                 replica::Out::ExecutedAndReplicated { id, outcome }
             }
-            replica::In::TransferRequest { id, .. } => return self.page_undelivered(id),
+            replica::In::TransferRequest { id, .. } | replica::In::Merge { id, .. } => {
+                return self.page_undelivered(id);
+            }
             _ => unreachable!("only requests are refused"),
         };
         self.from_replica.push(answer);

@@ -9,7 +9,7 @@ use crate::handoff::transfer::Kind;
 use crate::id::{CallerId, PartitionId, RequestId, Seat};
 use crate::peer::{Refusal, Request, Response};
 use crate::rare::{Mark, reached};
-use crate::replica::{self, Origin, Room, TransferRequest, bytes_in};
+use crate::replica::{self, Origin, Room, bytes_in};
 use crate::wiring::ShardOut;
 use crate::wiring::shard::cache::Cache;
 use crate::wiring::shard::{Shard, Step};
@@ -81,11 +81,13 @@ impl Shard {
         }
     }
 
-    /// Whether `input` requests a page for a replica that has not caught up.
+    /// Whether `input` is a page with more data for a replica that has not caught up.
     fn is_fill(&self, partition: PartitionId, input: &replica::In) -> bool {
         let store = self.replicas[usize::from(partition.0)].as_ref();
-        matches!(input, replica::In::TransferRequest { wanted: TransferRequest::Copy { .. }, .. })
-            && store.is_some_and(|store| !store.has_caught_up())
+        let (Some(store), replica::In::Merge { records, .. }) = (store, input) else {
+            return false;
+        };
+        !store.has_caught_up() && store.would_grow(records)
     }
 
     /// Tells the handoffs when throttling for client load starts or ends. Parked commands do not

@@ -163,3 +163,30 @@ fn an_evicted_owner_brings_back_nothing_that_was_deleted_and_collected() {
         assert_eq!(each(&cluster, |it| it.records), [500; 3]);
     }
 }
+
+#[test]
+fn an_expired_value_is_not_pulled_back_from_an_owner_that_has_not_swept_it() {
+    let mut cluster = exchanging();
+    let mut expiring = record("k", 1, Some(1));
+    expiring.record.freshness.expires = cluster.now.wall.0 + 60_000;
+    let first = cluster.owner(0);
+    cluster.set_ahead(&first, Duration::from_secs(60));
+    give(&mut cluster, &NODES, &[expiring]);
+    wait(&mut cluster, 30);
+    let shard = cluster.shard(&first);
+    assert_eq!((shard.stats().collected, shard.transferred().records_pulled), (1, 0));
+}
+
+#[test]
+fn deletes_free_an_owner_that_was_too_full_for_its_repair() {
+    let mut cluster = exchanging();
+    give(&mut cluster, &NODES, &many(110, 1, Some(1)));
+    let limit = cluster.shard("c").stats().memory_bytes() * 4 / 5;
+    cluster.tell(seat("c"), 0, ShardIn::MemoryLimit(limit));
+    give(&mut cluster, &NODES, &[record("missed", 1, Some(1))]);
+    wait(&mut cluster, 6);
+    assert_eq!(each(&cluster, |it| it.records), [111, 111, 110]);
+    give(&mut cluster, &NODES, &many(50, 2, None));
+    wait(&mut cluster, 20);
+    assert_eq!(each(&cluster, |it| it.records + it.tombstones), [61; 3]);
+}
