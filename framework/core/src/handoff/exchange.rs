@@ -249,6 +249,7 @@ impl Exchange {
         let pull = self.pulls.get_mut(&source).expect("only scheduled pulls are in flight");
         match (state, pull.phase) {
             (PullState::Continues, _) => self.queue.push_front(source),
+            (PullState::Partial, _) => pull.give_up(),
             (PullState::Done, Phase::Running { since, .. }) => {
                 self.counters.pulls += 1;
                 (pull.phase, pull.synced_at, pull.timeouts) = (Phase::Idle, since, 0);

@@ -125,6 +125,8 @@ pub enum Waits {
     OtherRing(Seat),
     /// This peer is overloaded.
     Busy(Seat),
+    /// This peer has reached its memory limit.
+    Full(Seat),
     /// Other transfers are ahead in the queue.
     Turn,
     /// The rate limit has been reached.

@@ -19,6 +19,8 @@ pub enum PullState {
     Continues,
     /// The replica holds all that the other owner held at the start.
     Done,
+    /// It has ended without the records for which there is no memory.
+    Partial,
     /// It must start again.
     Failed,
 }
@@ -33,6 +35,8 @@ pub(super) struct Pull {
     keys: Vec<Bytes>,
     /// This replica's `collected` watermark at the last request.
     collected: Watermark,
+    /// Whether records were skipped for lack of memory.
+    is_partial: bool,
 }
 
 impl ReplicaStore {
@@ -44,6 +48,7 @@ impl ReplicaStore {
             branches: vec![Branch::ROOT],
             keys: Vec::new(),
             collected: Watermark::NONE,
+            is_partial: false,
         });
         pull.collected = marks.collected;
         match pull.branches.last() {
@@ -91,12 +96,14 @@ impl ReplicaStore {
                 pull.theirs.get_or_insert(summarized.marks);
                 self.take_summary(now, &mut pull, summarized.summary)
             }
-            Response::Fetched { records } => self.take_fetched(&mut pull, &records),
+            Response::Fetched { records } => self.take_fetched(&mut pull, records),
             _ => None,
         };
+        let has_ended = pull.branches.is_empty() && pull.keys.is_empty();
         match taken.and(pull.theirs) {
             None => PullState::Failed,
-            Some(theirs) if pull.branches.is_empty() && pull.keys.is_empty() => {
+            Some(_) if has_ended && pull.is_partial => PullState::Partial,
+            Some(theirs) if has_ended => {
                 self.note_pull(now, owner, theirs, out);
                 PullState::Done
             }
@@ -121,6 +128,11 @@ impl ReplicaStore {
                         && self.table.get(key).is_none())
                 });
                 pull.keys = self.lacking(&held, Watermark::NONE);
+                // A full replica still takes the deletes that free it.
+                if self.room == Room::Full {
+                    pull.is_partial |=
+                        pull.keys.extract_if(.., |key| self.table.get(key).is_none()).count() > 0;
+                }
             }
             Summary::Children(theirs) => {
                 reached(Mark::TreeDescended);
@@ -133,7 +145,7 @@ impl ReplicaStore {
         Some(())
     }
 
-    fn take_fetched(&mut self, pull: &mut Pull, records: &[Entry]) -> Option<()> {
+    fn take_fetched(&mut self, pull: &mut Pull, mut records: Vec<Entry>) -> Option<()> {
         // The response may be older than a tombstone that was removed since the request.
         if pull.collected != self.collector.marks.collected {
             return None;
@@ -144,8 +156,11 @@ impl ReplicaStore {
             None => pull.keys.len(),
         };
         pull.keys.drain(..answered);
-        self.check_room(records, Room::Reserve).ok()?;
-        if self.merge(records, Watermark::NONE).ok()? > 0 {
+        if self.room == Room::Full {
+            let grows = |entry: &mut Entry| self.would_grow(std::slice::from_ref(entry));
+            pull.is_partial |= records.extract_if(.., grows).count() > 0;
+        }
+        if self.merge(&records, Watermark::NONE).ok()? > 0 {
             reached(Mark::RecordPulled);
         }
         Some(())

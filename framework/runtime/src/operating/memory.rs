@@ -26,11 +26,16 @@ impl Shared {
     /// The warning, if records take at least `percent` of the limit.
     async fn memory_warning(&self, percent: u64) -> Option<String> {
         let bytes_max = self.memory_bytes_max?;
-        let used = self.stats().await.shards.table.memory_bytes() * 100 / bytes_max.max(1);
+        let table = self.stats().await.shards.table;
+        let remedy = match table.tombstones > table.records {
+            true => "most are tombstones, which go when all owners are up or evicted",
+            false => "delete keys, add nodes, or raise data.memory_bytes_max",
+        };
+        let used = table.memory_bytes() * 100 / bytes_max.max(1);
         (used >= percent).then(|| {
             format!(
                 "the records of {} take {used} % of its memory limit of {bytes_max} bytes; at the limit \
-                 it refuses new data: delete keys, add nodes, or raise data.memory_bytes_max",
+                 it refuses new data: {remedy}",
                 self.name
             )
         })

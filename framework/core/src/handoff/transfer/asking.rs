@@ -10,6 +10,8 @@ use crate::peer::{Refusal, Response};
 /// The first and the maximum backoff after a failed request.
 const REST_FIRST: Duration = Duration::from_millis(10);
 const REST_MAX: Duration = Duration::from_millis(200);
+/// The backoff from a peer that has no memory for a page. Each attempt sends the page again.
+const REST_WHEN_FULL: Duration = Duration::from_secs(3);
 
 /// The state of page requests to one peer for one partition.
 #[derive(Debug)]
@@ -69,7 +71,8 @@ pub(crate) fn rest_after(peer: Seat, response: &Response) -> (Duration, Option<W
         Refusal::WrongEpoch | Refusal::Behind | Refusal::NotReady => {
             (Duration::ZERO, Some(Waits::OtherRing(peer)))
         }
-        Refusal::Overloaded | Refusal::OutOfMemory => (Duration::ZERO, Some(Waits::Busy(peer))),
+        Refusal::OutOfMemory => (REST_WHEN_FULL, Some(Waits::Full(peer))),
+        Refusal::Overloaded => (Duration::ZERO, Some(Waits::Busy(peer))),
         Refusal::Recovering => (RETRY_PAUSE, Some(Waits::Recovering(peer))),
         Refusal::NotOwner
         | Refusal::NotPrimary

@@ -82,8 +82,9 @@ pub enum OrderRefused {
     },
     /// The voters that are left suffice to decide as usual.
     #[error(
-        "nothing was done: enough voters are left to decide without this, and enough owners to copy \
-         from. Lost nodes are evicted eventually, or at once with `peer-ring ring apply --remove`"
+        "nothing was done: if no others are lost, enough voters are left to decide without this, and \
+         enough owners to copy from. Lost nodes are evicted eventually, or at once with `peer-ring \
+         ring apply --remove`. If more nodes are lost, name all of them"
     )]
     NotNeeded,
     /// Too few voters responded. The change may still be decided if they received it.

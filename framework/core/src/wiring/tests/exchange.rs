@@ -190,3 +190,16 @@ fn deletes_free_an_owner_that_was_too_full_for_its_repair() {
     wait(&mut cluster, 20);
     assert_eq!(each(&cluster, |it| it.records + it.tombstones), [61; 3]);
 }
+
+#[test]
+fn a_full_owner_takes_the_deletes_that_it_has_missed() {
+    let mut cluster = exchanging();
+    give(&mut cluster, &NODES, &many(1_000, 1, Some(1)));
+    cluster.tell(seat("c"), 0, ShardIn::MemoryLimit(50_000));
+    let new: Vec<_> = (0..200).map(|key| record(&format!("new {key}"), 2, Some(1))).collect();
+    give(&mut cluster, &["a", "b"], &[many(1_000, 2, None), new].concat());
+    wait(&mut cluster, 6);
+    assert_eq!(each(&cluster, |it| it.tombstones), [1_000; 3]);
+    wait(&mut cluster, 20);
+    assert_eq!(each(&cluster, |it| it.records + it.tombstones), [200; 3]);
+}
