@@ -44,7 +44,7 @@ class Node:
         self.folder, self.process = folder / name, None
         self.folder.mkdir()
 
-    def start(self, binary, wire_max, members):
+    def start(self, binary, wire_max, members, **more):
         listen = {"peers": self.peers, "resp": self.resp, "http": self.http}
         config = {
             "cluster": "ci",
@@ -52,6 +52,7 @@ class Node:
             "listen": {front: f"127.0.0.1:{port}" for front, port in listen.items()},
             "discovery": {"static": {"members": members}},
             "data": {"directory": str(self.folder / "data")},
+            **more,
         }
         if wire_max:
             config["links"] = {"wire_max": wire_max}

@@ -78,14 +78,17 @@ fn a_pipeline_through_a_node_that_owns_nothing_of_it_sees_its_own_writes() {
 #[test]
 fn many_large_values_at_once_wait_for_their_turn_and_small_ones_pass() {
     const BYTES: usize = 15 << 20;
-    let world = World::within(Duration::from_secs(5), 3, Kv::default(), fronts());
+    let world = World::within(Duration::from_secs(15), 3, Kv::default(), fronts());
     let has_ended = Arc::new(AtomicBool::new(false));
     let small = std::thread::spawn({
         let (mut redis, has_ended) = (Redis::to(world.redis[0]), Arc::clone(&has_ended));
         move || {
             while !has_ended.load(Ordering::Relaxed) {
-                assert_eq!(redis.ask("SET small 1"), "+OK");
-                assert_eq!(redis.ask("GET small"), "1");
+                for (command, reply) in [("SET small 1", "+OK"), ("GET small", "1")] {
+                    let asked = std::time::Instant::now();
+                    assert_eq!(redis.ask(command), reply);
+                    assert!(asked.elapsed() < Duration::from_secs(5));
+                }
             }
         }
     });

@@ -314,7 +314,7 @@ fn a_recording_of_another_version_is_refused_by_its_number() {
     file[16] = 9;
     let error = Recording::read(file.into()).unwrap_err();
     assert_eq!(error, FlightError::Version { found: 9 });
-    let said = "this recording is of version 9, and this build reads version 7";
+    let said = "this recording is of version 9, and this build reads version 8";
     assert_eq!(error.to_string(), said);
 }
 

@@ -109,6 +109,6 @@ mod tests {
             zookeeper("z:2181")
         );
         assert_eq!(zookeeper("localhost:2181"), "");
-        assert!(said("discovery: {kubernetes: {service: a}}").contains("whom kubernetes finds"));
+        assert!(said("discovery: {kubernetes: {service: a}}").contains("discovered by kubernetes"));
     }
 }

@@ -151,10 +151,12 @@ fn what_may_be_lost_with_the_directories_of_most_owners_is_said() {
     }
     (0..2).for_each(|at| cluster.launch(at));
     until("they are there", PATIENCE, || {
-        cluster
-            .http(2)
-            .get("/v1/ring")
-            .is_some_and(|ring| ring.body.contains("recover --lost n1 n2"))
+        (0..3).all(|at| {
+            cluster
+                .http(at)
+                .get("/v1/ring")
+                .is_some_and(|ring| ring.body.contains("recover --lost n1 n2"))
+        })
     });
     let address = cluster.http_address(2).to_string();
     let order = ["ring", "recover", "--lost", "n1", "n2", "--yes", "--address", &address];

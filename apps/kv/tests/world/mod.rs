@@ -6,6 +6,7 @@ pub mod redis;
 pub mod tools;
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::mpsc;
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -94,7 +95,12 @@ pub fn fronts() -> FrontConfig {
 
 /// An unused address.
 pub fn free_address() -> SocketAddr {
-    TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap().local_addr().unwrap()
+    // Below the ephemeral range, where another test's connection could take the port.
+    static NEXT: AtomicU32 = AtomicU32::new(0);
+    let port =
+        || 12_000 + (std::process::id() * 97 + NEXT.fetch_add(1, Ordering::Relaxed)) % 18_000;
+    let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, u16::try_from(port).ok()?)).ok();
+    std::iter::repeat_with(port).take(1_000).find_map(bind).unwrap().local_addr().unwrap()
 }
 
 type Started = (Vec<SocketAddr>, Vec<SocketAddr>);

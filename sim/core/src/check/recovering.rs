@@ -41,6 +41,15 @@ pub fn answered(node: NodeIndex, peer: NodeIndex, partition: PartitionId) -> Vio
     Violation::new(NAME, text)
 }
 
+/// The violation of a `node` that would trust a recovering replica after a restart.
+#[must_use]
+pub fn marked_complete(node: NodeIndex, partition: PartitionId) -> Violation {
+    Violation::new(
+        NAME,
+        format!("{node} is recovering partition {partition}, and marks it as complete"),
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use peer_ring_core::id::AppId;

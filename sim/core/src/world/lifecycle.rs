@@ -136,6 +136,7 @@ impl World {
 
     /// Starts persisting a shard's changes.
     pub(super) fn persist_records(&mut self, node: NodeIndex, index: u8, order: StorageOrder) {
+        self.look_at_order(node, &order);
         let (now, number) = (self.now.at, order.number);
         let machine = &mut self.nodes[node.at()];
         let start = machine.starts;

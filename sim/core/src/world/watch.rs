@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use peer_ring_core::id::{Epoch, PartitionId};
 use peer_ring_core::peer::{Body, Message, Request};
+use peer_ring_core::storage::{Change, Order};
 use peer_ring_core::view::PeerState;
 
 use crate::check::{Violation, links, proposals, recovering, sealed};
@@ -64,6 +65,18 @@ impl World {
         };
         let partition = recovering::to_be_refused(request, self.nodes[node.at()].knew_at_crash)?;
         self.replica(node, partition)?.is_recovering().then_some(partition)
+    }
+
+    /// Checks that `order` marks no replica of `node` as complete that has not caught up.
+    pub(super) fn look_at_order(&mut self, node: NodeIndex, order: &Order) {
+        for change in &order.changes {
+            if let Change::Place(partition, place) = change
+                && !place.caught_up.is_none()
+                && !self.has_caught_up(node, *partition)
+            {
+                self.judge(Err(recovering::marked_complete(node, *partition)));
+            }
+        }
     }
 
     /// Checks what the sender of `hop` thinks of a peer to which it has just lost its link.

@@ -115,7 +115,11 @@ pub const BUGS: &[Bug] = &[
         LOST,
         SIBLINGS,
     ),
-    bug("lost-disk-keeps-its-id", "a node that lost its disk uses its old id and counters", LOST),
+    bug(
+        "lost-disk-keeps-its-id",
+        "a node that lost its disk uses its old id and counters",
+        &["recovering", "kept", "durable"],
+    ),
     // Records on disks.
     bug("said-before-it-is-kept", "an answer leaves before what it says is kept", LOST),
     bug("read-before-it-is-kept", "a node counts and shows its own copy before that is kept", LOST),
@@ -128,7 +132,11 @@ pub const BUGS: &[Bug] = &[
         "a partition that a disk has lost counts for new writes",
         &["recovering"],
     ),
-    bug("complete-before-it-is", "a partition is marked complete while it is being filled", LOST),
+    bug(
+        "complete-before-it-is",
+        "a partition is marked complete while it is being filled",
+        &["recovering"],
+    ),
     bug("evicted-is-left-out", "a page lacks the values that are on the disk alone", LOST),
     bug("loaded-replaces-newer", "a value from the disk replaces what was written meanwhile", LOST),
     bug(

@@ -103,7 +103,7 @@ fn what_does_not_fit_a_datagram_is_refused() {
     let wide = Settings { datagram_bytes_max: 8_900, ..settings() };
     assert_eq!(wide.check(&own), Ok(()));
     let said = complaint(|it| it.datagram_bytes_max = 100);
-    assert_eq!(said, "datagram_bytes_max: is 100, from 508 to 65507 works");
+    assert_eq!(said, "datagram_bytes_max: is 100, must be from 508 to 65507");
 }
 
 #[test]

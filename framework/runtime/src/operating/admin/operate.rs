@@ -323,7 +323,7 @@ mod tests {
         let remove = vec![name("n2"), name("n3")];
         let change = Change { remove, ..Change::default() };
         let said = warnings(&name("n1"), &view, &change, &plan(&["n1"]));
-        assert!(said[0].starts_with("n2 runs"), "{said:?}");
+        assert!(said[0].starts_with("n2 is running"), "{said:?}");
         assert_eq!(said[1], "each record will have fewer copies: 1, not 3");
         assert_eq!(said.len(), 2);
         assert!(
