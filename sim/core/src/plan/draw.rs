@@ -164,7 +164,11 @@ fn switches(swarm: &Swarm, stream: &mut Stream) -> BTreeMap<Mark, u16> {
 /// exchange, which would hide the mistakes of other repairs.
 fn exchange(cluster: &mut Cluster, stream: &mut Stream) {
     let every = *stream.pick(&[0, 0, 1_000, 2_000, 5_000]);
+    // A round must fit into its interval, or partitions are rightly reported as under-replicated.
+    let is_slow =
+        cluster.transfers.pages_max == 1 && cluster.latency.longest() > Duration::from_millis(100);
     if every > 0 {
+        let every = if is_slow { 5_000 } else { every };
         cluster.transfers.exchange_every = Duration::from_millis(every);
         cluster.transfers.tombstone_grace = Duration::from_millis(*stream.pick(&[20, 200, 1_000]));
     }
