@@ -6,7 +6,8 @@
 //! offers the page's keys and sends the records that the owner lacks. Only the owners of a
 //! **settled** ring can confirm, since those of a moving ring may not stay. A confirmation holds
 //! for one layout, so all comparisons restart when the layout changes. An unreachable or recovering
-//! owner cannot confirm, and the table waits for it.
+//! owner cannot confirm, and the table waits for it. An owner takes no record below its
+//! [fence](crate::replica::Watermarks) for a key that it lacks: the key may have been deleted.
 //!
 //! A node that remains an owner checks the other owners in the same way. If another owner may have
 //! missed an acknowledged write, it is asked to confirm the whole partition and is sent the records

@@ -6,7 +6,8 @@
 //! It has caught up in three cases: it was named in the partition's first layout, before any data
 //! existed; it had caught up and has been an owner ever since; or it **joined** as a target and the
 //! ring has settled with it as an owner. Any other owner must recover. A **target** is a future
-//! owner and must join. It responds from the start, and counts in the quorums that the coordinator
+//! owner and must join. With records left from an earlier time as an owner, it serves no read
+//! until then. Otherwise it responds from the start, and counts in the quorums that the coordinator
 //! includes it in. Any other replica that still holds records is **orphaned**.
 //!
 //! A primary **leads** once it holds the writes that its predecessors acknowledged. It keeps

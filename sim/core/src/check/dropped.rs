@@ -3,7 +3,8 @@
 //! A former owner may hold the only copy of a write that was never acknowledged, but that a reader
 //! may have seen. So its records are noted when the ring takes a partition from it. When it drops
 //! the partition, they are compared one by one with the owners' records. Owners that are down, or
-//! have lost their memory since, are skipped.
+//! have lost their memory since, are skipped. So are records below the fence of an owner that
+//! lacks their key.
 
 use std::collections::BTreeMap;
 

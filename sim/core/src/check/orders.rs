@@ -1,5 +1,5 @@
 //! An operator's order to continue without lost nodes is executed if no ring could be decided
-//! otherwise, and rejected if enough voters remain.
+//! otherwise, or if a partition has lost most of its owners. In other cases it is rejected.
 //!
 //! Such an order discards any state that only the lost nodes had, so it must never do more than
 //! necessary.
