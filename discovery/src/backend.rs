@@ -7,7 +7,7 @@ use tokio::select;
 use tokio::time::{Instant, interval, sleep, timeout};
 
 use peer_ring_discovery_core::Backoff;
-use peer_ring_discovery_core::retry::{Retry, Trouble, Verdict};
+use peer_ring_discovery_core::retry::{Retry, RetryDecision, Trouble};
 
 use crate::{Facts, SourceError};
 
@@ -52,8 +52,8 @@ async fn try_for_ever<B: Backend>(backend: &mut B, facts: &Facts, health: &Healt
     loop {
         let trouble = backend.attempt(facts, health).await;
         match health.failed(&trouble, rand::random()) {
-            Verdict::Again(pause) => sleep(pause).await,
-            Verdict::GiveUp => {
+            RetryDecision::Again(pause) => sleep(pause).await,
+            RetryDecision::GiveUp => {
                 return SourceError { source_name: B::NAME, reason: trouble.reason().to_owned() };
             }
         }
@@ -66,10 +66,10 @@ async fn try_for_ever<B: Backend>(backend: &mut B, facts: &Facts, health: &Healt
 /// flapping backend is logged no more often than that.
 pub(crate) struct Health {
     name: &'static str,
-    state: Mutex<State>,
+    state: Mutex<HealthState>,
 }
 
-struct State {
+struct HealthState {
     retry: Retry,
     /// When the backend last started or stopped working.
     since: Instant,
@@ -83,7 +83,7 @@ struct State {
 
 impl Health {
     fn new(name: &'static str, retry: Retry) -> Self {
-        let state = State {
+        let state = HealthState {
             retry,
             since: Instant::now(),
             reason: Some("it has not answered yet".into()),
@@ -109,7 +109,7 @@ impl Health {
         }
     }
 
-    fn failed(&self, trouble: &Trouble, chance: f64) -> Verdict {
+    fn failed(&self, trouble: &Trouble, chance: f64) -> RetryDecision {
         self.bad(trouble.reason());
         self.state().retry.failed(trouble, chance)
     }
@@ -147,12 +147,12 @@ impl Health {
         }
     }
 
-    fn state(&self) -> std::sync::MutexGuard<'_, State> {
+    fn state(&self) -> std::sync::MutexGuard<'_, HealthState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl State {
+impl HealthState {
     fn complain(&mut self) {
         self.complained_at = Some(Instant::now());
         self.is_told = true;
@@ -275,7 +275,7 @@ mod tests {
             loop {
                 attempts += 1;
                 health.good();
-                let Verdict::Again(pause) = health.failed(&trouble, 0.0) else { return };
+                let RetryDecision::Again(pause) = health.failed(&trouble, 0.0) else { return };
                 sleep(pause).await;
             }
         };

@@ -3,7 +3,7 @@
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use peer_ring_core::membership::Sighting;
-use peer_ring_discovery_core::said::Said;
+use peer_ring_discovery_core::said::ReportedNodes;
 use tokio::sync::watch;
 
 use crate::{Facts, Source, SourceError};
@@ -34,7 +34,7 @@ impl Static {
 impl Source for Static {
     fn run(mut self: Box<Self>, facts: Facts) -> BoxFuture<'static, Result<(), SourceError>> {
         async move {
-            let mut said = Said::default();
+            let mut said = ReportedNodes::default();
             loop {
                 let listed = self.members.borrow_and_update().clone();
                 let listed = listed.into_iter().map(|member| (member.name.clone(), member));

@@ -23,8 +23,8 @@
 //! The service account's token and CA certificate are reread at least once a minute, and
 //! immediately after the API server rejects the token.
 //!
-//! [`View`](peer_ring_discovery_core::kubernetes::View) makes the decisions, `watch` performs the
-//! I/O, and `slices` and `pods` parse the Kubernetes objects.
+//! [`PodView`](peer_ring_discovery_core::kubernetes::PodView) makes the decisions, `watch` performs
+//! the I/O, and `slices` and `pods` parse the Kubernetes objects.
 
 mod pods;
 mod settings;
@@ -78,7 +78,7 @@ impl Source for Kubernetes {
     fn run(self: Box<Self>, facts: Facts) -> BoxFuture<'static, Result<(), SourceError>> {
         async move {
             let backoff = self.settings.backoff.clone();
-            keep_at(watch::Watching::new(self.settings, self.own.name), &backoff, facts).await
+            keep_at(watch::Watcher::new(self.settings, self.own.name), &backoff, facts).await
         }
         .boxed()
     }

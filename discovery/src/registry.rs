@@ -4,7 +4,7 @@ use std::convert::Infallible;
 
 use peer_ring_core::actor::Outbox;
 use peer_ring_core::membership::Sighting;
-use peer_ring_discovery_core::registry::{In, Out, Question, Registry};
+use peer_ring_discovery_core::registry::{In, Out, Registry, RegistryRequest};
 use peer_ring_discovery_core::retry::Trouble;
 use peer_ring_discovery_core::{Backoff, announcement};
 
@@ -12,12 +12,12 @@ use crate::backend::{Backend, Health, keep_at};
 use crate::{Facts, SourceError};
 
 /// A store of entries with leases: etcd or ZooKeeper.
-pub(crate) trait Server: Send + 'static {
+pub(crate) trait RegistryServer: Send + 'static {
     /// The source, as the configuration calls it.
     const NAME: &'static str;
 
     /// The type of its connections.
-    type Connection: Connection;
+    type Connection: RegistryConnection;
 
     /// Connects. May be dropped half-way.
     fn connect(&mut self) -> impl Future<Output = Result<Self::Connection, Trouble>> + Send;
@@ -30,11 +30,11 @@ pub(crate) trait Server: Send + 'static {
 }
 
 /// A connection to a registry, until it fails.
-pub(crate) trait Connection: Send {
+pub(crate) trait RegistryConnection: Send {
     /// Executes a request, and returns the result if the decision logic needs it.
     fn ask(
         &mut self,
-        question: Question,
+        question: RegistryRequest,
     ) -> impl Future<Output = Result<Option<In>, Trouble>> + Send;
 
     /// Waits for the next event.
@@ -42,7 +42,7 @@ pub(crate) trait Connection: Send {
 }
 
 /// Keeps `own` registered and reports the other nodes, until the node stops listening.
-pub(crate) async fn keep_in<S: Server>(
+pub(crate) async fn keep_in<S: RegistryServer>(
     server: S,
     own: Sighting,
     backoff: &Backoff,
@@ -58,7 +58,7 @@ struct Registrar<S> {
     registry: Registry,
 }
 
-impl<S: Server> Registrar<S> {
+impl<S: RegistryServer> Registrar<S> {
     /// Runs until a failure. Orders not yet executed remain in `out`.
     async fn work(
         &mut self,
@@ -88,7 +88,7 @@ impl<S: Server> Registrar<S> {
     }
 }
 
-impl<S: Server> Backend for Registrar<S> {
+impl<S: RegistryServer> Backend for Registrar<S> {
     const NAME: &'static str = S::NAME;
 
     async fn attempt(&mut self, facts: &Facts, health: &Health) -> Trouble {
@@ -127,7 +127,7 @@ mod tests {
     #[derive(Clone)]
     struct Full(Trouble);
 
-    impl Server for Full {
+    impl RegistryServer for Full {
         const NAME: &'static str = "full";
         type Connection = Self;
 
@@ -140,19 +140,19 @@ mod tests {
         async fn give_back(&mut self, _: i64) {}
     }
 
-    impl Connection for Full {
-        async fn ask(&mut self, question: Question) -> Result<Option<In>, Trouble> {
+    impl RegistryConnection for Full {
+        async fn ask(&mut self, question: RegistryRequest) -> Result<Option<In>, Trouble> {
             match question {
-                Question::Watch => Ok(None),
-                Question::List => {
+                RegistryRequest::Watch => Ok(None),
+                RegistryRequest::List => {
                     let n2 = Sighting::new(NodeName::new("n2").unwrap(), "h:2");
                     let entry = Entry { value: Ok(announcement::write(&n2)), lease: 1 };
                     let entries = BTreeMap::from([("n2".to_owned(), entry)]);
                     Ok(Some(In::Listed { revision: 1, entries }))
                 }
-                Question::Grant | Question::KeepAlive { .. } | Question::Announce { .. } => {
-                    Err(self.0.clone())
-                }
+                RegistryRequest::Grant
+                | RegistryRequest::KeepAlive { .. }
+                | RegistryRequest::Announce { .. } => Err(self.0.clone()),
             }
         }
 

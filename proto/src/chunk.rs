@@ -11,7 +11,7 @@ use bytes::{Bytes, BytesMut};
 use prost::encoding::{WireType, decode_key, decode_varint};
 
 use crate::error::{WireError, check_count, check_size};
-use crate::limits::Limits;
+use crate::limits::WireLimits;
 use crate::wire;
 
 /// A piece of one encoded message.
@@ -44,7 +44,7 @@ impl Chunk {
 /// Reassembles the chunks of one link.
 #[derive(Debug)]
 pub struct Reassembler {
-    limits: Limits,
+    limits: WireLimits,
     begun: Option<u64>,
     open: BTreeMap<u64, BytesMut>,
     held_bytes: usize,
@@ -53,7 +53,7 @@ pub struct Reassembler {
 impl Reassembler {
     /// An empty reassembler.
     #[must_use]
-    pub fn new(limits: &Limits) -> Self {
+    pub fn new(limits: &WireLimits) -> Self {
         Self { limits: *limits, begun: None, open: BTreeMap::new(), held_bytes: 0 }
     }
 
@@ -151,13 +151,13 @@ mod tests {
         Chunk { stream, bytes: Bytes::from_static(bytes), is_last }
     }
 
-    fn small() -> Limits {
+    fn small() -> WireLimits {
         let message_bytes_max = 8;
-        Limits {
+        WireLimits {
             message_bytes_max,
             reassembly_bytes_max: 12,
             chunk_streams_max: 2,
-            ..Limits::default()
+            ..WireLimits::default()
         }
     }
 

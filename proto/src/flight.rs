@@ -15,11 +15,11 @@
 //!
 //! A **record** is the payload's length and checksum, 4 bytes each, then the payload. A truncated
 //! file is read up to its last complete [`record`]. An **entry** has the actor's
-//! [`ActorId`](peer_ring_core::id::ActorId), the time, the input, and an [`Outcome`]: the number of
-//! orders that the actor emitted, and their hash. A peer's message is stored in its wire encoding.
-//! A view passed to a shard is not stored: it is always the next view that the control actor
-//! published, which a replay recomputes. Numbers are little-endian. Byte strings and text have a
-//! 4-byte length prefix.
+//! [`ActorId`](peer_ring_core::id::ActorId), the time, the input, and a [`TurnOutcome`]: the number
+//! of orders that the actor emitted, and their hash. A peer's message is stored in its wire
+//! encoding. A view passed to a shard is not stored: it is always the next view that the control
+//! actor published, which a replay recomputes. Numbers are little-endian. Byte strings and text
+//! have a 4-byte length prefix.
 //!
 //! Each actor's entries are stored in order. Entries of different actors are sorted by time when a
 //! [`Recording`] is read. On a tie the control actor comes first, because only its messages to
@@ -32,9 +32,9 @@
 //! use peer_ring_core::id::{ActorId, NodeId, NodeName};
 //! use peer_ring_core::membership::Fact;
 //! use peer_ring_core::wiring::{Control, ControlIn};
-//! use peer_ring_proto::flight::{Ending, Header, Recorder, Recording};
+//! use peer_ring_proto::flight::{Ending, Recorder, Recording, RecordingHeader};
 //!
-//! let mut header = Header::new("cluster", NodeName::new("n1")?, NodeId(7));
+//! let mut header = RecordingHeader::new("cluster", NodeName::new("n1")?, NodeId(7));
 //! // It founds its cluster at once, by itself.
 //! header.control.policy.alone_for = Duration::ZERO;
 //! let mut control = Control::new(header.control.clone());
@@ -68,9 +68,9 @@ mod recording;
 mod settings;
 
 pub use digest::{Digest, Digested};
-pub use entry::{Entry, Outcome, Step};
+pub use entry::{TurnEntry, TurnInput, TurnOutcome};
 pub use error::FlightError;
-pub use header::{Header, VERSION};
+pub use header::{RecordingHeader, VERSION};
 pub use held::{held_place, held_record};
 pub use input::Recorded;
 pub use recorder::Recorder;

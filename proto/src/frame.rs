@@ -12,7 +12,7 @@ use crate::checksum::{self, CHECKSUM, CHECKSUM_BYTES};
 use crate::chunk::Chunk;
 use crate::error::{WireError, check_count, check_size};
 use crate::hello::{Goodbye, Hello, Welcome, decode_goodbye, decode_hello, decode_welcome};
-use crate::limits::{Limits, records_of};
+use crate::limits::{WireLimits, records_of};
 use crate::message;
 use crate::version::WireVersion;
 use crate::walk::fields;
@@ -53,7 +53,7 @@ impl Frame {
     ///
     /// # Errors
     /// As [`Frame::decode`].
-    pub fn decode_first(raw: RawFrame, limits: &Limits) -> Result<Self, WireError> {
+    pub fn decode_first(raw: RawFrame, limits: &WireLimits) -> Result<Self, WireError> {
         check_size("a frame", raw.0.len(), limits.frame_bytes_max)?;
         let last = fields("a frame", &raw.0).last();
         let has_checksum = matches!(last, Some(Ok(field)) if field.number == CHECKSUM);
@@ -65,7 +65,11 @@ impl Frame {
     ///
     /// # Errors
     /// [`WireError`] when the bytes are not a frame, were corrupted in transit, or exceed `limits`.
-    pub fn decode(raw: RawFrame, version: WireVersion, limits: &Limits) -> Result<Self, WireError> {
+    pub fn decode(
+        raw: RawFrame,
+        version: WireVersion,
+        limits: &WireLimits,
+    ) -> Result<Self, WireError> {
         let (number, body) = opened(raw, version, limits)?;
         Ok(match number {
             HELLO => Self::Hello(decode_hello(body, limits)?),
@@ -117,7 +121,11 @@ fn only_body(bytes: &[u8]) -> Result<(u32, Range<usize>), WireError> {
 }
 
 /// A frame's body, after verifying the checksum if `version` requires one.
-fn opened(raw: RawFrame, version: WireVersion, limits: &Limits) -> Result<(u32, Bytes), WireError> {
+fn opened(
+    raw: RawFrame,
+    version: WireVersion,
+    limits: &WireLimits,
+) -> Result<(u32, Bytes), WireError> {
     let RawFrame(bytes) = raw;
     check_size("a frame", bytes.len(), limits.frame_bytes_max)?;
     let covered = if version.has_checksums() { checksum::verified(&bytes)? } else { &bytes };
@@ -125,7 +133,7 @@ fn opened(raw: RawFrame, version: WireVersion, limits: &Limits) -> Result<(u32, 
     Ok((number, bytes.slice(at)))
 }
 
-fn decode_batch(bytes: &Bytes, limits: &Limits) -> Result<Vec<Message>, WireError> {
+fn decode_batch(bytes: &Bytes, limits: &WireLimits) -> Result<Vec<Message>, WireError> {
     let mut messages = Vec::new();
     let mut records = 0;
     for field in fields("a batch", bytes) {

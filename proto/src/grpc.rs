@@ -2,8 +2,8 @@
 //!
 //! On the wire this is the service of `proto/peer/v1/peer.proto`, usable by any gRPC client. In
 //! this crate a frame is a [`RawFrame`]: the received bytes, which [`crate::Frame::decode`] checks
-//! against the configured [`crate::Limits`] before any allocation. Set tonic's own limit on both
-//! ends to [`crate::Limits::frame_bytes_max`] with `max_decoding_message_size`.
+//! against the configured [`crate::WireLimits`] before any allocation. Set tonic's own limit on
+//! both ends to [`crate::WireLimits::frame_bytes_max`] with `max_decoding_message_size`.
 
 use bytes::{Buf, BufMut};
 use tonic::Status;

@@ -11,9 +11,9 @@
 //! ```
 //! use peer_ring_core::id::{ClusterId, Epoch, NodeId, NodeName};
 //! use peer_ring_core::peer::Lane;
-//! use peer_ring_proto::hello::{Hello, Identity, Protocols, Purpose, RefusalCode, negotiate};
+//! use peer_ring_proto::hello::{Hello, PeerIdentity, Protocols, Purpose, RefusalCode, negotiate};
 //!
-//! let n1 = Identity {
+//! let n1 = PeerIdentity {
 //!     cluster: "shop".into(),
 //!     name: NodeName::new("n1")?,
 //!     node: NodeId(0x11),
@@ -24,8 +24,8 @@
 //!     ring_fingerprint: 0xabc,
 //!     cluster_id: ClusterId(0xc1),
 //! };
-//! let n2 = Identity { name: NodeName::new("n2")?, node: NodeId(0x22), ..n1.clone() };
-//! let stray = Identity { cluster: "test".into(), ..n2.clone() };
+//! let n2 = PeerIdentity { name: NodeName::new("n2")?, node: NodeId(0x22), ..n1.clone() };
+//! let stray = PeerIdentity { cluster: "test".into(), ..n2.clone() };
 //!
 //! let purpose = Purpose::Link(Lane::Foreground);
 //! let expects = Some(n1.name.clone());
@@ -55,7 +55,7 @@ pub(crate) use wire::{decode_goodbye, decode_hello, decode_welcome};
 
 /// A node's identity.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Identity {
+pub struct PeerIdentity {
     /// The cluster it was configured for: a name as in [`peer_ring_core::id::check_name`].
     pub cluster: String,
     /// The name of its seat.
@@ -77,7 +77,7 @@ pub struct Identity {
     pub cluster_id: ClusterId,
 }
 
-impl Identity {
+impl PeerIdentity {
     /// Whether both are the same run of one node.
     fn is_same_run(&self, other: &Self) -> bool {
         self.name == other.name && self.node == other.node && self.incarnation == other.incarnation
@@ -128,7 +128,7 @@ impl fmt::Display for Protocols {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hello {
     /// The sender's identity.
-    pub identity: Identity,
+    pub identity: PeerIdentity,
     /// What the stream is for.
     pub purpose: Purpose,
     /// The node that the sender expects to reach; `None` accepts any node.
@@ -148,7 +148,7 @@ pub enum Purpose {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Welcome {
     /// The identity of the accepting side.
-    pub identity: Identity,
+    pub identity: PeerIdentity,
     /// The protocol that both speak from now on.
     pub protocol: u32,
 }
@@ -164,7 +164,7 @@ pub struct Goodbye {
 
 /// What two nodes agree on.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Accepted {
+pub struct Agreement {
     /// The newest protocol that both speak.
     pub protocol: u32,
     /// The capabilities that both have.
@@ -177,7 +177,7 @@ pub struct Accepted {
 /// # Errors
 /// [`HelloRefusal`] gives the reason and the remedy. The caller must check for names in use by
 /// other nodes.
-pub fn negotiate(ours: &Identity, theirs: &Hello) -> Result<Accepted, HelloRefusal> {
+pub fn negotiate(ours: &PeerIdentity, theirs: &Hello) -> Result<Agreement, HelloRefusal> {
     compare(ours, &theirs.identity, theirs.expects.as_ref())
 }
 
@@ -185,12 +185,12 @@ pub fn negotiate(ours: &Identity, theirs: &Hello) -> Result<Accepted, HelloRefus
 ///
 /// # Errors
 /// [`HelloRefusal`], as from [`negotiate`]; and when the chosen protocol is not one of ours.
-pub fn confirm(ours: &Identity, theirs: &Welcome) -> Result<Accepted, HelloRefusal> {
+pub fn confirm(ours: &PeerIdentity, theirs: &Welcome) -> Result<Agreement, HelloRefusal> {
     let accepted = compare(ours, &theirs.identity, None)?;
     if !ours.protocols.contains(theirs.protocol) {
         return Err(incompatible(ours, &theirs.identity));
     }
-    Ok(Accepted { protocol: theirs.protocol, ..accepted })
+    Ok(Agreement { protocol: theirs.protocol, ..accepted })
 }
 
 /// Decides whether `ours` exchanges identities with `theirs`, and returns their newest common
@@ -198,7 +198,7 @@ pub fn confirm(ours: &Identity, theirs: &Welcome) -> Result<Accepted, HelloRefus
 ///
 /// # Errors
 /// [`HelloRefusal`] when the cluster names differ or there is no common protocol.
-pub fn introduce(ours: &Identity, theirs: &Identity) -> Result<u32, HelloRefusal> {
+pub fn introduce(ours: &PeerIdentity, theirs: &PeerIdentity) -> Result<u32, HelloRefusal> {
     if ours.cluster != theirs.cluster {
         return Err(HelloRefusal::ForeignCluster {
             ours: (ours.name.clone(), ours.cluster.clone()),
@@ -211,10 +211,10 @@ pub fn introduce(ours: &Identity, theirs: &Identity) -> Result<u32, HelloRefusal
 /// Checks the clusters first, then the node that `theirs` expects, and the names last. A name
 /// conflict is meaningful only within one cluster, and only if the intended node was reached.
 fn compare(
-    ours: &Identity,
-    theirs: &Identity,
+    ours: &PeerIdentity,
+    theirs: &PeerIdentity,
     expected: Option<&NodeName>,
-) -> Result<Accepted, HelloRefusal> {
+) -> Result<Agreement, HelloRefusal> {
     let protocol = introduce(ours, theirs)?;
     let is_founded =
         ours.cluster_id != ClusterId::default() && theirs.cluster_id != ClusterId::default();
@@ -244,11 +244,11 @@ fn compare(
         });
     }
     let capabilities = ours.capabilities.intersection(&theirs.capabilities).cloned().collect();
-    Ok(Accepted { protocol, capabilities })
+    Ok(Agreement { protocol, capabilities })
 }
 
 /// Two different processes must differ in the name of their seat and in the id of their data.
-fn check_seats(ours: &Identity, theirs: &Identity) -> Result<(), HelloRefusal> {
+fn check_seats(ours: &PeerIdentity, theirs: &PeerIdentity) -> Result<(), HelloRefusal> {
     let node = ours.node;
     if ours.name == theirs.name {
         return Err(HelloRefusal::NameInUse { name: ours.name.clone(), holder: node });
@@ -260,7 +260,7 @@ fn check_seats(ours: &Identity, theirs: &Identity) -> Result<(), HelloRefusal> {
     Ok(())
 }
 
-fn incompatible(ours: &Identity, theirs: &Identity) -> HelloRefusal {
+fn incompatible(ours: &PeerIdentity, theirs: &PeerIdentity) -> HelloRefusal {
     HelloRefusal::IncompatibleProtocol {
         ours: (ours.name.clone(), ours.protocols),
         theirs: (theirs.name.clone(), theirs.protocols),

@@ -39,7 +39,7 @@ use thiserror::Error;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::error::{WireError, in_range};
-use crate::limits::Limits;
+use crate::limits::WireLimits;
 use crate::message::{paxos, ring};
 use crate::wire;
 
@@ -158,7 +158,7 @@ pub(crate) fn to_content(who: PersistedIdentity, state: &State) -> wire::Persist
 
 pub(crate) fn to_state(content: wire::PersistedIdentity) -> Result<State, WireError> {
     // Persisted state was already checked against the limits on receipt.
-    let limits = Limits { members_max: usize::MAX, ..Limits::default() };
+    let limits = WireLimits { members_max: usize::MAX, ..WireLimits::default() };
     let wire::PersistedIdentity { ring, promised, accepted, .. } = content;
     let ring = ring.map(|ring| ring::decode(ring, &limits)).transpose()?;
     let accepted = accepted.map(|accepted| paxos::to_proposal(accepted, &limits)).transpose()?;

@@ -1,7 +1,7 @@
 //! peer-ring's wire protocol: the encoding of messages between nodes.
 //!
 //! `proto/peer/v1/peer.proto` defines the format. This crate converts core's messages to and from
-//! that format and trusts no input: sizes and counts are checked against [`Limits`] before any
+//! that format and trusts no input: sizes and counts are checked against [`WireLimits`] before any
 //! allocation, ranges and names before core sees them. The crate does no I/O. A link passes
 //! outgoing messages to a [`Packer`] and takes [`RawFrame`]s from it; the receiver passes those to
 //! [`Frame::decode`]. Nodes of different releases use the newest [`version`] that both support. The
@@ -11,9 +11,9 @@
 //! ```
 //! use peer_ring_core::id::{Epoch, RequestId};
 //! use peer_ring_core::peer::{Body, Message, Request};
-//! use peer_ring_proto::{Frame, Limits, Packer, Room, WireVersion, decode, encode};
+//! use peer_ring_proto::{Frame, Packer, QueueLimits, WireLimits, WireVersion, decode, encode};
 //!
-//! let limits = Limits::default();
+//! let limits = WireLimits::default();
 //! let body = Body::Request { id: RequestId(1), request: Request::Probe };
 //! let message = Message { epoch: Epoch(7), body };
 //!
@@ -22,7 +22,7 @@
 //! assert_eq!(decode(encode(&message, version), &limits)?, message);
 //!
 //! // What one turn of a link queued goes out as one frame.
-//! let mut packer = Packer::new(&limits, version, Room::default());
+//! let mut packer = Packer::new(&limits, version, QueueLimits::default());
 //! packer.push(message.clone())?;
 //! packer.push(message.clone())?;
 //! let raw = packer.pop().expect("two messages are waiting");
@@ -52,7 +52,7 @@ pub mod wire;
 pub use chunk::{Chunk, Reassembler};
 pub use error::WireError;
 pub use frame::{Frame, RawFrame};
-pub use limits::Limits;
+pub use limits::WireLimits;
 pub use message::{decode, encode, encoded_len};
-pub use pack::{Packer, Room, Unsent};
+pub use pack::{PackError, Packer, QueueLimits};
 pub use version::WireVersion;

@@ -22,7 +22,7 @@ pub const ADDRESS_BYTES_MAX: usize = 512;
 ///
 /// A node with lower limits than its peers would repeatedly drop their links.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Limits {
+pub struct WireLimits {
     /// One frame, encoded.
     pub frame_bytes_max: usize,
     /// A message whose encoding is longer travels in chunks of this many bytes.
@@ -56,7 +56,7 @@ pub struct Limits {
     pub text_bytes_max: usize,
 }
 
-impl Default for Limits {
+impl Default for WireLimits {
     fn default() -> Self {
         Self {
             frame_bytes_max: 4 * MIB,
@@ -79,7 +79,7 @@ impl Default for Limits {
     }
 }
 
-impl Limits {
+impl WireLimits {
     /// Checks `message` against all limits except the one on its encoded size.
     ///
     /// A receiver calls this after decoding, and a sender before sending.

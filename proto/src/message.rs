@@ -25,7 +25,7 @@ use peer_ring_core::peer::{Body, Message, Request, Response};
 use prost::Message as _;
 
 use crate::error::{WireError, check_count, check_size};
-use crate::limits::Limits;
+use crate::limits::WireLimits;
 use crate::version::WireVersion;
 use crate::walk::fields;
 use crate::wire::{self, message::Body as WireBody};
@@ -40,7 +40,7 @@ pub fn encode(message: &Message, version: WireVersion) -> Bytes {
 ///
 /// # Errors
 /// [`WireError`] when the bytes are not a message or exceed `limits`.
-pub fn decode(bytes: Bytes, limits: &Limits) -> Result<Message, WireError> {
+pub fn decode(bytes: Bytes, limits: &WireLimits) -> Result<Message, WireError> {
     check_size("a message", bytes.len(), limits.message_bytes_max)?;
     count_elements(&bytes, limits)?;
     let message =
@@ -69,7 +69,7 @@ pub(crate) fn to_wire(message: Message, version: WireVersion) -> wire::Message {
 /// Refuses a message with more records or keys than `limits` allow, before they take memory.
 ///
 /// Each takes two bytes at least, so a small message cannot have too many.
-fn count_elements(bytes: &Bytes, limits: &Limits) -> Result<(), WireError> {
+fn count_elements(bytes: &Bytes, limits: &WireLimits) -> Result<(), WireError> {
     if bytes.len() / 2 <= limits.records_max {
         return Ok(());
     }
@@ -120,7 +120,7 @@ impl From<Message> for wire::Message {
 }
 
 #[inline]
-fn from_wire(message: wire::Message, limits: &Limits) -> Result<Message, WireError> {
+fn from_wire(message: wire::Message, limits: &WireLimits) -> Result<Message, WireError> {
     let id = RequestId(message.request_id);
     let request = |request| Body::Request { id, request };
     let response = |response| Body::Response { id, response };

@@ -22,11 +22,11 @@ use thiserror::Error;
 use crate::checksum::{self, CHECKSUM_BYTES};
 use crate::error::{WireError, check_size};
 use crate::frame::{BATCH, Frame, MESSAGES, RawFrame, delimited};
-use crate::limits::{Limits, records_of};
+use crate::limits::{WireLimits, records_of};
 use crate::message;
 use crate::version::WireVersion;
 use crate::wire;
-use large::Large;
+use large::LargeMessage;
 
 /// Bytes reserved before an open batch for its frame's key and length.
 const HEAD_BYTES: usize = 11;
@@ -39,14 +39,14 @@ const NOTICE_BYTES: usize = 4 * 1024 * 1024;
 
 /// The limits on a link's queued bytes. A message is accepted while the queue is below its limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Room {
+pub struct QueueLimits {
     /// In messages that travel in one piece.
     pub small_bytes_max: usize,
     /// In messages that travel in chunks.
     pub large_bytes_max: usize,
 }
 
-impl Default for Room {
+impl Default for QueueLimits {
     fn default() -> Self {
         Self { small_bytes_max: 64 * 1024 * 1024, large_bytes_max: 256 * 1024 * 1024 }
     }
@@ -54,7 +54,7 @@ impl Default for Room {
 
 /// Why a message was not added.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-pub enum Unsent {
+pub enum PackError {
     /// The queue for messages of this size is full.
     #[error("{bytes} bytes are already queued")]
     Full {
@@ -69,15 +69,15 @@ pub enum Unsent {
 /// The send queue of one link.
 #[derive(Debug)]
 pub struct Packer {
-    limits: Limits,
+    limits: WireLimits,
     version: WireVersion,
     open: BytesMut,
     open_messages: usize,
     open_records: usize,
-    room: Room,
+    room: QueueLimits,
     closed: VecDeque<RawFrame>,
     closed_bytes: usize,
-    large: VecDeque<Large>,
+    large: VecDeque<LargeMessage>,
     large_bytes: usize,
     /// Bytes of large messages since the last in-flight notice.
     unnoticed_bytes: usize,
@@ -91,8 +91,8 @@ impl Packer {
     /// # Panics
     /// When `limits` allow a chunk that does not fit in a frame.
     #[must_use]
-    pub fn new(limits: &Limits, version: WireVersion, room: Room) -> Self {
-        let Limits { frame_bytes_max, chunk_bytes_max, .. } = *limits;
+    pub fn new(limits: &WireLimits, version: WireVersion, room: QueueLimits) -> Self {
+        let WireLimits { frame_bytes_max, chunk_bytes_max, .. } = *limits;
         assert!(
             chunk_bytes_max > 0 && chunk_bytes_max + OVERHEAD_BYTES <= frame_bytes_max,
             "a chunk of {chunk_bytes_max} bytes does not fit into a frame of {frame_bytes_max}"
@@ -126,8 +126,8 @@ impl Packer {
     /// Adds a message.
     ///
     /// # Errors
-    /// [`Unsent`] says why it was not added.
-    pub fn push(&mut self, message: Message) -> Result<(), Unsent> {
+    /// [`PackError`] says why it was not added.
+    pub fn push(&mut self, message: Message) -> Result<(), PackError> {
         self.limits.check(&message)?;
         let records = records_of(&message);
         let (epoch, answers) = (message.epoch, answered(&message));
@@ -136,7 +136,7 @@ impl Packer {
         check_size("a message", bytes, self.limits.message_bytes_max)?;
         if bytes > self.limits.chunk_bytes_max {
             if self.large_bytes >= self.room.large_bytes_max {
-                return Err(Unsent::Full { bytes: self.large_bytes });
+                return Err(PackError::Full { bytes: self.large_bytes });
             }
             let notice = answers.filter(|_| self.version.has_notices()).map(|id| {
                 let response = Response::Alive { wall: None, tick: None };
@@ -147,7 +147,7 @@ impl Packer {
         }
         let waiting = self.closed_bytes + self.open.len();
         if waiting >= self.room.small_bytes_max {
-            return Err(Unsent::Full { bytes: waiting });
+            return Err(PackError::Full { bytes: waiting });
         }
         self.push_small(&message, bytes, records);
         Ok(())
@@ -204,7 +204,7 @@ impl Packer {
             self.push_small(notice, notice.encoded_len(), 0);
         }
         self.last_stream += 1;
-        let large = Large::new(self.last_stream, message, notice);
+        let large = LargeMessage::new(self.last_stream, message, notice);
         self.large_bytes += large.bytes();
         self.large.push_back(large);
     }

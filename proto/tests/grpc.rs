@@ -5,7 +5,7 @@ use std::pin::Pin;
 
 use bytes::Bytes;
 use peer_ring_proto::grpc::{Peer, PeerClient, PeerServer};
-use peer_ring_proto::{Limits, RawFrame};
+use peer_ring_proto::{RawFrame, WireLimits};
 use tokio::net::TcpListener;
 use tokio_stream::wrappers::TcpListenerStream;
 use tokio_stream::{Stream, StreamExt, iter};
@@ -30,7 +30,7 @@ impl Peer for Echo {
 async fn echo(sent: Vec<RawFrame>) -> (Vec<RawFrame>, Option<Code>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = format!("http://{}", listener.local_addr().unwrap());
-    let bytes_max = Limits::default().frame_bytes_max;
+    let bytes_max = WireLimits::default().frame_bytes_max;
     let service = PeerServer::new(Echo).max_decoding_message_size(bytes_max);
     let server = Server::builder().add_service(service);
     let server = tokio::spawn(server.serve_with_incoming(TcpListenerStream::new(listener)));
@@ -50,14 +50,14 @@ async fn echo(sent: Vec<RawFrame>) -> (Vec<RawFrame>, Option<Code>) {
 
 #[tokio::test]
 async fn frames_cross_a_stream_as_they_were() {
-    let sizes = [0, 1, 100_000, Limits::default().frame_bytes_max];
+    let sizes = [0, 1, 100_000, WireLimits::default().frame_bytes_max];
     let sent: Vec<_> = sizes.map(|bytes| RawFrame(Bytes::from(vec![7; bytes]))).into();
     assert_eq!(echo(sent.clone()).await, (sent, None));
 }
 
 #[tokio::test]
 async fn a_frame_over_the_limit_ends_the_stream() {
-    let bytes = Limits::default().frame_bytes_max + 1;
+    let bytes = WireLimits::default().frame_bytes_max + 1;
     let (received, code) = echo(vec![RawFrame(Bytes::from(vec![7; bytes]))]).await;
     assert_eq!((received, code), (vec![], Some(Code::OutOfRange)));
 }

@@ -84,12 +84,12 @@ pub fn read(name: &str, bytes: &[u8]) -> Result<Sighting, String> {
 
 /// Collects registry entries that are not valid announcements, to report them all in one line.
 #[derive(Debug, Default)]
-pub struct Unread {
+pub struct InvalidEntries {
     first: Option<(String, String)>,
     more: usize,
 }
 
-impl Unread {
+impl InvalidEntries {
     /// Records an unreadable entry and its problem.
     pub fn note(&mut self, name: &str, problem: String) {
         match self.first {
@@ -151,8 +151,8 @@ mod tests {
 
     #[test]
     fn whatever_cannot_be_read_is_told_in_one_line() {
-        assert_eq!(Unread::default().warning(), None);
-        let mut unread = Unread::default();
+        assert_eq!(InvalidEntries::default().warning(), None);
+        let mut unread = InvalidEntries::default();
         for name in ["a", "b", "c"] {
             unread.note(name, "it is odd".into());
         }

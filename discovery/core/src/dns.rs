@@ -18,7 +18,7 @@ pub enum In {
     /// A query completed or failed.
     Answered {
         /// The result.
-        answer: Answer,
+        answer: LookupResult,
         /// A random factor from 0.5 to 1, so that nodes do not all retry at once.
         jitter: f64,
     },
@@ -26,7 +26,7 @@ pub enum In {
 
 /// The result of a query.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum LookupResult {
     /// There are these nodes, at one or more addresses each.
     Listed {
         /// The nodes.
@@ -54,7 +54,7 @@ pub enum Out {
 
 /// When a directory queries, and how long results stay valid.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Pace {
+pub struct QueryTiming {
     /// The bounds on the TTL after which records are queried again.
     pub ttl: RangeInclusive<Duration>,
     /// The shortest and the longest pause after failures.
@@ -65,7 +65,7 @@ pub struct Pace {
     pub settle_after: Duration,
 }
 
-impl Pace {
+impl QueryTiming {
     /// The time until the next query, for records with this TTL.
     #[must_use]
     pub fn within_bounds(&self, ttl: Duration) -> Duration {
@@ -75,8 +75,8 @@ impl Pace {
 
 /// Tracks the known nodes and schedules queries.
 pub struct Directory {
-    pace: Pace,
-    nodes: BTreeMap<NodeName, Node>,
+    pace: QueryTiming,
+    nodes: BTreeMap<NodeName, ListedNode>,
     /// The time of the next query; `None` while a query is in flight.
     ask_at: Option<Instant>,
     pause: Duration,
@@ -84,7 +84,7 @@ pub struct Directory {
     is_settled: bool,
 }
 
-struct Node {
+struct ListedNode {
     address: String,
     left_out_since: Option<Instant>,
 }
@@ -92,7 +92,7 @@ struct Node {
 impl Directory {
     /// An empty directory.
     #[must_use]
-    pub fn new(pace: Pace) -> Self {
+    pub fn new(pace: QueryTiming) -> Self {
         Self {
             pace,
             nodes: BTreeMap::new(),
@@ -103,9 +103,9 @@ impl Directory {
         }
     }
 
-    fn answered(&mut self, now: Instant, answer: Answer, jitter: f64, out: &mut Outbox<Out>) {
+    fn answered(&mut self, now: Instant, answer: LookupResult, jitter: f64, out: &mut Outbox<Out>) {
         let wait = match answer {
-            Answer::Listed { nodes, ttl, is_whole } => {
+            LookupResult::Listed { nodes, ttl, is_whole } => {
                 if is_whole {
                     self.leave_out(now, &nodes, out);
                 }
@@ -120,12 +120,12 @@ impl Directory {
                     self.back_off(jitter).min(ttl)
                 }
             }
-            Answer::Nothing => {
+            LookupResult::Nothing => {
                 self.settle_in_time(now, out);
                 self.back_off(jitter)
             }
-            Answer::Failed if planted!("failure-is-last") => return,
-            Answer::Failed => self.back_off(jitter),
+            LookupResult::Failed if planted!("failure-is-last") => return,
+            LookupResult::Failed => self.back_off(jitter),
         };
         self.ask_at = Some(now + wait);
     }
@@ -158,7 +158,7 @@ impl Directory {
         let node = self
             .nodes
             .entry(name.clone())
-            .or_insert_with(|| Node { address: String::new(), left_out_since: None });
+            .or_insert_with(|| ListedNode { address: String::new(), left_out_since: None });
         node.left_out_since = None;
         if !found.contains(&node.address) {
             node.address.clone_from(first);

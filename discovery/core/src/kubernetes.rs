@@ -12,7 +12,7 @@ use peer_ring_core::id::NodeName;
 use peer_ring_core::membership::{Fact, Sighting};
 use peer_ring_core::planted;
 
-use crate::said::Said;
+use crate::said::ReportedNodes;
 
 /// Events from Kubernetes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -94,19 +94,19 @@ pub struct Rank {
 
 /// This node's view of the pods.
 #[derive(Debug)]
-pub struct View {
+pub struct PodView {
     own: NodeName,
     objects: BTreeMap<String, Vec<Candidate>>,
     /// `None` until the first listing.
     version: Option<String>,
-    said: Said,
+    said: ReportedNodes,
 }
 
-impl View {
+impl PodView {
     /// An empty view for the node `own`.
     #[must_use]
     pub fn new(own: NodeName) -> Self {
-        Self { own, objects: BTreeMap::new(), version: None, said: Said::default() }
+        Self { own, objects: BTreeMap::new(), version: None, said: ReportedNodes::default() }
     }
 
     /// Handles an event and emits the resulting facts and requests.

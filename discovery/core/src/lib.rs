@@ -17,12 +17,12 @@
 //! ```
 //! use peer_ring_core::actor::Outbox;
 //! use peer_ring_core::id::NodeName;
-//! use peer_ring_discovery_core::registry::{In, Out, Question, Registry};
+//! use peer_ring_discovery_core::registry::{In, Out, Registry, RegistryRequest};
 //!
 //! let mut registry = Registry::new(NodeName::new("n1")?);
 //! let mut orders = Outbox::new();
 //! registry.handle(In::Connected, &mut orders);
-//! let questions = [Question::Watch, Question::List, Question::Grant];
+//! let questions = [RegistryRequest::Watch, RegistryRequest::List, RegistryRequest::Grant];
 //! assert_eq!(orders.drain().collect::<Vec<_>>(), questions.map(Out::Ask));
 //! # Ok::<(), peer_ring_core::id::BadName>(())
 //! ```

@@ -19,8 +19,8 @@ use peer_ring_core::id::NodeName;
 use peer_ring_core::membership::{Fact, Sighting};
 use peer_ring_core::planted;
 
-use crate::announcement::{self, Unread};
-use crate::said::Said;
+use crate::announcement::{self, InvalidEntries};
+use crate::said::ReportedNodes;
 
 /// Events from a registry.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,12 +55,12 @@ pub enum Out {
     /// Warn the operator.
     Warn(String),
     /// Send this request to the registry.
-    Ask(Question),
+    Ask(RegistryRequest),
 }
 
 /// A request to a registry.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Question {
+pub enum RegistryRequest {
     /// Watch all changes from now on.
     Watch,
     /// List all entries.
@@ -109,14 +109,14 @@ pub struct Registry {
     is_announced: bool,
     /// The revision of the last listing.
     listed: i64,
-    said: Said,
+    said: ReportedNodes,
 }
 
 impl Registry {
     /// An empty view for the node `own`.
     #[must_use]
     pub fn new(own: NodeName) -> Self {
-        Self { own, lease: None, is_announced: false, listed: 0, said: Said::default() }
+        Self { own, lease: None, is_announced: false, listed: 0, said: ReportedNodes::default() }
     }
 
     /// The lease to release at shutdown.
@@ -131,9 +131,9 @@ impl Registry {
             In::Connected => self.connected(out),
             In::Granted { lease } => {
                 self.lease = Some(lease);
-                ask(Question::KeepAlive { lease }, out);
+                ask(RegistryRequest::KeepAlive { lease }, out);
                 if !self.is_announced {
-                    ask(Question::Announce { lease }, out);
+                    ask(RegistryRequest::Announce { lease }, out);
                 }
             }
             In::Announced => self.is_announced = true,
@@ -141,12 +141,12 @@ impl Registry {
             In::LeaseLost => {
                 if self.lease.take().is_some() && !planted!("lease-not-renewed") {
                     self.is_announced = planted!("not-registered-again");
-                    ask(Question::Grant, out);
+                    ask(RegistryRequest::Grant, out);
                 }
             }
             In::Listed { revision, entries } => self.listed(revision, entries, out),
             In::Changed(changes) => {
-                let mut unread = Unread::default();
+                let mut unread = InvalidEntries::default();
                 for change in changes {
                     self.changed(change, &mut unread, out);
                 }
@@ -157,15 +157,15 @@ impl Registry {
 
     fn connected(&self, out: &mut Outbox<Out>) {
         if !(self.is_announced && planted!("watch-not-set-again")) {
-            ask(Question::Watch, out);
+            ask(RegistryRequest::Watch, out);
         }
-        ask(Question::List, out);
+        ask(RegistryRequest::List, out);
         match self.lease {
-            None => ask(Question::Grant, out),
+            None => ask(RegistryRequest::Grant, out),
             Some(lease) => {
-                ask(Question::KeepAlive { lease }, out);
+                ask(RegistryRequest::KeepAlive { lease }, out);
                 if !self.is_announced {
-                    ask(Question::Announce { lease }, out);
+                    ask(RegistryRequest::Announce { lease }, out);
                 }
             }
         }
@@ -173,7 +173,7 @@ impl Registry {
 
     fn listed(&mut self, revision: i64, entries: BTreeMap<String, Entry>, out: &mut Outbox<Out>) {
         self.listed = revision + i64::from(planted!("watch-one-late"));
-        let mut unread = Unread::default();
+        let mut unread = InvalidEntries::default();
         let nodes = entries.iter().filter_map(|(name, entry)| {
             let node = self.read(name, entry, &mut unread, out)?;
             Some((node.name.clone(), node))
@@ -188,7 +188,7 @@ impl Registry {
         }
     }
 
-    fn changed(&mut self, change: Change, unread: &mut Unread, out: &mut Outbox<Out>) {
+    fn changed(&mut self, change: Change, unread: &mut InvalidEntries, out: &mut Outbox<Out>) {
         if change.revision.is_some_and(|at| at <= self.listed) {
             return;
         }
@@ -211,7 +211,7 @@ impl Registry {
     /// Rewrites this node's entry, which was deleted while its lease was still valid.
     fn announce_again(&mut self, out: &mut Outbox<Out>) {
         if let (Some(lease), true) = (self.lease, std::mem::take(&mut self.is_announced)) {
-            ask(Question::Announce { lease }, out);
+            ask(RegistryRequest::Announce { lease }, out);
         }
     }
 
@@ -222,7 +222,7 @@ impl Registry {
         &self,
         name: &str,
         entry: &Entry,
-        unread: &mut Unread,
+        unread: &mut InvalidEntries,
         out: &mut Outbox<Out>,
     ) -> Option<Sighting> {
         let value = entry.value.as_deref().map_err(String::clone);
@@ -250,11 +250,11 @@ impl Registry {
     }
 }
 
-fn ask(question: Question, out: &mut Outbox<Out>) {
+fn ask(question: RegistryRequest, out: &mut Outbox<Out>) {
     out.push(Out::Ask(question));
 }
 
-fn warn(unread: Unread, out: &mut Outbox<Out>) {
+fn warn(unread: InvalidEntries, out: &mut Outbox<Out>) {
     if let Some(warning) = unread.warning() {
         out.push(Out::Warn(warning));
     }

@@ -30,7 +30,7 @@ impl Trouble {
 
 /// What to do after a failed attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum RetryDecision {
     /// Retry after this delay.
     Again(Duration),
     /// Retrying cannot fix the failure.
@@ -76,7 +76,7 @@ impl Retry {
     ///
     /// Once the backend has worked, no failure stops the source. An operator can fix a changed
     /// password or a bad certificate while the node runs.
-    pub fn failed(&mut self, trouble: &Trouble, chance: f64) -> Verdict {
+    pub fn failed(&mut self, trouble: &Trouble, chance: f64) -> RetryDecision {
         let is_hopeless = match trouble {
             Trouble::Outage(_) => {
                 self.refusals = 0;
@@ -89,12 +89,12 @@ impl Retry {
             Trouble::Misconfigured(_) => true,
         };
         if is_hopeless && !self.has_worked {
-            return Verdict::GiveUp;
+            return RetryDecision::GiveUp;
         }
         let doubled = self.pause_min.saturating_mul(1 << self.failures.min(20));
         self.failures += 1;
         let pause = doubled.min(self.pause_max);
-        Verdict::Again(pause.mul_f64(1.0 - chance.clamp(0.0, 1.0) / 2.0))
+        RetryDecision::Again(pause.mul_f64(1.0 - chance.clamp(0.0, 1.0) / 2.0))
     }
 }
 
@@ -110,8 +110,8 @@ mod tests {
 
     fn pauses(retry: &mut Retry, count: usize, chance: f64) -> Vec<u128> {
         let pause = |_| match retry.failed(&outage(), chance) {
-            Verdict::Again(pause) => pause.as_millis(),
-            Verdict::GiveUp => panic!("gave up"),
+            RetryDecision::Again(pause) => pause.as_millis(),
+            RetryDecision::GiveUp => panic!("gave up"),
         };
         (0..count).map(pause).collect()
     }
@@ -150,15 +150,15 @@ mod tests {
     fn being_refused_ends_a_source_only_at_its_start_and_not_at_once() {
         let refused = Trouble::Refused("no rights".into());
         let mut retry = Retry::new(BOUNDS);
-        assert!(matches!(retry.failed(&refused, 0.0), Verdict::Again(_)));
-        assert!(matches!(retry.failed(&outage(), 0.0), Verdict::Again(_)));
-        assert!(matches!(retry.failed(&refused, 0.0), Verdict::Again(_)));
-        assert!(matches!(retry.failed(&refused, 0.0), Verdict::Again(_)));
-        assert_eq!(retry.failed(&refused, 0.0), Verdict::GiveUp);
+        assert!(matches!(retry.failed(&refused, 0.0), RetryDecision::Again(_)));
+        assert!(matches!(retry.failed(&outage(), 0.0), RetryDecision::Again(_)));
+        assert!(matches!(retry.failed(&refused, 0.0), RetryDecision::Again(_)));
+        assert!(matches!(retry.failed(&refused, 0.0), RetryDecision::Again(_)));
+        assert_eq!(retry.failed(&refused, 0.0), RetryDecision::GiveUp);
         let mut retry = Retry::new(BOUNDS);
         retry.works();
         for _ in 0..9 {
-            assert!(matches!(retry.failed(&refused, 0.0), Verdict::Again(_)));
+            assert!(matches!(retry.failed(&refused, 0.0), RetryDecision::Again(_)));
         }
     }
 
@@ -166,8 +166,8 @@ mod tests {
     fn what_is_misconfigured_ends_a_source_at_once_unless_it_has_worked() {
         let misconfigured = Trouble::Misconfigured("no certificate".into());
         let mut retry = Retry::new(BOUNDS);
-        assert_eq!(retry.failed(&misconfigured, 0.0), Verdict::GiveUp);
+        assert_eq!(retry.failed(&misconfigured, 0.0), RetryDecision::GiveUp);
         retry.works();
-        assert!(matches!(retry.failed(&misconfigured, 0.0), Verdict::Again(_)));
+        assert!(matches!(retry.failed(&misconfigured, 0.0), RetryDecision::Again(_)));
     }
 }

@@ -11,12 +11,12 @@ use peer_ring_core::membership::{Fact, Sighting};
 /// Each backend response is compared with the earlier reports. Duplicates produce no facts, and
 /// after an outage exactly the changes are reported.
 #[derive(Debug, Default)]
-pub struct Said {
+pub struct ReportedNodes {
     nodes: BTreeMap<NodeName, Sighting>,
     is_settled: bool,
 }
 
-impl Said {
+impl ReportedNodes {
     /// Records that a node exists as described.
     pub fn seen(&mut self, sighting: impl Borrow<Sighting>) -> Option<Fact> {
         let sighting = sighting.borrow();
@@ -68,7 +68,7 @@ mod tests {
 
     #[test]
     fn settles_once_after_its_first_complete_listing() {
-        let mut said = Said::default();
+        let mut said = ReportedNodes::default();
         let (a, b) = (node("a", "h:1"), node("b", "h:2"));
         assert_eq!(
             said.all(nodes(std::slice::from_ref(&a))),
@@ -79,7 +79,7 @@ mod tests {
 
     #[test]
     fn what_is_said_again_is_no_news() {
-        let mut said = Said::default();
+        let mut said = ReportedNodes::default();
         assert!(said.seen(node("a", "h:1")).is_some());
         assert_eq!(said.seen(node("a", "h:1")), None);
         assert_eq!(said.seen(node("a", "h:9")), Some(Fact::Seen(node("a", "h:9"))));
@@ -87,7 +87,7 @@ mod tests {
 
     #[test]
     fn who_is_missing_from_a_listing_is_lost_after_the_new_ones_are_seen() {
-        let mut said = Said::default();
+        let mut said = ReportedNodes::default();
         said.all(nodes(&[node("a", "h:1"), node("b", "h:2")]));
         let facts = said.all(nodes(&[node("b", "h:3")]));
         let lost = Fact::Lost(NodeName::new("a").unwrap());

@@ -5,8 +5,9 @@
 //! indirectly. If that fails too, the target becomes suspect, and has some time to refute this with
 //! a higher incarnation before it is declared down. Updates are sent with the probes and between
 //! them. There are three additions to the paper. A node wrongly declared down is notified by any
-//! node that hears from it, and renews its [`Identity`]. Down nodes are contacted periodically,
-//! which heals partitions. Nodes also periodically ask each other for their member lists.
+//! node that hears from it, and renews its [`GossipIdentity`]. Down nodes are contacted
+//! periodically, which heals partitions. Nodes also periodically ask each other for their member
+//! lists.
 //!
 //! | file | what it does |
 //! |---|---|
@@ -67,8 +68,8 @@ mod timers;
 
 pub use agent::Agent;
 pub use envelope::Dropped;
-pub use identity::Identity;
-pub use key::{BadKeys, Key, Keys};
+pub use identity::GossipIdentity;
+pub use key::{BadKeys, GossipKeys, Key};
 pub use message::{In, Out};
 pub use settings::Settings;
 

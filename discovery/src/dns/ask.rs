@@ -20,7 +20,7 @@ use super::settings::Settings;
 
 /// A resolver and its search list.
 #[derive(Clone)]
-pub(super) struct Asker {
+pub(super) struct DnsResolver {
     resolver: TokioResolver,
     /// The suffixes for names without a trailing dot.
     search: Vec<Name>,
@@ -30,7 +30,7 @@ pub(super) struct Asker {
     has_seen_v6: Arc<AtomicBool>,
 }
 
-impl Asker {
+impl DnsResolver {
     /// Uses the configured servers, or else the system's. Responses are not cached, because the
     /// directory queries when they expire.
     pub fn new(settings: &Settings) -> Result<Self, NetError> {

@@ -12,11 +12,11 @@ use hickory_resolver::net::NetError;
 use hickory_resolver::proto::rr::rdata::SRV;
 use hickory_resolver::proto::rr::{Name, RData, RecordType};
 use peer_ring_core::id::NodeName;
-use peer_ring_discovery_core::dns::Answer;
+use peer_ring_discovery_core::dns::LookupResult;
 
-use super::ask::Asker;
-use super::names::{Names, Who};
-use super::settings::Query;
+use super::ask::DnsResolver;
+use super::names::{NameCache, NodeAtAddress};
+use super::settings::RecordQuery;
 use crate::NoName;
 
 /// The maximum number of hosts resolved concurrently.
@@ -26,18 +26,22 @@ const HOSTS_AT_ONCE_MAX: usize = 16;
 const ALIASES_MAX: u32 = 4;
 
 /// The result of a query, and any problems encountered.
-pub(super) struct Found {
-    pub(super) answer: Answer,
+pub(super) struct LookupReport {
+    pub(super) answer: LookupResult,
     pub(super) problems: Vec<String>,
 }
 
 /// Looks up the nodes. Uses `names` where the records do not give the node names.
-pub(super) async fn look_up(asker: Asker, query: Query, names: Arc<Names>) -> Found {
+pub(super) async fn look_up(
+    asker: DnsResolver,
+    query: RecordQuery,
+    names: Arc<NameCache>,
+) -> LookupReport {
     match query {
-        Query::Srv { name, resolves_hosts } => {
+        RecordQuery::Srv { name, resolves_hosts } => {
             look_up_srv(&asker, name, resolves_hosts, &names).await
         }
-        Query::Host { name, port } => look_up_host(&asker, name, port, &names).await,
+        RecordQuery::Host { name, port } => look_up_host(&asker, name, port, &names).await,
     }
 }
 
@@ -52,13 +56,13 @@ struct List {
 impl List {
     /// Adds the nodes at these addresses. A node that has responded at a new address is not listed
     /// at its old one.
-    fn add_named(&mut self, found: impl Iterator<Item = (String, Who)>) {
+    fn add_named(&mut self, found: impl Iterator<Item = (String, NodeAtAddress)>) {
         let mut silent = Vec::new();
         for (at, who) in found {
             match who {
-                Who::Is(name) => drop(self.nodes.entry(name).or_default().insert(at)),
-                Who::Was(name) => silent.push((name, at)),
-                Who::Nameless(why) => {
+                NodeAtAddress::Is(name) => drop(self.nodes.entry(name).or_default().insert(at)),
+                NodeAtAddress::Was(name) => silent.push((name, at)),
+                NodeAtAddress::Nameless(why) => {
                     self.is_partial |= matches!(why, NoName::NoAnswer { .. });
                     self.problems.push(why.to_string());
                 }
@@ -89,14 +93,14 @@ impl List {
         self.problems.extend_from_slice(problems);
     }
 
-    fn found(self, ttl: Duration) -> Found {
+    fn found(self, ttl: Duration) -> LookupReport {
         let Self { nodes, problems, is_partial } = self;
         let answer = if nodes.is_empty() {
-            Answer::Nothing
+            LookupResult::Nothing
         } else {
-            Answer::Listed { nodes, ttl, is_whole: !is_partial }
+            LookupResult::Listed { nodes, ttl, is_whole: !is_partial }
         };
-        Found { answer, problems }
+        LookupReport { answer, problems }
     }
 }
 
@@ -107,7 +111,12 @@ fn plain(name: &Name) -> String {
 
 /// The nodes in SRV records. A node's address is its host's IP address if that was queried and
 /// found, otherwise the host name.
-async fn look_up_srv(asker: &Asker, name: Name, resolves_hosts: bool, names: &Names) -> Found {
+async fn look_up_srv(
+    asker: &DnsResolver,
+    name: Name,
+    resolves_hosts: bool,
+    names: &NameCache,
+) -> LookupReport {
     let records = match services(asker, name.clone()).await {
         Ok(records) => records,
         Err(error) => return not_found(&name, &error),
@@ -155,7 +164,12 @@ async fn look_up_srv(asker: &Asker, name: Name, resolves_hosts: bool, names: &Na
     list.found(ttl)
 }
 
-async fn look_up_host(asker: &Asker, name: Name, port: u16, names: &Names) -> Found {
+async fn look_up_host(
+    asker: &DnsResolver,
+    name: Name,
+    port: u16,
+    names: &NameCache,
+) -> LookupReport {
     let Addresses { ips, ttl, problems } = match addresses_of(asker, &name).await {
         Ok(addresses) => addresses,
         Err(error) => return not_found(&name, &error),
@@ -177,7 +191,7 @@ struct Addresses {
 }
 
 /// Returns a "no records" error only if neither family has addresses.
-async fn addresses_of(asker: &Asker, name: &Name) -> Result<Addresses, NetError> {
+async fn addresses_of(asker: &DnsResolver, name: &Name) -> Result<Addresses, NetError> {
     let by_type = |kind| asker.records(name, kind);
     let both = match join(by_type(RecordType::A), by_type(RecordType::AAAA)).await {
         // A name that does not exist has no records of any kind.
@@ -203,7 +217,7 @@ async fn addresses_of(asker: &Asker, name: &Name) -> Result<Addresses, NetError>
 
 /// The SRV records of a name, following aliases. The resolver mistakes an alias target for a
 /// service target and finds nothing there.
-async fn services(asker: &Asker, mut name: Name) -> Result<Lookup, NetError> {
+async fn services(asker: &DnsResolver, mut name: Name) -> Result<Lookup, NetError> {
     let mut aliases = 0;
     loop {
         let error = match asker.records(&name, RecordType::SRV).await {
@@ -222,9 +236,10 @@ async fn services(asker: &Asker, mut name: Name) -> Result<Lookup, NetError> {
     }
 }
 
-fn not_found(name: &Name, error: &NetError) -> Found {
-    let answer = if error.is_no_records_found() { Answer::Nothing } else { Answer::Failed };
-    Found { answer, problems: vec![format!("{}: {error}", plain(name))] }
+fn not_found(name: &Name, error: &NetError) -> LookupReport {
+    let answer =
+        if error.is_no_records_found() { LookupResult::Nothing } else { LookupResult::Failed };
+    LookupReport { answer, problems: vec![format!("{}: {error}", plain(name))] }
 }
 
 /// The shortest time to live of the records.

@@ -10,15 +10,15 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use peer_ring_core::id::NodeName;
-use peer_ring_discovery_core::dns::Pace;
+use peer_ring_discovery_core::dns::QueryTiming;
 use tokio::time::Instant;
 
 use crate::{Facts, NoName};
 
 /// The last lookup result for each address.
-pub(super) struct Names {
+pub(super) struct NameCache {
     facts: Facts,
-    pace: Pace,
+    pace: QueryTiming,
     answers: Mutex<BTreeMap<String, AddressesFound>>,
 }
 
@@ -30,7 +30,7 @@ struct AddressesFound {
 
 /// The node at an address.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Who {
+pub(super) enum NodeAtAddress {
     /// The named node is there.
     Is(NodeName),
     /// There is no response, and the named node was there before.
@@ -39,37 +39,37 @@ pub(super) enum Who {
     Nameless(NoName),
 }
 
-impl Names {
-    pub(super) fn new(facts: Facts, pace: Pace) -> Self {
+impl NameCache {
+    pub(super) fn new(facts: Facts, pace: QueryTiming) -> Self {
         Self { facts, pace, answers: Mutex::default() }
     }
 
     /// The node at each of these addresses. `ttl` is the TTL of the records that list them.
-    pub(super) async fn of(&self, addresses: &[String], ttl: Duration) -> Vec<Who> {
+    pub(super) async fn of(&self, addresses: &[String], ttl: Duration) -> Vec<NodeAtAddress> {
         self.answers().retain(|_, answer| answer.listed_at.elapsed() < self.pace.forget_after);
         let ttl = self.pace.within_bounds(ttl);
         join_all(addresses.iter().map(|at| self.of_one(at, ttl))).await
     }
 
-    async fn of_one(&self, at: &str, ttl: Duration) -> Who {
+    async fn of_one(&self, at: &str, ttl: Duration) -> NodeAtAddress {
         if let Some(answer) = self.answers().get_mut(at) {
             answer.listed_at = Instant::now();
             if answer.good_until > answer.listed_at {
-                return answer.who.clone().map_or_else(Who::Nameless, Who::Is);
+                return answer.who.clone().map_or_else(NodeAtAddress::Nameless, NodeAtAddress::Is);
             }
         }
         let who = self.facts.who_is_at(at).await;
         let mut answers = self.answers();
         if let Err(no_name @ NoName::NoAnswer { .. }) = who {
             return match answers.get(at) {
-                Some(AddressesFound { who: Ok(name), .. }) => Who::Was(name.clone()),
-                Some(AddressesFound { who: Err(_), .. }) | None => Who::Nameless(no_name),
+                Some(AddressesFound { who: Ok(name), .. }) => NodeAtAddress::Was(name.clone()),
+                Some(AddressesFound { who: Err(_), .. }) | None => NodeAtAddress::Nameless(no_name),
             };
         }
         let now = Instant::now();
         let answer = AddressesFound { who: who.clone(), good_until: now + ttl, listed_at: now };
         answers.insert(at.to_owned(), answer);
-        who.map_or_else(Who::Nameless, Who::Is)
+        who.map_or_else(NodeAtAddress::Nameless, NodeAtAddress::Is)
     }
 
     fn answers(&self) -> MutexGuard<'_, BTreeMap<String, AddressesFound>> {

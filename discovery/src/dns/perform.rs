@@ -6,14 +6,14 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use peer_ring_core::actor::{self, Actor, Now, Outbox};
-use peer_ring_discovery_core::dns::{Answer, Directory, In, Out};
+use peer_ring_discovery_core::dns::{Directory, In, LookupResult, Out};
 use rand::RngExt;
 use tokio::time::{Instant, sleep_until};
 
-use super::ask::Asker;
-use super::lookup::{Found, look_up};
-use super::names::Names;
-use super::settings::{Query, Settings};
+use super::ask::DnsResolver;
+use super::lookup::{LookupReport, look_up};
+use super::names::NameCache;
+use super::settings::{RecordQuery, Settings};
 use crate::{BadSetting, Facts, Source, SourceError};
 
 /// How often a persistent problem is logged.
@@ -22,7 +22,7 @@ const COMPLAINT_INTERVAL: Duration = Duration::from_secs(10);
 /// The source `dns`.
 pub struct Dns {
     settings: Settings,
-    query: Query,
+    query: RecordQuery,
 }
 
 impl Dns {
@@ -45,13 +45,13 @@ impl Source for Dns {
 
 async fn run(dns: Dns, facts: Facts) -> Result<(), SourceError> {
     let Dns { settings, query } = dns;
-    let asker = Asker::new(&settings).map_err(|error| SourceError {
+    let asker = DnsResolver::new(&settings).map_err(|error| SourceError {
         source_name: "dns",
         reason: format!("the system's settings cannot be used, give `servers`: {error}"),
     })?;
-    let performer = Performer {
+    let performer = DnsDriver {
         directory: Directory::new(settings.pace()),
-        names: Arc::new(Names::new(facts.clone(), settings.pace())),
+        names: Arc::new(NameCache::new(facts.clone(), settings.pace())),
         settings,
         asker,
         query,
@@ -64,20 +64,20 @@ async fn run(dns: Dns, facts: Facts) -> Result<(), SourceError> {
     Ok(())
 }
 
-struct Performer {
+struct DnsDriver {
     directory: Directory,
     settings: Settings,
-    asker: Asker,
-    query: Query,
-    names: Arc<Names>,
-    asking: Option<BoxFuture<'static, Found>>,
+    asker: DnsResolver,
+    query: RecordQuery,
+    names: Arc<NameCache>,
+    asking: Option<BoxFuture<'static, LookupReport>>,
     began: Instant,
     complained_at: Option<Instant>,
     /// Whether the last log line reported a problem.
     is_in_trouble: bool,
 }
 
-impl Performer {
+impl DnsDriver {
     async fn run(mut self, facts: &Facts) {
         let mut out = Outbox::new();
         loop {
@@ -91,7 +91,7 @@ impl Performer {
             match found {
                 Some(found) => {
                     self.complain(&found);
-                    if found.answer == Answer::Failed {
+                    if found.answer == LookupResult::Failed {
                         self.renew();
                     }
                     let jitter = rand::rng().random_range(0.5..1.0);
@@ -134,7 +134,7 @@ impl Performer {
     }
 
     /// Logs a problem when it starts, periodically while it lasts, and when it ends.
-    fn complain(&mut self, found: &Found) {
+    fn complain(&mut self, found: &LookupReport) {
         if found.problems.is_empty() {
             if std::mem::take(&mut self.is_in_trouble) {
                 tracing::info!("dns resolves all nodes again");
@@ -147,10 +147,10 @@ impl Performer {
             self.is_in_trouble = true;
             let problems = &found.problems;
             match found.answer {
-                Answer::Listed { .. } => {
+                LookupResult::Listed { .. } => {
                     tracing::warn!(?problems, "some nodes that dns lists cannot be resolved")
                 }
-                Answer::Nothing | Answer::Failed => {
+                LookupResult::Nothing | LookupResult::Failed => {
                     tracing::warn!(?problems, "dns returned no nodes: keeping the known nodes");
                 }
             }
@@ -159,7 +159,7 @@ impl Performer {
 }
 
 /// Waits for the query in flight. Never completes if there is none.
-async fn finished(asking: &mut Option<BoxFuture<'static, Found>>) -> Found {
+async fn finished(asking: &mut Option<BoxFuture<'static, LookupReport>>) -> LookupReport {
     let Some(future) = asking else { return futures::future::pending().await };
     let found = future.await;
     *asking = None;

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use hickory_resolver::proto::rr::Name;
-use peer_ring_discovery_core::dns::Pace;
+use peer_ring_discovery_core::dns::QueryTiming;
 use peer_ring_discovery_core::{Backoff, BadSetting, above_zero};
 use serde::{Deserialize, Serialize};
 
@@ -59,7 +59,7 @@ impl Default for Settings {
 
 /// The kind of records that list the nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Query {
+pub(super) enum RecordQuery {
     /// SRV records, and whether to resolve their hosts too. The system may not know the hosts that
     /// the configured servers return.
     Srv {
@@ -90,14 +90,14 @@ impl Settings {
     }
 
     /// Which records to ask for.
-    pub(super) fn query(&self) -> Result<Query, BadSetting> {
+    pub(super) fn query(&self) -> Result<RecordQuery, BadSetting> {
         match (&self.srv, &self.host, self.port) {
             (Some(srv), None, None) => {
                 let resolves_hosts = !self.servers.is_empty();
-                Ok(Query::Srv { name: name("srv", srv)?, resolves_hosts })
+                Ok(RecordQuery::Srv { name: name("srv", srv)?, resolves_hosts })
             }
             (None, Some(host), Some(port)) if port > 0 => {
-                Ok(Query::Host { name: name("host", host)?, port })
+                Ok(RecordQuery::Host { name: name("host", host)?, port })
             }
             (None, Some(_), _) => {
                 let problem = "is missing: give the peer port of the nodes that `host` resolves to";
@@ -123,9 +123,9 @@ impl Settings {
     }
 
     /// When to query, and how long results stay valid.
-    pub(super) fn pace(&self) -> Pace {
+    pub(super) fn pace(&self) -> QueryTiming {
         let millis = Duration::from_millis;
-        Pace {
+        QueryTiming {
             ttl: millis(self.ttl_min_ms)..=millis(self.ttl_max_ms),
             pauses: self.backoff.pauses(),
             forget_after: millis(self.forget_after_ms),

@@ -11,7 +11,7 @@ use etcd_client::{
 };
 use peer_ring_core::membership::Sighting;
 use peer_ring_discovery_core::announcement;
-use peer_ring_discovery_core::registry::{Change, Entry, In, Question};
+use peer_ring_discovery_core::registry::{Change, Entry, In, RegistryRequest};
 use peer_ring_discovery_core::retry::Trouble;
 use tokio::select;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep_until, timeout};
@@ -19,7 +19,7 @@ use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep_until, 
 use super::Settings;
 use super::trouble::{asks_for_no_user, is_lease_gone, is_token_old, trouble};
 use crate::login;
-use crate::registry::{Connection, Server};
+use crate::registry::{RegistryConnection, RegistryServer};
 
 /// The maximum interval between lease keep-alives, which also detect a hung server. HTTP/2 pings
 /// would too, but etcd disconnects clients that send more than one in 5 s.
@@ -47,11 +47,11 @@ impl Members {
     }
 }
 
-impl Server for Members {
+impl RegistryServer for Members {
     const NAME: &'static str = "etcd";
-    type Connection = Session;
+    type Connection = EtcdSession;
 
-    async fn connect(&mut self) -> Result<Session, Trouble> {
+    async fn connect(&mut self) -> Result<EtcdSession, Trouble> {
         let (settings, own) = (self.settings.clone(), self.own.clone());
         let endpoint = settings.endpoints[self.turn % settings.endpoints.len()].clone();
         self.turn += 1;
@@ -71,7 +71,7 @@ impl Server for Members {
         let client = client.map_err(|error| trouble(&endpoint, &error))?;
         self.client = Some(client.clone());
         let renewed_at = Instant::now();
-        Ok(Session { endpoint, client, settings, own, renewed_at, lease: None, watch: None })
+        Ok(EtcdSession { endpoint, client, settings, own, renewed_at, lease: None, watch: None })
     }
 
     fn ended(&mut self, _: &Trouble) {
@@ -104,19 +104,19 @@ async fn in_time<T>(
 }
 
 /// A session with one member.
-pub(super) struct Session {
+pub(super) struct EtcdSession {
     endpoint: String,
     client: Client,
     settings: Settings,
     own: Sighting,
     /// When the client got its token.
     renewed_at: Instant,
-    lease: Option<Kept>,
+    lease: Option<LeaseKeepAlive>,
     watch: Option<WatchStream>,
 }
 
 /// A lease that is kept alive: etcd's client does not do that by itself.
-struct Kept {
+struct LeaseKeepAlive {
     keeper: LeaseKeeper,
     answers: LeaseKeepAliveStream,
     ticks: Interval,
@@ -124,8 +124,8 @@ struct Kept {
     due: Option<Instant>,
 }
 
-impl Connection for Session {
-    async fn ask(&mut self, question: Question) -> Result<Option<In>, Trouble> {
+impl RegistryConnection for EtcdSession {
+    async fn ask(&mut self, question: RegistryRequest) -> Result<Option<In>, Trouble> {
         let settings = self.settings.clone();
         let answer = in_time(&settings, self.answer(question)).await;
         match answer {
@@ -143,7 +143,7 @@ impl Connection for Session {
     }
 }
 
-impl Session {
+impl EtcdSession {
     /// Renews an expired token; tokens expire after a few minutes. Streams opened with the old
     /// token must be reopened. The client renews automatically only on requests, not on stream
     /// messages.
@@ -156,13 +156,13 @@ impl Session {
         Ok(In::Connected)
     }
 
-    async fn answer(&mut self, question: Question) -> Result<Option<In>, Error> {
+    async fn answer(&mut self, question: RegistryRequest) -> Result<Option<In>, Error> {
         match question {
-            Question::Watch => self.watch().await.map(|()| None),
-            Question::List => self.list().await.map(Some),
-            Question::Grant => self.grant().await.map(Some),
-            Question::KeepAlive { lease } => self.keep_alive(lease).await.map(|()| None),
-            Question::Announce { lease } => self.announce(lease).await.map(Some),
+            RegistryRequest::Watch => self.watch().await.map(|()| None),
+            RegistryRequest::List => self.list().await.map(Some),
+            RegistryRequest::Grant => self.grant().await.map(Some),
+            RegistryRequest::KeepAlive { lease } => self.keep_alive(lease).await.map(|()| None),
+            RegistryRequest::Announce { lease } => self.announce(lease).await.map(Some),
         }
     }
 
@@ -199,7 +199,7 @@ impl Session {
         let third = Duration::from_millis(self.settings.lease_ttl_ms / 3);
         let mut ticks = interval(third.min(BEAT_MAX));
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        self.lease = Some(Kept { keeper, answers, ticks, due: None });
+        self.lease = Some(LeaseKeepAlive { keeper, answers, ticks, due: None });
         Ok(())
     }
 
@@ -222,7 +222,7 @@ impl Session {
                     }
                 }
                 answer = next_beat(&mut self.lease, timeout) => {
-                    if answer? == Beat::Lost {
+                    if answer? == KeepAliveEvent::Lost {
                         return Ok(In::LeaseLost);
                     }
                 }
@@ -268,15 +268,18 @@ fn after(prefix: &str, key: &[u8]) -> String {
 }
 
 #[derive(PartialEq, Eq)]
-enum Beat {
+enum KeepAliveEvent {
     Asked,
     Kept,
     Lost,
 }
 
 /// Sends a keep-alive when one is due, and receives the response.
-async fn next_beat(lease: &mut Option<Kept>, timeout: Duration) -> Result<Beat, Error> {
-    let Some(Kept { keeper, answers, ticks, due }) = lease else {
+async fn next_beat(
+    lease: &mut Option<LeaseKeepAlive>,
+    timeout: Duration,
+) -> Result<KeepAliveEvent, Error> {
+    let Some(LeaseKeepAlive { keeper, answers, ticks, due }) = lease else {
         return std::future::pending().await;
     };
     let late = due.unwrap_or_else(|| Instant::now() + Duration::from_secs(3_600));
@@ -286,8 +289,8 @@ async fn next_beat(lease: &mut Option<Kept>, timeout: Duration) -> Result<Beat, 
             *due = None;
             match answer {
                 // An expired lease has a TTL of zero.
-                Ok(Some(answer)) if answer.ttl() > 0 => Ok(Beat::Kept),
-                Ok(Some(_)) => Ok(Beat::Lost),
+                Ok(Some(answer)) if answer.ttl() > 0 => Ok(KeepAliveEvent::Kept),
+                Ok(Some(_)) => Ok(KeepAliveEvent::Lost),
                 Ok(None) => Err(Error::LeaseKeepAliveError("the stream was closed".into())),
                 Err(error) => Err(error),
             }
@@ -298,7 +301,7 @@ async fn next_beat(lease: &mut Option<Kept>, timeout: Duration) -> Result<Beat, 
         _ = ticks.tick() => {
             keeper.keep_alive().await?;
             *due = due.or(Some(Instant::now() + timeout));
-            Ok(Beat::Asked)
+            Ok(KeepAliveEvent::Asked)
         }
     }
 }

@@ -15,7 +15,7 @@ use kube::config::AuthInfo;
 use kube::{Api, Client, Config, Error};
 use peer_ring_core::actor::Outbox;
 use peer_ring_core::id::NodeName;
-use peer_ring_discovery_core::kubernetes::{In, Object, Out, View};
+use peer_ring_discovery_core::kubernetes::{In, Object, Out, PodView};
 use peer_ring_discovery_core::retry::Trouble;
 use tokio::time::timeout;
 
@@ -32,14 +32,14 @@ const WATCH_MIN: Duration = Duration::from_millis(500);
 const GONE_MAX: u32 = 2;
 
 /// The state of the source across attempts.
-pub(super) struct Watching {
+pub(super) struct Watcher {
     settings: Settings,
-    view: View,
+    view: PodView,
 }
 
-impl Watching {
+impl Watcher {
     pub fn new(settings: Settings, own: NodeName) -> Self {
-        Self { settings, view: View::new(own) }
+        Self { settings, view: PodView::new(own) }
     }
 
     /// Runs until a failure. Each attempt creates a new client, so that the token is reread.
@@ -67,10 +67,12 @@ impl Watching {
                                 // Healthy only now: permission to list does not imply permission to
                                 // watch.
                                 health.good();
-                                stream = Some(Stream { changes, since: Instant::now() });
+                                stream = Some(OpenWatch { changes, since: Instant::now() });
                             }
-                            Err(Failure::Gone) => list_again(&mut self.view, &mut gone, &mut out)?,
-                            Err(Failure::Other(trouble)) => return Err(trouble),
+                            Err(WatchError::Gone) => {
+                                list_again(&mut self.view, &mut gone, &mut out)?
+                            }
+                            Err(WatchError::Other(trouble)) => return Err(trouble),
                         }
                     }
                 }
@@ -92,15 +94,15 @@ impl Watching {
                     gone = 0;
                     self.view.handle(In::Ended, &mut out);
                 }
-                Err(Failure::Gone) => list_again(&mut self.view, &mut gone, &mut out)?,
-                Err(Failure::Other(trouble)) => return Err(trouble),
+                Err(WatchError::Gone) => list_again(&mut self.view, &mut gone, &mut out)?,
+                Err(WatchError::Other(trouble)) => return Err(trouble),
             }
         }
     }
 }
 
 /// Lists again, unless freshly listed versions keep expiring.
-fn list_again(view: &mut View, gone: &mut u32, out: &mut Outbox<Out>) -> Result<(), Trouble> {
+fn list_again(view: &mut PodView, gone: &mut u32, out: &mut Outbox<Out>) -> Result<(), Trouble> {
     view.handle(In::Gone, out);
     *gone += 1;
     if *gone > GONE_MAX {
@@ -109,7 +111,7 @@ fn list_again(view: &mut View, gone: &mut u32, out: &mut Outbox<Out>) -> Result<
     Ok(())
 }
 
-impl Backend for Watching {
+impl Backend for Watcher {
     const NAME: &'static str = "kubernetes";
 
     async fn attempt(&mut self, facts: &Facts, health: &Health) -> Trouble {
@@ -123,51 +125,51 @@ impl Backend for Watching {
     async fn goodbye(&mut self) {}
 }
 
-enum Failure {
+enum WatchError {
     /// The version is too old: HTTP's 410.
     Gone,
     Other(Trouble),
 }
 
-impl From<Failure> for Trouble {
-    fn from(failure: Failure) -> Self {
+impl From<WatchError> for Trouble {
+    fn from(failure: WatchError) -> Self {
         match failure {
-            Failure::Gone => Self::Outage("410 Gone".into()),
-            Failure::Other(trouble) => trouble,
+            WatchError::Gone => Self::Outage("410 Gone".into()),
+            WatchError::Other(trouble) => trouble,
         }
     }
 }
 
 async fn in_time<T>(
     settings: &Settings,
-    call: impl Future<Output = Result<T, Failure>>,
-) -> Result<T, Failure> {
+    call: impl Future<Output = Result<T, WatchError>>,
+) -> Result<T, WatchError> {
     match timeout(settings.timeout(), call).await {
         Ok(answer) => answer,
         Err(_) => {
             let reason = format!("no answer within {} ms", settings.timeout_ms);
-            Err(Failure::Other(Trouble::Outage(reason)))
+            Err(WatchError::Other(Trouble::Outage(reason)))
         }
     }
 }
 
 /// A watch that is open.
-struct Stream {
-    changes: BoxStream<'static, Result<In, Failure>>,
+struct OpenWatch {
+    changes: BoxStream<'static, Result<In, WatchError>>,
     since: Instant,
 }
 
-impl Stream {
+impl OpenWatch {
     /// The next event; `None` if the watch has ended or hangs. A working server ends every watch
     /// itself.
-    async fn next(&mut self, settings: &Settings) -> Result<Option<In>, Failure> {
+    async fn next(&mut self, settings: &Settings) -> Result<Option<In>, WatchError> {
         let whole = Duration::from_millis(settings.watch_ms) + settings.timeout();
         let left = whole.saturating_sub(self.since.elapsed());
         match timeout(left, self.changes.next()).await {
             Ok(change) => change.transpose(),
             Err(_) => {
                 let reason = "the watch hangs: it did not end when it should".to_owned();
-                Err(Failure::Other(Trouble::Outage(reason)))
+                Err(WatchError::Other(Trouble::Outage(reason)))
             }
         }
     }
@@ -175,26 +177,26 @@ impl Stream {
 
 /// The kind of objects that is asked for.
 enum Kinds {
-    Slices { api: Api<EndpointSlice>, query: Query, service: String },
-    Pods { api: Api<Pod>, query: Query },
+    Slices { api: Api<EndpointSlice>, query: ListQuery, service: String },
+    Pods { api: Api<Pod>, query: ListQuery },
 }
 
 /// The parameters common to both kinds.
-struct Query {
+struct ListQuery {
     settings: Settings,
     labels: String,
     namespace: String,
     resource: &'static str,
 }
 
-type Changes = BoxStream<'static, Result<In, Failure>>;
-type Answer<'a, T> = Pin<Box<dyn Future<Output = Result<T, Failure>> + Send + 'a>>;
+type Changes = BoxStream<'static, Result<In, WatchError>>;
+type ApiFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, WatchError>> + Send + 'a>>;
 
 impl Kinds {
     fn of(settings: &Settings) -> Result<Self, Trouble> {
         let namespace = settings.namespace().map_err(Trouble::Misconfigured)?;
         let client = client(settings, &namespace)?;
-        let query = |labels, resource| Query {
+        let query = |labels, resource| ListQuery {
             settings: settings.clone(),
             labels,
             namespace: namespace.clone(),
@@ -217,7 +219,7 @@ impl Kinds {
         }
     }
 
-    fn list(&self) -> Answer<'_, In> {
+    fn list(&self) -> ApiFuture<'_, In> {
         match self {
             Self::Slices { api, query, service } => {
                 let settings = &query.settings;
@@ -233,7 +235,7 @@ impl Kinds {
         }
     }
 
-    fn watch<'a>(&'a self, version: &'a str) -> Answer<'a, Changes> {
+    fn watch<'a>(&'a self, version: &'a str) -> ApiFuture<'a, Changes> {
         match self {
             Self::Slices { api, query, service } => {
                 let (settings, service) = (query.settings.clone(), service.clone());
@@ -251,8 +253,8 @@ impl Kinds {
     }
 }
 
-impl Query {
-    async fn list<K>(&self, api: &Api<K>, read: impl Fn(&K) -> Object) -> Result<In, Failure>
+impl ListQuery {
+    async fn list<K>(&self, api: &Api<K>, read: impl Fn(&K) -> Object) -> Result<In, WatchError>
     where
         K: Clone + std::fmt::Debug + serde::de::DeserializeOwned,
     {
@@ -267,7 +269,7 @@ impl Query {
         api: &Api<K>,
         version: &str,
         read: impl Fn(&K) -> Object + Send + 'static,
-    ) -> Result<Changes, Failure>
+    ) -> Result<Changes, WatchError>
     where
         K: Clone + std::fmt::Debug + serde::de::DeserializeOwned + Send + 'static,
     {
@@ -297,12 +299,12 @@ impl Query {
         Ok(stream.map(change).boxed())
     }
 
-    fn failure(&self, verb: &str, error: &Error) -> Failure {
+    fn failure(&self, verb: &str, error: &Error) -> WatchError {
         failure(verb, error, self.resource, &self.namespace)
     }
 }
 
-fn failure(verb: &str, error: &Error, resource: &str, namespace: &str) -> Failure {
+fn failure(verb: &str, error: &Error, resource: &str, namespace: &str) -> WatchError {
     if let Error::Api(status) = error {
         return refusal(status.code, &status.message, verb, resource, namespace);
     }
@@ -315,12 +317,12 @@ fn failure(verb: &str, error: &Error, resource: &str, namespace: &str) -> Failur
         }
         cause = inner.source();
     }
-    Failure::Other(Trouble::Outage(reason))
+    WatchError::Other(Trouble::Outage(reason))
 }
 
-fn refusal(code: u16, message: &str, verb: &str, resource: &str, namespace: &str) -> Failure {
-    Failure::Other(match code {
-        410 => return Failure::Gone,
+fn refusal(code: u16, message: &str, verb: &str, resource: &str, namespace: &str) -> WatchError {
+    WatchError::Other(match code {
+        410 => return WatchError::Gone,
         401 => Trouble::Refused(format!(
             "401 {message}: the API server does not know the token; check token_file, or the pod's \
              serviceAccountName and automountServiceAccountToken"

@@ -14,7 +14,7 @@ use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 use tokio::time::{MissedTickBehavior, interval};
 
-use peer_ring_discovery_core::swim::Keys;
+use peer_ring_discovery_core::swim::GossipKeys;
 
 use crate::BadSetting;
 
@@ -27,27 +27,27 @@ const BYTES_MAX: u64 = 64 * 1024;
 /// A file whose keys are in use.
 pub(super) struct KeysFile {
     path: PathBuf,
-    looks: Looks,
+    looks: PollHistory,
 }
 
 impl KeysFile {
     /// Reads the keys at the start.
-    pub(super) fn read(path: PathBuf) -> Result<(Keys, Self), BadSetting> {
+    pub(super) fn read(path: PathBuf) -> Result<(GossipKeys, Self), BadSetting> {
         let look = look(&path);
         let keys = keys_of(&path, &look).map_err(|problem| {
             BadSetting::new("keys_file", format!("{problem}; it needs one key on each line"))
         })?;
-        Ok((keys, Self { path, looks: Looks::since(look) }))
+        Ok((keys, Self { path, looks: PollHistory::since(look) }))
     }
 
     /// Sends the keys whenever they change, until the receiver is dropped.
-    pub(super) fn follow(self) -> mpsc::Receiver<Keys> {
+    pub(super) fn follow(self) -> mpsc::Receiver<GossipKeys> {
         let (tell, told) = mpsc::channel(1);
         tokio::spawn(self.tell_for_ever(tell));
         told
     }
 
-    async fn tell_for_ever(self, tell: mpsc::Sender<Keys>) {
+    async fn tell_for_ever(self, tell: mpsc::Sender<GossipKeys>) {
         let Self { path, mut looks } = self;
         let mut ticks = interval(LOOK_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -75,9 +75,9 @@ impl KeysFile {
 }
 
 /// The result of a poll: the file's text, or the read error.
-type Look = Result<String, String>;
+type PollResult = Result<String, String>;
 
-fn look(path: &Path) -> Look {
+fn look(path: &Path) -> PollResult {
     let read = || -> io::Result<String> {
         let mut text = String::new();
         File::open(path)?.take(BYTES_MAX + 1).read_to_string(&mut text)?;
@@ -86,31 +86,31 @@ fn look(path: &Path) -> Look {
     read().map_err(|error| error.to_string())
 }
 
-fn keys_of(path: &Path, look: &Look) -> Result<Keys, String> {
+fn keys_of(path: &Path, look: &PollResult) -> Result<GossipKeys, String> {
     let path = path.display();
     match look {
         Err(error) => Err(format!("cannot read {path}: {error}")),
         Ok(text) if text.len() as u64 > BYTES_MAX => {
             Err(format!("{path} is larger than {BYTES_MAX} bytes"))
         }
-        Ok(text) => Keys::of_lines(text).map_err(|bad| format!("{path} {bad}")),
+        Ok(text) => GossipKeys::of_lines(text).map_err(|bad| format!("{path} {bad}")),
     }
 }
 
 /// The results of earlier polls.
-struct Looks {
+struct PollHistory {
     /// The last reported result.
-    told: Look,
-    last: Look,
+    told: PollResult,
+    last: PollResult,
 }
 
-impl Looks {
-    fn since(first: Look) -> Self {
+impl PollHistory {
+    fn since(first: PollResult) -> Self {
         Self { told: first.clone(), last: first }
     }
 
     /// Records a poll and returns the change to report, if any.
-    fn news(&mut self, look: Look) -> Option<&Look> {
+    fn news(&mut self, look: PollResult) -> Option<&PollResult> {
         let is_steady = look == self.last;
         self.last = look;
         if !is_steady || self.last == self.told {
@@ -128,13 +128,13 @@ mod tests {
     const OLD: &str = "the old key, which is long\n";
     const BOTH: &str = "the new key, which is long\nthe old key, which is long\n";
 
-    fn text(text: &str) -> Look {
+    fn text(text: &str) -> PollResult {
         Ok(text.to_owned())
     }
 
     #[test]
     fn what_only_one_look_saw_is_no_news() {
-        let mut looks = Looks::since(text(OLD));
+        let mut looks = PollHistory::since(text(OLD));
         assert!(looks.news(text(OLD)).is_none());
         // A partial write.
         assert!(looks.news(text("the new key, whi")).is_none());
@@ -146,7 +146,7 @@ mod tests {
     #[test]
     fn a_file_that_is_gone_for_a_moment_is_no_news_and_one_that_stays_away_is_told_once() {
         let gone = || Err("gone".to_owned());
-        let mut looks = Looks::since(text(OLD));
+        let mut looks = PollHistory::since(text(OLD));
         assert!(looks.news(gone()).is_none());
         assert!(looks.news(text(OLD)).is_none());
         assert!(looks.news(text(OLD)).is_none());

@@ -9,14 +9,14 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use peer_ring_core::actor::{self, Actor, Now, Outbox, Wall};
 use peer_ring_core::membership::{Fact, Sighting};
-use peer_ring_discovery_core::swim::{Agent, Dropped, In, Keys, Out, Settings};
+use peer_ring_discovery_core::swim::{Agent, Dropped, GossipKeys, In, Out, Settings};
 use rand::RngExt;
 use tokio::net::UdpSocket;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::keys_file::KeysFile;
-use super::resolve::{Places, Resolved};
+use super::resolve::{HostNames, ResolvedAddresses};
 use crate::{BadSetting, Facts, Source, SourceError};
 
 /// How often a persistent problem is logged.
@@ -75,19 +75,19 @@ async fn run(swim: Swim, facts: Facts) -> Result<(), SourceError> {
         |error: io::Error| cannot(format!("listen: cannot bind UDP {listen}: {error}"));
     let socket = UdpSocket::bind(listen).await.map_err(cannot_bind)?;
     let bound = socket.local_addr().map_err(cannot_bind)?;
-    let places = Places::new(&settings, &own, bound);
+    let places = HostNames::new(&settings, &own, bound);
     let gossip = tokio::select! {
         biased;
         () = facts.closed() => return Ok(()),
         gossip = own_place(&places) => gossip,
     };
-    let clock = Clock::new();
+    let clock = SwimClock::new();
     let start = clock.now().wall.0;
     let seed = rand::rng().random();
     let agent = Agent::new(settings, own, gossip, start, seed);
     let agent = agent.map_err(|bad| cannot(bad.to_string()))?;
     tracing::info!(%gossip, "gossips");
-    let performer = Performer {
+    let performer = SwimDriver {
         agent,
         socket,
         clock,
@@ -97,18 +97,18 @@ async fn run(swim: Swim, facts: Facts) -> Result<(), SourceError> {
         keys: keys_file.map(KeysFile::follow),
         tell: teller(facts.clone()),
         dropped,
-        lonely: Complaint::default(),
-        strangers: Strangers::default(),
-        dropping: Complaint::default(),
+        lonely: WarningThrottle::default(),
+        strangers: UnknownKeyWarnings::default(),
+        dropping: WarningThrottle::default(),
     };
     performer.run(facts).await;
     Ok(())
 }
 
 /// Where peers send gossip to this node, as soon as its name can be resolved.
-async fn own_place(places: &Places) -> SocketAddr {
+async fn own_place(places: &HostNames) -> SocketAddr {
     let mut pause = *RETRY_PAUSE.start();
-    let mut complaint = Complaint::default();
+    let mut complaint = WarningThrottle::default();
     loop {
         let resolved = places.clone().resolve().await;
         if let Some(own) = resolved.own(None) {
@@ -138,24 +138,24 @@ fn teller(facts: Facts) -> mpsc::UnboundedSender<Fact> {
     tell
 }
 
-struct Performer {
+struct SwimDriver {
     agent: Agent,
     socket: UdpSocket,
-    clock: Clock,
+    clock: SwimClock,
     /// What was reported last.
     start: u64,
-    places: Places,
-    resolving: Option<BoxFuture<'static, Resolved>>,
+    places: HostNames,
+    resolving: Option<BoxFuture<'static, ResolvedAddresses>>,
     /// New keys, when they are from a file.
-    keys: Option<mpsc::Receiver<Keys>>,
+    keys: Option<mpsc::Receiver<GossipKeys>>,
     tell: mpsc::UnboundedSender<Fact>,
     dropped: watch::Sender<Dropped>,
-    lonely: Complaint,
-    strangers: Strangers,
-    dropping: Complaint,
+    lonely: WarningThrottle,
+    strangers: UnknownKeyWarnings,
+    dropping: WarningThrottle,
 }
 
-impl Performer {
+impl SwimDriver {
     async fn run(mut self, facts: Facts) {
         let mut out = Outbox::new();
         let mut is_leaving = false;
@@ -226,9 +226,9 @@ impl Performer {
     }
 
     /// Records this node's current address, and returns the seeds' addresses.
-    fn resolved(&mut self, resolved: Resolved) -> In {
+    fn resolved(&mut self, resolved: ResolvedAddresses) -> In {
         let own = resolved.own(Some(self.agent.identity().gossip()));
-        let Resolved { seeds, failures, .. } = resolved;
+        let ResolvedAddresses { seeds, failures, .. } = resolved;
         if self.agent.is_alone() && self.places.has_seeds() && self.lonely.is_due() {
             tracing::warn!(
                 ?seeds,
@@ -277,7 +277,9 @@ impl Performer {
 }
 
 /// Waits for the resolution in progress. Never completes if there is none.
-async fn finished(resolving: &mut Option<BoxFuture<'static, Resolved>>) -> Resolved {
+async fn finished(
+    resolving: &mut Option<BoxFuture<'static, ResolvedAddresses>>,
+) -> ResolvedAddresses {
     let Some(future) = resolving else { return futures::future::pending().await };
     let resolved = future.await;
     *resolving = None;
@@ -285,7 +287,7 @@ async fn finished(resolving: &mut Option<BoxFuture<'static, Resolved>>) -> Resol
 }
 
 /// Waits for new keys. Never completes if there is no sender.
-async fn next_keys(keys: &mut Option<mpsc::Receiver<Keys>>) -> Keys {
+async fn next_keys(keys: &mut Option<mpsc::Receiver<GossipKeys>>) -> GossipKeys {
     match keys {
         Some(told) => match told.recv().await {
             Some(keys) => keys,
@@ -297,9 +299,9 @@ async fn next_keys(keys: &mut Option<mpsc::Receiver<Keys>>) -> Keys {
 
 /// Rate-limits the warnings about a persistent problem.
 #[derive(Default)]
-struct Complaint(Option<Instant>);
+struct WarningThrottle(Option<Instant>);
 
-impl Complaint {
+impl WarningThrottle {
     fn is_due(&mut self) -> bool {
         let now = Instant::now();
         let is_due = self.0.is_none_or(|last| now >= last + COMPLAINT_INTERVAL);
@@ -312,9 +314,9 @@ impl Complaint {
 
 /// Rate-limits the warnings about senders with an unknown key.
 #[derive(Default)]
-struct Strangers(BTreeMap<SocketAddr, Instant>);
+struct UnknownKeyWarnings(BTreeMap<SocketAddr, Instant>);
 
-impl Strangers {
+impl UnknownKeyWarnings {
     fn is_due(&mut self, from: SocketAddr) -> bool {
         let now = Instant::now();
         self.0.retain(|_, last| now < *last + STRANGER_INTERVAL);
@@ -328,9 +330,9 @@ impl Strangers {
 }
 
 /// The node's clocks.
-struct Clock(Instant);
+struct SwimClock(Instant);
 
-impl Clock {
+impl SwimClock {
     fn new() -> Self {
         Self(Instant::now())
     }

@@ -15,7 +15,7 @@ const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The names to resolve.
 #[derive(Clone)]
-pub(super) struct Places {
+pub(super) struct HostNames {
     own: String,
     seeds: Vec<String>,
     /// Where the socket listens: only addresses of its family can be sent to.
@@ -24,7 +24,7 @@ pub(super) struct Places {
 }
 
 /// The resolved addresses.
-pub(super) struct Resolved {
+pub(super) struct ResolvedAddresses {
     /// This node's addresses. Its name may have several.
     own: Vec<SocketAddr>,
     pub(super) seeds: Vec<SocketAddr>,
@@ -32,7 +32,7 @@ pub(super) struct Resolved {
     pub(super) failures: Vec<String>,
 }
 
-impl Resolved {
+impl ResolvedAddresses {
     /// This node's address. Among several, the previous one is preferred, because name servers vary
     /// the order.
     pub(super) fn own(&self, before: Option<SocketAddr>) -> Option<SocketAddr> {
@@ -40,7 +40,7 @@ impl Resolved {
     }
 }
 
-impl Places {
+impl HostNames {
     pub(super) fn new(settings: &Settings, own: &Sighting, bound: SocketAddr) -> Self {
         let own = settings.advertised(own);
         // A port that the system chose is known only now.
@@ -61,7 +61,7 @@ impl Places {
     }
 
     /// Resolves all names concurrently.
-    pub(super) async fn resolve(self) -> Resolved {
+    pub(super) async fn resolve(self) -> ResolvedAddresses {
         let own = addresses(&self.own, self.bound).await;
         let seeds = join_all(self.seeds.iter().map(|seed| addresses(seed, self.bound))).await;
         let mut failures = Vec::new();
@@ -75,7 +75,7 @@ impl Places {
         let mut seeds: Vec<_> = seeds.into_iter().flat_map(&mut found).collect();
         seeds.sort_unstable();
         seeds.dedup();
-        Resolved { own, seeds, failures }
+        ResolvedAddresses { own, seeds, failures }
     }
 }
 
@@ -100,7 +100,7 @@ mod tests {
     #[test]
     fn a_name_of_two_addresses_that_are_told_in_turns_is_no_move() {
         let [one, other] = ["10.0.0.1:7946", "10.0.0.2:7946"].map(|it| it.parse().unwrap());
-        let resolved = |own: &[SocketAddr]| Resolved {
+        let resolved = |own: &[SocketAddr]| ResolvedAddresses {
             own: own.to_vec(),
             seeds: Vec::new(),
             failures: Vec::new(),

@@ -10,7 +10,7 @@ use super::{NoName, WhoIs};
 
 /// Nodes by address. Other addresses do not respond.
 #[derive(Clone, Default)]
-pub struct Town(Arc<Mutex<Inner>>);
+pub struct FakeWhoIs(Arc<Mutex<Inner>>);
 
 #[derive(Default)]
 struct Inner {
@@ -18,7 +18,7 @@ struct Inner {
     asked: usize,
 }
 
-impl Town {
+impl FakeWhoIs {
     /// Places a node at an address.
     pub fn moves_in(&self, name: &str, address: &str) {
         let name = NodeName::new(name).unwrap();
@@ -43,7 +43,7 @@ impl Town {
     }
 }
 
-impl WhoIs for Town {
+impl WhoIs for FakeWhoIs {
     fn who_is_at<'a>(&'a self, address: &'a str) -> BoxFuture<'a, Result<NodeName, NoName>> {
         let mut town = self.0.lock().unwrap();
         town.asked += 1;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures::future::{join_all, try_join_all};
 use peer_ring_core::membership::Sighting;
 use peer_ring_discovery_core::announcement;
-use peer_ring_discovery_core::registry::{Change, Entry, In, Question};
+use peer_ring_discovery_core::registry::{Change, Entry, In, RegistryRequest};
 use peer_ring_discovery_core::retry::Trouble;
 use tokio::net::TcpStream;
 use tokio::select;
@@ -21,7 +21,7 @@ use zookeeper_client::{
 
 use super::{Access, Settings};
 use crate::login;
-use crate::registry::{Connection, Server};
+use crate::registry::{RegistryConnection, RegistryServer};
 
 /// How many children are read at once.
 const READS_MAX: usize = 64;
@@ -71,11 +71,11 @@ impl Ensemble {
     }
 }
 
-impl Server for Ensemble {
+impl RegistryServer for Ensemble {
     const NAME: &'static str = "zookeeper";
-    type Connection = Session;
+    type Connection = ZooKeeperSession;
 
-    async fn connect(&mut self) -> Result<Session, Trouble> {
+    async fn connect(&mut self) -> Result<ZooKeeperSession, Trouble> {
         let patience = self.settings.session_timeout();
         let client = match self.client.take().filter(|client| !client.state().is_terminated()) {
             Some(client) => client,
@@ -91,7 +91,7 @@ impl Server for Ensemble {
             Err(_) => return Err(self.silence().await),
         }
         let (settings, own) = (self.settings.clone(), self.own.clone());
-        Ok(Session { client, states, settings, own, watcher: None })
+        Ok(ZooKeeperSession { client, states, settings, own, watcher: None })
     }
 
     /// A session outlives its connections. After a refusal it is dropped, because the password may
@@ -118,7 +118,7 @@ impl Server for Ensemble {
 }
 
 /// The state of one connection.
-pub(super) struct Session {
+pub(super) struct ZooKeeperSession {
     client: Client,
     states: StateWatcher,
     settings: Settings,
@@ -126,8 +126,8 @@ pub(super) struct Session {
     watcher: Option<PersistentWatcher>,
 }
 
-impl Connection for Session {
-    async fn ask(&mut self, question: Question) -> Result<Option<In>, Trouble> {
+impl RegistryConnection for ZooKeeperSession {
+    async fn ask(&mut self, question: RegistryRequest) -> Result<Option<In>, Trouble> {
         self.answer(question).await.map_err(|error| trouble(&self.settings, &error))
     }
 
@@ -136,22 +136,24 @@ impl Connection for Session {
     }
 }
 
-impl Session {
-    async fn answer(&mut self, question: Question) -> Result<Option<In>, Error> {
+impl ZooKeeperSession {
+    async fn answer(&mut self, question: RegistryRequest) -> Result<Option<In>, Error> {
         let session = self.client.session_id().0;
         match question {
-            Question::Watch => {
+            RegistryRequest::Watch => {
                 let mode = AddWatchMode::PersistentRecursive;
                 self.watcher = Some(self.client.watch(&self.settings.path, mode).await?);
                 Ok(None)
             }
-            Question::List => self.list().await.map(Some),
-            Question::Grant => Ok(Some(In::Granted { lease: session })),
-            Question::KeepAlive { lease } | Question::Announce { lease } if lease != session => {
+            RegistryRequest::List => self.list().await.map(Some),
+            RegistryRequest::Grant => Ok(Some(In::Granted { lease: session })),
+            RegistryRequest::KeepAlive { lease } | RegistryRequest::Announce { lease }
+                if lease != session =>
+            {
                 Ok(Some(In::LeaseLost))
             }
-            Question::KeepAlive { .. } => Ok(None),
-            Question::Announce { .. } => {
+            RegistryRequest::KeepAlive { .. } => Ok(None),
+            RegistryRequest::Announce { .. } => {
                 self.announce(session).await?;
                 Ok(Some(In::Announced))
             }

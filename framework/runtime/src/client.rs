@@ -10,7 +10,7 @@ use tokio::sync::mpsc;
 
 use crate::handle::{Handle, hand_in};
 use crate::host::replies::{self, Answers};
-use crate::host::shard_port::{Answer, Asked, Call, Reply};
+use crate::host::shard_port::{CallerCommand, CommandResult, ReplyTo, ShardCall};
 
 /// Sends commands to a node in batches and receives replies as they arrive.
 ///
@@ -19,12 +19,12 @@ use crate::host::shard_port::{Answer, Asked, Call, Reply};
 /// commands in flight: the node forgets them, and they may have taken effect.
 pub struct Client<A: App> {
     handle: Handle<A>,
-    queued: Vec<Vec<Call>>,
+    queued: Vec<Vec<ShardCall>>,
     under_way: UnderWay,
     sender: replies::Sender,
     receiver: mpsc::UnboundedReceiver<Answers>,
     /// Answers that were taken from the receiver together and not returned yet.
-    arrived: vec::IntoIter<(u64, Answer)>,
+    arrived: vec::IntoIter<(u64, CommandResult)>,
 }
 
 impl<A: App> Client<A> {
@@ -40,11 +40,11 @@ impl<A: App> Client<A> {
         let prepared = self.handle.prepare(command, Some(timeout));
         let caller = self.handle.shared.next_caller();
         let shard = prepared.as_ref().map_or(0, |(shard, _)| *shard);
-        let place = self.under_way.enter(Entry { tag, shard, caller });
-        let reply = Reply::Tagged(place, self.sender.clone());
+        let place = self.under_way.enter(PendingCommand { tag, shard, caller });
+        let reply = ReplyTo::Tagged(place, self.sender.clone());
         match prepared {
             Ok((shard, ask)) => {
-                self.queued[shard].push(Call::Ask(Asked { caller, ask, reply }));
+                self.queued[shard].push(ShardCall::Ask(CallerCommand { caller, ask, reply }));
             }
             Err(failure) => reply.send(Err(failure)),
         }
@@ -89,9 +89,9 @@ impl<A: App> Client<A> {
 impl<A: App> Drop for Client<A> {
     fn drop(&mut self) {
         // A shard ignores commands that are already answered or were never sent.
-        let mut calls: Vec<Vec<Call>> = self.queued.iter().map(|_| Vec::new()).collect();
-        for Entry { shard, caller, .. } in self.under_way.entries() {
-            calls[*shard].push(Call::Abandon(*caller));
+        let mut calls: Vec<Vec<ShardCall>> = self.queued.iter().map(|_| Vec::new()).collect();
+        for PendingCommand { shard, caller, .. } in self.under_way.entries() {
+            calls[*shard].push(ShardCall::Abandon(*caller));
         }
         for (shard, calls) in self.handle.shared.shards.iter().zip(calls) {
             if !calls.is_empty() {
@@ -104,12 +104,12 @@ impl<A: App> Drop for Client<A> {
 /// The commands in flight. Each has a slot, and its reply carries the slot's number.
 #[derive(Default)]
 struct UnderWay {
-    places: Vec<Option<Entry>>,
+    places: Vec<Option<PendingCommand>>,
     free: Vec<usize>,
 }
 
 /// A command that has no reply yet.
-struct Entry {
+struct PendingCommand {
     tag: u64,
     shard: usize,
     caller: CallerId,
@@ -117,7 +117,7 @@ struct Entry {
 
 impl UnderWay {
     /// Allocates a slot for a command.
-    fn enter(&mut self, entry: Entry) -> u64 {
+    fn enter(&mut self, entry: PendingCommand) -> u64 {
         let place = self.free.pop().unwrap_or_else(|| {
             self.places.push(None);
             self.places.len() - 1
@@ -138,12 +138,14 @@ impl UnderWay {
         self.places.len() - self.free.len()
     }
 
-    fn entries(&self) -> impl Iterator<Item = &Entry> {
+    fn entries(&self) -> impl Iterator<Item = &PendingCommand> {
         self.places.iter().flatten()
     }
 }
 
 /// The typed reply of an answer. A reply that cannot be decoded comes from another version.
-pub(crate) fn decode_reply<R: serde::de::DeserializeOwned>(answer: Answer) -> Result<R, Failure> {
+pub(crate) fn decode_reply<R: serde::de::DeserializeOwned>(
+    answer: CommandResult,
+) -> Result<R, Failure> {
     decode(&answer?).map_err(|_| Failure::BadCommand)
 }

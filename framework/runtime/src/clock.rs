@@ -11,7 +11,7 @@ use peer_ring_core::clocks::ClockBounds;
 ///
 /// Monotonic time is tokio's, so that a test can pause it.
 #[derive(Clone, Debug)]
-pub struct Clock {
+pub struct NodeClock {
     origin: tokio::time::Instant,
     wall: WallClock,
     bounds: Option<SharedBounds>,
@@ -55,7 +55,7 @@ pub struct SetClock {
     origin_ms: AtomicU64,
 }
 
-impl Clock {
+impl NodeClock {
     /// A clock that starts now.
     #[must_use]
     pub fn start() -> Self {

@@ -11,7 +11,7 @@ use peer_ring_core::membership::Sighting;
 use peer_ring_core::reconfiguration::policy::{self, ChangeMode};
 use peer_ring_core::reconfiguration::reconfigurator;
 use peer_ring_core::{coordinator, membership};
-use peer_ring_proto::{Limits, Room, WireVersion};
+use peer_ring_proto::{QueueLimits, WireLimits, WireVersion};
 use peer_ring_storage::Durability;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use thiserror::Error;
@@ -84,7 +84,7 @@ pub struct Config {
     /// node is expected to return soon.
     pub leave_on_stop: Option<Duration>,
     /// Limits on what peers may send.
-    pub limits: Limits,
+    pub limits: WireLimits,
     /// Settings for links to peers.
     pub links: LinkSettings,
     /// Where the node's actors are recorded for replay. If unset, recording is off.
@@ -161,15 +161,15 @@ impl Default for ChangeSettings {
 
 impl LinkSettings {
     /// The limits of one link's send queue.
-    pub(crate) fn room(&self) -> Room {
+    pub(crate) fn room(&self) -> QueueLimits {
         let Self { queue_bytes_max, large_queue_bytes_max, .. } = *self;
-        Room { small_bytes_max: queue_bytes_max, large_bytes_max: large_queue_bytes_max }
+        QueueLimits { small_bytes_max: queue_bytes_max, large_bytes_max: large_queue_bytes_max }
     }
 }
 
 impl Default for LinkSettings {
     fn default() -> Self {
-        let room = Room::default();
+        let room = QueueLimits::default();
         Self {
             queue_bytes_max: room.small_bytes_max,
             large_queue_bytes_max: room.large_bytes_max,
@@ -220,7 +220,7 @@ impl Config {
             timeout: Duration::from_secs(2),
             stop_grace: Duration::from_secs(5),
             leave_on_stop: None,
-            limits: Limits::default(),
+            limits: WireLimits::default(),
             links: LinkSettings::default(),
             flight: None,
         })

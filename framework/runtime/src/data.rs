@@ -22,7 +22,7 @@ use peer_ring_storage::StorageError;
 use thiserror::Error;
 
 pub(crate) use persister::{Persister, Slot};
-pub(crate) use records::Stored;
+pub(crate) use records::OpenedDatabase;
 
 const LOCK: &str = "lock";
 const KEPT: &str = "node.kept";
@@ -92,13 +92,13 @@ fn advice(error: &StorageError) -> &'static str {
 
 /// A data directory, locked for this node until the value is dropped.
 #[derive(Debug)]
-pub(crate) struct Directory {
+pub(crate) struct DataDirectory {
     path: PathBuf,
     #[expect(dead_code, reason = "locked while it is open")]
     lock: File,
 }
 
-impl Directory {
+impl DataDirectory {
     /// Locks the directory, creating it if needed.
     pub fn open(path: &Path) -> Result<Self, DataError> {
         let failed = |source| DataError::Io { path: path.to_owned(), source };
@@ -197,9 +197,9 @@ mod tests {
         State { promised: Ballot { round, seat: Seat(1) }, ..State::default() }
     }
 
-    fn taken() -> (TempDir, Directory) {
+    fn taken() -> (TempDir, DataDirectory) {
         let folder = tempfile::tempdir().unwrap();
-        let directory = Directory::open(&folder.path().join("made/for/it")).unwrap();
+        let directory = DataDirectory::open(&folder.path().join("made/for/it")).unwrap();
         (folder, directory)
     }
 
@@ -211,7 +211,7 @@ mod tests {
         directory.write(WHO, &promise(2)).unwrap();
         let path = directory.path().to_owned();
         drop(directory);
-        let again = Directory::open(&path).unwrap();
+        let again = DataDirectory::open(&path).unwrap();
         assert_eq!(again.read().unwrap(), Some((WHO, promise(2))));
     }
 
@@ -229,11 +229,11 @@ mod tests {
     fn a_directory_is_one_nodes_at_a_time() {
         let (_folder, directory) = taken();
         let path = directory.path().to_owned();
-        let refused = Directory::open(&path).unwrap_err();
+        let refused = DataDirectory::open(&path).unwrap_err();
         assert!(matches!(refused, DataError::InUse { .. }), "{refused}");
         assert!(refused.to_string().contains("another node uses this data directory"));
         drop(directory);
-        assert!(Directory::open(&path).is_ok());
+        assert!(DataDirectory::open(&path).is_ok());
     }
 
     #[test]
@@ -267,7 +267,7 @@ mod tests {
     #[test]
     fn a_directory_that_cannot_be_made_is_named() {
         let file = tempfile::NamedTempFile::new().unwrap();
-        let said = Directory::open(&file.path().join("x")).unwrap_err().to_string();
+        let said = DataDirectory::open(&file.path().join("x")).unwrap_err().to_string();
         assert!(said.starts_with(file.path().to_str().unwrap()), "{said}");
     }
 }

@@ -33,7 +33,9 @@ use peer_ring_core::identity::Identity;
 use peer_ring_core::record::RecordRef;
 use peer_ring_core::storage::{Durability, PersistedPlace};
 use peer_ring_core::wiring::ControlSettings;
-use peer_ring_proto::flight::{Digested, Header, Recorded, Recorder, held_place, held_record};
+use peer_ring_proto::flight::{
+    Digested, Recorded, Recorder, RecordingHeader, held_place, held_record,
+};
 
 use crate::clock::wall;
 use crate::config::Config;
@@ -115,12 +117,12 @@ impl Flight {
     }
 
     /// The witness of the actor at `actor`.
-    pub(crate) fn witness<A: Actor>(&self, actor: ActorId) -> Box<dyn Witness<A>>
+    pub(crate) fn witness<A: Actor>(&self, actor: ActorId) -> Box<dyn TurnObserver<A>>
     where
         A::In: Recorded,
         A::Out: Digested,
     {
-        Box::new(Scribe { recorder: Recorder::new(actor), track: self.0.track(actor) })
+        Box::new(TurnRecorder { recorder: Recorder::new(actor), track: self.0.track(actor) })
     }
 
     /// Flushes and ends the recording, after the node's actors have stopped.
@@ -136,8 +138,8 @@ fn header(
     who: Identity,
     durability: Option<Durability>,
     apps: &Apps,
-) -> Header {
-    Header {
+) -> RecordingHeader {
+    RecordingHeader {
         cluster: config.cluster.clone(),
         started: wall(),
         control: control.clone(),
@@ -152,7 +154,7 @@ fn header(
 }
 
 /// Observes an actor's turns.
-pub(crate) trait Witness<A: Actor>: Send {
+pub(crate) trait TurnObserver<A: Actor>: Send {
     /// Called before the actor handles `input`, or before it is woken if `input` is `None`.
     fn begin(&mut self, now: Now, input: Option<&A::In>);
 
@@ -162,12 +164,12 @@ pub(crate) trait Witness<A: Actor>: Send {
 }
 
 /// Records an actor's turns.
-struct Scribe {
+struct TurnRecorder {
     recorder: Recorder,
     track: Track,
 }
 
-impl<A: Actor> Witness<A> for Scribe
+impl<A: Actor> TurnObserver<A> for TurnRecorder
 where
     A::In: Recorded,
     A::Out: Digested,

@@ -25,17 +25,17 @@ use prometheus_client::registry::Registry;
 use tokio::sync::watch;
 
 use crate::client::{Client, decode_reply};
-use crate::clock::Clock;
+use crate::clock::NodeClock;
 use crate::data::Slot;
-use crate::data::loss::Past;
+use crate::data::loss::PreviousRun;
 use crate::host::actor_host::{Calls, Inspect};
 use crate::host::app_panics::AppPanics;
 use crate::host::control_port::ControlHost;
-use crate::host::shard_port::{Asked, Call, Reply, ShardHost};
+use crate::host::shard_port::{CallerCommand, ReplyTo, ShardCall, ShardHost};
 use crate::host::shard_progress::ShardProgress;
 use crate::links::Links;
-use crate::node::stop::{Phase, Stopper};
-use crate::operating::metrics::Metrics;
+use crate::node::stop::{ShutdownPhase, Stopper};
+use crate::operating::metrics::NodeMetrics;
 use crate::operating::stats::{LinkStats, NodeStats, ShardStats};
 
 /// The minimum transfer rate assumed for a command, in bytes per second.
@@ -47,10 +47,10 @@ const PARTITIONS_AT_ONCE: usize = 64;
 /// A running node, for one of its apps. Cheap to clone; all clones are equal.
 pub struct Handle<A> {
     pub(crate) app: A,
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) shared: Arc<HandleState>,
 }
 
-pub(crate) struct Shared {
+pub(crate) struct HandleState {
     pub name: NodeName,
     pub id: NodeId,
     pub cluster: String,
@@ -63,14 +63,14 @@ pub(crate) struct Shared {
     pub callers: AtomicU64,
     pub control: Addr<ControlHost>,
     pub all_shards: Arc<ShardProgress>,
-    pub clock: Clock,
+    pub clock: NodeClock,
     pub left: watch::Receiver<bool>,
     pub view: watch::Receiver<Arc<View>>,
     pub links: Links,
-    pub metrics: Metrics,
+    pub metrics: NodeMetrics,
     pub started: Instant,
     pub stopper: Stopper,
-    pub past: Past,
+    pub past: PreviousRun,
     /// Rate-limits the logging of app panics that occur before a command reaches a shard.
     pub panics: Mutex<AppPanics>,
     /// The slot for persisting votes. `None` without a data directory.
@@ -78,7 +78,7 @@ pub(crate) struct Shared {
     /// Whether the actors have started. They wait until the records are loaded.
     pub has_begun: watch::Receiver<bool>,
     /// The storage status. `None` without a data directory.
-    pub records: Option<Arc<peer_ring_storage::Shown>>,
+    pub records: Option<Arc<peer_ring_storage::StorageStatus>>,
 }
 
 impl<A: Clone> Clone for Handle<A> {
@@ -140,8 +140,11 @@ impl<A: App> Handle<A> {
         let (sender, receiver) = oneshot::channel();
         let caller = self.shared.next_caller();
         let shard = &self.shared.shards[shard];
-        hand_in(shard, vec![Call::Ask(Asked { caller, ask, reply: Reply::Once(sender) })]);
-        let mut waiting = Waiting { shard, caller, is_over: false };
+        hand_in(
+            shard,
+            vec![ShardCall::Ask(CallerCommand { caller, ask, reply: ReplyTo::Once(sender) })],
+        );
+        let mut waiting = CancelGuard { shard, caller, is_over: false };
         let answer = receiver.await;
         waiting.is_over = true;
         decode_reply(answer.unwrap_or(Err(Failure::Stopping { may_have_happened })))
@@ -247,7 +250,7 @@ impl<A: App> Handle<A> {
 
     /// Waits until the node begins to stop.
     pub fn stopping(&self) -> impl Future<Output = ()> + Send + 'static {
-        self.shared.stopper.reached(Phase::Stopping)
+        self.shared.stopper.reached(ShutdownPhase::Stopping)
     }
 
     /// Adds metrics to those that the node exports.
@@ -267,7 +270,7 @@ impl<A: App> Handle<A> {
         command: &A::Command,
         timeout: Option<Duration>,
     ) -> Result<(usize, Ask), Failure> {
-        if self.shared.stopper.phase() != Phase::Running {
+        if self.shared.stopper.phase() != ShutdownPhase::Running {
             return Err(Failure::Stopping { may_have_happened: false });
         }
         // As in a handler, a panic here fails only this command.
@@ -293,7 +296,7 @@ impl<A: App> Handle<A> {
     }
 }
 
-impl Shared {
+impl HandleState {
     pub(crate) fn next_caller(&self) -> CallerId {
         CallerId(self.callers.fetch_add(1, Ordering::Relaxed))
     }
@@ -411,7 +414,7 @@ impl Shared {
 }
 
 /// Sends calls to a shard. If its mailbox is full, they fail immediately.
-pub(crate) fn hand_in(shard: &Addr<ShardHost>, calls: Vec<Call>) {
+pub(crate) fn hand_in(shard: &Addr<ShardHost>, calls: Vec<ShardCall>) {
     let (refused, failure) = match shard.try_send(Calls::new(calls)) {
         Ok(()) => return,
         Err(SendError::Full(calls)) => (calls, Failure::Overloaded),
@@ -419,24 +422,24 @@ pub(crate) fn hand_in(shard: &Addr<ShardHost>, calls: Vec<Call>) {
     };
     for call in refused.calls {
         match call {
-            Call::Ask(asked) => asked.reply.send(Err(failure.clone())),
+            ShardCall::Ask(asked) => asked.reply.send(Err(failure.clone())),
             // The command then runs until it completes or times out.
-            Call::Abandon(_) => {}
+            ShardCall::Abandon(_) => {}
         }
     }
 }
 
 /// Notifies the shard if the caller stops waiting before the answer arrives.
-struct Waiting<'a> {
+struct CancelGuard<'a> {
     shard: &'a Addr<ShardHost>,
     caller: CallerId,
     is_over: bool,
 }
 
-impl Drop for Waiting<'_> {
+impl Drop for CancelGuard<'_> {
     fn drop(&mut self) {
         if !self.is_over {
-            hand_in(self.shard, vec![Call::Abandon(self.caller)]);
+            hand_in(self.shard, vec![ShardCall::Abandon(self.caller)]);
         }
     }
 }

@@ -30,8 +30,8 @@ use peer_ring_core::id::{ClusterId, NodeName, Seat};
 use peer_ring_core::peer::Lane;
 use peer_ring_core::reconfiguration::policy::Stuck;
 use peer_ring_core::ring::Ring;
-use peer_ring_proto::hello::{Hello, HelloRefusal, Identity};
-use peer_ring_proto::{Limits, WireVersion, hello};
+use peer_ring_proto::hello::{Hello, HelloRefusal, PeerIdentity};
+use peer_ring_proto::{WireLimits, WireVersion, hello};
 use tokio::sync::Semaphore;
 
 use crate::config::{Config, LinkSettings};
@@ -43,24 +43,24 @@ use crate::operating::stats::LinkStats;
 
 pub use accept::listen;
 use carrier::Grpc;
-pub use carrier::{Carrier, Connection, Inbound};
+pub use carrier::{Carrier, Inbound, PeerConnection};
 pub use dial::DialError;
 use joining::Contacts;
 pub use outbound::{Frames, Outbound};
 use read::LinkEnd;
 use refusals::Refusals;
-use table::{LinkNews, MadeBy, Table};
+use table::{LinkNews, LinkTable, MadeBy};
 
 /// The links of one node.
 #[derive(Clone)]
-pub struct Links(Arc<Shared>);
+pub struct Links(Arc<LinksState>);
 
-struct Shared {
+struct LinksState {
     settings: LinkSettings,
-    limits: Limits,
+    limits: WireLimits,
     partitions: peer_ring_core::key::Partitions,
-    identity: Mutex<Identity>,
-    table: Mutex<Table>,
+    identity: Mutex<PeerIdentity>,
+    table: Mutex<LinkTable>,
     refusals: Mutex<Refusals>,
     contacts: Mutex<Contacts>,
     shards: Vec<Addr<ShardHost>>,
@@ -85,7 +85,7 @@ impl Links {
     /// Creates the links of a node with these shards. No link is established yet.
     pub(crate) fn new(
         config: &Config,
-        identity: Identity,
+        identity: PeerIdentity,
         shards: Vec<Addr<ShardHost>>,
         control: Arc<OnceLock<Addr<ControlHost>>>,
         stopper: Stopper,
@@ -97,12 +97,12 @@ impl Links {
     pub(crate) fn over(
         carrier: Box<dyn Carrier>,
         config: &Config,
-        identity: Identity,
+        identity: PeerIdentity,
         shards: Vec<Addr<ShardHost>>,
         control: Arc<OnceLock<Addr<ControlHost>>>,
         stopper: Stopper,
     ) -> Self {
-        Self(Arc::new(Shared {
+        Self(Arc::new(LinksState {
             settings: config.links,
             limits: config.limits,
             partitions: config.ring.partitions,
@@ -131,7 +131,7 @@ impl Links {
         self.0.frames_damaged.load(Ordering::Relaxed)
     }
 
-    fn identity(&self) -> Identity {
+    fn identity(&self) -> PeerIdentity {
         lock(&self.0.identity).clone()
     }
 
@@ -157,7 +157,7 @@ impl Links {
     }
 
     /// Decides whether to accept a peer's hello.
-    fn judge(&self, theirs: &Hello, lane: Lane) -> Result<hello::Accepted, HelloRefusal> {
+    fn judge(&self, theirs: &Hello, lane: Lane) -> Result<hello::Agreement, HelloRefusal> {
         let ours = self.identity();
         let accepted = hello::negotiate(&ours, theirs)?;
         let name = &theirs.identity.name;
@@ -173,7 +173,7 @@ impl Links {
     }
 
     /// Registers an established link, notifies the actors and returns the link's number.
-    fn up(&self, peer: &Identity, lane: Lane, made: MadeBy, outbound: &Outbound) -> u64 {
+    fn up(&self, peer: &PeerIdentity, lane: Lane, made: MadeBy, outbound: &Outbound) -> u64 {
         let seat = peer.name.seat();
         let wire = outbound.version();
         lock(&self.0.refusals).linked(seat);

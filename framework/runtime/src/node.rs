@@ -17,20 +17,20 @@ use peer_ring_core::app::{App, Apps, DuplicateApp};
 use peer_ring_core::membership::Fact;
 use peer_ring_core::wiring::{ControlIn, ShardIn};
 use peer_ring_discovery::{Facts, Source, Static};
-use peer_ring_storage::Keeper;
+use peer_ring_storage::DiskWriter;
 use thiserror::Error;
 use tokio::sync::oneshot;
 
 use crate::config::{Config, ConfigError};
 use crate::data::{DataError, Persister};
 use crate::flight::Flight;
-use crate::handle::{Handle, Shared};
+use crate::handle::{Handle, HandleState};
 use crate::host::actor_host::{Adjust, Inputs};
 use crate::host::control_port::ControlPort;
 use crate::links;
-use crate::node::start::{Memory, Parts};
-use crate::node::stop::{NodeFailure, Phase, Stopper};
-use crate::operating::metrics::Metrics;
+use crate::node::start::{NodeParts, PersistentState};
+use crate::node::stop::{NodeFailure, ShutdownPhase, Stopper};
+use crate::operating::metrics::NodeMetrics;
 
 /// How often a stopping node checks whether its requests have finished.
 const DRAIN_PAUSE: Duration = Duration::from_millis(10);
@@ -58,7 +58,7 @@ pub struct Node<A = NoApp> {
     discovery: oneshot::Receiver<()>,
     flight: Option<Flight>,
     persister: Option<Persister>,
-    keeper: Option<Keeper>,
+    keeper: Option<DiskWriter>,
 }
 
 /// Why a node does not start.
@@ -190,9 +190,9 @@ impl<A: App + Sync> Builder<A> {
             let members = Some(config.members.clone()).filter(|members| !members.is_empty());
             Box::new(Static::new(members.unwrap_or_else(alone)))
         });
-        let memory = Memory::recall(&config)?;
+        let memory = PersistentState::recall(&config)?;
         let (settings, apps) = (config.clone(), self.apps);
-        let start = move || Parts::start(&settings, memory, apps, listener, listens_at);
+        let start = move || NodeParts::start(&settings, memory, apps, listener, listens_at);
         let parts = system::start_in_one(start)??;
         let mut node = parts.into_node(&config, self.app, self.others, listens_at);
         node.handle.shared.limit_memory();
@@ -202,7 +202,7 @@ impl<A: App + Sync> Builder<A> {
     }
 }
 
-impl Parts {
+impl NodeParts {
     fn into_node<A: App>(
         self,
         config: &Config,
@@ -210,7 +210,7 @@ impl Parts {
         others: Vec<Box<dyn Any + Send + Sync>>,
         listens_at: SocketAddr,
     ) -> Node<A> {
-        let shared = Shared {
+        let shared = HandleState {
             name: config.name.clone(),
             id: self.id,
             cluster: config.cluster.clone(),
@@ -227,7 +227,7 @@ impl Parts {
             left: self.left,
             view: self.view,
             links: self.links,
-            metrics: Metrics::new(),
+            metrics: NodeMetrics::new(),
             started: Instant::now(),
             stopper: self.stopper,
             past: self.past,
@@ -303,7 +303,7 @@ impl<A: App> Node<A> {
 
     /// Waits until the node has a ring and every replica on it has its data.
     pub async fn ready(&self) {
-        while !self.handle.is_ready() && self.stopper().phase() == Phase::Running {
+        while !self.handle.is_ready() && self.stopper().phase() == ShutdownPhase::Running {
             tokio::time::sleep(DRAIN_PAUSE).await;
         }
     }
@@ -313,7 +313,7 @@ impl<A: App> Node<A> {
     /// # Errors
     /// [`NodeFailure`] if the node stopped by itself.
     pub async fn stopped(&self) -> Result<(), NodeFailure> {
-        self.stopper().reached(Phase::Stopped).await;
+        self.stopper().reached(ShutdownPhase::Stopped).await;
         self.stopper().take_failure().map_or(Ok(()), Err)
     }
 
@@ -322,7 +322,7 @@ impl<A: App> Node<A> {
     pub async fn hand_over(&self) {
         if let Some(timeout) = self.leave_on_stop
             && !self.handle.has_left()
-            && self.stopper().phase() == Phase::Running
+            && self.stopper().phase() == ShutdownPhase::Running
         {
             tracing::info!(?timeout, "leaving");
             self.handle.shared.hand_over(timeout).await;
@@ -384,7 +384,7 @@ impl<A: App> Node<A> {
     /// is not ready, and any data loss found once it is ready.
     fn watch(&self) {
         let shared = Arc::clone(&self.handle.shared);
-        let stopping = self.stopper().reached(Phase::Stopping);
+        let stopping = self.stopper().reached(ShutdownPhase::Stopping);
         self.handle.spawn(move || async move {
             tokio::select! {
                 biased;
@@ -405,8 +405,8 @@ impl<A: App> Node<A> {
         self.discovery = ended;
         let control = self.handle.shared.control.clone();
         let stopper = self.stopper().clone();
-        let stopping = self.stopper().reached(Phase::Stopping);
-        let stopped = self.stopper().reached(Phase::Stopped);
+        let stopping = self.stopper().reached(ShutdownPhase::Stopping);
+        let stopped = self.stopper().reached(ShutdownPhase::Stopped);
         self.handle.spawn(move || async move {
             let hear = async move {
                 while let Some(fact) = said.recv().await {

@@ -14,7 +14,7 @@ use peer_ring::core::membership::Fact;
 use peer_ring::discovery::{Facts, Source, SourceError};
 use peer_ring::{App, Config, Key, Node, NodeId, NodeName, Plan, Records, Sighting};
 use peer_ring_proto::grpc::{Peer, PeerServer};
-use peer_ring_proto::hello::{Identity, Protocols, Welcome};
+use peer_ring_proto::hello::{PeerIdentity, Protocols, Welcome};
 use peer_ring_proto::{Frame, RawFrame, WireVersion};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
@@ -75,7 +75,7 @@ impl Peer for Fake {
         request: Request<Streaming<RawFrame>>,
     ) -> Result<Response<Self::LinkStream>, Status> {
         self.opened.send(request.into_inner()).await.unwrap();
-        let identity = Identity {
+        let identity = PeerIdentity {
             cluster: "peer-ring".to_owned(),
             name: name("n2"),
             node: NodeId(0xbad),

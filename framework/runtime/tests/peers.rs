@@ -13,8 +13,10 @@ use peer_ring::core::peer::{Body, Request};
 use peer_ring::discovery::Static;
 use peer_ring::{App, Config, Key, LinkSettings, Node, NodeId, NodeName, Plan, Records, Sighting};
 use peer_ring_proto::grpc::PeerClient;
-use peer_ring_proto::hello::{Goodbye, Hello, Identity, Protocols, Purpose, RefusalCode, Welcome};
-use peer_ring_proto::{Frame, Limits, RawFrame, WireVersion};
+use peer_ring_proto::hello::{
+    Goodbye, Hello, PeerIdentity, Protocols, Purpose, RefusalCode, Welcome,
+};
+use peer_ring_proto::{Frame, RawFrame, WireLimits, WireVersion};
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 
@@ -90,8 +92,8 @@ async fn ready(node: &Node<Echo>) {
     tokio::time::timeout(Duration::from_secs(10), node.ready()).await.unwrap();
 }
 
-fn identity(name: &str) -> Identity {
-    Identity {
+fn identity(name: &str) -> PeerIdentity {
+    PeerIdentity {
         cluster: "peer-ring".to_owned(),
         name: NodeName::new(name).unwrap(),
         node: NodeId(0xbad),
@@ -110,22 +112,22 @@ async fn answer(address: SocketAddr, frames: Vec<RawFrame>) -> Option<Frame> {
     let frames = stream::iter(frames).chain(stream::pending());
     let mut answers = client.link(frames).await.ok()?.into_inner();
     let raw = answers.message().await.ok()??;
-    Some(Frame::decode_first(raw, &Limits::default()).unwrap())
+    Some(Frame::decode_first(raw, &WireLimits::default()).unwrap())
 }
 
-fn hello(identity: Identity) -> RawFrame {
+fn hello(identity: PeerIdentity) -> RawFrame {
     let purpose = Purpose::Link(peer_ring::core::peer::Lane::Foreground);
     Frame::Hello(Hello { identity, purpose, expects: None }).encode(WireVersion::NEWEST)
 }
 
 /// A hello addressed to the node `expected`.
-fn hello_to(expected: &str, identity: Identity) -> RawFrame {
+fn hello_to(expected: &str, identity: PeerIdentity) -> RawFrame {
     let purpose = Purpose::Link(peer_ring::core::peer::Lane::Foreground);
     let expects = Some(NodeName::new(expected).unwrap());
     Frame::Hello(Hello { identity, purpose, expects }).encode(WireVersion::NEWEST)
 }
 
-async fn refusal(address: SocketAddr, identity: Identity) -> (RefusalCode, String) {
+async fn refusal(address: SocketAddr, identity: PeerIdentity) -> (RefusalCode, String) {
     match answer(address, vec![hello(identity)]).await {
         Some(Frame::Goodbye(Goodbye { code, text })) => (code, text),
         other => panic!("not refused: {other:?}"),
@@ -140,7 +142,7 @@ async fn still_works(node: &Node<Echo>) {
 async fn a_node_of_another_cluster_is_refused_with_both_names() {
     let config = alone();
     let node = start(&config).await;
-    let stranger = Identity { cluster: "elsewhere".to_owned(), ..identity("n2") };
+    let stranger = PeerIdentity { cluster: "elsewhere".to_owned(), ..identity("n2") };
     let (code, text) = refusal(config.listen, stranger).await;
     assert_eq!(code, RefusalCode::ForeignCluster);
     assert!(text.contains("elsewhere") && text.contains("peer-ring"), "{text}");
@@ -164,7 +166,7 @@ async fn a_node_of_a_cluster_that_was_founded_apart_is_refused_and_ends() {
         Config { members, ..config.clone() }
     };
     let (_one, mut config) = (start(&by_itself(&first, 0)).await, by_itself(&second, 1));
-    let stranger = Identity { cluster_id: ClusterId(0xbad), ..identity("n9") };
+    let stranger = PeerIdentity { cluster_id: ClusterId(0xbad), ..identity("n9") };
     let (code, text) = refusal(first.listen, stranger).await;
     assert_eq!(code, RefusalCode::FoundedApart);
     assert!(text.contains("n1") && text.contains("n9"), "{text}");
@@ -189,7 +191,7 @@ async fn a_hello_for_another_node_leaves_the_links_as_they_are() {
     let sent = |links: &[peer_ring::LinkStats]| links.iter().map(|link| link.sent).sum::<u64>();
     let before = sent(&links().await);
     // The hello that n1 would send if it believed that n3 is at n2's address.
-    let caller = Identity { node: one.handle().id(), ..identity("n1") };
+    let caller = PeerIdentity { node: one.handle().id(), ..identity("n1") };
     match answer(configs[1].listen, vec![hello_to("n3", caller)]).await {
         Some(Frame::Goodbye(Goodbye { code, .. })) => assert_eq!(code, RefusalCode::AnotherNode),
         other => panic!("not refused: {other:?}"),
@@ -243,7 +245,7 @@ async fn a_node_without_a_ring_is_taken_in_by_no_member_that_its_discovery_does_
     while TcpStream::connect(listen).is_err() {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
-    let member = Identity { cluster_id: ClusterId(0xbad), ..identity("n1") };
+    let member = PeerIdentity { cluster_id: ClusterId(0xbad), ..identity("n1") };
     let (code, text) = refusal(listen, member).await;
     assert_eq!(code, RefusalCode::Other);
     assert!(text.contains("node n2 waits for its cluster"), "{text}");
@@ -254,7 +256,7 @@ async fn a_node_without_a_ring_is_taken_in_by_no_member_that_its_discovery_does_
 async fn a_node_from_the_future_is_told_that_no_protocol_is_common() {
     let config = alone();
     let _node = start(&config).await;
-    let future = Identity { protocols: Protocols { min: 8, max: 9 }, ..identity("n2") };
+    let future = PeerIdentity { protocols: Protocols { min: 8, max: 9 }, ..identity("n2") };
     let (code, _) = refusal(config.listen, future).await;
     assert_eq!(code, RefusalCode::IncompatibleProtocol);
 }
@@ -342,7 +344,7 @@ async fn noise_costs_its_sender_the_connection_and_the_node_nothing() {
         let _ = raw.write_all(&noise);
         let noise = RawFrame(noise.into());
         assert_eq!(answer(configs[0].listen, vec![noise.clone()]).await, None);
-        let stranger = Identity { cluster: "elsewhere".to_owned(), ..identity("n2") };
+        let stranger = PeerIdentity { cluster: "elsewhere".to_owned(), ..identity("n2") };
         let _ = answer(configs[0].listen, vec![hello(stranger), noise]).await;
     }
     still_works(&node).await;
@@ -353,7 +355,7 @@ async fn noise_costs_its_sender_the_connection_and_the_node_nothing() {
 async fn a_linked_peer_that_sends_noise_loses_its_link_only() {
     let config = alone_and_last();
     let node = start(&config).await;
-    let old = Identity { protocols: Protocols { min: 1, max: 1 }, ..identity("n1") };
+    let old = PeerIdentity { protocols: Protocols { min: 1, max: 1 }, ..identity("n1") };
     for noise in [&b"\xff\xff\xff\xff"[..], b"", b"\x22\x04\x0a\x02\x08\x01", b"\x2a\x02\x08\x01"] {
         for who in [identity("n1"), old.clone()] {
             let frames = vec![hello(who), RawFrame(noise.to_vec().into())];
@@ -408,13 +410,13 @@ async fn what_a_dropped_client_has_asked_is_forgotten_here_and_cancelled_there()
     let listen = second.listen;
     let [one, node] = start_both(&[first, second]).await;
     // Replace the only owner with a peer that never responds.
-    let owner = Identity { node: one.handle().id(), ..identity("n1") };
+    let owner = PeerIdentity { node: one.handle().id(), ..identity("n1") };
     one.stop().await;
     let mut client = PeerClient::connect(format!("http://{listen}")).await.unwrap();
     let hello = stream::iter([hello(owner)]).chain(stream::pending());
     let mut frames = client.link(hello).await.unwrap().into_inner();
     let welcome = frames.message().await.unwrap().unwrap();
-    assert!(matches!(Frame::decode_first(welcome, &Limits::default()), Ok(Frame::Welcome(_))));
+    assert!(matches!(Frame::decode_first(welcome, &WireLimits::default()), Ok(Frame::Welcome(_))));
     let handle = node.handle();
     let mut client = handle.client();
     for tag in 0..3 {
@@ -432,7 +434,7 @@ async fn what_a_dropped_client_has_asked_is_forgotten_here_and_cancelled_there()
         let mut count = 0;
         while count < 3 {
             let raw = frames.message().await.unwrap().unwrap();
-            let frame = Frame::decode(raw, WireVersion::NEWEST, &Limits::default()).unwrap();
+            let frame = Frame::decode(raw, WireVersion::NEWEST, &WireLimits::default()).unwrap();
             let Frame::Batch(messages) = frame else { panic!("{frame:?}") };
             let is_cancel =
                 |body: &Body| matches!(body, Body::Request { request: Request::Cancel { .. }, .. });

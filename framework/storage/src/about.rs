@@ -18,11 +18,11 @@ const IS_SYNCED: u8 = 1;
 
 /// The owner of the records, and the conditions under which they were last written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct About {
+pub(crate) struct DatabaseMetadata {
     /// The identity of the node's data.
     pub id: NodeId,
     /// The identity of the directory.
-    pub spot: Spot,
+    pub spot: DirectoryFingerprint,
     /// A hash of the machine's boot id, or zero if unknown.
     pub boot: u64,
     /// Whether every write was synced before it was acknowledged.
@@ -31,14 +31,14 @@ pub(crate) struct About {
 
 /// Distinguishes a directory from its copies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Spot {
+pub(crate) struct DirectoryFingerprint {
     inode: u64,
     created: u64,
 }
 
 /// What was found on a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Found {
+pub enum DiskFindings {
     /// Nothing.
     Nothing,
     /// Every write that this node has acknowledged.
@@ -71,29 +71,29 @@ impl fmt::Display for Doubt {
     }
 }
 
-impl About {
+impl DatabaseMetadata {
     /// The current conditions for `id`'s records in `directory`.
     pub fn now(id: NodeId, directory: &Path, is_synced: bool) -> Self {
-        Self { id, spot: Spot::of(directory), boot: boot(), is_synced }
+        Self { id, spot: DirectoryFingerprint::of(directory), boot: boot(), is_synced }
     }
 
     /// Decides how far the node described by `now` can trust the records described by `self`.
     /// `written` is the number of log frames found.
-    pub fn judge(&self, now: &Self, mark: Option<Mark>, written: u64) -> Found {
+    pub fn judge(&self, now: &Self, mark: Option<Mark>, written: u64) -> DiskFindings {
         let is_same_boot = self.boot == now.boot && self.boot != 0;
         match mark {
-            _ if self.id != now.id => Found::Doubtful(Doubt::Left),
-            Some(mark) if mark.written > written => Found::Doubtful(Doubt::Cut),
-            _ if self.spot != now.spot => Found::Doubtful(Doubt::Copied),
-            None => Found::Doubtful(Doubt::Left),
-            Some(mark) if mark.is_clean || self.is_synced || is_same_boot => Found::Whole,
-            Some(_) => Found::Doubtful(Doubt::LostPower),
+            _ if self.id != now.id => DiskFindings::Doubtful(Doubt::Left),
+            Some(mark) if mark.written > written => DiskFindings::Doubtful(Doubt::Cut),
+            _ if self.spot != now.spot => DiskFindings::Doubtful(Doubt::Copied),
+            None => DiskFindings::Doubtful(Doubt::Left),
+            Some(mark) if mark.is_clean || self.is_synced || is_same_boot => DiskFindings::Whole,
+            Some(_) => DiskFindings::Doubtful(Doubt::LostPower),
         }
     }
 
     /// Whether `directory` is still the same directory.
     pub fn is_at(&self, directory: &Path) -> bool {
-        Spot::of(directory) == self.spot
+        DirectoryFingerprint::of(directory) == self.spot
     }
 
     pub fn entry(&self) -> (&'static [u8], Vec<u8>) {
@@ -111,7 +111,7 @@ impl About {
         let [flags] = take(&mut rest)?;
         let mut number = || take(&mut rest).map(u64::from_le_bytes);
         let id = NodeId(number()?);
-        let spot = Spot { inode: number()?, created: number()? };
+        let spot = DirectoryFingerprint { inode: number()?, created: number()? };
         let boot = number()?;
         Some(Self { id, spot, boot, is_synced: flags & IS_SYNCED != 0 })
     }
@@ -121,7 +121,7 @@ impl About {
     }
 }
 
-impl Spot {
+impl DirectoryFingerprint {
     /// Identifies `directory`. Fields that the system does not report are zero.
     fn of(directory: &Path) -> Self {
         let Ok(found) = fs::metadata(directory) else {
@@ -156,32 +156,33 @@ mod tests {
     #[test]
     fn only_what_can_be_all_that_was_acknowledged_is_believed() {
         let folder = tempfile::tempdir().unwrap();
-        let now = About { boot: 5, ..About::now(NodeId(1), folder.path(), false) };
-        let judge = |is_clean, written, change: fn(&mut About)| {
+        let now =
+            DatabaseMetadata { boot: 5, ..DatabaseMetadata::now(NodeId(1), folder.path(), false) };
+        let judge = |is_clean, written, change: fn(&mut DatabaseMetadata)| {
             let mut before = now;
             change(&mut before);
             before.judge(&now, Some(Mark { written: 7, is_clean }), written)
         };
         let before = |change| judge(false, 7, change);
-        assert_eq!(before(|_| {}), Found::Whole);
-        assert_eq!(before(|it| it.boot = 4), Found::Doubtful(Doubt::LostPower));
-        assert_eq!(judge(true, 7, |it| it.boot = 4), Found::Whole);
-        assert_eq!(judge(true, 6, |_| {}), Found::Doubtful(Doubt::Cut));
-        assert_eq!(before(|it| (it.boot, it.is_synced) = (4, true)), Found::Whole);
-        assert_eq!(before(|it| it.id = NodeId(2)), Found::Doubtful(Doubt::Left));
-        assert_eq!(before(|it| it.spot.inode += 1), Found::Doubtful(Doubt::Copied));
-        let unknown = About { boot: 0, ..now };
+        assert_eq!(before(|_| {}), DiskFindings::Whole);
+        assert_eq!(before(|it| it.boot = 4), DiskFindings::Doubtful(Doubt::LostPower));
+        assert_eq!(judge(true, 7, |it| it.boot = 4), DiskFindings::Whole);
+        assert_eq!(judge(true, 6, |_| {}), DiskFindings::Doubtful(Doubt::Cut));
+        assert_eq!(before(|it| (it.boot, it.is_synced) = (4, true)), DiskFindings::Whole);
+        assert_eq!(before(|it| it.id = NodeId(2)), DiskFindings::Doubtful(Doubt::Left));
+        assert_eq!(before(|it| it.spot.inode += 1), DiskFindings::Doubtful(Doubt::Copied));
+        let unknown = DatabaseMetadata { boot: 0, ..now };
         assert_eq!(
             unknown.judge(&unknown, Some(Mark { written: 7, is_clean: false }), 7),
-            Found::Doubtful(Doubt::LostPower)
+            DiskFindings::Doubtful(Doubt::LostPower)
         );
     }
 
     #[test]
     fn it_comes_back_as_it_was() {
-        let about = About::now(NodeId(7), Path::new("/"), true);
+        let about = DatabaseMetadata::now(NodeId(7), Path::new("/"), true);
         let (_, bytes) = about.entry();
-        assert_eq!(About::read(&bytes), Some(about));
-        assert_eq!(About::read(&bytes[1..]), None);
+        assert_eq!(DatabaseMetadata::read(&bytes), Some(about));
+        assert_eq!(DatabaseMetadata::read(&bytes[1..]), None);
     }
 }

@@ -8,9 +8,9 @@ use peer_ring_core::key::Partitions;
 use peer_ring_core::record::RecordRef;
 use peer_ring_core::storage::{Change, PersistedPlace};
 
-use crate::about::{About, Found};
-use crate::loader::Located;
-use crate::log::{self, Log, LogIndex};
+use crate::about::{DatabaseMetadata, DiskFindings};
+use crate::loader::RecordLocation;
+use crate::log::{self, ActiveLog, LogIndex};
 use crate::mark::{Mark, MarkFile};
 use crate::merge::Merger;
 use crate::tables::SharedTables;
@@ -28,8 +28,8 @@ pub struct Database {
     tables: SharedTables,
     /// Started when the first log file needs merging.
     merger: Option<Merger>,
-    log: Log,
-    about: Option<About>,
+    log: ActiveLog,
+    about: Option<DatabaseMetadata>,
     /// The number of log frames written.
     written: u64,
     mark: Option<MarkFile>,
@@ -65,7 +65,7 @@ impl Database {
             written: tables.written()?,
             tables: shared,
             merger: None,
-            log: Log::after(directory, partitions, last),
+            log: ActiveLog::after(directory, partitions, last),
             mark: None,
             lost: None,
         })
@@ -87,11 +87,11 @@ impl Database {
 
     /// Reports how far the node with data identity `id` can trust these records.
     #[must_use]
-    pub fn found(&self, id: NodeId) -> Found {
-        let now = About::now(id, &self.directory, false);
+    pub fn found(&self, id: NodeId) -> DiskFindings {
+        let now = DatabaseMetadata::now(id, &self.directory, false);
         let mark = Mark::read(&self.beside("mark"));
-        let judge = |about: About| about.judge(&now, mark, self.written);
-        self.about.map_or(Found::Nothing, judge)
+        let judge = |about: DatabaseMetadata| about.judge(&now, mark, self.written);
+        self.about.map_or(DiskFindings::Nothing, judge)
     }
 
     /// A file beside the directory.
@@ -110,7 +110,7 @@ impl Database {
         is_synced: bool,
         goes_on: bool,
     ) -> Result<(), StorageError> {
-        let about = About::now(id, &self.directory, is_synced);
+        let about = DatabaseMetadata::now(id, &self.directory, is_synced);
         self.about = Some(about);
         self.tables.open()?.begin(about, goes_on)?;
         self.reserve();
@@ -210,10 +210,10 @@ impl Database {
     }
 
     /// Locates the latest record for this table key.
-    pub(crate) fn locate(&self, partition: PartitionId, key: &[u8]) -> Located {
+    pub(crate) fn locate(&self, partition: PartitionId, key: &[u8]) -> RecordLocation {
         let key = [&format::position(self.partitions, partition)[..], key].concat();
         let extent = self.log.index.as_ref().and_then(|index| index.find(&key));
-        Located { key: key.into(), extent }
+        RecordLocation { key: key.into(), extent }
     }
 
     /// Writes all these changes, or none.

@@ -11,8 +11,8 @@ use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, unbounded};
 use peer_ring_core::storage::{Load, Loaded, Order};
 
 use crate::loader::Loader;
-use crate::pending::Pending;
-use crate::{Database, Durability, SYNC_EVERY, Shown, StorageError};
+use crate::pending::PendingBatch;
+use crate::{Database, Durability, SYNC_EVERY, StorageError, StorageStatus};
 
 /// The limit on orders written in one batch.
 const TOGETHER_MAX: usize = 4_096;
@@ -20,7 +20,7 @@ const TOGETHER_MAX: usize = 4_096;
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
-enum Job {
+enum WriterJob {
     Keep(u8, Order),
     Load(u8, Load),
     End,
@@ -28,25 +28,25 @@ enum Job {
 
 /// The queue through which shards submit changes to persist. It never blocks.
 #[derive(Clone)]
-pub struct Desk(Sender<Job>);
+pub struct WriteQueue(Sender<WriterJob>);
 
-impl Desk {
+impl WriteQueue {
     /// Queues `order` to be persisted for `shard`.
     pub fn put(&self, shard: u8, order: Order) {
         // A stopped keeper persists nothing, and so confirms nothing.
-        let _ = self.0.send(Job::Keep(shard, order));
+        let _ = self.0.send(WriterJob::Keep(shard, order));
     }
 
     /// Queues a read of evicted values for `shard`. It runs after the shard's earlier orders are
     /// written.
     pub fn load(&self, shard: u8, load: Load) {
-        let _ = self.0.send(Job::Load(shard, load));
+        let _ = self.0.send(WriterJob::Load(shard, load));
     }
 }
 
 /// A keeper's report to its node.
 #[derive(Debug)]
-pub enum Report {
+pub enum WriterReport {
     /// The shard with this index has its orders persisted up to this number.
     Persisted(u8, u64),
     /// A load for the shard with this index has completed.
@@ -67,13 +67,13 @@ pub enum Reliance {
 }
 
 /// A thread that persists records.
-pub struct Keeper {
-    desk: Desk,
-    shown: Arc<Shown>,
+pub struct DiskWriter {
+    desk: WriteQueue,
+    shown: Arc<StorageStatus>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl Keeper {
+impl DiskWriter {
     /// Starts a thread that calls `first` with the database, then persists the queued orders in
     /// sequence. Failed writes are retried forever, unless `reliance` allows giving up the disk.
     ///
@@ -83,19 +83,19 @@ impl Keeper {
         mut database: Database,
         durability: Durability,
         reliance: Reliance,
-        first: impl FnOnce(&Database, &Desk) + Send + 'static,
-        report: impl Fn(Report) + Clone + Send + 'static,
+        first: impl FnOnce(&Database, &WriteQueue) + Send + 'static,
+        report: impl Fn(WriterReport) + Clone + Send + 'static,
     ) -> io::Result<Self> {
         let (sender, jobs) = unbounded();
-        let shown = Arc::<Shown>::default();
+        let shown = Arc::<StorageStatus>::default();
         let shows = Arc::clone(&shown);
-        let (desk, own) = (Desk(sender.clone()), Desk(sender));
+        let (desk, own) = (WriteQueue(sender.clone()), WriteQueue(sender));
         let loads = reliance == Reliance::WritesAndReads;
         let loader =
             loads.then(|| Loader::start(database.begin_index(), &shown, &report)).transpose()?;
         let run = move || {
             first(&database, &own);
-            let work = Work {
+            let work = WriterState {
                 database: Some(database),
                 durability,
                 may_give_up: reliance == Reliance::BestEffort,
@@ -103,7 +103,7 @@ impl Keeper {
                 loads: Vec::new(),
                 jobs,
                 is_over: false,
-                pending: Pending::default(),
+                pending: PendingBatch::default(),
                 numbers: BTreeMap::new(),
                 must_sync: false,
                 must_mark: false,
@@ -119,36 +119,36 @@ impl Keeper {
 
     /// The queue through which shards submit changes to persist.
     #[must_use]
-    pub fn desk(&self) -> Desk {
+    pub fn desk(&self) -> WriteQueue {
         self.desk.clone()
     }
 
     /// The storage status.
     #[must_use]
-    pub fn shown(&self) -> Arc<Shown> {
+    pub fn shown(&self) -> Arc<StorageStatus> {
         Arc::clone(&self.shown)
     }
 }
 
-impl Drop for Keeper {
+impl Drop for DiskWriter {
     /// Stops the thread after the queued orders are persisted or have failed.
     fn drop(&mut self) {
         // A panic in the thread has already been reported.
-        let _ = self.desk.0.send(Job::End);
+        let _ = self.desk.0.send(WriterJob::End);
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();
         }
     }
 }
 
-struct Work<R> {
+struct WriterState<R> {
     /// `None` once the disk has been given up.
     database: Option<Database>,
     durability: Durability,
     may_give_up: bool,
-    jobs: Receiver<Job>,
+    jobs: Receiver<WriterJob>,
     is_over: bool,
-    pending: Pending,
+    pending: PendingBatch,
     loader: Option<Loader>,
     /// The loads to start once `pending` is written.
     loads: Vec<(u8, Load)>,
@@ -158,11 +158,11 @@ struct Work<R> {
     must_mark: bool,
     /// The time of the oldest write that is not yet marked, and possibly not synced.
     unmarked_since: Option<Instant>,
-    shown: Arc<Shown>,
+    shown: Arc<StorageStatus>,
     report: R,
 }
 
-impl<R: Fn(Report)> Work<R> {
+impl<R: Fn(WriterReport)> WriterState<R> {
     fn run(mut self) {
         while !self.is_over {
             self.wait();
@@ -197,15 +197,15 @@ impl<R: Fn(Report)> Work<R> {
         }
     }
 
-    fn take(&mut self, job: Job) {
+    fn take(&mut self, job: WriterJob) {
         match job {
-            Job::Keep(shard, order) => {
+            WriterJob::Keep(shard, order) => {
                 self.numbers.insert(shard, order.number);
                 self.must_sync |= order.is_synced;
                 self.pending.take(order.changes);
             }
-            Job::Load(shard, load) => self.loads.push((shard, load)),
-            Job::End => self.is_over = true,
+            WriterJob::Load(shard, load) => self.loads.push((shard, load)),
+            WriterJob::End => self.is_over = true,
         }
     }
 
@@ -214,7 +214,7 @@ impl<R: Fn(Report)> Work<R> {
             && self.shown.get().damage.replace(damage.to_owned()).is_none()
         {
             tracing::error!(damage, "records on this node's disk are damaged");
-            (self.report)(Report::Unkept(true));
+            (self.report)(WriterReport::Unkept(true));
         }
     }
 
@@ -246,7 +246,7 @@ impl<R: Fn(Report)> Work<R> {
             }
             if self.shown.get().waits.replace(text).is_none() {
                 tracing::error!(%error, "records cannot be persisted, and so the copies of this node do not count");
-                (self.report)(Report::Unkept(true));
+                (self.report)(WriterReport::Unkept(true));
             }
             if self.is_over {
                 self.database = None;
@@ -263,11 +263,11 @@ impl<R: Fn(Report)> Work<R> {
         }
         if self.shown.get().waits.take().is_some() {
             tracing::info!("records are persisted again");
-            (self.report)(Report::Unkept(self.shown.damage().is_some()));
+            (self.report)(WriterReport::Unkept(self.shown.damage().is_some()));
             self.database.iter().for_each(Database::reserve);
         }
         for (shard, number) in std::mem::take(&mut self.numbers) {
-            (self.report)(Report::Persisted(shard, number));
+            (self.report)(WriterReport::Persisted(shard, number));
         }
     }
 

@@ -1,7 +1,7 @@
 //! Storage: the records of a node on its disk.
 //!
 //! A node's shards submit changes to persist ([`peer_ring_core::storage`]) and are notified when
-//! that is done. One thread, the [`Keeper`], does the writing. After each write it takes all
+//! that is done. One thread, the [`DiskWriter`], does the writing. After each write it takes all
 //! waiting changes, appends them to a [log](mod@log) as one batch, and syncs them together. The log
 //! is merged into the tables from time to time. Records are read at startup, and again when a shard
 //! needs a value that it has evicted.
@@ -30,10 +30,10 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-pub use about::{Doubt, Found};
+pub use about::{DiskFindings, Doubt};
 pub use database::Database;
-pub use keeper::{Desk, Keeper, Reliance, Report};
-pub use shown::Shown;
+pub use keeper::{DiskWriter, Reliance, WriteQueue, WriterReport};
+pub use shown::StorageStatus;
 
 /// How often records are synced under [`Durability::Interval`].
 pub const SYNC_EVERY: Duration = Duration::from_secs(1);

@@ -12,7 +12,7 @@ use peer_ring_core::storage::Loaded;
 
 use crate::log::Extent;
 use crate::tables::SharedTables;
-use crate::{Report, Shown, StorageError, format};
+use crate::{StorageError, StorageStatus, WriterReport, format};
 
 /// The maximum number of concurrent disk reads.
 const THREADS: usize = 4;
@@ -20,12 +20,12 @@ const THREADS: usize = 4;
 /// Threads that read values.
 pub(crate) struct Loader {
     /// `None` during shutdown.
-    jobs: Option<Sender<(u8, u64, Vec<Located>)>>,
+    jobs: Option<Sender<(u8, u64, Vec<RecordLocation>)>>,
     threads: Vec<JoinHandle<()>>,
 }
 
 /// A record that is to be read.
-pub(crate) struct Located {
+pub(crate) struct RecordLocation {
     /// Its position and its table key.
     pub key: Bytes,
     /// The record's location in the log. `None` if it is in the tables.
@@ -35,16 +35,16 @@ pub(crate) struct Located {
 impl Loader {
     pub fn start(
         tables: &SharedTables,
-        shown: &Arc<Shown>,
-        report: &(impl Fn(Report) + Clone + Send + 'static),
+        shown: &Arc<StorageStatus>,
+        report: &(impl Fn(WriterReport) + Clone + Send + 'static),
     ) -> io::Result<Self> {
-        let (sender, jobs) = unbounded::<(u8, u64, Vec<Located>)>();
+        let (sender, jobs) = unbounded::<(u8, u64, Vec<RecordLocation>)>();
         let spawn = |_| {
             let (jobs, tables) = (jobs.clone(), tables.clone());
             let (shown, report) = (Arc::clone(shown), report.clone());
             thread::Builder::new().name("records-load".to_owned()).spawn(move || {
                 for (shard, number, wanted) in jobs {
-                    let load = |it: Located| {
+                    let load = |it: RecordLocation| {
                         let read = it.read(&tables);
                         if let Err(error) = &read
                             && error.is_damage()
@@ -55,7 +55,7 @@ impl Loader {
                         Some(Entry { key: it.key.slice(format::POSITION_BYTES..), record })
                     };
                     let records = wanted.into_iter().filter_map(load).collect();
-                    report(Report::Loaded(shard, Loaded { number, records }));
+                    report(WriterReport::Loaded(shard, Loaded { number, records }));
                 }
             })
         };
@@ -64,7 +64,7 @@ impl Loader {
     }
 
     /// Queues the reads for load `number` of `shard`.
-    pub fn load(&self, shard: u8, number: u64, wanted: Vec<Located>) {
+    pub fn load(&self, shard: u8, number: u64, wanted: Vec<RecordLocation>) {
         // Panics in the threads have already been reported.
         let _ = self.jobs.as_ref().map(|jobs| jobs.send((shard, number, wanted)));
     }
@@ -80,7 +80,7 @@ impl Drop for Loader {
     }
 }
 
-impl Located {
+impl RecordLocation {
     fn read(&self, tables: &SharedTables) -> Result<Record, StorageError> {
         let directory = || tables.directory().to_owned();
         let logged = self.extent.as_ref().map_or(Ok(None), Extent::read);

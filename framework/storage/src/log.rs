@@ -43,7 +43,7 @@ const FRAME_BYTES_KEPT: usize = 4 * 1024 * 1024;
 
 /// The type of an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum LogEntryKind {
     Record = 1,
     Place = 2,
     Cleared = 3,
@@ -52,14 +52,14 @@ pub(crate) enum Kind {
 
 /// One log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Entry<'a> {
-    pub kind: Kind,
+pub(crate) struct LogEntry<'a> {
+    pub kind: LogEntryKind,
     pub key: &'a [u8],
     pub value: &'a [u8],
 }
 
 /// The log that is being written.
-pub(crate) struct Log {
+pub(crate) struct ActiveLog {
     directory: PathBuf,
     partitions: Partitions,
     /// The number of the current file.
@@ -79,7 +79,7 @@ pub(crate) struct Log {
     pub index: Option<LogIndex>,
 }
 
-impl Log {
+impl ActiveLog {
     /// A log in `directory`, after the file with this number.
     pub fn after(directory: &Path, partitions: Partitions, number: u64) -> Self {
         Self {
@@ -204,24 +204,24 @@ fn put(out: &mut Vec<u8>, partitions: Partitions, change: &Change) {
             out.extend_from_slice(table_key);
             let value = out.len();
             format::put_record(out, key, record.view());
-            (Kind::Record, value)
+            (LogEntryKind::Record, value)
         }
         Change::Removed { partition, key: table_key } => {
             out.extend(begin(*partition));
             out.extend_from_slice(table_key);
-            (Kind::Removed, out.len())
+            (LogEntryKind::Removed, out.len())
         }
         Change::Place(partition, place) => {
             out.extend(begin(*partition));
             let value = out.len();
             format::put_place(out, key, *place);
-            (Kind::Place, value)
+            (LogEntryKind::Place, value)
         }
         Change::Cleared(partition) => {
             out.extend(begin(*partition));
             let value = out.len();
             out.extend(format::end(partitions, *partition).into_iter().flatten());
-            (Kind::Cleared, value)
+            (LogEntryKind::Cleared, value)
         }
     };
     let length = |from: usize, to: usize| u32::try_from(to - from).unwrap_or(u32::MAX);
@@ -234,7 +234,7 @@ fn put(out: &mut Vec<u8>, partitions: Partitions, change: &Change) {
 
 /// The result of reading a log file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Read {
+pub(crate) struct LogReadResult {
     /// The number up to which no frame is missing.
     pub last: u64,
     /// Whether nothing follows the last whole frame.
@@ -246,15 +246,15 @@ pub(crate) struct Read {
 pub(crate) fn read<'a>(
     bytes: &'a [u8],
     after: u64,
-    mut take: impl FnMut(Entry<'a>),
-) -> Option<Read> {
+    mut take: impl FnMut(LogEntry<'a>),
+) -> Option<LogReadResult> {
     let mut last = after;
     let Some((version, mut rest)) = bytes.split_first() else {
-        return Some(Read { last, is_whole: true });
+        return Some(LogReadResult { last, is_whole: true });
     };
     // After a power failure a file may have its length but not its content.
     if *version == 0 {
-        return Some(Read { last, is_whole: false });
+        return Some(LogReadResult { last, is_whole: false });
     }
     if *version > VERSION {
         return None;
@@ -274,7 +274,7 @@ pub(crate) fn read<'a>(
             last = number;
         }
     }
-    Some(Read { last, is_whole: rest.is_empty() })
+    Some(LogReadResult { last, is_whole: rest.is_empty() })
 }
 
 /// Returns the first frame's number and content, and the remaining bytes. `None` if the frame is
@@ -288,16 +288,17 @@ fn frame(bytes: &[u8]) -> Option<(u64, &[u8], &[u8])> {
     (checksum == xxh3_64_with_seed(content, number)).then_some((number, content, more))
 }
 
-fn entry(mut bytes: &[u8]) -> Option<(Entry<'_>, &[u8])> {
+fn entry(mut bytes: &[u8]) -> Option<(LogEntry<'_>, &[u8])> {
     let [kind] = format::take(&mut bytes)?;
-    let kind = [Kind::Record, Kind::Place, Kind::Cleared, Kind::Removed]
-        .into_iter()
-        .find(|it| *it as u8 == kind)?;
+    let kind =
+        [LogEntryKind::Record, LogEntryKind::Place, LogEntryKind::Cleared, LogEntryKind::Removed]
+            .into_iter()
+            .find(|it| *it as u8 == kind)?;
     let key = u32::from_le_bytes(format::take(&mut bytes)?);
     let value = u32::from_le_bytes(format::take(&mut bytes)?);
     let (key, rest) = bytes.split_at_checked(key as usize)?;
     let (value, rest) = rest.split_at_checked(value as usize)?;
-    Some((Entry { kind, key, value }, rest))
+    Some((LogEntry { kind, key, value }, rest))
 }
 
 #[cfg(test)]
@@ -314,7 +315,7 @@ mod tests {
     }
 
     /// The last letters of the keys in a file, and the result of reading it.
-    fn said(bytes: &[u8], after: u64) -> (String, Read) {
+    fn said(bytes: &[u8], after: u64) -> (String, LogReadResult) {
         let mut said = String::new();
         let found = read(bytes, after, |entry| said.push(char::from(*entry.key.last().unwrap())));
         (said, found.unwrap())
@@ -323,40 +324,40 @@ mod tests {
     #[test]
     fn what_is_not_whole_is_not_read_and_hides_nothing_before_it() {
         let folder = tempfile::tempdir().unwrap();
-        let mut log = Log::after(folder.path(), Partitions::default(), 4);
+        let mut log = ActiveLog::after(folder.path(), Partitions::default(), 4);
         for (number, name) in (1..).zip(["a", "b", "c"]) {
             log.append(number, &changes(name)).unwrap();
         }
         let path = log.turn().unwrap();
         assert_eq!(files(folder.path()).unwrap(), [(5, path.clone())]);
         let bytes = std::fs::read(path).unwrap();
-        assert_eq!(said(&bytes, 0), ("abc".to_owned(), Read { last: 3, is_whole: true }));
-        assert_eq!(said(&bytes, 2), ("c".to_owned(), Read { last: 3, is_whole: true }));
+        assert_eq!(said(&bytes, 0), ("abc".to_owned(), LogReadResult { last: 3, is_whole: true }));
+        assert_eq!(said(&bytes, 2), ("c".to_owned(), LogReadResult { last: 3, is_whole: true }));
         let two = said(&bytes[..bytes.len() - 1], 0);
-        assert_eq!(two, ("ab".to_owned(), Read { last: 2, is_whole: false }));
+        assert_eq!(two, ("ab".to_owned(), LogReadResult { last: 2, is_whole: false }));
         let mut changed = bytes.clone();
         changed[1 + (bytes.len() - 1) / 3 + HEADER_BYTES] ^= 1;
-        assert_eq!(said(&changed, 0), ("a".to_owned(), Read { last: 1, is_whole: false }));
+        assert_eq!(said(&changed, 0), ("a".to_owned(), LogReadResult { last: 1, is_whole: false }));
         changed[0] = VERSION + 1;
         assert_eq!(read(&changed, 0, |_| {}), None);
-        assert_eq!(said(&[0; 100], 7), (String::new(), Read { last: 7, is_whole: false }));
+        assert_eq!(said(&[0; 100], 7), (String::new(), LogReadResult { last: 7, is_whole: false }));
     }
 
     #[test]
     fn what_comes_after_a_gap_is_there_and_does_not_count_as_all() {
         let folder = tempfile::tempdir().unwrap();
-        let mut log = Log::after(folder.path(), Partitions::default(), 0);
+        let mut log = ActiveLog::after(folder.path(), Partitions::default(), 0);
         for (number, name) in [(1, "a"), (2, "b"), (4, "d")] {
             log.append(number, &changes(name)).unwrap();
         }
         let bytes = std::fs::read(log.turn().unwrap()).unwrap();
-        assert_eq!(said(&bytes, 0), ("abd".to_owned(), Read { last: 2, is_whole: true }));
+        assert_eq!(said(&bytes, 0), ("abd".to_owned(), LogReadResult { last: 2, is_whole: true }));
     }
 
     #[test]
     fn a_frame_that_failed_half_way_hides_nothing_that_comes_after_it() {
         let folder = tempfile::tempdir().unwrap();
-        let mut log = Log::after(folder.path(), Partitions::default(), 0);
+        let mut log = ActiveLog::after(folder.path(), Partitions::default(), 0);
         log.append(1, &changes("a")).unwrap();
         // Simulate a partial write: this handle rejects writes, and the real file gets part of a
         // frame.
@@ -367,14 +368,14 @@ mod tests {
         log.file = Some(file);
         log.append(2, &changes("b")).unwrap();
         let bytes = std::fs::read(log.turn().unwrap()).unwrap();
-        assert_eq!(said(&bytes, 0), ("ab".to_owned(), Read { last: 2, is_whole: true }));
+        assert_eq!(said(&bytes, 0), ("ab".to_owned(), LogReadResult { last: 2, is_whole: true }));
     }
 
     #[cfg(target_os = "linux")]
     #[test]
     fn a_file_that_is_ended_is_synced_too() {
         let folder = tempfile::tempdir().unwrap();
-        let mut log = Log::after(folder.path(), Partitions::default(), 0);
+        let mut log = ActiveLog::after(folder.path(), Partitions::default(), 0);
         // Syncing this file returns an error.
         log.file = Some(File::open("/dev/null").unwrap());
         log.turn().unwrap();
@@ -384,7 +385,7 @@ mod tests {
     #[test]
     fn the_tenth_file_comes_after_the_ninth() {
         let folder = tempfile::tempdir().unwrap();
-        let mut log = Log::after(folder.path(), Partitions::default(), 8);
+        let mut log = ActiveLog::after(folder.path(), Partitions::default(), 8);
         let written = [9, 10, 11].map(|number| {
             log.append(number, &changes("a")).unwrap();
             (number, log.turn().unwrap())

@@ -10,7 +10,7 @@ use std::time::Duration;
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, unbounded};
 use fjall::PersistMode;
 
-use crate::log::{self, Entry, Kind};
+use crate::log::{self, LogEntry, LogEntryKind};
 use crate::tables::{SharedTables, Tables, WRITTEN};
 use crate::{StorageError, long_key};
 
@@ -89,7 +89,7 @@ fn merge(shared: &SharedTables, file: &Path, last: u64) -> Result<(), StorageErr
 
 /// The net effect of a log file.
 #[derive(Default)]
-struct Outcome<'a> {
+struct NetChanges<'a> {
     /// The number of entries read.
     count: usize,
     /// The last record for each key, with its entry number; `None` if it was removed.
@@ -99,15 +99,15 @@ struct Outcome<'a> {
     cleared: BTreeMap<&'a [u8], (usize, &'a [u8])>,
 }
 
-impl<'a> Outcome<'a> {
-    fn take(&mut self, entry: Entry<'a>) {
-        let Entry { kind, key, value } = entry;
+impl<'a> NetChanges<'a> {
+    fn take(&mut self, entry: LogEntry<'a>) {
+        let LogEntry { kind, key, value } = entry;
         self.count += 1;
         match kind {
-            Kind::Record => drop(self.records.insert(key, (self.count, Some(value)))),
-            Kind::Removed => drop(self.records.insert(key, (self.count, None))),
-            Kind::Place => drop(self.places.insert(key, value)),
-            Kind::Cleared => drop(self.cleared.insert(key, (self.count, value))),
+            LogEntryKind::Record => drop(self.records.insert(key, (self.count, Some(value)))),
+            LogEntryKind::Removed => drop(self.records.insert(key, (self.count, None))),
+            LogEntryKind::Place => drop(self.places.insert(key, value)),
+            LogEntryKind::Cleared => drop(self.cleared.insert(key, (self.count, value))),
         }
     }
 
@@ -129,7 +129,7 @@ impl Tables {
     pub fn merge(&self, file: &Path) -> Result<(), StorageError> {
         let io = |source| StorageError::Io { path: file.to_owned(), source };
         let bytes = fs::read(file).map_err(io)?;
-        let mut outcome = Outcome::default();
+        let mut outcome = NetChanges::default();
         let written = self.written()?;
         let Some(read) = log::read(&bytes, written, |entry| outcome.take(entry)) else {
             let problem = format!("a newer release wrote {}", file.display());
@@ -146,8 +146,8 @@ impl Tables {
     }
 
     /// Applies the outcome of a log file whose last frame has the number `last`.
-    fn take<'a>(&self, outcome: &Outcome<'a>, last: u64) -> fjall::Result<()> {
-        let Outcome { records, places, cleared, .. } = outcome;
+    fn take<'a>(&self, outcome: &NetChanges<'a>, last: u64) -> fjall::Result<()> {
+        let NetChanges { records, places, cleared, .. } = outcome;
         let stored = |(key, (_, record)): (&&'a [u8], &(usize, Option<&'a [u8]>))| {
             (long_key::stored_key(key), record.map(|it| long_key::stored_value(key, it)))
         };
@@ -190,7 +190,7 @@ mod tests {
     #[test]
     fn nothing_is_merged_before_what_was_written_before_it() {
         let folder = tempfile::tempdir().unwrap();
-        let mut log = log::Log::after(folder.path(), Partitions::default(), 0);
+        let mut log = log::ActiveLog::after(folder.path(), Partitions::default(), 0);
         let [first, second] = [1, 2].map(|number| {
             log.append(number, &[Change::Cleared(PartitionId(0))]).unwrap();
             log.turn().unwrap()

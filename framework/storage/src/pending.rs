@@ -10,13 +10,13 @@ const CHANGES_MIN: usize = 65_536;
 /// Changes that are written together. While the disk rejects writes, compaction keeps only the last
 /// change to each item.
 #[derive(Debug, Default)]
-pub(crate) struct Pending {
+pub(crate) struct PendingBatch {
     changes: Vec<Change>,
     /// The number of changes left after the last compaction.
     left: usize,
 }
 
-impl Pending {
+impl PendingBatch {
     pub fn changes(&self) -> &[Change] {
         &self.changes
     }
@@ -63,7 +63,7 @@ mod tests {
 
     #[test]
     fn of_many_changes_the_last_of_each_key_in_each_partition_stays_in_order() {
-        let mut pending = Pending::default();
+        let mut pending = PendingBatch::default();
         pending.take(vec![record(1, "a", "old"); CHANGES_MIN - 1]);
         pending.take(vec![record(2, "b", "cleared")]);
         let last =

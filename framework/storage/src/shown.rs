@@ -7,22 +7,22 @@ use crate::StorageError;
 
 /// A keeper's status and counters.
 #[derive(Debug, Default)]
-pub struct Shown {
-    trouble: Mutex<Trouble>,
+pub struct StorageStatus {
+    trouble: Mutex<DiskProblems>,
     pub(crate) syncs: AtomicU64,
     loads: AtomicU64,
     loads_failed: AtomicU64,
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Trouble {
+pub(crate) struct DiskProblems {
     pub waits: Option<String>,
     pub given_up: Option<String>,
     pub damage: Option<String>,
     unreadable: Option<String>,
 }
 
-impl Shown {
+impl StorageStatus {
     /// Why writes cannot be persisted, and so are not acknowledged. `None` if no failure is known.
     #[must_use]
     pub fn trouble(&self) -> Option<String> {
@@ -44,7 +44,7 @@ impl Shown {
     /// The status of a node that gave up its disk at startup.
     #[must_use]
     pub fn given_up_at_once(why: String) -> Self {
-        let trouble = Mutex::new(Trouble { given_up: Some(why), ..Trouble::default() });
+        let trouble = Mutex::new(DiskProblems { given_up: Some(why), ..DiskProblems::default() });
         Self { trouble, ..Self::default() }
     }
 
@@ -85,7 +85,7 @@ impl Shown {
         read.ok()
     }
 
-    pub(crate) fn get(&self) -> std::sync::MutexGuard<'_, Trouble> {
+    pub(crate) fn get(&self) -> std::sync::MutexGuard<'_, DiskProblems> {
         self.trouble.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -10,7 +10,7 @@ use peer_ring_core::key::Partitions;
 use peer_ring_core::record::{Record, RecordRef};
 use peer_ring_core::storage::PersistedPlace;
 
-use crate::about::About;
+use crate::about::DatabaseMetadata;
 use crate::{StorageError, format, intact, long_key};
 
 /// The cache size for the blocks that locate a record. The shards cache the values.
@@ -120,19 +120,20 @@ impl Tables {
     }
 
     /// Reads the metadata on the records' owner, if present.
-    pub fn about(&self) -> Result<Option<About>, StorageError> {
-        let bytes = self.about.get(About::key()).map_err(|source| self.failed(source))?;
+    pub fn about(&self) -> Result<Option<DatabaseMetadata>, StorageError> {
+        let bytes =
+            self.about.get(DatabaseMetadata::key()).map_err(|source| self.failed(source))?;
         let read = |bytes: fjall::Slice| {
             let problem = "a newer release wrote these records, or they are damaged";
             let (directory, problem) = (self.directory.clone(), problem.to_owned());
-            About::read(&bytes).ok_or(StorageError::Unreadable { directory, problem })
+            DatabaseMetadata::read(&bytes).ok_or(StorageError::Unreadable { directory, problem })
         };
         bytes.map(read).transpose()
     }
 
     /// Stores the records' new owner. Discards the persisted replica states unless `goes_on` is
     /// set.
-    pub fn begin(&self, about: About, goes_on: bool) -> Result<(), StorageError> {
+    pub fn begin(&self, about: DatabaseMetadata, goes_on: bool) -> Result<(), StorageError> {
         let write = || {
             let mut batch = self.database.batch().durability(Some(PersistMode::SyncAll));
             if !goes_on {

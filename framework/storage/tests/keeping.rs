@@ -16,7 +16,9 @@ use peer_ring_core::key::Partitions;
 use peer_ring_core::record::{Freshness, Record};
 use peer_ring_core::replica::ReplicaCounts;
 use peer_ring_core::storage::{Change, Load, Order, PersistedPlace};
-use peer_ring_storage::{Database, Doubt, Durability, Found, Keeper, Reliance, Report, SYNC_EVERY};
+use peer_ring_storage::{
+    Database, DiskFindings, DiskWriter, Doubt, Durability, Reliance, SYNC_EVERY, WriterReport,
+};
 
 const SOON: Duration = Duration::from_secs(20);
 const NODE: NodeId = NodeId(7);
@@ -37,22 +39,22 @@ fn open(directory: &Path) -> Database {
 }
 
 /// Returns a keeper for `NODE`'s database, and a receiver of the persisted order numbers.
-fn keeper(directory: &Path, durability: Durability) -> (Keeper, Receiver<(u8, u64)>) {
+fn keeper(directory: &Path, durability: Durability) -> (DiskWriter, Receiver<(u8, u64)>) {
     let mut database = open(directory);
-    let goes_on = database.found(NODE) == Found::Whole;
+    let goes_on = database.found(NODE) == DiskFindings::Whole;
     database.begin(NODE, durability == Durability::Always, goes_on).unwrap();
     let (kept, numbers) = channel();
     let kept = move |report| {
-        if let Report::Persisted(shard, number) = report {
+        if let WriterReport::Persisted(shard, number) = report {
             // The test may be over.
             let _ = kept.send((shard, number));
         }
     };
-    let keeper = Keeper::start(database, durability, Reliance::Writes, |_, _| {}, kept);
+    let keeper = DiskWriter::start(database, durability, Reliance::Writes, |_, _| {}, kept);
     (keeper.unwrap(), numbers)
 }
 
-fn keep(keeper: &Keeper, numbers: &Receiver<(u8, u64)>, number: u64, changes: Vec<Change>) {
+fn keep(keeper: &DiskWriter, numbers: &Receiver<(u8, u64)>, number: u64, changes: Vec<Change>) {
     keeper.desk().put(0, Order { number, changes, is_synced: false });
     while numbers.recv_timeout(SOON).unwrap().1 < number {}
 }
@@ -101,7 +103,7 @@ fn what_was_kept_last_is_there_at_the_next_start() {
         assert_eq!(keeper.shown().syncs(), 1, "{durability:?}");
         drop(keeper);
         let database = open(&directory);
-        assert_eq!(database.found(NODE), Found::Whole);
+        assert_eq!(database.found(NODE), DiskFindings::Whole);
         assert_eq!(values(&database, 0), pairs(&[("a", "2"), ("b", "-")]));
         assert_eq!(values(&database, 255)["a"].len(), 40_000);
         assert_eq!(values(&database, 254), pairs(&[]));
@@ -159,13 +161,13 @@ fn another_node_and_a_copy_are_not_believed_and_have_the_records_all_the_same() 
     );
     drop(keeper);
     copy_all(&first, &copy);
-    assert_eq!(open(&first).found(NodeId(8)), Found::Doubtful(Doubt::Left));
+    assert_eq!(open(&first).found(NodeId(8)), DiskFindings::Doubtful(Doubt::Left));
     let mut database = open(&copy);
-    assert_eq!(database.found(NODE), Found::Doubtful(Doubt::Copied));
+    assert_eq!(database.found(NODE), DiskFindings::Doubtful(Doubt::Copied));
     database.begin(NodeId(9), true, false).unwrap();
     assert_eq!(database.places().unwrap(), []);
     assert_eq!(values(&database, 1), pairs(&[("a", "1")]));
-    assert_eq!(database.found(NodeId(9)), Found::Whole);
+    assert_eq!(database.found(NodeId(9)), DiskFindings::Whole);
 }
 
 fn copy_all(from: &Path, to: &Path) {
@@ -188,7 +190,7 @@ fn what_is_set_aside_leaves_an_empty_place() {
     keep(&keeper, &numbers, 1, vec![record(1, "a", Some("1"))]);
     drop(keeper);
     let aside = open(&directory).set_aside().unwrap();
-    assert_eq!(open(&directory).found(NODE), Found::Nothing);
+    assert_eq!(open(&directory).found(NODE), DiskFindings::Nothing);
     assert_eq!(values(&open(&aside), 1), pairs(&[("a", "1")]));
 }
 
@@ -209,7 +211,7 @@ fn a_log_that_was_cut_is_not_believed_whether_the_node_stopped_or_was_killed() {
         cut(&directory);
         let database = open(&directory);
         assert!(values(&database, 1).len() < 100);
-        assert_eq!(database.found(NODE), Found::Doubtful(Doubt::Cut));
+        assert_eq!(database.found(NODE), DiskFindings::Doubtful(Doubt::Cut));
     }
 }
 
@@ -256,7 +258,7 @@ fn what_is_merged_while_the_node_runs_is_there_once_and_in_order() {
     let database = open(&directory);
     let expected = (3_500..=3_600).map(|number| ((number % 1_000).to_string(), written(number)));
     assert!(values(&database, 1) == expected.collect());
-    assert_eq!(database.found(NODE), Found::Whole);
+    assert_eq!(database.found(NODE), DiskFindings::Whole);
 }
 
 #[test]
@@ -294,17 +296,18 @@ fn a_merged_log_gives_its_room_back_though_nothing_is_synced() {
 }
 
 /// Returns a keeper that also loads values, and a function that loads one from partition 1.
-fn loading(directory: &Path) -> (Keeper, impl Fn(&str) -> Option<Bytes> + use<>) {
+fn loading(directory: &Path) -> (DiskWriter, impl Fn(&str) -> Option<Bytes> + use<>) {
     let mut database = open(directory);
     database.begin(NODE, false, false).unwrap();
     let (sender, loads) = channel();
     let report = move |report| {
-        if let Report::Loaded(_, loaded) = report {
+        if let WriterReport::Loaded(_, loaded) = report {
             sender.send(loaded).unwrap();
         }
     };
     let reliance = Reliance::WritesAndReads;
-    let keeper = Keeper::start(database, Durability::Never, reliance, |_, _| {}, report).unwrap();
+    let keeper =
+        DiskWriter::start(database, Durability::Never, reliance, |_, _| {}, report).unwrap();
     let desk = keeper.desk();
     let load = move |key: &str| {
         let keys = vec![Bytes::copy_from_slice(key.as_bytes())];
@@ -316,7 +319,7 @@ fn loading(directory: &Path) -> (Keeper, impl Fn(&str) -> Option<Bytes> + use<>)
     (keeper, load)
 }
 
-fn put(keeper: &Keeper, changes: Vec<Change>) {
+fn put(keeper: &DiskWriter, changes: Vec<Change>) {
     keeper.desk().put(0, Order { number: 1, changes, is_synced: false });
 }
 
@@ -371,7 +374,7 @@ fn a_log_that_is_cut_or_removed_while_the_node_runs_is_reported_and_not_believed
         keep(&keeper, &numbers, 2, vec![record(1, "b", Some(&"v".repeat(1 << 20))); 64]);
         until(|| keeper.shown().damage().is_some_and(|it| it.contains("1.log")));
         drop(keeper);
-        assert_eq!(open(&directory).found(NODE), Found::Doubtful(Doubt::Cut));
+        assert_eq!(open(&directory).found(NODE), DiskFindings::Doubtful(Doubt::Cut));
     }
 }
 
@@ -403,7 +406,7 @@ fn whichever_file_is_missing_no_record_is_deleted_or_lost_unnoticed() {
         for _start in 0..2 {
             let mut records = 0;
             if let Ok(database) = Database::open(&copy, Partitions::default())
-                && database.found(NODE) != Found::Nothing
+                && database.found(NODE) != DiskFindings::Nothing
                 && let Ok(0) = database.read(PartitionId(1), |_, _| records += 1)
             {
                 assert_eq!(records, 2, "{gone:?}");

@@ -16,18 +16,18 @@ const WHAT: &str = "an entry";
 
 /// One turn of one actor.
 #[derive(Debug)]
-pub struct Entry {
+pub struct TurnEntry {
     /// The time passed to the actor.
     pub now: Now,
     /// The input.
-    pub step: Step,
+    pub step: TurnInput,
     /// The outcome.
-    pub outcome: Outcome,
+    pub outcome: TurnOutcome,
 }
 
 /// The input of a turn.
 #[derive(Debug)]
-pub enum Step {
+pub enum TurnInput {
     /// An input of the control actor.
     Control(ControlIn),
     /// An input of the shard with this index; never a view.
@@ -38,7 +38,7 @@ pub enum Step {
     Wake(ActorId),
 }
 
-impl Step {
+impl TurnInput {
     /// The actor that took the turn.
     #[must_use]
     pub fn actor(&self) -> ActorId {
@@ -52,7 +52,7 @@ impl Step {
 
 /// The outcome of a turn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Outcome {
+pub struct TurnOutcome {
     /// The digest of the actor's orders.
     pub digest: Digest,
     /// Whether the actor panicked after emitting those orders.
@@ -74,7 +74,7 @@ pub(super) fn put_now(into: &mut Vec<u8>, now: Now) {
     put_u64(into, now.wall.0);
 }
 
-pub(super) fn put_outcome(into: &mut Vec<u8>, outcome: Outcome) {
+pub(super) fn put_outcome(into: &mut Vec<u8>, outcome: TurnOutcome) {
     into.push(outcome.is_panicked.into());
     into.extend_from_slice(&outcome.digest.count.to_le_bytes());
     put_u64(into, outcome.digest.hash);
@@ -94,7 +94,7 @@ fn actor(cursor: &mut Cursor, shards: u8) -> Result<ActorId, FlightError> {
     }
 }
 
-impl Entry {
+impl TurnEntry {
     pub(super) fn decode(payload: Bytes, shards: u8) -> Result<Self, FlightError> {
         let mut cursor = Cursor::new(WHAT, payload);
         let actor = actor(&mut cursor, shards)?;
@@ -104,6 +104,6 @@ impl Entry {
         let is_panicked = cursor.flag("outcome")?;
         let digest = Digest { count: cursor.u32("outcome")?, hash: cursor.u64("outcome")? };
         cursor.end()?;
-        Ok(Self { now, step, outcome: Outcome { digest, is_panicked } })
+        Ok(Self { now, step, outcome: TurnOutcome { digest, is_panicked } })
     }
 }

@@ -29,7 +29,7 @@ const WHAT: &str = "the header";
 
 /// The recorded node's identity and its actors' settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Header {
+pub struct RecordingHeader {
     /// The name of the node's cluster.
     pub cluster: String,
     /// When the node started, by its own wall clock.
@@ -52,7 +52,7 @@ pub struct Header {
     pub apps: Vec<String>,
 }
 
-impl Header {
+impl RecordingHeader {
     /// The header of a node with one shard, default settings, no apps and no persisted state.
     #[must_use]
     pub fn new(cluster: &str, name: NodeName, node: NodeId) -> Self {

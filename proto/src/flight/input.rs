@@ -16,8 +16,8 @@ use prost::Message as _;
 
 use crate::error::WireError;
 use crate::flight::cursor::{Cursor, put_bytes, put_span, put_u32, put_u64};
-use crate::flight::{FlightError, Step, held, order};
-use crate::limits::Limits;
+use crate::flight::{FlightError, TurnInput, held, order};
+use crate::limits::WireLimits;
 use crate::message::{decode, encode};
 use crate::version::WireVersion;
 use crate::wire;
@@ -167,7 +167,7 @@ pub(super) fn put_message(into: &mut Vec<u8>, message: &Message) {
 
 /// Decodes a message. The node already checked it against its limits on receipt.
 fn take_message(cursor: &mut Cursor) -> Result<Message, FlightError> {
-    let limits = Limits {
+    let limits = WireLimits {
         message_bytes_max: usize::MAX,
         command_bytes_max: usize::MAX,
         reply_bytes_max: usize::MAX,
@@ -176,7 +176,7 @@ fn take_message(cursor: &mut Cursor) -> Result<Message, FlightError> {
         value_bytes_max: usize::MAX,
         records_max: usize::MAX,
         members_max: usize::MAX,
-        ..Limits::default()
+        ..WireLimits::default()
     };
     Ok(decode(cursor.bytes("message")?, &limits)?)
 }
@@ -264,15 +264,15 @@ fn take_plan(bytes: Bytes) -> Result<Plan, WireError> {
 }
 
 /// Decodes an input of the actor at `actor`.
-pub(super) fn take(cursor: &mut Cursor, actor: ActorId) -> Result<Step, FlightError> {
+pub(super) fn take(cursor: &mut Cursor, actor: ActorId) -> Result<TurnInput, FlightError> {
     let kind = cursor.u8("kind")?;
     if kind == kind::WAKE {
-        return Ok(Step::Wake(actor));
+        return Ok(TurnInput::Wake(actor));
     }
     match actor {
-        ActorId::Control => Ok(Step::Control(take_control(cursor, kind)?)),
-        ActorId::Shard(index) if kind == kind::VIEW => Ok(Step::NextView(index)),
-        ActorId::Shard(index) => Ok(Step::Shard(index, take_shard(cursor, kind)?)),
+        ActorId::Control => Ok(TurnInput::Control(take_control(cursor, kind)?)),
+        ActorId::Shard(index) if kind == kind::VIEW => Ok(TurnInput::NextView(index)),
+        ActorId::Shard(index) => Ok(TurnInput::Shard(index, take_shard(cursor, kind)?)),
     }
 }
 

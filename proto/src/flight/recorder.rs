@@ -3,7 +3,7 @@
 use peer_ring_core::actor::Now;
 use peer_ring_core::id::ActorId;
 
-use crate::flight::entry::{Outcome, put_actor, put_now, put_outcome};
+use crate::flight::entry::{TurnOutcome, put_actor, put_now, put_outcome};
 use crate::flight::{Digest, Digested, Recorded, input, record};
 
 /// The maximum buffer capacity retained between entries. Large commands are rare.
@@ -53,7 +53,7 @@ impl Recorder {
         is_panicked: bool,
     ) -> &[u8] {
         let digest = Digest::of(orders, &mut self.scratch);
-        put_outcome(&mut self.record, Outcome { digest, is_panicked });
+        put_outcome(&mut self.record, TurnOutcome { digest, is_panicked });
         record::seal(&mut self.record);
         &self.record
     }

@@ -9,12 +9,12 @@ use peer_ring_core::id::ActorId;
 use peer_ring_core::storage::Change;
 
 use crate::flight::entry::{NO_TURN, peek};
-use crate::flight::{Entry, FlightError, Header, held, record};
+use crate::flight::{FlightError, RecordingHeader, TurnEntry, held, record};
 
 /// A recording in memory.
 #[derive(Clone, Debug)]
 pub struct Recording {
-    header: Header,
+    header: RecordingHeader,
     file: Bytes,
     /// The payload ranges of the node's initial data.
     held: Vec<Range<usize>>,
@@ -97,7 +97,7 @@ impl Recording {
     /// # Errors
     /// [`FlightError`] when the file is not a recording, has another version, or was made by hand.
     pub fn read(file: Bytes) -> Result<Self, FlightError> {
-        let (header, mut at) = Header::decode(&file)?;
+        let (header, mut at) = RecordingHeader::decode(&file)?;
         let (mut entries, mut held) = (Vec::<(Instant, ActorId, Range<usize>)>::new(), Vec::new());
         let ending = loop {
             let Some(payload) = record::first(&file[at..]) else {
@@ -132,7 +132,7 @@ impl Recording {
 
     /// The recorded node's identity and its actors' settings.
     #[must_use]
-    pub fn header(&self) -> &Header {
+    pub fn header(&self) -> &RecordingHeader {
         &self.header
     }
 
@@ -161,7 +161,7 @@ impl Recording {
     ///
     /// # Panics
     /// When `number` is out of range.
-    pub fn entry(&self, number: usize) -> Result<Entry, FlightError> {
-        Entry::decode(self.file.slice(self.entries[number].clone()), self.header.shards())
+    pub fn entry(&self, number: usize) -> Result<TurnEntry, FlightError> {
+        TurnEntry::decode(self.file.slice(self.entries[number].clone()), self.header.shards())
     }
 }

@@ -11,7 +11,7 @@ use prost::length_delimiter_len;
 use crate::checksum::{self, CHECKSUM_BYTES};
 use crate::error::WireError;
 use crate::frame::{BATCH, MESSAGES, RawFrame, delimited, opened};
-use crate::limits::Limits;
+use crate::limits::WireLimits;
 use crate::message;
 use crate::version::WireVersion;
 use crate::walk::fields;
@@ -44,7 +44,11 @@ impl RawFrame {
     ///
     /// # Errors
     /// As [`crate::Frame::decode`], and when the frame holds anything else.
-    pub fn only_message(self, version: WireVersion, limits: &Limits) -> Result<Message, WireError> {
+    pub fn only_message(
+        self,
+        version: WireVersion,
+        limits: &WireLimits,
+    ) -> Result<Message, WireError> {
         let (number, body) = opened(self, version, limits)?;
         let mut found = None;
         if number == BATCH {

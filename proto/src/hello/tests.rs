@@ -1,7 +1,7 @@
 use super::*;
 
-fn n1() -> Identity {
-    Identity {
+fn n1() -> PeerIdentity {
+    PeerIdentity {
         cluster: "shop".into(),
         name: NodeName::new("n1").unwrap(),
         node: NodeId(0x11),
@@ -14,32 +14,32 @@ fn n1() -> Identity {
     }
 }
 
-fn n2() -> Identity {
+fn n2() -> PeerIdentity {
     let name = NodeName::new("n2").unwrap();
-    Identity { name, node: NodeId(0x22), incarnation: 2000, ..n1() }
+    PeerIdentity { name, node: NodeId(0x22), incarnation: 2000, ..n1() }
 }
 
 /// A hello that names no expected node.
-fn hello(identity: Identity) -> Hello {
+fn hello(identity: PeerIdentity) -> Hello {
     Hello { identity, purpose: Purpose::Link(Lane::Foreground), expects: None }
 }
 
-fn meet(theirs: Identity) -> Result<Accepted, HelloRefusal> {
+fn meet(theirs: PeerIdentity) -> Result<Agreement, HelloRefusal> {
     negotiate(&n1(), &hello(theirs))
 }
 
 /// The response of `n1` to a hello that expects the node `expected`.
-fn meet_expecting(theirs: Identity, expected: &str) -> Result<Accepted, HelloRefusal> {
+fn meet_expecting(theirs: PeerIdentity, expected: &str) -> Result<Agreement, HelloRefusal> {
     let expects = Some(NodeName::new(expected).unwrap());
     negotiate(&n1(), &Hello { expects, ..hello(theirs) })
 }
 
-fn with_protocols(min: u32, max: u32) -> Identity {
-    Identity { protocols: Protocols { min, max }, ..n2() }
+fn with_protocols(min: u32, max: u32) -> PeerIdentity {
+    PeerIdentity { protocols: Protocols { min, max }, ..n2() }
 }
 
-fn with_ring(epoch: u64, ring_fingerprint: u64) -> Identity {
-    Identity { ring_epoch: Epoch(epoch), ring_fingerprint, ..n2() }
+fn with_ring(epoch: u64, ring_fingerprint: u64) -> PeerIdentity {
+    PeerIdentity { ring_epoch: Epoch(epoch), ring_fingerprint, ..n2() }
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn every_protocol_of_ours_is_a_version_of_the_wire() {
 
 #[test]
 fn only_common_capabilities_count() {
-    let theirs = Identity { capabilities: ["b".into(), "c".into()].into(), ..n2() };
+    let theirs = PeerIdentity { capabilities: ["b".into(), "c".into()].into(), ..n2() };
     assert_eq!(meet(theirs).unwrap().capabilities, ["b".into()].into());
 }
 
@@ -78,17 +78,17 @@ fn rings_may_differ_while_one_is_missing_or_behind() {
 
 #[test]
 fn who_has_no_ring_yet_is_of_no_other_cluster() {
-    let young = Identity { cluster_id: ClusterId(0), ..with_ring(0, 0) };
+    let young = PeerIdentity { cluster_id: ClusterId(0), ..with_ring(0, 0) };
     assert!(meet(young.clone()).is_ok());
     assert!(negotiate(&young, &hello(n1())).is_ok());
-    let both = Identity { cluster_id: ClusterId(0), ..n1() };
+    let both = PeerIdentity { cluster_id: ClusterId(0), ..n1() };
     assert!(negotiate(&young, &hello(both)).is_ok());
 }
 
 #[test]
 fn clusters_that_were_founded_apart_refuse_each_other_at_any_epoch() {
     for epoch in [1, 5, 6] {
-        let apart = Identity { cluster_id: ClusterId(0xc2), ..with_ring(epoch, 0xbb) };
+        let apart = PeerIdentity { cluster_id: ClusterId(0xc2), ..with_ring(epoch, 0xbb) };
         assert_eq!(meet(apart).unwrap_err().code(), RefusalCode::FoundedApart);
     }
 }
@@ -104,11 +104,11 @@ fn a_hello_that_is_meant_for_another_node_is_refused() {
 
 #[test]
 fn that_a_name_is_taken_is_said_only_to_who_meant_this_node_of_this_cluster() {
-    let namesake = Identity { node: NodeId(0x33), ..n1() };
+    let namesake = PeerIdentity { node: NodeId(0x33), ..n1() };
     let code = |refused: Result<_, HelloRefusal>| refused.unwrap_err().code();
     assert_eq!(code(meet_expecting(namesake.clone(), "n1")), RefusalCode::NameInUse);
     assert_eq!(code(meet_expecting(namesake.clone(), "n3")), RefusalCode::AnotherNode);
-    let apart = Identity { cluster_id: ClusterId(0xc2), ..namesake };
+    let apart = PeerIdentity { cluster_id: ClusterId(0xc2), ..namesake };
     assert_eq!(code(meet(apart)), RefusalCode::FoundedApart);
 }
 
@@ -122,9 +122,9 @@ fn whoever_does_not_belong_here_is_told_why() {
     use RefusalCode as Code;
     let renamed = |name: &str, node, incarnation| {
         let name = NodeName::new(name).unwrap();
-        Identity { name, node: NodeId(node), incarnation, ..n1() }
+        PeerIdentity { name, node: NodeId(node), incarnation, ..n1() }
     };
-    let foreign = Identity { cluster: "test".into(), ..n2() };
+    let foreign = PeerIdentity { cluster: "test".into(), ..n2() };
     let table = [
         (foreign.clone(), Code::ForeignCluster, "node n1 is in cluster \"shop\" and node n2 in"),
         (
@@ -139,12 +139,16 @@ fn whoever_does_not_belong_here_is_told_why() {
         (renamed("n3", 0x11, 1000), Code::NodeIdInUse, "data directory is a copy"),
         (with_ring(5, 0xbb), Code::DifferentRing, "at ring epoch 5, with different rings"),
         (
-            Identity { cluster_id: ClusterId(0xc2), ..n2() },
+            PeerIdentity { cluster_id: ClusterId(0xc2), ..n2() },
             Code::FoundedApart,
             "node n1 is in cluster 00000000000000c1, which was founded separately from cluster \
              00000000000000c2 of node n2",
         ),
-        (Identity { protocols: Protocols::OURS, ..foreign }, Code::ForeignCluster, "same cluster"),
+        (
+            PeerIdentity { protocols: Protocols::OURS, ..foreign },
+            Code::ForeignCluster,
+            "same cluster",
+        ),
     ];
     for (theirs, code, text) in table {
         let refusal = meet(theirs).unwrap_err();
@@ -166,14 +170,14 @@ fn the_caller_also_checks_who_answers() {
 
 #[test]
 fn a_node_introduces_itself_to_all_of_its_cluster_and_to_those_alone() {
-    let apart = Identity { cluster_id: ClusterId(0xc2), ..n2() };
-    let namesake = Identity { node: NodeId(0x33), ..n1() };
+    let apart = PeerIdentity { cluster_id: ClusterId(0xc2), ..n2() };
+    let namesake = PeerIdentity { node: NodeId(0x33), ..n1() };
     for theirs in [n1(), n2(), apart, namesake, with_ring(5, 0xbb)] {
         assert_eq!(introduce(&n1(), &theirs), Ok(4), "{theirs:?}");
     }
     assert_eq!(introduce(&n1(), &with_protocols(1, 2)), Ok(2));
     let refused = |theirs| introduce(&n1(), &theirs).unwrap_err().code();
-    let foreign = Identity { cluster: "test".into(), ..n2() };
+    let foreign = PeerIdentity { cluster: "test".into(), ..n2() };
     assert_eq!(refused(foreign), RefusalCode::ForeignCluster);
     assert_eq!(refused(with_protocols(5, 9)), RefusalCode::IncompatibleProtocol);
 }

@@ -8,12 +8,12 @@ use peer_ring_core::peer::Lane;
 use prost::Message as _;
 
 use crate::error::{WireError, check_count, check_size, in_range};
-use crate::hello::{Goodbye, Hello, Identity, Protocols, Purpose, RefusalCode, Welcome};
-use crate::limits::Limits;
+use crate::hello::{Goodbye, Hello, PeerIdentity, Protocols, Purpose, RefusalCode, Welcome};
+use crate::limits::WireLimits;
 use crate::walk::fields;
 use crate::wire;
 
-pub(crate) fn decode_hello(bytes: Bytes, limits: &Limits) -> Result<Hello, WireError> {
+pub(crate) fn decode_hello(bytes: Bytes, limits: &WireLimits) -> Result<Hello, WireError> {
     count_capabilities(&bytes, limits)?;
     let hello =
         wire::Hello::decode(bytes).map_err(|error| WireError::malformed("a hello", &error))?;
@@ -31,7 +31,7 @@ pub(crate) fn decode_hello(bytes: Bytes, limits: &Limits) -> Result<Hello, WireE
     Ok(Hello { identity: identity(hello.identity)?, purpose, expects })
 }
 
-pub(crate) fn decode_welcome(bytes: Bytes, limits: &Limits) -> Result<Welcome, WireError> {
+pub(crate) fn decode_welcome(bytes: Bytes, limits: &WireLimits) -> Result<Welcome, WireError> {
     count_capabilities(&bytes, limits)?;
     let welcome =
         wire::Welcome::decode(bytes).map_err(|error| WireError::malformed("a welcome", &error))?;
@@ -42,7 +42,7 @@ pub(crate) fn decode_welcome(bytes: Bytes, limits: &Limits) -> Result<Welcome, W
 /// Unlike other frames, a goodbye must be readable by every version. An unknown code becomes
 /// [`RefusalCode::Other`]. The text goes to a log, so control characters are blanked instead of
 /// rejected.
-pub(crate) fn decode_goodbye(bytes: Bytes, limits: &Limits) -> Result<Goodbye, WireError> {
+pub(crate) fn decode_goodbye(bytes: Bytes, limits: &WireLimits) -> Result<Goodbye, WireError> {
     let goodbye =
         wire::Goodbye::decode(bytes).map_err(|error| WireError::malformed("a goodbye", &error))?;
     check_size("the text of a goodbye", goodbye.text.len(), limits.text_bytes_max)?;
@@ -65,7 +65,7 @@ pub(crate) fn decode_goodbye(bytes: Bytes, limits: &Limits) -> Result<Goodbye, W
 }
 
 /// Refuses a hello or a welcome with too many capabilities, before they take memory.
-fn count_capabilities(bytes: &Bytes, limits: &Limits) -> Result<(), WireError> {
+fn count_capabilities(bytes: &Bytes, limits: &WireLimits) -> Result<(), WireError> {
     /// The identity field of [`wire::Hello`] and [`wire::Welcome`].
     const IDENTITY: u32 = 1;
     /// The field of [`wire::Identity`] that repeats.
@@ -88,7 +88,7 @@ fn node_name(what: &'static str, name: &str) -> Result<NodeName, WireError> {
     NodeName::new(name).map_err(|reason| WireError::BadName { what, reason })
 }
 
-fn identity(identity: Option<wire::Identity>) -> Result<Identity, WireError> {
+fn identity(identity: Option<wire::Identity>) -> Result<PeerIdentity, WireError> {
     let identity = identity.ok_or(WireError::Missing { what: "the node's identity" })?;
     check_name(&identity.cluster)
         .map_err(|reason| WireError::BadName { what: "a cluster's name", reason })?;
@@ -100,7 +100,7 @@ fn identity(identity: Option<wire::Identity>) -> Result<Identity, WireError> {
         check_name(capability)
             .map_err(|reason| WireError::BadName { what: "a capability", reason })?;
     }
-    Ok(Identity {
+    Ok(PeerIdentity {
         cluster: identity.cluster,
         name,
         node: in_range("a node's id", identity.node, 1, u64::MAX).map(NodeId)?,
@@ -113,8 +113,8 @@ fn identity(identity: Option<wire::Identity>) -> Result<Identity, WireError> {
     })
 }
 
-impl From<Identity> for wire::Identity {
-    fn from(identity: Identity) -> Self {
+impl From<PeerIdentity> for wire::Identity {
+    fn from(identity: PeerIdentity) -> Self {
         Self {
             cluster: identity.cluster,
             name: identity.name.as_str().to_owned(),

@@ -7,7 +7,7 @@ use peer_ring_core::reconfiguration::paxos::{Ballot, PaxosMessage};
 use peer_ring_core::ring::Ring;
 
 use crate::error::WireError;
-use crate::limits::Limits;
+use crate::limits::WireLimits;
 use crate::message::ring;
 use crate::wire::{self, paxos::Word as WireWord};
 
@@ -34,7 +34,7 @@ impl From<PaxosMessage> for wire::Paxos {
     }
 }
 
-pub(super) fn to_word(paxos: wire::Paxos, limits: &Limits) -> Result<PaxosMessage, WireError> {
+pub(super) fn to_word(paxos: wire::Paxos, limits: &WireLimits) -> Result<PaxosMessage, WireError> {
     let word = paxos.word.ok_or(WireError::Missing { what: "a Paxos message" })?;
     Ok(match word {
         WireWord::Prepare(wire::Prepare { epoch, ballot }) => {
@@ -75,7 +75,7 @@ pub(crate) fn from_proposal(ballot: Ballot, ring: &Ring) -> wire::Proposal {
 
 pub(crate) fn to_proposal(
     proposal: wire::Proposal,
-    limits: &Limits,
+    limits: &WireLimits,
 ) -> Result<(Ballot, Arc<Ring>), WireError> {
     let ballot = to_ballot(proposal.ballot)?;
     Ok((ballot, Arc::new(ring::decode(proposal.ring, limits)?)))

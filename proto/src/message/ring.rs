@@ -17,7 +17,7 @@ use prost::Message as _;
 use prost::encoding::{decode_varint, encode_varint};
 
 use crate::error::{WireError, check_count, in_range};
-use crate::limits::Limits;
+use crate::limits::WireLimits;
 use crate::walk::fields;
 use crate::wire;
 
@@ -32,7 +32,7 @@ pub(crate) fn encode(ring: &Ring) -> Bytes {
 }
 
 /// Decodes a ring.
-pub(crate) fn decode(bytes: Bytes, limits: &Limits) -> Result<Ring, WireError> {
+pub(crate) fn decode(bytes: Bytes, limits: &WireLimits) -> Result<Ring, WireError> {
     count_members(&bytes, limits)?;
     let ring = wire::Ring::decode(bytes).map_err(|error| WireError::malformed("a ring", &error))?;
     let parts = Parts::try_from(ring)?;
@@ -41,7 +41,7 @@ pub(crate) fn decode(bytes: Bytes, limits: &Limits) -> Result<Ring, WireError> {
 }
 
 /// Refuses a ring with more members than `limits` allow, before they take memory.
-fn count_members(bytes: &Bytes, limits: &Limits) -> Result<(), WireError> {
+fn count_members(bytes: &Bytes, limits: &WireLimits) -> Result<(), WireError> {
     /// The repeated field of [`wire::Ring`]. The other fields are each encoded in one piece.
     const MEMBERS: u32 = 6;
     let mut count = 0;

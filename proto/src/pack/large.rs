@@ -14,7 +14,7 @@ use crate::wire::{self, forwarded::Outcome, message::Body};
 
 /// The unsent part of a large message.
 #[derive(Debug)]
-pub(super) struct Large {
+pub(super) struct LargeMessage {
     stream: u64,
     head: Bytes,
     payload: Bytes,
@@ -22,7 +22,7 @@ pub(super) struct Large {
     pub notice: Option<wire::Message>,
 }
 
-impl Large {
+impl LargeMessage {
     pub fn new(stream: u64, message: wire::Message, notice: Option<wire::Message>) -> Self {
         let (head, payload) = encode(message);
         Self { stream, head, payload, notice }
@@ -94,20 +94,20 @@ mod tests {
     use peer_ring_core::record::Version;
 
     use super::*;
-    use crate::limits::Limits;
+    use crate::limits::WireLimits;
     use crate::message::{decode, to_wire};
     use crate::version::WireVersion;
 
     fn sent(body: Body) -> (Message, usize) {
         let message = Message { epoch: Epoch(5), body };
-        let mut large = Large::new(1, to_wire(message, WireVersion::NEWEST), None);
+        let mut large = LargeMessage::new(1, to_wire(message, WireVersion::NEWEST), None);
         let (bytes, mut whole) = (large.bytes(), Vec::new());
         while let Some(chunk) = large.cut(100) {
             whole.extend_from_slice(&chunk.bytes);
             assert_eq!(chunk.is_last, large.bytes() == 0);
         }
         assert_eq!(whole.len(), bytes);
-        (decode(whole.into(), &Limits::default()).unwrap(), bytes)
+        (decode(whole.into(), &WireLimits::default()).unwrap(), bytes)
     }
 
     #[test]

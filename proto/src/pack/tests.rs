@@ -28,19 +28,19 @@ fn big(id: u64) -> Message {
     execute(id, vec![7; 250].into())
 }
 
-fn limits() -> Limits {
-    Limits {
+fn limits() -> WireLimits {
+    WireLimits {
         frame_bytes_max: 200,
         chunk_bytes_max: 100,
         batch_messages_max: 10,
         command_bytes_max: 300,
         message_bytes_max: 320,
-        ..Limits::default()
+        ..WireLimits::default()
     }
 }
 
 /// Decodes all frames and returns each message with the number of its frame.
-fn receive(packer: &mut Packer, limits: &Limits) -> Vec<(usize, Message)> {
+fn receive(packer: &mut Packer, limits: &WireLimits) -> Vec<(usize, Message)> {
     let mut reassembler = Reassembler::new(limits);
     let mut received = Vec::new();
     let frames = std::iter::from_fn(|| packer.pop());
@@ -60,7 +60,7 @@ fn receive(packer: &mut Packer, limits: &Limits) -> Vec<(usize, Message)> {
 
 #[test]
 fn what_one_turn_queued_goes_out_as_one_frame() {
-    let mut packer = Packer::new(&limits(), NEWEST, Room::default());
+    let mut packer = Packer::new(&limits(), NEWEST, QueueLimits::default());
     let messages: Vec<_> = (0..5).map(small).collect();
     messages.iter().for_each(|m| packer.push(m.clone()).unwrap());
     let frame = packer.pop().unwrap();
@@ -71,7 +71,7 @@ fn what_one_turn_queued_goes_out_as_one_frame() {
 
 #[test]
 fn a_frame_is_closed_before_it_is_over_its_bytes_or_messages() {
-    let mut packer = Packer::new(&limits(), NEWEST, Room::default());
+    let mut packer = Packer::new(&limits(), NEWEST, QueueLimits::default());
     let messages: Vec<_> = (0..25).map(small).chain([execute(25, vec![1; 80].into())]).collect();
     messages.iter().cycle().take(52).for_each(|m| packer.push(m.clone()).unwrap());
     let received = receive(&mut packer, &limits());
@@ -81,7 +81,7 @@ fn a_frame_is_closed_before_it_is_over_its_bytes_or_messages() {
 
 #[test]
 fn what_is_packed_is_what_the_link_speaks() {
-    let mut packer = Packer::new(&limits(), WireVersion::V1, Room::default());
+    let mut packer = Packer::new(&limits(), WireVersion::V1, QueueLimits::default());
     packer.push(small(1)).unwrap();
     assert_eq!(packer.pop().unwrap(), Frame::Batch(vec![small(1)]).encode(WireVersion::V1));
     packer.speak(WireVersion::V2);
@@ -92,14 +92,14 @@ fn what_is_packed_is_what_the_link_speaks() {
 #[test]
 #[should_panic(expected = "are encoded already")]
 fn what_is_packed_already_is_not_said_anew() {
-    let mut packer = Packer::new(&limits(), WireVersion::V1, Room::default());
+    let mut packer = Packer::new(&limits(), WireVersion::V1, QueueLimits::default());
     packer.push(small(1)).unwrap();
     packer.speak(WireVersion::V2);
 }
 
 #[test]
 fn small_messages_find_a_gap_between_chunks() {
-    let mut packer = Packer::new(&limits(), NEWEST, Room::default());
+    let mut packer = Packer::new(&limits(), NEWEST, QueueLimits::default());
     packer.push(big(1)).unwrap();
     packer.push(big(2)).unwrap();
     packer.push(small(3)).unwrap();
@@ -109,13 +109,13 @@ fn small_messages_find_a_gap_between_chunks() {
 
 #[test]
 fn large_messages_take_no_room_from_small_ones_nor_the_other_way_round() {
-    let room = Room { small_bytes_max: 15, large_bytes_max: 400 };
+    let room = QueueLimits { small_bytes_max: 15, large_bytes_max: 400 };
     let mut packer = Packer::new(&limits(), NEWEST, room);
     packer.push(big(1)).unwrap();
     packer.push(big(2)).unwrap();
-    assert!(matches!(packer.push(big(3)), Err(Unsent::Full { bytes }) if bytes > 500));
+    assert!(matches!(packer.push(big(3)), Err(PackError::Full { bytes }) if bytes > 500));
     packer.push(small(4)).unwrap();
-    assert!(matches!(packer.push(small(5)), Err(Unsent::Full { .. })));
+    assert!(matches!(packer.push(small(5)), Err(PackError::Full { .. })));
     let received = receive(&mut packer, &limits());
     assert_eq!(
         received.into_iter().map(|(_, m)| m).collect::<Vec<_>>(),
@@ -134,8 +134,8 @@ fn answers(id: RequestId) -> [Message; 2] {
 
 #[test]
 fn who_waits_for_a_large_answer_is_told_at_once_and_again_that_it_is_on_its_way() {
-    let limits = Limits::default();
-    let mut packer = Packer::new(&limits, NEWEST, Room::default());
+    let limits = WireLimits::default();
+    let mut packer = Packer::new(&limits, NEWEST, QueueLimits::default());
     let ([one, one_comes], [other, other_comes]) = (answers(RequestId(1)), answers(RequestId(2)));
     packer.push(one.clone()).unwrap();
     packer.push(other.clone()).unwrap();
@@ -146,24 +146,24 @@ fn who_waits_for_a_large_answer_is_told_at_once_and_again_that_it_is_on_its_way(
 
 #[test]
 fn a_peer_that_would_take_it_for_the_answer_is_not_told_that_one_is_on_its_way() {
-    let mut packer = Packer::new(&Limits::default(), WireVersion::V2, Room::default());
+    let mut packer = Packer::new(&WireLimits::default(), WireVersion::V2, QueueLimits::default());
     let [answer, _] = answers(RequestId(1));
     packer.push(answer).unwrap();
-    let frame = Frame::decode(packer.pop().unwrap(), WireVersion::V2, &Limits::default());
+    let frame = Frame::decode(packer.pop().unwrap(), WireVersion::V2, &WireLimits::default());
     assert!(matches!(frame, Ok(Frame::Chunk(_))));
 }
 
 #[test]
 fn data_that_no_client_waits_for_comes_without_notice() {
-    let mut packer = Packer::new(&Limits::default(), NEWEST, Room::default());
+    let mut packer = Packer::new(&WireLimits::default(), NEWEST, QueueLimits::default());
     let [answer, _] = answers(RequestId(1).in_background());
     packer.push(answer).unwrap();
-    assert_eq!(receive(&mut packer, &Limits::default()).len(), 1);
+    assert_eq!(receive(&mut packer, &WireLimits::default()).len(), 1);
 }
 
 #[test]
 fn what_is_pending_is_known_and_falls_to_zero() {
-    let mut packer = Packer::new(&limits(), NEWEST, Room::default());
+    let mut packer = Packer::new(&limits(), NEWEST, QueueLimits::default());
     assert!(packer.is_empty());
     packer.push(big(1)).unwrap();
     packer.push(small(2)).unwrap();
@@ -174,15 +174,15 @@ fn what_is_pending_is_known_and_falls_to_zero() {
 
 #[test]
 fn what_the_peer_would_refuse_is_not_sent() {
-    let mut packer = Packer::new(&limits(), NEWEST, Room::default());
+    let mut packer = Packer::new(&limits(), NEWEST, QueueLimits::default());
     let command = execute(1, vec![0; 301].into());
     let wrong = WireError::TooLarge { what: "a command", bytes: 301, bytes_max: 300 };
     assert_eq!(packer.push(command), Err(wrong.into()));
     let command = execute(1, vec![0; 300].into());
-    let limits = Limits { message_bytes_max: 310, ..limits() };
-    let refused = Packer::new(&limits, NEWEST, Room::default()).push(command).unwrap_err();
+    let limits = WireLimits { message_bytes_max: 310, ..limits() };
+    let refused = Packer::new(&limits, NEWEST, QueueLimits::default()).push(command).unwrap_err();
     let is_too_large =
-        matches!(refused, Unsent::Wire(WireError::TooLarge { what: "a message", .. }));
+        matches!(refused, PackError::Wire(WireError::TooLarge { what: "a message", .. }));
     assert!(is_too_large, "{refused}");
     assert!(packer.is_empty());
 }
@@ -190,5 +190,9 @@ fn what_the_peer_would_refuse_is_not_sent() {
 #[test]
 #[should_panic(expected = "does not fit into a frame")]
 fn a_chunk_must_fit_into_a_frame() {
-    let _ = Packer::new(&Limits { chunk_bytes_max: 150, ..limits() }, NEWEST, Room::default());
+    let _ = Packer::new(
+        &WireLimits { chunk_bytes_max: 150, ..limits() },
+        NEWEST,
+        QueueLimits::default(),
+    );
 }

@@ -16,8 +16,10 @@ use peer_ring_core::peer::{
 };
 use peer_ring_core::quorum::Need;
 use peer_ring_core::record::{Freshness, Record, Version};
-use peer_ring_proto::hello::{Goodbye, Hello, Identity, Protocols, Purpose, RefusalCode, Welcome};
-use peer_ring_proto::{Chunk, Frame, Limits, WireVersion};
+use peer_ring_proto::hello::{
+    Goodbye, Hello, PeerIdentity, Protocols, Purpose, RefusalCode, Welcome,
+};
+use peer_ring_proto::{Chunk, Frame, WireLimits, WireVersion};
 use proptest::collection::{btree_set, vec};
 use proptest::option;
 use proptest::prelude::*;
@@ -26,8 +28,8 @@ pub use ring::{member, ring, state};
 use ring::{status, word};
 
 /// Limits that arbitrary messages reach.
-pub fn limits() -> Limits {
-    Limits {
+pub fn limits() -> WireLimits {
+    WireLimits {
         frame_bytes_max: 2048,
         chunk_bytes_max: 256,
         message_bytes_max: 2000,
@@ -236,7 +238,7 @@ pub fn messages(count_max: usize) -> impl Strategy<Value = Vec<Message>> {
     vec(fits, 0..=count_max)
 }
 
-fn identity() -> impl Strategy<Value = Identity> {
+fn identity() -> impl Strategy<Value = PeerIdentity> {
     let name = || "[a-zA-Z0-9._-]{1,20}";
     let protocols = (1..=u32::MAX).prop_flat_map(|max| (1..=max, Just(max)));
     let capabilities = btree_set(name(), 0..=limits().capabilities_max);
@@ -244,7 +246,7 @@ fn identity() -> impl Strategy<Value = Identity> {
     (name(), name(), 1..=u64::MAX, number(), protocols, capabilities, ring).prop_map(
         |(cluster, name, node, incarnation, (min, max), capabilities, ring)| {
             let (ring_epoch, ring_fingerprint, cluster_id) = ring;
-            Identity {
+            PeerIdentity {
                 cluster,
                 name: NodeName::new(&name).unwrap(),
                 node: NodeId(node),

@@ -2,13 +2,13 @@
 
 use bytes::Bytes;
 use peer_ring_core::peer::{Request, Response};
-use peer_ring_proto::{Frame, Limits, RawFrame, WireError, WireVersion};
+use peer_ring_proto::{Frame, RawFrame, WireError, WireLimits, WireVersion};
 
 use crate::hostile::field;
 use crate::samples;
 
 fn read(bytes: impl Into<Bytes>, version: WireVersion) -> Result<Frame, WireError> {
-    Frame::decode(RawFrame(bytes.into()), version, &Limits::default())
+    Frame::decode(RawFrame(bytes.into()), version, &WireLimits::default())
 }
 
 fn batch() -> Frame {
@@ -49,7 +49,7 @@ fn no_frame_that_was_cut_short_or_made_longer_gets_past_the_checksum() {
 fn a_frame_for_one_message_has_exactly_one() {
     let only = |messages: &[_], version| {
         let raw = Frame::Batch(messages.to_vec()).encode(version);
-        raw.only_message(version, &Limits::default())
+        raw.only_message(version, &WireLimits::default())
     };
     let probe = samples::request(Request::Probe);
     for version in WireVersion::ALL {
@@ -91,7 +91,7 @@ fn a_frame_of_version_2_is_one_to_a_node_that_knows_no_checksums() {
 
 #[test]
 fn the_first_frame_of_a_stream_is_read_with_a_checksum_or_without() {
-    let first = |bytes: Bytes| Frame::decode_first(RawFrame(bytes), &Limits::default());
+    let first = |bytes: Bytes| Frame::decode_first(RawFrame(bytes), &WireLimits::default());
     for (_, _, frame) in samples::frames() {
         for version in WireVersion::ALL {
             let RawFrame(bytes) = frame.clone().encode(version);

@@ -22,15 +22,16 @@ use peer_ring_core::view::View;
 use peer_ring_core::wiring::{ControlIn, ControlOut, ControlSettings, ShardIn, ShardOut};
 use peer_ring_core::{coordinator, membership};
 use peer_ring_proto::flight::{
-    Digest, End, Ending, FlightError, Header, Recorded, Recorder, Recording, Step, record,
+    Digest, End, Ending, FlightError, Recorded, Recorder, Recording, RecordingHeader, TurnInput,
+    record,
 };
 use proptest::prelude::*;
 
 use crate::arbitrary::{bytes, member, message, plan, state};
 use crate::rings;
 
-fn header() -> Header {
-    let mut header = Header::new("c", NodeName::new("n1").unwrap(), NodeId(7));
+fn header() -> RecordingHeader {
+    let mut header = RecordingHeader::new("c", NodeName::new("n1").unwrap(), NodeId(7));
     header.control.shards = 2;
     header
 }
@@ -158,7 +159,7 @@ fn durability() -> impl Strategy<Value = Option<Durability>> {
     proptest::sample::select(vec![None, Some(Durability::Written), Some(Durability::Synced)])
 }
 
-fn header_of_any_node() -> impl Strategy<Value = Header> {
+fn header_of_any_node() -> impl Strategy<Value = RecordingHeader> {
     let apps = proptest::collection::vec(".{0,9}", 0..3);
     (".{0,9}", control_settings(), any::<[u32; 9]>(), durability(), apps).prop_map(
         |(cluster, control, numbers, durability, apps)| {
@@ -180,7 +181,7 @@ fn header_of_any_node() -> impl Strategy<Value = Header> {
             };
             let started = Wall(numbers[0].into());
             let (run, has_records) = (NodeId(numbers[0].into()), numbers[1] % 2 == 0);
-            Header {
+            RecordingHeader {
                 cluster,
                 started,
                 control,
@@ -228,14 +229,14 @@ proptest! {
         let recording = read(&file_of(ActorId::Control, at(tick), Some(&input)));
         let entry = recording.entry(0).unwrap();
         prop_assert_eq!(entry.now, at(tick));
-        let Step::Control(again) = entry.step else { panic!("{:?}", entry.step) };
+        let TurnInput::Control(again) = entry.step else { panic!("{:?}", entry.step) };
         prop_assert_eq!(format!("{again:?}"), format!("{input:?}"));
     }
 
     #[test]
     fn what_a_shard_was_given_is_read_again(input in shard_input(), index in 0..2_u8) {
         let recording = read(&file_of(ActorId::Shard(index), at(1), Some(&input)));
-        let Step::Shard(of, again) = recording.entry(0).unwrap().step else { panic!("no input") };
+        let TurnInput::Shard(of, again) = recording.entry(0).unwrap().step else { panic!("no input") };
         prop_assert_eq!((of, format!("{again:?}")), (index, format!("{input:?}")));
     }
 
@@ -359,9 +360,9 @@ fn entries_are_in_the_order_of_time_and_control_comes_first() {
 #[test]
 fn a_view_is_known_by_its_turn_and_a_wake_by_its_desk() {
     let view = read(&file_of(ActorId::Shard(1), at(1), Some(&ShardIn::View(View::default()))));
-    assert!(matches!(view.entry(0).unwrap().step, Step::NextView(1)));
+    assert!(matches!(view.entry(0).unwrap().step, TurnInput::NextView(1)));
     let wake = read(&file_of::<ShardIn>(ActorId::Shard(1), at(1), None));
-    assert!(matches!(wake.entry(0).unwrap().step, Step::Wake(ActorId::Shard(1))));
+    assert!(matches!(wake.entry(0).unwrap().step, TurnInput::Wake(ActorId::Shard(1))));
 }
 
 #[test]

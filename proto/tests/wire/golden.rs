@@ -11,7 +11,7 @@ use std::sync::LazyLock;
 use std::{env, fs};
 
 use bytes::Bytes;
-use peer_ring_proto::{Frame, Limits, RawFrame, WireVersion, decode, encode, encoded_len};
+use peer_ring_proto::{Frame, RawFrame, WireLimits, WireVersion, decode, encode, encoded_len};
 
 use crate::samples::{self, Sample};
 
@@ -110,7 +110,7 @@ fn every_kind_is_encoded_as_it_was_released() {
 
 #[test]
 fn what_was_released_is_decoded_as_it_was_meant() {
-    let limits = Limits::default();
+    let limits = WireLimits::default();
     for (version, golden) in &*GOLDEN {
         let bytes = |kind: &str, word: &str| {
             let sample = golden[kind].iter().find(|(w, _)| w == word);
@@ -141,7 +141,7 @@ fn what_an_older_version_says_in_full_is_the_same_in_a_newer_one() {
 
 #[test]
 fn what_version_3_says_reaches_older_nodes_in_their_words() {
-    let limits = Limits::default();
+    let limits = WireLimits::default();
     let said = |word, version| {
         let (_, message) =
             samples::since_version_3().into_iter().find(|(it, _)| *it == word).unwrap();

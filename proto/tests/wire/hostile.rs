@@ -3,18 +3,18 @@
 use bytes::Bytes;
 use peer_ring_core::peer::{Request, Response};
 use peer_ring_proto::wire::{self, message::Body};
-use peer_ring_proto::{Frame, Limits, RawFrame, WireError, WireVersion, decode};
+use peer_ring_proto::{Frame, RawFrame, WireError, WireLimits, WireVersion, decode};
 use prost::Message as _;
 
 use crate::samples;
 
 pub fn refused(body: Body) -> WireError {
     let message = wire::Message { epoch: 1, request_id: 2, body: Some(body) };
-    decode(message.encode_to_vec().into(), &Limits::default()).unwrap_err()
+    decode(message.encode_to_vec().into(), &WireLimits::default()).unwrap_err()
 }
 
 pub fn frame(bytes: impl Into<Bytes>) -> Result<Frame, WireError> {
-    Frame::decode(RawFrame(bytes.into()), WireVersion::V1, &Limits::default())
+    Frame::decode(RawFrame(bytes.into()), WireVersion::V1, &WireLimits::default())
 }
 
 /// A field that holds bytes: its number below 16, its payload.
@@ -36,7 +36,7 @@ fn a_declared_length_is_not_believed() {
         let message = [&[26][..], length, b"few"].concat();
         let nested = field(3, &message);
         for bytes in [message.clone(), nested, [&whole[..], &message].concat()] {
-            let error = decode(bytes.into(), &Limits::default()).unwrap_err();
+            let error = decode(bytes.into(), &WireLimits::default()).unwrap_err();
             assert!(is_malformed(&error), "{error}");
         }
         for bytes in [[&[34][..], length].concat(), field(4, &[&[10][..], length].concat())] {
@@ -50,19 +50,19 @@ fn deep_nesting_does_not_exhaust_the_stack() {
     let groups = [vec![11; 500_000], vec![12; 500_000]].concat();
     assert!(is_malformed(&frame(groups.clone()).unwrap_err()));
     for body in [3, 5, 8] {
-        let error = decode(field(body, &groups).into(), &Limits::default()).unwrap_err();
+        let error = decode(field(body, &groups).into(), &WireLimits::default()).unwrap_err();
         assert!(is_malformed(&error), "{error}");
     }
     let mut boxes = Vec::new();
     (0..1000).for_each(|_| boxes = field(15, &boxes));
-    let read = decode(field(5, &boxes).into(), &Limits::default());
+    let read = decode(field(5, &boxes).into(), &WireLimits::default());
     assert!(read.is_ok(), "boxes in an unknown field are stepped over: {read:?}");
 }
 
 #[test]
 fn more_messages_than_allowed_are_refused_before_the_rest_is_read() {
     let alive = field(1, &field(12, b""));
-    let limits = Limits::default();
+    let limits = WireLimits::default();
     let batch = field(4, &alive.repeat(limits.batch_messages_max));
     assert!(frame(batch).is_ok());
     let batch = field(4, &alive.repeat(limits.batch_messages_max * 10));
@@ -75,7 +75,7 @@ fn more_messages_than_allowed_are_refused_before_the_rest_is_read() {
 
 #[test]
 fn empty_records_are_counted_before_they_take_memory() {
-    let limits = Limits::default();
+    let limits = WireLimits::default();
     let (count, count_max) = (limits.records_max + 1, limits.records_max);
     let wrong = WireError::TooMany { what: "records of a message", count, count_max };
     let half = field(2, b"").repeat(limits.records_max / 2);
@@ -94,7 +94,7 @@ fn empty_records_are_counted_before_they_take_memory() {
 
 #[test]
 fn empty_records_do_not_add_up_over_the_messages_of_a_batch() {
-    let limits = Limits::default();
+    let limits = WireLimits::default();
     let half = field(1, &field(5, &field(2, b"").repeat(limits.records_max / 2)));
     assert!(frame(field(4, &half.repeat(2))).is_ok());
     let (count, count_max) = (limits.records_max * 3 / 2, limits.records_max);
@@ -105,7 +105,7 @@ fn empty_records_do_not_add_up_over_the_messages_of_a_batch() {
 
 #[test]
 fn sizes_are_bounded_each_by_its_own_limit() {
-    let limits = Limits {
+    let limits = WireLimits {
         frame_bytes_max: 4000,
         message_bytes_max: 2000,
         command_bytes_max: 10,
@@ -113,7 +113,7 @@ fn sizes_are_bounded_each_by_its_own_limit() {
         seen_bytes_max: 12,
         key_bytes_max: 13,
         value_bytes_max: 14,
-        ..Limits::default()
+        ..WireLimits::default()
     };
     let long = || Bytes::from(vec![0; 15]);
     let key = wire::Entry { key: long(), ..Default::default() };
@@ -175,10 +175,10 @@ fn a_goodbye_is_readable_to_older_versions_and_harmless_in_a_log() {
 #[test]
 fn a_message_without_a_body_is_refused_and_an_unknown_field_is_not() {
     let missing = WireError::Missing { what: "a message's body" };
-    assert_eq!(decode(Bytes::new(), &Limits::default()), Err(missing.clone()));
-    assert_eq!(decode(field(15, b"newer").into(), &Limits::default()), Err(missing));
+    assert_eq!(decode(Bytes::new(), &WireLimits::default()), Err(missing.clone()));
+    assert_eq!(decode(field(15, b"newer").into(), &WireLimits::default()), Err(missing));
     let newer = [field(12, &field(15, b"newer")), field(15, b"newer")].concat();
-    let message = decode(newer.into(), &Limits::default()).unwrap();
+    let message = decode(newer.into(), &WireLimits::default()).unwrap();
     let alive = samples::response(Response::Alive { wall: None, tick: None });
     let probe = samples::request(Request::Probe);
     assert_eq!(samples::kind(&message), samples::kind(&alive));

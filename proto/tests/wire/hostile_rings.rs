@@ -6,7 +6,7 @@ use bytes::Bytes;
 use peer_ring_core::peer::Body;
 use peer_ring_core::ring::{Member, Ring};
 use peer_ring_proto::wire::{self, message, paxos::Word};
-use peer_ring_proto::{Limits, WireError, WireVersion, decode, encode};
+use peer_ring_proto::{WireError, WireLimits, WireVersion, decode, encode};
 use prost::Message as _;
 
 use crate::hostile::{field, refused};
@@ -85,7 +85,7 @@ fn what_cannot_be_a_ring_is_refused_and_says_why() {
         (|ring| layout(ring).lists = vec![1; 8].into(), "a member is in a preference list twice"),
         (|ring| ring.target.as_mut().unwrap().width = 0, "the length of a preference list is 0"),
     ];
-    assert!(decode(said(&ring_of(three())), &Limits::default()).is_ok());
+    assert!(decode(said(&ring_of(three())), &WireLimits::default()).is_ok());
     for (change, text) in changes {
         let mut ring = ring_of(three());
         change(&mut ring);
@@ -125,7 +125,7 @@ fn each_partition_is_as_old_as_its_ring_at_most_and_has_one_age() {
 #[test]
 fn members_are_counted_before_they_take_memory() {
     const MEMBERS: u8 = 6;
-    let limits = Limits::default();
+    let limits = WireLimits::default();
     let (count, count_max) = (limits.members_max + 1, limits.members_max);
     let wrong = WireError::TooMany { what: "members of a ring", count, count_max };
     let million: Bytes = field(MEMBERS, b"").repeat(1_000_000).into();
@@ -141,7 +141,7 @@ fn members_are_counted_before_they_take_memory() {
 
 #[test]
 fn seats_of_voters_and_of_peers_that_are_down_are_counted() {
-    let limits = Limits::default();
+    let limits = WireLimits::default();
     let seats: Vec<_> = (0..=limits.members_max as u64).collect();
     let wrong = |what| {
         let (count, count_max) = (limits.members_max + 1, limits.members_max);
@@ -164,7 +164,7 @@ fn a_member_has_a_place_in_one_byte_as_long_as_that_holds_it() {
     for (members, bytes) in [(2, 8), (256, 8), (257, 16), (300, 16)] {
         let ring = ring_of(many(members));
         assert_eq!(ring.layout.as_ref().unwrap().lists.len(), bytes, "{members} members");
-        assert!(decode(said(&ring), &Limits::default()).is_ok());
+        assert!(decode(said(&ring), &WireLimits::default()).is_ok());
     }
     let mut ring = ring_of(many(300));
     layout(&mut ring).lists = [[1, 0, 44, 1]; 4].concat().into();

@@ -6,7 +6,7 @@ use peer_ring_core::peer::{Body, Message, Refusal, Request, Response};
 use peer_ring_core::quorum::Need;
 use peer_ring_proto::wire;
 use peer_ring_proto::{
-    Chunk, Frame, Limits, Packer, RawFrame, Reassembler, Room, WireError, WireVersion,
+    Chunk, Frame, Packer, QueueLimits, RawFrame, Reassembler, WireError, WireLimits, WireVersion,
 };
 use peer_ring_proto::{decode, encode, encoded_len};
 use proptest::collection::vec;
@@ -106,15 +106,15 @@ fn as_said_in(version: WireVersion, frame: Frame) -> Frame {
 }
 
 /// Bytes are either refused, or a message within the limits that has an encoding of its own.
-fn is_refused_or_sound(bytes: Bytes, limits: &Limits) {
+fn is_refused_or_sound(bytes: Bytes, limits: &WireLimits) {
     if let Ok(message) = decode(bytes.clone(), limits) {
         assert_eq!(limits.check(&message), Ok(()));
         assert!(wire::Message::decode(bytes).is_ok(), "prost reads what we read");
-        assert_eq!(decode(encode(&message, NEWEST), &Limits::default()), Ok(message));
+        assert_eq!(decode(encode(&message, NEWEST), &WireLimits::default()), Ok(message));
     }
 }
 
-fn is_refused_or_a_sound_frame(bytes: Bytes, limits: &Limits) {
+fn is_refused_or_a_sound_frame(bytes: Bytes, limits: &WireLimits) {
     let first = Frame::decode_first(RawFrame(bytes.clone()), limits);
     let plain = Frame::decode(RawFrame(bytes.clone()), WireVersion::V1, limits);
     assert!(first == plain || first.is_err_and(|error| error.is_damage()));
@@ -139,11 +139,14 @@ fn is_refused_or_a_sound_frame(bytes: Bytes, limits: &Limits) {
         Frame::Goodbye(goodbye) => assert!(goodbye.text.len() <= limits.text_bytes_max),
         Frame::Chunk(chunk) => assert!(chunk.bytes.len() <= limits.frame_bytes_max),
     }
-    assert_eq!(Frame::decode(frame.clone().encode(NEWEST), NEWEST, &Limits::default()), Ok(frame));
+    assert_eq!(
+        Frame::decode(frame.clone().encode(NEWEST), NEWEST, &WireLimits::default()),
+        Ok(frame)
+    );
 }
 
 /// All messages from `packer`, in order of completion.
-fn receive(packer: &mut Packer, version: WireVersion, limits: &Limits) -> Vec<Message> {
+fn receive(packer: &mut Packer, version: WireVersion, limits: &WireLimits) -> Vec<Message> {
     let mut reassembler = Reassembler::new(limits);
     let mut received = Vec::new();
     while let Some(raw) = packer.pop() {
@@ -166,7 +169,7 @@ proptest! {
         let bytes = encode(&message, NEWEST);
         prop_assert_eq!(bytes.len(), encoded_len(&message, NEWEST));
         prop_assert_eq!(limits().check(&message), Ok(()));
-        prop_assert_eq!(decode(bytes, &Limits::default()), Ok(message));
+        prop_assert_eq!(decode(bytes, &WireLimits::default()), Ok(message));
     }
 
     #[test]
@@ -176,14 +179,14 @@ proptest! {
         let bare = wire::Frame::decode(raw.0.clone()).unwrap();
         prop_assert_eq!(bare.checksum.is_some(), version.has_checksums());
         prop_assert_eq!(&bare.encode_to_vec(), &raw.0);
-        prop_assert_eq!(Frame::decode(raw.clone(), version, &Limits::default()), Ok(frame.clone()));
-        prop_assert_eq!(Frame::decode_first(raw, &Limits::default()), Ok(frame));
+        prop_assert_eq!(Frame::decode(raw.clone(), version, &WireLimits::default()), Ok(frame.clone()));
+        prop_assert_eq!(Frame::decode_first(raw, &WireLimits::default()), Ok(frame));
     }
 
     #[test]
     fn everything_packed_arrives_once(messages in messages(12), version in version()) {
         let messages: Vec<_> = messages.into_iter().map(|m| in_words_of(version, m)).collect();
-        let mut packer = Packer::new(&limits(), version, Room::default());
+        let mut packer = Packer::new(&limits(), version, QueueLimits::default());
         messages.iter().for_each(|m| packer.push(m.clone()).unwrap());
         let received = receive(&mut packer, version, &limits());
         let is_small = |m: &&Message| encoded_len(m, version) <= limits().chunk_bytes_max;
@@ -198,7 +201,7 @@ proptest! {
         let message = in_words_of(version, message);
         let raw = RawFrame::of(message.clone(), version);
         prop_assert_eq!(&raw, &Frame::Batch(vec![message.clone()]).encode(version));
-        prop_assert_eq!(raw.only_message(version, &Limits::default()), Ok(message));
+        prop_assert_eq!(raw.only_message(version, &WireLimits::default()), Ok(message));
     }
 
     #[test]
@@ -226,7 +229,7 @@ proptest! {
     ) {
         let RawFrame(bytes) = frame.encode(WireVersion::V2);
         let damaged = damaged(&bytes, &damages);
-        let refused = Frame::decode(RawFrame(damaged.clone()), WireVersion::V2, &Limits::default());
+        let refused = Frame::decode(RawFrame(damaged.clone()), WireVersion::V2, &WireLimits::default());
         let is_seen = refused.as_ref().is_err_and(WireError::is_damage);
         prop_assert_eq!(is_seen, damaged != bytes, "{:?}", refused);
     }

@@ -15,7 +15,9 @@ use peer_ring_core::quorum::Need;
 use peer_ring_core::reconfiguration::paxos::PaxosMessage;
 use peer_ring_core::record::{Freshness, Record, Version};
 use peer_ring_core::replica::{Branch, Summary, Watermark, Watermarks};
-use peer_ring_proto::hello::{Goodbye, Hello, Identity, Protocols, Purpose, RefusalCode, Welcome};
+use peer_ring_proto::hello::{
+    Goodbye, Hello, PeerIdentity, Protocols, Purpose, RefusalCode, Welcome,
+};
 use peer_ring_proto::{Chunk, Frame};
 
 use crate::rings;
@@ -284,8 +286,8 @@ fn failures() -> impl Iterator<Item = (&'static str, Failure)> {
     all.into_iter().map(|failure| (failure.code(), failure)).chain([value, command])
 }
 
-pub fn identity() -> Identity {
-    Identity {
+pub fn identity() -> PeerIdentity {
+    PeerIdentity {
         cluster: "shop".into(),
         name: NodeName::new("n1").unwrap(),
         node: NodeId(0x1122_3344_5566_7788),
@@ -303,8 +305,8 @@ pub fn frames() -> Vec<(&'static str, &'static str, Frame)> {
     let hello = |purpose| Frame::Hello(Hello { identity: identity(), purpose, expects: None });
     let chunk = |is_last| Frame::Chunk(Chunk { stream: 9, bytes: "piece".into(), is_last });
     let batch = vec![response(Response::Applied), execute(None, false, "do".into())];
-    let young = Identity { ring_fingerprint: 0, ring_epoch: Epoch(0), ..identity() };
-    let founded = Identity { cluster_id: ClusterId(0xc1c2_c3c4_c5c6_c7c8), ..identity() };
+    let young = PeerIdentity { ring_fingerprint: 0, ring_epoch: Epoch(0), ..identity() };
+    let founded = PeerIdentity { cluster_id: ClusterId(0xc1c2_c3c4_c5c6_c7c8), ..identity() };
     let purpose = Purpose::Link(Lane::Foreground);
     let of_founded = Hello { identity: founded.clone(), purpose, expects: None };
     let expects = Some(NodeName::new("n2").unwrap());

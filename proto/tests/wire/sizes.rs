@@ -8,7 +8,9 @@ use peer_ring_core::key::Partitions;
 use peer_ring_core::peer::{Body, Message};
 use peer_ring_core::reconfiguration::paxos::{Ballot, PaxosMessage};
 use peer_ring_core::ring::{Blueprint, Member, Ring, Strategy};
-use peer_ring_proto::{Frame, Limits, Packer, Reassembler, Room, WireVersion, decode, encoded_len};
+use peer_ring_proto::{
+    Frame, Packer, QueueLimits, Reassembler, WireLimits, WireVersion, decode, encoded_len,
+};
 
 use crate::rings::word;
 
@@ -48,8 +50,8 @@ fn bytes_of(ring: &Ring) -> usize {
 
 /// `message` as received, and the number of frames that it took.
 fn sent(message: &Message) -> (Message, usize) {
-    let limits = Limits::default();
-    let mut packer = Packer::new(&limits, WireVersion::NEWEST, Room::default());
+    let limits = WireLimits::default();
+    let mut packer = Packer::new(&limits, WireVersion::NEWEST, QueueLimits::default());
     packer.push(message.clone()).unwrap();
     let mut reassembler = Reassembler::new(&limits);
     for frames in 1.. {
@@ -96,7 +98,7 @@ fn a_ring_of_a_thousand_members_and_four_thousand_partitions_fits_through() {
 
 #[test]
 fn the_biggest_ring_that_the_limits_allow_fits_through() {
-    let limits = Limits::default();
+    let limits = WireLimits::default();
     // Every member's index takes two bytes, and placement is fast with few owners.
     let biggest = ring(members(limits.members_max as u64, 16), Partitions::MAX);
     let bytes = bytes_of(&biggest);

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use peer_ring_core::hlc::Stamp;
 use peer_ring_core::peer::{Message, Response};
 use peer_ring_core::record::Version;
-use peer_ring_proto::{Frame, Limits, Packer, Room, WireVersion, decode, encode};
+use peer_ring_proto::{Frame, Packer, QueueLimits, WireLimits, WireVersion, decode, encode};
 
 use crate::{samples, sizes};
 
@@ -19,8 +19,8 @@ const RUNS: u32 = 7;
 
 /// The time to pack a message, and to decode and drop it, in batches. Best of several runs.
 fn measure(message: &Message, version: WireVersion) -> (Duration, Duration) {
-    let limits = Limits::default();
-    let mut packer = Packer::new(&limits, version, Room::default());
+    let limits = WireLimits::default();
+    let mut packer = Packer::new(&limits, version, QueueLimits::default());
     let mut run = || {
         let (mut packing, mut decoding) = (Duration::ZERO, Duration::ZERO);
         for _ in 0..BATCHES {
@@ -63,7 +63,7 @@ fn a_message_costs_less_than_300_ns_both_ways() {
 #[ignore = "a measurement, for release builds"]
 fn a_ring_of_a_thousand_members_costs_less_than_50_ms_both_ways() {
     let message = sizes::thousand();
-    let limits = Limits::default();
+    let limits = WireLimits::default();
     let run = || {
         let began = Instant::now();
         let bytes = encode(&message, WireVersion::NEWEST);

@@ -24,7 +24,7 @@ use crate::check::{
 use crate::faults::Kind;
 use crate::faults::timetable::Timetable;
 use crate::plan::Plan;
-use crate::run::clients::{Alarm, Clients, Over, TIMEOUT_AFTER_HEAL};
+use crate::run::clients::{Alarm, Clients, FinishedCall, TIMEOUT_AFTER_HEAL};
 use crate::story::{self, Story};
 use crate::subject::journal::{Entry, Outcome};
 use crate::subject::{EntryOf, JournalOf, Subject};
@@ -106,13 +106,13 @@ pub fn run<S: Subject>(subject: &S, plan: &Plan<S>) -> Outcomes {
 /// Executes a plan and returns more detail, including the lines of `trace` if it keeps them.
 #[must_use]
 pub fn watch<S: Subject>(subject: &S, plan: &Plan<S>, trace: Trace) -> Watched<S> {
-    finish(Run::new(subject, plan, trace)).0
+    finish(Runner::new(subject, plan, trace)).0
 }
 
 /// Executes a plan and records its story.
 #[must_use]
 pub fn record<S: Subject>(subject: &S, plan: &Plan<S>) -> (Watched<S>, Story) {
-    let mut run = Run::new(subject, plan, Trace::default());
+    let mut run = Runner::new(subject, plan, Trace::default());
     run.world.record(subject.words());
     let (watched, world) = finish(run);
     let mut story = world.story().expect("it was told to record");
@@ -121,7 +121,7 @@ pub fn record<S: Subject>(subject: &S, plan: &Plan<S>) -> (Watched<S>, Story) {
 }
 
 /// Executes a run, and also returns the world in its final state.
-fn finish<S: Subject>(mut run: Run<'_, S>) -> (Watched<S>, World) {
+fn finish<S: Subject>(mut run: Runner<'_, S>) -> (Watched<S>, World) {
     // A run before this one may have panicked.
     let _ = rare::take();
     rare::choose(Chances::default());
@@ -146,12 +146,12 @@ fn finish<S: Subject>(mut run: Run<'_, S>) -> (Watched<S>, World) {
 }
 
 /// A violation and its [`Outcomes::cause`].
-struct Broken {
+struct ViolationWithCause {
     violation: Violation,
     cause: Option<String>,
 }
 
-struct Run<'a, S: Subject> {
+struct Runner<'a, S: Subject> {
     subject: &'a S,
     plan: &'a Plan<S>,
     world: World,
@@ -171,7 +171,7 @@ struct SoFar {
     fenced: u64,
 }
 
-impl<'a, S: Subject> Run<'a, S> {
+impl<'a, S: Subject> Runner<'a, S> {
     fn new(subject: &'a S, plan: &'a Plan<S>, trace: Trace) -> Self {
         let apps = subject.apps(&plan.settings);
         let mut world = World::new(plan.seed, plan.cluster.clone(), apps, trace);
@@ -186,7 +186,7 @@ impl<'a, S: Subject> Run<'a, S> {
         }
     }
 
-    fn acts(&mut self) -> Result<(), Broken> {
+    fn acts(&mut self) -> Result<(), ViolationWithCause> {
         self.found()?;
         self.open()?;
         self.run_under_faults()?;
@@ -199,7 +199,7 @@ impl<'a, S: Subject> Run<'a, S> {
         Ok(())
     }
 
-    fn found(&mut self) -> Result<(), Broken> {
+    fn found(&mut self) -> Result<(), ViolationWithCause> {
         let Plan { settings, calls, cluster, .. } = self.plan;
         let counts = self.subject.replica_counts(settings, calls, cluster.ring.replicas);
         self.world.set_replica_counts(counts);
@@ -233,7 +233,7 @@ impl<'a, S: Subject> Run<'a, S> {
     }
 
     /// Makes the opening calls and waits for their replies.
-    fn open(&mut self) -> Result<(), Broken> {
+    fn open(&mut self) -> Result<(), ViolationWithCause> {
         let before = self.so_far().calls;
         self.clients.open(&mut self.world);
         self.drive_until(TIMEOUT_AFTER_HEAL, |run| {
@@ -241,7 +241,7 @@ impl<'a, S: Subject> Run<'a, S> {
         })
     }
 
-    fn run_under_faults(&mut self) -> Result<(), Broken> {
+    fn run_under_faults(&mut self) -> Result<(), ViolationWithCause> {
         self.switch_on(|_| true);
         self.world.set_intensity(self.plan.intensity);
         self.clients.run_under_faults(&mut self.world);
@@ -249,7 +249,7 @@ impl<'a, S: Subject> Run<'a, S> {
         self.drive_for(left)
     }
 
-    fn recover(&mut self) -> Result<(), Broken> {
+    fn recover(&mut self) -> Result<(), ViolationWithCause> {
         self.clients.stop();
         rare::choose(Chances::default());
         self.world.set_intensity(1);
@@ -270,7 +270,7 @@ impl<'a, S: Subject> Run<'a, S> {
         self.check_done(before)
     }
 
-    fn quiesce(&mut self) -> Result<(), Broken> {
+    fn quiesce(&mut self) -> Result<(), ViolationWithCause> {
         self.drive_for(QUIET_AFTER)?;
         // Nodes that were cut off receive the writes they missed, and large values take time.
         self.drive_until(CALM_WITHIN, |run| run.world.is_calm())?;
@@ -293,7 +293,7 @@ impl<'a, S: Subject> Run<'a, S> {
 
     /// Waits until the exchange has made all replicas equal, without any read, and collected all
     /// tombstones. Returns the number of values that had expired by then; `None` without an exchange.
-    fn await_exchange(&mut self) -> Result<Option<u64>, Broken> {
+    fn await_exchange(&mut self) -> Result<Option<u64>, ViolationWithCause> {
         let end = self.world.now().at + CALM_WITHIN;
         while self.world.exchanges() {
             let verdict = convergence::check_first(&self.world, self.plan.cluster.ring.replicas)
@@ -311,7 +311,7 @@ impl<'a, S: Subject> Run<'a, S> {
         Ok(None)
     }
 
-    fn look_at_all(&mut self) -> Result<(), Broken> {
+    fn look_at_all(&mut self) -> Result<(), ViolationWithCause> {
         let before = self.so_far();
         self.clients.audit(&mut self.world);
         if self.so_far().calls > before.calls {
@@ -335,7 +335,7 @@ impl<'a, S: Subject> Run<'a, S> {
     /// Checks that every call after `since` succeeded, if there are nodes to serve it. A call in
     /// flight during a ring change may have an unknown outcome, for example because a link broke
     /// briefly.
-    fn check_done(&self, since: SoFar) -> Result<(), Broken> {
+    fn check_done(&self, since: SoFar) -> Result<(), ViolationWithCause> {
         let now = self.so_far();
         if self.world.is_stunted() || now.rings > since.rings || now.fenced > since.fenced {
             return Ok(());
@@ -346,7 +346,7 @@ impl<'a, S: Subject> Run<'a, S> {
             return Ok(());
         };
         let cause = liveness::undone(entries).map(|entry| code_of(&entry.outcome).to_owned());
-        Err(Broken { violation, cause })
+        Err(ViolationWithCause { violation, cause })
     }
 
     /// Runs for the given time, or until `is_reached`, which is polled every few milliseconds.
@@ -354,7 +354,7 @@ impl<'a, S: Subject> Run<'a, S> {
         &mut self,
         most: Duration,
         is_reached: impl Fn(&Self) -> bool,
-    ) -> Result<(), Broken> {
+    ) -> Result<(), ViolationWithCause> {
         let end = self.world.now().at + most;
         while self.world.now().at < end && !is_reached(self) {
             self.drive_for(Duration::from_millis(20))?;
@@ -362,7 +362,7 @@ impl<'a, S: Subject> Run<'a, S> {
         Ok(())
     }
 
-    fn drive_for(&mut self, span: Duration) -> Result<(), Broken> {
+    fn drive_for(&mut self, span: Duration) -> Result<(), ViolationWithCause> {
         let end = self.world.now().at + span;
         while let Some(happening) = self.world.next(end) {
             self.take(happening)?;
@@ -370,7 +370,7 @@ impl<'a, S: Subject> Run<'a, S> {
         Ok(())
     }
 
-    fn take(&mut self, happening: Happening) -> Result<(), Broken> {
+    fn take(&mut self, happening: Happening) -> Result<(), ViolationWithCause> {
         resources::check_bounds(&self.world)?;
         self.world.votes().check()?;
         self.world.dropped().check()?;
@@ -416,13 +416,13 @@ impl Operations {
     }
 }
 
-impl From<Violation> for Broken {
+impl From<Violation> for ViolationWithCause {
     fn from(violation: Violation) -> Self {
         Self { violation, cause: None }
     }
 }
 
-impl From<Panic> for Broken {
+impl From<Panic> for ViolationWithCause {
     fn from(panic: Panic) -> Self {
         let Panic { message, place } = panic;
         let text = match &place {
@@ -438,10 +438,10 @@ fn check_prompt<S: Subject>(
     subject: &S,
     plan: &Plan<S>,
     world: &World,
-    over: &Over<'_, S>,
+    over: &FinishedCall<'_, S>,
     failure: Option<&Failure>,
 ) -> Result<(), Violation> {
-    let Over { entry, key, plan: asked } = *over;
+    let FinishedCall { entry, key, plan: asked } = *over;
     let (node, invoked) = (entry.node, entry.invoked.at);
     let is_soon = world.now().at.since(invoked) <= prompt::ENDS_WITHIN;
     // A forced rare branch may delay a command or make it fail.
@@ -450,7 +450,7 @@ fn check_prompt<S: Subject>(
         return Ok(());
     }
     let timeout = plan.patience.timeout;
-    let ended = prompt::Ended { node, key, plan: asked, invoked, timeout, failure };
+    let ended = prompt::EndedCommand { node, key, plan: asked, invoked, timeout, failure };
     prompt::check(world, &ended, || in_words(subject, entry))
 }
 

@@ -55,14 +55,14 @@ use peer_ring_core::id::{ActorId, CallerId, PartitionId, Seat};
 use peer_ring_core::peer::{Body, Lane};
 use peer_ring_core::replica::Watermark;
 use peer_ring_core::wiring::{ControlIn, ControlOut, ShardIn, ShardOut, actor_of, shard_of};
-use peer_ring_proto::Limits;
+use peer_ring_proto::WireLimits;
 
 pub use activity::Activity;
 pub use event::{Hop, NodeIndex};
 pub use network::{Packet, Traffic};
 
 use crate::check::dropped::Dropped;
-use crate::check::idle::Talk;
+use crate::check::idle::IdleTraffic;
 use crate::check::orders::Orders;
 use crate::check::ring::Rings;
 use crate::check::votes::Votes;
@@ -72,8 +72,8 @@ use crate::story::recorder::Recorder;
 use crate::world::cluster::Cluster;
 use crate::world::time::{Moment, Time};
 use crate::world::trace::Trace;
-use codec::{Encoder, Frame};
-use discovery::Discovery;
+use codec::{EncodedFrame, Encoder};
+use discovery::DiscoveryState;
 use event::{Agenda, Event, NodeEvent};
 use network::Network;
 use node::Node;
@@ -92,7 +92,7 @@ pub struct World {
     apps: Apps,
     /// The apps of the previous release, if they differ.
     former_apps: Option<Apps>,
-    limits: Limits,
+    limits: WireLimits,
     encoder: Encoder,
     now: Moment,
     /// The number of events since time last advanced.
@@ -107,7 +107,7 @@ pub struct World {
     link_given_up: Option<String>,
     /// Nodes that are down because of a blackout.
     blacked_out: Vec<NodeIndex>,
-    discovery: Discovery,
+    discovery: DiscoveryState,
     trace: Trace,
     recorder: Option<Recorder>,
     rings: Rings,
@@ -132,7 +132,7 @@ pub struct World {
     was_asked: bool,
     orders: Orders,
     /// The unnecessary messages recorded while listening.
-    talk: Talk,
+    talk: IdleTraffic,
     /// How many requests were refused.
     refusals: u64,
     /// The first violation found by a per-step check.
@@ -189,7 +189,7 @@ impl World {
             readdressed: BTreeMap::new(),
             link_given_up: None,
             blacked_out: Vec::new(),
-            discovery: Discovery::new(seed, &cluster),
+            discovery: DiscoveryState::new(seed, &cluster),
             trace,
             recorder: None,
             rings: Rings::default(),
@@ -204,7 +204,7 @@ impl World {
             last_read: None,
             was_asked: false,
             orders: Orders::default(),
-            talk: Talk::default(),
+            talk: IdleTraffic::default(),
             refusals: 0,
             collected: BTreeMap::new(),
             wrong_step: None,
@@ -248,12 +248,12 @@ impl World {
 
     /// Starts recording unnecessary messages.
     pub fn listen(&mut self) {
-        self.talk = Talk::begin();
+        self.talk = IdleTraffic::begin();
     }
 
     /// Stops recording unnecessary messages.
     pub fn hush(&mut self) {
-        self.talk = Talk::default();
+        self.talk = IdleTraffic::default();
     }
 
     /// Makes faults `intensity` times as likely to hit messages of rare activities.
@@ -420,7 +420,7 @@ impl World {
     }
 
     /// Delivers a message to its target actor on `hop.from`.
-    fn deliver(&mut self, hop: Hop, lane: Lane, frame: Frame) {
+    fn deliver(&mut self, hop: Hop, lane: Lane, frame: EncodedFrame) {
         let Some(session) = self.network.session(hop, lane) else {
             return;
         };

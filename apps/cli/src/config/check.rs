@@ -341,7 +341,7 @@ impl Found {
     /// Peers must accept any record that clients may send. Otherwise a replica that lost the record
     /// could not recover it.
     fn wire(&mut self, config: &NodeConfig) {
-        let wire = peer_ring_proto::Limits::default();
+        let wire = peer_ring_proto::WireLimits::default();
         let limits = &config.fronts.limits;
         // The part of a key beyond 64 KiB is stored with its value.
         let extra = long_key::extra_bytes(limits.key_bytes_max as usize);

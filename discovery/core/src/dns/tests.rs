@@ -6,23 +6,23 @@ struct Story {
     now: Now,
 }
 
-fn nodes(listed: &[(&str, &[&str])]) -> Answer {
+fn nodes(listed: &[(&str, &[&str])]) -> LookupResult {
     let node = |(name, found): &(&str, &[&str])| {
         (NodeName::new(name).unwrap(), found.iter().map(|it| (*it).to_owned()).collect())
     };
     let nodes = listed.iter().map(node).collect();
-    Answer::Listed { nodes, ttl: Duration::from_secs(5), is_whole: true }
+    LookupResult::Listed { nodes, ttl: Duration::from_secs(5), is_whole: true }
 }
 
-fn part_of(answer: Answer) -> Answer {
-    let Answer::Listed { nodes, ttl, .. } = answer else { panic!("a list is wanted") };
-    Answer::Listed { nodes, ttl, is_whole: false }
+fn part_of(answer: LookupResult) -> LookupResult {
+    let LookupResult::Listed { nodes, ttl, .. } = answer else { panic!("a list is wanted") };
+    LookupResult::Listed { nodes, ttl, is_whole: false }
 }
 
 impl Story {
     fn new() -> Self {
         let secs = Duration::from_secs;
-        let pace = Pace {
+        let pace = QueryTiming {
             ttl: secs(1)..=secs(30),
             pauses: (Duration::from_millis(100), secs(5)),
             forget_after: secs(12),
@@ -33,7 +33,7 @@ impl Story {
 
     /// Waits for a query and answers it. Returns the reported facts and the time until the next
     /// query.
-    fn answer(&mut self, answer: Answer) -> (Vec<String>, Duration) {
+    fn answer(&mut self, answer: LookupResult) -> (Vec<String>, Duration) {
         let at = self.directory.deadline().expect("it will ask");
         self.now.tick = self.now.tick.max(at);
         let mut out = Outbox::new();
@@ -51,7 +51,7 @@ impl Story {
         (facts, self.directory.deadline().unwrap().since(self.now.tick))
     }
 
-    fn says(&mut self, answer: Answer) -> Vec<String> {
+    fn says(&mut self, answer: LookupResult) -> Vec<String> {
         self.answer(answer).0
     }
 }
@@ -113,7 +113,7 @@ fn an_outage_takes_nobody_away_and_what_changed_meanwhile_is_said_after_it() {
     let mut story = Story::new();
     story.says(nodes(&[("n1", &["a:1"]), ("n2", &["b:1"])]));
     for round in 0..100 {
-        let answer = if round % 2 == 0 { Answer::Failed } else { Answer::Nothing };
+        let answer = if round % 2 == 0 { LookupResult::Failed } else { LookupResult::Nothing };
         assert_eq!(story.says(answer), [""; 0]);
     }
     let after = || nodes(&[("n1", &["c:1"]), ("n3", &["d:1"])]);
@@ -125,28 +125,28 @@ fn an_outage_takes_nobody_away_and_what_changed_meanwhile_is_said_after_it() {
 #[test]
 fn failures_are_repeated_less_and_less_often() {
     let mut story = Story::new();
-    let mut waits = || story.answer(Answer::Failed).1.as_millis();
+    let mut waits = || story.answer(LookupResult::Failed).1.as_millis();
     assert_eq!([waits(), waits(), waits(), waits()], [100, 200, 400, 800]);
     (0..10).for_each(|_| assert!(waits() <= 5_000));
     assert_eq!(waits(), 5_000);
     story.says(nodes(&[("n1", &["a:1"])]));
-    assert_eq!(story.answer(Answer::Failed).1.as_millis(), 100);
+    assert_eq!(story.answer(LookupResult::Failed).1.as_millis(), 100);
 }
 
 #[test]
 fn who_never_gets_an_answer_does_not_settle() {
     let mut story = Story::new();
-    (0..100).for_each(|_| assert_eq!(story.says(Answer::Failed), [""; 0]));
+    (0..100).for_each(|_| assert_eq!(story.says(LookupResult::Failed), [""; 0]));
     assert_eq!(story.says(nodes(&[("n1", &["a:1"])])), ["n1 at a:1", "settled"]);
 }
 
 #[test]
 fn who_finds_no_records_settles_in_time() {
     let mut story = Story::new();
-    assert_eq!(story.says(Answer::Nothing), [""; 0]);
+    assert_eq!(story.says(LookupResult::Nothing), [""; 0]);
     story.now.tick = Instant::default() + SECOND * 3;
-    assert_eq!(story.says(Answer::Nothing), ["settled"]);
-    assert_eq!(story.says(Answer::Nothing), [""; 0]);
+    assert_eq!(story.says(LookupResult::Nothing), ["settled"]);
+    assert_eq!(story.says(LookupResult::Nothing), [""; 0]);
 }
 
 #[test]
@@ -176,7 +176,7 @@ fn times_to_live_are_kept_within_bounds() {
     let listed = |secs| {
         let nodes = [(NodeName::new("n1").unwrap(), BTreeSet::from(["h:1".to_owned()]))];
         let ttl = Duration::from_secs(secs);
-        Answer::Listed { nodes: BTreeMap::from(nodes), ttl, is_whole: true }
+        LookupResult::Listed { nodes: BTreeMap::from(nodes), ttl, is_whole: true }
     };
     let wait = |secs| Story::new().answer(listed(secs)).1.as_secs();
     assert_eq!([0, 5, 3_600].map(wait), [1, 5, 30]);

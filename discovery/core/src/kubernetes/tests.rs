@@ -27,15 +27,15 @@ fn watch(version: &str) -> Out {
     Out::Watch { version: version.into() }
 }
 
-fn tell(view: &mut View, input: In) -> Vec<Out> {
+fn tell(view: &mut PodView, input: In) -> Vec<Out> {
     let mut out = Outbox::new();
     view.handle(input, &mut out);
     out.drain().collect()
 }
 
 /// n0's view, with n0 and n1 listed in the slice `s` as of version 10.
-fn at_work() -> View {
-    let mut view = View::new(NodeName::new("n0").unwrap());
+fn at_work() -> PodView {
+    let mut view = PodView::new(NodeName::new("n0").unwrap());
     tell(&mut view, In::Started);
     tell(&mut view, listed("10", vec![object("s", "9", &[("n0", "h:0"), ("n1", "h:1")])]));
     view
@@ -43,7 +43,7 @@ fn at_work() -> View {
 
 #[test]
 fn it_lists_settles_and_watches_from_there() {
-    let mut view = View::new(NodeName::new("n0").unwrap());
+    let mut view = PodView::new(NodeName::new("n0").unwrap());
     assert_eq!(tell(&mut view, In::Started), [Out::List]);
     let orders = tell(&mut view, listed("10", vec![object("s", "9", &[("n0", "h:0")])]));
     assert_eq!(orders, [seen("n0", "h:0"), Out::Say(Fact::Settled), watch("10")]);
@@ -116,7 +116,7 @@ fn of_two_pods_on_one_seat_the_one_that_stays_counts_and_of_two_addresses_the_ol
 #[test]
 fn a_node_that_is_not_among_the_pods_after_a_whole_watch_is_warned() {
     let warned = |objects| {
-        let mut view = View::new(NodeName::new("other").unwrap());
+        let mut view = PodView::new(NodeName::new("other").unwrap());
         let orders = tell(&mut view, listed("10", objects));
         assert!(!orders.iter().any(|it| matches!(it, Out::Warn(_))), "its pod may be new");
         let orders = tell(&mut view, In::Ended);

@@ -14,12 +14,12 @@ fn lost(text: &str) -> Out {
     Out::Say(Fact::Lost(name(text)))
 }
 
-fn asks<const N: usize>(questions: [Question; N]) -> [Out; N] {
+fn asks<const N: usize>(questions: [RegistryRequest; N]) -> [Out; N] {
     questions.map(Out::Ask)
 }
 
 fn announce(lease: i64) -> Out {
-    Out::Ask(Question::Announce { lease })
+    Out::Ask(RegistryRequest::Announce { lease })
 }
 
 fn entry(text: &str, address: &str, lease: i64) -> (String, Entry) {
@@ -66,12 +66,13 @@ fn at_work() -> Registry {
 #[test]
 fn a_node_watches_and_lists_before_it_asks_for_anything_to_be_written() {
     let mut registry = Registry::new(name("n1"));
-    let questions = asks([Question::Watch, Question::List, Question::Grant]);
+    let questions = asks([RegistryRequest::Watch, RegistryRequest::List, RegistryRequest::Grant]);
     assert_eq!(tell(&mut registry, In::Connected), questions);
     let said = tell(&mut registry, listed(6, [entry("n2", "h:2", 8)]));
     assert_eq!(said, [seen("n2", "h:2"), Out::Say(Fact::Settled)]);
     let granted = tell(&mut registry, In::Granted { lease: LEASE });
-    let questions = [Question::KeepAlive { lease: LEASE }, Question::Announce { lease: LEASE }];
+    let questions =
+        [RegistryRequest::KeepAlive { lease: LEASE }, RegistryRequest::Announce { lease: LEASE }];
     assert_eq!(granted, asks(questions));
     assert_eq!(tell(&mut registry, In::Announced), []);
     assert_eq!(tell(&mut registry, put(7, own())), [seen("n1", "h:1")]);
@@ -100,7 +101,11 @@ fn a_change_that_the_listing_has_is_no_news() {
 #[test]
 fn an_outage_takes_nobody_away_and_its_difference_is_said_after_it() {
     let mut registry = at_work();
-    let questions = [Question::Watch, Question::List, Question::KeepAlive { lease: LEASE }];
+    let questions = [
+        RegistryRequest::Watch,
+        RegistryRequest::List,
+        RegistryRequest::KeepAlive { lease: LEASE },
+    ];
     assert_eq!(tell(&mut registry, In::Connected), asks(questions));
     let said = tell(&mut registry, listed(40, [own(), entry("n3", "h:3", 9)]));
     assert_eq!(said, [seen("n3", "h:3"), lost("n2")]);
@@ -109,11 +114,12 @@ fn an_outage_takes_nobody_away_and_its_difference_is_said_after_it() {
 #[test]
 fn a_lost_lease_is_replaced_and_the_entry_written_again() {
     let mut registry = at_work();
-    assert_eq!(tell(&mut registry, In::LeaseLost), asks([Question::Grant]));
+    assert_eq!(tell(&mut registry, In::LeaseLost), asks([RegistryRequest::Grant]));
     assert_eq!(tell(&mut registry, In::LeaseLost), []);
     assert_eq!(registry.lease(), None);
     let granted = tell(&mut registry, In::Granted { lease: 70 });
-    let questions = [Question::KeepAlive { lease: 70 }, Question::Announce { lease: 70 }];
+    let questions =
+        [RegistryRequest::KeepAlive { lease: 70 }, RegistryRequest::Announce { lease: 70 }];
     assert_eq!(granted, asks(questions));
     assert_eq!(registry.lease(), Some(70));
 }
@@ -124,7 +130,7 @@ fn a_connection_that_broke_between_lease_and_entry_is_followed_by_one_that_write
     tell(&mut registry, In::Connected);
     tell(&mut registry, In::Granted { lease: LEASE });
     let [_, _, keep_alive, announces] = &tell(&mut registry, In::Connected)[..] else { panic!() };
-    assert_eq!(keep_alive, &Out::Ask(Question::KeepAlive { lease: LEASE }));
+    assert_eq!(keep_alive, &Out::Ask(RegistryRequest::KeepAlive { lease: LEASE }));
     assert_eq!(announces, &announce(LEASE));
 }
 

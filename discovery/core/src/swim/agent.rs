@@ -16,13 +16,13 @@ use peer_ring_core::membership::{Fact, Sighting};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-use super::envelope::{Body, Dropped, Envelope, Why};
-use super::identity::Identity;
+use super::envelope::{Body, DropReason, Dropped, Envelope};
+use super::identity::GossipIdentity;
 use super::join::Join;
 use super::key::Keyring;
 use super::message::{In, Out};
 use super::renewal::Renewal;
-use super::replay::Heard;
+use super::replay::ReplayGuard;
 use super::roster::Roster;
 use super::settings::Settings;
 use super::timers::Timers;
@@ -34,13 +34,13 @@ const ASKED_A_ROUND: usize = 5;
 /// How many times a leaving node sends its goodbye.
 const GOODBYES: u8 = 4;
 
-type Protocol = Foca<Identity, PostcardCodec, StdRng, NoCustomBroadcast>;
+type Protocol = Foca<GossipIdentity, PostcardCodec, StdRng, NoCustomBroadcast>;
 
 /// One node's part in the gossip.
 pub struct Agent {
     settings: Settings,
     foca: Protocol,
-    effects: AccumulatingRuntime<Identity>,
+    effects: AccumulatingRuntime<GossipIdentity>,
     timers: Timers,
     envelope: Envelope,
     roster: Roster,
@@ -49,11 +49,11 @@ pub struct Agent {
     /// How many nodes foca's settings are for.
     sized_for: usize,
     dropped: Dropped,
-    phase: Phase,
+    phase: AgentPhase,
 }
 
 /// An agent waits for its first wake, takes part, and leaves.
-enum Phase {
+enum AgentPhase {
     New,
     In(Join),
     Leaving { goodbyes: u8, at: Instant },
@@ -75,8 +75,8 @@ impl Agent {
     ) -> Result<Self, BadSetting> {
         settings.check(&own)?;
         let mut rng = StdRng::seed_from_u64(seed);
-        let identity = Identity::new(settings.said_of(own), gossip, start);
-        let heard = Heard::new(Duration::from_millis(settings.clock_skew_max_ms));
+        let identity = GossipIdentity::new(settings.said_of(own), gossip, start);
+        let heard = ReplayGuard::new(Duration::from_millis(settings.clock_skew_max_ms));
         let keys = Keyring::new(&settings.keys()?);
         let forget_after = Duration::from_millis(settings.forget_after_ms);
         Ok(Self {
@@ -95,7 +95,7 @@ impl Agent {
             rng,
             sized_for: 1,
             dropped: Dropped::default(),
-            phase: Phase::New,
+            phase: AgentPhase::New,
         })
     }
 
@@ -106,7 +106,7 @@ impl Agent {
     }
 
     /// The other nodes that are up.
-    pub fn members(&self) -> impl Iterator<Item = &Identity> {
+    pub fn members(&self) -> impl Iterator<Item = &GossipIdentity> {
         self.foca.iter_members().map(Member::id)
     }
 
@@ -125,7 +125,7 @@ impl Agent {
 
     /// This node's current identity.
     #[must_use]
-    pub fn identity(&self) -> &Identity {
+    pub fn identity(&self) -> &GossipIdentity {
         self.foca.identity()
     }
 
@@ -146,10 +146,10 @@ impl Agent {
         }
     }
 
-    fn packet(&mut self, packet: &[u8]) -> Result<(), Why> {
+    fn packet(&mut self, packet: &[u8]) -> Result<(), DropReason> {
         self.foca.handle_data(packet, &mut self.effects).map_err(|error| match error {
-            Error::Decode(_) | Error::MalformedPacket | Error::DataTooBig => Why::Malformed,
-            _ => Why::Refused,
+            Error::Decode(_) | Error::MalformedPacket | Error::DataTooBig => DropReason::Malformed,
+            _ => DropReason::Refused,
         })
     }
 
@@ -160,16 +160,16 @@ impl Agent {
     }
 
     /// Handles a seed's response: its identity, and the start that it knows for this node.
-    fn seed_is(&mut self, start: u64, seed: Identity) -> Result<(), Why> {
+    fn seed_is(&mut self, start: u64, seed: GossipIdentity) -> Result<(), DropReason> {
         let own = self.foca.identity();
         if seed.seat() == own.seat() {
-            return Err(Why::Refused);
+            return Err(DropReason::Refused);
         }
         // This node's clock went back while it was away.
         if start > own.start() {
             self.become_later_than(start);
         }
-        self.foca.announce(seed, &mut self.effects).map_err(|_| Why::Refused)
+        self.foca.announce(seed, &mut self.effects).map_err(|_| DropReason::Refused)
     }
 
     fn ask(&mut self, now: Now, seeds: &[SocketAddr], out: &mut Outbox<Out>) {
@@ -202,7 +202,7 @@ impl Agent {
     }
 
     /// Switches to a new identity and notifies some peers.
-    fn become_identity(&mut self, identity: Identity) {
+    fn become_identity(&mut self, identity: GossipIdentity) {
         // The identity differs from the previous one, and fits wherever that one did.
         let _ = self.foca.change_identity(identity, &mut self.effects);
         self.ask_some();
@@ -215,23 +215,23 @@ impl Agent {
     }
 
     fn leave(&mut self, now: Now) {
-        if matches!(self.phase, Phase::New | Phase::In(_)) {
+        if matches!(self.phase, AgentPhase::New | AgentPhase::In(_)) {
             let identity = self.foca.identity().leaving();
             // Both calls notify some peers. Later goodbyes make up for any failure here.
             let _ = self.foca.change_identity(identity, &mut self.effects);
             let _ = self.foca.leave_cluster(&mut self.effects);
             let goodbyes = if self.is_alone() { 0 } else { GOODBYES };
-            self.phase = Phase::Leaving { goodbyes, at: now.tick };
+            self.phase = AgentPhase::Leaving { goodbyes, at: now.tick };
         }
     }
 
     fn say_goodbye(&mut self, now: Now, out: &mut Outbox<Out>) {
-        let Phase::Leaving { goodbyes, at } = &mut self.phase else { return };
+        let AgentPhase::Leaving { goodbyes, at } = &mut self.phase else { return };
         if *at > now.tick {
             return;
         }
         if *goodbyes == 0 {
-            self.phase = Phase::Left;
+            self.phase = AgentPhase::Left;
             return out.push(Out::Left);
         }
         *goodbyes -= 1;
@@ -258,7 +258,7 @@ impl Agent {
 
     /// Whether this timer ends a suspicion that was refuted. foca 2.0 does not mark the node down
     /// in that case, but still notifies it that it was declared down.
-    fn is_refuted(&self, timer: &Timer<Identity>) -> bool {
+    fn is_refuted(&self, timer: &Timer<GossipIdentity>) -> bool {
         let Timer::ChangeSuspectToDown { member_id, incarnation, .. } = timer else { return false };
         let suspect = Member::new(member_id.clone(), *incarnation, State::Suspect);
         !self.foca.iter_membership_state().any(|member| *member == suspect)
@@ -266,7 +266,7 @@ impl Agent {
 
     fn find_way_in(&mut self, now: Now, out: &mut Outbox<Out>) {
         let known = self.foca.num_members();
-        let Phase::In(join) = &mut self.phase else { return };
+        let AgentPhase::In(join) = &mut self.phase else { return };
         if join.asks(now.tick, known == 0, self.rng.random_range(0.5..1.0)) {
             out.push(Out::Resolve);
         }
@@ -288,7 +288,7 @@ impl Agent {
     }
 
     /// A few random nodes that are up, possibly with duplicates.
-    fn draw_members(&mut self) -> Vec<Identity> {
+    fn draw_members(&mut self) -> Vec<GossipIdentity> {
         let known: Vec<_> = self.members().cloned().collect();
         let draws = ASKED_A_ROUND.min(known.len());
         (0..draws).map(|_| known[self.rng.random_range(0..known.len())].clone()).collect()
@@ -297,10 +297,11 @@ impl Agent {
     /// Does what foca asked for.
     fn perform(&mut self, now: Now, out: &mut Outbox<Out>) {
         self.perform_once(now, out);
-        if matches!(self.phase, Phase::In(_)) && self.renewal.renews(now.tick) {
+        if matches!(self.phase, AgentPhase::In(_)) && self.renewal.renews(now.tick) {
             self.become_later_than(0);
             if self.renewal.is_quarrel() {
-                let asked: Vec<_> = self.draw_members().iter().map(Identity::gossip).collect();
+                let asked: Vec<_> =
+                    self.draw_members().iter().map(GossipIdentity::gossip).collect();
                 self.ask_who(now, &asked, out);
             }
             self.perform_once(now, out);
@@ -322,7 +323,11 @@ impl Agent {
         self.fit_config();
     }
 
-    fn notice(&mut self, now: Now, notification: OwnedNotification<Identity>) -> Option<Fact> {
+    fn notice(
+        &mut self,
+        now: Now,
+        notification: OwnedNotification<GossipIdentity>,
+    ) -> Option<Fact> {
         match notification {
             OwnedNotification::MemberUp(identity) => self.roster.up(&identity),
             OwnedNotification::MemberDown(identity) => self.roster.down(now.tick, &identity),
@@ -346,8 +351,8 @@ impl Agent {
 
     fn with_join(&mut self, act: impl FnOnce(&mut Join)) -> Option<Fact> {
         match &mut self.phase {
-            Phase::In(join) => act(join),
-            Phase::New | Phase::Leaving { .. } | Phase::Left => {}
+            AgentPhase::In(join) => act(join),
+            AgentPhase::New | AgentPhase::Leaving { .. } | AgentPhase::Left => {}
         }
         None
     }
@@ -371,13 +376,15 @@ impl Actor for Agent {
         match (input, &self.phase) {
             (In::Leave, _) => self.leave(now),
             (In::Keys(keys), _) => self.envelope.use_keys(Keyring::new(&keys)),
-            (In::Datagram { from, bytes }, Phase::In(_)) => self.datagram(now, from, &bytes, out),
-            (In::Seeds(seeds), Phase::In(_)) => self.ask(now, &seeds, out),
-            (In::Moved(gossip), Phase::In(_) | Phase::New) => self.moved(gossip),
+            (In::Datagram { from, bytes }, AgentPhase::In(_)) => {
+                self.datagram(now, from, &bytes, out)
+            }
+            (In::Seeds(seeds), AgentPhase::In(_)) => self.ask(now, &seeds, out),
+            (In::Moved(gossip), AgentPhase::In(_) | AgentPhase::New) => self.moved(gossip),
             // The agent has not started yet, or has left.
             (
                 In::Datagram { .. } | In::Seeds(_) | In::Moved(_),
-                Phase::New | Phase::Leaving { .. } | Phase::Left,
+                AgentPhase::New | AgentPhase::Leaving { .. } | AgentPhase::Left,
             ) => {}
         }
         self.perform(now, out);
@@ -385,22 +392,22 @@ impl Actor for Agent {
 
     fn deadline(&self) -> Option<Instant> {
         match &self.phase {
-            Phase::New => Some(Instant::default()),
-            Phase::In(join) => {
+            AgentPhase::New => Some(Instant::default()),
+            AgentPhase::In(join) => {
                 let forget_at = self.roster.deadline().filter(|_| !self.is_alone());
                 let others = [self.timers.deadline(), forget_at, self.renewal.deadline()];
                 others.into_iter().flatten().chain([join.deadline()]).min()
             }
-            Phase::Leaving { at, .. } => Some(*at),
-            Phase::Left => None,
+            AgentPhase::Leaving { at, .. } => Some(*at),
+            AgentPhase::Left => None,
         }
     }
 
     fn wake(&mut self, now: Now, out: &mut Outbox<Out>) {
-        if matches!(self.phase, Phase::New) {
-            self.phase = Phase::In(Join::new(now.tick, &self.settings));
+        if matches!(self.phase, AgentPhase::New) {
+            self.phase = AgentPhase::In(Join::new(now.tick, &self.settings));
         }
-        if matches!(self.phase, Phase::In(_)) {
+        if matches!(self.phase, AgentPhase::In(_)) {
             self.run_timers(now, out);
             self.find_way_in(now, out);
             // An isolated node forgets no peers, because it may itself be cut off.

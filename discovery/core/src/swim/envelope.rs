@@ -15,9 +15,9 @@ use peer_ring_core::actor::Wall;
 use peer_ring_core::id::Seat;
 use serde::Serialize;
 
-use super::identity::Identity;
+use super::identity::GossipIdentity;
 use super::key::{Keyring, TAG_BYTES};
-use super::replay::{Heard, Unheard};
+use super::replay::{ReplayGuard, ReplayRejection};
 
 const VERSION: u8 = 1;
 const HEAD_BYTES: usize = 1 + 1 + 8 + 8 + 8;
@@ -33,7 +33,7 @@ pub(super) enum Body<'a> {
     /// Asks for the receiver's identity, and for the start that it knows for the sender's seat.
     Who(Seat),
     /// The responder's identity, and a lower bound on the requester's start.
-    Here { start: u64, identity: Identity },
+    Here { start: u64, identity: GossipIdentity },
 }
 
 /// The numbers of dropped datagrams, by reason.
@@ -56,15 +56,15 @@ pub struct Dropped {
 }
 
 impl Dropped {
-    pub(super) fn count(&mut self, why: Why) {
+    pub(super) fn count(&mut self, why: DropReason) {
         let kind = match why {
-            Why::Oversize => &mut self.oversize,
-            Why::Malformed => &mut self.malformed,
-            Why::Unauthentic => &mut self.unauthentic,
-            Why::Unheard(Unheard::Replayed) => &mut self.replayed,
-            Why::Unheard(Unheard::Stale) => &mut self.stale,
-            Why::Own => &mut self.own,
-            Why::Refused => &mut self.refused,
+            DropReason::Oversize => &mut self.oversize,
+            DropReason::Malformed => &mut self.malformed,
+            DropReason::Unauthentic => &mut self.unauthentic,
+            DropReason::Unheard(ReplayRejection::Replayed) => &mut self.replayed,
+            DropReason::Unheard(ReplayRejection::Stale) => &mut self.stale,
+            DropReason::Own => &mut self.own,
+            DropReason::Refused => &mut self.refused,
         };
         *kind += 1;
     }
@@ -72,11 +72,11 @@ impl Dropped {
 
 /// Why a datagram is dropped; each kind is a field of [`Dropped`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Why {
+pub(super) enum DropReason {
     Oversize,
     Malformed,
     Unauthentic,
-    Unheard(Unheard),
+    Unheard(ReplayRejection),
     Own,
     Refused,
 }
@@ -84,14 +84,14 @@ pub(super) enum Why {
 /// Wraps the outgoing datagrams of one run, and unwraps incoming ones.
 pub(super) struct Envelope {
     keys: Keyring,
-    heard: Heard,
+    heard: ReplayGuard,
     run: u64,
     count: u64,
     bytes_max: usize,
 }
 
 impl Envelope {
-    pub(super) fn new(keys: Keyring, heard: Heard, run: u64, bytes_max: usize) -> Self {
+    pub(super) fn new(keys: Keyring, heard: ReplayGuard, run: u64, bytes_max: usize) -> Self {
         Self { keys, heard, run, count: 0, bytes_max }
     }
 
@@ -115,24 +115,28 @@ impl Envelope {
     }
 
     /// Returns a datagram's body, or why it is rejected. An unsigned body is never parsed.
-    pub(super) fn unwrap<'a>(&mut self, now: Wall, bytes: &'a [u8]) -> Result<Body<'a>, Why> {
+    pub(super) fn unwrap<'a>(
+        &mut self,
+        now: Wall,
+        bytes: &'a [u8],
+    ) -> Result<Body<'a>, DropReason> {
         if bytes.len() > self.bytes_max {
-            return Err(Why::Oversize);
+            return Err(DropReason::Oversize);
         }
         if bytes.len() < OVERHEAD_BYTES || bytes[0] != VERSION {
-            return Err(Why::Malformed);
+            return Err(DropReason::Malformed);
         }
         let (signed, tag) = bytes.split_at(bytes.len() - TAG_BYTES);
         if !self.keys.vouches(signed, tag) {
-            return Err(Why::Unauthentic);
+            return Err(DropReason::Unauthentic);
         }
         let (head, body) = signed.split_at(HEAD_BYTES);
         let (run, count, sent) = (number(head, 2), number(head, 10), number(head, 18));
         if run == self.run {
-            return Err(Why::Own);
+            return Err(DropReason::Own);
         }
-        self.heard.note(now, run, count, Wall(sent)).map_err(Why::Unheard)?;
-        Body::read(head[1], body).ok_or(Why::Malformed)
+        self.heard.note(now, run, count, Wall(sent)).map_err(DropReason::Unheard)?;
+        Body::read(head[1], body).ok_or(DropReason::Malformed)
     }
 }
 

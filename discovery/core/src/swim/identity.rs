@@ -17,11 +17,11 @@ use serde::{Deserialize, Serialize};
 
 /// A node's identity in gossip. Cheap to clone.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "Wire", into = "Wire")]
-pub struct Identity(Arc<Card>);
+#[serde(try_from = "WireIdentity", into = "WireIdentity")]
+pub struct GossipIdentity(Arc<IdentityFields>);
 
 #[derive(Clone, PartialEq, Eq)]
-struct Card {
+struct IdentityFields {
     seat: Seat,
     start: u64,
     is_leaving: bool,
@@ -29,13 +29,13 @@ struct Card {
     sighting: Sighting,
 }
 
-impl Identity {
+impl GossipIdentity {
     /// The identity of the node `sighting`, which receives gossip at `gossip` and started at
     /// `start`.
     #[must_use]
     pub fn new(sighting: Sighting, gossip: SocketAddr, start: u64) -> Self {
         let seat = sighting.name.seat();
-        Self(Arc::new(Card { seat, start, is_leaving: false, gossip, sighting }))
+        Self(Arc::new(IdentityFields { seat, start, is_leaving: false, gossip, sighting }))
     }
 
     /// Its name's seat.
@@ -70,19 +70,19 @@ impl Identity {
 
     /// The same node with a later start.
     pub(super) fn started(&self, start: u64) -> Self {
-        Self(Arc::new(Card { start, ..Card::clone(&self.0) }))
+        Self(Arc::new(IdentityFields { start, ..IdentityFields::clone(&self.0) }))
     }
 
     /// The same node, marked as leaving.
     pub(super) fn leaving(&self) -> Self {
         let start = self.0.start.saturating_add(1);
-        Self(Arc::new(Card { start, is_leaving: true, ..Card::clone(&self.0) }))
+        Self(Arc::new(IdentityFields { start, is_leaving: true, ..IdentityFields::clone(&self.0) }))
     }
 
     /// The same node at another address.
     pub(super) fn moved(&self, gossip: SocketAddr) -> Self {
         let start = self.0.start.saturating_add(1);
-        Self(Arc::new(Card { start, gossip, ..Card::clone(&self.0) }))
+        Self(Arc::new(IdentityFields { start, gossip, ..IdentityFields::clone(&self.0) }))
     }
 
     /// How many bytes it takes in a packet.
@@ -91,7 +91,7 @@ impl Identity {
     }
 }
 
-impl foca::Identity for Identity {
+impl foca::Identity for GossipIdentity {
     type Addr = Seat;
 
     /// Never renews, because foca would always renew immediately. The agent decides when to renew.
@@ -109,9 +109,9 @@ impl foca::Identity for Identity {
     }
 }
 
-impl fmt::Debug for Identity {
+impl fmt::Debug for GossipIdentity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Card { start, is_leaving, gossip, sighting, .. } = &*self.0;
+        let IdentityFields { start, is_leaving, gossip, sighting, .. } = &*self.0;
         let end = if *is_leaving { " leaving" } else { "" };
         write!(f, "{}@{gossip}#{start}{end}", sighting.name)
     }
@@ -119,7 +119,7 @@ impl fmt::Debug for Identity {
 
 /// The encoded form of an identity. Changing the layout requires a new envelope version.
 #[derive(Serialize, Deserialize)]
-struct Wire {
+struct WireIdentity {
     name: String,
     start: u64,
     is_leaving: bool,
@@ -131,9 +131,9 @@ struct Wire {
     metadata: BTreeMap<String, String>,
 }
 
-impl From<Identity> for Wire {
-    fn from(identity: Identity) -> Self {
-        let Card { start, is_leaving, gossip, sighting, .. } = &*identity.0;
+impl From<GossipIdentity> for WireIdentity {
+    fn from(identity: GossipIdentity) -> Self {
+        let IdentityFields { start, is_leaving, gossip, sighting, .. } = &*identity.0;
         Self {
             name: sighting.name.as_str().to_owned(),
             start: *start,
@@ -148,10 +148,10 @@ impl From<Identity> for Wire {
     }
 }
 
-impl TryFrom<Wire> for Identity {
+impl TryFrom<WireIdentity> for GossipIdentity {
     type Error = BadName;
 
-    fn try_from(wire: Wire) -> Result<Self, BadName> {
+    fn try_from(wire: WireIdentity) -> Result<Self, BadName> {
         let sighting = Sighting {
             name: NodeName::new(&wire.name)?,
             id: wire.id.map(NodeId),
@@ -161,7 +161,8 @@ impl TryFrom<Wire> for Identity {
             metadata: wire.metadata,
         };
         let (seat, is_leaving) = (sighting.name.seat(), wire.is_leaving);
-        let card = Card { seat, start: wire.start, is_leaving, gossip: wire.gossip, sighting };
+        let card =
+            IdentityFields { seat, start: wire.start, is_leaving, gossip: wire.gossip, sighting };
         Ok(Self(Arc::new(card)))
     }
 }
@@ -172,12 +173,12 @@ mod tests {
 
     use super::*;
 
-    fn identity(start: u64) -> Identity {
+    fn identity(start: u64) -> GossipIdentity {
         let mut sighting = Sighting::new(NodeName::new("n1").unwrap(), "host-1:7601");
         sighting.id = Some(NodeId(5));
         sighting.zone = Some("west".into());
         sighting.metadata.insert("rack".to_owned(), "7".to_owned());
-        Identity::new(sighting, "10.0.0.1:7946".parse().unwrap(), start)
+        GossipIdentity::new(sighting, "10.0.0.1:7946".parse().unwrap(), start)
     }
 
     #[test]
@@ -185,16 +186,16 @@ mod tests {
         for whole in [identity(1), identity(2).leaving()] {
             let bytes = postcard::to_stdvec(&whole).unwrap();
             assert_eq!(bytes.len(), whole.bytes());
-            assert_eq!(postcard::from_bytes::<Identity>(&bytes).unwrap(), whole);
+            assert_eq!(postcard::from_bytes::<GossipIdentity>(&bytes).unwrap(), whole);
         }
     }
 
     #[test]
     fn a_name_that_cannot_be_one_is_refused_at_the_door() {
-        let mut wire = Wire::from(identity(1));
+        let mut wire = WireIdentity::from(identity(1));
         wire.name = "a b".to_owned();
         let bytes = postcard::to_stdvec(&wire).unwrap();
-        assert!(postcard::from_bytes::<Identity>(&bytes).is_err());
+        assert!(postcard::from_bytes::<GossipIdentity>(&bytes).is_err());
     }
 
     #[test]

@@ -40,9 +40,9 @@ impl fmt::Debug for Key {
 
 /// A valid list of secrets: at least one, not too many, and none too short.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Keys(Vec<Key>);
+pub struct GossipKeys(Vec<Key>);
 
-impl Keys {
+impl GossipKeys {
     /// Validates `keys`. The first key signs.
     ///
     /// # Errors
@@ -63,7 +63,7 @@ impl Keys {
     /// Parses one key per line. Surrounding whitespace and blank lines are ignored.
     ///
     /// # Errors
-    /// As [`Keys::new`].
+    /// As [`GossipKeys::new`].
     pub fn of_lines(text: &str) -> Result<Self, BadKeys> {
         let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
         Self::new(lines.map(Key::new).collect())
@@ -104,7 +104,7 @@ pub enum BadKeys {
 pub(super) struct Keyring(Vec<Hmac<Sha256>>);
 
 impl Keyring {
-    pub(super) fn new(keys: &Keys) -> Self {
+    pub(super) fn new(keys: &GossipKeys) -> Self {
         let keyed =
             |key: &Key| Hmac::new_from_slice(key.0.as_bytes()).expect("a key may have any length");
         Self(keys.0.iter().map(keyed).collect())
@@ -137,7 +137,7 @@ mod tests {
     fn all_keys_vouch_and_the_first_signs() {
         let (old, new) = (Key::new("the old secret, long"), Key::new("the new secret, long"));
         let keyring = |keys: &[&Key]| {
-            Keyring::new(&Keys::new(keys.iter().map(|key| (*key).clone()).collect()).unwrap())
+            Keyring::new(&GossipKeys::new(keys.iter().map(|key| (*key).clone()).collect()).unwrap())
         };
         let (before, after) = (keyring(&[&old, &new]), keyring(&[&new, &old]));
         for (signs, reads) in [(&before, &after), (&after, &before)] {
@@ -149,18 +149,19 @@ mod tests {
     }
     #[test]
     fn a_text_has_a_key_on_each_line_that_has_anything() {
-        let keys = Keys::of_lines("\n the first of the keys \r\n\nthe second of the keys").unwrap();
+        let keys =
+            GossipKeys::of_lines("\n the first of the keys \r\n\nthe second of the keys").unwrap();
         let expected = ["the first of the keys", "the second of the keys"].map(Key::new);
         assert_eq!(keys.into_list(), expected);
-        assert_eq!(Keys::of_lines(" \n"), Err(BadKeys::None));
+        assert_eq!(GossipKeys::of_lines(" \n"), Err(BadKeys::None));
     }
 
     #[test]
     fn keys_that_cannot_be_in_use_are_refused_by_their_number_and_not_shown() {
-        let refused = Keys::of_lines("the first of the keys\nsecond").unwrap_err();
+        let refused = GossipKeys::of_lines("the first of the keys\nsecond").unwrap_err();
         assert_eq!(refused, BadKeys::TooShort { number: 2, bytes: 6 });
         assert!(!format!("{refused} {refused:?}").contains("second"));
-        let many = Keys::new(vec![Key::new("the first of the keys"); 9]);
+        let many = GossipKeys::new(vec![Key::new("the first of the keys"); 9]);
         assert_eq!(many, Err(BadKeys::TooMany { given: 9 }));
     }
 
@@ -168,7 +169,7 @@ mod tests {
     fn a_signature_is_that_of_rfc_4231() {
         // Its first test case, whose key of 20 bytes is text.
         let key = Key::new("\u{b}".repeat(20));
-        let tag = Keyring::new(&Keys::new(vec![key]).unwrap()).sign(b"Hi There");
+        let tag = Keyring::new(&GossipKeys::new(vec![key]).unwrap()).sign(b"Hi There");
         let hex: String = tag.iter().map(|byte| format!("{byte:02x}")).collect();
         assert_eq!(hex, "b0344c61d8db38535ca8afceaf0bf12b881dc200c9833da726e9376c2e32cff7");
     }

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use peer_ring_core::membership::Fact;
 
-use super::key::Keys;
+use super::key::GossipKeys;
 
 /// The inputs of an agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,7 +21,7 @@ pub enum In {
     /// This node has a new gossip address.
     Moved(SocketAddr),
     /// These keys are in use from now on.
-    Keys(Keys),
+    Keys(GossipKeys),
     /// This node leaves the cluster.
     Leave,
 }

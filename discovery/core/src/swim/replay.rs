@@ -17,12 +17,12 @@ use peer_ring_core::actor::Wall;
 const WINDOW: u64 = 1_024;
 
 /// The recently seen runs.
-pub(super) struct Heard {
+pub(super) struct ReplayGuard {
     skew_max: Duration,
-    runs: BTreeMap<u64, Run>,
+    runs: BTreeMap<u64, ReplayWindow>,
 }
 
-struct Run {
+struct ReplayWindow {
     /// The highest count received.
     highest: u64,
     /// Bit `count % WINDOW`: whether that count was received.
@@ -32,14 +32,14 @@ struct Run {
 
 /// Why a correctly signed datagram is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Unheard {
+pub(super) enum ReplayRejection {
     /// The datagram was already received, or too many later ones were.
     Replayed,
     /// Its timestamp is too far from this node's clock.
     Stale,
 }
 
-impl Heard {
+impl ReplayGuard {
     pub(super) fn new(skew_max: Duration) -> Self {
         Self { skew_max, runs: BTreeMap::new() }
     }
@@ -51,15 +51,18 @@ impl Heard {
         run: u64,
         count: u64,
         sent: Wall,
-    ) -> Result<(), Unheard> {
+    ) -> Result<(), ReplayRejection> {
         if u128::from(now.0.abs_diff(sent.0)) > self.skew_max.as_millis() {
-            return Err(Unheard::Stale);
+            return Err(ReplayRejection::Stale);
         }
         if !self.runs.contains_key(&run) {
             self.forget(now);
         }
-        let run =
-            self.runs.entry(run).or_insert(Run { highest: 0, seen: Run::NONE, heard_at: now });
+        let run = self.runs.entry(run).or_insert(ReplayWindow {
+            highest: 0,
+            seen: ReplayWindow::NONE,
+            heard_at: now,
+        });
         run.note(count)?;
         run.heard_at = now;
         Ok(())
@@ -72,12 +75,12 @@ impl Heard {
     }
 }
 
-impl Run {
+impl ReplayWindow {
     const NONE: [u64; (WINDOW / 64) as usize] = [0; (WINDOW / 64) as usize];
 
-    fn note(&mut self, count: u64) -> Result<(), Unheard> {
+    fn note(&mut self, count: u64) -> Result<(), ReplayRejection> {
         if count.saturating_add(WINDOW) <= self.highest {
-            return Err(Unheard::Replayed);
+            return Err(ReplayRejection::Replayed);
         }
         if count > self.highest.saturating_add(WINDOW) {
             self.seen = Self::NONE;
@@ -86,7 +89,7 @@ impl Run {
         }
         self.highest = self.highest.max(count);
         if self.is_seen(count) {
-            return Err(Unheard::Replayed);
+            return Err(ReplayRejection::Replayed);
         }
         self.set(count, true);
         Ok(())
@@ -110,8 +113,8 @@ mod tests {
 
     const NOW: Wall = Wall(1_000_000);
 
-    fn heard() -> Heard {
-        Heard::new(Duration::from_secs(10))
+    fn heard() -> ReplayGuard {
+        ReplayGuard::new(Duration::from_secs(10))
     }
 
     #[test]
@@ -122,7 +125,7 @@ mod tests {
             assert_eq!(heard.note(NOW, 7, count, NOW), Ok(()), "{count}");
         }
         for count in counts {
-            assert_eq!(heard.note(NOW, 7, count, NOW), Err(Unheard::Replayed), "{count}");
+            assert_eq!(heard.note(NOW, 7, count, NOW), Err(ReplayRejection::Replayed), "{count}");
         }
     }
 
@@ -130,7 +133,7 @@ mod tests {
     fn what_fell_behind_the_window_is_not_heard() {
         let mut heard = heard();
         heard.note(NOW, 7, WINDOW, NOW).unwrap();
-        assert_eq!(heard.note(NOW, 7, 0, NOW), Err(Unheard::Replayed));
+        assert_eq!(heard.note(NOW, 7, 0, NOW), Err(ReplayRejection::Replayed));
         assert_eq!(heard.note(NOW, 7, 1, NOW), Ok(()));
     }
 
@@ -148,7 +151,7 @@ mod tests {
             assert_eq!(heard.note(NOW, sent, 0, Wall(sent)), Ok(()));
         }
         for sent in [989_999, 1_010_001] {
-            assert_eq!(heard.note(NOW, 7, 0, Wall(sent)), Err(Unheard::Stale));
+            assert_eq!(heard.note(NOW, 7, 0, Wall(sent)), Err(ReplayRejection::Stale));
         }
     }
 

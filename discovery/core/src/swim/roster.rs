@@ -11,16 +11,16 @@ use peer_ring_core::actor::Instant;
 use peer_ring_core::id::{NodeName, Seat};
 use peer_ring_core::membership::{Fact, Sighting};
 
-use super::identity::Identity;
+use super::identity::GossipIdentity;
 
 /// The known nodes, excluding this one.
 pub(super) struct Roster {
     own: Seat,
     forget_after: Duration,
-    nodes: BTreeMap<NodeName, Node>,
+    nodes: BTreeMap<NodeName, RosterEntry>,
 }
 
-struct Node {
+struct RosterEntry {
     /// The last reported sighting.
     sighting: Sighting,
     down_since: Option<Instant>,
@@ -32,7 +32,7 @@ impl Roster {
     }
 
     /// A node is up.
-    pub(super) fn up(&mut self, identity: &Identity) -> Option<Fact> {
+    pub(super) fn up(&mut self, identity: &GossipIdentity) -> Option<Fact> {
         if identity.seat() == self.own {
             return None;
         }
@@ -41,7 +41,7 @@ impl Roster {
             return self.lose(&sighting.name);
         }
         let name = sighting.name.clone();
-        let node = Node { sighting: sighting.clone(), down_since: None };
+        let node = RosterEntry { sighting: sighting.clone(), down_since: None };
         let before = self.nodes.insert(name, node);
         let is_news = before.is_none_or(|before| before.sighting != *sighting);
         is_news.then(|| Fact::Seen(sighting.clone()))
@@ -49,14 +49,14 @@ impl Roster {
 
     /// A node has a new identity, which may or may not be up. There is not always a separate up
     /// notification: a node that left and returned before its death was learned was up throughout.
-    pub(super) fn renamed(&mut self, identity: &Identity, is_up: bool) -> Option<Fact> {
+    pub(super) fn renamed(&mut self, identity: &GossipIdentity, is_up: bool) -> Option<Fact> {
         let known = self.nodes.get(&identity.sighting().name);
         let was_up = known.is_some_and(|node| node.down_since.is_none());
         if is_up || was_up || identity.is_leaving() { self.up(identity) } else { None }
     }
 
     /// A node is down.
-    pub(super) fn down(&mut self, now: Instant, identity: &Identity) -> Option<Fact> {
+    pub(super) fn down(&mut self, now: Instant, identity: &GossipIdentity) -> Option<Fact> {
         let name = &identity.sighting().name;
         if identity.is_leaving() {
             return self.lose(name);
@@ -82,7 +82,8 @@ impl Roster {
     /// Forgets the nodes that have been down for `forget_after_ms`.
     pub(super) fn forget(&mut self, now: Instant) -> impl Iterator<Item = Fact> + use<> {
         let forget_after = self.forget_after;
-        let is_over = |node: &Node| node.down_since.is_some_and(|it| it + forget_after <= now);
+        let is_over =
+            |node: &RosterEntry| node.down_since.is_some_and(|it| it + forget_after <= now);
         let gone: Vec<_> =
             self.nodes.iter().filter(|it| is_over(it.1)).map(|it| it.0.clone()).collect();
         gone.iter().for_each(|name| drop(self.nodes.remove(name)));
@@ -104,16 +105,16 @@ mod tests {
         Roster::new(NodeName::new("own").unwrap().seat(), HOUR)
     }
 
-    fn identity(name: &str, address: &str) -> Identity {
+    fn identity(name: &str, address: &str) -> GossipIdentity {
         let sighting = Sighting::new(NodeName::new(name).unwrap(), address);
-        Identity::new(sighting, "10.0.0.1:7946".parse().unwrap(), 1)
+        GossipIdentity::new(sighting, "10.0.0.1:7946".parse().unwrap(), 1)
     }
 
-    fn seen(identity: &Identity) -> Option<Fact> {
+    fn seen(identity: &GossipIdentity) -> Option<Fact> {
         Some(Fact::Seen(identity.sighting().clone()))
     }
 
-    fn lost(identity: &Identity) -> Option<Fact> {
+    fn lost(identity: &GossipIdentity) -> Option<Fact> {
         Some(Fact::Lost(identity.sighting().name.clone()))
     }
 

@@ -11,8 +11,8 @@ use peer_ring_core::membership::Sighting;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::OVERHEAD_BYTES;
-use super::identity::Identity;
-use super::key::{Key, Keys};
+use super::identity::GossipIdentity;
+use super::key::{GossipKeys, Key};
 use crate::settings::BadSetting;
 
 /// The maximum number of identities in a packet header, plus one for an update.
@@ -114,8 +114,8 @@ impl Settings {
     }
 
     /// The keys given directly in the settings.
-    pub(super) fn keys(&self) -> Result<Keys, BadSetting> {
-        Keys::new(self.keys.clone()).map_err(|bad| BadSetting::new("keys", bad.to_string()))
+    pub(super) fn keys(&self) -> Result<GossipKeys, BadSetting> {
+        GossipKeys::new(self.keys.clone()).map_err(|bad| BadSetting::new("keys", bad.to_string()))
     }
 
     fn check_addresses(&self, own: &Sighting) -> Result<(), BadSetting> {
@@ -243,7 +243,7 @@ impl Settings {
 /// The maximum encoded size of an identity for `own`, for any numbers and addresses.
 fn bytes(own: &Sighting) -> usize {
     let widest = SocketAddr::from(([0; 16], u16::MAX));
-    Identity::new(own.clone(), widest, u64::MAX).bytes()
+    GossipIdentity::new(own.clone(), widest, u64::MAX).bytes()
 }
 
 /// Host and port of `host:port`.

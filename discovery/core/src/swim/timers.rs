@@ -6,18 +6,18 @@ use std::time::Duration;
 use foca::Timer;
 use peer_ring_core::actor::Instant;
 
-use super::identity::Identity;
+use super::identity::GossipIdentity;
 
 /// Timers of foca.
 #[derive(Default)]
 pub(super) struct Timers {
     /// Ordered by deadline, then by insertion.
-    due: BTreeMap<(Instant, u64), Timer<Identity>>,
+    due: BTreeMap<(Instant, u64), Timer<GossipIdentity>>,
     set: u64,
 }
 
 impl Timers {
-    pub(super) fn set(&mut self, at: Instant, timer: Timer<Identity>) {
+    pub(super) fn set(&mut self, at: Instant, timer: Timer<GossipIdentity>) {
         self.set += 1;
         self.due.insert((at, self.set), timer);
     }
@@ -27,7 +27,7 @@ impl Timers {
     }
 
     /// Removes and returns the first expired timer.
-    pub(super) fn pop(&mut self, now: Instant) -> Option<Timer<Identity>> {
+    pub(super) fn pop(&mut self, now: Instant) -> Option<Timer<GossipIdentity>> {
         let first = self.due.first_entry().filter(|entry| entry.key().0 <= now)?;
         Some(first.remove())
     }

@@ -1,9 +1,9 @@
 use super::*;
 use crate::dns::dns_server::{Server, address};
 
-fn asker(server: &Server) -> Asker {
+fn asker(server: &Server) -> DnsResolver {
     let settings = Settings { servers: vec![server.at], ..Settings::default() };
-    let mut asker = Asker::new(&settings).unwrap();
+    let mut asker = DnsResolver::new(&settings).unwrap();
     asker.search = ["a.test.", "b.test."].map(|end| end.parse().unwrap()).into();
     asker
 }

@@ -8,7 +8,7 @@ use tokio::time::{sleep, timeout};
 use super::*;
 use crate::Backoff;
 use crate::dns::dns_server::{Mood, Server, address, srv};
-use crate::who::town::Town;
+use crate::who::town::FakeWhoIs;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -45,10 +45,10 @@ struct Running {
 }
 
 fn run_with(settings: Settings) -> Running {
-    run_in(&Town::default(), settings)
+    run_in(&FakeWhoIs::default(), settings)
 }
 
-fn run_in(town: &Town, settings: Settings) -> Running {
+fn run_in(town: &FakeWhoIs, settings: Settings) -> Running {
     let (facts, said) = Facts::channel();
     let facts = facts.asking(town.clone());
     let run = tokio::spawn(Box::new(Dns::new(settings).unwrap()).run(facts));
@@ -113,7 +113,7 @@ async fn hosts_that_the_servers_know_are_at_the_addresses_that_these_have() {
 
 #[tokio::test]
 async fn a_name_whose_addresses_are_all_strangers_takes_nobody_away() {
-    let (server, town) = (Server::start().await, Town::default());
+    let (server, town) = (Server::start().await, FakeWhoIs::default());
     server.zone().records = vec![address(HOST, "10.0.0.1", 1)];
     town.moves_in("n1", "10.0.0.1:7601");
     let mut dns = run_in(&town, of_host(&server));
@@ -124,7 +124,7 @@ async fn a_name_whose_addresses_are_all_strangers_takes_nobody_away() {
 
 #[tokio::test]
 async fn follows_addresses_and_lets_those_who_are_there_say_their_names() {
-    let (server, town) = (Server::start().await, Town::default());
+    let (server, town) = (Server::start().await, FakeWhoIs::default());
     server.zone().records = vec![address(HOST, "10.0.0.1", 1), address(HOST, "fd00::2", 1)];
     town.moves_in("n1", "10.0.0.1:7601");
     town.moves_in("n2", "[fd00::2]:7601");
@@ -141,7 +141,7 @@ async fn follows_addresses_and_lets_those_who_are_there_say_their_names() {
 
 #[tokio::test]
 async fn an_address_at_which_nobody_answers_keeps_nobody_from_being_seen_and_takes_nobody_away() {
-    let (server, town) = (Server::start().await, Town::default());
+    let (server, town) = (Server::start().await, FakeWhoIs::default());
     let all = ["10.0.0.1", "10.0.0.2", "10.0.0.3"].map(|ip| address(HOST, ip, 1));
     server.zone().records = all.to_vec();
     town.moves_in("n1", "10.0.0.1:7601");
@@ -161,7 +161,7 @@ async fn an_address_at_which_nobody_answers_keeps_nobody_from_being_seen_and_tak
 
 #[tokio::test]
 async fn a_node_that_answers_elsewhere_is_not_where_it_was() {
-    let (server, town) = (Server::start().await, Town::default());
+    let (server, town) = (Server::start().await, FakeWhoIs::default());
     server.zone().records = vec![address(HOST, "10.0.0.1", 1)];
     town.moves_in("n1", "10.0.0.1:7601");
     let mut dns = run_in(&town, of_host(&server));
@@ -176,7 +176,7 @@ async fn a_node_that_answers_elsewhere_is_not_where_it_was() {
 
 #[tokio::test]
 async fn a_node_of_another_cluster_is_passed_over() {
-    let (server, town) = (Server::start().await, Town::default());
+    let (server, town) = (Server::start().await, FakeWhoIs::default());
     let all = ["10.0.0.1", "10.0.0.2", "10.0.0.3"].map(|ip| address(HOST, ip, 1));
     server.zone().records = all.to_vec();
     town.moves_in("n1", "10.0.0.1:7601");
@@ -278,7 +278,7 @@ async fn a_target_whose_label_is_no_name_and_a_service_that_is_none_are_passed_o
 
 #[tokio::test]
 async fn hosts_in_capitals_are_nodes_by_the_names_that_these_say() {
-    let (server, town) = (Server::start().await, Town::default());
+    let (server, town) = (Server::start().await, FakeWhoIs::default());
     server.zone().records =
         vec![srv(SRV, "N1.EXAMPLE.ORG.", 7_601, 1), srv(SRV, "N2.Example.org.", 7_602, 1)];
     town.moves_in("n1", "n1.example.org:7601");
@@ -293,7 +293,7 @@ async fn hosts_in_capitals_are_nodes_by_the_names_that_these_say() {
 
 #[tokio::test]
 async fn a_server_that_fails_one_kind_of_addresses_tells_all_that_there_are_of_the_other() {
-    let (server, town) = (Server::start().await, Town::default());
+    let (server, town) = (Server::start().await, FakeWhoIs::default());
     server.zone().records = vec![address(HOST, "10.0.0.1", 1), address(HOST, "10.0.0.2", 1)];
     server.zone().fails = vec![(HOST.parse().unwrap(), RecordType::AAAA)];
     town.moves_in("n1", "10.0.0.1:7601");
@@ -306,7 +306,7 @@ async fn a_server_that_fails_one_kind_of_addresses_tells_all_that_there_are_of_t
 
 #[tokio::test]
 async fn who_had_an_address_of_the_kind_that_fails_is_not_lost() {
-    let (server, town) = (Server::start().await, Town::default());
+    let (server, town) = (Server::start().await, FakeWhoIs::default());
     server.zone().records = vec![address(HOST, "10.0.0.1", 1), address(HOST, "fd00::2", 1)];
     town.moves_in("n1", "10.0.0.1:7601");
     town.moves_in("n2", "[fd00::2]:7601");

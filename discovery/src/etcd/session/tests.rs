@@ -52,8 +52,10 @@ async fn a_token_whose_time_is_over_is_replaced_and_all_is_opened_anew() {
     let error = once.get("x", None).await.unwrap_err();
     assert!(is_token_old(&error), "{error}");
     assert_eq!(session.renew(error).await.unwrap(), In::Connected);
-    let Ok(Some(In::Granted { lease })) = session.ask(Question::Grant).await else { panic!() };
-    assert_eq!(session.ask(Question::KeepAlive { lease }).await, Ok(None));
+    let Ok(Some(In::Granted { lease })) = session.ask(RegistryRequest::Grant).await else {
+        panic!()
+    };
+    assert_eq!(session.ask(RegistryRequest::KeepAlive { lease }).await, Ok(None));
     // A token that is rejected immediately has not expired.
     sleep(Duration::from_secs(4)).await;
     let error = once.get("x", None).await.unwrap_err();

@@ -148,7 +148,7 @@ async fn a_port_that_is_taken_ends_it() {
 
 #[tokio::test(start_paused = true)]
 async fn each_who_signs_with_another_key_is_complained_of_once_in_a_while_and_not_too_many() {
-    let mut strangers = Strangers::default();
+    let mut strangers = UnknownKeyWarnings::default();
     let from = |port| SocketAddr::from(([127, 0, 0, 1], port));
     assert!(strangers.is_due(from(1)) && strangers.is_due(from(2)));
     assert!(!strangers.is_due(from(1)));

@@ -9,7 +9,7 @@ use std::future::pending;
 use std::time::Duration;
 
 use crate::data::Marker;
-use crate::handle::Shared;
+use crate::handle::HandleState;
 
 /// How often the node checks whether it still holds records.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -19,14 +19,14 @@ const LOOK_FOR_FIRST_EVERY: Duration = Duration::from_millis(100);
 
 /// Whether the node held records when it ran last.
 #[derive(Debug, Default)]
-pub(crate) struct Past {
+pub(crate) struct PreviousRun {
     /// The marker file. `None` without a data directory.
     pub marker: Option<Marker>,
     /// Whether the node is known to have held records.
     pub had_records: bool,
 }
 
-impl Shared {
+impl HandleState {
     /// When the node first becomes ready, logs what was lost while it was down. Then keeps the
     /// marker up to date for as long as the future is polled.
     pub(crate) async fn say_what_is_lost(&self) -> Infallible {

@@ -16,14 +16,14 @@ const PAUSE_MAX: Duration = Duration::from_secs(10);
 /// waiting for a slow disk, only the last needs to be written.
 #[derive(Default)]
 pub(crate) struct Slot {
-    content: Mutex<Content>,
+    content: Mutex<SlotState>,
     changed: Condvar,
     /// The error of the last write. `None` if it succeeded.
     trouble: Mutex<Option<String>>,
 }
 
 #[derive(Default)]
-struct Content {
+struct SlotState {
     newest: Option<(u64, paxos::State)>,
     is_over: bool,
 }
@@ -49,7 +49,7 @@ impl Slot {
         self.changed.notify_one();
     }
 
-    fn content(&self) -> MutexGuard<'_, Content> {
+    fn content(&self) -> MutexGuard<'_, SlotState> {
         self.content.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -70,7 +70,7 @@ impl Slot {
     /// Waits before a retry. Returns the newest state, or else `failed`; `None` if the slot is
     /// closed.
     fn after(&self, pause: Duration, failed: (u64, paxos::State)) -> Option<(u64, paxos::State)> {
-        let quiet = |content: &mut Content| !content.is_over;
+        let quiet = |content: &mut SlotState| !content.is_over;
         let waited = self.changed.wait_timeout_while(self.content(), pause, quiet);
         let (mut content, _) = waited.unwrap_or_else(PoisonError::into_inner);
         if content.is_over {

@@ -11,7 +11,8 @@ use peer_ring_core::reconfiguration::paxos;
 use peer_ring_core::storage;
 use peer_ring_core::wiring::Shard;
 use peer_ring_storage::{
-    Database, Desk, Durability, Found, Keeper, Reliance, Report, StorageError,
+    Database, DiskFindings, DiskWriter, Durability, Reliance, StorageError, WriteQueue,
+    WriterReport,
 };
 
 use crate::config::Config;
@@ -20,14 +21,14 @@ use crate::flight::Flight;
 const RECORDS: &str = "records";
 
 /// A node's database, before its shards have started.
-pub(crate) struct Stored {
+pub(crate) struct OpenedDatabase {
     database: Database,
-    found: Found,
+    found: DiskFindings,
     durability: Durability,
     reliance: Reliance,
 }
 
-impl Stored {
+impl OpenedDatabase {
     /// Opens the database of the node whose persisted state is `kept`. The inner error is the
     /// reason for running in memory: the disk accepts no writes, and the configuration does not
     /// require it.
@@ -47,8 +48,8 @@ impl Stored {
             let mut database = Database::open(&directory, config.ring.partitions)?;
             // Without the ring in which they were written, records could belong to any cluster.
             let was = kept.filter(|(_, state)| state.ring.is_some());
-            let found = was.map_or(Found::Nothing, |(who, _)| database.found(who.id));
-            if found == Found::Nothing && !database.is_empty()? {
+            let found = was.map_or(DiskFindings::Nothing, |(who, _)| database.found(who.id));
+            if found == DiskFindings::Nothing && !database.is_empty()? {
                 let aside = database.set_aside()?;
                 tracing::warn!(
                     aside = %aside.display(),
@@ -71,17 +72,17 @@ impl Stored {
 
     /// Whether existing data was found.
     pub fn has_found_any(&self) -> bool {
-        self.found != Found::Nothing
+        self.found != DiskFindings::Nothing
     }
 
     /// Whether the node keeps its previous identity.
     pub fn is_the_same(&self) -> bool {
-        self.found == Found::Whole
+        self.found == DiskFindings::Whole
     }
 
     /// Marks the records as belonging to `id`.
     pub fn begin(&mut self, id: NodeId) -> Result<(), StorageError> {
-        if let Found::Doubtful(doubt) = self.found {
+        if let DiskFindings::Doubtful(doubt) = self.found {
             tracing::warn!(
                 %doubt,
                 "the records on this node's disk may be stale: comparing them with the other \
@@ -91,7 +92,7 @@ impl Stored {
         let (directory, durability) = (self.directory().display(), self.durability);
         tracing::info!(%directory, ?durability, "records are kept on disk");
         let is_synced = self.durability == Durability::Always;
-        self.database.begin(id, is_synced, self.found == Found::Whole)
+        self.database.begin(id, is_synced, self.found == DiskFindings::Whole)
     }
 
     /// Where the database is.
@@ -111,20 +112,20 @@ impl Stored {
         who: Identity,
         mut shards: Vec<Shard>,
         flight: Option<Flight>,
-        begin: impl FnOnce(Result<Vec<Shard>, StorageError>, &Desk) + Send + 'static,
-        report: impl Fn(Report) + Clone + Send + 'static,
-    ) -> io::Result<Keeper> {
+        begin: impl FnOnce(Result<Vec<Shard>, StorageError>, &WriteQueue) + Send + 'static,
+        report: impl Fn(WriterReport) + Clone + Send + 'static,
+    ) -> io::Result<DiskWriter> {
         let Self { database, found, durability, reliance } = self;
-        let first = move |database: &Database, desk: &Desk| {
+        let first = move |database: &Database, desk: &WriteQueue| {
             let read = match found {
-                Found::Nothing => Ok(()),
-                Found::Whole | Found::Doubtful(_) => {
+                DiskFindings::Nothing => Ok(()),
+                DiskFindings::Whole | DiskFindings::Doubtful(_) => {
                     read(database, who, &mut shards, flight.as_ref())
                 }
             };
             begin(read.map(|()| shards), desk);
         };
-        Keeper::start(database, durability, reliance, first, report)
+        DiskWriter::start(database, durability, reliance, first, report)
     }
 }
 

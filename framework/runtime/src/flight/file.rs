@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use peer_ring_proto::flight::{End, Header, record};
+use peer_ring_proto::flight::{End, RecordingHeader, record};
 
 use crate::flight::FlightSettings;
 
@@ -22,7 +22,7 @@ pub(super) struct File {
 
 /// Whether a recording can continue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Room {
+pub(super) enum RecordingSpace {
     /// There is room for more.
     Left,
     /// The recording is full and has ended.
@@ -31,7 +31,7 @@ pub(super) enum Room {
 
 impl File {
     /// Creates the file for a new recording and removes the oldest recordings.
-    pub(super) fn create(settings: &FlightSettings, header: &Header) -> io::Result<Self> {
+    pub(super) fn create(settings: &FlightSettings, header: &RecordingHeader) -> io::Result<Self> {
         let FlightSettings { directory, bytes_max, recordings_max } = settings;
         fs::create_dir_all(directory)?;
         let name = header.name().as_str();
@@ -57,12 +57,12 @@ impl File {
     }
 
     /// Appends as many of these records as there is room for.
-    pub(super) fn append(&mut self, records: &[u8]) -> io::Result<Room> {
+    pub(super) fn append(&mut self, records: &[u8]) -> io::Result<RecordingSpace> {
         let room = usize::try_from(self.room).unwrap_or(usize::MAX);
         let fits = if records.len() <= room { records.len() } else { record::whole(records, room) };
         self.file.write_all(&records[..fits])?;
         self.room -= fits as u64;
-        Ok(if fits == records.len() { Room::Left } else { Room::None })
+        Ok(if fits == records.len() { RecordingSpace::Left } else { RecordingSpace::None })
     }
 
     /// Writes the reason why the recording ends.
@@ -109,9 +109,9 @@ mod tests {
 
     use super::*;
 
-    fn header(started: u64) -> Header {
-        let header = Header::new("c", NodeName::new("n1").unwrap(), NodeId(1));
-        Header { started: Wall(started), ..header }
+    fn header(started: u64) -> RecordingHeader {
+        let header = RecordingHeader::new("c", NodeName::new("n1").unwrap(), NodeId(1));
+        RecordingHeader { started: Wall(started), ..header }
     }
 
     fn names(directory: &Path) -> Vec<String> {
@@ -156,8 +156,8 @@ mod tests {
         let mut file = File::create(&settings, &header(1)).unwrap();
         let mut records = Vec::new();
         (0..100).for_each(|_| record::put(&mut records, &[7; 12]));
-        assert_eq!(file.append(&records[..20]).unwrap(), Room::Left);
-        assert_eq!(file.append(&records).unwrap(), Room::None);
+        assert_eq!(file.append(&records[..20]).unwrap(), RecordingSpace::Left);
+        assert_eq!(file.append(&records).unwrap(), RecordingSpace::None);
         let path = file.path().to_owned();
         file.end(End::Full).unwrap();
         let length = fs::metadata(path).unwrap().len();

@@ -13,7 +13,7 @@ use std::{io, thread};
 use peer_ring_core::id::ActorId;
 use peer_ring_proto::flight::End;
 
-use crate::flight::file::{File, Room};
+use crate::flight::file::{File, RecordingSpace};
 
 /// How often the buffers are drained. A killed process loses this much of the recording.
 const PAUSE: Duration = Duration::from_millis(20);
@@ -24,23 +24,23 @@ const KEPT_BYTES_MAX: usize = 1024 * 1024;
 
 /// The buffers and the file.
 #[derive(Clone)]
-pub(super) struct Tape(Arc<Shared>);
+pub(super) struct Tape(Arc<TapeState>);
 
 /// One actor's buffer.
 pub(super) struct Track {
-    shared: Arc<Shared>,
+    shared: Arc<TapeState>,
     at: usize,
 }
 
-struct Shared {
+struct TapeState {
     /// The control actor's, then the shards'.
     buffers: Vec<Mutex<Vec<u8>>>,
     is_over: AtomicBool,
-    reel: Mutex<Option<Reel>>,
+    reel: Mutex<Option<TapeWriter>>,
 }
 
 /// The file, and an empty buffer for each full one.
-struct Reel {
+struct TapeWriter {
     file: File,
     spare: Vec<Vec<u8>>,
 }
@@ -49,10 +49,10 @@ impl Tape {
     /// Starts the writer thread, which exits when the recording ends.
     pub(super) fn start(file: File, shards: u8) -> io::Result<Self> {
         let count = usize::from(shards) + 1;
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(TapeState {
             buffers: (0..count).map(|_| Mutex::default()).collect(),
             is_over: AtomicBool::new(false),
-            reel: Mutex::new(Some(Reel { file, spare: vec![Vec::new(); count] })),
+            reel: Mutex::new(Some(TapeWriter { file, spare: vec![Vec::new(); count] })),
         });
         let weak = Arc::downgrade(&shared);
         let write = move || {
@@ -103,7 +103,7 @@ impl Track {
     }
 }
 
-impl Shared {
+impl TapeState {
     /// Whether the file is still open.
     fn is_on(&self) -> bool {
         lock(&self.reel).is_some()
@@ -112,23 +112,23 @@ impl Shared {
     /// Writes all buffers, and ends the recording when there is a reason to.
     fn empty(&self, end: Option<End>) {
         let mut reel = lock(&self.reel);
-        let Some(Reel { file, spare }) = &mut *reel else { return };
+        let Some(TapeWriter { file, spare }) = &mut *reel else { return };
         let has_lost = self.is_over.load(Ordering::Acquire);
         for (buffer, spare) in self.buffers.iter().zip(&mut *spare).rev() {
             std::mem::swap(&mut *lock(buffer), spare);
         }
-        let mut written = Ok(Room::Left);
+        let mut written = Ok(RecordingSpace::Left);
         for full in spare {
-            if matches!(written, Ok(Room::Left)) && !full.is_empty() {
+            if matches!(written, Ok(RecordingSpace::Left)) && !full.is_empty() {
                 written = file.append(full);
             }
             full.clear();
             full.shrink_to(KEPT_BYTES_MAX);
         }
         let end = match written {
-            Ok(Room::Left) if has_lost => Some(End::Behind),
-            Ok(Room::Left) => end,
-            Ok(Room::None) => Some(End::Full),
+            Ok(RecordingSpace::Left) if has_lost => Some(End::Behind),
+            Ok(RecordingSpace::Left) => end,
+            Ok(RecordingSpace::None) => Some(End::Full),
             Err(error) => {
                 let path = file.path().display();
                 tracing::warn!(%path, %error, "the flight recorder stopped: it cannot write");
@@ -139,7 +139,7 @@ impl Shared {
         };
         let Some(end) = end else { return };
         self.is_over.store(true, Ordering::Release);
-        if let Some(Reel { file, .. }) = reel.take() {
+        if let Some(TapeWriter { file, .. }) = reel.take() {
             conclude(file, end);
         }
     }
@@ -159,7 +159,7 @@ fn conclude(file: File, end: End) {
     }
 }
 
-impl Drop for Shared {
+impl Drop for TapeState {
     fn drop(&mut self) {
         self.empty(Some(End::Stopped));
     }
@@ -175,7 +175,7 @@ mod tests {
     use peer_ring_core::id::{NodeId, NodeName};
     use peer_ring_core::membership::Fact;
     use peer_ring_core::wiring::{ControlIn, ControlOut, ShardIn, ShardOut};
-    use peer_ring_proto::flight::{Ending, Header, Recorder, Recording};
+    use peer_ring_proto::flight::{Ending, Recorder, Recording, RecordingHeader};
     use tempfile::TempDir;
 
     use super::*;
@@ -184,7 +184,7 @@ mod tests {
     fn start(bytes_max: u64) -> (TempDir, Tape) {
         let directory = tempfile::tempdir().unwrap();
         let settings = FlightSettings { bytes_max, ..FlightSettings::new(directory.path()) };
-        let header = Header::new("c", NodeName::new("n1").unwrap(), NodeId(1));
+        let header = RecordingHeader::new("c", NodeName::new("n1").unwrap(), NodeId(1));
         let file = File::create(&settings, &header).unwrap();
         (directory, Tape::start(file, 1).unwrap())
     }

@@ -18,8 +18,8 @@ use futures::channel::oneshot;
 use peer_ring_core::actor::{Actor, Instant, Now, Outbox};
 use peer_ring_core::panic::text_of;
 
-use crate::clock::Clock;
-use crate::flight::Witness;
+use crate::clock::NodeClock;
+use crate::flight::TurnObserver;
 use crate::node::stop::{NodeFailure, Stopper};
 
 /// How long an actor may work before it yields. Links and client connections run on the same
@@ -57,7 +57,7 @@ pub trait NodePort<A: Actor>: Sized + 'static {
 pub struct ActorHost<A: Actor, P: NodePort<A>> {
     actor: A,
     port: P,
-    clock: Clock,
+    clock: NodeClock,
     stopper: Stopper,
     mailbox: usize,
     out: Outbox<A::Out>,
@@ -65,7 +65,7 @@ pub struct ActorHost<A: Actor, P: NodePort<A>> {
     timer: Option<(Instant, SpawnHandle)>,
     /// How long the actor has worked since it last yielded.
     worked: Duration,
-    witness: Option<Box<dyn Witness<A>>>,
+    witness: Option<Box<dyn TurnObserver<A>>>,
 }
 
 /// Inputs for the actor, handled in one turn.
@@ -103,10 +103,10 @@ pub struct Look<A: 'static>(pub Box<dyn FnOnce(&A) + Send>);
 /// Changes the port and passes the resulting input to the actor.
 #[derive(Message)]
 #[rtype(result = "()")]
-pub struct Adjust<P: 'static, T: 'static>(pub Change<P, T>);
+pub struct Adjust<P: 'static, T: 'static>(pub PortChange<P, T>);
 
 /// A change to a port, which may return an input for the actor.
-pub type Change<P, T> = Box<dyn FnOnce(&mut P) -> Option<T> + Send>;
+pub type PortChange<P, T> = Box<dyn FnOnce(&mut P) -> Option<T> + Send>;
 
 // Nothing in here is pinned: a host is moved like any value.
 impl<A: Actor, P: NodePort<A>> Unpin for ActorHost<A, P> {}
@@ -117,7 +117,7 @@ where
     P: NodePort<A>,
 {
     /// Wraps `actor` in a host whose mailbox holds up to `mailbox` messages.
-    pub fn new(actor: A, port: P, clock: Clock, stopper: Stopper, mailbox: usize) -> Self {
+    pub fn new(actor: A, port: P, clock: NodeClock, stopper: Stopper, mailbox: usize) -> Self {
         let (out, echo) = (Outbox::new(), Outbox::new());
         let (timer, worked, witness) = (None, Duration::ZERO, None);
         Self { actor, port, clock, stopper, mailbox, out, echo, timer, worked, witness }
@@ -125,7 +125,7 @@ where
 
     /// Lets `witness` see every turn of the actor from now on.
     #[must_use]
-    pub(crate) fn seen_by(mut self, witness: Option<Box<dyn Witness<A>>>) -> Self {
+    pub(crate) fn seen_by(mut self, witness: Option<Box<dyn TurnObserver<A>>>) -> Self {
         self.witness = witness;
         self
     }
@@ -370,7 +370,7 @@ mod tests {
     async fn an_actor_with_much_to_do_lets_others_have_a_turn_before_it_has_done_all() {
         let done = Rc::new(Cell::new(0));
         let slow = Slow(Rc::clone(&done));
-        let host = ActorHost::new(slow, (), Clock::start(), Stopper::new(), 1_000).start();
+        let host = ActorHost::new(slow, (), NodeClock::start(), Stopper::new(), 1_000).start();
         (0..100).for_each(|_| host.do_send(Inputs(vec![()])));
         while done.get() == 0 {
             tokio::task::yield_now().await;

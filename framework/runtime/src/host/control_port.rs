@@ -29,7 +29,7 @@ pub type ControlHost = ActorHost<Control, ControlPort>;
 const ORDERS_MAX: usize = 64;
 
 /// An operator's order, and where its answer goes.
-pub struct Ordered {
+pub struct OperatorOrder {
     /// The order.
     pub order: Order,
     /// The reply channel. It is closed without an answer if too many orders are waiting.
@@ -40,7 +40,7 @@ pub struct Ordered {
 pub type OrderResult = Result<Epoch, OrderRefused>;
 
 /// The control actor's state that is published whenever it changes.
-pub(crate) struct Shown {
+pub(crate) struct PublishedState {
     /// The ring and the peers' health.
     pub view: watch::Sender<Arc<View>>,
     /// Whether the node has handed off its partitions.
@@ -55,7 +55,7 @@ pub struct ControlPort {
     shards: Vec<Addr<ShardHost>>,
     /// The newest link to each peer, with its number.
     links_up: AHashMap<Seat, (u64, Outbound)>,
-    shown: Shown,
+    shown: PublishedState,
     /// The slot for persisting votes. `None` without a data directory.
     keeps: Option<Arc<Slot>>,
     operators: AHashMap<CallerId, oneshot::Sender<OrderResult>>,
@@ -67,7 +67,7 @@ impl ControlPort {
     pub(crate) fn new(
         links: Links,
         shards: Vec<Addr<ShardHost>>,
-        shown: Shown,
+        shown: PublishedState,
         keeps: Option<Arc<Slot>>,
         stopper: Stopper,
     ) -> Self {
@@ -129,7 +129,7 @@ fn warn_of_crowding(ring: &Ring) {
 }
 
 impl NodePort<Control> for ControlPort {
-    type Call = Ordered;
+    type Call = OperatorOrder;
     type Report = ();
 
     const NAME: &'static str = "control";
@@ -161,8 +161,8 @@ impl NodePort<Control> for ControlPort {
         }
     }
 
-    fn admit(&mut self, _: Now, _: Duration, call: Ordered) -> Option<ControlIn> {
-        let Ordered { order, reply } = call;
+    fn admit(&mut self, _: Now, _: Duration, call: OperatorOrder) -> Option<ControlIn> {
+        let OperatorOrder { order, reply } = call;
         self.operators.retain(|_, operator| !operator.is_canceled());
         self.orders += 1;
         let caller = CallerId(self.orders);

@@ -5,10 +5,10 @@
 
 use tokio::sync::mpsc;
 
-use crate::host::shard_port::Answer;
+use crate::host::shard_port::CommandResult;
 
 /// One or more answers to one client, each with its command's tag.
-pub type Answers = Vec<(u64, Answer)>;
+pub type Answers = Vec<(u64, CommandResult)>;
 
 /// Where a client's answers go.
 pub type Sender = mpsc::UnboundedSender<Answers>;
@@ -19,7 +19,7 @@ pub struct Replies(Vec<(Sender, Answers)>);
 
 impl Replies {
     /// Buffers an answer until the end of the turn.
-    pub fn keep(&mut self, sender: Sender, tag: u64, answer: Answer) {
+    pub fn keep(&mut self, sender: Sender, tag: u64, answer: CommandResult) {
         match self.0.last_mut() {
             Some((last, answers)) if last.same_channel(&sender) => answers.push((tag, answer)),
             Some(_) | None => self.0.push((sender, vec![(tag, answer)])),

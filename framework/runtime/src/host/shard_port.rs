@@ -15,7 +15,7 @@ use peer_ring_core::peer::{Body, Lane, Message};
 use peer_ring_core::reconfiguration::node_status::{Progress, Report};
 use peer_ring_core::storage::{Load, Order};
 use peer_ring_core::wiring::{ControlIn, Shard, ShardIn, ShardOut};
-use peer_ring_storage::Desk;
+use peer_ring_storage::WriteQueue;
 
 use crate::host::actor_host::{ActorHost, Inputs, NodePort};
 use crate::host::app_panics::AppPanics;
@@ -29,37 +29,37 @@ use crate::operating::stats::ShardStats;
 pub type ShardHost = ActorHost<Shard, ShardPort>;
 
 /// A local caller's request to a shard.
-pub enum Call {
+pub enum ShardCall {
     /// Run a command.
-    Ask(Asked),
+    Ask(CallerCommand),
     /// The caller has stopped waiting.
     Abandon(CallerId),
 }
 
 /// A caller's command.
-pub struct Asked {
+pub struct CallerCommand {
     /// The caller's id, unique on this node.
     pub caller: CallerId,
     /// The request.
     pub ask: Ask,
     /// Where the answer goes.
-    pub reply: Reply,
+    pub reply: ReplyTo,
 }
 
 /// Where an answer goes.
-pub enum Reply {
+pub enum ReplyTo {
     /// To a caller that waits for a single answer.
-    Once(oneshot::Sender<Answer>),
+    Once(oneshot::Sender<CommandResult>),
     /// To a client that waits for many answers, with this tag.
     Tagged(u64, replies::Sender),
 }
 
 /// An app's reply, or why there is none.
-pub type Answer = Result<Bytes, Failure>;
+pub type CommandResult = Result<Bytes, Failure>;
 
-impl Reply {
+impl ReplyTo {
     /// Sends the answer. The receiver may be gone.
-    pub fn send(self, answer: Answer) {
+    pub fn send(self, answer: CommandResult) {
         match self {
             Self::Once(sender) => drop(sender.send(answer)),
             Self::Tagged(tag, sender) => drop(sender.send(vec![(tag, answer)])),
@@ -79,7 +79,7 @@ fn time_left(waited: Duration, timeout: Duration) -> Option<Duration> {
 pub struct ShardPort {
     /// The newest link to each peer on each lane, with its number.
     links: AHashMap<(Seat, Lane), (u64, Outbound)>,
-    callers: AHashMap<CallerId, (Instant, Reply)>,
+    callers: AHashMap<CallerId, (Instant, ReplyTo)>,
     replies: Replies,
     /// The number of commands rejected because they were queued too long.
     refused: u64,
@@ -91,7 +91,7 @@ pub struct ShardPort {
     control: Arc<OnceLock<Addr<ControlHost>>>,
     panics: AppPanics,
     /// The handle to storage, if records are persisted.
-    desk: Option<Desk>,
+    desk: Option<WriteQueue>,
     /// The changes to persist, collected until the end of the turn.
     order: Option<Order>,
     loads: Vec<Load>,
@@ -105,7 +105,7 @@ impl ShardPort {
         index: u8,
         all_shards: Arc<ShardProgress>,
         control: Arc<OnceLock<Addr<ControlHost>>>,
-        desk: Option<Desk>,
+        desk: Option<WriteQueue>,
     ) -> Self {
         Self {
             links: AHashMap::new(),
@@ -164,8 +164,13 @@ impl ShardPort {
 
 impl ShardPort {
     /// Admits a command with the rest of its timeout, or rejects it.
-    fn admit_command(&mut self, now: Now, waited: Duration, asked: Asked) -> Option<ShardIn> {
-        let Asked { caller, mut ask, reply } = asked;
+    fn admit_command(
+        &mut self,
+        now: Now,
+        waited: Duration,
+        asked: CallerCommand,
+    ) -> Option<ShardIn> {
+        let CallerCommand { caller, mut ask, reply } = asked;
         let Some(timeout) = time_left(waited, ask.timeout) else {
             self.refused += 1;
             self.stats.fail(&Failure::Overloaded);
@@ -177,10 +182,10 @@ impl ShardPort {
         Some(ShardIn::Ask { caller, ask })
     }
 
-    fn answer(&mut self, reply: Reply, answer: Answer) {
+    fn answer(&mut self, reply: ReplyTo, answer: CommandResult) {
         match reply {
-            Reply::Once(_) => reply.send(answer),
-            Reply::Tagged(tag, sender) => self.replies.keep(sender, tag, answer),
+            ReplyTo::Once(_) => reply.send(answer),
+            ReplyTo::Tagged(tag, sender) => self.replies.keep(sender, tag, answer),
         }
     }
 
@@ -207,7 +212,7 @@ impl ShardPort {
 }
 
 impl NodePort<Shard> for ShardPort {
-    type Call = Call;
+    type Call = ShardCall;
     type Report = ShardStats;
 
     const NAME: &'static str = "shard";
@@ -232,10 +237,10 @@ impl NodePort<Shard> for ShardPort {
         }
     }
 
-    fn admit(&mut self, now: Now, waited: Duration, call: Call) -> Option<ShardIn> {
+    fn admit(&mut self, now: Now, waited: Duration, call: ShardCall) -> Option<ShardIn> {
         match call {
-            Call::Ask(asked) => self.admit_command(now, waited, asked),
-            Call::Abandon(caller) => {
+            ShardCall::Ask(asked) => self.admit_command(now, waited, asked),
+            ShardCall::Abandon(caller) => {
                 self.callers.remove(&caller);
                 Some(ShardIn::Abandon(caller))
             }
@@ -289,7 +294,7 @@ mod tests {
     use peer_ring_core::id::AppId;
     use peer_ring_core::key::Key;
     use peer_ring_proto::hello::{Goodbye, RefusalCode};
-    use peer_ring_proto::{Frame, Limits, Room, WireVersion};
+    use peer_ring_proto::{Frame, QueueLimits, WireLimits, WireVersion};
 
     use super::*;
 
@@ -300,8 +305,8 @@ mod tests {
         Outbound::new(
             Frame::Goodbye(hello),
             WireVersion::NEWEST,
-            &Limits::default(),
-            Room::default(),
+            &WireLimits::default(),
+            QueueLimits::default(),
         )
     }
 
@@ -339,10 +344,14 @@ mod tests {
         let plan = Plan::write(3, 2);
         let timeout = Duration::from_secs(1);
         let ask = Ask { app: AppId(1), key: Key::at(1), plan, command: Bytes::new(), timeout };
-        let reply = Reply::Once(sender);
-        port.admit(Now::default(), Duration::ZERO, Call::Ask(Asked { caller, ask, reply }));
+        let reply = ReplyTo::Once(sender);
+        port.admit(
+            Now::default(),
+            Duration::ZERO,
+            ShardCall::Ask(CallerCommand { caller, ask, reply }),
+        );
         drop(receiver);
-        let input = port.admit(Now::default(), Duration::ZERO, Call::Abandon(caller));
+        let input = port.admit(Now::default(), Duration::ZERO, ShardCall::Abandon(caller));
         assert!(matches!(input, Some(ShardIn::Abandon(CallerId(1)))));
         assert!(port.callers.is_empty());
     }
@@ -354,8 +363,9 @@ mod tests {
             let (sender, mut receiver) = oneshot::channel();
             let (plan, timeout) = (Plan::write(3, 2), Duration::from_secs(1));
             let ask = Ask { app: AppId(1), key: Key::at(1), plan, command: Bytes::new(), timeout };
-            let asked = Asked { caller: CallerId(1), ask, reply: Reply::Once(sender) };
-            let input = port.admit(Now::default(), Duration::from_millis(waited), Call::Ask(asked));
+            let asked = CallerCommand { caller: CallerId(1), ask, reply: ReplyTo::Once(sender) };
+            let input =
+                port.admit(Now::default(), Duration::from_millis(waited), ShardCall::Ask(asked));
             let left = match input {
                 Some(ShardIn::Ask { ask, .. }) => Some(ask.timeout),
                 _ => None,
@@ -371,8 +381,8 @@ mod tests {
         let (mut port, (sender, _receiver)) = (port(), oneshot::channel());
         let (plan, timeout) = (Plan::write(3, 2), Duration::from_secs(1));
         let ask = Ask { app: AppId(1), key: Key::at(1), plan, command: Bytes::new(), timeout };
-        let asked = Asked { caller: CallerId(1), ask, reply: Reply::Once(sender) };
-        port.admit(Now::default(), timeout, Call::Ask(asked));
+        let asked = CallerCommand { caller: CallerId(1), ask, reply: ReplyTo::Once(sender) };
+        port.admit(Now::default(), timeout, ShardCall::Ask(asked));
         assert_eq!((port.refused, port.stats.failures), (1, vec![("overloaded", 1)]));
     }
 

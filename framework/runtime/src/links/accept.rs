@@ -6,7 +6,7 @@ use futures::{Stream, StreamExt, stream};
 use peer_ring_core::peer::Lane;
 use peer_ring_proto::grpc::{Peer, PeerServer};
 use peer_ring_proto::hello::{
-    Accepted, Hello, HelloRefusal, Identity, Purpose, Welcome, negotiate,
+    Agreement, Hello, HelloRefusal, PeerIdentity, Purpose, Welcome, negotiate,
 };
 use peer_ring_proto::{Frame, RawFrame, WireVersion};
 use tokio::net::{TcpListener, TcpStream};
@@ -17,7 +17,7 @@ use tonic::{Request, Response, Status, Streaming};
 use crate::links::read::{LinkEnd, pump};
 use crate::links::table::MadeBy;
 use crate::links::{Inbound, Links, Outbound, spoken};
-use crate::node::stop::Phase;
+use crate::node::stop::ShutdownPhase;
 
 /// Streams that one connection may open: one per lane, and one more while a link is replaced.
 const STREAMS_MAX: u32 = 4;
@@ -52,7 +52,7 @@ fn connections(listener: TcpListener) -> impl Stream<Item = std::io::Result<TcpS
 /// When the listener cannot be used.
 pub async fn listen(links: Links, listener: std::net::TcpListener) -> std::io::Result<()> {
     let incoming = connections(TcpListener::from_std(listener)?);
-    let stopped = links.0.stopper.reached(Phase::Stopped);
+    let stopped = links.0.stopper.reached(ShutdownPhase::Stopped);
     let limits = &links.0.limits;
     let frame_bytes_max = limits.frame_bytes_max;
     let keepalive = links.0.settings.keepalive;
@@ -132,7 +132,7 @@ impl Acceptor {
         }))
     }
 
-    async fn judge(&self, hello: &Hello, lane: Lane) -> Result<Accepted, HelloRefusal> {
+    async fn judge(&self, hello: &Hello, lane: Lane) -> Result<Agreement, HelloRefusal> {
         // Run the local checks before querying other nodes.
         negotiate(&self.links.identity(), hello)?;
         self.links.check_contact(&hello.identity).await?;
@@ -153,9 +153,9 @@ impl Acceptor {
 
     fn welcome(
         &self,
-        peer: Identity,
+        peer: PeerIdentity,
         lane: Lane,
-        accepted: &Accepted,
+        accepted: &Agreement,
         mut inbound: Inbound,
     ) -> Inbound {
         let links = self.links.clone();
@@ -167,7 +167,7 @@ impl Acceptor {
             Outbound::new(welcome, version, &shared.limits, shared.settings.room());
         let number = links.up(&peer, lane, MadeBy::Peer, &outbound);
         tokio::spawn(async move {
-            let stopped = links.0.stopper.reached(Phase::Stopped);
+            let stopped = links.0.stopper.reached(ShutdownPhase::Stopped);
             let end = tokio::select! {
                 biased;
                 () = stopped => LinkEnd::Stopping,

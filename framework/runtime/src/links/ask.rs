@@ -14,7 +14,7 @@ use peer_ring_core::id::NodeName;
 use peer_ring_core::peer::Lane;
 use tokio::time::sleep;
 
-use crate::links::dial::{self, Caution, Complaint, DialError};
+use crate::links::dial::{self, DialError, IdentityCheck, LastDialError};
 use crate::links::{Links, lock};
 
 /// A running peer dials within this many maximum backoff periods.
@@ -27,17 +27,17 @@ const FIRST_PAUSE: Duration = Duration::from_millis(200);
 pub(super) async fn keep_asking(links: &Links, peer: &NodeName, address: &str, lane: Lane) {
     let pause_max = links.0.settings.backoff_max * PAUSES;
     let mut pause = FIRST_PAUSE.min(pause_max);
-    let (mut complaint, mut caution) = (Complaint::default(), Caution::default());
+    let (mut complaint, mut caution) = (LastDialError::default(), IdentityCheck::default());
     loop {
         sleep(pause).await;
         if lock(&links.0.table).stands(peer.seat(), lane) {
-            complaint = Complaint::default();
+            complaint = LastDialError::default();
             pause = pause_max;
             continue;
         }
         match dial::dial(links, peer, address, lane, &mut caution).await {
             Ok(made) => {
-                complaint = Complaint::default();
+                complaint = LastDialError::default();
                 dial::run(links, peer, lane, made).await;
             }
             Err(error) => {

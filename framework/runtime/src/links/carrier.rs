@@ -28,11 +28,11 @@ pub trait Carrier: Send + Sync + 'static {
         &'a self,
         links: &'a Links,
         address: &'a str,
-    ) -> BoxFuture<'a, Result<Box<dyn Connection>, DialError>>;
+    ) -> BoxFuture<'a, Result<Box<dyn PeerConnection>, DialError>>;
 }
 
 /// A connection to a peer on which nothing has been sent yet.
-pub trait Connection: Send {
+pub trait PeerConnection: Send {
     /// Opens a stream that sends `frames` to the peer, and returns the peer's frames. Dropping the
     /// result or the pending future ends the stream.
     fn open(self: Box<Self>, frames: Frames) -> BoxFuture<'static, Result<Inbound, Status>>;
@@ -46,12 +46,12 @@ impl Carrier for Grpc {
         &'a self,
         links: &'a Links,
         address: &'a str,
-    ) -> BoxFuture<'a, Result<Box<dyn Connection>, DialError>> {
+    ) -> BoxFuture<'a, Result<Box<dyn PeerConnection>, DialError>> {
         connect(links, address).boxed()
     }
 }
 
-async fn connect(links: &Links, address: &str) -> Result<Box<dyn Connection>, DialError> {
+async fn connect(links: &Links, address: &str) -> Result<Box<dyn PeerConnection>, DialError> {
     let settings = &links.0.settings;
     let endpoint = Endpoint::from_shared(format!("http://{address}"));
     let endpoint = endpoint
@@ -71,12 +71,12 @@ async fn connect(links: &Links, address: &str) -> Result<Box<dyn Connection>, Di
     Ok(Box::new(client))
 }
 
-impl Connection for PeerClient<Channel> {
+impl PeerConnection for PeerClient<Channel> {
     fn open(mut self: Box<Self>, frames: Frames) -> BoxFuture<'static, Result<Inbound, Status>> {
         let end = frames.end();
         async move {
             let inbound = self.link(Request::new(frames)).await?.into_inner().boxed();
-            Ok(Opened { inbound, _end: end }.boxed())
+            Ok(OpenedStream { inbound, _end: end }.boxed())
         }
         .boxed()
     }
@@ -85,12 +85,12 @@ impl Connection for PeerClient<Channel> {
 /// The incoming half of a stream that this node opened. Dropping it ends the outgoing half too.
 /// Otherwise HTTP/2 would keep the stream open with no reader, and the peer would treat it as a
 /// live link.
-struct Opened {
+struct OpenedStream {
     inbound: Inbound,
     _end: FramesGuard,
 }
 
-impl Stream for Opened {
+impl Stream for OpenedStream {
     type Item = Result<RawFrame, Status>;
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {

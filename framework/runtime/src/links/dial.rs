@@ -7,7 +7,9 @@ use futures::StreamExt;
 use peer_ring_core::id::NodeName;
 use peer_ring_core::peer::Lane;
 use peer_ring_proto::Frame;
-use peer_ring_proto::hello::{Goodbye, Hello, Identity, Purpose, RefusalCode, Welcome, confirm};
+use peer_ring_proto::hello::{
+    Goodbye, Hello, PeerIdentity, Purpose, RefusalCode, Welcome, confirm,
+};
 use rand::RngExt;
 use thiserror::Error;
 use tokio::sync::{Notify, watch};
@@ -17,7 +19,7 @@ use tonic::{Code, Status};
 use crate::links::read::{LinkEnd, pump};
 use crate::links::table::MadeBy;
 use crate::links::{Inbound, Links, Outbound, lock, spoken};
-use crate::node::stop::{NodeFailure, Phase};
+use crate::node::stop::{NodeFailure, ShutdownPhase};
 
 /// A link that lasts this long resets the backoff.
 const GOOD_LIFE: Duration = Duration::from_secs(1);
@@ -62,7 +64,7 @@ pub enum DialError {
 }
 
 /// A stream that the peer has welcomed. It becomes a link once the welcome is validated.
-pub(super) struct Made {
+pub(super) struct WelcomedStream {
     pub(super) welcome: Welcome,
     outbound: Outbound,
     inbound: Inbound,
@@ -74,7 +76,7 @@ pub(super) async fn until(
     mut stop: watch::Receiver<bool>,
     work: impl Future<Output = ()>,
 ) {
-    let stopping = links.0.stopper.reached(Phase::Stopped);
+    let stopping = links.0.stopper.reached(ShutdownPhase::Stopped);
     tokio::select! {
         biased;
         () = stopping => {}
@@ -94,7 +96,7 @@ pub(super) async fn keep_dialling(
 ) {
     let settings = links.0.settings;
     let mut pause = settings.backoff_min;
-    let (mut complaint, mut caution) = (Complaint::default(), Caution::default());
+    let (mut complaint, mut caution) = (LastDialError::default(), IdentityCheck::default());
     loop {
         // Keep a link that the peer opened before this node knew its address.
         while lock(&links.0.table).was_made_by_peer(peer.seat(), lane) {
@@ -103,7 +105,7 @@ pub(super) async fn keep_dialling(
         let started = Instant::now();
         match dial(links, peer, address, lane, &mut caution).await {
             Ok(made) => {
-                complaint = Complaint::default();
+                complaint = LastDialError::default();
                 run(links, peer, lane, made).await;
             }
             Err(error) => {
@@ -128,9 +130,9 @@ pub(super) async fn keep_dialling(
 
 /// The last dial error logged, so that it is not logged again at each attempt.
 #[derive(Default)]
-pub(super) struct Complaint(String);
+pub(super) struct LastDialError(String);
 
-impl Complaint {
+impl LastDialError {
     pub(super) fn say(&mut self, peer: &NodeName, address: &str, lane: Lane, error: &DialError) {
         let text = error.to_string();
         if text != self.0 {
@@ -161,16 +163,16 @@ impl Links {
 }
 
 /// Runs a link until it breaks or the future is dropped.
-pub(super) async fn run(links: &Links, peer: &NodeName, lane: Lane, made: Made) {
-    let Made { welcome, outbound, mut inbound } = made;
+pub(super) async fn run(links: &Links, peer: &NodeName, lane: Lane, made: WelcomedStream) {
+    let WelcomedStream { welcome, outbound, mut inbound } = made;
     let number = links.up(&welcome.identity, lane, MadeBy::Us, &outbound);
     let version = outbound.version();
-    let mut link = Running { links, peer, lane, number, outbound, end: LinkEnd::GivenUp };
+    let mut link = LinkGuard { links, peer, lane, number, outbound, end: LinkEnd::GivenUp };
     link.end = pump(links, peer.seat(), version, &mut inbound).await;
 }
 
 /// An established link, taken down on drop.
-struct Running<'a> {
+struct LinkGuard<'a> {
     links: &'a Links,
     peer: &'a NodeName,
     lane: Lane,
@@ -179,7 +181,7 @@ struct Running<'a> {
     end: LinkEnd,
 }
 
-impl Drop for Running<'_> {
+impl Drop for LinkGuard<'_> {
     fn drop(&mut self) {
         self.outbound.close();
         self.links.down(self.peer, self.lane, self.number, &self.end);
@@ -192,7 +194,7 @@ impl Drop for Running<'_> {
 /// to this node, it drops that link for the new one. Once the wrong node has accepted a hello, this
 /// node therefore asks first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Caution {
+pub(super) enum IdentityCheck {
     /// A node that is not the intended peer rejects the hello.
     #[default]
     NotNeeded,
@@ -205,11 +207,11 @@ pub(super) async fn dial(
     peer: &NodeName,
     address: &str,
     lane: Lane,
-    caution: &mut Caution,
-) -> Result<Made, DialError> {
+    caution: &mut IdentityCheck,
+) -> Result<WelcomedStream, DialError> {
     let limit = links.0.settings.connect_timeout;
     let attempt = async {
-        if *caution == Caution::AskFirst
+        if *caution == IdentityCheck::AskFirst
             && let Ok(found) = links.ask_who(address).await
         {
             check_name(peer, &found)?;
@@ -218,12 +220,12 @@ pub(super) async fn dial(
     };
     let made = timeout(limit, attempt).await.unwrap_or(Err(DialError::TimedOut(limit)));
     if matches!(made, Err(DialError::AnotherNode { .. })) {
-        *caution = Caution::AskFirst;
+        *caution = IdentityCheck::AskFirst;
     }
     made
 }
 
-fn check_name(expected: &NodeName, found: &Identity) -> Result<(), DialError> {
+fn check_name(expected: &NodeName, found: &PeerIdentity) -> Result<(), DialError> {
     if found.name == *expected {
         return Ok(());
     }
@@ -235,7 +237,7 @@ async fn shake_hands(
     peer: &NodeName,
     address: &str,
     lane: Lane,
-) -> Result<Made, DialError> {
+) -> Result<WelcomedStream, DialError> {
     let ours = links.identity();
     let (purpose, expects) = (Purpose::Link(lane), Some(peer.clone()));
     let hello = Hello { identity: ours.clone(), purpose, expects };
@@ -249,7 +251,11 @@ async fn shake_hands(
 }
 
 /// Connects to `address` and sends a hello. The caller must validate the welcome.
-pub(super) async fn greet(links: &Links, address: &str, hello: Hello) -> Result<Made, DialError> {
+pub(super) async fn greet(
+    links: &Links,
+    address: &str,
+    hello: Hello,
+) -> Result<WelcomedStream, DialError> {
     let settings = &links.0.settings;
     let limits = &links.0.limits;
     let connection = links.0.carrier.connect(links, address).await?;
@@ -260,7 +266,7 @@ pub(super) async fn greet(links: &Links, address: &str, hello: Hello) -> Result<
         return Err(DialError::Odd("nothing".to_owned()));
     };
     match Frame::decode_first(raw, limits) {
-        Ok(Frame::Welcome(welcome)) => Ok(Made { welcome, outbound, inbound }),
+        Ok(Frame::Welcome(welcome)) => Ok(WelcomedStream { welcome, outbound, inbound }),
         Ok(Frame::Goodbye(goodbye)) => Err(DialError::Refused(goodbye)),
         Ok(_) => Err(DialError::Odd("another frame".to_owned())),
         Err(error) => Err(DialError::Odd(error.to_string())),

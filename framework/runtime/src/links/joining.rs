@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use peer_ring_core::id::{ClusterId, NodeName, Seat};
-use peer_ring_proto::hello::{HelloRefusal, Identity};
+use peer_ring_proto::hello::{HelloRefusal, PeerIdentity};
 use tokio::time::{Instant, timeout};
 
 use crate::links::{Links, lock};
@@ -27,7 +27,7 @@ pub(super) struct Contacts {
 
 /// How to handle a connecting node.
 #[derive(Debug, PartialEq, Eq)]
-enum Check {
+enum Admission {
     /// Accept the node.
     Pass,
     /// Identify the node at this address first.
@@ -55,12 +55,16 @@ impl Contacts {
 
     /// Decides how to check the member on `seat`. Known contacts have priority for `patience` after
     /// startup.
-    fn check_member(&self, seat: Seat, patience: Duration) -> Check {
+    fn check_member(&self, seat: Seat, patience: Duration) -> Admission {
         if let Some(address) = self.addresses.get(&seat) {
-            return Check::Ask(address.clone());
+            return Admission::Ask(address.clone());
         }
         let is_alone = self.addresses.is_empty() && !self.is_incomplete;
-        if is_alone || self.started.elapsed() >= patience { Check::Pass } else { Check::Wait }
+        if is_alone || self.started.elapsed() >= patience {
+            Admission::Pass
+        } else {
+            Admission::Wait
+        }
     }
 }
 
@@ -76,7 +80,7 @@ impl Links {
     }
 
     /// Checks whether this node may link with `theirs`. Applies only while this node has no ring.
-    pub(super) async fn check_contact(&self, theirs: &Identity) -> Result<(), HelloRefusal> {
+    pub(super) async fn check_contact(&self, theirs: &PeerIdentity) -> Result<(), HelloRefusal> {
         let ours = self.identity();
         if ours.cluster_id != ClusterId::default() {
             return Ok(());
@@ -85,10 +89,10 @@ impl Links {
         let check = lock(&self.0.contacts).check_member(seat, patience);
         let is_member = theirs.cluster_id != ClusterId::default();
         let is_contact = match check {
-            Check::Pass => true,
-            Check::Wait => !is_member,
+            Admission::Pass => true,
+            Admission::Wait => !is_member,
             // A newcomer is rejected only if another node answers at its address.
-            Check::Ask(address) => self.is_at(theirs, &address).await.unwrap_or(!is_member),
+            Admission::Ask(address) => self.is_at(theirs, &address).await.unwrap_or(!is_member),
         };
         let refusal =
             |name: NodeName| HelloRefusal::NoContact { ours: name, theirs: theirs.name.clone() };
@@ -96,7 +100,7 @@ impl Links {
     }
 
     /// Whether the node at `address` is `expected`. `None` if the query fails.
-    async fn is_at(&self, expected: &Identity, address: &str) -> Option<bool> {
+    async fn is_at(&self, expected: &PeerIdentity, address: &str) -> Option<bool> {
         // The connecting peer times out after twice this limit.
         let limit = self.0.settings.connect_timeout / 2;
         let found = timeout(limit, self.ask_who(address)).await.ok()?.ok()?;
@@ -115,26 +119,30 @@ mod tests {
     fn a_member_that_discovery_names_is_asked_for_at_its_address() {
         let mut contacts = Contacts::default();
         contacts.add(MEMBER, "h:1");
-        assert_eq!(contacts.check_member(MEMBER, LONG), Check::Ask("h:1".to_owned()));
-        assert_eq!(contacts.check_member(MEMBER, Duration::ZERO), Check::Ask("h:1".to_owned()));
+        assert_eq!(contacts.check_member(MEMBER, LONG), Admission::Ask("h:1".to_owned()));
+        assert_eq!(contacts.check_member(MEMBER, Duration::ZERO), Admission::Ask("h:1".to_owned()));
     }
 
     #[test]
     fn a_member_that_discovery_does_not_name_waits_for_those_that_it_does() {
         let mut contacts = Contacts::default();
         contacts.add(Seat(2), "h:2");
-        assert_eq!(contacts.check_member(MEMBER, LONG), Check::Wait);
-        assert_eq!(contacts.check_member(MEMBER, Duration::ZERO), Check::Pass);
+        assert_eq!(contacts.check_member(MEMBER, LONG), Admission::Wait);
+        assert_eq!(contacts.check_member(MEMBER, Duration::ZERO), Admission::Pass);
     }
 
     #[test]
     fn who_was_told_of_nobody_goes_with_whoever_finds_it() {
         let mut contacts = Contacts { is_incomplete: true, ..Contacts::default() };
-        assert_eq!(contacts.check_member(MEMBER, LONG), Check::Wait, "discovery may name others");
+        assert_eq!(
+            contacts.check_member(MEMBER, LONG),
+            Admission::Wait,
+            "discovery may name others"
+        );
         contacts.is_incomplete = false;
-        assert_eq!(contacts.check_member(MEMBER, LONG), Check::Pass);
+        assert_eq!(contacts.check_member(MEMBER, LONG), Admission::Pass);
         contacts.add(Seat(2), "h:2");
         contacts.remove(Seat(2));
-        assert_eq!(contacts.check_member(MEMBER, LONG), Check::Pass);
+        assert_eq!(contacts.check_member(MEMBER, LONG), Admission::Pass);
     }
 }

@@ -11,7 +11,7 @@ use std::task::{Context, Poll, Waker};
 use futures::Stream;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::peer::{Body, Message, Refusal, Response};
-use peer_ring_proto::{Frame, Limits, Packer, RawFrame, Room, Unsent, WireVersion};
+use peer_ring_proto::{Frame, PackError, Packer, QueueLimits, RawFrame, WireLimits, WireVersion};
 
 use crate::links::lock;
 
@@ -37,7 +37,12 @@ impl Outbound {
     /// Creates a link's sending half and its stream of frames, in wire version `version`. The
     /// stream starts with `first`.
     #[must_use]
-    pub fn new(first: Frame, version: WireVersion, limits: &Limits, room: Room) -> (Self, Frames) {
+    pub fn new(
+        first: Frame,
+        version: WireVersion,
+        limits: &WireLimits,
+        room: QueueLimits,
+    ) -> (Self, Frames) {
         let queue = Arc::new(Mutex::new(Queue {
             first: vec![first.encode(version)],
             packer: Packer::new(limits, version, room),
@@ -75,8 +80,8 @@ impl Outbound {
         if let Err(unsent) = queue.packer.push(message) {
             queue.refused += 1;
             match unsent {
-                Unsent::Full { .. } => {}
-                Unsent::Wire(error) => {
+                PackError::Full { .. } => {}
+                PackError::Wire(error) => {
                     tracing::warn!(%error, "a message is too large for the peer and was not sent");
                 }
             }
@@ -191,10 +196,10 @@ mod tests {
     const NEWEST: WireVersion = WireVersion::NEWEST;
 
     fn link(small_bytes_max: usize) -> (Outbound, Frames) {
-        let room = Room { small_bytes_max, large_bytes_max: 1_000_000 };
+        let room = QueueLimits { small_bytes_max, large_bytes_max: 1_000_000 };
         let first = Goodbye { code: RefusalCode::Other, text: String::new() };
         let (outbound, mut frames) =
-            Outbound::new(Frame::Goodbye(first), NEWEST, &Limits::default(), room);
+            Outbound::new(Frame::Goodbye(first), NEWEST, &WireLimits::default(), room);
         assert!(frames.next().now_or_never().is_some(), "the handshake goes first");
         (outbound, frames)
     }
@@ -207,7 +212,7 @@ mod tests {
 
     fn next(frames: &mut Frames) -> Option<Option<Frame>> {
         let raw = frames.next().now_or_never()?;
-        Some(raw.map(|raw| Frame::decode(raw, NEWEST, &Limits::default()).unwrap()))
+        Some(raw.map(|raw| Frame::decode(raw, NEWEST, &WireLimits::default()).unwrap()))
     }
 
     #[test]

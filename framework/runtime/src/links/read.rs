@@ -87,9 +87,9 @@ fn unpack(
 }
 
 /// The actor is gone.
-struct Gone;
+struct ActorGone;
 
-async fn hand_over(links: &Links, from: Seat, messages: Vec<Message>) -> Result<(), Gone> {
+async fn hand_over(links: &Links, from: Seat, messages: Vec<Message>) -> Result<(), ActorGone> {
     let shards = &links.0.shards;
     let count = u8::try_from(shards.len()).expect("at most 254 shards");
     let mut inputs: Vec<Vec<ShardIn>> = shards.iter().map(|_| Vec::new()).collect();
@@ -103,7 +103,7 @@ async fn hand_over(links: &Links, from: Seat, messages: Vec<Message>) -> Result<
                 // Dropping probes and similar messages at a full mailbox is like losing them in
                 // transit.
                 if let Err(SendError::Closed(_)) = links.control().try_send(Inputs(vec![input])) {
-                    return Err(Gone);
+                    return Err(ActorGone);
                 }
             }
         }
@@ -117,10 +117,10 @@ async fn hand_over(links: &Links, from: Seat, messages: Vec<Message>) -> Result<
 }
 
 /// Delivers inputs to a shard. Reading from the link pauses while the mailbox is full.
-async fn give(shard: &Addr<ShardHost>, inputs: Vec<ShardIn>) -> Result<(), Gone> {
+async fn give(shard: &Addr<ShardHost>, inputs: Vec<ShardIn>) -> Result<(), ActorGone> {
     match shard.try_send(Inputs(inputs)) {
         Ok(()) => Ok(()),
-        Err(SendError::Closed(_)) => Err(Gone),
-        Err(SendError::Full(inputs)) => shard.send(inputs).await.map_err(|_| Gone),
+        Err(SendError::Closed(_)) => Err(ActorGone),
+        Err(SendError::Full(inputs)) => shard.send(inputs).await.map_err(|_| ActorGone),
     }
 }

@@ -22,14 +22,14 @@ pub(super) struct Refusals {
     was_linked: bool,
     /// The number of other members in the ring that includes this node.
     fellows: usize,
-    refusals: BTreeMap<Seat, (Ground, Instant)>,
+    refusals: BTreeMap<Seat, (RefusalReason, Instant)>,
     /// The reasons given by the peers that currently reject this node.
     said: BTreeMap<Seat, String>,
 }
 
 /// Why a peer refuses.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Ground {
+enum RefusalReason {
     /// Another node has this node's name or id.
     Taken,
     /// This node belongs to another cluster.
@@ -38,7 +38,7 @@ enum Ground {
     Other,
 }
 
-impl Ground {
+impl RefusalReason {
     fn of(code: RefusalCode) -> Self {
         match code {
             RefusalCode::NameInUse | RefusalCode::NodeIdInUse => Self::Taken,
@@ -88,7 +88,7 @@ impl Refusals {
     /// Records a rejection by `peer`. Returns `true` if it has lasted for `patience` and waiting
     /// cannot resolve it.
     pub fn refused(&mut self, peer: Seat, code: RefusalCode, patience: Duration) -> bool {
-        let ground = Ground::of(code);
+        let ground = RefusalReason::of(code);
         let (before, since) = self.refusals.entry(peer).or_insert((ground, Instant::now()));
         if *before != ground {
             (*before, *since) = (ground, Instant::now());
@@ -96,23 +96,23 @@ impl Refusals {
         let is_long = since.elapsed() >= patience;
         is_long
             && match ground {
-                Ground::Taken => self.is_taken(),
-                Ground::Foreign => {
+                RefusalReason::Taken => self.is_taken(),
+                RefusalReason::Foreign => {
                     self.fellows == 0 && !self.was_linked && self.is_foreign_to_all()
                 }
-                Ground::Other => false,
+                RefusalReason::Other => false,
             }
     }
 
     /// Whether enough peers report that this node's name or id is taken.
     fn is_taken(&self) -> bool {
-        let says = |(ground, _): &&(Ground, Instant)| *ground == Ground::Taken;
+        let says = |(ground, _): &&(RefusalReason, Instant)| *ground == RefusalReason::Taken;
         let count = self.refusals.values().filter(says).count();
         self.fellows == 0 || count > (self.fellows / 2).max(1)
     }
 
     fn is_foreign_to_all(&self) -> bool {
-        self.refusals.values().all(|(ground, _)| *ground == Ground::Foreign)
+        self.refusals.values().all(|(ground, _)| *ground == RefusalReason::Foreign)
     }
 }
 

@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use peer_ring_core::id::{ClusterId, NodeId, NodeName, Seat};
 use peer_ring_core::peer::Lane;
-use peer_ring_proto::hello::Identity;
+use peer_ring_proto::hello::PeerIdentity;
 use tokio::sync::{Notify, watch};
 
 use crate::links::Outbound;
 use crate::operating::stats::LinkStats;
 
 #[derive(Default)]
-pub(super) struct Table {
+pub(super) struct LinkTable {
     links: BTreeMap<(Seat, Lane), Link>,
     dialling: BTreeMap<(Seat, Lane), Dialler>,
     count: u64,
@@ -24,12 +24,12 @@ struct Dialler {
     stop: watch::Sender<bool>,
     /// Skips the backoff before the next attempt.
     hurry: Arc<Notify>,
-    answer: Answer,
+    answer: LinkRequestState,
 }
 
 /// The state of a link request from a peer that this node should dial.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Answer {
+enum LinkRequestState {
     /// The peer has not asked.
     NotAsked,
     /// The peer has asked and is dialled immediately.
@@ -65,7 +65,7 @@ pub(super) enum MadeBy {
     Peer,
 }
 
-impl Table {
+impl LinkTable {
     /// The node other than `id`, if any, that holds a link from this seat.
     pub fn other_holder(&self, seat: Seat, id: NodeId) -> Option<NodeId> {
         let lanes = [Lane::Foreground, Lane::Background];
@@ -74,13 +74,19 @@ impl Table {
     }
 
     /// Registers a link, closes the previous one on its lane, and returns the new link's number.
-    pub fn enter(&mut self, peer: &Identity, lane: Lane, made: MadeBy, outbound: Outbound) -> u64 {
+    pub fn enter(
+        &mut self,
+        peer: &PeerIdentity,
+        lane: Lane,
+        made: MadeBy,
+        outbound: Outbound,
+    ) -> u64 {
         self.count += 1;
         let (number, name) = (self.count, peer.name.clone());
         let (id, cluster) = (peer.node, peer.cluster_id);
         let link = Link { number, name, id, cluster, made, outbound };
         if let Some(dialler) = self.dialling.get_mut(&(peer.name.seat(), lane)) {
-            dialler.answer = Answer::NotAsked;
+            dialler.answer = LinkRequestState::NotAsked;
         }
         let before = self.links.insert((peer.name.seat(), lane), link);
         if let Some(before) = before {
@@ -117,7 +123,7 @@ impl Table {
     pub fn begin_dialling(&mut self, seat: Seat, lane: Lane) -> LinkNews {
         let (sender, stop) = watch::channel(false);
         let hurry = Arc::<Notify>::default();
-        let answer = Answer::NotAsked;
+        let answer = LinkRequestState::NotAsked;
         let dialler = Dialler { stop: sender, hurry: Arc::clone(&hurry), answer };
         if let Some(before) = self.dialling.insert((seat, lane), dialler) {
             before.stop.send_replace(true);
@@ -130,18 +136,21 @@ impl Table {
     /// failed since the peer's earlier request.
     pub fn hurry(&mut self, seat: Seat, lane: Lane) -> bool {
         let dialler = self.dialling.get_mut(&(seat, lane));
-        dialler.filter(|dialler| dialler.answer != Answer::NotFound).is_some_and(|dialler| {
-            dialler.answer = Answer::Dialled;
-            dialler.hurry.notify_one();
-            true
-        })
+        dialler.filter(|dialler| dialler.answer != LinkRequestState::NotFound).is_some_and(
+            |dialler| {
+                dialler.answer = LinkRequestState::Dialled;
+                dialler.hurry.notify_one();
+                true
+            },
+        )
     }
 
     /// Records a failed dial to this peer on this lane.
     pub fn not_found(&mut self, seat: Seat, lane: Lane) {
         let dialler = self.dialling.get_mut(&(seat, lane));
-        if let Some(dialler) = dialler.filter(|dialler| dialler.answer == Answer::Dialled) {
-            dialler.answer = Answer::NotFound;
+        if let Some(dialler) = dialler.filter(|dialler| dialler.answer == LinkRequestState::Dialled)
+        {
+            dialler.answer = LinkRequestState::NotFound;
         }
     }
 

@@ -8,7 +8,9 @@ use futures::future::BoxFuture;
 use futures::{FutureExt, TryFutureExt};
 use peer_ring_core::id::NodeName;
 use peer_ring_discovery::{NoName, WhoIs};
-use peer_ring_proto::hello::{self, Hello, HelloRefusal, Identity, Purpose, RefusalCode, Welcome};
+use peer_ring_proto::hello::{
+    self, Hello, HelloRefusal, PeerIdentity, Purpose, RefusalCode, Welcome,
+};
 use peer_ring_proto::{Frame, RawFrame};
 use tokio::time::timeout;
 
@@ -20,14 +22,14 @@ pub(super) const ASKED_AT_ONCE_MAX: usize = 32;
 
 impl Links {
     /// This node's response to an identity query.
-    pub(super) fn introduce(&self, theirs: &Identity) -> Result<RawFrame, HelloRefusal> {
+    pub(super) fn introduce(&self, theirs: &PeerIdentity) -> Result<RawFrame, HelloRefusal> {
         let identity = self.identity();
         let protocol = hello::introduce(&identity, theirs)?;
         Ok(Frame::Welcome(Welcome { identity, protocol }).encode(spoken(protocol)))
     }
 
     /// Queries the identity of the node at `address`.
-    pub(super) async fn ask_who(&self, address: &str) -> Result<Identity, NoName> {
+    pub(super) async fn ask_who(&self, address: &str) -> Result<PeerIdentity, NoName> {
         let _turn = self.0.turns_to_ask.acquire().await.expect("it is never closed");
         let limit = self.0.settings.connect_timeout;
         let identity = self.identity();

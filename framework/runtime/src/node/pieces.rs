@@ -17,8 +17,8 @@ use crate::config::Config;
 
 impl Config {
     /// How a node with this configuration introduces itself to peers.
-    pub(crate) fn introduction(&self, who: Identity, incarnation: Wall) -> hello::Identity {
-        hello::Identity {
+    pub(crate) fn introduction(&self, who: Identity, incarnation: Wall) -> hello::PeerIdentity {
+        hello::PeerIdentity {
             cluster: self.cluster.clone(),
             name: self.name.clone(),
             node: who.id,

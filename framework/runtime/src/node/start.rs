@@ -11,17 +11,17 @@ use peer_ring_core::identity::{Identity, PersistedIdentity};
 use peer_ring_core::reconfiguration::paxos;
 use peer_ring_core::view::View;
 use peer_ring_core::wiring::{Control, ControlIn, Shard, ShardIn};
-use peer_ring_storage::{Desk, Keeper, Report, Shown, StorageError};
+use peer_ring_storage::{DiskWriter, StorageError, StorageStatus, WriteQueue, WriterReport};
 use rand::RngExt;
 use tokio::sync::watch;
 
-use crate::clock::{Clock, SharedBounds, wall};
+use crate::clock::{NodeClock, SharedBounds, wall};
 use crate::config::{Config, ConfigError};
-use crate::data::loss::Past;
-use crate::data::{DataError, Directory, Marker, Persister, Slot, Stored};
+use crate::data::loss::PreviousRun;
+use crate::data::{DataDirectory, DataError, Marker, OpenedDatabase, Persister, Slot};
 use crate::flight::Flight;
 use crate::host::actor_host::{ActorHost, Inputs};
-use crate::host::control_port::{ControlHost, ControlPort, Shown as ShownView};
+use crate::host::control_port::{ControlHost, ControlPort, PublishedState};
 use crate::host::late::start_late;
 use crate::host::shard_port::{ShardHost, ShardPort};
 use crate::host::shard_progress::ShardProgress;
@@ -34,32 +34,32 @@ const SHARD_MAILBOX: usize = 4_096;
 const CONTROL_MAILBOX: usize = 1_024;
 
 /// A node's identity, its votes, and the directory that persists them.
-pub(crate) struct Memory {
+pub(crate) struct PersistentState {
     who: Identity,
     state: paxos::State,
-    directory: Option<Directory>,
-    past: Past,
+    directory: Option<DataDirectory>,
+    past: PreviousRun,
     /// The node's database, if one is configured, or the reason why it cannot be used.
-    stored: Option<Result<Stored, String>>,
+    stored: Option<Result<OpenedDatabase, String>>,
 }
 
-impl Memory {
+impl PersistentState {
     /// Loads the node's persisted state. Without a data directory, the node starts fresh.
     pub fn recall(config: &Config) -> Result<Self, StartError> {
         let fresh = PersistedIdentity { id: draw_id(), vote: draw_id() };
-        let directory = config.data.as_deref().map(Directory::open).transpose()?;
-        let kept = directory.as_ref().map(Directory::read).transpose()?.flatten();
+        let directory = config.data.as_deref().map(DataDirectory::open).transpose()?;
+        let kept = directory.as_ref().map(DataDirectory::read).transpose()?.flatten();
         if let (Some((who, state)), Some(directory)) = (&kept, &directory)
             && let Some(owner) = owner(who.vote, state, &config.name)
         {
             return Err(anothers(directory, &owner, &config.name).into());
         }
-        let open = |it: &Directory| Stored::open(config, it.path(), kept.as_ref());
+        let open = |it: &DataDirectory| OpenedDatabase::open(config, it.path(), kept.as_ref());
         let stored = directory.as_ref().map(open).transpose().map_err(DataError::from)?;
         let (identity, state) = kept.unzip();
         let is_the_same = matches!(&stored, Some(Ok(stored)) if stored.is_the_same());
         let who = Identity::at_start(identity, is_the_same, fresh);
-        let marker = directory.as_ref().map(Directory::marker);
+        let marker = directory.as_ref().map(DataDirectory::marker);
         // An existing database takes precedence over the marker.
         let has_found_any = matches!(&stored, Some(Ok(stored)) if stored.has_found_any());
         let had_records = !has_found_any && marker.as_ref().is_some_and(Marker::is_set);
@@ -68,7 +68,7 @@ impl Memory {
                 "this node held records but finds none on its disk: recovering them from its peers"
             );
         }
-        let past = Past { had_records, marker };
+        let past = PreviousRun { had_records, marker };
         let mut memory = Self { who, state: state.unwrap_or_default(), directory, past, stored };
         if let Some(directory) = &memory.directory {
             // Detect an unwritable disk now instead of at the first vote.
@@ -97,7 +97,7 @@ fn owner(vote: NodeId, state: &paxos::State, here: &NodeName) -> Option<NodeName
     (first != here && owners.all(|name| name != here)).then(|| first.clone())
 }
 
-fn anothers(directory: &Directory, owner: &NodeName, here: &NodeName) -> ConfigError {
+fn anothers(directory: &DataDirectory, owner: &NodeName, here: &NodeName) -> ConfigError {
     let directory = directory.path().display();
     let problem = format!(
         "{directory} is the directory of {owner}, and this node is {here}, which must not vote \
@@ -113,7 +113,7 @@ fn draw_id() -> NodeId {
 }
 
 /// The running pieces of a node.
-pub(crate) struct Parts {
+pub(crate) struct NodeParts {
     pub id: NodeId,
     pub arbiters: Vec<Arbiter>,
     pub shards: Vec<Addr<ShardHost>>,
@@ -123,32 +123,32 @@ pub(crate) struct Parts {
     pub left: watch::Receiver<bool>,
     pub all_shards: Arc<ShardProgress>,
     /// The shards' clock.
-    pub clock: Clock,
+    pub clock: NodeClock,
     pub stopper: Stopper,
     pub flight: Option<Flight>,
     pub persister: Option<Persister>,
     /// The storage thread. `None` if records are only in memory.
-    pub keeper: Option<Keeper>,
+    pub keeper: Option<DiskWriter>,
     /// The storage status.
-    pub records: Option<Arc<Shown>>,
+    pub records: Option<Arc<StorageStatus>>,
     /// Whether the actors have started. They wait until the records are loaded.
     pub has_begun: watch::Receiver<bool>,
-    pub past: Past,
+    pub past: PreviousRun,
     /// The slot for persisting votes. `None` without a data directory.
     pub votes: Option<Arc<Slot>>,
 }
 
-impl Parts {
+impl NodeParts {
     /// Starts the parts. They are idle until discovery reports something.
     pub fn start(
         config: &Config,
-        mut memory: Memory,
+        mut memory: PersistentState,
         apps: Apps,
         listener: std::net::TcpListener,
         listens_at: SocketAddr,
     ) -> Result<Self, DataError> {
         let stopper = Stopper::new();
-        let (clock, clocks) = (Clock::start(), SharedBounds::default());
+        let (clock, clocks) = (NodeClock::start(), SharedBounds::default());
         let agreed = clock.within(&clocks);
         let (who, past) = (memory.who, std::mem::take(&mut memory.past));
         let founding = ClusterId(rand::rng().random_range(1..=u64::MAX));
@@ -158,7 +158,7 @@ impl Parts {
             Some(Err(why)) => (None, Some(why)),
             None => (None, None),
         };
-        let durability = stored.as_ref().map(Stored::awaited);
+        let durability = stored.as_ref().map(OpenedDatabase::awaited);
         let flight = Flight::begin(config, &settings, who, durability, &apps);
         let arbiters: Vec<_> = (0..config.threads).map(|_| Arbiter::new()).collect();
         stopper.own(arbiters.iter().map(Arbiter::handle).collect());
@@ -173,7 +173,7 @@ impl Parts {
             Links::new(config, introduction, shards.clone(), Arc::clone(&known), stopper.clone());
         let ((sender, view), (has_left, left)) =
             (watch::channel(Arc::default()), watch::channel(false));
-        let shown = ShownView { view: sender, has_left, clocks };
+        let shown = PublishedState { view: sender, has_left, clocks };
         let slot = memory.directory.is_some().then(Arc::<Slot>::default);
         let port =
             ControlPort::new(links.clone(), shards.clone(), shown, slot.clone(), stopper.clone());
@@ -186,7 +186,7 @@ impl Parts {
         let (begun, has_begun) = watch::channel(false);
         let shard_clock = agreed.clone();
         let (ends, progress) = (stopper.clone(), Arc::clone(&all_shards));
-        let begin = move |actors: Vec<Shard>, desk: Option<Desk>| {
+        let begin = move |actors: Vec<Shard>, desk: Option<WriteQueue>| {
             let with = witnesses.into_iter().zip(places);
             for ((index, shard), (witness, place)) in (0..).zip(actors).zip(with) {
                 let (progress, control) = (Arc::clone(&progress), Arc::clone(&known));
@@ -240,8 +240,8 @@ impl Parts {
             flight,
             persister,
             records: match given_up {
-                Some(why) => Some(Arc::new(Shown::given_up_at_once(why))),
-                None => keeper.as_ref().map(Keeper::shown),
+                Some(why) => Some(Arc::new(StorageStatus::given_up_at_once(why))),
+                None => keeper.as_ref().map(DiskWriter::shown),
             },
             keeper,
             has_begun,
@@ -254,7 +254,7 @@ impl Parts {
 /// Starts persisting the slot's states in the node's directory.
 fn keep(
     slot: Arc<Slot>,
-    mut memory: Memory,
+    mut memory: PersistentState,
     control: Addr<ControlHost>,
 ) -> Result<Persister, DataError> {
     let directory = memory.directory.take().expect("there is a slot when there is a directory");
@@ -266,24 +266,26 @@ fn keep(
 
 /// Loads the records into the shards, passes the shards to `begin`, and then persists their writes.
 fn keep_records(
-    stored: Stored,
+    stored: OpenedDatabase,
     who: Identity,
     actors: Vec<Shard>,
     flight: Option<Flight>,
     (shards, control, stopper): (&[Addr<ShardHost>], Addr<ControlHost>, &Stopper),
-    begin: impl FnOnce(Vec<Shard>, Option<Desk>) + Send + 'static,
-) -> Result<Keeper, DataError> {
+    begin: impl FnOnce(Vec<Shard>, Option<WriteQueue>) + Send + 'static,
+) -> Result<DiskWriter, DataError> {
     let (shards, stopper) = (shards.to_vec(), stopper.clone());
     let path = stored.directory().to_owned();
-    let begin = move |read: Result<Vec<Shard>, StorageError>, desk: &Desk| match read {
+    let begin = move |read: Result<Vec<Shard>, StorageError>, desk: &WriteQueue| match read {
         Ok(actors) => begin(actors, Some(desk.clone())),
         Err(error) => stopper.fail(DataError::from(error).into()),
     };
     let tell = move |index: u8, input| shards[usize::from(index)].do_send(Inputs(vec![input]));
     let report = move |report| match report {
-        Report::Persisted(index, number) => tell(index, ShardIn::Persisted(number)),
-        Report::Loaded(index, loaded) => tell(index, ShardIn::Loaded(loaded)),
-        Report::Unkept(is_unkept) => control.do_send(Inputs(vec![ControlIn::Unkept(is_unkept)])),
+        WriterReport::Persisted(index, number) => tell(index, ShardIn::Persisted(number)),
+        WriterReport::Loaded(index, loaded) => tell(index, ShardIn::Loaded(loaded)),
+        WriterReport::Unkept(is_unkept) => {
+            control.do_send(Inputs(vec![ControlIn::Unkept(is_unkept)]))
+        }
     };
     stored
         .start(who, actors, flight, begin, report)

@@ -56,7 +56,7 @@ pub enum NodeFailure {
 
 /// A node's shutdown phase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Phase {
+pub enum ShutdownPhase {
     /// The node is running.
     Running,
     /// The node rejects new work and finishes the work in flight.
@@ -67,18 +67,22 @@ pub enum Phase {
 
 /// Stops a node, from wherever that is decided.
 #[derive(Clone)]
-pub struct Stopper(Arc<Shared>);
+pub struct Stopper(Arc<StopperState>);
 
-struct Shared {
-    phase: watch::Sender<Phase>,
+struct StopperState {
+    phase: watch::Sender<ShutdownPhase>,
     failure: Mutex<Option<NodeFailure>>,
     arbiters: Mutex<Vec<ArbiterHandle>>,
 }
 
 impl Stopper {
     pub(crate) fn new() -> Self {
-        let (phase, _) = watch::channel(Phase::Running);
-        Self(Arc::new(Shared { phase, failure: Mutex::default(), arbiters: Mutex::default() }))
+        let (phase, _) = watch::channel(ShutdownPhase::Running);
+        Self(Arc::new(StopperState {
+            phase,
+            failure: Mutex::default(),
+            arbiters: Mutex::default(),
+        }))
     }
 
     /// Registers the threads that stop with the node.
@@ -97,18 +101,18 @@ impl Stopper {
 
     /// Takes no new work from now on.
     pub(crate) fn begin(&self) {
-        self.advance(Phase::Stopping);
+        self.advance(ShutdownPhase::Stopping);
     }
 
     /// Stops the node's threads.
     pub(crate) fn halt(&self) {
-        self.advance(Phase::Stopped);
+        self.advance(ShutdownPhase::Stopped);
         for arbiter in &*self.0.arbiters.lock().unwrap_or_else(PoisonError::into_inner) {
             arbiter.stop();
         }
     }
 
-    fn advance(&self, to: Phase) {
+    fn advance(&self, to: ShutdownPhase) {
         self.0.phase.send_if_modified(|phase| {
             let is_later = to > *phase;
             *phase = to.max(*phase);
@@ -117,12 +121,15 @@ impl Stopper {
     }
 
     /// The current phase.
-    pub(crate) fn phase(&self) -> Phase {
+    pub(crate) fn phase(&self) -> ShutdownPhase {
         *self.0.phase.borrow()
     }
 
     /// Waits until the node is at `phase` or past it.
-    pub(crate) fn reached(&self, phase: Phase) -> impl Future<Output = ()> + Send + 'static {
+    pub(crate) fn reached(
+        &self,
+        phase: ShutdownPhase,
+    ) -> impl Future<Output = ()> + Send + 'static {
         let mut receiver = self.0.phase.subscribe();
         let keep = self.clone();
         async move {

@@ -18,17 +18,17 @@ use peer_ring_core::view::View;
 use peer_ring_core::wiring::{Control, ControlIn, Shard};
 use tokio::sync::watch;
 
-pub use crate::clock::{Clock, SetClock};
+pub use crate::clock::{NodeClock, SetClock};
 pub use crate::host::control_port::ControlHost;
-pub use crate::host::shard_port::Answer;
-pub use crate::links::{Carrier, Connection, DialError, Frames, Inbound, Links};
+pub use crate::host::shard_port::CommandResult;
+pub use crate::links::{Carrier, DialError, Frames, Inbound, Links, PeerConnection};
 
 use crate::clock::SharedBounds;
 use crate::config::Config;
 use crate::host::actor_host::stall::Stall;
 use crate::host::actor_host::{ActorHost, Calls, Inputs};
-use crate::host::control_port::{ControlPort, Shown};
-use crate::host::shard_port::{Asked, Call, Reply, ShardHost, ShardPort};
+use crate::host::control_port::{ControlPort, PublishedState};
+use crate::host::shard_port::{CallerCommand, ReplyTo, ShardCall, ShardHost, ShardPort};
 use crate::host::shard_progress::ShardProgress;
 use crate::node::stop::Stopper;
 use crate::operating::orders::look;
@@ -60,7 +60,7 @@ impl TestNode {
         apps: Apps,
         who: Identity,
         founding: ClusterId,
-        clock: Clock,
+        clock: NodeClock,
         carrier: impl Carrier,
     ) -> Self {
         let stopper = Stopper::new();
@@ -82,7 +82,7 @@ impl TestNode {
             stopper.clone(),
         );
         let (sender, view) = watch::channel(Arc::default());
-        let shown = Shown { view: sender, has_left: watch::channel(false).0, clocks };
+        let shown = PublishedState { view: sender, has_left: watch::channel(false).0, clocks };
         // The carrier uses names as addresses.
         let nowhere = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
         let control = Control::new(config.control(who, founding, paxos::State::default(), nowhere));
@@ -122,10 +122,10 @@ impl TestNode {
     }
 
     /// Sends a request and returns the receiver for its answer.
-    pub fn ask(&self, caller: CallerId, ask: Ask) -> oneshot::Receiver<Answer> {
+    pub fn ask(&self, caller: CallerId, ask: Ask) -> oneshot::Receiver<CommandResult> {
         let (sender, receiver) = oneshot::channel();
-        let asked = Asked { caller, ask, reply: Reply::Once(sender) };
-        self.shard.do_send(Calls::new(vec![Call::Ask(asked)]));
+        let asked = CallerCommand { caller, ask, reply: ReplyTo::Once(sender) };
+        self.shard.do_send(Calls::new(vec![ShardCall::Ask(asked)]));
         receiver
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use peer_ring_core::wiring::ShardIn;
 
-use crate::handle::Shared;
+use crate::handle::HandleState;
 use crate::host::actor_host::Inputs;
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -14,7 +14,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 const WARN_FROM: u64 = 80;
 const WARN_UNTIL: u64 = 75;
 
-impl Shared {
+impl HandleState {
     /// Gives each shard its share of the limit.
     pub(crate) fn limit_memory(&self) {
         let Some(bytes_max) = self.memory_bytes_max else { return };

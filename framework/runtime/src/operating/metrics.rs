@@ -15,18 +15,18 @@ use prometheus_client::registry::Registry;
 use crate::operating::stats::{LATENCY_BOUNDS_US, LinkStats, NodeStats};
 
 /// The registry of one node: its own metrics and those of its apps.
-pub(crate) struct Metrics {
+pub(crate) struct NodeMetrics {
     registry: Mutex<Registry>,
-    latest: Latest,
+    latest: LatestCounts,
 }
 
 /// The counts that the node's own metrics are made from.
 #[derive(Clone, Debug, Default)]
-struct Latest(Arc<Mutex<NodeStats>>);
+struct LatestCounts(Arc<Mutex<NodeStats>>);
 
-impl Metrics {
+impl NodeMetrics {
     pub(crate) fn new() -> Self {
-        let latest = Latest::default();
+        let latest = LatestCounts::default();
         let mut registry = Registry::with_prefix("peer_ring");
         registry.register_collector(Box::new(latest.clone()));
         Self { registry: Mutex::new(registry), latest }
@@ -45,7 +45,7 @@ impl Metrics {
     }
 }
 
-impl Collector for Latest {
+impl Collector for LatestCounts {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let stats = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let shards = &stats.shards;
@@ -215,7 +215,7 @@ mod tests {
     fn what_has_not_happened_yet_is_shown_and_a_histogram_ends_with_infinity() {
         let missing = (NodeName::new("n2").unwrap(), Lane::Foreground);
         let stats = NodeStats { missing_links: vec![missing], ..NodeStats::default() };
-        let page = Metrics::new().render(stats);
+        let page = NodeMetrics::new().render(stats);
         for line in [
             r#"peer_ring_link_up{peer="n2",lane="foreground"} 0"#,
             r#"peer_ring_requests_failed_total{code="timed_out"} 0"#,
@@ -229,7 +229,7 @@ mod tests {
     fn the_time_that_requests_took_is_shown_in_seconds() {
         let mut stats = NodeStats::default();
         stats.shards.latency.add(std::time::Duration::from_millis(1_500));
-        let page = Metrics::new().render(stats);
+        let page = NodeMetrics::new().render(stats);
         assert!(page.lines().any(|it| it == "peer_ring_request_seconds_sum 1.5"), "{page}");
     }
 }

@@ -10,7 +10,7 @@ use peer_ring_core::ring::{Member, Reason};
 use peer_ring_core::view::{PeerState, View};
 use tokio::time::{MissedTickBehavior, interval};
 
-use crate::handle::Shared;
+use crate::handle::HandleState;
 
 /// How often member health is checked. A member is logged as down after two consecutive checks, so
 /// that a reconnect is not reported.
@@ -18,7 +18,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 /// The state already logged, and the result of the last check.
 #[derive(Debug, Default)]
-struct News {
+struct ChangeLogger {
     epoch: Epoch,
     /// Members logged as down.
     down: BTreeSet<Seat>,
@@ -26,10 +26,10 @@ struct News {
     seen_down: BTreeSet<Seat>,
 }
 
-impl Shared {
+impl HandleState {
     /// Logs new rings and members that go down or return, for as long as the future is polled.
     pub(crate) async fn say_what_is_new(&self) -> Infallible {
-        let (mut view, mut news) = (self.view.clone(), News::default());
+        let (mut view, mut news) = (self.view.clone(), ChangeLogger::default());
         let mut looks = interval(LOOK_EVERY);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -55,7 +55,7 @@ impl Shared {
     }
 }
 
-impl News {
+impl ChangeLogger {
     /// The log line for the ring, if it is new.
     fn ring(&mut self, view: &View) -> Option<String> {
         let ring = view.ring.as_ref().filter(|ring| ring.epoch() > self.epoch)?;
@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     fn each_ring_is_said_once_with_its_members() {
-        let (mut news, mut view) = (News::default(), view(PeerState::Alive));
+        let (mut news, mut view) = (ChangeLogger::default(), view(PeerState::Alive));
         assert_eq!(news.ring(&View::default()), None);
         assert_eq!(news.ring(&view).unwrap(), "ring 1: founded; members: n1, n2");
         assert_eq!(news.ring(&view), None);
@@ -132,7 +132,7 @@ mod tests {
     #[test]
     fn a_member_that_stays_down_is_said_to_be_once_and_so_is_its_return() {
         let here = member("n1").seat();
-        let mut news = News::default();
+        let mut news = ChangeLogger::default();
         let mut look = |state| news.members(here, &view(state));
         assert!(look(PeerState::Down).is_empty(), "it may be back at once");
         assert!(look(PeerState::Alive).is_empty());

@@ -13,11 +13,11 @@ use peer_ring_core::reconfiguration::policy::{Change, Order, OrderRefused, Past,
 use peer_ring_core::wiring::{Control, Shard, ShardIn};
 use thiserror::Error;
 
-use crate::handle::{Handle, Shared};
+use crate::handle::{Handle, HandleState};
 use crate::host::actor_host::{ActorHost, Calls, Inputs, Look, NodePort};
-use crate::host::control_port::Ordered;
-use crate::node::stop::Phase;
-use crate::operating::readiness::{NotYet, Sight};
+use crate::host::control_port::OperatorOrder;
+use crate::node::stop::ShutdownPhase;
+use crate::operating::readiness::{NotYet, ReadinessSnapshot};
 use crate::operating::stats::RingStats;
 
 /// How long an operator waits for a majority of the voters.
@@ -134,8 +134,8 @@ impl<A> Handle<A> {
     /// [`NotYet::Stopped`] if it has stopped.
     pub fn healthy(&self) -> Result<(), NotYet> {
         match self.shared.stopper.phase() {
-            Phase::Running | Phase::Stopping => Ok(()),
-            Phase::Stopped => Err(NotYet::Stopped),
+            ShutdownPhase::Running | ShutdownPhase::Stopping => Ok(()),
+            ShutdownPhase::Stopped => Err(NotYet::Stopped),
         }
     }
 
@@ -171,7 +171,7 @@ impl<A> Handle<A> {
     }
 }
 
-impl Shared {
+impl HandleState {
     pub(crate) fn ready(&self) -> Result<(), NotYet> {
         self.running()?;
         self.sight(|sight| sight.ready())
@@ -179,29 +179,38 @@ impl Shared {
 
     fn running(&self) -> Result<(), NotYet> {
         match self.stopper.phase() {
-            Phase::Running => Ok(()),
-            Phase::Stopping => Err(NotYet::Stopping),
-            Phase::Stopped => Err(NotYet::Stopped),
+            ShutdownPhase::Running => Ok(()),
+            ShutdownPhase::Stopping => Err(NotYet::Stopping),
+            ShutdownPhase::Stopped => Err(NotYet::Stopped),
         }
     }
 
-    fn sight<T>(&self, ask: impl FnOnce(&Sight<'_>) -> T) -> T {
+    fn sight<T>(&self, ask: impl FnOnce(&ReadinessSnapshot<'_>) -> T) -> T {
         let view = self.view.borrow().clone();
         let ring = view.ring.as_ref();
         let progress = ring.and_then(|ring| self.all_shards.at(ring.epoch()));
         let (here, id) = (self.name.seat(), self.id);
         let is_unkept =
             self.records.as_ref().is_some_and(|it| it.trouble().or(it.damage()).is_some());
-        ask(&Sight { here, id, is_unkept, view: &view, progress, serves: self.all_shards.serves() })
+        ask(&ReadinessSnapshot {
+            here,
+            id,
+            is_unkept,
+            view: &view,
+            progress,
+            serves: self.all_shards.serves(),
+        })
     }
 
     pub(crate) async fn order(&self, order: Order) -> Result<Epoch, OrderError> {
         let (reply, answer) = oneshot::channel();
-        let call = Calls::new(vec![Ordered { order, reply }]);
+        let call = Calls::new(vec![OperatorOrder { order, reply }]);
         self.control.try_send(call).map_err(|_| OrderError::Stopping)?;
         match tokio::time::timeout(ORDER_TIMEOUT, answer).await {
             Ok(Ok(decided)) => Ok(decided?),
-            Ok(Err(_)) if self.stopper.phase() != Phase::Running => Err(OrderError::Stopping),
+            Ok(Err(_)) if self.stopper.phase() != ShutdownPhase::Running => {
+                Err(OrderError::Stopping)
+            }
             // Too many orders are waiting, or this one timed out.
             Ok(Err(_)) | Err(_) => Err(OrderError::Unanswered(ORDER_TIMEOUT)),
         }

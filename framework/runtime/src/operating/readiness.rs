@@ -111,7 +111,7 @@ pub enum NotYet {
 }
 
 /// What a node sees at one moment.
-pub(crate) struct Sight<'a> {
+pub(crate) struct ReadinessSnapshot<'a> {
     /// The node's seat.
     pub here: Seat,
     /// The identity of its data.
@@ -126,7 +126,7 @@ pub(crate) struct Sight<'a> {
     pub is_unkept: bool,
 }
 
-impl Sight<'_> {
+impl ReadinessSnapshot<'_> {
     /// Whether the node is ready to serve. A serving node stays ready while it receives more
     /// partitions. A new member is ready once it has its first partitions.
     pub fn ready(&self) -> Result<(), NotYet> {

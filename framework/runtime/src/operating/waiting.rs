@@ -14,7 +14,7 @@ use peer_ring_core::ring::{Member, Ring};
 use peer_ring_core::view::{Health, PeerState};
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
-use crate::handle::Shared;
+use crate::handle::HandleState;
 use crate::operating::orders::OrderError;
 use crate::operating::readiness::NotYet;
 
@@ -31,11 +31,11 @@ const STAYS_EVERY: Duration = Duration::from_millis(500);
 /// The delay before an order to leave is retried.
 const ORDER_PAUSE: Duration = Duration::from_secs(1);
 
-impl Shared {
+impl HandleState {
     /// Logs what a node without a ring is waiting for whenever that changes, for as long as the
     /// future is polled.
     pub(crate) async fn say_what_it_waits_for(&self, expected: usize) -> Infallible {
-        let (mut ticks, mut line) = (every(START_EVERY), Line::default());
+        let (mut ticks, mut line) = (every(START_EVERY), DebouncedLine::default());
         loop {
             ticks.tick().await;
             let silent = match self.stuck().await {
@@ -56,7 +56,7 @@ impl Shared {
     /// Logs why a node with a ring is not ready whenever the reason changes, until it first becomes
     /// ready.
     pub(crate) async fn say_why_it_is_not_ready(&self) -> Infallible {
-        let mut line = Line::default();
+        let mut line = DebouncedLine::default();
         let lacks = || {
             let why = self.ready().err()?;
             let view = self.view.borrow().clone();
@@ -202,12 +202,12 @@ async fn while_there_is<T>(
 
 /// A line that is logged once, after it has been the same twice in a row.
 #[derive(Default)]
-struct Line {
+struct DebouncedLine {
     before: String,
     said: String,
 }
 
-impl Line {
+impl DebouncedLine {
     fn say(&mut self, line: String) {
         if line == self.before && line != self.said {
             tracing::info!("{line}");

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
-use peer_ring::test_node::{Carrier, Connection, DialError, Frames, Inbound, Links};
+use peer_ring::test_node::{Carrier, DialError, Frames, Inbound, Links, PeerConnection};
 use peer_ring_sim::scene::stage::latency;
 use peer_ring_sim::scene::step::Harm;
 use peer_ring_sim::world::{Hop, NodeIndex};
@@ -143,7 +143,7 @@ impl Carrier for InMemory {
         &'a self,
         _: &'a Links,
         address: &'a str,
-    ) -> BoxFuture<'a, Result<Box<dyn Connection>, DialError>> {
+    ) -> BoxFuture<'a, Result<Box<dyn PeerConnection>, DialError>> {
         let digits = address.strip_prefix('n').unwrap();
         let to = NodeIndex(digits.parse::<u8>().unwrap() - 1);
         let (network, way) = (self.network.clone(), Hop { from: self.from, to });
@@ -156,7 +156,7 @@ impl Carrier for InMemory {
                 sleep(network.latency(way) + network.latency(way.back())).await;
                 return Err(DialError::Handshake(Status::unavailable("nobody listens there")));
             }
-            let connection: Box<dyn Connection> = Box::new(Connected { network, way });
+            let connection: Box<dyn PeerConnection> = Box::new(Connected { network, way });
             Ok(connection)
         }
         .boxed()
@@ -168,7 +168,7 @@ struct Connected {
     way: Hop,
 }
 
-impl Connection for Connected {
+impl PeerConnection for Connected {
     fn open(self: Box<Self>, frames: Frames) -> BoxFuture<'static, Result<Inbound, Status>> {
         let Self { network, way } = *self;
         async move {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use actix::{System, SystemRunner};
 use bytes::Bytes;
 use futures::channel::oneshot;
-use peer_ring::test_node::{Answer, Clock, SetClock, Stalled, TestNode};
+use peer_ring::test_node::{CommandResult, NodeClock, SetClock, Stalled, TestNode};
 use peer_ring::{ChangeSettings, Config, Fact, PeerState, Sighting, View};
 use peer_ring_core::actor::Wall;
 use peer_ring_core::coordinator::Ask;
@@ -38,7 +38,7 @@ pub struct OnActix {
     runner: SystemRunner,
     network: Network,
     machines: Vec<Machine>,
-    answers: BTreeMap<CallerId, oneshot::Receiver<Answer>>,
+    answers: BTreeMap<CallerId, oneshot::Receiver<CommandResult>>,
     /// The guards that keep crashed nodes paused.
     dead: Vec<Stalled>,
 }
@@ -47,7 +47,7 @@ pub struct OnActix {
 struct Machine {
     config: Config,
     wall: &'static SetClock,
-    clock: Clock,
+    clock: NodeClock,
     /// The identities of its nodes: the same as in the simulator.
     ids: Stream,
     node: Option<TestNode>,
@@ -71,7 +71,7 @@ impl Machine {
         // A few bytes that live as long as the test.
         let wall = Box::leak(Box::new(SetClock::new(Wall(EPOCH_MS))));
         let ids = Stream::new(SEED, "identity", &[index.into()]);
-        let clock = Clock::with_wall(wall);
+        let clock = NodeClock::with_wall(wall);
         Self { config, wall, clock, ids, node: None, paused: None }
     }
 
@@ -153,7 +153,7 @@ impl Stage for OnActix {
         self.answers.insert(asked, receiver);
     }
 
-    fn answer(&mut self, asked: CallerId, patience: Duration) -> Option<Answer> {
+    fn answer(&mut self, asked: CallerId, patience: Duration) -> Option<CommandResult> {
         let receiver = self.answers.remove(&asked)?;
         self.runner.block_on(async { timeout(patience, receiver).await.ok()?.ok() })
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::log::{Kind, entry, is_merged};
+use crate::log::{LogEntryKind, entry, is_merged};
 
 /// The last record under each key, for each file, the oldest file first.
 #[derive(Default)]
@@ -37,7 +37,7 @@ impl LogIndex {
     pub fn add(&mut self, mut content: &[u8], end: u64) {
         let file = self.0.last_mut().expect("a file is begun before it is written");
         while let Some((entry, rest)) = entry(content) {
-            if entry.kind == Kind::Record {
+            if entry.kind == LogEntryKind::Record {
                 let offset = end - (rest.len() + entry.value.len()) as u64;
                 file.records.insert(xxh3_128(entry.key), (offset, entry.value.len()));
             }

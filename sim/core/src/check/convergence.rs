@@ -52,11 +52,11 @@ pub(crate) fn check_first(world: &World, count: u8) -> Result<(), Violation> {
     })
 }
 
-type Records = BTreeMap<Bytes, Record>;
+type ReplicaRecords = BTreeMap<Bytes, Record>;
 
 fn check_partition(
     partition: PartitionId,
-    mut owners: impl Iterator<Item = (NodeIndex, Records)>,
+    mut owners: impl Iterator<Item = (NodeIndex, ReplicaRecords)>,
     names: impl Fn() -> Names,
 ) -> Result<(), Violation> {
     let Some((first, wanted)) = owners.next() else {
@@ -108,7 +108,7 @@ mod tests {
 
     fn verdict(one: Option<Record>, other: Option<Record>) -> Result<(), Violation> {
         let held = |record: Option<Record>| {
-            record.map(|record| ("key".into(), record)).into_iter().collect::<Records>()
+            record.map(|record| ("key".into(), record)).into_iter().collect::<ReplicaRecords>()
         };
         let owners = [(NodeIndex(0), held(one)), (NodeIndex(1), held(other))];
         check_partition(PartitionId(3), owners.into_iter(), Names::simulated)

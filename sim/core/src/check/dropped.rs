@@ -22,12 +22,12 @@ use crate::world::NodeIndex;
 pub const NAME: &str = "dropped";
 
 /// Records by their keys in a table, and how fresh they are.
-type Records = BTreeMap<Bytes, Freshness>;
+type RecordFreshness = BTreeMap<Bytes, Freshness>;
 
 /// The records that nodes hold of partitions they do not own.
 #[derive(Debug, Default)]
 pub struct Dropped {
-    strays: BTreeMap<(NodeIndex, PartitionId), Records>,
+    strays: BTreeMap<(NodeIndex, PartitionId), RecordFreshness>,
     wrong: Option<String>,
 }
 
@@ -61,7 +61,7 @@ impl Dropped {
         &mut self,
         node: NodeIndex,
         replicas: impl Iterator<Item = (PartitionId, &'a ReplicaStore)>,
-    ) -> Vec<(PartitionId, Records)> {
+    ) -> Vec<(PartitionId, RecordFreshness)> {
         let is_gone = |replica: &ReplicaStore| replica.table().stats().is_empty();
         let gone = replicas.filter(|(_, replica)| is_gone(replica));
         let gone = gone.filter_map(|(at, _)| Some((at, self.strays.remove(&(node, at))?)));
@@ -73,7 +73,7 @@ impl Dropped {
         &mut self,
         node: NodeIndex,
         partition: PartitionId,
-        dropped: &Records,
+        dropped: &RecordFreshness,
         owner: NodeIndex,
         held: &dyn Table,
     ) {

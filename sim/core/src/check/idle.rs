@@ -25,7 +25,7 @@ const STATUSES_MAX: u32 = 2;
 
 /// The messages sent since listening began.
 #[derive(Debug, Default)]
-pub struct Talk {
+pub struct IdleTraffic {
     is_heard: bool,
     statuses: BTreeMap<Hop, u32>,
     /// The number of requests of the exchange.
@@ -33,7 +33,7 @@ pub struct Talk {
     needless: Option<String>,
 }
 
-impl Talk {
+impl IdleTraffic {
     /// Begins to listen.
     #[must_use]
     pub fn begin() -> Self {
@@ -124,7 +124,7 @@ mod tests {
 
     fn said(request: Request) -> Result<(), Violation> {
         let id = RequestIds::new(ActorId::Control, NodeId(1)).draw();
-        let mut talk = Talk::begin();
+        let mut talk = IdleTraffic::begin();
         talk.hear(HOP, &Body::Request { id, request });
         talk.check()
     }

@@ -56,7 +56,7 @@ mod zones;
 mod tests;
 
 use search::SearchResult;
-use zones::Clusters;
+use zones::ValueClusters;
 
 /// What the clients did and saw, by key.
 ///
@@ -225,11 +225,11 @@ fn check_register(operations: &[Operation], limit: Limit) -> RegisterVerdict {
 
 /// `None` if the fast path does not apply.
 fn check_by_zones(operations: &[Operation]) -> Option<RegisterVerdict> {
-    if Clusters::of(&without_the_unseen(operations))?.have_an_order() {
+    if ValueClusters::of(&without_the_unseen(operations))?.have_an_order() {
         return Some(RegisterVerdict::Linearizable);
     }
     let has_an_order = |returns| {
-        Clusters::of(&without_the_unseen(&prefix(operations, returns)))
+        ValueClusters::of(&without_the_unseen(&prefix(operations, returns)))
             .expect("a prefix has no more writers of a value than the whole")
             .have_an_order()
     };

@@ -31,7 +31,7 @@ pub fn check(before: &Ring, next: &Ring) -> Result<(), Violation> {
     if !begins || next.strategy() != Strategy::default() {
         return Ok(());
     }
-    let (mut had, mut has) = (Places::new(), Places::new());
+    let (mut had, mut has) = (Placement::new(), Placement::new());
     for partition in next.partitions().iter() {
         let owners = before.owners(partition, before.replicas());
         let targets = next.targets(partition, next.target_replicas()).unwrap_or(owners);
@@ -49,10 +49,10 @@ pub fn check(before: &Ring, next: &Ring) -> Result<(), Violation> {
 }
 
 /// Who owns what.
-type Places = BTreeSet<(Seat, PartitionId)>;
+type Placement = BTreeSet<(Seat, PartitionId)>;
 
 /// The fewest copies needed to spread `places` evenly over `members`, to within one.
-fn fewest(had: &Places, places: usize, members: &[Seat]) -> usize {
+fn fewest(had: &Placement, places: usize, members: &[Seat]) -> usize {
     let mut owned: BTreeMap<Seat, usize> = members.iter().map(|seat| (*seat, 0)).collect();
     for (seat, _) in had {
         if let Some(count) = owned.get_mut(seat) {
@@ -90,7 +90,7 @@ mod tests {
 
     #[test]
     fn no_more_than_the_shares_of_those_who_have_less_must_be_copied() {
-        let had = |of: &[(u64, u16)]| -> Places {
+        let had = |of: &[(u64, u16)]| -> Placement {
             of.iter().map(|(seat, partition)| (Seat(*seat), PartitionId(*partition))).collect()
         };
         let [one, two, three] = [1, 2, 3].map(Seat);

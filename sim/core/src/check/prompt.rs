@@ -37,7 +37,7 @@ const KNOWN_AFTER: Duration = Duration::from_secs(1);
 
 /// A command that has finished, or was abandoned by its client.
 #[derive(Clone, Copy, Debug)]
-pub struct Ended<'a> {
+pub struct EndedCommand<'a> {
     /// Which node was asked.
     pub node: NodeIndex,
     /// The command's key.
@@ -64,7 +64,7 @@ pub fn ends_within(world: &World) -> Duration {
 /// How long the command took, or how it failed. `in_words` describes the command.
 pub fn check(
     world: &World,
-    ended: &Ended<'_>,
+    ended: &EndedCommand<'_>,
     in_words: impl FnOnce() -> String,
 ) -> Result<(), Violation> {
     let (took, within) = (world.now().at.since(ended.invoked), ends_within(world));
@@ -106,8 +106,8 @@ fn is_for_want_of_nodes(failure: &Failure) -> bool {
 }
 
 /// Whether enough owners were available throughout, including all that the command requires.
-fn has_quorum(world: &World, ended: &Ended<'_>) -> bool {
-    let Ended { node, key, plan, invoked, .. } = ended;
+fn has_quorum(world: &World, ended: &EndedCommand<'_>) -> bool {
+    let EndedCommand { node, key, plan, invoked, .. } = ended;
     let since = invoked.before(KNOWN_AFTER);
     let is_known =
         !world.ring().is_none_or(|ring| ring.is_moving()) && world.ring_seen_at() < since;
@@ -188,7 +188,7 @@ mod tests {
             simulation.run_for(Duration::from_secs(1));
         }
         let (node, key, timeout) = (NodeIndex(0), Key::new(b"a"), Duration::from_secs(2));
-        let ended = Ended { node, key, plan, invoked, timeout, failure };
+        let ended = EndedCommand { node, key, plan, invoked, timeout, failure };
         check(simulation.world(), &ended, || "a call".to_owned())
     }
 

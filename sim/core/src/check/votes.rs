@@ -30,15 +30,15 @@ pub struct Votes {
     /// The promised ballots, by voting identity and epoch.
     promised: BTreeMap<(NodeId, Epoch), Ballot>,
     /// Each node's last proposal, and the promises reported to it since.
-    attempts: BTreeMap<NodeIndex, Attempt>,
+    attempts: BTreeMap<NodeIndex, BallotAttempt>,
     /// The accepted proposals by ballot, for the latest epoch only.
-    accepted: BTreeMap<(Epoch, Ballot), Accepted>,
+    accepted: BTreeMap<(Epoch, Ballot), AcceptedProposal>,
     wrong: Option<String>,
 }
 
 /// An attempt to have the next ring decided.
 #[derive(Clone, Copy, Debug)]
-struct Attempt {
+struct BallotAttempt {
     epoch: Epoch,
     began: Time,
     /// The greatest ballot that the proposer knows of.
@@ -47,7 +47,7 @@ struct Attempt {
 
 /// The fingerprint of a proposed ring, and the voters that accepted it.
 #[derive(Debug, Default)]
-struct Accepted {
+struct AcceptedProposal {
     ring: Option<u64>,
     by: BTreeSet<NodeIndex>,
 }
@@ -107,7 +107,7 @@ impl Votes {
         }
         let is_same = last.is_some_and(|last| last.known == ballot);
         if !is_same {
-            self.attempts.insert(node, Attempt { epoch, began: now, known: ballot });
+            self.attempts.insert(node, BallotAttempt { epoch, began: now, known: ballot });
         }
     }
 
@@ -230,7 +230,8 @@ mod tests {
     fn a_ring_that_too_few_have_accepted_is_reported() {
         let verdict = |voters: &[u8], lost: &[u8]| {
             let mut votes = Votes::default();
-            let accepted = Accepted { ring: Some(7), by: [NodeIndex(0), NodeIndex(1)].into() };
+            let accepted =
+                AcceptedProposal { ring: Some(7), by: [NodeIndex(0), NodeIndex(1)].into() };
             votes.accepted.insert((EPOCH, ballot(1)), accepted);
             let voters: Vec<_> = voters.iter().copied().map(NodeIndex).collect();
             votes.decided((EPOCH, 7), &voters, |voter| lost.contains(&voter.0));

@@ -33,18 +33,18 @@ pub const TIMEOUT_AFTER_HEAL: Duration = Duration::from_secs(2);
 pub struct Clients<'a, S: Subject> {
     subject: &'a S,
     plan: &'a Plan<S>,
-    clients: Vec<Client>,
+    clients: Vec<SimClient>,
     journal: JournalOf<S>,
     /// The key and plan of each call in the journal.
     asked: Vec<(Key, app::Plan)>,
     patience: Patience,
-    phase: Phase,
+    phase: ClientsPhase,
 }
 
 /// Clients are idle until they **suffer**, that is, run under faults. Calls not started by the heal
 /// are skipped. Then the clients **recover**.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Phase {
+enum ClientsPhase {
     Idle,
     Suffer,
     Recover {
@@ -54,7 +54,7 @@ enum Phase {
 }
 
 /// A finished or abandoned call.
-pub struct Over<'a, S: Subject> {
+pub struct FinishedCall<'a, S: Subject> {
     /// The call and its outcome.
     pub entry: &'a EntryOf<S>,
     /// The call's key.
@@ -65,7 +65,7 @@ pub struct Over<'a, S: Subject> {
 
 /// One client.
 #[derive(Default)]
-struct Client {
+struct SimClient {
     /// The plan indices of the remaining calls.
     todo: VecDeque<usize>,
     /// The journal index of the call in flight.
@@ -89,11 +89,11 @@ impl<'a, S: Subject> Clients<'a, S> {
     /// The clients of a plan, all idle.
     #[must_use]
     pub fn new(subject: &'a S, plan: &'a Plan<S>) -> Self {
-        let mut clients: Vec<Client> = Vec::new();
+        let mut clients: Vec<SimClient> = Vec::new();
         for (place, planned) in plan.calls.iter().enumerate() {
             let number = planned.client as usize;
             while clients.len() <= number {
-                clients.push(Client::default());
+                clients.push(SimClient::default());
             }
             clients[number].todo.push_back(place);
         }
@@ -104,7 +104,7 @@ impl<'a, S: Subject> Clients<'a, S> {
             journal: JournalOf::<S>::default(),
             asked: Vec::new(),
             patience: plan.patience,
-            phase: Phase::Idle,
+            phase: ClientsPhase::Idle,
         }
     }
 
@@ -122,19 +122,19 @@ impl<'a, S: Subject> Clients<'a, S> {
 
     /// Starts the clients.
     pub fn run_under_faults(&mut self, world: &mut World) {
-        self.phase = Phase::Suffer;
+        self.phase = ClientsPhase::Suffer;
         self.set_alarms(world);
     }
 
     /// Stops the clients from starting new calls.
     pub fn stop(&mut self) {
-        self.phase = Phase::Idle;
+        self.phase = ClientsPhase::Idle;
     }
 
     /// Starts the calls planned for the healed cluster, with an ample timeout.
     pub fn recover(&mut self, world: &mut World) {
         let since = world.now().at;
-        self.phase = Phase::Recover { since };
+        self.phase = ClientsPhase::Recover { since };
         let patience = TIMEOUT_AFTER_HEAL + Duration::from_millis(100);
         self.patience = Patience { timeout: TIMEOUT_AFTER_HEAL, patience };
         for client in &mut self.clients {
@@ -157,7 +157,7 @@ impl<'a, S: Subject> Clients<'a, S> {
     }
 
     /// Handles a client's alarm. Returns the call that the client abandons, if any.
-    pub fn take_alarm(&mut self, alarm: Alarm, world: &mut World) -> Option<Over<'_, S>> {
+    pub fn take_alarm(&mut self, alarm: Alarm, world: &mut World) -> Option<FinishedCall<'_, S>> {
         match alarm {
             Alarm::Turn(client) => {
                 self.take_turn(client, world);
@@ -181,7 +181,7 @@ impl<'a, S: Subject> Clients<'a, S> {
         caller: CallerId,
         result: &Result<Bytes, Failure>,
         world: &mut World,
-    ) -> Option<Over<'_, S>> {
+    ) -> Option<FinishedCall<'_, S>> {
         let place = usize::try_from(caller.0).expect("a place in the journal");
         let client = self.journal.get(place).client;
         if client < OPENER && !self.waits_for(client, place) {
@@ -215,9 +215,9 @@ impl<'a, S: Subject> Clients<'a, S> {
         Some(self.over(place))
     }
 
-    fn over(&self, place: usize) -> Over<'_, S> {
+    fn over(&self, place: usize) -> FinishedCall<'_, S> {
         let (key, plan) = self.asked[place];
-        Over { entry: self.journal.get(place), key, plan }
+        FinishedCall { entry: self.journal.get(place), key, plan }
     }
 
     /// Tells the clients of a node that it has died.
@@ -265,10 +265,10 @@ impl<'a, S: Subject> Clients<'a, S> {
         };
         let Planned { id, at, .. } = self.plan.calls[*place];
         let at = match self.phase {
-            Phase::Idle => return,
-            Phase::Suffer if at >= self.plan.heal => return,
-            Phase::Suffer => at,
-            Phase::Recover { since } => since + at.since(self.plan.heal),
+            ClientsPhase::Idle => return,
+            ClientsPhase::Suffer if at >= self.plan.heal => return,
+            ClientsPhase::Suffer => at,
+            ClientsPhase::Recover { since } => since + at.since(self.plan.heal),
         };
         // A reply and the next call never happen at the same moment.
         let pause = Duration::from_micros(1)..=Duration::from_micros(50);
@@ -284,14 +284,14 @@ impl<'a, S: Subject> Clients<'a, S> {
             return;
         }
         client.alarm = None;
-        if self.phase == Phase::Idle || client.waits_for.is_some() {
+        if self.phase == ClientsPhase::Idle || client.waits_for.is_some() {
             return;
         }
         let Some(place) = client.todo.pop_front() else {
             return;
         };
         let mut planned = self.plan.calls[place].clone();
-        if matches!(self.phase, Phase::Recover { .. }) {
+        if matches!(self.phase, ClientsPhase::Recover { .. }) {
             // The planned node may have left, or may never have joined.
             planned.node = world.member_from(planned.node).unwrap_or(planned.node);
         }

@@ -15,12 +15,12 @@ use peer_ring_core::panic::text_of;
 thread_local! {
     static IS_QUIET: Cell<bool> = const { Cell::new(false) };
     /// The panic locations of the current run; `None` outside a run.
-    static PLACES: RefCell<Option<Places>> = const { RefCell::new(None) };
+    static PLACES: RefCell<Option<PanicLocations>> = const { RefCell::new(None) };
 }
 
 /// Panic locations.
 #[derive(Default)]
-struct Places {
+struct PanicLocations {
     all: BTreeSet<String>,
     last: Option<String>,
 }
@@ -45,7 +45,7 @@ pub(crate) fn catch<T>(run: impl FnOnce() -> T) -> Result<T, Panic> {
             }
         }));
     });
-    PLACES.set(Some(Places::default()));
+    PLACES.set(Some(PanicLocations::default()));
     let result = catch_unwind(AssertUnwindSafe(run));
     let places = PLACES.take().unwrap_or_default();
     result.map_err(|panic| Panic { message: text_of(panic.as_ref()), place: places.last })

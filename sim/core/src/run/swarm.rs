@@ -146,17 +146,17 @@ pub fn run<S: Subject>(
                         return;
                     }
                     // The other end lives as long as this scope.
-                    let _ = sender.send((at, News::Begun));
+                    let _ = sender.send((at, WorkerReport::Begun));
                     let seed = options.first_seed.wrapping_add(at);
                     let plan = Plan::draw(subject, seed, &options.faults);
                     let outcomes = panics::quietly(|| run::run(subject, &plan));
-                    let _ = sender.send((at, News::Over(Box::new(outcomes))));
+                    let _ = sender.send((at, WorkerReport::Over(Box::new(outcomes))));
                 }
             });
         }
         drop(sender);
         let (mut failures, mut simulated) = (0, Duration::ZERO);
-        for (at, outcome) in (Watch { news, begun: BTreeMap::new(), options }) {
+        for (at, outcome) in (RunCollector { news, begun: BTreeMap::new(), options }) {
             failures += u64::from(outcome.violation.is_some());
             simulated += outcome.simulated;
             if outcome.violation.is_some() && options.is_until_failure {
@@ -177,30 +177,30 @@ pub fn run<S: Subject>(
 }
 
 /// A worker thread's report on a run.
-enum News {
+enum WorkerReport {
     Begun,
     Over(Box<Outcomes>),
 }
 
 /// Collects the results of runs as they end, and times the runs.
 #[expect(clippy::disallowed_types, reason = "it times whole runs")]
-struct Watch<'a> {
-    news: mpsc::Receiver<(u64, News)>,
+struct RunCollector<'a> {
+    news: mpsc::Receiver<(u64, WorkerReport)>,
     begun: BTreeMap<u64, std::time::Instant>,
     options: &'a Options,
 }
 
-impl Iterator for Watch<'_> {
+impl Iterator for RunCollector<'_> {
     type Item = (u64, Outcomes);
 
     #[expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "it times whole runs")]
     fn next(&mut self) -> Option<Self::Item> {
         loop {
             match self.news.recv_timeout(LOOKS_EVERY) {
-                Ok((at, News::Begun)) => {
+                Ok((at, WorkerReport::Begun)) => {
                     self.begun.insert(at, std::time::Instant::now());
                 }
-                Ok((at, News::Over(outcomes))) => {
+                Ok((at, WorkerReport::Over(outcomes))) => {
                     self.begun.remove(&at);
                     return Some((at, *outcomes));
                 }

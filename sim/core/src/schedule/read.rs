@@ -60,7 +60,7 @@ pub fn app_of(text: &str) -> Result<String, Mistake> {
 pub fn read<S: Subject>(subject: &S, text: &str) -> Result<Schedule<S>, Mistake> {
     let (version, lines) = lines(text)?;
     let last = lines.last().map_or(1, |line| line.number);
-    let mut draft = Draft::<S>::default();
+    let mut draft = PartialSchedule::<S>::default();
     // Parse the `cluster` line first, because the other lines are validated against it.
     for line in lines.iter().filter(|line| line.is_about("cluster")) {
         line.mistake(once(&draft.sizes, "cluster"))?;
@@ -79,12 +79,12 @@ pub fn read<S: Subject>(subject: &S, text: &str) -> Result<Schedule<S>, Mistake>
 }
 
 /// A non-empty line.
-struct Line<'a> {
+struct ScheduleLine<'a> {
     number: usize,
     text: &'a str,
 }
 
-impl<'a> Line<'a> {
+impl<'a> ScheduleLine<'a> {
     fn is_about(&self, name: &str) -> bool {
         Words::new(self.text).peek() == Some(name)
     }
@@ -102,12 +102,12 @@ impl<'a> Line<'a> {
 }
 
 /// Returns the version from the first line, and all other non-empty lines.
-fn lines(text: &str) -> Result<(u32, Vec<Line<'_>>), Mistake> {
+fn lines(text: &str) -> Result<(u32, Vec<ScheduleLine<'_>>), Mistake> {
     let mut lines = (1..).zip(text.lines()).map(|(number, line)| {
         let is_comment = line.trim_start().starts_with('#');
-        Line { number, text: if is_comment { "" } else { line.trim() } }
+        ScheduleLine { number, text: if is_comment { "" } else { line.trim() } }
     });
-    let first = lines.next().unwrap_or(Line { number: 1, text: "" });
+    let first = lines.next().unwrap_or(ScheduleLine { number: 1, text: "" });
     let version = first.mistake(version(Words::new(first.text)))?;
     Ok((version, lines.filter(|line| !line.text.is_empty()).collect()))
 }
@@ -130,7 +130,7 @@ fn missing(name: &str, line: usize) -> Mistake {
 }
 
 /// A partly parsed schedule.
-struct Draft<S: Subject> {
+struct PartialSchedule<S: Subject> {
     app: Option<S::Settings>,
     seed: Option<u64>,
     sizes: Option<Sizes>,
@@ -158,7 +158,7 @@ struct Draft<S: Subject> {
     call_ids: BTreeSet<u32>,
 }
 
-impl<S: Subject> Default for Draft<S> {
+impl<S: Subject> Default for PartialSchedule<S> {
     fn default() -> Self {
         Self {
             app: None,
@@ -190,7 +190,7 @@ impl<S: Subject> Default for Draft<S> {
     }
 }
 
-impl<S: Subject> Draft<S> {
+impl<S: Subject> PartialSchedule<S> {
     fn take(&mut self, subject: &S, mut words: Words<'_>) -> Result<(), Wrong> {
         match words.word("a line")? {
             "app" => set(&mut self.app, "app", app(subject, words)?),

@@ -50,7 +50,9 @@ use peer_ring_core::view::View;
 use peer_ring_core::wiring::{
     Control, ControlIn, ControlOut, Shard, ShardIn, ShardOut, ShardSettings, shard_of,
 };
-use peer_ring_proto::flight::{Digest, Digested, Entry, FlightError, Outcome, Recording, Step};
+use peer_ring_proto::flight::{
+    Digest, Digested, FlightError, Recording, TurnEntry, TurnInput, TurnOutcome,
+};
 use thiserror::Error;
 
 pub use follow::Follow;
@@ -75,7 +77,7 @@ pub struct Turn {
     /// The number of its entry, from zero.
     pub number: usize,
     /// The recorded input and outcome.
-    pub entry: Entry,
+    pub entry: TurnEntry,
     /// The actor's outputs in the replay.
     pub orders: Orders,
     /// The panic message, if the actor panics in the replay.
@@ -140,11 +142,11 @@ pub struct Divergence {
     /// The replayed turn.
     pub turn: Turn,
     /// The outcome in the replay.
-    pub here: Outcome,
+    pub here: TurnOutcome,
 }
 
-fn told(outcome: Outcome) -> String {
-    let Outcome { digest: Digest { count, hash }, is_panicked } = outcome;
+fn told(outcome: TurnOutcome) -> String {
+    let TurnOutcome { digest: Digest { count, hash }, is_panicked } = outcome;
     let panicked = if is_panicked { " and panicked" } else { "" };
     let s = if count == 1 { "" } else { "s" };
     format!("gave {count} order{s} (hash {hash:016x}){panicked}")
@@ -243,8 +245,8 @@ impl Replay {
         let entry = self.recording.entry(number).map_err(unreadable)?;
         let done = self.perform(given.now, given.step).ok_or(Halt::NoView { number })?;
         self.next += 1;
-        let Done { orders, digest, panic } = done;
-        let here = Outcome { digest, is_panicked: panic.is_some() };
+        let TurnResult { orders, digest, panic } = done;
+        let here = TurnOutcome { digest, is_panicked: panic.is_some() };
         let agrees = here == entry.outcome;
         let turn = Turn { number, entry, orders, panic };
         if agrees {
@@ -255,7 +257,7 @@ impl Replay {
     }
 
     /// Gives the control actor an input, or wakes it, and saves the views that it publishes.
-    fn tell_control(&mut self, now: Now, input: Option<ControlIn>) -> Done<Orders> {
+    fn tell_control(&mut self, now: Now, input: Option<ControlIn>) -> TurnResult<Orders> {
         let given = give(&mut self.control, now, input, &mut self.scratch);
         for order in &given.orders {
             if let ControlOut::View(view) = order {
@@ -266,19 +268,19 @@ impl Replay {
     }
 
     /// Gives a shard an input, or wakes it.
-    fn tell_shard(&mut self, index: u8, now: Now, input: Option<ShardIn>) -> Done<Orders> {
+    fn tell_shard(&mut self, index: u8, now: Now, input: Option<ShardIn>) -> TurnResult<Orders> {
         let shard = &mut self.shards[usize::from(index)];
         give(shard, now, input, &mut self.scratch).by(Orders::Shard)
     }
 
     /// Gives an actor its recorded input. Returns `None` if the input is unavailable.
-    fn perform(&mut self, now: Now, step: Step) -> Option<Done<Orders>> {
+    fn perform(&mut self, now: Now, step: TurnInput) -> Option<TurnResult<Orders>> {
         Some(match step {
-            Step::Control(input) => self.tell_control(now, Some(input)),
-            Step::Shard(index, input) => self.tell_shard(index, now, Some(input)),
-            Step::Wake(ActorId::Control) => self.tell_control(now, None),
-            Step::Wake(ActorId::Shard(index)) => self.tell_shard(index, now, None),
-            Step::NextView(index) => {
+            TurnInput::Control(input) => self.tell_control(now, Some(input)),
+            TurnInput::Shard(index, input) => self.tell_shard(index, now, Some(input)),
+            TurnInput::Wake(ActorId::Control) => self.tell_control(now, None),
+            TurnInput::Wake(ActorId::Shard(index)) => self.tell_shard(index, now, None),
+            TurnInput::NextView(index) => {
                 let given = &mut self.given[usize::from(index)];
                 let view = self.views.get(*given)?.clone();
                 *given += 1;
@@ -289,15 +291,15 @@ impl Replay {
 }
 
 /// The result of a replayed turn.
-struct Done<O> {
+struct TurnResult<O> {
     orders: O,
     digest: Digest,
     panic: Option<String>,
 }
 
-impl<O> Done<O> {
-    fn by<P>(self, actor: impl FnOnce(O) -> P) -> Done<P> {
-        Done { orders: actor(self.orders), digest: self.digest, panic: self.panic }
+impl<O> TurnResult<O> {
+    fn by<P>(self, actor: impl FnOnce(O) -> P) -> TurnResult<P> {
+        TurnResult { orders: actor(self.orders), digest: self.digest, panic: self.panic }
     }
 }
 
@@ -307,7 +309,7 @@ fn give<A: Actor>(
     now: Now,
     input: Option<A::In>,
     scratch: &mut Vec<u8>,
-) -> Done<Vec<A::Out>>
+) -> TurnResult<Vec<A::Out>>
 where
     A::Out: Digested,
 {
@@ -319,5 +321,5 @@ where
     let panic = catch_unwind(AssertUnwindSafe(turn)).err();
     let digest = Digest::of(out.iter(), scratch);
     let panic = panic.map(|panic| text_of(panic.as_ref()));
-    Done { orders: out.drain().collect(), digest, panic }
+    TurnResult { orders: out.drain().collect(), digest, panic }
 }

@@ -30,7 +30,7 @@ pub struct Phrase {
 
 /// Formats messages.
 #[derive(Clone, Copy)]
-pub struct Teller<'a> {
+pub struct MessageFormatter<'a> {
     /// The apps' formatter.
     pub words: &'a dyn Words,
     /// The names of nodes and versions.
@@ -53,7 +53,7 @@ impl std::fmt::Display for Phrase {
     }
 }
 
-impl Teller<'_> {
+impl MessageFormatter<'_> {
     /// Formats a message. A reply in it is decoded for `app`, if known.
     #[must_use]
     pub fn message(&self, message: &Message, app: Option<AppId>) -> Phrase {

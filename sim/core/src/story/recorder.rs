@@ -13,7 +13,7 @@ use peer_ring_core::key::Partitions;
 use peer_ring_core::peer::{Body, Message as Said, Request};
 use peer_ring_core::ring::Ring;
 
-use crate::story::message::{self, Teller};
+use crate::story::message::{self, MessageFormatter};
 use crate::story::names::Names;
 use crate::story::words::plain;
 use crate::story::{
@@ -26,7 +26,7 @@ use crate::world::{Hop, NodeIndex};
 
 /// What a message is about.
 #[derive(Clone, Copy, Default)]
-struct About {
+struct MessageTopic {
     /// The operation that caused it.
     cause: Option<u64>,
     /// The partition it concerns.
@@ -46,7 +46,7 @@ pub struct Recorder {
     /// The operation that caused the current event.
     cause: Option<u64>,
     /// The context of each request, by hop and request id.
-    requests: BTreeMap<(Hop, u64), About>,
+    requests: BTreeMap<(Hop, u64), MessageTopic>,
     /// The latest operation that sent each command.
     asked: BTreeMap<Bytes, u64>,
     /// The latest operation that each node handled on each partition.
@@ -242,7 +242,7 @@ impl Recorder {
     /// recorded.
     pub fn send(&mut self, now: Time, hop: Hop, said: &Said, arrivals: Option<Arrivals>) -> u64 {
         self.learn(now, &said.body);
-        let About { cause, partition, app } = self.about(hop, &said.body);
+        let MessageTopic { cause, partition, app } = self.about(hop, &said.body);
         let fate = match arrivals {
             None => Fate::Unsent,
             Some(Arrivals { first: None, .. }) => Fate::Lost,
@@ -275,8 +275,8 @@ impl Recorder {
         self.story.messages.len() as u64
     }
 
-    fn teller(&self) -> Teller<'_> {
-        Teller { words: &*self.words, names: &self.names }
+    fn teller(&self) -> MessageFormatter<'_> {
+        MessageFormatter { words: &*self.words, names: &self.names }
     }
 
     /// Collects the names and decided rings that nodes announce.
@@ -343,7 +343,7 @@ impl Recorder {
     /// Determines a message's context. A response inherits the context of its request. A request
     /// belongs to the operation of the current event. After a timer, it belongs to the operation
     /// that sent its command, or else to the latest operation on its partition.
-    fn about(&mut self, hop: Hop, body: &Body) -> About {
+    fn about(&mut self, hop: Hop, body: &Body) -> MessageTopic {
         match body {
             Body::Request { id, request } => {
                 let partition = message::partition(body, self.partitions);
@@ -351,7 +351,7 @@ impl Recorder {
                 let latest = latest.filter(|_| !id.is_background());
                 let asked = || self.asked.get(message::command_of(request)?).copied();
                 let (cause, app) = (self.cause.or_else(asked).or(latest), message::app_of(request));
-                let about = About { cause, partition, app };
+                let about = MessageTopic { cause, partition, app };
                 self.requests.insert((hop, id.0), about);
                 about
             }
@@ -359,7 +359,7 @@ impl Recorder {
                 self.requests.get(&(hop.back(), id.0)).copied().unwrap_or_default()
             }
             Body::Leaving | Body::NodeStatus(_) | Body::Ring(_) | Body::Paxos(_) => {
-                About::default()
+                MessageTopic::default()
             }
         }
     }

@@ -28,12 +28,12 @@ pub struct Clock {
     /// Clock nanoseconds per million nanoseconds of virtual time.
     rate: u64,
     /// The earlier phases of the wall clock, oldest first.
-    before: Vec<Phase>,
+    before: Vec<ClockPeriod>,
 }
 
 /// The period between two changes of a wall clock.
 #[derive(Clone, Copy, Debug)]
-struct Phase {
+struct ClockPeriod {
     from: Time,
     until: Time,
     /// The reading at the start of the phase.
@@ -91,7 +91,7 @@ impl Clock {
     #[must_use]
     pub fn foremost_wall(&self, time: Time) -> Wall {
         let last = self.phase(time);
-        let ahead = |phase: &Phase| phase.wall_ns_at(phase.until) + (time.0 - phase.until.0);
+        let ahead = |phase: &ClockPeriod| phase.wall_ns_at(phase.until) + (time.0 - phase.until.0);
         let walls = self.before.iter().chain([&last]).map(ahead);
         Wall(walls.max().expect("there is the last phase") / NANOS_PER_MILLI)
     }
@@ -119,8 +119,8 @@ impl Clock {
         self.rate = MILLION.saturating_add_signed(ppm.into()).max(1);
     }
 
-    fn phase(&self, until: Time) -> Phase {
-        Phase { from: self.set_at, until, wall_ns: self.wall_ns, rate: self.rate }
+    fn phase(&self, until: Time) -> ClockPeriod {
+        ClockPeriod { from: self.set_at, until, wall_ns: self.wall_ns, rate: self.rate }
     }
 
     fn settle(&mut self, time: Time) {
@@ -136,7 +136,7 @@ impl Clock {
     }
 }
 
-impl Phase {
+impl ClockPeriod {
     fn wall_ns_at(&self, time: Time) -> u64 {
         self.wall_ns + passed(time.0 - self.from.0, self.rate)
     }

@@ -9,7 +9,7 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use peer_ring_core::peer::{Body, Message};
-use peer_ring_proto::{Limits, RawFrame, WireError, WireVersion};
+use peer_ring_proto::{RawFrame, WireError, WireLimits, WireVersion};
 
 use crate::faults::Damage;
 
@@ -21,21 +21,21 @@ pub struct Damaged;
 
 /// Frame limits that admit any single message.
 #[must_use]
-pub fn limits() -> Limits {
-    let limits = Limits::default();
-    Limits { frame_bytes_max: limits.message_bytes_max + FRAME_EXTRA_BYTES, ..limits }
+pub fn limits() -> WireLimits {
+    let limits = WireLimits::default();
+    WireLimits { frame_bytes_max: limits.message_bytes_max + FRAME_EXTRA_BYTES, ..limits }
 }
 
 /// A message in flight.
 #[derive(Clone, Debug)]
-pub struct Frame {
+pub struct EncodedFrame {
     /// Its bytes.
     pub bytes: Bytes,
     /// The decoded message, cached by the first receiver when several get the same bytes.
     read: Option<Arc<OnceLock<Message>>>,
 }
 
-impl From<Bytes> for Frame {
+impl From<Bytes> for EncodedFrame {
     fn from(bytes: Bytes) -> Self {
         Self { bytes, read: None }
     }
@@ -51,12 +51,12 @@ pub struct Encoder {
 struct Encoded {
     message: Message,
     version: WireVersion,
-    frame: Frame,
+    frame: EncodedFrame,
 }
 
 impl Encoder {
     /// The frame of a message.
-    pub fn encode(&mut self, message: &Message, version: WireVersion) -> Frame {
+    pub fn encode(&mut self, message: &Message, version: WireVersion) -> EncodedFrame {
         let bytes = || RawFrame::of(message.clone(), version).0;
         match message.body {
             Body::Request { .. } | Body::Response { .. } | Body::Leaving => return bytes().into(),
@@ -69,7 +69,7 @@ impl Encoder {
         if let Some(last) = place.map(|at| &self.last[at]).filter(|it| it.message == *message) {
             return last.frame.clone();
         }
-        let frame = Frame { bytes: bytes(), read: Some(Arc::default()) };
+        let frame = EncodedFrame { bytes: bytes(), read: Some(Arc::default()) };
         let encoded = Encoded { message: message.clone(), version, frame: frame.clone() };
         match place {
             Some(at) => self.last[at] = encoded,
@@ -95,8 +95,12 @@ pub fn damaged(bytes: Bytes, version: WireVersion, damage: Damage) -> Bytes {
 ///
 /// # Panics
 /// When an intact frame cannot be decoded. Sending a frame that the peer cannot read is a bug.
-pub fn decode(frame: Frame, version: WireVersion, limits: &Limits) -> Result<Message, Damaged> {
-    let Frame { bytes, read } = frame;
+pub fn decode(
+    frame: EncodedFrame,
+    version: WireVersion,
+    limits: &WireLimits,
+) -> Result<Message, Damaged> {
+    let EncodedFrame { bytes, read } = frame;
     let Some(read) = read else {
         return decode_bytes(bytes, version, limits);
     };
@@ -107,7 +111,11 @@ pub fn decode(frame: Frame, version: WireVersion, limits: &Limits) -> Result<Mes
     Ok(read.get_or_init(|| message).clone())
 }
 
-fn decode_bytes(bytes: Bytes, version: WireVersion, limits: &Limits) -> Result<Message, Damaged> {
+fn decode_bytes(
+    bytes: Bytes,
+    version: WireVersion,
+    limits: &WireLimits,
+) -> Result<Message, Damaged> {
     if bytes.is_empty() {
         return Err(Damaged);
     }

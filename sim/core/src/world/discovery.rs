@@ -36,27 +36,27 @@ use crate::world::World;
 use crate::world::cluster::Cluster;
 use crate::world::event::{Event, NodeEvent, NodeIndex};
 use crate::world::source::Source;
-use outage::{Outage, Turn};
-use registry::{Dialect, Registry};
-use room::{Order, Room};
+use outage::{Outage, OutageEdge};
+use registry::{Dialect, RegistryModel};
+use room::{SourceContext, SourceOrder};
 
 /// The two ends of a source, in one value: its backend, and a client of it on each node that is up.
-trait Ends {
+trait SourceModel {
     /// Starts the client of a node that has started.
-    fn start(&mut self, room: &mut Room<'_>, node: NodeIndex);
+    fn start(&mut self, room: &mut SourceContext<'_>, node: NodeIndex);
 
     /// Stops the client of a node that is down. The client has said goodbye if it could.
-    fn stop(&mut self, room: &mut Room<'_>, node: NodeIndex, said_goodbye: bool);
+    fn stop(&mut self, room: &mut SourceContext<'_>, node: NodeIndex, said_goodbye: bool);
 
     /// Handles an event scheduled for a node's client. The event belongs to the node's current
     /// start.
-    fn at_node(&mut self, room: &mut Room<'_>, node: NodeIndex, word: DiscoveryEvent);
+    fn at_node(&mut self, room: &mut SourceContext<'_>, node: NodeIndex, word: DiscoveryEvent);
 
     /// Handles an event scheduled for the backend.
-    fn at_backend(&mut self, room: &mut Room<'_>, word: DiscoveryEvent);
+    fn at_backend(&mut self, room: &mut SourceContext<'_>, word: DiscoveryEvent);
 
     /// Handles a change of the outage.
-    fn turn(&mut self, room: &mut Room<'_>, turn: Turn);
+    fn turn(&mut self, room: &mut SourceContext<'_>, turn: OutageEdge);
 }
 
 /// An event at one end of a source.
@@ -85,22 +85,22 @@ impl DiscoveryEvent {
 }
 
 /// The cluster's discovery source and its current faults.
-pub(super) struct Discovery {
+pub(super) struct DiscoveryState {
     outage: Outage,
-    ends: Box<dyn Ends>,
+    ends: Box<dyn SourceModel>,
     /// The peers that the source has reported to each running node.
     told: BTreeMap<NodeIndex, BTreeSet<NodeIndex>>,
 }
 
-impl Discovery {
+impl DiscoveryState {
     pub(super) fn new(seed: u64, cluster: &Cluster) -> Self {
-        let ends: Box<dyn Ends> = match cluster.discovery.source {
+        let ends: Box<dyn SourceModel> = match cluster.discovery.source {
             Source::Static => Box::new(listed::Lists::new(seed)),
-            Source::Dns => Box::new(dns::Dns::new(seed)),
+            Source::Dns => Box::new(dns::DnsModel::new(seed)),
             Source::Swim => Box::new(swim::Gossip::new()),
-            Source::Etcd => Box::new(Registry::new(Dialect::Etcd)),
-            Source::Zookeeper => Box::new(Registry::new(Dialect::Zookeeper)),
-            Source::Kubernetes => Box::new(kubernetes::Kubernetes::new(seed)),
+            Source::Etcd => Box::new(RegistryModel::new(Dialect::Etcd)),
+            Source::Zookeeper => Box::new(RegistryModel::new(Dialect::Zookeeper)),
+            Source::Kubernetes => Box::new(kubernetes::KubernetesModel::new(seed)),
         };
         Self { outage: Outage::default(), ends, told: BTreeMap::new() }
     }
@@ -121,7 +121,7 @@ impl World {
 
     /// Reschedules the deadline of a node's client after the node's clock rate has changed.
     pub(super) fn discovery_clock(&mut self, node: NodeIndex) {
-        self.with_ends(|ends, room| ends.turn(room, Turn::Clock(node)));
+        self.with_ends(|ends, room| ends.turn(room, OutageEdge::Clock(node)));
     }
 
     pub(super) fn discover_at_node(&mut self, node: NodeIndex, start: u32, word: DiscoveryEvent) {
@@ -201,14 +201,14 @@ impl World {
         }
     }
 
-    fn turn(&mut self, turn: Option<Turn>) {
+    fn turn(&mut self, turn: Option<OutageEdge>) {
         if let Some(turn) = turn {
             self.with_ends(|ends, room| ends.turn(room, turn));
         }
     }
 
-    fn with_ends(&mut self, act: impl FnOnce(&mut dyn Ends, &mut Room<'_>)) {
-        let mut room = Room {
+    fn with_ends(&mut self, act: impl FnOnce(&mut dyn SourceModel, &mut SourceContext<'_>)) {
+        let mut room = SourceContext {
             seed: self.seed,
             now: self.now.at,
             within: self.cluster.discovery.within,
@@ -221,12 +221,12 @@ impl World {
         act(&mut *self.discovery.ends, &mut room);
         for order in room.orders {
             match order {
-                Order::Say(node, fact) => self.say(node, fact),
-                Order::AtNode { at, node, word } => {
+                SourceOrder::Say(node, fact) => self.say(node, fact),
+                SourceOrder::AtNode { at, node, word } => {
                     let start = self.nodes[node.at()].starts;
                     self.agenda.push(at, Event::Node(node, NodeEvent::Discover { start, word }));
                 }
-                Order::AtBackend { at, word } => self.agenda.push(at, Event::Discovery(word)),
+                SourceOrder::AtBackend { at, word } => self.agenda.push(at, Event::Discovery(word)),
             }
         }
     }

@@ -21,7 +21,7 @@ use peer_ring_core::storage::{Load, Loaded, Order};
 
 use crate::world::random::{Chance, Stream};
 use crate::world::time::Time;
-pub use records::Content;
+pub use records::DiskContents;
 use records::DiskRecords;
 
 /// The duration of an unsynced write.
@@ -92,7 +92,7 @@ impl Disk {
 
     /// The disk's contents.
     #[must_use]
-    pub fn records(&self) -> &Content {
+    pub fn records(&self) -> &DiskContents {
         self.records.content()
     }
 

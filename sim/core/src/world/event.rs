@@ -12,7 +12,7 @@ use peer_ring_core::storage::Loaded;
 use peer_ring_core::view::View;
 use peer_ring_proto::WireVersion;
 
-use crate::world::codec::Frame;
+use crate::world::codec::EncodedFrame;
 use crate::world::discovery::DiscoveryEvent;
 use crate::world::operator::GoOnWithout;
 use crate::world::time::Time;
@@ -83,7 +83,7 @@ pub enum NodeEvent {
         /// The session number.
         session: u64,
         /// The message, as it arrives.
-        frame: Frame,
+        frame: EncodedFrame,
         /// The message's number in the story, if one is written.
         number: u64,
     },

@@ -15,7 +15,7 @@ use peer_ring_proto::WireVersion;
 
 use crate::check::Violation;
 use crate::check::dropped::Dropped;
-use crate::check::idle::Talk;
+use crate::check::idle::IdleTraffic;
 use crate::check::orders::Orders;
 use crate::check::ring::Rings;
 use crate::check::votes::Votes;
@@ -123,7 +123,7 @@ impl World {
 
     /// The unnecessary messages sent since [`World::listen`].
     #[must_use]
-    pub fn talk(&self) -> &Talk {
+    pub fn talk(&self) -> &IdleTraffic {
         &self.talk
     }
 

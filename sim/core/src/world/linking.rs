@@ -18,7 +18,7 @@ use peer_ring_core::id::Seat;
 use peer_ring_core::peer::Lane;
 use peer_ring_core::wiring::{ControlIn, ShardIn};
 use peer_ring_proto::WireVersion;
-use peer_ring_proto::hello::{self, Hello, Identity, Purpose};
+use peer_ring_proto::hello::{self, Hello, PeerIdentity, Purpose};
 
 use crate::world::World;
 use crate::world::event::{Event, Hop, NodeEvent, NodeIndex, Session};
@@ -143,11 +143,11 @@ impl World {
     }
 
     /// The identity that a running node presents.
-    fn identity(&self, node: NodeIndex) -> Option<Identity> {
+    fn identity(&self, node: NodeIndex) -> Option<PeerIdentity> {
         let machine = &self.nodes[node.at()];
         let life = machine.life.as_ref()?;
         let ring = life.control.view().ring.as_ref();
-        Some(Identity {
+        Some(PeerIdentity {
             cluster: "simulated".to_owned(),
             name: machine.name.clone(),
             node: life.id,

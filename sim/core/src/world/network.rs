@@ -36,7 +36,7 @@ pub struct Network {
     sessions: u64,
     /// Sessions that are over, though an end may not know it yet.
     broken: BTreeSet<u64>,
-    faults: Vec<Active>,
+    faults: Vec<ActiveFault>,
     traffic: Traffic,
     /// When the last corrupted message arrives and breaks its link.
     damage_until: Time,
@@ -107,7 +107,7 @@ struct LinkEnd {
 }
 
 /// An active link fault.
-struct Active {
+struct ActiveFault {
     id: u32,
     fault: Fault,
     memory: Memory,
@@ -334,7 +334,7 @@ impl Network {
     #[must_use]
     pub fn is_cut(&self, now: Time, hop: Hop) -> bool {
         let cuts =
-            |active: &Active| active.fault.meddler().cuts(hop, now.since(active.memory.began));
+            |active: &ActiveFault| active.fault.meddler().cuts(hop, now.since(active.memory.began));
         self.faults.iter().any(cuts)
     }
 
@@ -343,7 +343,7 @@ impl Network {
         // Node faults do not affect messages.
         if !fault.kind().is_of_node() {
             let memory = Memory { stream, began, busy_until: Time::ZERO };
-            self.faults.push(Active { id, fault, memory });
+            self.faults.push(ActiveFault { id, fault, memory });
         }
     }
 
@@ -355,7 +355,7 @@ impl Network {
     /// Applies all active faults to `packet`.
     fn pass(&mut self, packet: Packet) -> Passage {
         let mut passage = Passage::default();
-        for Active { fault, memory, .. } in &mut self.faults {
+        for ActiveFault { fault, memory, .. } in &mut self.faults {
             fault.meddler().touch(packet, memory, &mut passage);
         }
         passage

@@ -16,7 +16,7 @@ use peer_ring_proto::hello::Protocols;
 
 use crate::world::clock::Clock;
 use crate::world::cluster::Cluster;
-use crate::world::disk::{Content, Disk};
+use crate::world::disk::{Disk, DiskContents};
 use crate::world::event::{NodeEvent, NodeIndex};
 use crate::world::random::Stream;
 use crate::world::time::{Moment, Time};
@@ -182,7 +182,7 @@ impl Node {
         let mut shards: Vec<_> =
             (0..cluster.shards).map(|index| Shard::new(settings(index))).collect();
         if let (Some(disk), true) = (&self.disk, durability.is_some()) {
-            let Content { records, places } = disk.records();
+            let DiskContents { records, places } = disk.records();
             for shard in &mut shards {
                 if has_records {
                     shard.restore(places.iter().map(|(partition, place)| (*partition, *place)));

@@ -217,7 +217,7 @@ fn fronts_serve_a_namespace_that_exists_within_their_own_bounds() {
 
 #[test]
 fn a_long_key_with_its_namespace_and_a_value_with_the_rest_of_the_key_fit_into_what_peers_take() {
-    let wire = peer_ring_proto::Limits::default();
+    let wire = peer_ring_proto::WireLimits::default();
     // The app's id and the length of the namespace's name come first.
     assert!(5 + NAME_BYTES_MAX + long_key::KEPT_BYTES_MAX <= wire.key_bytes_max);
     let with_value_of = |bytes| {

@@ -6,7 +6,7 @@ use peer_ring_core::membership::Fact;
 
 use super::SECOND;
 use super::world::{World, name};
-use crate::swim::{In, Key, Keys};
+use crate::swim::{GossipKeys, In, Key};
 
 fn starts(world: &World) -> Vec<u64> {
     world.nodes.values().map(|it| it.identity().start()).collect()
@@ -142,7 +142,7 @@ fn keys_change_one_node_after_the_other_and_nobody_notices() {
     world.run_until(10, |world| world.all_know(5)).unwrap();
     let before = starts(&world);
     for keys in [vec![old.clone(), new.clone()], vec![new.clone(), old.clone()], vec![new]] {
-        let keys = Keys::new(keys).unwrap();
+        let keys = GossipKeys::new(keys).unwrap();
         for node in 0..5 {
             world.tell(node, In::Keys(keys.clone()));
             world.run_for(SECOND * 2);

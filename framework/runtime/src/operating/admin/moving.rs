@@ -73,7 +73,7 @@ fn not_so(what: &str, why: &impl ToString) -> Response {
 async fn transfers<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
     let (transfers, statuses) = (handle.transfers().await, handle.statuses().await);
     let (ring, view) = (handle.stats().await.ring, handle.view());
-    let names = Names { handle: &handle, view: &view, statuses: &statuses };
+    let names = SeatNames { handle: &handle, view: &view, statuses: &statuses };
     let nodes = statuses.iter().map(|status| peer_progress(status, &view));
     let own = own_progress(&handle, ring);
     Json(Moving {
@@ -118,13 +118,13 @@ fn peer_progress(status: &NodeStatus, view: &View) -> NodeProgress {
 }
 
 /// Resolves seats to the names that this node knows.
-struct Names<'a, A> {
+struct SeatNames<'a, A> {
     handle: &'a Handle<A>,
     view: &'a View,
     statuses: &'a [NodeStatus],
 }
 
-impl<A: App + Sync> Names<'_, A> {
+impl<A: App + Sync> SeatNames<'_, A> {
     fn of(&self, seat: Seat) -> String {
         if seat == self.handle.name().seat() {
             return self.handle.name().to_string();

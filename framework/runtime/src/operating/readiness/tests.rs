@@ -57,13 +57,13 @@ impl Seen {
         }
     }
 
-    fn asked<T>(&self, ask: impl FnOnce(&Sight<'_>, &[NodeStatus]) -> T) -> T {
+    fn asked<T>(&self, ask: impl FnOnce(&ReadinessSnapshot<'_>, &[NodeStatus]) -> T) -> T {
         let health = Arc::new(Health::new(self.health.clone()));
         let view = View { ring: Some(Arc::new(self.ring.clone())), health };
         let me = member(0);
         let (here, id, progress) = (me.seat(), me.id, self.progress);
         ask(
-            &Sight {
+            &ReadinessSnapshot {
                 here,
                 id,
                 view: &view,
@@ -118,7 +118,7 @@ fn who_serves_stays_ready_while_partitions_come_to_it() {
 #[test]
 fn a_node_without_a_ring_says_so() {
     let view = View::default();
-    let sight = Sight {
+    let sight = ReadinessSnapshot {
         here: Seat(1),
         id: NodeId(1),
         view: &view,

@@ -32,7 +32,7 @@
 use ahash::{AHashSet, RandomState};
 use smallvec::{SmallVec, smallvec};
 
-use super::timeline::{Event, HEAD, Timeline};
+use super::timeline::{HEAD, Timeline, TimelineEvent};
 use super::{Limit, Operation, returns_in_order};
 
 /// What the search found out about the history of one key.
@@ -115,7 +115,7 @@ struct Fingerprint {
 
 /// An operation, made ready for the search.
 #[derive(Clone, Copy)]
-struct Step {
+struct SearchStep {
     kind: StepKind,
     value: u32,
     slot: u32,
@@ -134,7 +134,7 @@ enum StepKind {
 /// How far the search has come: what is lifted, and what the register holds after it.
 struct SearchState {
     /// By operation. Values are numbered from 0.
-    steps: Vec<Step>,
+    steps: Vec<SearchStep>,
     timeline: Timeline,
     lifted: Vec<u32>,
     value: u32,
@@ -174,7 +174,7 @@ impl SearchState {
                 (None, Some(returned)) => StepKind::Write { returned },
                 (None, None) => StepKind::OpenWrite,
             };
-            steps.push(Step { kind, value: value as u32, slot });
+            steps.push(SearchStep { kind, value: value as u32, slot });
         }
         Self {
             steps,
@@ -193,10 +193,12 @@ impl SearchState {
         loop {
             let position = self.timeline.after(at);
             match self.timeline.event(position) {
-                Event::End => return None,
-                Event::Return { rank, .. } => return Some(rank),
-                Event::Call { operation } if self.matches(operation) => self.lift(operation),
-                Event::Call { .. } => at = position,
+                TimelineEvent::End => return None,
+                TimelineEvent::Return { rank, .. } => return Some(rank),
+                TimelineEvent::Call { operation } if self.matches(operation) => {
+                    self.lift(operation)
+                }
+                TimelineEvent::Call { .. } => at = position,
             }
         }
     }
@@ -215,7 +217,7 @@ impl SearchState {
         let mut awaited: SmallVec<[u32; 6]> = SmallVec::new();
         let mut writes: SmallVec<[u32; 6]> = SmallVec::new();
         let mut position = self.timeline.after(HEAD);
-        while let Event::Call { operation } = self.timeline.event(position) {
+        while let TimelineEvent::Call { operation } = self.timeline.event(position) {
             let step = self.steps[operation as usize];
             match step.kind {
                 StepKind::Read => awaited.push(step.value),
@@ -226,7 +228,8 @@ impl SearchState {
             }
             position = self.timeline.after(position);
         }
-        let Event::Return { operation: holds_up, .. } = self.timeline.event(position) else {
+        let TimelineEvent::Return { operation: holds_up, .. } = self.timeline.event(position)
+        else {
             unreachable!("a fork has a return left to explain");
         };
 
@@ -251,7 +254,7 @@ impl SearchState {
         Fork { lifted: self.lifted.len(), hidden, choices }
     }
 
-    fn step(&self, operation: u32) -> Step {
+    fn step(&self, operation: u32) -> SearchStep {
         self.steps[operation as usize]
     }
 
@@ -294,7 +297,7 @@ impl SearchState {
     }
 }
 
-impl Step {
+impl SearchStep {
     fn returns_at(&self) -> u64 {
         match self.kind {
             StepKind::Write { returned } => returned,
@@ -312,14 +315,14 @@ fn slots(timeline: &Timeline, operations: usize) -> (Vec<u32>, usize) {
     let mut position = timeline.after(HEAD);
     loop {
         match timeline.event(position) {
-            Event::End => return (slots, width as usize),
-            Event::Call { operation } => {
+            TimelineEvent::End => return (slots, width as usize),
+            TimelineEvent::Call { operation } => {
                 slots[operation as usize] = free.pop().unwrap_or_else(|| {
                     width += 1;
                     width - 1
                 });
             }
-            Event::Return { operation, .. } => free.push(slots[operation as usize]),
+            TimelineEvent::Return { operation, .. } => free.push(slots[operation as usize]),
         }
         position = timeline.after(position);
     }

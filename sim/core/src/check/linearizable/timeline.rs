@@ -9,15 +9,15 @@ use super::Operation;
 /// The events of one key's history in order; with equal stamps, calls stand before returns.
 pub(super) struct Timeline {
     /// `events[HEAD]` stands for the list's ends and belongs to no operation.
-    events: Vec<Event>,
+    events: Vec<TimelineEvent>,
     next: Vec<u32>,
     previous: Vec<u32>,
-    places: Vec<Place>,
+    places: Vec<EventPositions>,
 }
 
 /// One event of the list.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Event {
+pub(super) enum TimelineEvent {
     /// Both ends of the list.
     End,
     /// The call of an operation, named by its index.
@@ -36,7 +36,7 @@ pub(super) enum Event {
 
 /// Where the events of an operation are; an open operation has no return.
 #[derive(Clone, Copy)]
-struct Place {
+struct EventPositions {
     call: u32,
     returns: Option<u32>,
 }
@@ -53,19 +53,20 @@ impl Timeline {
     pub(super) fn of(operations: &[Operation], returns: &[(u64, usize)]) -> Self {
         assert!(operations.len() < (u32::MAX / 2) as usize, "positions fit 32 bits");
         assert!(operations.is_sorted_by_key(|operation| operation.invoked));
-        let mut events = vec![Event::End];
+        let mut events = vec![TimelineEvent::End];
         let mut places = Vec::with_capacity(operations.len());
-        let call_until = |stamp: u64, events: &mut Vec<Event>, places: &mut Vec<Place>| {
-            while operations.get(places.len()).is_some_and(|next| next.invoked <= stamp) {
-                let operation = places.len() as u32;
-                places.push(Place { call: events.len() as u32, returns: None });
-                events.push(Event::Call { operation });
-            }
-        };
+        let call_until =
+            |stamp: u64, events: &mut Vec<TimelineEvent>, places: &mut Vec<EventPositions>| {
+                while operations.get(places.len()).is_some_and(|next| next.invoked <= stamp) {
+                    let operation = places.len() as u32;
+                    places.push(EventPositions { call: events.len() as u32, returns: None });
+                    events.push(TimelineEvent::Call { operation });
+                }
+            };
         for (rank, &(returned, operation)) in returns.iter().enumerate() {
             call_until(returned, &mut events, &mut places);
             places[operation].returns = Some(events.len() as u32);
-            events.push(Event::Return { operation: operation as u32, rank: rank as u32 });
+            events.push(TimelineEvent::Return { operation: operation as u32, rank: rank as u32 });
         }
         call_until(u64::MAX, &mut events, &mut places);
 
@@ -79,7 +80,7 @@ impl Timeline {
     }
 
     /// The event at `position`.
-    pub(super) fn event(&self, position: Position) -> Event {
+    pub(super) fn event(&self, position: Position) -> TimelineEvent {
         self.events[position as usize]
     }
 

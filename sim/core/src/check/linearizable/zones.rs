@@ -26,42 +26,42 @@ use std::collections::BTreeMap;
 use super::Operation;
 
 /// A history of one key in which each value read has at most one writer, sorted into clusters.
-pub(super) struct Clusters {
+pub(super) struct ValueClusters {
     zones: Vec<Zone>,
     has_impossible_read: bool,
 }
 
-impl Clusters {
+impl ValueClusters {
     /// `None` if some value that was read has several writers, counting the absence at the start.
     ///
     /// # Panics
     ///
     /// If a read has not returned: what it saw is not known, so it has no cluster.
     pub(super) fn of(operations: &[Operation]) -> Option<Self> {
-        let mut seen: BTreeMap<Option<u64>, Cluster> = BTreeMap::new();
+        let mut seen: BTreeMap<Option<u64>, ValueCluster> = BTreeMap::new();
         for (operation, value) in with(operations, Operation::reads) {
             let returned = operation.returned.expect("reads without an answer were dropped");
             seen.entry(value)
-                .or_insert_with(|| Cluster::read_by(operation.invoked, returned))
+                .or_insert_with(|| ValueCluster::read_by(operation.invoked, returned))
                 .add_read(operation.invoked, returned);
         }
         if let Some(absent) = seen.get_mut(&None) {
-            absent.writer = Some(Writer::TheBeginning);
+            absent.writer = Some(ValueWriter::TheBeginning);
         }
 
         let mut zones = Vec::new();
         for (operation, value) in with(operations, Operation::writes) {
             let Operation { invoked, returned, .. } = *operation;
             match seen.get_mut(&value) {
-                Some(Cluster { writer: Some(_), .. }) => return None,
-                Some(cluster) => cluster.writer = Some(Writer::Write { invoked, returned }),
+                Some(ValueCluster { writer: Some(_), .. }) => return None,
+                Some(cluster) => cluster.writer = Some(ValueWriter::Write { invoked, returned }),
                 // Nobody read it: if it is open it need not happen.
                 None => zones.extend(returned.map(|returned| Zone::of_write(invoked, returned))),
             }
         }
 
-        let has_impossible_read = !seen.values().all(Cluster::can_see_its_writer);
-        zones.extend(seen.values().filter_map(Cluster::zone));
+        let has_impossible_read = !seen.values().all(ValueCluster::can_see_its_writer);
+        zones.extend(seen.values().filter_map(ValueCluster::zone));
         Some(Self { zones, has_impossible_read })
     }
 
@@ -92,18 +92,18 @@ fn with<'a, V>(
 }
 
 /// The reads of one value, and its writer once that is found.
-struct Cluster {
+struct ValueCluster {
     first_read_return: u64,
     last_read_invocation: u64,
-    writer: Option<Writer>,
+    writer: Option<ValueWriter>,
 }
 
-enum Writer {
+enum ValueWriter {
     TheBeginning,
     Write { invoked: u64, returned: Option<u64> },
 }
 
-impl Cluster {
+impl ValueCluster {
     fn read_by(invoked: u64, returned: u64) -> Self {
         Self { first_read_return: returned, last_read_invocation: invoked, writer: None }
     }
@@ -116,18 +116,18 @@ impl Cluster {
     fn can_see_its_writer(&self) -> bool {
         match self.writer {
             None => false,
-            Some(Writer::TheBeginning) => true,
-            Some(Writer::Write { invoked, .. }) => invoked <= self.first_read_return,
+            Some(ValueWriter::TheBeginning) => true,
+            Some(ValueWriter::Write { invoked, .. }) => invoked <= self.first_read_return,
         }
     }
 
     fn zone(&self) -> Option<Zone> {
         let zone = match self.writer {
             None => return None,
-            Some(Writer::TheBeginning) => {
+            Some(ValueWriter::TheBeginning) => {
                 Zone { first_return: None, last_invocation: self.last_read_invocation }
             }
-            Some(Writer::Write { invoked, returned }) => Zone {
+            Some(ValueWriter::Write { invoked, returned }) => Zone {
                 first_return: Some(
                     returned.map_or(self.first_read_return, |at| at.min(self.first_read_return)),
                 ),

@@ -23,7 +23,7 @@ pub const BOX: i32 = 200;
 pub const LOST_AFTER: i32 = 26;
 
 /// The positions of a scene's elements. The origin is the top left corner.
-pub struct Layout {
+pub struct DiagramLayout {
     /// The right edge.
     pub width: i32,
     /// The bottom edge.
@@ -33,7 +33,7 @@ pub struct Layout {
     /// The columns of operations: their left edges and names.
     pub columns: Vec<(i32, String)>,
     /// The operations.
-    pub boxes: Vec<Boxed>,
+    pub boxes: Vec<OperationBox>,
     /// The messages.
     pub arrows: Vec<Arrow>,
     /// The spans.
@@ -50,7 +50,7 @@ pub struct Layout {
 
 /// An operation's box.
 #[derive(Clone, Default)]
-pub struct Boxed {
+pub struct OperationBox {
     /// The column index.
     pub column: usize,
     /// The top edge, at the invocation time.
@@ -91,7 +91,7 @@ pub struct Bar {
     pub has_end: bool,
 }
 
-impl Layout {
+impl DiagramLayout {
     /// Lays out a scene.
     pub fn new(scene: &Scene<'_>) -> Self {
         let mut layout = Self::across(scene);

@@ -3,8 +3,10 @@
 mod heading;
 
 use crate::story::diagram::canvas::{Anchor, Canvas};
-use crate::story::diagram::layout::{BOX, Bar, Boxed, LETTER, LINE, LOST_AFTER, Layout, count};
-use crate::story::diagram::scene::{Said, Scene, Shown};
+use crate::story::diagram::layout::{
+    BOX, Bar, DiagramLayout, LETTER, LINE, LOST_AFTER, OperationBox, count,
+};
+use crate::story::diagram::scene::{Scene, ShownMessage, ShownOperation};
 use crate::story::diagram::wrap::{amount, columns, shorten};
 use crate::story::{Fate, Message, Outcome, Reception, SpanKind};
 
@@ -55,7 +57,7 @@ text{font-family:'DejaVu Sans Mono',Menlo,Consolas,monospace;font-size:11px;fill
 
 /// Draws a scene.
 pub fn draw(scene: &Scene<'_>) -> String {
-    let layout = Layout::new(scene);
+    let layout = DiagramLayout::new(scene);
     let heading = heading::Heading::new(scene, layout.width);
     let height = heading.height + layout.height;
     let mut canvas = Canvas::default();
@@ -71,7 +73,7 @@ pub fn draw(scene: &Scene<'_>) -> String {
 
 struct Picture<'a> {
     scene: &'a Scene<'a>,
-    layout: &'a Layout,
+    layout: &'a DiagramLayout,
     canvas: &'a mut Canvas,
 }
 
@@ -222,8 +224,8 @@ impl Picture<'_> {
             let Some((left, _)) = self.layout.columns.get(boxed.column) else {
                 continue;
             };
-            let Shown { operation, letter } = shown;
-            let Boxed { top, bottom, lines, .. } = boxed;
+            let ShownOperation { operation, letter } = shown;
+            let OperationBox { top, bottom, lines, .. } = boxed;
             self.canvas.begin_group(&shorten(
                 &format!("{letter}: {} -> {}", operation.text, operation.answer),
                 TOOLTIP_MAX,
@@ -311,7 +313,7 @@ fn class_of(outcome: Outcome) -> &'static str {
 }
 
 /// The full message, shown on hover.
-fn tooltip(said: &Said<'_>, scene: &Scene<'_>) -> String {
+fn tooltip(said: &ShownMessage<'_>, scene: &Scene<'_>) -> String {
     let Message { from, to, label, detail, sent, fate, .. } = said.message;
     let (from, to) = (scene.story.name(*from), scene.story.name(*to));
     let fate = match fate {

@@ -22,9 +22,9 @@ pub struct Scene<'a> {
     /// The nodes with a lane.
     pub nodes: Vec<NodeIndex>,
     /// The operations, in invocation order.
-    pub operations: Vec<Shown<'a>>,
+    pub operations: Vec<ShownOperation<'a>>,
     /// The messages, in the order in which they were sent.
-    pub messages: Vec<Said<'a>>,
+    pub messages: Vec<ShownMessage<'a>>,
     /// The spans.
     pub spans: Vec<&'a Span>,
     /// When it begins.
@@ -36,7 +36,7 @@ pub struct Scene<'a> {
 }
 
 /// An operation that is shown.
-pub struct Shown<'a> {
+pub struct ShownOperation<'a> {
     /// The letter that identifies it.
     pub letter: String,
     /// The operation.
@@ -44,7 +44,7 @@ pub struct Shown<'a> {
 }
 
 /// A message that is shown.
-pub struct Said<'a> {
+pub struct ShownMessage<'a> {
     /// The message.
     pub message: &'a Message,
     /// The letter of the operation that it serves; empty when it serves none.
@@ -55,7 +55,7 @@ pub struct Said<'a> {
 
 /// The causal order of simultaneous events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Order {
+pub enum CausalOrder {
     /// A message arrives.
     Arrived,
     /// An operation that waited for the message returns.
@@ -90,8 +90,8 @@ impl<'a> Scene<'a> {
     ///
     /// Simultaneous operations are invoked in turn. The immediate effects of each come before the
     /// next turn.
-    pub fn turn(&self, said: &Said<'_>) -> usize {
-        let is_its = |shown: &Shown<'_>| {
+    pub fn turn(&self, said: &ShownMessage<'_>) -> usize {
+        let is_its = |shown: &ShownOperation<'_>| {
             shown.letter == said.letter && shown.operation.invoked == said.message.sent
         };
         self.operations.iter().position(is_its).map_or(0, |at| at + 1)
@@ -129,7 +129,7 @@ impl<'a> Scene<'a> {
     pub fn guilty(&self) -> Vec<String> {
         let guilty = self.operations.iter().filter(|shown| shown.operation.is_guilty);
         guilty
-            .map(|Shown { letter, operation }| {
+            .map(|ShownOperation { letter, operation }| {
                 let who = asked_by(operation, self.story);
                 let call = operation.call.map(|call| format!(", {}", names::call(call)));
                 let call = call.unwrap_or_default();
@@ -177,7 +177,7 @@ pub fn asked_by(operation: &Operation, story: &Story) -> String {
     format!("{client} at {}", story.name(operation.node))
 }
 
-fn choose_operations<'a>(story: &'a Story, options: &Options) -> Vec<Shown<'a>> {
+fn choose_operations<'a>(story: &'a Story, options: &Options) -> Vec<ShownOperation<'a>> {
     let all = &story.operations;
     let is_about_ring = story.violation.as_ref().is_some_and(|violation| violation.ring.is_some());
     let all_or_none = if is_about_ring { 0 } else { all.len() };
@@ -212,8 +212,10 @@ fn choose_operations<'a>(story: &'a Story, options: &Options) -> Vec<Shown<'a>> 
         chosen.truncate(most);
     }
     chosen.sort_by_key(|at| (all[*at].invoked, *at));
-    let shown =
-        |(number, at): (usize, usize)| Shown { letter: letter(number), operation: &all[at] };
+    let shown = |(number, at): (usize, usize)| ShownOperation {
+        letter: letter(number),
+        operation: &all[at],
+    };
     chosen.into_iter().enumerate().map(shown).collect()
 }
 
@@ -228,7 +230,7 @@ fn letter(number: usize) -> String {
 
 fn choose_messages<'a>(
     story: &'a Story,
-    operations: &[Shown<'_>],
+    operations: &[ShownOperation<'_>],
     options: &Options,
 ) -> Vec<&'a Message> {
     let shown: BTreeMap<u64, bool> =
@@ -265,9 +267,9 @@ fn choose_messages<'a>(
     chosen.into_iter().map(|(_, message)| message).collect()
 }
 
-fn said<'a>(message: &'a Message, operations: &[Shown<'_>]) -> Said<'a> {
+fn said<'a>(message: &'a Message, operations: &[ShownOperation<'_>]) -> ShownMessage<'a> {
     let served = operations.iter().find(|it| message.cause == Some(it.operation.id));
-    Said {
+    ShownMessage {
         message,
         letter: served.map(|it| it.letter.clone()).unwrap_or_default(),
         is_guilty: message.is_guilty || served.is_some_and(|it| it.operation.is_guilty),
@@ -275,7 +277,11 @@ fn said<'a>(message: &'a Message, operations: &[Shown<'_>]) -> Said<'a> {
 }
 
 /// The time range of the events shown.
-fn window(story: &Story, operations: &[Shown<'_>], messages: &[Said<'_>]) -> (Time, Time) {
+fn window(
+    story: &Story,
+    operations: &[ShownOperation<'_>],
+    messages: &[ShownMessage<'_>],
+) -> (Time, Time) {
     let asked = operations.iter().map(|it| it.operation.invoked);
     let sent = messages.iter().map(|it| it.message.sent);
     let begin = asked.chain(sent).min().unwrap_or_default();
@@ -286,7 +292,11 @@ fn window(story: &Story, operations: &[Shown<'_>], messages: &[Said<'_>]) -> (Ti
     (begin, end.max(begin))
 }
 
-fn choose_nodes(story: &Story, operations: &[Shown<'_>], messages: &[Said<'_>]) -> Vec<NodeIndex> {
+fn choose_nodes(
+    story: &Story,
+    operations: &[ShownOperation<'_>],
+    messages: &[ShownMessage<'_>],
+) -> Vec<NodeIndex> {
     let all = (0..=u8::MAX).map(NodeIndex).take(story.nodes.len());
     if story.nodes.len() <= NODES_ALWAYS_SHOWN {
         return all.collect();

@@ -6,7 +6,7 @@
 use std::fmt::Write;
 use std::time::Duration;
 
-use crate::story::diagram::scene::{Order, Said, Scene, asked_by};
+use crate::story::diagram::scene::{CausalOrder, Scene, ShownMessage, asked_by};
 use crate::story::diagram::wrap::{amount, shorten, wrap};
 use crate::story::{Arrival, Fate, Reception, Span, SpanKind};
 use crate::world::NodeIndex;
@@ -28,10 +28,10 @@ A> asked    A< answered    A: message for A    ! guilty    ─▶ arrives    ─
 │ up    ┆ paused    ░ recovering    (nothing) down    ◆ where it happens";
 
 /// One line beside the lanes.
-struct Row {
+struct TerminalRow {
     at: Time,
     /// The causal order among simultaneous rows.
-    rank: Order,
+    rank: CausalOrder,
     is_guilty: bool,
     sign: Sign,
     text: String,
@@ -106,26 +106,31 @@ fn write_heading(scene: &Scene<'_>, out: &mut String) {
     out.push('\n');
 }
 
-fn rows(scene: &Scene<'_>) -> Vec<Row> {
+fn rows(scene: &Scene<'_>) -> Vec<TerminalRow> {
     let mut rows = Vec::new();
     for (at, shown) in scene.operations.iter().enumerate() {
         let (operation, letter) = (shown.operation, &shown.letter);
         let is_guilty = operation.is_guilty;
         let who = asked_by(operation, scene.story);
-        let row =
-            |at, rank, text| Row { at, rank, is_guilty, sign: Sign::At(operation.node), text };
+        let row = |at, rank, text| TerminalRow {
+            at,
+            rank,
+            is_guilty,
+            sign: Sign::At(operation.node),
+            text,
+        };
         rows.push(row(
             operation.invoked,
-            Order::Turn(at + 1, 0),
+            CausalOrder::Turn(at + 1, 0),
             format!("{letter}> {who}: {}", operation.text),
         ));
         let answer = format!("{}: {}", operation.outcome.as_str(), operation.answer);
         match operation.returned {
             Some(returned) if returned > operation.invoked => {
-                rows.push(row(returned, Order::Answered, format!("{letter}< {answer}")));
+                rows.push(row(returned, CausalOrder::Answered, format!("{letter}< {answer}")));
             }
             Some(_) | None => {
-                let at_once = Order::Turn(at + 1, 3);
+                let at_once = CausalOrder::Turn(at + 1, 3);
                 rows.push(row(operation.invoked, at_once, format!("{letter}< {answer}")));
             }
         }
@@ -136,9 +141,9 @@ fn rows(scene: &Scene<'_>) -> Vec<Row> {
     add_spans(scene, &mut rows);
     if let Some(violation) = &scene.story.violation {
         let text = format!("BROKEN PROMISE seen here: \"{}\"", violation.checker);
-        rows.push(Row {
+        rows.push(TerminalRow {
             at: violation.at,
-            rank: Order::Seen,
+            rank: CausalOrder::Seen,
             is_guilty: true,
             sign: Sign::None,
             text,
@@ -148,16 +153,16 @@ fn rows(scene: &Scene<'_>) -> Vec<Row> {
     rows
 }
 
-fn add_message(said: &Said<'_>, turn: usize, rows: &mut Vec<Row>) {
+fn add_message(said: &ShownMessage<'_>, turn: usize, rows: &mut Vec<TerminalRow>) {
     let message = said.message;
     let (from, to) = (message.from, message.to);
     let prefix = if said.letter.is_empty() { String::new() } else { format!("{}: ", said.letter) };
     let label = format!("{prefix}{}", message.label);
     let mut add = |at, rank, end, text| {
         let sign = Sign::Way { from, to, end };
-        rows.push(Row { at, rank, is_guilty: said.is_guilty, sign, text });
+        rows.push(TerminalRow { at, rank, is_guilty: said.is_guilty, sign, text });
     };
-    let lost = Order::Turn(turn, 2);
+    let lost = CausalOrder::Turn(turn, 2);
     match &message.fate {
         Fate::Unsent => add(message.sent, lost, ArrowHead::Lost, format!("{label} (not sent)")),
         Fate::Lost => add(message.sent, lost, ArrowHead::Lost, format!("{label} (lost)")),
@@ -172,7 +177,7 @@ fn add_message(said: &Said<'_>, turn: usize, rows: &mut Vec<Row>) {
                 let took = amount(at.since(message.sent));
                 add(
                     *at,
-                    Order::Arrived,
+                    CausalOrder::Arrived,
                     end,
                     format!("{label}{again} (after {took}{late}{dropped})"),
                 );
@@ -181,7 +186,7 @@ fn add_message(said: &Said<'_>, turn: usize, rows: &mut Vec<Row>) {
     }
 }
 
-fn add_spans(scene: &Scene<'_>, rows: &mut Vec<Row>) {
+fn add_spans(scene: &Scene<'_>, rows: &mut Vec<TerminalRow>) {
     for span in &scene.spans {
         let Span { kind, text, .. } = span;
         // The labels for a span that begins, began earlier, or ends.
@@ -214,19 +219,19 @@ fn add_spans(scene: &Scene<'_>, rows: &mut Vec<Row>) {
             Sign::At(node) => Sign::At(node),
             Sign::None | Sign::Way { .. } => Sign::None,
         };
-        let row = |at, rank, sign, text| Row { at, rank, is_guilty: false, sign, text };
+        let row = |at, rank, sign, text| TerminalRow { at, rank, is_guilty: false, sign, text };
         let begins = match span.begin < scene.begin {
             true => format!("{since}, since {}", span.begin),
             false => begins,
         };
-        rows.push(row(scene.begin_of(span), Order::Begun, sign, format!("{name}{begins}")));
+        rows.push(row(scene.begin_of(span), CausalOrder::Begun, sign, format!("{name}{begins}")));
         if let Some(end) = scene.end_of(span) {
-            rows.push(row(end, Order::Ended, at_end, format!("{name}{ends}")));
+            rows.push(row(end, CausalOrder::Ended, at_end, format!("{name}{ends}")));
         }
     }
 }
 
-fn lanes(scene: &Scene<'_>, row: &Row) -> String {
+fn lanes(scene: &Scene<'_>, row: &TerminalRow) -> String {
     let mut cells = vec![' '; LANE * scene.nodes.len()];
     for (lane, node) in scene.nodes.iter().enumerate() {
         cells[LANE * lane + LINE] = state(scene, *node, row.at);

@@ -10,7 +10,7 @@ use peer_ring_core::id::{AppId, CallerId, RequestId, Seat};
 use peer_ring_core::key::Key;
 use peer_ring_core::peer::{Body, Entry, Message, Request, Response};
 use peer_ring_core::wiring::{ControlIn, ShardIn, ShardOut};
-use peer_ring_proto::flight::Step;
+use peer_ring_proto::flight::TurnInput;
 
 use crate::story::Words;
 use crate::story::flight::{Orders, Turn};
@@ -39,14 +39,14 @@ impl<'a> Follow<'a> {
     /// Whether a turn involves the key. Call this for every turn, in order.
     pub fn is_about(&mut self, turn: &Turn) -> bool {
         let by_input = match &turn.entry.step {
-            Step::Shard(_, input) => self.takes(input),
-            Step::Control(ControlIn::Peer { .. } | ControlIn::Fact(_))
-            | Step::Control(ControlIn::LinkUp { .. } | ControlIn::LinkDown { .. })
-            | Step::Control(ControlIn::Leave | ControlIn::Shard { .. })
-            | Step::Control(ControlIn::Order { .. } | ControlIn::Persisted(_))
-            | Step::Control(ControlIn::Unkept(_))
-            | Step::NextView(_)
-            | Step::Wake(_) => false,
+            TurnInput::Shard(_, input) => self.takes(input),
+            TurnInput::Control(ControlIn::Peer { .. } | ControlIn::Fact(_))
+            | TurnInput::Control(ControlIn::LinkUp { .. } | ControlIn::LinkDown { .. })
+            | TurnInput::Control(ControlIn::Leave | ControlIn::Shard { .. })
+            | TurnInput::Control(ControlIn::Order { .. } | ControlIn::Persisted(_))
+            | TurnInput::Control(ControlIn::Unkept(_))
+            | TurnInput::NextView(_)
+            | TurnInput::Wake(_) => false,
         };
         let orders = match &turn.orders {
             Orders::Shard(orders) => &orders[..],

@@ -10,7 +10,7 @@ use peer_ring_core::id::{AppId, CallerId, NodeId, NodeName};
 use peer_ring_core::key::Key;
 use peer_ring_core::membership::{Fact, Sighting};
 use peer_ring_kv::{Action, Command, Kv, Namespace, Quorum, Reply};
-use peer_ring_proto::flight::{Header, Recorder, record};
+use peer_ring_proto::flight::{Recorder, RecordingHeader, record};
 
 use super::*;
 use crate::story::words::{self, quoted};
@@ -72,7 +72,7 @@ impl Recorded {
     fn with(app: impl App) -> Self {
         let mut apps = Apps::new();
         apps.add(app).unwrap();
-        let mut header = Header::new("test", NodeName::new("n1").unwrap(), NodeId(7));
+        let mut header = RecordingHeader::new("test", NodeName::new("n1").unwrap(), NodeId(7));
         header.apps = apps.names().map(str::to_owned).collect();
         // It is the only node there will ever be.
         header.control.policy.alone_for = Duration::ZERO;

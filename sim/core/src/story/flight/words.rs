@@ -14,11 +14,11 @@ use peer_ring_core::reconfiguration::node_status::{Progress, Report};
 use peer_ring_core::reconfiguration::paxos::State;
 use peer_ring_core::view::View;
 use peer_ring_core::wiring::{ControlIn, ControlOut, ShardIn, ShardOut};
-use peer_ring_proto::flight::{Header, Step};
+use peer_ring_proto::flight::{RecordingHeader, TurnInput};
 
 use crate::story;
 use crate::story::flight::{Orders, Turn};
-use crate::story::message::{Teller, app_of, plan_of};
+use crate::story::message::{MessageFormatter, app_of, plan_of};
 use crate::story::names::Names;
 
 /// Formats turns, using the peers' names from discovery.
@@ -26,12 +26,12 @@ pub struct Words<'a> {
     words: &'a dyn story::Words,
     names: Names,
     /// The app of each pending reply.
-    replies: BTreeMap<Waiting, AppId>,
+    replies: BTreeMap<ReplyRecipient, AppId>,
 }
 
 /// A party that waits for an app's reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Waiting {
+enum ReplyRecipient {
     /// A client of the node.
     Caller(CallerId),
     /// A peer that sent this node a request.
@@ -43,7 +43,7 @@ enum Waiting {
 impl<'a> Words<'a> {
     /// Creates a formatter for the node with this header.
     #[must_use]
-    pub fn new(header: &Header, words: &'a dyn story::Words) -> Self {
+    pub fn new(header: &RecordingHeader, words: &'a dyn story::Words) -> Self {
         let mut names = Names::since(header.started);
         names.learn_data(header.name(), header.node());
         Self { words, names, replies: BTreeMap::new() }
@@ -52,28 +52,33 @@ impl<'a> Words<'a> {
     /// Collects names and pending replies from a turn. Call this for every turn.
     pub fn learn(&mut self, turn: &Turn) {
         match &turn.entry.step {
-            Step::Control(ControlIn::Fact(Fact::Seen(sighting))) => {
+            TurnInput::Control(ControlIn::Fact(Fact::Seen(sighting))) => {
                 self.names.learn(&sighting.name)
             }
-            Step::Control(ControlIn::Peer { message, .. }) => self.names.learn_from(&message.body),
-            Step::Shard(_, ShardIn::Ask { caller, ask }) => {
-                self.replies.insert(Waiting::Caller(*caller), ask.app);
+            TurnInput::Control(ControlIn::Peer { message, .. }) => {
+                self.names.learn_from(&message.body)
             }
-            Step::Shard(_, ShardIn::Peer { from, message }) => {
-                self.expect(message, |id| Waiting::Peer(*from, id));
+            TurnInput::Shard(_, ShardIn::Ask { caller, ask }) => {
+                self.replies.insert(ReplyRecipient::Caller(*caller), ask.app);
             }
-            Step::Control(_) | Step::Shard(..) | Step::NextView(_) | Step::Wake(_) => {}
+            TurnInput::Shard(_, ShardIn::Peer { from, message }) => {
+                self.expect(message, |id| ReplyRecipient::Peer(*from, id));
+            }
+            TurnInput::Control(_)
+            | TurnInput::Shard(..)
+            | TurnInput::NextView(_)
+            | TurnInput::Wake(_) => {}
         }
         if let Orders::Shard(orders) = &turn.orders {
             for order in orders {
                 if let ShardOut::Send { to, message } = order {
-                    self.expect(message, |id| Waiting::Own(*to, id));
+                    self.expect(message, |id| ReplyRecipient::Own(*to, id));
                 }
             }
         }
     }
 
-    fn expect(&mut self, message: &Message, waiting: impl Fn(RequestId) -> Waiting) {
+    fn expect(&mut self, message: &Message, waiting: impl Fn(RequestId) -> ReplyRecipient) {
         if let Body::Request { id, request } = &message.body
             && let Some(app) = app_of(request)
         {
@@ -88,18 +93,18 @@ impl<'a> Words<'a> {
     }
 
     /// A formatter for messages and records.
-    pub(super) fn teller(&self) -> Teller<'_> {
-        Teller { words: self.words, names: &self.names }
+    pub(super) fn teller(&self) -> MessageFormatter<'_> {
+        MessageFormatter { words: self.words, names: &self.names }
     }
 
     /// Formats an actor's input.
     #[must_use]
-    pub fn input(&self, step: &Step) -> String {
+    pub fn input(&self, step: &TurnInput) -> String {
         match step {
-            Step::Control(input) => self.control_input(input),
-            Step::Shard(_, input) => self.shard_input(input),
-            Step::NextView(_) => "the next view from control".to_owned(),
-            Step::Wake(_) => "its deadline has come".to_owned(),
+            TurnInput::Control(input) => self.control_input(input),
+            TurnInput::Shard(_, input) => self.shard_input(input),
+            TurnInput::NextView(_) => "the next view from control".to_owned(),
+            TurnInput::Wake(_) => "its deadline has come".to_owned(),
         }
     }
 
@@ -210,12 +215,12 @@ impl<'a> Words<'a> {
     }
 
     fn heard(&self, from: Seat, message: &Message) -> String {
-        let app = |id| self.replies.get(&Waiting::Own(from, id)).copied();
+        let app = |id| self.replies.get(&ReplyRecipient::Own(from, id)).copied();
         format!("from {}: {}", self.name(from), self.message(message, app))
     }
 
     fn said(&self, to: Seat, message: &Message) -> String {
-        let app = |id| self.replies.get(&Waiting::Peer(to, id)).copied();
+        let app = |id| self.replies.get(&ReplyRecipient::Peer(to, id)).copied();
         format!("to {}: {}", self.name(to), self.message(message, app))
     }
 
@@ -249,7 +254,7 @@ impl<'a> Words<'a> {
     }
 
     fn result(&self, caller: CallerId, result: &Result<Bytes, Failure>) -> String {
-        let app = self.replies.get(&Waiting::Caller(caller)).copied();
+        let app = self.replies.get(&ReplyRecipient::Caller(caller)).copied();
         match result {
             Ok(reply) => self.teller().reply(app, reply),
             Err(failure) => format!("failed: {failure}"),

@@ -22,17 +22,17 @@ mod zone;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::outage::Turn;
-use super::room::Room;
-use super::{DiscoveryEvent, Ends};
+use super::outage::OutageEdge;
+use super::room::SourceContext;
+use super::{DiscoveryEvent, SourceModel};
 use crate::world::event::NodeIndex;
 use crate::world::time::Time;
 use client::DnsClient;
-use zone::Zone;
+use zone::DnsZone;
 
 /// The backend and the clients of this source.
-pub(super) struct Dns {
-    zone: Zone,
+pub(super) struct DnsModel {
+    zone: DnsZone,
     clients: BTreeMap<NodeIndex, DnsClient>,
 }
 
@@ -46,7 +46,7 @@ pub enum DnsEvent {
         /// The query number.
         number: u32,
         /// The response.
-        answer: Answer,
+        answer: ResolverAnswer,
     },
     /// At a resolver: a query arrives.
     Asked {
@@ -65,7 +65,7 @@ pub enum DnsEvent {
 
 /// What a resolver answers.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum ResolverAnswer {
     /// A set of records, possibly empty.
     Records {
         /// The nodes that have a record.
@@ -79,14 +79,14 @@ pub enum Answer {
     Failed,
 }
 
-impl Dns {
+impl DnsModel {
     pub(super) fn new(seed: u64) -> Self {
-        Self { zone: Zone::new(seed), clients: BTreeMap::new() }
+        Self { zone: DnsZone::new(seed), clients: BTreeMap::new() }
     }
 }
 
-impl Ends for Dns {
-    fn start(&mut self, room: &mut Room<'_>, node: NodeIndex) {
+impl SourceModel for DnsModel {
+    fn start(&mut self, room: &mut SourceContext<'_>, node: NodeIndex) {
         self.zone.start(node);
         // The founders' records were added beforehand.
         match room.now {
@@ -96,14 +96,14 @@ impl Ends for Dns {
         self.clients.insert(node, DnsClient::start(room, node));
     }
 
-    fn stop(&mut self, room: &mut Room<'_>, node: NodeIndex, said_goodbye: bool) {
+    fn stop(&mut self, room: &mut SourceContext<'_>, node: NodeIndex, said_goodbye: bool) {
         self.clients.remove(&node);
         if self.zone.stop(node, said_goodbye) {
             self.zone.hurry(room, DnsEvent::Entered(node));
         }
     }
 
-    fn at_node(&mut self, room: &mut Room<'_>, node: NodeIndex, word: DiscoveryEvent) {
+    fn at_node(&mut self, room: &mut SourceContext<'_>, node: NodeIndex, word: DiscoveryEvent) {
         let client = self.clients.get_mut(&node).expect("words reach only nodes that are up");
         match word {
             DiscoveryEvent::Dns(DnsEvent::Due) => client.due(room),
@@ -116,7 +116,7 @@ impl Ends for Dns {
         }
     }
 
-    fn at_backend(&mut self, room: &mut Room<'_>, word: DiscoveryEvent) {
+    fn at_backend(&mut self, room: &mut SourceContext<'_>, word: DiscoveryEvent) {
         match word {
             DiscoveryEvent::Dns(DnsEvent::Asked { node, start, number }) => {
                 let client = self.clients.get_mut(&node).filter(|client| client.start == start);
@@ -139,16 +139,16 @@ impl Ends for Dns {
         }
     }
 
-    fn turn(&mut self, room: &mut Room<'_>, turn: Turn) {
+    fn turn(&mut self, room: &mut SourceContext<'_>, turn: OutageEdge) {
         match turn {
-            Turn::Out | Turn::Stale(_) | Turn::Fresh(_) => {}
+            OutageEdge::Out | OutageEdge::Stale(_) | OutageEdge::Fresh(_) => {}
             // Hiding is applied when a query is answered.
-            Turn::Hidden(..) | Turn::Shown(..) => {}
-            Turn::Back => {
+            OutageEdge::Hidden(..) | OutageEdge::Shown(..) => {}
+            OutageEdge::Back => {
                 self.zone.restart(room.now);
                 self.zone.hurry(room, DnsEvent::Reloaded);
             }
-            Turn::Clock(node) => {
+            OutageEdge::Clock(node) => {
                 if let Some(client) = self.clients.get(&node) {
                     client.wind(room);
                 }

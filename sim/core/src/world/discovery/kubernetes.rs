@@ -24,19 +24,19 @@ mod wire;
 
 use std::collections::BTreeMap;
 
-use super::outage::Turn;
-use super::room::Room;
-use super::{DiscoveryEvent, Ends};
+use super::outage::OutageEdge;
+use super::room::SourceContext;
+use super::{DiscoveryEvent, SourceModel};
 use crate::world::event::NodeIndex;
 use client::KubernetesClient;
 use controller::Controller;
-use server::Server;
-use wire::{Question, ServerMessage};
+use server::ApiServer;
+use wire::{ApiRequest, ServerMessage};
 
 /// The backend and the clients of this source.
-pub(super) struct Kubernetes {
+pub(super) struct KubernetesModel {
     controller: Controller,
-    server: Server,
+    server: ApiServer,
     clients: BTreeMap<NodeIndex, KubernetesClient>,
 }
 
@@ -61,7 +61,7 @@ pub enum KubernetesEvent {
         /// In which turn of the client.
         turn: u32,
         /// The request.
-        question: Question,
+        question: ApiRequest,
     },
     /// At the server: a bookmark is due.
     Bookmark {
@@ -83,14 +83,14 @@ pub enum KubernetesEvent {
     Reconcile,
 }
 
-impl Kubernetes {
+impl KubernetesModel {
     pub(super) fn new(seed: u64) -> Self {
-        let (controller, server) = (Controller::new(seed), Server::new(seed));
+        let (controller, server) = (Controller::new(seed), ApiServer::new(seed));
         Self { controller, server, clients: BTreeMap::new() }
     }
 
     /// Applies the controller's writes, unless the server is down.
-    fn reconcile(&mut self, room: &mut Room<'_>) {
+    fn reconcile(&mut self, room: &mut SourceContext<'_>) {
         if room.outage.is_out() {
             return;
         }
@@ -100,7 +100,7 @@ impl Kubernetes {
         self.feed_all(room);
     }
 
-    fn feed_all(&mut self, room: &mut Room<'_>) {
+    fn feed_all(&mut self, room: &mut SourceContext<'_>) {
         for client in self.clients.values_mut() {
             self.server.feed(room, &mut client.wire);
         }
@@ -111,19 +111,19 @@ impl Kubernetes {
     }
 }
 
-impl Ends for Kubernetes {
-    fn start(&mut self, room: &mut Room<'_>, node: NodeIndex) {
+impl SourceModel for KubernetesModel {
+    fn start(&mut self, room: &mut SourceContext<'_>, node: NodeIndex) {
         self.controller.start(room, node);
         self.clients.insert(node, KubernetesClient::start(room, node));
     }
 
-    fn stop(&mut self, room: &mut Room<'_>, node: NodeIndex, said_goodbye: bool) {
+    fn stop(&mut self, room: &mut SourceContext<'_>, node: NodeIndex, said_goodbye: bool) {
         self.clients.remove(&node);
         self.server.hang_up(node);
         self.controller.stop(room, node, said_goodbye);
     }
 
-    fn at_node(&mut self, room: &mut Room<'_>, node: NodeIndex, word: DiscoveryEvent) {
+    fn at_node(&mut self, room: &mut SourceContext<'_>, node: NodeIndex, word: DiscoveryEvent) {
         match word {
             DiscoveryEvent::Kubernetes(KubernetesEvent::Due) => self.client(node).due(room),
             // A message in flight to a node that is cut off is lost, and so is the connection.
@@ -140,7 +140,7 @@ impl Ends for Kubernetes {
         }
     }
 
-    fn at_backend(&mut self, room: &mut Room<'_>, word: DiscoveryEvent) {
+    fn at_backend(&mut self, room: &mut SourceContext<'_>, word: DiscoveryEvent) {
         match word {
             DiscoveryEvent::Kubernetes(KubernetesEvent::Asked { node, start, turn, question }) => {
                 let client = self.clients.get_mut(&node).filter(|it| it.wire.start == start);
@@ -163,35 +163,35 @@ impl Ends for Kubernetes {
         }
     }
 
-    fn turn(&mut self, room: &mut Room<'_>, turn: Turn) {
+    fn turn(&mut self, room: &mut SourceContext<'_>, turn: OutageEdge) {
         match turn {
-            Turn::Out => {
+            OutageEdge::Out => {
                 self.server.stop();
                 self.clients.values_mut().for_each(|client| client.cut_off(room));
             }
-            Turn::Back => {
+            OutageEdge::Back => {
                 self.server.restart(room.now);
                 self.controller.hurry(room);
             }
-            Turn::Stale(node) => {
+            OutageEdge::Stale(node) => {
                 if let Some(client) = self.clients.get_mut(&node)
                     && client.wire.dies()
                 {
                     self.server.hang_up(node);
                 }
             }
-            Turn::Fresh(node) => {
+            OutageEdge::Fresh(node) => {
                 if let Some(client) = self.clients.get_mut(&node) {
                     self.server.feed(room, &mut client.wire);
                 }
             }
-            Turn::Hidden(_, about) | Turn::Shown(_, about) => {
+            OutageEdge::Hidden(_, about) | OutageEdge::Shown(_, about) => {
                 if !room.outage.is_out() {
                     self.server.touch(room.now, about);
                     self.feed_all(room);
                 }
             }
-            Turn::Clock(node) => {
+            OutageEdge::Clock(node) => {
                 if let Some(client) = self.clients.get_mut(&node) {
                     client.wind(room);
                 }

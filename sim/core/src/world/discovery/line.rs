@@ -10,8 +10,8 @@ use std::time::Duration;
 use peer_ring_core::actor::Instant;
 
 use super::DiscoveryEvent;
-use super::room::Room;
-use super::tries::Tries;
+use super::room::SourceContext;
+use super::tries::RetryState;
 use crate::world::event::NodeIndex;
 use crate::world::random::Stream;
 use crate::world::time::Time;
@@ -35,16 +35,16 @@ pub struct Attempt {
 }
 
 /// The lines between nodes and the backend.
-pub(super) struct Lines {
+pub(super) struct BackendLines {
     /// Whether responses and notifications stay in order with each other.
     is_one_stream: bool,
-    lines: BTreeMap<NodeIndex, Line>,
+    lines: BTreeMap<NodeIndex, BackendLine>,
 }
 
-struct Line {
+struct BackendLine {
     delays: Stream,
     /// When the latest message of each pace arrives at the node.
-    latest: BTreeMap<Pace, Time>,
+    latest: BTreeMap<LatencyClass, Time>,
     /// The messages held while the line was dead, with their destinations, oldest first.
     waiting: Vec<(LineEnd, DiscoveryEvent)>,
 }
@@ -58,14 +58,14 @@ pub(super) enum LineEnd {
 
 /// The latency class of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Pace {
+pub(super) enum LatencyClass {
     /// A response that a client waits for.
     Answer,
     /// A notification that no client waits for.
     News,
 }
 
-impl Lines {
+impl BackendLines {
     /// Lines on which notifications and responses are ordered separately.
     pub fn of_two_streams() -> Self {
         Self { is_one_stream: false, lines: BTreeMap::new() }
@@ -77,14 +77,20 @@ impl Lines {
     }
 
     /// Sends a message to the backend.
-    pub fn ask(&mut self, room: &mut Room<'_>, node: NodeIndex, word: DiscoveryEvent) {
-        let after = self.line(room, node).takes(room, Pace::Answer);
+    pub fn ask(&mut self, room: &mut SourceContext<'_>, node: NodeIndex, word: DiscoveryEvent) {
+        let after = self.line(room, node).takes(room, LatencyClass::Answer);
         room.at_backend(after, word);
     }
 
     /// Sends a message to a node, ordered after earlier messages of its kind.
-    pub fn tell(&mut self, room: &mut Room<'_>, node: NodeIndex, pace: Pace, word: DiscoveryEvent) {
-        let stream = if self.is_one_stream { Pace::News } else { pace };
+    pub fn tell(
+        &mut self,
+        room: &mut SourceContext<'_>,
+        node: NodeIndex,
+        pace: LatencyClass,
+        word: DiscoveryEvent,
+    ) {
+        let stream = if self.is_one_stream { LatencyClass::News } else { pace };
         let line = self.line(room, node);
         let at = room.now + line.takes(room, pace);
         let latest = line.latest.entry(stream).or_default();
@@ -96,7 +102,7 @@ impl Lines {
     /// is dead.
     pub fn arrives(
         &mut self,
-        room: &Room<'_>,
+        room: &SourceContext<'_>,
         node: NodeIndex,
         end: LineEnd,
         word: DiscoveryEvent,
@@ -109,7 +115,7 @@ impl Lines {
     }
 
     /// Restores the line. Held messages arrive before those in flight.
-    pub fn mend(&mut self, room: &mut Room<'_>, node: NodeIndex) {
+    pub fn mend(&mut self, room: &mut SourceContext<'_>, node: NodeIndex) {
         for (end, word) in std::mem::take(&mut self.line(room, node).waiting) {
             match end {
                 LineEnd::Node => room.at_node(Duration::ZERO, node, word),
@@ -125,8 +131,8 @@ impl Lines {
         }
     }
 
-    fn line(&mut self, room: &Room<'_>, node: NodeIndex) -> &mut Line {
-        self.lines.entry(node).or_insert_with(|| Line {
+    fn line(&mut self, room: &SourceContext<'_>, node: NodeIndex) -> &mut BackendLine {
+        self.lines.entry(node).or_insert_with(|| BackendLine {
             delays: room.stream("line", &[node.0.into()]),
             latest: BTreeMap::new(),
             waiting: Vec::new(),
@@ -134,11 +140,11 @@ impl Lines {
     }
 }
 
-impl Line {
-    fn takes(&mut self, room: &Room<'_>, pace: Pace) -> Duration {
+impl BackendLine {
+    fn takes(&mut self, room: &SourceContext<'_>, pace: LatencyClass) -> Duration {
         let most = match pace {
-            Pace::News => room.within,
-            Pace::Answer => room.within / QUESTION_SHARE,
+            LatencyClass::News => room.within,
+            LatencyClass::Answer => room.within / QUESTION_SHARE,
         };
         self.delays.span(&WORD) + self.delays.span(&(Duration::ZERO..=most))
     }
@@ -147,15 +153,15 @@ impl Line {
 /// A client's latest attempt and its retry state.
 pub(super) struct Attempts {
     latest: Attempt,
-    tries: Tries,
+    tries: RetryState,
 }
 
 impl Attempts {
-    pub fn new(room: &Room<'_>, node: NodeIndex) -> Self {
+    pub fn new(room: &SourceContext<'_>, node: NodeIndex) -> Self {
         let start = room.starts(node);
         let chances = room.stream("attempts", &[node.0.into(), start.into()]);
         let latest = Attempt { node, start, number: 0 };
-        Self { latest, tries: Tries::new(chances) }
+        Self { latest, tries: RetryState::new(chances) }
     }
 
     /// Starts a new attempt.
@@ -183,7 +189,7 @@ impl Alarm {
     /// Schedules `word` at the deadline, unless it is already scheduled earlier.
     pub fn set(
         &mut self,
-        room: &mut Room<'_>,
+        room: &mut SourceContext<'_>,
         node: NodeIndex,
         deadline: Option<Instant>,
         word: impl FnOnce(Instant) -> DiscoveryEvent,
@@ -209,6 +215,6 @@ impl Alarm {
 
 /// Whether the backend hangs during this outage (a dead machine) or rejects connections (a dead
 /// process).
-pub(super) fn hangs(room: &Room<'_>, outage: u64) -> bool {
+pub(super) fn hangs(room: &SourceContext<'_>, outage: u64) -> bool {
     room.stream("outage", &[outage]).below(2) == 0
 }

@@ -6,11 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use peer_ring_discovery_core::said::Said;
+use peer_ring_discovery_core::said::ReportedNodes;
 
-use super::outage::Turn;
-use super::room::Room;
-use super::{DiscoveryEvent, Ends};
+use super::outage::OutageEdge;
+use super::room::SourceContext;
+use super::{DiscoveryEvent, SourceModel};
 use crate::world::event::NodeIndex;
 use crate::world::random::Stream;
 
@@ -30,7 +30,7 @@ struct NodeList {
     list: BTreeSet<NodeIndex>,
     /// Whether it has been written once.
     is_written: bool,
-    said: Said,
+    said: ReportedNodes,
 }
 
 /// What happens to a node's list.
@@ -47,19 +47,19 @@ impl Lists {
         Self { seed, there: BTreeSet::new(), delays: BTreeMap::new(), clients: BTreeMap::new() }
     }
 
-    fn plan_all(&mut self, room: &mut Room<'_>, node: NodeIndex) {
+    fn plan_all(&mut self, room: &mut SourceContext<'_>, node: NodeIndex) {
         for about in all(room) {
             self.plan(room, node, about);
         }
         room.at_node(room.within, node, DiscoveryEvent::Listed(ListEvent::All));
     }
 
-    fn plan_of(&mut self, room: &mut Room<'_>, about: NodeIndex) {
+    fn plan_of(&mut self, room: &mut SourceContext<'_>, about: NodeIndex) {
         let nodes: Vec<_> = self.clients.keys().copied().filter(|node| *node != about).collect();
         nodes.into_iter().for_each(|node| self.plan(room, node, about));
     }
 
-    fn plan(&mut self, room: &mut Room<'_>, node: NodeIndex, about: NodeIndex) {
+    fn plan(&mut self, room: &mut SourceContext<'_>, node: NodeIndex, about: NodeIndex) {
         let (seed, numbers) = (self.seed, [node.0.into(), about.0.into()]);
         let stream = || Stream::new(seed, "discovery", &numbers);
         let delays = self.delays.entry((node, about)).or_insert_with(stream);
@@ -71,8 +71,8 @@ impl Lists {
     }
 }
 
-impl Ends for Lists {
-    fn start(&mut self, room: &mut Room<'_>, node: NodeIndex) {
+impl SourceModel for Lists {
+    fn start(&mut self, room: &mut SourceContext<'_>, node: NodeIndex) {
         self.clients.insert(node, NodeList::default());
         let is_new = self.there.insert(node);
         self.plan_all(room, node);
@@ -81,14 +81,14 @@ impl Ends for Lists {
         }
     }
 
-    fn stop(&mut self, room: &mut Room<'_>, node: NodeIndex, said_goodbye: bool) {
+    fn stop(&mut self, room: &mut SourceContext<'_>, node: NodeIndex, said_goodbye: bool) {
         self.clients.remove(&node);
         if said_goodbye && self.there.remove(&node) {
             self.plan_of(room, node);
         }
     }
 
-    fn at_node(&mut self, room: &mut Room<'_>, node: NodeIndex, word: DiscoveryEvent) {
+    fn at_node(&mut self, room: &mut SourceContext<'_>, node: NodeIndex, word: DiscoveryEvent) {
         let DiscoveryEvent::Listed(word) = word else {
             unreachable!("{word:?} is none of a list's");
         };
@@ -121,24 +121,26 @@ impl Ends for Lists {
         facts.into_iter().for_each(|fact| room.say(node, fact));
     }
 
-    fn at_backend(&mut self, _: &mut Room<'_>, word: DiscoveryEvent) {
+    fn at_backend(&mut self, _: &mut SourceContext<'_>, word: DiscoveryEvent) {
         unreachable!("nobody but nodes has a list: {word:?}");
     }
 
-    fn turn(&mut self, room: &mut Room<'_>, turn: Turn) {
+    fn turn(&mut self, room: &mut SourceContext<'_>, turn: OutageEdge) {
         match turn {
-            Turn::Out | Turn::Stale(_) | Turn::Clock(_) => {}
-            Turn::Back => {
+            OutageEdge::Out | OutageEdge::Stale(_) | OutageEdge::Clock(_) => {}
+            OutageEdge::Back => {
                 let nodes: Vec<_> = self.clients.keys().copied().collect();
                 nodes.into_iter().for_each(|node| self.plan_all(room, node));
             }
-            Turn::Fresh(node) => self.plan_all(room, node),
-            Turn::Hidden(node, about) | Turn::Shown(node, about) => self.plan(room, node, about),
+            OutageEdge::Fresh(node) => self.plan_all(room, node),
+            OutageEdge::Hidden(node, about) | OutageEdge::Shown(node, about) => {
+                self.plan(room, node, about)
+            }
         }
     }
 }
 
-fn all(room: &Room<'_>) -> impl Iterator<Item = NodeIndex> + use<> {
+fn all(room: &SourceContext<'_>) -> impl Iterator<Item = NodeIndex> + use<> {
     let count = u8::try_from(room.nodes.len()).expect("at most a hundred");
     (0..count).map(NodeIndex)
 }

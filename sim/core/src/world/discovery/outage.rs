@@ -14,7 +14,7 @@ pub(super) struct Outage {
 
 /// The start or end of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Turn {
+pub(super) enum OutageEdge {
     /// The backend stops responding, and no gossip arrives.
     Out,
     /// The backend is back.
@@ -52,31 +52,31 @@ impl Outage {
         !self.hidden.contains_key(&(node, about))
     }
 
-    pub fn begin_outage(&mut self) -> Option<Turn> {
+    pub fn begin_outage(&mut self) -> Option<OutageEdge> {
         self.outages += 1;
-        (self.outages == 1).then_some(Turn::Out)
+        (self.outages == 1).then_some(OutageEdge::Out)
     }
 
-    pub fn end_outage(&mut self) -> Option<Turn> {
+    pub fn end_outage(&mut self) -> Option<OutageEdge> {
         let is_over = self.outages == 1;
         self.outages = self.outages.saturating_sub(1);
-        is_over.then_some(Turn::Back)
+        is_over.then_some(OutageEdge::Back)
     }
 
-    pub fn begin_stale(&mut self, node: NodeIndex) -> Option<Turn> {
-        raise(&mut self.stale, node).then_some(Turn::Stale(node))
+    pub fn begin_stale(&mut self, node: NodeIndex) -> Option<OutageEdge> {
+        raise(&mut self.stale, node).then_some(OutageEdge::Stale(node))
     }
 
-    pub fn end_stale(&mut self, node: NodeIndex) -> Option<Turn> {
-        lift(&mut self.stale, node).then_some(Turn::Fresh(node))
+    pub fn end_stale(&mut self, node: NodeIndex) -> Option<OutageEdge> {
+        lift(&mut self.stale, node).then_some(OutageEdge::Fresh(node))
     }
 
-    pub fn hide(&mut self, node: NodeIndex, about: NodeIndex) -> Option<Turn> {
-        raise(&mut self.hidden, (node, about)).then_some(Turn::Hidden(node, about))
+    pub fn hide(&mut self, node: NodeIndex, about: NodeIndex) -> Option<OutageEdge> {
+        raise(&mut self.hidden, (node, about)).then_some(OutageEdge::Hidden(node, about))
     }
 
-    pub fn unhide(&mut self, node: NodeIndex, about: NodeIndex) -> Option<Turn> {
-        lift(&mut self.hidden, (node, about)).then_some(Turn::Shown(node, about))
+    pub fn unhide(&mut self, node: NodeIndex, about: NodeIndex) -> Option<OutageEdge> {
+        lift(&mut self.hidden, (node, about)).then_some(OutageEdge::Shown(node, about))
     }
 }
 
@@ -108,11 +108,11 @@ mod tests {
     fn what_two_faults_do_is_over_with_the_second() {
         let node = NodeIndex(1);
         let mut outage = Outage::default();
-        assert_eq!(outage.begin_stale(node), Some(Turn::Stale(node)));
+        assert_eq!(outage.begin_stale(node), Some(OutageEdge::Stale(node)));
         assert_eq!(outage.begin_stale(node), None);
         assert_eq!(outage.end_stale(node), None);
         assert!(outage.is_blind(node));
-        assert_eq!(outage.end_stale(node), Some(Turn::Fresh(node)));
+        assert_eq!(outage.end_stale(node), Some(OutageEdge::Fresh(node)));
         assert!(!outage.is_blind(node));
         assert_eq!(outage.end_stale(node), None);
     }

@@ -10,14 +10,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use peer_ring_core::actor::Instant;
-use peer_ring_discovery_core::registry::{Change, In, Question as Core};
+use peer_ring_discovery_core::registry::{Change, In, RegistryRequest as Core};
 
 use self::client::RegistryClient;
-use self::store::Store;
-use super::line::{Attempt, LineEnd, Lines};
-use super::outage::Turn;
-use super::room::Room;
-use super::{DiscoveryEvent, Ends};
+use self::store::RegistryStore;
+use super::line::{Attempt, BackendLines, LineEnd};
+use super::outage::OutageEdge;
+use super::room::SourceContext;
+use super::{DiscoveryEvent, SourceModel};
 use crate::world::event::NodeIndex;
 
 /// Which registry it is.
@@ -33,7 +33,7 @@ pub(super) enum Dialect {
 impl Dialect {
     /// The TTL of a node's lease: either as in production, or so short that the lease sometimes
     /// expires.
-    fn ttl(self, room: &Room<'_>, node: NodeIndex) -> Duration {
+    fn ttl(self, room: &SourceContext<'_>, node: NodeIndex) -> Duration {
         let ttls_s = match self {
             Self::Etcd => [2, 3, 10],
             Self::Zookeeper => [2, 4, 6],
@@ -43,11 +43,11 @@ impl Dialect {
 }
 
 /// The backend and the clients of this source.
-pub(super) struct Registry {
+pub(super) struct RegistryModel {
     dialect: Dialect,
-    store: Store,
+    store: RegistryStore,
     clients: BTreeMap<NodeIndex, RegistryClient>,
-    lines: Lines,
+    lines: BackendLines,
 }
 
 /// An event at the backend or at a client.
@@ -60,7 +60,7 @@ pub enum RegistryEvent {
         /// The request number.
         number: u32,
         /// The request.
-        question: Question,
+        question: ClientRequest,
     },
     /// A leaving node revokes its lease.
     GivenBack {
@@ -106,7 +106,7 @@ pub enum RegistryEvent {
 
 /// A client's request.
 #[derive(Clone, Debug)]
-pub enum Question {
+pub enum ClientRequest {
     /// A request from the production decider.
     Decided(Core),
     /// A lease keep-alive. Other requests do not wait for its response.
@@ -121,24 +121,24 @@ pub enum Question {
     },
 }
 
-impl Registry {
+impl RegistryModel {
     pub(super) fn new(dialect: Dialect) -> Self {
         let lines = match dialect {
-            Dialect::Etcd => Lines::of_two_streams(),
-            Dialect::Zookeeper => Lines::of_one_stream(),
+            Dialect::Etcd => BackendLines::of_two_streams(),
+            Dialect::Zookeeper => BackendLines::of_one_stream(),
         };
-        Self { dialect, store: Store::new(dialect), clients: BTreeMap::new(), lines }
+        Self { dialect, store: RegistryStore::new(dialect), clients: BTreeMap::new(), lines }
     }
 }
 
-impl Ends for Registry {
-    fn start(&mut self, room: &mut Room<'_>, node: NodeIndex) {
+impl SourceModel for RegistryModel {
+    fn start(&mut self, room: &mut SourceContext<'_>, node: NodeIndex) {
         let mut client = RegistryClient::new(room, node, self.dialect);
         client.begin(room, &mut self.lines);
         self.clients.insert(node, client);
     }
 
-    fn stop(&mut self, room: &mut Room<'_>, node: NodeIndex, said_goodbye: bool) {
+    fn stop(&mut self, room: &mut SourceContext<'_>, node: NodeIndex, said_goodbye: bool) {
         self.lines.cut(node);
         self.store.hang_up(node);
         let lease = self.clients.remove(&node).and_then(|client| client.lease());
@@ -151,7 +151,7 @@ impl Ends for Registry {
         }
     }
 
-    fn at_node(&mut self, room: &mut Room<'_>, node: NodeIndex, word: DiscoveryEvent) {
+    fn at_node(&mut self, room: &mut SourceContext<'_>, node: NodeIndex, word: DiscoveryEvent) {
         let DiscoveryEvent::Registry(word) = word else {
             unreachable!("{word:?} is none of a registry's");
         };
@@ -167,7 +167,7 @@ impl Ends for Registry {
         }
     }
 
-    fn at_backend(&mut self, room: &mut Room<'_>, word: DiscoveryEvent) {
+    fn at_backend(&mut self, room: &mut SourceContext<'_>, word: DiscoveryEvent) {
         let DiscoveryEvent::Registry(word) = word else {
             unreachable!("{word:?} is none of a registry's");
         };
@@ -198,16 +198,16 @@ impl Ends for Registry {
         }
     }
 
-    fn turn(&mut self, room: &mut Room<'_>, turn: Turn) {
+    fn turn(&mut self, room: &mut SourceContext<'_>, turn: OutageEdge) {
         match turn {
-            Turn::Out => self.store.go_out(room, &mut self.lines),
-            Turn::Back => self.store.come_back(room),
-            Turn::Stale(_) => {}
-            Turn::Fresh(node) => self.lines.mend(room, node),
-            Turn::Hidden(node, about) | Turn::Shown(node, about) => {
+            OutageEdge::Out => self.store.go_out(room, &mut self.lines),
+            OutageEdge::Back => self.store.come_back(room),
+            OutageEdge::Stale(_) => {}
+            OutageEdge::Fresh(node) => self.lines.mend(room, node),
+            OutageEdge::Hidden(node, about) | OutageEdge::Shown(node, about) => {
                 self.store.show(room, &mut self.lines, node, about);
             }
-            Turn::Clock(node) => {
+            OutageEdge::Clock(node) => {
                 if let Some(client) = self.clients.get_mut(&node) {
                     client.wind(room);
                 }

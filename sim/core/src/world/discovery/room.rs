@@ -16,7 +16,7 @@ use crate::world::random::Stream;
 use crate::world::time::Time;
 
 /// The world as the ends of a source see it.
-pub(super) struct Room<'a> {
+pub(super) struct SourceContext<'a> {
     pub(super) seed: u64,
     pub(super) now: Time,
     /// The maximum latency between a node and the backend.
@@ -26,11 +26,11 @@ pub(super) struct Room<'a> {
     pub(super) founders: Vec<NodeIndex>,
     pub(super) nodes: &'a [Node],
     pub(super) network: &'a mut Network,
-    pub(super) orders: Vec<Order>,
+    pub(super) orders: Vec<SourceOrder>,
 }
 
 /// What the ends of a source ask for.
-pub(super) enum Order {
+pub(super) enum SourceOrder {
     /// Reports a fact to the node.
     Say(NodeIndex, Fact),
     /// Schedules an event at the client of the node's current start.
@@ -39,27 +39,27 @@ pub(super) enum Order {
     AtBackend { at: Time, word: DiscoveryEvent },
 }
 
-impl Room<'_> {
+impl SourceContext<'_> {
     /// Reports a fact to a node.
     pub(super) fn say(&mut self, node: NodeIndex, fact: Fact) {
-        self.orders.push(Order::Say(node, fact));
+        self.orders.push(SourceOrder::Say(node, fact));
     }
 
     /// Schedules an event at a node's client after a delay. It is dropped if the node goes down
     /// first.
     pub(super) fn at_node(&mut self, after: Duration, node: NodeIndex, word: DiscoveryEvent) {
-        self.orders.push(Order::AtNode { at: self.now + after, node, word });
+        self.orders.push(SourceOrder::AtNode { at: self.now + after, node, word });
     }
 
     /// Schedules an event at the backend after a delay.
     pub(super) fn at_backend(&mut self, after: Duration, word: DiscoveryEvent) {
-        self.orders.push(Order::AtBackend { at: self.now + after, word });
+        self.orders.push(SourceOrder::AtBackend { at: self.now + after, word });
     }
 
     /// Schedules an event at a node's client for when the node's clock shows `tick`.
     pub(super) fn when(&mut self, tick: Instant, node: NodeIndex, word: DiscoveryEvent) {
         let at = self.nodes[node.at()].clock.when(tick).max(self.now);
-        self.orders.push(Order::AtNode { at, node, word });
+        self.orders.push(SourceOrder::AtNode { at, node, word });
     }
 
     /// What the clocks of a node show.
@@ -98,7 +98,7 @@ impl Room<'_> {
         word: impl Fn(Bytes) -> DiscoveryEvent,
     ) {
         for (at, bytes) in self.network.send_datagram(self.now, hop, bytes) {
-            self.orders.push(Order::AtNode { at, node: hop.to, word: word(bytes) });
+            self.orders.push(SourceOrder::AtNode { at, node: hop.to, word: word(bytes) });
         }
     }
 }

@@ -13,9 +13,9 @@ use bytes::Bytes;
 use peer_ring_core::actor::{Actor, Instant, Outbox};
 use peer_ring_discovery_core::swim::{Agent, In, Key, Out, Settings};
 
-use super::outage::Turn;
-use super::room::Room;
-use super::{DiscoveryEvent, Ends};
+use super::outage::OutageEdge;
+use super::room::SourceContext;
+use super::{DiscoveryEvent, SourceModel};
 use crate::world::event::{Hop, NodeIndex};
 use crate::world::random::Stream;
 
@@ -96,7 +96,7 @@ impl Gossip {
 }
 
 impl SwimAgent {
-    fn new(room: &Room<'_>, node: NodeIndex) -> Self {
+    fn new(room: &SourceContext<'_>, node: NodeIndex) -> Self {
         let numbers = [node.0.into(), room.starts(node).into()];
         let (start, seed) = (room.clock(node).wall.0, room.stream("gossip", &numbers).draw());
         let agent = Agent::new(settings(), room.sighting(node), place(node), start, seed);
@@ -108,13 +108,13 @@ impl SwimAgent {
         }
     }
 
-    fn take(&mut self, room: &mut Room<'_>, node: NodeIndex, input: In) {
+    fn take(&mut self, room: &mut SourceContext<'_>, node: NodeIndex, input: In) {
         let mut out = Outbox::new();
         self.agent.handle(room.clock(node), input, &mut out);
         self.perform(room, node, &mut out);
     }
 
-    fn wake(&mut self, room: &mut Room<'_>, node: NodeIndex) {
+    fn wake(&mut self, room: &mut SourceContext<'_>, node: NodeIndex) {
         let now = room.clock(node);
         // An obsolete wake, or one scheduled while the clock ran faster.
         if self.armed.is_none_or(|armed| armed > now.tick) {
@@ -128,7 +128,7 @@ impl SwimAgent {
         self.perform(room, node, &mut out);
     }
 
-    fn perform(&mut self, room: &mut Room<'_>, node: NodeIndex, out: &mut Outbox<Out>) {
+    fn perform(&mut self, room: &mut SourceContext<'_>, node: NodeIndex, out: &mut Outbox<Out>) {
         while let Some(order) = out.pop() {
             match order {
                 Out::Send { to, bytes } => send(room, Hop { from: node, to: at(to) }, bytes.into()),
@@ -159,13 +159,13 @@ impl SwimAgent {
         self.armed
     }
 
-    fn arm_at_node(&mut self, room: &mut Room<'_>, node: NodeIndex) {
+    fn arm_at_node(&mut self, room: &mut SourceContext<'_>, node: NodeIndex) {
         if let Some(tick) = self.arm() {
             room.when(tick, node, DiscoveryEvent::Swim(SwimEvent::Wake));
         }
     }
 
-    fn arm_leaving(&mut self, room: &mut Room<'_>, node: NodeIndex) {
+    fn arm_leaving(&mut self, room: &mut SourceContext<'_>, node: NodeIndex) {
         if let Some(tick) = self.arm() {
             let after = room.nodes[node.at()].clock.when(tick).since(room.now);
             room.at_backend(after, DiscoveryEvent::Swim(SwimEvent::WakeLeaving(node)));
@@ -173,15 +173,15 @@ impl SwimAgent {
     }
 }
 
-impl Ends for Gossip {
-    fn start(&mut self, room: &mut Room<'_>, node: NodeIndex) {
+impl SourceModel for Gossip {
+    fn start(&mut self, room: &mut SourceContext<'_>, node: NodeIndex) {
         self.leaving.remove(&node);
         let mut client = SwimAgent::new(room, node);
         client.arm_at_node(room, node);
         self.clients.insert(node, client);
     }
 
-    fn stop(&mut self, room: &mut Room<'_>, node: NodeIndex, said_goodbye: bool) {
+    fn stop(&mut self, room: &mut SourceContext<'_>, node: NodeIndex, said_goodbye: bool) {
         let Some(mut client) = self.clients.remove(&node).filter(|_| said_goodbye) else {
             return;
         };
@@ -191,7 +191,7 @@ impl Ends for Gossip {
         self.leaving.insert(node, client);
     }
 
-    fn at_node(&mut self, room: &mut Room<'_>, node: NodeIndex, word: DiscoveryEvent) {
+    fn at_node(&mut self, room: &mut SourceContext<'_>, node: NodeIndex, word: DiscoveryEvent) {
         let (DiscoveryEvent::Swim(word), Some(client)) = (word, self.clients.get_mut(&node)) else {
             unreachable!("{node} is up, and gossips");
         };
@@ -213,7 +213,7 @@ impl Ends for Gossip {
         client.arm_at_node(room, node);
     }
 
-    fn at_backend(&mut self, room: &mut Room<'_>, word: DiscoveryEvent) {
+    fn at_backend(&mut self, room: &mut SourceContext<'_>, word: DiscoveryEvent) {
         let DiscoveryEvent::Swim(SwimEvent::WakeLeaving(node)) = word else {
             unreachable!("gossip has no backend: {word:?}");
         };
@@ -224,17 +224,20 @@ impl Ends for Gossip {
         }
     }
 
-    fn turn(&mut self, room: &mut Room<'_>, turn: Turn) {
+    fn turn(&mut self, room: &mut SourceContext<'_>, turn: OutageEdge) {
         match turn {
-            Turn::Clock(node) => {
+            OutageEdge::Clock(node) => {
                 if let Some(client) = self.clients.get_mut(&node) {
                     client.armed = None;
                     client.arm_at_node(room, node);
                 }
             }
             // This only changes whether datagrams sent from now on are lost.
-            Turn::Out | Turn::Back => {}
-            Turn::Stale(_) | Turn::Fresh(_) | Turn::Hidden(..) | Turn::Shown(..) => {}
+            OutageEdge::Out | OutageEdge::Back => {}
+            OutageEdge::Stale(_)
+            | OutageEdge::Fresh(_)
+            | OutageEdge::Hidden(..)
+            | OutageEdge::Shown(..) => {}
         }
     }
 }
@@ -251,13 +254,13 @@ fn settings() -> Settings {
     }
 }
 
-fn seeds(room: &Room<'_>) -> impl Iterator<Item = NodeIndex> {
+fn seeds(room: &SourceContext<'_>) -> impl Iterator<Item = NodeIndex> {
     let founders = room.founders.iter().copied();
     let all = (0..).map(NodeIndex).take(room.nodes.len());
     founders.chain(all.filter(|node| !room.founders.contains(node))).take(SEEDS_MAX)
 }
 
-fn send(room: &mut Room<'_>, hop: Hop, bytes: Bytes) {
+fn send(room: &mut SourceContext<'_>, hop: Hop, bytes: Bytes) {
     let Hop { from, to } = hop;
     let outage = room.outage;
     let is_dark = outage.is_blind(from) || outage.is_blind(to);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use peer_ring_core::actor::Instant;
-use peer_ring_discovery_core::retry::{Retry, Trouble, Verdict};
+use peer_ring_discovery_core::retry::{Retry, RetryDecision, Trouble};
 
 use crate::world::random::Stream;
 
@@ -11,13 +11,13 @@ use crate::world::random::Stream;
 const PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
 
 /// A client's retry state.
-pub(super) struct Tries {
+pub(super) struct RetryState {
     retry: Retry,
     works_since: Option<Instant>,
     chances: Stream,
 }
 
-impl Tries {
+impl RetryState {
     pub fn new(chances: Stream) -> Self {
         Self { retry: Retry::new(PAUSES), works_since: None, chances }
     }
@@ -35,8 +35,8 @@ impl Tries {
         }
         let chance = Duration::from_nanos(self.chances.below(1_000_000_000)).as_secs_f64();
         match self.retry.failed(&Trouble::Outage(String::new()), chance) {
-            Verdict::Again(pause) => now + pause,
-            Verdict::GiveUp => unreachable!("an outage never ends a source"),
+            RetryDecision::Again(pause) => now + pause,
+            RetryDecision::GiveUp => unreachable!("an outage never ends a source"),
         }
     }
 }

@@ -18,7 +18,7 @@ use crate::world::time::Time;
 #[derive(Clone, Debug, Default)]
 pub struct DiskRecords {
     /// The synced contents.
-    synced: Content,
+    synced: DiskContents,
     /// Changes written to the operating system but not synced, oldest first.
     written: Vec<Change>,
     /// Orders in flight, oldest first, each with its shard.
@@ -31,14 +31,14 @@ pub struct DiskRecords {
 
 /// The disk contents that a starting node finds.
 #[derive(Clone, Debug, Default)]
-pub struct Content {
+pub struct DiskContents {
     /// Records by partition and table key.
     pub records: BTreeMap<(PartitionId, Bytes), Record>,
     /// Each replica's place in the ring.
     pub places: BTreeMap<PartitionId, PersistedPlace>,
 }
 
-impl Content {
+impl DiskContents {
     fn take(&mut self, change: Change) {
         match change {
             Change::Record { partition, key, record } => {
@@ -160,7 +160,7 @@ impl DiskRecords {
     }
 
     /// The contents after a crash.
-    pub fn content(&self) -> &Content {
+    pub fn content(&self) -> &DiskContents {
         &self.synced
     }
 

@@ -1,8 +1,10 @@
 //! Horizontal layout: operation columns, node lanes and fault bars, and the labels that determine
 //! their widths.
 
-use crate::story::diagram::layout::{Arrow, BOX, Bar, Boxed, LETTER, LOST_AFTER, Layout, count};
-use crate::story::diagram::scene::{Said, Scene, asked_by};
+use crate::story::diagram::layout::{
+    Arrow, BOX, Bar, DiagramLayout, LETTER, LOST_AFTER, OperationBox, count,
+};
+use crate::story::diagram::scene::{Scene, ShownMessage, asked_by};
 use crate::story::diagram::wrap::{columns, shorten, wrap};
 use crate::story::{Arrival, Fate, Reception, Span, SpanKind};
 use crate::world::time::Time;
@@ -22,7 +24,7 @@ const FAULT_MAX: usize = 38;
 /// The distance between fault bars.
 const BAR: i32 = 14;
 
-impl Layout {
+impl DiagramLayout {
     /// Computes the horizontal positions.
     pub(super) fn across(scene: &Scene<'_>) -> Self {
         let arrows: Vec<Arrow> = scene.messages.iter().map(Arrow::of).collect();
@@ -58,7 +60,7 @@ impl Layout {
 }
 
 impl Arrow {
-    fn of(said: &Said<'_>) -> Self {
+    fn of(said: &ShownMessage<'_>) -> Self {
         let text = format!("{} {}", said.letter, said.message.label);
         let text = shorten(text.trim_start(), LABEL_MAX);
         let labels = match &said.message.fate {
@@ -82,7 +84,7 @@ impl Arrow {
 }
 
 /// With few clients, each gets its own column. Otherwise operations use any free column.
-fn boxes(scene: &Scene<'_>) -> (Vec<(i32, String)>, Vec<Boxed>) {
+fn boxes(scene: &Scene<'_>) -> (Vec<(i32, String)>, Vec<OperationBox>) {
     let name = |at: usize| scene.operations[at].operation.client.clone().unwrap_or_default();
     let mut names: Vec<String> = (0..scene.operations.len()).map(name).collect();
     names.sort();
@@ -107,7 +109,7 @@ fn boxes(scene: &Scene<'_>) -> (Vec<(i32, String)>, Vec<Boxed>) {
         lines.push(shorten(&asked_by(operation, scene.story), width));
         let answer = format!("{}: {}", operation.outcome.as_str(), operation.answer);
         lines.extend(wrap(&answer, width, 3));
-        boxes.push(Boxed { column, lines, ..Boxed::default() });
+        boxes.push(OperationBox { column, lines, ..OperationBox::default() });
     }
     if is_by_client {
         // Keep each client's columns adjacent.

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use crate::story::Fate;
-use crate::story::diagram::layout::{LINE, Layout, count};
-use crate::story::diagram::scene::{Order, Scene};
+use crate::story::diagram::layout::{DiagramLayout, LINE, count};
+use crate::story::diagram::scene::{CausalOrder, Scene};
 use crate::world::time::Time;
 
 /// The y coordinate of the first event.
@@ -14,10 +14,10 @@ const IDLE: Duration = Duration::from_millis(20);
 /// The height of a compressed idle period.
 const IDLE_HEIGHT: i32 = 46;
 
-impl Layout {
+impl DiagramLayout {
     /// Computes the vertical positions.
     pub(super) fn go_down(&mut self, scene: &Scene<'_>) {
-        Pass { free: Free::new(scene, self), scene, y: TOP, last: None }.run(self);
+        Pass { free: FreeRows::new(scene, self), scene, y: TOP, last: None }.run(self);
     }
 }
 
@@ -35,15 +35,15 @@ enum Mark {
 }
 
 /// The first free y coordinate in each area.
-struct Free {
+struct FreeRows {
     /// Between lanes: left of the first one, then right of each.
     gaps: Vec<i32>,
     columns: Vec<i32>,
     faults: i32,
 }
 
-impl Free {
-    fn new(scene: &Scene<'_>, layout: &Layout) -> Self {
+impl FreeRows {
+    fn new(scene: &Scene<'_>, layout: &DiagramLayout) -> Self {
         Self {
             gaps: vec![TOP; scene.nodes.len() + 1],
             columns: vec![TOP; layout.columns.len()],
@@ -55,13 +55,13 @@ impl Free {
 /// The state of the top-to-bottom pass.
 struct Pass<'a> {
     scene: &'a Scene<'a>,
-    free: Free,
+    free: FreeRows,
     y: i32,
     last: Option<Time>,
 }
 
 impl Pass<'_> {
-    fn run(mut self, layout: &mut Layout) {
+    fn run(mut self, layout: &mut DiagramLayout) {
         for (at, mark) in marks(self.scene) {
             self.pass_time(at, layout);
             self.place(mark, layout);
@@ -83,7 +83,7 @@ impl Pass<'_> {
     }
 
     /// Moves down for the elapsed time. Long periods are compressed.
-    fn pass_time(&mut self, at: Time, layout: &mut Layout) {
+    fn pass_time(&mut self, at: Time, layout: &mut DiagramLayout) {
         let Some(last) = self.last.replace(at) else {
             return;
         };
@@ -108,7 +108,7 @@ impl Pass<'_> {
         };
     }
 
-    fn place(&mut self, mark: Mark, layout: &mut Layout) {
+    fn place(&mut self, mark: Mark, layout: &mut DiagramLayout) {
         match mark {
             Mark::Begun(at) => self.begin(at, layout),
             Mark::Ended(at) => self.end(at, layout),
@@ -156,7 +156,7 @@ impl Pass<'_> {
         }
     }
 
-    fn begin(&mut self, at: usize, layout: &mut Layout) {
+    fn begin(&mut self, at: usize, layout: &mut DiagramLayout) {
         let bar = &mut layout.bars[at];
         match self.scene.spans[at].kind.node() {
             None => {
@@ -176,7 +176,7 @@ impl Pass<'_> {
         bar.bottom = bar.top;
     }
 
-    fn end(&mut self, at: usize, layout: &mut Layout) {
+    fn end(&mut self, at: usize, layout: &mut DiagramLayout) {
         let bar = &mut layout.bars[at];
         self.y = self.y.max(bar.top + LINE);
         match self.scene.spans[at].kind.node() {
@@ -220,32 +220,35 @@ fn marks(scene: &Scene<'_>) -> Vec<(Time, Mark)> {
     let mut marks = Vec::new();
     for (at, shown) in scene.operations.iter().enumerate() {
         let (invoked, turn) = (shown.operation.invoked, at + 1);
-        marks.push((invoked, Order::Turn(turn, 0), Mark::Asked(at)));
+        marks.push((invoked, CausalOrder::Turn(turn, 0), Mark::Asked(at)));
         marks.extend(shown.operation.returned.map(|returned| {
             let is_at_once = returned == invoked;
-            let order = if is_at_once { Order::Turn(turn, 3) } else { Order::Answered };
+            let order = if is_at_once { CausalOrder::Turn(turn, 3) } else { CausalOrder::Answered };
             (returned, order, Mark::Answered(at))
         }));
     }
     for (at, said) in scene.messages.iter().enumerate() {
         let (sent, turn) = (said.message.sent, scene.turn(said));
-        marks.push((sent, Order::Turn(turn, 1), Mark::Sent(at)));
+        marks.push((sent, CausalOrder::Turn(turn, 1), Mark::Sent(at)));
         match &said.message.fate {
-            Fate::Unsent | Fate::Lost => marks.push((sent, Order::Turn(turn, 2), Mark::Gone(at))),
+            Fate::Unsent | Fate::Lost => {
+                marks.push((sent, CausalOrder::Turn(turn, 2), Mark::Gone(at)))
+            }
             Fate::Arrived { arrivals, .. } => {
                 let arrived = arrivals.iter().enumerate();
-                marks.extend(
-                    arrived.map(|(which, it)| (it.at, Order::Arrived, Mark::Arrived(at, which))),
-                );
+                marks
+                    .extend(arrived.map(|(which, it)| {
+                        (it.at, CausalOrder::Arrived, Mark::Arrived(at, which))
+                    }));
             }
         }
     }
     for (at, span) in scene.spans.iter().enumerate() {
-        marks.push((scene.begin_of(span), Order::Begun, Mark::Begun(at)));
-        marks.extend(scene.end_of(span).map(|end| (end, Order::Ended, Mark::Ended(at))));
+        marks.push((scene.begin_of(span), CausalOrder::Begun, Mark::Begun(at)));
+        marks.extend(scene.end_of(span).map(|end| (end, CausalOrder::Ended, Mark::Ended(at))));
     }
     let violation = scene.story.violation.as_ref();
-    marks.extend(violation.map(|violation| (violation.at, Order::Seen, Mark::Seen)));
+    marks.extend(violation.map(|violation| (violation.at, CausalOrder::Seen, Mark::Seen)));
     marks.sort();
     marks.into_iter().map(|(at, _, mark)| (at, mark)).collect()
 }

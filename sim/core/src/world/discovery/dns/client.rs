@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use peer_ring_core::actor::{Actor, Instant, Outbox};
-use peer_ring_discovery_core::dns::{self, Directory, In, Out, Pace};
+use peer_ring_discovery_core::dns::{self, Directory, In, Out, QueryTiming};
 
-use super::{Answer, DnsEvent};
+use super::{DnsEvent, ResolverAnswer};
 use crate::world::discovery::DiscoveryEvent;
-use crate::world::discovery::room::Room;
+use crate::world::discovery::room::SourceContext;
 use crate::world::event::NodeIndex;
 use crate::world::random::Stream;
 
@@ -18,9 +18,9 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 const LEAST_MAX: Duration = Duration::from_millis(1);
 
 /// The production timings, except where runs are too short for them.
-fn pace() -> Pace {
+fn pace() -> QueryTiming {
     let millis = Duration::from_millis;
-    Pace {
+    QueryTiming {
         ttl: millis(1_000)..=millis(2_000),
         pauses: (millis(100), millis(2_000)),
         forget_after: millis(3_000),
@@ -42,7 +42,7 @@ pub(super) struct DnsClient {
 }
 
 impl DnsClient {
-    pub fn start(room: &mut Room<'_>, node: NodeIndex) -> Self {
+    pub fn start(room: &mut SourceContext<'_>, node: NodeIndex) -> Self {
         let start = room.starts(node);
         let draws = room.stream("dns client", &[node.0.into(), start.into()]);
         let directory = Directory::new(pace());
@@ -52,10 +52,10 @@ impl DnsClient {
     }
 
     /// Handles a due query or a timeout.
-    pub fn due(&mut self, room: &mut Room<'_>) {
+    pub fn due(&mut self, room: &mut SourceContext<'_>) {
         let tick = room.clock(self.node).tick;
         match self.waits_until {
-            Some(at) if at <= tick => self.take(room, dns::Answer::Failed),
+            Some(at) if at <= tick => self.take(room, dns::LookupResult::Failed),
             Some(_) => {}
             None if self.directory.deadline().is_some_and(|at| at <= tick) => self.wake(room),
             None => {}
@@ -63,28 +63,33 @@ impl DnsClient {
     }
 
     /// Handles a response, if it answers the latest query.
-    pub fn answered(&mut self, room: &mut Room<'_>, number: u32, answer: Answer) {
+    pub fn answered(&mut self, room: &mut SourceContext<'_>, number: u32, answer: ResolverAnswer) {
         if number != self.number || self.waits_until.is_none() {
             return;
         }
         let answer = match answer {
-            Answer::Failed => dns::Answer::Failed,
-            Answer::Records { nodes, .. } if nodes.is_empty() => dns::Answer::Nothing,
-            Answer::Records { nodes, ttl, is_whole } => {
+            ResolverAnswer::Failed => dns::LookupResult::Failed,
+            ResolverAnswer::Records { nodes, .. } if nodes.is_empty() => dns::LookupResult::Nothing,
+            ResolverAnswer::Records { nodes, ttl, is_whole } => {
                 let found = |node| {
                     let sighting = room.sighting(node);
                     (sighting.name, BTreeSet::from([sighting.address]))
                 };
                 let nodes: BTreeMap<_, _> = nodes.into_iter().map(found).collect();
-                dns::Answer::Listed { nodes, ttl, is_whole }
+                dns::LookupResult::Listed { nodes, ttl, is_whole }
             }
         };
         self.take(room, answer);
     }
 
     /// Sends a resolver's response, unless the resolver drops the query.
-    pub fn is_answered(&mut self, room: &mut Room<'_>, number: u32, answer: Answer) {
-        let is_silent = answer == Answer::Failed && self.draws.below(4) == 0;
+    pub fn is_answered(
+        &mut self,
+        room: &mut SourceContext<'_>,
+        number: u32,
+        answer: ResolverAnswer,
+    ) {
+        let is_silent = answer == ResolverAnswer::Failed && self.draws.below(4) == 0;
         if !is_silent {
             let after = self.delay(room);
             room.at_node(
@@ -101,19 +106,19 @@ impl DnsClient {
     }
 
     /// Schedules the client's deadline according to the node's clock.
-    pub fn wind(&self, room: &mut Room<'_>) {
+    pub fn wind(&self, room: &mut SourceContext<'_>) {
         if let Some(at) = self.waits_until.or(self.directory.deadline()) {
             room.when(at, self.node, DiscoveryEvent::Dns(DnsEvent::Due));
         }
     }
 
-    fn wake(&mut self, room: &mut Room<'_>) {
+    fn wake(&mut self, room: &mut SourceContext<'_>) {
         let mut out = Outbox::new();
         self.directory.wake(room.clock(self.node), &mut out);
         self.perform(room, out);
     }
 
-    fn take(&mut self, room: &mut Room<'_>, answer: dns::Answer) {
+    fn take(&mut self, room: &mut SourceContext<'_>, answer: dns::LookupResult) {
         self.waits_until = None;
         let half = Duration::from_nanos(self.draws.below(500_000_000)).as_secs_f64();
         let mut out = Outbox::new();
@@ -122,7 +127,7 @@ impl DnsClient {
         self.perform(room, out);
     }
 
-    fn perform(&mut self, room: &mut Room<'_>, mut out: Outbox<Out>) {
+    fn perform(&mut self, room: &mut SourceContext<'_>, mut out: Outbox<Out>) {
         while let Some(order) = out.pop() {
             match order {
                 Out::Fact(fact) => room.say(self.node, fact),
@@ -132,7 +137,7 @@ impl DnsClient {
         self.wind(room);
     }
 
-    fn ask(&mut self, room: &mut Room<'_>) {
+    fn ask(&mut self, room: &mut SourceContext<'_>) {
         self.number += 1;
         self.waits_until = Some(room.clock(self.node).tick + TIMEOUT);
         if !room.outage.is_stale(self.node) {
@@ -143,7 +148,7 @@ impl DnsClient {
     }
 
     /// Half of a round-trip time.
-    fn delay(&mut self, room: &Room<'_>) -> Duration {
+    fn delay(&mut self, room: &SourceContext<'_>) -> Duration {
         let most = room.within / 2 + LEAST_MAX;
         self.draws.span(&(Duration::ZERO..=most))
     }

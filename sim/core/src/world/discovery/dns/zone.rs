@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{Answer, DnsEvent};
+use super::{DnsEvent, ResolverAnswer};
 use crate::world::discovery::DiscoveryEvent;
-use crate::world::discovery::room::Room;
+use crate::world::discovery::room::SourceContext;
 use crate::world::event::NodeIndex;
 use crate::world::random::{Chance, Stream};
 use crate::world::time::Time;
@@ -18,15 +18,15 @@ const EMPTY_FOR: Duration = Duration::from_millis(500);
 const STALE_TTL: Duration = Duration::from_secs(30);
 
 /// The records of a name, and the resolvers that cache them.
-pub(super) struct Zone {
-    habits: Habits,
+pub(super) struct DnsZone {
+    habits: ZoneBehaviour,
     /// The nodes that should have a record.
     there: BTreeSet<NodeIndex>,
     /// The nodes that have a record.
     records: BTreeSet<NodeIndex>,
     /// The zone is empty until this time.
     empty_until: Time,
-    resolvers: Vec<Option<Remembered>>,
+    resolvers: Vec<Option<CacheEntry>>,
     /// How many answers the server has given.
     answers: usize,
     /// How many resolver responses omitted a node.
@@ -35,7 +35,7 @@ pub(super) struct Zone {
 }
 
 /// The behaviour of this zone.
-struct Habits {
+struct ZoneBehaviour {
     ttl: Duration,
     /// Whether a node that is down has no record.
     has_only_living: bool,
@@ -49,15 +49,15 @@ struct Habits {
 
 /// A resolver's cache entry.
 #[derive(Clone)]
-struct Remembered {
+struct CacheEntry {
     nodes: BTreeSet<NodeIndex>,
     until: Time,
 }
 
-impl Zone {
+impl DnsZone {
     pub fn new(seed: u64) -> Self {
         let mut draws = Stream::new(seed, "dns zone", &[]);
-        let habits = Habits {
+        let habits = ZoneBehaviour {
             ttl: Duration::from_millis(draws.within(200..=2_000)),
             has_only_living: draws.below(2) == 0,
             serves_stale: draws.below(2) == 0,
@@ -81,7 +81,7 @@ impl Zone {
     }
 
     /// Schedules a zone update soon.
-    pub fn hurry(&mut self, room: &mut Room<'_>, word: DnsEvent) {
+    pub fn hurry(&mut self, room: &mut SourceContext<'_>, word: DnsEvent) {
         let after = self.draws.span(&(Duration::ZERO..=room.within / 2));
         room.at_backend(after, DiscoveryEvent::Dns(word));
     }
@@ -107,14 +107,19 @@ impl Zone {
     }
 
     /// What a resolver answers a node.
-    pub fn answer(&mut self, room: &Room<'_>, node: NodeIndex, draws: &mut Stream) -> Answer {
+    pub fn answer(
+        &mut self,
+        room: &SourceContext<'_>,
+        node: NodeIndex,
+        draws: &mut Stream,
+    ) -> ResolverAnswer {
         let is_founded = room.now >= FOUNDED_AT;
         if is_founded && draws.happens(self.habits.fails) {
-            return Answer::Failed;
+            return ResolverAnswer::Failed;
         }
         let resolver = draws.index(self.resolvers.len());
         let Some((mut nodes, ttl)) = self.resolve(room, resolver) else {
-            return Answer::Failed;
+            return ResolverAnswer::Failed;
         };
         nodes.retain(|about| *about == node || room.outage.shows(node, *about));
         let is_whole = !is_founded || !draws.happens(self.habits.fails);
@@ -122,17 +127,17 @@ impl Zone {
             leave_out(&mut nodes, self.partial);
             self.partial += 1;
         }
-        Answer::Records { nodes, ttl, is_whole }
+        ResolverAnswer::Records { nodes, ttl, is_whole }
     }
 
     /// A resolver's cached or freshly fetched records, and their remaining TTL.
     fn resolve(
         &mut self,
-        room: &Room<'_>,
+        room: &SourceContext<'_>,
         resolver: usize,
     ) -> Option<(BTreeSet<NodeIndex>, Duration)> {
         let remembered = self.resolvers[resolver].clone();
-        if let Some(Remembered { nodes, until }) = &remembered
+        if let Some(CacheEntry { nodes, until }) = &remembered
             && *until > room.now
         {
             return Some((nodes.clone(), until.since(room.now)));
@@ -143,7 +148,7 @@ impl Zone {
         }
         let nodes = self.ask_server(room.now);
         let ttl = if nodes.is_empty() { self.habits.ttl / 2 } else { self.habits.ttl };
-        self.resolvers[resolver] = Some(Remembered { nodes: nodes.clone(), until: room.now + ttl });
+        self.resolvers[resolver] = Some(CacheEntry { nodes: nodes.clone(), until: room.now + ttl });
         Some((nodes, ttl))
     }
 

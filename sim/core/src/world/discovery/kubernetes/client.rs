@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use peer_ring_core::actor::{Instant, Outbox};
-use peer_ring_discovery_core::kubernetes::{In, Out, View};
+use peer_ring_discovery_core::kubernetes::{In, Out, PodView};
 
 use super::KubernetesEvent;
-use super::wire::{Question, ServerMessage, Wire};
+use super::wire::{ApiConnection, ApiRequest, ServerMessage};
 use crate::world::discovery::DiscoveryEvent;
-use crate::world::discovery::room::Room;
-use crate::world::discovery::tries::Tries;
+use crate::world::discovery::room::SourceContext;
+use crate::world::discovery::tries::RetryState;
 use crate::world::event::NodeIndex;
 
 /// How long a watch lasts: production's is a minute, and runs are shorter than that.
@@ -23,10 +23,10 @@ const GONE_MAX: u32 = 2;
 
 /// The client of a node that is up.
 pub(super) struct KubernetesClient {
-    pub wire: Wire,
-    view: View,
-    tries: Tries,
-    doing: Doing,
+    pub wire: ApiConnection,
+    view: PodView,
+    tries: RetryState,
+    doing: ClientActivity,
     /// Counts requests and pauses. Messages of an earlier turn are stale.
     turn: u32,
     /// The deadline of the current state, on the node's clock.
@@ -36,7 +36,7 @@ pub(super) struct KubernetesClient {
 
 /// What a client does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Doing {
+enum ClientActivity {
     /// It waits before it tries again.
     Pausing,
     /// It waits for an answer.
@@ -50,14 +50,14 @@ enum Doing {
 }
 
 impl KubernetesClient {
-    pub fn start(room: &mut Room<'_>, node: NodeIndex) -> Self {
-        let wire = Wire::new(room, node);
+    pub fn start(room: &mut SourceContext<'_>, node: NodeIndex) -> Self {
+        let wire = ApiConnection::new(room, node);
         let draws = room.stream("kubernetes pauses", &[node.0.into(), wire.start.into()]);
         let mut client = Self {
             wire,
-            view: View::new(room.name(node).clone()),
-            tries: Tries::new(draws),
-            doing: Doing::Pausing,
+            view: PodView::new(room.name(node).clone()),
+            tries: RetryState::new(draws),
+            doing: ClientActivity::Pausing,
             turn: 0,
             deadline: Instant::default(),
             gone: 0,
@@ -67,42 +67,42 @@ impl KubernetesClient {
     }
 
     /// Handles a timeout or the end of a pause.
-    pub fn due(&mut self, room: &mut Room<'_>) {
+    pub fn due(&mut self, room: &mut SourceContext<'_>) {
         if room.clock(self.wire.node).tick < self.deadline {
             return;
         }
         match self.doing {
-            Doing::Pausing => self.attempt(room),
-            Doing::Asking | Doing::Watching { .. } => self.fail(room),
+            ClientActivity::Pausing => self.attempt(room),
+            ClientActivity::Asking | ClientActivity::Watching { .. } => self.fail(room),
         }
     }
 
     /// Handles a server message, if the client still waits for it.
-    pub fn told(&mut self, room: &mut Room<'_>, turn: u32, told: ServerMessage) {
+    pub fn told(&mut self, room: &mut SourceContext<'_>, turn: u32, told: ServerMessage) {
         if turn != self.turn {
             return;
         }
         let now = room.clock(self.wire.node).tick;
         match (told, &mut self.doing) {
-            (_, Doing::Pausing) => {}
+            (_, ClientActivity::Pausing) => {}
             (ServerMessage::Broken, _) => self.fail(room),
             (ServerMessage::Opened, doing) => {
-                *doing = Doing::Watching { since: now, is_new: true };
+                *doing = ClientActivity::Watching { since: now, is_new: true };
                 self.tries.work(now);
                 self.until(room, now + WATCH + TIMEOUT);
             }
             (ServerMessage::Says(In::Gone), _) => self.list_again(room),
-            (ServerMessage::Says(In::Ended), Doing::Watching { since, is_new: true })
+            (ServerMessage::Says(In::Ended), ClientActivity::Watching { since, is_new: true })
                 if now.since(*since) < WATCH_MIN =>
             {
                 self.fail(room);
             }
             (ServerMessage::Says(In::Ended), _) => self.view(room, In::Ended),
-            (ServerMessage::Says(input), Doing::Watching { is_new, .. }) => {
+            (ServerMessage::Says(input), ClientActivity::Watching { is_new, .. }) => {
                 (*is_new, self.gone) = (false, 0);
                 self.view(room, input);
             }
-            (ServerMessage::Says(input), Doing::Asking) => {
+            (ServerMessage::Says(input), ClientActivity::Asking) => {
                 self.tries.work(now);
                 self.view(room, input);
             }
@@ -110,24 +110,24 @@ impl KubernetesClient {
     }
 
     /// The server is gone. A waiting client is either notified or left to time out.
-    pub fn cut_off(&mut self, room: &mut Room<'_>) {
-        if self.doing != Doing::Pausing {
+    pub fn cut_off(&mut self, room: &mut SourceContext<'_>) {
+        if self.doing != ClientActivity::Pausing {
             self.wire.fail(room, self.turn);
         }
     }
 
     /// Schedules the client's deadline according to the node's clock.
-    pub fn wind(&self, room: &mut Room<'_>) {
+    pub fn wind(&self, room: &mut SourceContext<'_>) {
         room.when(self.deadline, self.wire.node, DiscoveryEvent::Kubernetes(KubernetesEvent::Due));
     }
 
-    fn attempt(&mut self, room: &mut Room<'_>) {
+    fn attempt(&mut self, room: &mut SourceContext<'_>) {
         self.gone = 0;
         self.view(room, In::Started);
     }
 
     /// Lists again, unless each freshly listed version is already gone.
-    fn list_again(&mut self, room: &mut Room<'_>) {
+    fn list_again(&mut self, room: &mut SourceContext<'_>) {
         self.gone += 1;
         if self.gone > GONE_MAX {
             return self.fail(room);
@@ -135,34 +135,34 @@ impl KubernetesClient {
         self.view(room, In::Gone);
     }
 
-    fn view(&mut self, room: &mut Room<'_>, input: In) {
+    fn view(&mut self, room: &mut SourceContext<'_>, input: In) {
         let mut out = Outbox::new();
         self.view.handle(input, &mut out);
         while let Some(order) = out.pop() {
             match order {
                 Out::Say(fact) => room.say(self.wire.node, fact),
-                Out::List => self.ask(room, Question::List),
-                Out::Watch { version } => self.ask(room, Question::Watch(version)),
+                Out::List => self.ask(room, ApiRequest::List),
+                Out::Watch { version } => self.ask(room, ApiRequest::Watch(version)),
                 Out::Warn(_) => {}
             }
         }
     }
 
-    fn ask(&mut self, room: &mut Room<'_>, question: Question) {
+    fn ask(&mut self, room: &mut SourceContext<'_>, question: ApiRequest) {
         self.turn += 1;
-        self.doing = Doing::Asking;
+        self.doing = ClientActivity::Asking;
         self.until(room, room.clock(self.wire.node).tick + TIMEOUT);
         self.wire.ask(room, self.turn, question);
     }
 
-    fn fail(&mut self, room: &mut Room<'_>) {
+    fn fail(&mut self, room: &mut SourceContext<'_>) {
         self.turn += 1;
-        self.doing = Doing::Pausing;
+        self.doing = ClientActivity::Pausing;
         let until = self.tries.fail(room.clock(self.wire.node).tick);
         self.until(room, until);
     }
 
-    fn until(&mut self, room: &mut Room<'_>, deadline: Instant) {
+    fn until(&mut self, room: &mut SourceContext<'_>, deadline: Instant) {
         self.deadline = deadline;
         self.wind(room);
     }

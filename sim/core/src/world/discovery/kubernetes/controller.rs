@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::KubernetesEvent;
 use super::server::Slice;
 use crate::world::discovery::DiscoveryEvent;
-use crate::world::discovery::room::Room;
+use crate::world::discovery::room::SourceContext;
 use crate::world::event::NodeIndex;
 use crate::world::random::Stream;
 
@@ -41,7 +41,7 @@ impl Controller {
     }
 
     /// A node starts: in the pod that it had, or in a new one.
-    pub fn start(&mut self, room: &mut Room<'_>, node: NodeIndex) {
+    pub fn start(&mut self, room: &mut SourceContext<'_>, node: NodeIndex) {
         let start = room.starts(node);
         let new = Endpoint { node, pod: start, is_ready: true };
         let mut draws = room.stream("kubernetes pod comes", &[node.0.into(), start.into()]);
@@ -52,7 +52,7 @@ impl Controller {
     }
 
     /// A node is down. Its pod is deleted if the stop was planned, and sometimes otherwise.
-    pub fn stop(&mut self, room: &mut Room<'_>, node: NodeIndex, said_goodbye: bool) {
+    pub fn stop(&mut self, room: &mut SourceContext<'_>, node: NodeIndex, said_goodbye: bool) {
         let numbers = [node.0.into(), room.starts(node).into()];
         let is_taken = room.stream("kubernetes pod goes", &numbers).below(3) == 0;
         if said_goodbye || is_taken {
@@ -64,7 +64,7 @@ impl Controller {
     }
 
     /// Schedules a reconciliation soon.
-    pub fn hurry(&mut self, room: &mut Room<'_>) {
+    pub fn hurry(&mut self, room: &mut SourceContext<'_>) {
         let after = self.draws.span(&(Duration::ZERO..=room.within / 2));
         room.at_backend(after, DiscoveryEvent::Kubernetes(KubernetesEvent::Reconcile));
     }

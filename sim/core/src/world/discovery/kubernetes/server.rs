@@ -11,9 +11,9 @@ use peer_ring_discovery_core::kubernetes::{Candidate, In, Object, Rank};
 use super::KubernetesEvent;
 use super::client::WATCH;
 use super::controller::Endpoint;
-use super::wire::{Question, ServerMessage, Wire};
+use super::wire::{ApiConnection, ApiRequest, ServerMessage};
 use crate::world::discovery::DiscoveryEvent;
-use crate::world::discovery::room::Room;
+use crate::world::discovery::room::SourceContext;
 use crate::world::event::NodeIndex;
 use crate::world::random::Stream;
 use crate::world::time::Time;
@@ -31,42 +31,42 @@ pub(super) struct Slice {
 }
 
 /// The API server, and what it keeps.
-pub(super) struct Server {
+pub(super) struct ApiServer {
     draws: Stream,
     version: u64,
     /// The time up to which unrelated writes are counted.
     counted: Time,
     slices: BTreeMap<String, Slice>,
     /// What happened since `compacted`, the oldest first.
-    history: VecDeque<Change>,
+    history: VecDeque<SliceChange>,
     /// The oldest version from which a watch can start.
     compacted: u64,
     /// The next value of `compacted`, and when it takes effect.
     marked: u64,
     compacts_at: Time,
     keeps_for: Duration,
-    watches: BTreeMap<NodeIndex, Watch>,
+    watches: BTreeMap<NodeIndex, OpenWatch>,
     watch_count: u64,
     /// An earlier snapshot of the slices.
     backup: BTreeMap<String, Slice>,
 }
 
 /// A write or deletion of a slice.
-struct Change {
+struct SliceChange {
     version: u64,
     key: String,
     slice: Option<Slice>,
 }
 
 /// A watch that is open.
-struct Watch {
+struct OpenWatch {
     number: u64,
     turn: u32,
     /// The version up to which all changes have been sent.
     told: u64,
 }
 
-impl Server {
+impl ApiServer {
     pub fn new(seed: u64) -> Self {
         let mut draws = Stream::new(seed, "kubernetes server", &[]);
         let keeps_for = Duration::from_millis(*draws.pick(&[500, 1_000, 3_000, 30_000]));
@@ -100,7 +100,7 @@ impl Server {
             Some(slice) => drop(self.slices.insert(key.clone(), slice.clone())),
             None => drop(self.slices.remove(&key)),
         }
-        self.history.push_back(Change { version, key, slice });
+        self.history.push_back(SliceChange { version, key, slice });
     }
 
     /// Rewrites the slice of a node's pod unchanged, because some client will now see it
@@ -135,26 +135,38 @@ impl Server {
     }
 
     /// Answers a client, as far as the current outage allows.
-    pub fn answer(&mut self, room: &mut Room<'_>, wire: &mut Wire, turn: u32, question: &Question) {
+    pub fn answer(
+        &mut self,
+        room: &mut SourceContext<'_>,
+        wire: &mut ApiConnection,
+        turn: u32,
+        question: &ApiRequest,
+    ) {
         if room.outage.is_blind(wire.node) {
             return wire.fail(room, turn);
         }
         self.go_on(room.now);
         match question {
-            Question::List => {
+            ApiRequest::List => {
                 let pairs = self.slices.iter();
                 let objects = pairs.map(|(key, slice)| object(room, wire.node, key, slice));
                 let (version, objects) = (self.version.to_string(), objects.collect());
                 wire.tell(room, turn, ServerMessage::Says(In::Listed { version, objects }));
             }
-            Question::Watch(version) => {
+            ApiRequest::Watch(version) => {
                 let version = version.parse().expect("it gives out numbers");
                 self.watch(room, wire, turn, version);
             }
         }
     }
 
-    fn watch(&mut self, room: &mut Room<'_>, wire: &mut Wire, turn: u32, version: u64) {
+    fn watch(
+        &mut self,
+        room: &mut SourceContext<'_>,
+        wire: &mut ApiConnection,
+        turn: u32,
+        version: u64,
+    ) {
         if version < self.compacted {
             // The server reports this either immediately or as the first watch event.
             if wire.draws().below(2) == 0 {
@@ -164,7 +176,7 @@ impl Server {
         }
         self.watch_count += 1;
         let (node, number) = (wire.node, self.watch_count);
-        self.watches.insert(node, Watch { number, turn, told: version });
+        self.watches.insert(node, OpenWatch { number, turn, told: version });
         wire.tell(room, turn, ServerMessage::Opened);
         self.feed(room, wire);
         let draws = wire.draws();
@@ -185,7 +197,7 @@ impl Server {
     }
 
     /// Sends a watch its pending changes. They are held back while the client is unreachable.
-    pub fn feed(&mut self, room: &mut Room<'_>, wire: &mut Wire) {
+    pub fn feed(&mut self, room: &mut SourceContext<'_>, wire: &mut ApiConnection) {
         if room.outage.is_blind(wire.node) {
             return;
         }
@@ -193,7 +205,7 @@ impl Server {
             return;
         };
         let first = self.history.partition_point(|change| change.version <= watch.told);
-        for Change { version, key, slice } in self.history.range(first..) {
+        for SliceChange { version, key, slice } in self.history.range(first..) {
             let says = match slice {
                 Some(slice) => In::Applied(object(room, wire.node, key, slice)),
                 None => In::Removed { key: key.clone(), version: version.to_string() },
@@ -204,7 +216,12 @@ impl Server {
     }
 
     /// Sends a bookmark: the version up to which the watch is complete.
-    pub fn bookmark(&mut self, room: &mut Room<'_>, wire: &mut Wire, number: u64) {
+    pub fn bookmark(
+        &mut self,
+        room: &mut SourceContext<'_>,
+        wire: &mut ApiConnection,
+        number: u64,
+    ) {
         self.go_on(room.now);
         let watch = self.watches.get_mut(&wire.node).filter(|watch| watch.number == number);
         if let Some(watch) = watch
@@ -216,7 +233,13 @@ impl Server {
     }
 
     /// Ends a watch.
-    pub fn end(&mut self, room: &mut Room<'_>, wire: &mut Wire, number: u64, is_broken: bool) {
+    pub fn end(
+        &mut self,
+        room: &mut SourceContext<'_>,
+        wire: &mut ApiConnection,
+        number: u64,
+        is_broken: bool,
+    ) {
         let watch = self.watches.get(&wire.node).filter(|watch| watch.number == number);
         let Some(turn) = watch.map(|watch| watch.turn) else {
             return;
@@ -240,7 +263,7 @@ impl Server {
         }
         self.compacts_at = now + self.keeps_for;
         (self.compacted, self.marked) = (self.marked, self.version);
-        let is_old = |change: &Change| change.version <= self.compacted;
+        let is_old = |change: &SliceChange| change.version <= self.compacted;
         while self.history.front().is_some_and(is_old) {
             self.history.pop_front();
         }
@@ -249,7 +272,7 @@ impl Server {
 }
 
 /// A slice, as a node is shown it.
-fn object(room: &Room<'_>, to: NodeIndex, key: &str, slice: &Slice) -> Object {
+fn object(room: &SourceContext<'_>, to: NodeIndex, key: &str, slice: &Slice) -> Object {
     let is_shown = |pod: &&Endpoint| pod.node == to || room.outage.shows(to, pod.node);
     let candidate = |pod: &Endpoint| {
         let mut sighting = room.sighting(pod.node);

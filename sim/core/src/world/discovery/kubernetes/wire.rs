@@ -6,7 +6,7 @@ use peer_ring_discovery_core::kubernetes::In;
 
 use super::KubernetesEvent;
 use crate::world::discovery::DiscoveryEvent;
-use crate::world::discovery::room::Room;
+use crate::world::discovery::room::SourceContext;
 use crate::world::event::NodeIndex;
 use crate::world::random::Stream;
 use crate::world::time::Time;
@@ -16,7 +16,7 @@ const LEAST_MAX: Duration = Duration::from_millis(1);
 
 /// What a client asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Question {
+pub enum ApiRequest {
     /// Everything.
     List,
     /// All that happens from this version on.
@@ -35,7 +35,7 @@ pub enum ServerMessage {
 }
 
 /// The connection between a node's client and the API server.
-pub(super) struct Wire {
+pub(super) struct ApiConnection {
     pub node: NodeIndex,
     /// The node's start number.
     pub start: u32,
@@ -44,15 +44,15 @@ pub(super) struct Wire {
     arrives: Time,
 }
 
-impl Wire {
-    pub fn new(room: &Room<'_>, node: NodeIndex) -> Self {
+impl ApiConnection {
+    pub fn new(room: &SourceContext<'_>, node: NodeIndex) -> Self {
         let start = room.starts(node);
         let draws = room.stream("kubernetes wire", &[node.0.into(), start.into()]);
         Self { node, start, draws, arrives: room.now }
     }
 
     /// Asks the server.
-    pub fn ask(&mut self, room: &mut Room<'_>, turn: u32, question: Question) {
+    pub fn ask(&mut self, room: &mut SourceContext<'_>, turn: u32, question: ApiRequest) {
         if room.outage.is_blind(self.node) {
             return self.fail(room, turn);
         }
@@ -65,14 +65,14 @@ impl Wire {
     }
 
     /// Answers the client.
-    pub fn tell(&mut self, room: &mut Room<'_>, turn: u32, told: ServerMessage) {
+    pub fn tell(&mut self, room: &mut SourceContext<'_>, turn: u32, told: ServerMessage) {
         self.arrives = self.arrives.max(room.now + self.delay(room));
         let word = DiscoveryEvent::Kubernetes(KubernetesEvent::ServerMessage { turn, told });
         room.at_node(self.arrives.since(room.now), self.node, word);
     }
 
     /// Fails a request. The client is usually notified, if it is reachable.
-    pub fn fail(&mut self, room: &mut Room<'_>, turn: u32) {
+    pub fn fail(&mut self, room: &mut SourceContext<'_>, turn: u32) {
         let is_told = self.draws.below(4) > 0;
         if is_told && room.outage.is_out() && !room.outage.is_stale(self.node) {
             self.tell(room, turn, ServerMessage::Broken);
@@ -90,7 +90,7 @@ impl Wire {
     }
 
     /// Half of a round-trip time.
-    fn delay(&mut self, room: &Room<'_>) -> Duration {
+    fn delay(&mut self, room: &SourceContext<'_>) -> Duration {
         let most = room.within / 2 + LEAST_MAX;
         self.draws.span(&(Duration::ZERO..=most))
     }

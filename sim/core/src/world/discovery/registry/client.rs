@@ -5,12 +5,12 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use peer_ring_core::actor::{Instant, Outbox};
-use peer_ring_discovery_core::registry::{Change, In, Out, Question as Core, Registry};
+use peer_ring_discovery_core::registry::{Change, In, Out, Registry, RegistryRequest as Core};
 
-use super::{Dialect, Question, RegistryEvent};
+use super::{ClientRequest, Dialect, RegistryEvent};
 use crate::world::discovery::DiscoveryEvent;
-use crate::world::discovery::line::{Alarm, Attempt, Attempts, Lines};
-use crate::world::discovery::room::Room;
+use crate::world::discovery::line::{Alarm, Attempt, Attempts, BackendLines};
+use crate::world::discovery::room::SourceContext;
 use crate::world::event::NodeIndex;
 
 /// How long an answer may take; production allows three seconds.
@@ -34,32 +34,32 @@ enum ClientState {
     /// The last attempt has failed.
     Resting { until: Instant },
     /// An attempt is in progress.
-    Trying(Session),
+    Trying(ClientSession),
 }
 
 /// The state of an attempt in progress.
-struct Session {
+struct ClientSession {
     attempt: Attempt,
     /// The number of requests sent.
     questions: u32,
     /// The request in flight, which blocks all other work.
-    asked: Option<Asked>,
+    asked: Option<PendingRequest>,
     /// The request that started the watch.
     watch: Option<u32>,
     /// Watch events not yet processed.
     news: VecDeque<Change>,
-    lease: Option<Kept>,
+    lease: Option<LeaseKeepAlive>,
 }
 
-struct Asked {
+struct PendingRequest {
     number: u32,
-    question: Question,
+    question: ClientRequest,
     /// When the answer is overdue.
     overdue: Instant,
 }
 
 /// A lease that is kept alive.
-struct Kept {
+struct LeaseKeepAlive {
     lease: i64,
     /// The request that started the keep-alives.
     since: u32,
@@ -71,7 +71,7 @@ struct Kept {
 
 impl RegistryClient {
     /// A client that has not started.
-    pub fn new(room: &Room<'_>, node: NodeIndex, dialect: Dialect) -> Self {
+    pub fn new(room: &SourceContext<'_>, node: NodeIndex, dialect: Dialect) -> Self {
         Self {
             node,
             dialect,
@@ -90,14 +90,19 @@ impl RegistryClient {
     }
 
     /// Makes an attempt.
-    pub fn begin(&mut self, room: &mut Room<'_>, lines: &mut Lines) {
-        self.state = ClientState::Trying(Session::new(self.attempts.begin()));
+    pub fn begin(&mut self, room: &mut SourceContext<'_>, lines: &mut BackendLines) {
+        self.state = ClientState::Trying(ClientSession::new(self.attempts.begin()));
         self.registry.handle(In::Connected, &mut self.out);
         self.go_on(room, lines);
     }
 
     /// Handles a message from the registry.
-    pub fn take(&mut self, room: &mut Room<'_>, lines: &mut Lines, word: RegistryEvent) {
+    pub fn take(
+        &mut self,
+        room: &mut SourceContext<'_>,
+        lines: &mut BackendLines,
+        word: RegistryEvent,
+    ) {
         let ClientState::Trying(session) = &mut self.state else {
             return;
         };
@@ -123,7 +128,7 @@ impl RegistryClient {
     }
 
     /// Handles expired deadlines.
-    pub fn wake(&mut self, room: &mut Room<'_>, lines: &mut Lines, tick: Instant) {
+    pub fn wake(&mut self, room: &mut SourceContext<'_>, lines: &mut BackendLines, tick: Instant) {
         if !self.alarm.rings(tick) {
             return;
         }
@@ -140,12 +145,12 @@ impl RegistryClient {
     }
 
     /// Resets the alarm after the node's clock rate or the next deadline has changed.
-    pub fn wind(&mut self, room: &mut Room<'_>) {
+    pub fn wind(&mut self, room: &mut SourceContext<'_>) {
         self.alarm.clear();
         self.set_alarm(room);
     }
 
-    fn set_alarm(&mut self, room: &mut Room<'_>) {
+    fn set_alarm(&mut self, room: &mut SourceContext<'_>) {
         let deadline = match &self.state {
             ClientState::Resting { until } => Some(*until),
             ClientState::Trying(session) => session.deadline(),
@@ -155,7 +160,7 @@ impl RegistryClient {
     }
 
     /// Performs pending work and processes watch events until the client must wait.
-    fn go_on(&mut self, room: &mut Room<'_>, lines: &mut Lines) {
+    fn go_on(&mut self, room: &mut SourceContext<'_>, lines: &mut BackendLines) {
         while let ClientState::Trying(session) = &mut self.state
             && session.asked.is_none()
         {
@@ -163,12 +168,12 @@ impl RegistryClient {
                 match order {
                     Out::Say(fact) => room.say(self.node, fact),
                     Out::Warn(_) => {}
-                    Out::Ask(question) => self.ask(room, lines, Question::Decided(question)),
+                    Out::Ask(question) => self.ask(room, lines, ClientRequest::Decided(question)),
                 }
             } else if self.dialect == Dialect::Zookeeper
                 && let Some(Change { name, .. }) = session.news.pop_front()
             {
-                self.ask(room, lines, Question::Read { name });
+                self.ask(room, lines, ClientRequest::Read { name });
             } else if let Some(input) = session.next() {
                 self.registry.handle(input, &mut self.out);
             } else {
@@ -179,23 +184,28 @@ impl RegistryClient {
     }
 
     /// Sends a request that blocks all other work.
-    fn ask(&mut self, room: &mut Room<'_>, lines: &mut Lines, question: Question) {
+    fn ask(
+        &mut self,
+        room: &mut SourceContext<'_>,
+        lines: &mut BackendLines,
+        question: ClientRequest,
+    ) {
         let ClientState::Trying(session) = &mut self.state else {
             return;
         };
         let number = session.ask(room, lines, question.clone());
         match question {
-            Question::Decided(Core::Watch) => session.watch = Some(number),
-            Question::Decided(Core::Grant) => session.lease = None,
-            Question::Decided(Core::List | Core::KeepAlive { .. } | Core::Announce { .. })
-            | Question::Beat { .. }
-            | Question::Read { .. } => {}
+            ClientRequest::Decided(Core::Watch) => session.watch = Some(number),
+            ClientRequest::Decided(Core::Grant) => session.lease = None,
+            ClientRequest::Decided(Core::List | Core::KeepAlive { .. } | Core::Announce { .. })
+            | ClientRequest::Beat { .. }
+            | ClientRequest::Read { .. } => {}
         }
         let overdue = room.clock(self.node).tick + PATIENCE;
-        session.asked = Some(Asked { number, question, overdue });
+        session.asked = Some(PendingRequest { number, question, overdue });
     }
 
-    fn take_answer(&mut self, room: &Room<'_>, number: u32, answer: Option<In>) {
+    fn take_answer(&mut self, room: &SourceContext<'_>, number: u32, answer: Option<In>) {
         let ClientState::Trying(session) = &mut self.state else {
             return;
         };
@@ -203,9 +213,10 @@ impl RegistryClient {
             return session.take_beat(number, answer.is_some());
         };
         let now = room.clock(self.node).tick;
-        if let (Question::Decided(Core::KeepAlive { lease }), None) = (asked.question, &answer) {
+        if let (ClientRequest::Decided(Core::KeepAlive { lease }), None) = (asked.question, &answer)
+        {
             let (next_beat, overdue) = (now, None);
-            let kept = Kept { lease, since: number, is_lost: false, next_beat, overdue };
+            let kept = LeaseKeepAlive { lease, since: number, is_lost: false, next_beat, overdue };
             session.lease = Some(kept);
         }
         if let Some(In::Listed { .. }) = answer {
@@ -217,7 +228,7 @@ impl RegistryClient {
     }
 
     /// Ends the attempt. Facts already decided are reported; the rest will be requested again.
-    fn give_up(&mut self, room: &mut Room<'_>) {
+    fn give_up(&mut self, room: &mut SourceContext<'_>) {
         for order in self.out.drain() {
             if let Out::Say(fact) = order {
                 room.say(self.node, fact);
@@ -229,13 +240,18 @@ impl RegistryClient {
     }
 }
 
-impl Session {
+impl ClientSession {
     fn new(attempt: Attempt) -> Self {
         let (questions, asked, watch, lease) = (0, None, None, None);
         Self { attempt, questions, asked, watch, news: VecDeque::new(), lease }
     }
 
-    fn ask(&mut self, room: &mut Room<'_>, lines: &mut Lines, question: Question) -> u32 {
+    fn ask(
+        &mut self,
+        room: &mut SourceContext<'_>,
+        lines: &mut BackendLines,
+        question: ClientRequest,
+    ) -> u32 {
         self.questions += 1;
         let (by, number) = (self.attempt, self.questions);
         lines.ask(
@@ -262,7 +278,13 @@ impl Session {
         }
     }
 
-    fn beat(&mut self, room: &mut Room<'_>, lines: &mut Lines, now: Instant, ttl: Duration) {
+    fn beat(
+        &mut self,
+        room: &mut SourceContext<'_>,
+        lines: &mut BackendLines,
+        now: Instant,
+        ttl: Duration,
+    ) {
         let is_idle = self.asked.is_none();
         let kept = self.lease.as_mut().filter(|kept| is_idle && kept.next_beat <= now);
         let Some(kept) = kept else {
@@ -271,21 +293,24 @@ impl Session {
         kept.next_beat = now + (ttl / 3).min(BEAT_MAX);
         kept.overdue.get_or_insert(now + PATIENCE);
         let lease = kept.lease;
-        self.ask(room, lines, Question::Beat { lease });
+        self.ask(room, lines, ClientRequest::Beat { lease });
     }
 
     fn is_overdue(&self, now: Instant) -> bool {
         match (&self.asked, &self.lease) {
             (Some(asked), _) => asked.overdue <= now,
-            (None, Some(Kept { overdue, .. })) => overdue.is_some_and(|overdue| overdue <= now),
+            (None, Some(LeaseKeepAlive { overdue, .. })) => {
+                overdue.is_some_and(|overdue| overdue <= now)
+            }
             (None, None) => false,
         }
     }
 
     /// The next deadline. A client that waits for a response does nothing else.
     fn deadline(&self) -> Option<Instant> {
-        let of_lease =
-            |kept: &Kept| kept.overdue.map_or(kept.next_beat, |it| it.min(kept.next_beat));
+        let of_lease = |kept: &LeaseKeepAlive| {
+            kept.overdue.map_or(kept.next_beat, |it| it.min(kept.next_beat))
+        };
         match &self.asked {
             Some(asked) => Some(asked.overdue),
             None => self.lease.as_ref().map(of_lease),

@@ -8,12 +8,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use peer_ring_discovery_core::announcement;
-use peer_ring_discovery_core::registry::{Change, Entry, In, Question as Core};
+use peer_ring_discovery_core::registry::{Change, Entry, In, RegistryRequest as Core};
 
-use super::{Dialect, Question, RegistryEvent};
+use super::{ClientRequest, Dialect, RegistryEvent};
 use crate::world::discovery::DiscoveryEvent;
-use crate::world::discovery::line::{Attempt, Lines, Pace, hangs};
-use crate::world::discovery::room::Room;
+use crate::world::discovery::line::{Attempt, BackendLines, LatencyClass, hangs};
+use crate::world::discovery::room::SourceContext;
 use crate::world::event::NodeIndex;
 use crate::world::time::Time;
 
@@ -21,13 +21,13 @@ use crate::world::time::Time;
 const LOOK_NS: u64 = 500_000_000;
 
 /// The state of a registry.
-pub(super) struct Store {
+pub(super) struct RegistryStore {
     dialect: Dialect,
     revision: i64,
     entries: BTreeMap<NodeIndex, Entry>,
     leases: BTreeMap<i64, Lease>,
     leases_granted: i64,
-    sessions: BTreeMap<NodeIndex, Session>,
+    sessions: BTreeMap<NodeIndex, ServerSession>,
     outages: u64,
     does_hang: bool,
 }
@@ -40,14 +40,14 @@ struct Lease {
 }
 
 /// A node's latest known attempt.
-struct Session {
+struct ServerSession {
     attempt: Attempt,
     is_open: bool,
     /// The request that started its watch.
     watch: Option<u32>,
 }
 
-impl Store {
+impl RegistryStore {
     pub fn new(dialect: Dialect) -> Self {
         Self {
             dialect,
@@ -64,11 +64,11 @@ impl Store {
     /// Answers a request.
     pub fn take(
         &mut self,
-        room: &mut Room<'_>,
-        lines: &mut Lines,
+        room: &mut SourceContext<'_>,
+        lines: &mut BackendLines,
         by: Attempt,
         number: u32,
-        question: Question,
+        question: ClientRequest,
     ) {
         if room.outage.is_out() {
             if !self.does_hang {
@@ -76,20 +76,20 @@ impl Store {
             }
             return;
         }
-        let session = self.sessions.entry(by.node).or_insert_with(|| Session::new(by));
+        let session = self.sessions.entry(by.node).or_insert_with(|| ServerSession::new(by));
         if session.attempt < by {
-            *session = Session::new(by);
+            *session = ServerSession::new(by);
         } else if session.attempt > by {
             return;
         } else if !session.is_open {
             return break_off(room, lines, by);
         }
-        if let Question::Decided(Core::Watch) = question {
+        if let ClientRequest::Decided(Core::Watch) = question {
             session.watch = Some(number);
         }
         let answer = self.answer(room, lines, by.node, question);
         let word = DiscoveryEvent::Registry(RegistryEvent::Answered { to: by, number, answer });
-        lines.tell(room, by.node, Pace::Answer, word);
+        lines.tell(room, by.node, LatencyClass::Answer, word);
     }
 
     /// A node is down, and its connection is closed.
@@ -100,7 +100,7 @@ impl Store {
     }
 
     /// Ends a lease, if it has run out.
-    pub fn look_at(&mut self, room: &mut Room<'_>, lines: &mut Lines, lease: i64) {
+    pub fn look_at(&mut self, room: &mut SourceContext<'_>, lines: &mut BackendLines, lease: i64) {
         let Some(held) = self.leases.get_mut(&lease) else {
             return;
         };
@@ -114,7 +114,7 @@ impl Store {
     }
 
     /// Ends a lease, and deletes the entries that go with it.
-    pub fn revoke(&mut self, room: &mut Room<'_>, lines: &mut Lines, lease: i64) {
+    pub fn revoke(&mut self, room: &mut SourceContext<'_>, lines: &mut BackendLines, lease: i64) {
         self.leases.remove(&lease);
         let with_it = |(node, it): (&NodeIndex, &Entry)| (it.lease == lease).then_some(*node);
         for node in self.entries.iter().filter_map(with_it).collect::<Vec<_>>() {
@@ -124,7 +124,7 @@ impl Store {
     }
 
     /// Stops answering requests.
-    pub fn go_out(&mut self, room: &mut Room<'_>, lines: &mut Lines) {
+    pub fn go_out(&mut self, room: &mut SourceContext<'_>, lines: &mut BackendLines) {
         self.outages += 1;
         self.does_hang = hangs(room, self.outages);
         for session in self.sessions.values_mut().filter(|session| session.is_open) {
@@ -136,7 +136,7 @@ impl Store {
     }
 
     /// Resumes answering requests.
-    pub fn come_back(&mut self, room: &mut Room<'_>) {
+    pub fn come_back(&mut self, room: &mut SourceContext<'_>) {
         for (number, lease) in &mut self.leases {
             lease.ends = room.now + lease.ttl;
             lease.look_later(room, *number);
@@ -146,8 +146,8 @@ impl Store {
     /// Hides another node's entry from a node, or shows it again. The change looks like a write.
     pub fn show(
         &mut self,
-        room: &mut Room<'_>,
-        lines: &mut Lines,
+        room: &mut SourceContext<'_>,
+        lines: &mut BackendLines,
         node: NodeIndex,
         about: NodeIndex,
     ) {
@@ -159,21 +159,21 @@ impl Store {
 
     fn answer(
         &mut self,
-        room: &mut Room<'_>,
-        lines: &mut Lines,
+        room: &mut SourceContext<'_>,
+        lines: &mut BackendLines,
         node: NodeIndex,
-        question: Question,
+        question: ClientRequest,
     ) -> Option<In> {
         match question {
-            Question::Decided(Core::Watch) => None,
-            Question::Decided(Core::List) => {
+            ClientRequest::Decided(Core::Watch) => None,
+            ClientRequest::Decided(Core::List) => {
                 let shown = all(room).filter_map(|about| {
                     let entry = self.shown(room, node, about)?.clone();
                     Some((room.name(about).to_string(), entry))
                 });
                 Some(In::Listed { revision: self.revision, entries: shown.collect() })
             }
-            Question::Decided(Core::Grant) => {
+            ClientRequest::Decided(Core::Grant) => {
                 self.leases_granted += 1;
                 let (lease, ttl) = (self.leases_granted, self.dialect.ttl(room, node));
                 let mut held = Lease { ttl, ends: room.now + ttl, look: room.now };
@@ -181,14 +181,14 @@ impl Store {
                 self.leases.insert(lease, held);
                 Some(In::Granted { lease })
             }
-            Question::Decided(Core::KeepAlive { lease }) | Question::Beat { lease } => {
+            ClientRequest::Decided(Core::KeepAlive { lease }) | ClientRequest::Beat { lease } => {
                 let Some(held) = self.leases.get_mut(&lease) else {
                     return Some(In::LeaseLost);
                 };
                 held.ends = room.now + held.ttl;
                 None
             }
-            Question::Decided(Core::Announce { lease }) => {
+            ClientRequest::Decided(Core::Announce { lease }) => {
                 if !self.leases.contains_key(&lease) {
                     return Some(In::LeaseLost);
                 }
@@ -197,7 +197,7 @@ impl Store {
                 self.tell_all(room, lines, node);
                 Some(In::Announced)
             }
-            Question::Read { name } => {
+            ClientRequest::Read { name } => {
                 let about = all(room).find(|about| *room.name(*about).as_str() == name);
                 let entry = about.and_then(|about| self.shown(room, node, about)).cloned();
                 Some(In::Changed(vec![Change { revision: None, name, entry }]))
@@ -206,12 +206,17 @@ impl Store {
     }
 
     /// An entry, as a node is shown it.
-    fn shown(&self, room: &Room<'_>, node: NodeIndex, about: NodeIndex) -> Option<&Entry> {
+    fn shown(&self, room: &SourceContext<'_>, node: NodeIndex, about: NodeIndex) -> Option<&Entry> {
         self.entries.get(&about).filter(|_| room.outage.shows(node, about))
     }
 
     /// Notifies all watchers that an entry was written or deleted.
-    fn tell_all(&mut self, room: &mut Room<'_>, lines: &mut Lines, about: NodeIndex) {
+    fn tell_all(
+        &mut self,
+        room: &mut SourceContext<'_>,
+        lines: &mut BackendLines,
+        about: NodeIndex,
+    ) {
         self.revision += 1;
         for node in all(room) {
             if room.outage.shows(node, about) {
@@ -221,18 +226,24 @@ impl Store {
     }
 
     /// Sends an entry's current state to a node's watch, if it has one.
-    fn tell(&self, room: &mut Room<'_>, lines: &mut Lines, node: NodeIndex, about: NodeIndex) {
+    fn tell(
+        &self,
+        room: &mut SourceContext<'_>,
+        lines: &mut BackendLines,
+        node: NodeIndex,
+        about: NodeIndex,
+    ) {
         let session = self.sessions.get(&node).filter(|session| session.is_open);
-        if let Some(Session { attempt, watch: Some(watch), .. }) = session {
+        if let Some(ServerSession { attempt, watch: Some(watch), .. }) = session {
             let (name, entry) = (room.name(about).to_string(), self.shown(room, node, about));
             let news = Change { revision: Some(self.revision), name, entry: entry.cloned() };
             let word = RegistryEvent::Watched { to: *attempt, watch: *watch, news };
-            lines.tell(room, node, Pace::News, DiscoveryEvent::Registry(word));
+            lines.tell(room, node, LatencyClass::News, DiscoveryEvent::Registry(word));
         }
     }
 }
 
-impl Session {
+impl ServerSession {
     fn new(attempt: Attempt) -> Self {
         Self { attempt, is_open: true, watch: None }
     }
@@ -245,7 +256,7 @@ impl Session {
 
 impl Lease {
     /// Schedules the lease's next check: the first one after it may have expired.
-    fn look_later(&mut self, room: &mut Room<'_>, lease: i64) {
+    fn look_later(&mut self, room: &mut SourceContext<'_>, lease: i64) {
         self.look = Time((self.ends.0 / LOOK_NS + 1) * LOOK_NS);
         let after = self.look.since(room.now);
         room.at_backend(after, DiscoveryEvent::Registry(RegistryEvent::Looked { lease }));
@@ -253,11 +264,16 @@ impl Lease {
 }
 
 /// Notifies a client that its connection is closed or refused.
-fn break_off(room: &mut Room<'_>, lines: &mut Lines, to: Attempt) {
-    lines.tell(room, to.node, Pace::Answer, DiscoveryEvent::Registry(RegistryEvent::Broken { to }));
+fn break_off(room: &mut SourceContext<'_>, lines: &mut BackendLines, to: Attempt) {
+    lines.tell(
+        room,
+        to.node,
+        LatencyClass::Answer,
+        DiscoveryEvent::Registry(RegistryEvent::Broken { to }),
+    );
 }
 
-fn all(room: &Room<'_>) -> impl Iterator<Item = NodeIndex> + use<> {
+fn all(room: &SourceContext<'_>) -> impl Iterator<Item = NodeIndex> + use<> {
     let count = u8::try_from(room.nodes.len()).expect("at most a hundred");
     (0..count).map(NodeIndex)
 }
