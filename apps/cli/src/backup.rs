@@ -15,15 +15,15 @@ use clap::Args;
 use futures::stream::{self, TryStreamExt};
 use peer_ring::admin::api::RingReport;
 use peer_ring_kv::backup::Page;
-use peer_ring_kv::backup::file::{Block, Header, Writer};
+use peer_ring_kv::backup::file::{BackupBlock, BackupHeader, BackupWriter};
 use tokio::sync::mpsc;
 
-use crate::exit::{Exit, Failure, OrExit, complain, say};
+use crate::exit::{CommandFailure, Exit, OrExit, complain, say};
 use crate::signals::Signals;
 use crate::whom::runtime;
-use draft::Draft;
-use progress::{Progress, keys};
-use remote::{REQUESTS_MAX, Remote};
+use draft::DraftFile;
+use progress::{BackupProgress, keys};
+use remote::{REQUESTS_MAX, RemoteNode};
 
 /// Copies the keys of a running cluster into a file.
 #[derive(Clone, Debug, Args)]
@@ -38,7 +38,7 @@ Examples:
   peer-ring backup monday.backup
   peer-ring backup latest.backup --overwrite --address 127.0.0.1:7502
   peer-ring backup n2.backup --node n2")]
-pub struct Options {
+pub struct BackupArgs {
     /// The file to write.
     file: PathBuf,
     /// Copy only the partitions that this node owns. The node may be down.
@@ -48,17 +48,17 @@ pub struct Options {
     #[arg(long)]
     overwrite: bool,
     #[command(flatten)]
-    remote: Remote,
+    remote: RemoteNode,
 }
 
 /// The number of keys in each namespace.
-type Counts = BTreeMap<String, u64>;
+type KeysByNamespace = BTreeMap<String, u64>;
 
 /// Makes a backup.
 ///
 /// # Errors
 /// A partition cannot be read, or the file cannot be written.
-pub fn backup(options: &Options) -> Result<Exit, Failure> {
+pub fn backup(options: &BackupArgs) -> Result<Exit, CommandFailure> {
     runtime()?.block_on(async {
         // An unhandled signal would leave the temporary file behind.
         let mut signals = Signals::new().or_exit(Exit::System)?;
@@ -70,14 +70,16 @@ pub fn backup(options: &Options) -> Result<Exit, Failure> {
     })
 }
 
-async fn run(Options { file, node, overwrite, remote }: &Options) -> Result<Exit, Failure> {
+async fn run(
+    BackupArgs { file, node, overwrite, remote }: &BackupArgs,
+) -> Result<Exit, CommandFailure> {
     let began = Instant::now();
     let began_at_ms = u64::try_from(UNIX_EPOCH.elapsed()?.as_millis())?;
-    let draft = Draft::new(file, *overwrite)?;
+    let draft = DraftFile::new(file, *overwrite)?;
     let settings = remote.settings().await?;
     let ring = remote.ring().await?;
     let partitions = partitions(&ring, node.as_deref())?;
-    let header = Header { cluster: ring.cluster, node: node.clone(), began_at_ms };
+    let header = BackupHeader { cluster: ring.cluster, node: node.clone(), began_at_ms };
 
     let (sender, blocks) = mpsc::channel(1);
     let writing = async {
@@ -120,18 +122,18 @@ fn partitions(ring: &RingReport, node: Option<&str>) -> anyhow::Result<Vec<usize
 
 /// Reads the partitions, several at a time.
 async fn read(
-    remote: &Remote,
+    remote: &RemoteNode,
     partitions: &[usize],
-    to: mpsc::Sender<Block>,
-) -> Result<(), Failure> {
-    let progress = Progress::new(partitions.len() as u64, "partitions");
+    to: mpsc::Sender<BackupBlock>,
+) -> Result<(), CommandFailure> {
+    let progress = BackupProgress::new(partitions.len() as u64, "partitions");
     let each = async |partition: &usize| {
         for namespace in remote.namespaces(*partition).await? {
             let mut from = Some(0);
             while let Some(slot) = from {
                 let Page { entries, next } = remote.page(*partition, &namespace, slot).await?;
                 if !entries.is_empty() {
-                    to.send(Block { namespace: namespace.clone(), entries }).await?;
+                    to.send(BackupBlock { namespace: namespace.clone(), entries }).await?;
                 }
                 from = next;
             }
@@ -144,11 +146,11 @@ async fn read(
 
 async fn write(
     file: impl Write,
-    header: &Header,
-    mut blocks: mpsc::Receiver<Block>,
-) -> std::io::Result<Counts> {
-    let mut writer = Writer::new(BufWriter::new(file), header)?;
-    let mut counts = Counts::new();
+    header: &BackupHeader,
+    mut blocks: mpsc::Receiver<BackupBlock>,
+) -> std::io::Result<KeysByNamespace> {
+    let mut writer = BackupWriter::new(BufWriter::new(file), header)?;
+    let mut counts = KeysByNamespace::new();
     while let Some(block) = blocks.recv().await {
         writer.block(&block)?;
         *counts.entry(block.namespace).or_default() += block.entries.len() as u64;

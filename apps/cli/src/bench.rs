@@ -21,12 +21,12 @@ use anyhow::{Context, bail};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::exit::{Exit, Failure, OrExit, say};
+use crate::exit::{CommandFailure, Exit, OrExit, say};
 use crate::{descriptors, http};
-use options::{Kind, Options};
-use report::Report;
-use run::{EndOfRun, Load, Run};
-use workload::Values;
+use options::{BenchArgs, WorkloadKind};
+use report::BenchReport;
+use run::{EndOfRun, LoadPhase, LoadSpec};
+use workload::ValuePool;
 
 /// The minimum pipeline depth of each client while the keys are prefilled.
 const FILL_PIPELINE_MIN: u64 = 16;
@@ -35,7 +35,7 @@ const FILL_PIPELINE_MIN: u64 = 16;
 ///
 /// # Errors
 /// An address does not respond, or the keys cannot be prefilled.
-pub fn bench(options: &Options) -> Result<Exit, Failure> {
+pub fn bench(options: &BenchArgs) -> Result<Exit, CommandFailure> {
     // Each client needs a file descriptor.
     descriptors::raise();
     for address in &options.address {
@@ -43,15 +43,15 @@ pub fn bench(options: &Options) -> Result<Exit, Failure> {
     }
     let size = usize::try_from(options.size)?;
     let cores = available_parallelism().map_or(1, NonZero::get) as u64;
-    let run = Run {
+    let run = LoadPhase {
         title: options.workload.as_str(),
         addresses: options.address.clone(),
         clients: options.clients,
         threads: options.threads.unwrap_or((cores / 2).max(1)),
         pipeline: options.pipeline,
         keys: options.keys,
-        values: Arc::new(Values::new(size)),
-        load: Load::Random {
+        values: Arc::new(ValuePool::new(size)),
+        load: LoadSpec::Random {
             reads: options.reads(),
             rate: options.rate,
             end: match options.measured() {
@@ -63,11 +63,11 @@ pub fn bench(options: &Options) -> Result<Exit, Failure> {
         reply_timeout: options.timeout,
         seed: options.seed,
     };
-    if options.workload != Kind::Put && !options.no_fill {
+    if options.workload != WorkloadKind::Put && !options.no_fill {
         fill(&run)?;
     }
     let (tally, seconds) = run.go()?;
-    let report = Report::new(options, &tally, seconds);
+    let report = BenchReport::new(options, &tally, seconds);
     let exit = if report.errors == 0 { Exit::Ok } else { Exit::Failed };
     if options.json {
         say(serde_json::to_string_pretty(&report)?);
@@ -78,10 +78,15 @@ pub fn bench(options: &Options) -> Result<Exit, Failure> {
 }
 
 /// Writes every key once, so that there is something to read.
-fn fill(run: &Run) -> anyhow::Result<()> {
+fn fill(run: &LoadPhase) -> anyhow::Result<()> {
     let pipeline = run.pipeline.max(FILL_PIPELINE_MIN);
-    let fill =
-        Run { title: "fill", load: Load::Fill, warm_up: Duration::ZERO, pipeline, ..run.clone() };
+    let fill = LoadPhase {
+        title: "fill",
+        load: LoadSpec::Fill,
+        warm_up: Duration::ZERO,
+        pipeline,
+        ..run.clone()
+    };
     let (tally, _) = fill.go()?;
     match tally.errors.iter().next() {
         None => Ok(()),

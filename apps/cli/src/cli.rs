@@ -3,7 +3,7 @@
 use clap::{CommandFactory, Parser, Subcommand};
 use clap_complete::Shell;
 
-use crate::exit::{self, Exit, Failure};
+use crate::exit::{self, CommandFailure, Exit};
 use crate::{
     backup, bench, dev, flight, leave, node, repair, restore, ring, sim, status, transfers, wait,
 };
@@ -14,24 +14,24 @@ use crate::{
 #[command(name = "peer-ring", version, after_help = exit::HELP, max_term_width = 100)]
 pub struct Cli {
     #[command(subcommand)]
-    command: Command,
+    command: CliCommand,
 }
 
 #[derive(Debug, Subcommand)]
-enum Command {
-    Dev(dev::Options),
-    Node(node::Options),
-    Status(status::Options),
-    Ring(ring::Options),
-    Transfers(transfers::Options),
-    Repair(repair::Options),
-    Wait(wait::Options),
-    Leave(leave::Options),
-    Backup(backup::Options),
-    Restore(restore::Options),
-    Bench(bench::options::Options),
-    Sim(sim::Options),
-    Flight(flight::Options),
+enum CliCommand {
+    Dev(dev::DevArgs),
+    Node(node::NodeArgs),
+    Status(status::StatusArgs),
+    Ring(ring::RingArgs),
+    Transfers(transfers::TransfersArgs),
+    Repair(repair::RepairArgs),
+    Wait(wait::WaitArgs),
+    Leave(leave::LeaveArgs),
+    Backup(backup::BackupArgs),
+    Restore(restore::RestoreArgs),
+    Bench(bench::options::BenchArgs),
+    Sim(sim::SimArgs),
+    Flight(flight::FlightArgs),
     /// Prints a shell completion script.
     #[command(after_help = "\
 Examples:
@@ -49,22 +49,22 @@ impl Cli {
     ///
     /// # Errors
     /// The cause of the failure, with the exit code.
-    pub fn run(self) -> Result<Exit, Failure> {
+    pub fn run(self) -> Result<Exit, CommandFailure> {
         match self.command {
-            Command::Dev(options) => dev::dev(&options),
-            Command::Node(options) => node::node(&options),
-            Command::Status(options) => status::status(&options),
-            Command::Ring(options) => ring::ring(&options),
-            Command::Transfers(options) => transfers::transfers(&options),
-            Command::Repair(options) => repair::repair(options),
-            Command::Wait(options) => wait::wait(&options),
-            Command::Leave(options) => leave::leave(&options),
-            Command::Backup(options) => backup::backup(&options),
-            Command::Restore(options) => restore::restore(&options),
-            Command::Bench(options) => bench::bench(&options),
-            Command::Sim(options) => sim::sim(&options),
-            Command::Flight(options) => flight::flight(&options),
-            Command::Completions { shell } => {
+            CliCommand::Dev(options) => dev::dev(&options),
+            CliCommand::Node(options) => node::node(&options),
+            CliCommand::Status(options) => status::status(&options),
+            CliCommand::Ring(options) => ring::ring(&options),
+            CliCommand::Transfers(options) => transfers::transfers(&options),
+            CliCommand::Repair(options) => repair::repair(options),
+            CliCommand::Wait(options) => wait::wait(&options),
+            CliCommand::Leave(options) => leave::leave(&options),
+            CliCommand::Backup(options) => backup::backup(&options),
+            CliCommand::Restore(options) => restore::restore(&options),
+            CliCommand::Bench(options) => bench::bench(&options),
+            CliCommand::Sim(options) => sim::sim(&options),
+            CliCommand::Flight(options) => flight::flight(&options),
+            CliCommand::Completions { shell } => {
                 let mut command = Self::command();
                 let mut script = Vec::new();
                 clap_complete::generate(shell, &mut command, "peer-ring", &mut script);

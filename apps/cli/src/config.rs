@@ -32,14 +32,14 @@ use peer_ring_core::handoff::transfer;
 use peer_ring_core::membership;
 use serde::{Deserialize, Serialize};
 
-use data::Data;
-use discovery::Discovery;
-use flight::Flight;
-use fronts::Fronts;
-use log::Log;
-use namespaces::Namespace;
-use requests::Requests;
-use ring::Ring;
+use data::DataSection;
+use discovery::DiscoverySection;
+use flight::FlightSection;
+use fronts::FrontsSection;
+use log::LogSection;
+use namespaces::NamespaceSection;
+use requests::RequestsSection;
+use ring::RingSection;
 
 /// The complete configuration of a node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -48,42 +48,42 @@ pub struct NodeConfig {
     /// The cluster's name. Nodes of another cluster are rejected.
     pub cluster: String,
     /// This node.
-    pub node: Node,
+    pub node: NodeSection,
     /// The listen addresses.
-    pub listen: Listen,
+    pub listen: ListenSection,
     /// The `host:port` at which peers reach the node, if it differs from the listen address. The
     /// node's own entry in a member list must not contradict it.
     pub advertise: Option<String>,
     /// How the node finds its peers: one block, named after the source.
-    pub discovery: Option<Discovery>,
+    pub discovery: Option<DiscoverySection>,
     /// How the key space is divided, and when that changes.
-    pub ring: Ring,
+    pub ring: RingSection,
     /// Limits on data transfers.
     pub transfers: transfer::Settings,
     /// Persistence.
-    pub data: Data,
+    pub data: DataSection,
     /// Limits on requests.
-    pub requests: Requests,
+    pub requests: RequestsSection,
     /// Failure detection.
     pub membership: membership::Settings,
     /// Links to peers.
     pub links: LinkSettings,
     /// Replication and expiry for each namespace. `default` always exists.
-    pub namespaces: BTreeMap<String, Namespace>,
+    pub namespaces: BTreeMap<String, NamespaceSection>,
     /// The client interfaces.
-    pub fronts: Fronts,
+    pub fronts: FrontsSection,
     /// How the node stops.
-    pub stop: Stop,
+    pub stop: StopSection,
     /// Logging to standard error.
-    pub log: Log,
+    pub log: LogSection,
     /// Whether and where the node records its actors' inputs.
-    pub flight: Flight,
+    pub flight: FlightSection,
 }
 
 /// The node itself.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct Node {
+pub struct NodeSection {
     /// The name of the node's seat. Defaults to the host name.
     pub name: Option<String>,
     /// The node's zone. A partition's owners are spread over zones. The node's own entry in a
@@ -99,7 +99,7 @@ pub struct Node {
 /// Where a node listens.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct Listen {
+pub struct ListenSection {
     /// The address for peers.
     pub peers: SocketAddr,
     /// The address for Redis clients. Null disables it.
@@ -111,7 +111,7 @@ pub struct Listen {
 /// How a node stops.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct Stop {
+pub struct StopSection {
     /// How long in-flight requests may take to finish.
     pub grace_ms: u64,
 }
@@ -120,33 +120,33 @@ impl Default for NodeConfig {
     fn default() -> Self {
         Self {
             cluster: "peer-ring".to_owned(),
-            node: Node::default(),
-            listen: Listen::default(),
+            node: NodeSection::default(),
+            listen: ListenSection::default(),
             advertise: None,
             discovery: None,
-            ring: Ring::default(),
+            ring: RingSection::default(),
             transfers: transfer::Settings::default(),
-            data: Data::default(),
-            requests: Requests::default(),
+            data: DataSection::default(),
+            requests: RequestsSection::default(),
             membership: membership::Settings::default(),
             links: LinkSettings::default(),
             namespaces: BTreeMap::new(),
-            fronts: Fronts::default(),
-            stop: Stop::default(),
-            log: Log::default(),
-            flight: Flight::default(),
+            fronts: FrontsSection::default(),
+            stop: StopSection::default(),
+            log: LogSection::default(),
+            flight: FlightSection::default(),
         }
     }
 }
 
-impl Default for Listen {
+impl Default for ListenSection {
     fn default() -> Self {
         let local = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
         Self { peers: local(7601), resp: Some(local(7401)), http: Some(local(7501)) }
     }
 }
 
-impl Default for Stop {
+impl Default for StopSection {
     fn default() -> Self {
         Self { grace_ms: 5_000 }
     }

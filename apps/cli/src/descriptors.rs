@@ -4,7 +4,7 @@ use peer_ring_kv::fronts::Limits;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::config::NodeConfig;
-use crate::config::check::Problem;
+use crate::config::check::ConfigProblem;
 
 /// Descriptors reserved for peers, probes, discovery and storage, on top of an eighth of the limit.
 const RESERVE: u64 = 64;
@@ -22,7 +22,7 @@ pub fn raise() -> u64 {
 
 /// Lowers the connection limit to fit into `files` descriptors. Returns a warning if the operator
 /// had set the limit, or if few connections remain. A lowered default is usually still enough.
-pub fn fit(config: &mut NodeConfig, files: u64) -> Option<Problem> {
+pub fn fit(config: &mut NodeConfig, files: u64) -> Option<ConfigProblem> {
     let fronts = [config.listen.resp, config.listen.http].iter().flatten().count() as u64;
     let room = files.saturating_sub(files / 8 + RESERVE) / fronts.max(1);
     let bound = &mut config.fronts.limits.connections_max;
@@ -37,7 +37,7 @@ pub fn fit(config: &mut NodeConfig, files: u64) -> Option<Problem> {
     let is_wished = *bound != Limits::default().connections_max;
     *bound = fitting;
     let field = "fronts.limits.connections_max".to_owned();
-    (is_wished || fitting < FEW).then_some(Problem { field, problem })
+    (is_wished || fitting < FEW).then_some(ConfigProblem { field, problem })
 }
 
 #[cfg(test)]

@@ -14,18 +14,18 @@ use anyhow::anyhow;
 use clap::Args;
 use peer_ring::Sighting;
 
-use crate::config::discovery::{Discovery, Member, Static};
-use crate::config::log::Log;
+use crate::config::discovery::{DiscoverySection, StaticMember, StaticSection};
+use crate::config::log::LogSection;
 use crate::config::{NodeConfig, check, settings};
-use crate::exit::{Exit, Failure, OrExit};
+use crate::exit::{CommandFailure, Exit, OrExit};
 use crate::node;
 use crate::output::Output;
 use crate::signals::Signals;
-use crate::table::{Side, Table};
+use crate::table::{Alignment, TextTable};
 use crate::{descriptors, logging};
-use cluster::Cluster;
-use command::{Command, HELP};
-use watch::Watch;
+use cluster::DevCluster;
+use command::{DevCommand, HELP};
+use watch::ClusterWatcher;
 
 /// The log filter, unless `PEER_RING_LOG` is set. It hides dial warnings, which are expected here:
 /// the first nodes start before the last ones listen.
@@ -49,7 +49,7 @@ Examples:
   peer-ring dev --data ./data
   (sleep 5; echo add; sleep 5; echo remove n1; cat) | peer-ring dev
   PEER_RING_LOG=info peer-ring dev --resp-port 6379")]
-pub struct Options {
+pub struct DevArgs {
     /// Number of nodes.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=100))]
     pub nodes: u16,
@@ -77,8 +77,9 @@ pub struct Options {
 ///
 /// # Errors
 /// The cluster cannot start, or a node stops unexpectedly.
-pub fn dev(options: &Options) -> Result<Exit, Failure> {
-    logging::start(&Log { level: LOG_LEVEL.to_owned(), ..Log::default() }).or_exit(Exit::Usage)?;
+pub fn dev(options: &DevArgs) -> Result<Exit, CommandFailure> {
+    logging::start(&LogSection { level: LOG_LEVEL.to_owned(), ..LogSection::default() })
+        .or_exit(Exit::Usage)?;
     let mut configs = options.configs().or_exit(Exit::Usage)?;
     let files = descriptors::raise() / configs.len() as u64;
     for lowered in configs.iter_mut().filter_map(|config| descriptors::fit(config, files)) {
@@ -87,14 +88,14 @@ pub fn dev(options: &Options) -> Result<Exit, Failure> {
     actix_rt::System::new().block_on(run(options, configs))
 }
 
-async fn run(options: &Options, configs: Vec<NodeConfig>) -> Result<Exit, Failure> {
+async fn run(options: &DevArgs, configs: Vec<NodeConfig>) -> Result<Exit, CommandFailure> {
     let mut signals = Signals::new()?;
     let grace = Duration::from_millis(configs.iter().map(|c| c.stop.grace_ms).max().unwrap_or(0));
     let welcome = options.welcome(&configs);
     let started = tokio::select! {
         biased;
         _ = signals.next() => return Ok(Exit::Ok),
-        started = Cluster::start(options, configs) => started,
+        started = DevCluster::start(options, configs) => started,
     };
     let mut cluster = started?;
     let is_interrupted = tokio::select! {
@@ -115,13 +116,13 @@ async fn run(options: &Options, configs: Vec<NodeConfig>) -> Result<Exit, Failur
 
 /// Executes the user's commands until shutdown is requested.
 async fn serve(
-    cluster: &mut Cluster,
+    cluster: &mut DevCluster,
     signals: &mut Signals,
     screen: &Output,
-) -> Result<(), Failure> {
+) -> Result<(), CommandFailure> {
     let mut lines = input::lines()?;
     let mut has_input = true;
-    let mut watch = Watch::default();
+    let mut watch = ClusterWatcher::default();
     if let Some(handle) = cluster.handle() {
         watch.know(&handle);
     }
@@ -145,7 +146,7 @@ async fn serve(
             }
         };
         has_input = line.is_some();
-        match line.as_deref().map(Command::parse) {
+        match line.as_deref().map(DevCommand::parse) {
             Some(Ok(Some(command))) => match cluster.obey(command) {
                 Ok(said) => screen.say(said),
                 Err(why) => screen.say(format_args!("{why:#}")),
@@ -157,12 +158,12 @@ async fn serve(
 }
 
 /// Converts a sighting into a member entry of the configuration.
-fn member(sighting: &Sighting) -> Member {
+fn member(sighting: &Sighting) -> StaticMember {
     let Sighting { name, address, .. } = sighting;
-    Member { name: name.to_string(), address: address.clone(), zone: None, weight: None }
+    StaticMember { name: name.to_string(), address: address.clone(), zone: None, weight: None }
 }
 
-impl Options {
+impl DevArgs {
     /// Describes what data a killed node restarts with.
     fn with_what(&self) -> &'static str {
         if self.data.is_some() { "with its records" } else { "with nothing" }
@@ -175,7 +176,7 @@ impl Options {
     }
 
     /// The configuration of node number `at`, which lists `members` and the node itself.
-    fn config(&self, at: u16, mut members: Vec<Member>) -> anyhow::Result<NodeConfig> {
+    fn config(&self, at: u16, mut members: Vec<StaticMember>) -> anyhow::Result<NodeConfig> {
         let own = self.member(at)?;
         let mut config = NodeConfig::default();
         config.node.name = Some(own.name.clone());
@@ -188,7 +189,7 @@ impl Options {
         config.listen.peers = self.at(self.peer_port, at)?;
         config.listen.resp = Some(self.at(self.resp_port, at)?);
         config.listen.http = Some(self.at(self.http_port, at)?);
-        config.discovery = Some(Discovery::Static(Static { members }));
+        config.discovery = Some(DiscoverySection::Static(StaticSection { members }));
         config.ring.replicas = self.replicas;
         config.ring.settle_delay_ms = SETTLE_DELAY_MS;
         config.fronts.resp.allow_flush = true;
@@ -197,10 +198,10 @@ impl Options {
         Ok(config)
     }
 
-    fn member(&self, at: u16) -> anyhow::Result<Member> {
+    fn member(&self, at: u16) -> anyhow::Result<StaticMember> {
         let address = SocketAddr::new(self.reachable(), self.at(self.peer_port, at)?.port());
         let (name, address) = (format!("n{}", at + 1), address.to_string());
-        Ok(Member { name, address, zone: None, weight: None })
+        Ok(StaticMember { name, address, zone: None, weight: None })
     }
 
     fn at(&self, base: u16, node: u16) -> anyhow::Result<SocketAddr> {
@@ -213,8 +214,8 @@ impl Options {
 
     /// Formats the nodes' listen addresses.
     fn shown(configs: &[&NodeConfig]) -> String {
-        let heading = ["NODE", "REDIS", "HTTP", "PEERS"].map(|name| (name, Side::Left));
-        let mut table = Table::new(heading);
+        let heading = ["NODE", "REDIS", "HTTP", "PEERS"].map(|name| (name, Alignment::Left));
+        let mut table = TextTable::new(heading);
         let show = |address: Option<SocketAddr>| address.map(|a| a.to_string()).unwrap_or_default();
         for NodeConfig { node, listen, .. } in configs {
             let name = node.name.clone().unwrap_or_default();
@@ -271,10 +272,10 @@ mod tests {
     #[derive(Parser)]
     struct Line {
         #[command(flatten)]
-        options: Options,
+        options: DevArgs,
     }
 
-    fn options(line: &str) -> Options {
+    fn options(line: &str) -> DevArgs {
         Line::parse_from(line.split(' ')).options
     }
 

@@ -81,14 +81,14 @@ impl From<Exit> for ExitCode {
 
 /// The cause of a command's failure, with the exit status.
 #[derive(Debug)]
-pub struct Failure {
+pub struct CommandFailure {
     /// The exit status.
     pub exit: Exit,
     /// The cause.
     pub cause: anyhow::Error,
 }
 
-impl Failure {
+impl CommandFailure {
     /// Puts `context` before the cause, and keeps the exit status.
     #[must_use]
     pub fn context(self, context: impl Display) -> Self {
@@ -96,7 +96,7 @@ impl Failure {
     }
 }
 
-impl<E: Into<anyhow::Error>> From<E> for Failure {
+impl<E: Into<anyhow::Error>> From<E> for CommandFailure {
     fn from(cause: E) -> Self {
         Self { exit: Exit::Failed, cause: cause.into() }
     }
@@ -105,12 +105,12 @@ impl<E: Into<anyhow::Error>> From<E> for Failure {
 /// Attaches an exit status to an error.
 pub trait OrExit<T> {
     /// The value, or a failure that ends the process with `exit`.
-    fn or_exit(self, exit: Exit) -> Result<T, Failure>;
+    fn or_exit(self, exit: Exit) -> Result<T, CommandFailure>;
 }
 
 impl<T, E: Into<anyhow::Error>> OrExit<T> for Result<T, E> {
-    fn or_exit(self, exit: Exit) -> Result<T, Failure> {
-        self.map_err(|cause| Failure { exit, cause: cause.into() })
+    fn or_exit(self, exit: Exit) -> Result<T, CommandFailure> {
+        self.map_err(|cause| CommandFailure { exit, cause: cause.into() })
     }
 }
 
@@ -118,10 +118,10 @@ impl<T, E: Into<anyhow::Error>> OrExit<T> for Result<T, E> {
 static UNSAID: OnceLock<Error> = OnceLock::new();
 
 /// Returns the exit code, after printing any failure to standard error.
-pub fn conclude(outcome: Result<Exit, Failure>) -> ExitCode {
+pub fn conclude(outcome: Result<Exit, CommandFailure>) -> ExitCode {
     let exit = match outcome.and_then(all_is_said) {
         Ok(exit) => exit,
-        Err(Failure { exit, cause }) => {
+        Err(CommandFailure { exit, cause }) => {
             complain(in_full(&cause));
             exit
         }
@@ -143,7 +143,7 @@ pub fn in_full(error: &anyhow::Error) -> String {
 }
 
 /// Fails the command if its output could not be written.
-fn all_is_said(exit: Exit) -> Result<Exit, Failure> {
+fn all_is_said(exit: Exit) -> Result<Exit, CommandFailure> {
     match UNSAID.get() {
         Some(error) if exit == Exit::Ok => {
             Err(anyhow!("the standard output: {error}")).or_exit(Exit::System)

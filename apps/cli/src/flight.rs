@@ -13,19 +13,19 @@ use peer_ring_kv::Kv;
 use peer_ring_proto::flight::Recording;
 use peer_ring_sim::story::flight::{Halt, Replay};
 
-use crate::exit::{Exit, Failure, say};
-use show::Show;
+use crate::exit::{CommandFailure, Exit, say};
+use show::ReplayPrinter;
 
 /// Replays a node's flight recording.
 #[derive(Clone, Debug, Args)]
-pub struct Options {
+pub struct FlightArgs {
     #[command(subcommand)]
-    command: Command,
+    command: FlightCommand,
 }
 
 #[derive(Clone, Debug, Subcommand)]
-enum Command {
-    Replay(ReplayOptions),
+enum FlightCommand {
+    Replay(FlightReplayArgs),
 }
 
 /// Feeds a node's recorded inputs to its actors and prints what they do.
@@ -41,7 +41,7 @@ Examples:
 
 Exits with 0 if the replay matches the recording, 4 if it diverges, 1 if the recording cannot be
 read.")]
-struct ReplayOptions {
+struct FlightReplayArgs {
     /// A recording, or a directory to take the most recently started recording from.
     path: PathBuf,
     /// Start printing at this entry. Earlier entries are still replayed.
@@ -71,13 +71,13 @@ struct ReplayOptions {
 ///
 /// # Errors
 /// When a recording cannot be read.
-pub fn flight(options: &Options) -> Result<Exit, Failure> {
+pub fn flight(options: &FlightArgs) -> Result<Exit, CommandFailure> {
     match &options.command {
-        Command::Replay(options) => replay(options),
+        FlightCommand::Replay(options) => replay(options),
     }
 }
 
-fn replay(options: &ReplayOptions) -> Result<Exit, Failure> {
+fn replay(options: &FlightReplayArgs) -> Result<Exit, CommandFailure> {
     let path = find::recording(&options.path)?;
     let name = path.display();
     let file = std::fs::read(&path).map_err(|error| anyhow!("cannot read {name}: {error}"))?;
@@ -85,7 +85,7 @@ fn replay(options: &ReplayOptions) -> Result<Exit, Failure> {
     let mut apps = Apps::new();
     // A namespace's settings determine a command's plan before any actor sees the command.
     apps.add(Kv::default()).expect("it is the first");
-    let mut show = Show::new(options, &recording);
+    let mut show = ReplayPrinter::new(options, &recording);
     say(show.head(&path, &recording));
     let mut replay = Replay::new(recording, &apps)?;
     let outcome = run(&mut replay, &mut show);
@@ -100,7 +100,7 @@ fn replay(options: &ReplayOptions) -> Result<Exit, Failure> {
     })
 }
 
-fn run(replay: &mut Replay, show: &mut Show<'_>) -> Result<(), Halt> {
+fn run(replay: &mut Replay, show: &mut ReplayPrinter<'_>) -> Result<(), Halt> {
     while show.has_more(replay.replayed()) {
         match replay.turn() {
             Ok(Some(turn)) => show.turn(&turn, true),

@@ -11,7 +11,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 
-use crate::exit::{Exit, Failure};
+use crate::exit::{CommandFailure, Exit};
 
 /// The maximum size of a response.
 const ANSWER_BYTES_MAX: u64 = 64 * 1024 * 1024;
@@ -44,10 +44,10 @@ pub enum AskError {
 impl AskError {
     /// Converts the error into a command failure.
     #[must_use]
-    pub fn into_failure(self) -> Failure {
+    pub fn into_failure(self) -> CommandFailure {
         match self {
-            Self::Nobody(cause) => Failure { exit: Exit::Unavailable, cause },
-            Self::Odd(cause) => Failure { exit: Exit::Failed, cause },
+            Self::Nobody(cause) => CommandFailure { exit: Exit::Unavailable, cause },
+            Self::Odd(cause) => CommandFailure { exit: Exit::Failed, cause },
         }
     }
 }

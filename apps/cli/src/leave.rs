@@ -6,9 +6,9 @@ use clap::Args;
 use peer_ring::admin::api::{HasLeft, ProcessId};
 use tokio::time::{sleep, timeout};
 
-use crate::exit::{Exit, Failure, complain, say};
-use crate::transfers::{self, Shown};
-use crate::whom::{Whom, read, runtime};
+use crate::exit::{CommandFailure, Exit, complain, say};
+use crate::transfers::{self, TransferProgressBars};
+use crate::whom::{NodeAddressArgs, read, runtime};
 
 /// How often to poll whether the node has left.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -26,19 +26,19 @@ be back soon does not need to leave: just stop it.
 Examples:
   peer-ring leave
   peer-ring leave --wait --address 127.0.0.1:7502")]
-pub struct Options {
+pub struct LeaveArgs {
     /// Show progress until the node has left and its process has exited.
     #[arg(long)]
     wait: bool,
     #[command(flatten)]
-    whom: Whom,
+    whom: NodeAddressArgs,
 }
 
 /// Asks a node to leave.
 ///
 /// # Errors
 /// The node does not respond, or cannot leave.
-pub fn leave(options: &Options) -> Result<Exit, Failure> {
+pub fn leave(options: &LeaveArgs) -> Result<Exit, CommandFailure> {
     runtime()?.block_on(async {
         let whom = &options.whom;
         whom.post("/v1/leave", "").await?;
@@ -46,7 +46,7 @@ pub fn leave(options: &Options) -> Result<Exit, Failure> {
             say("the node is leaving; `peer-ring leave --wait` waits until it has left");
             return Ok(Exit::Ok);
         }
-        let mut shown = Shown::new();
+        let mut shown = TransferProgressBars::new();
         loop {
             let HasLeft { left, process } = read(&whom.get("/v1/leave").await?)?;
             if left {
@@ -66,7 +66,7 @@ pub fn leave(options: &Options) -> Result<Exit, Failure> {
 
 /// Waits until the address stops responding, or a restarted node responds that has not left. For a
 /// local node, waits for the process itself, which holds its ports and directory until it exits.
-async fn until_it_ends(whom: &Whom, process: Option<ProcessId>) {
+async fn until_it_ends(whom: &NodeAddressArgs, process: Option<ProcessId>) {
     let ends = async {
         while let Ok(answer) = whom.get("/v1/leave").await {
             if read(&answer).is_ok_and(|HasLeft { left, .. }| !left) {

@@ -13,7 +13,7 @@ use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 
-use crate::config::log::{self, Format, Log};
+use crate::config::log::{self, LogFormat, LogSection};
 use crate::output::Output;
 
 /// The variable that overrides the configured level. It holds a filter, such as
@@ -32,18 +32,18 @@ static LOG: OnceLock<Output> = OnceLock::new();
 ///
 /// # Errors
 /// The filter is invalid, or logging is already initialised.
-pub fn start(log: &Log) -> anyhow::Result<()> {
+pub fn start(log: &LogSection) -> anyhow::Result<()> {
     let filter = EnvFilter::try_new(format!("{REPEATED},{}", filter(log)?))?;
     let format = log.format;
     let output = Output::beside(&stderr(), move |lost| notice(format, lost));
     let output = output.context("the standard error")?;
     let lines = tracing_subscriber::fmt()
         .with_env_filter(filter)
-        .with_writer(Lines(output.clone()))
+        .with_writer(LogWriter(output.clone()))
         .with_ansi(stderr().is_terminal());
     let started = match format {
-        Format::Text => lines.try_init(),
-        Format::Json => lines.json().flatten_event(true).try_init(),
+        LogFormat::Text => lines.try_init(),
+        LogFormat::Json => lines.json().flatten_event(true).try_init(),
     };
     started.map_err(|error| anyhow!("logging is already initialized: {error}"))?;
     LOG.get_or_init(|| output);
@@ -55,7 +55,7 @@ pub fn start(log: &Log) -> anyhow::Result<()> {
 ///
 /// # Errors
 /// The filter is invalid. The error names its origin.
-pub fn filter(log: &Log) -> anyhow::Result<String> {
+pub fn filter(log: &LogSection) -> anyhow::Result<String> {
     let (from, text) = match std::env::var(VARIABLE) {
         Ok(text) if !text.is_empty() => (VARIABLE, text),
         _ => ("log.level", log.level.clone()),
@@ -80,9 +80,9 @@ pub fn finish() {
 }
 
 /// Writes each log event in one piece.
-struct Lines(Output);
+struct LogWriter(Output);
 
-impl<'a> MakeWriter<'a> for Lines {
+impl<'a> MakeWriter<'a> for LogWriter {
     type Writer = &'a Self;
 
     fn make_writer(&'a self) -> Self::Writer {
@@ -90,7 +90,7 @@ impl<'a> MakeWriter<'a> for Lines {
     }
 }
 
-impl Write for &Lines {
+impl Write for &LogWriter {
     fn write(&mut self, event: &[u8]) -> std::io::Result<usize> {
         self.0.put(event);
         Ok(event.len())
@@ -102,14 +102,14 @@ impl Write for &Lines {
 }
 
 /// The notice that replaces dropped lines. The filter does not apply to it.
-fn notice(format: Format, lost: u64) -> String {
+fn notice(format: LogFormat, lost: u64) -> String {
     let mut time = String::new();
     // Writing to a string cannot fail.
     let _ = SystemTime.format_time(&mut Writer::new(&mut time));
     let message = "lines of this log are lost, as it could not be written";
     match format {
-        Format::Text => format!("{time} ERROR {}: {message} lines={lost}\n", module_path!()),
-        Format::Json => {
+        LogFormat::Text => format!("{time} ERROR {}: {message} lines={lost}\n", module_path!()),
+        LogFormat::Json => {
             let line = json!({
                 "timestamp": time,
                 "level": "ERROR",
@@ -139,10 +139,10 @@ mod tests {
 
     #[test]
     fn lost_lines_are_told_in_the_form_of_the_log() {
-        let text = notice(Format::Text, 12);
+        let text = notice(LogFormat::Text, 12);
         assert!(text.contains(" ERROR peer_ring::logging: lines of this log"), "{text}");
         assert!(text.ends_with(" lines=12\n"), "{text}");
-        let json: serde_json::Value = serde_json::from_str(&notice(Format::Json, 12)).unwrap();
+        let json: serde_json::Value = serde_json::from_str(&notice(LogFormat::Json, 12)).unwrap();
         assert_eq!((&json["lines"], &json["level"]), (&json!(12), &json!("ERROR")));
     }
 

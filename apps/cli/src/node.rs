@@ -9,11 +9,11 @@ use peer_ring::Sighting;
 use tokio::sync::watch;
 use tracing::field::display;
 
-use crate::config::discovery::Discovery;
-use crate::config::load::{self, Surroundings};
+use crate::config::discovery::DiscoverySection;
+use crate::config::load::{self, ProcessEnvironment};
 use crate::config::{NodeConfig, machine, memory, namespaces, reach, yaml};
-use crate::exit::{Exit, Failure, OrExit, complain, say};
-use crate::server::Server;
+use crate::exit::{CommandFailure, Exit, OrExit, complain, say};
+use crate::server::KvServer;
 use crate::signals::{Hangups, Signals};
 use crate::{descriptors, logging};
 
@@ -39,7 +39,7 @@ Examples:
   PEER_RING_NODE_NAME=n1 \\
     PEER_RING_DISCOVERY_STATIC_MEMBERS='[{name: n1, address: 127.0.0.1:7601}]' peer-ring node
   peer-ring node --config node.yml --print-config")]
-pub struct Options {
+pub struct NodeArgs {
     /// The configuration file, also settable with PEER_RING_CONFIG. Without a file, the node uses
     /// the defaults and environment variables.
     #[arg(long, value_name = "FILE")]
@@ -57,7 +57,7 @@ pub struct Options {
     pub with_secrets: bool,
 }
 
-impl Options {
+impl NodeArgs {
     /// The configuration file. An empty variable counts as unset.
     fn file(&self) -> Option<PathBuf> {
         let named = || std::env::var_os("PEER_RING_CONFIG").filter(|name| !name.is_empty());
@@ -69,8 +69,8 @@ impl Options {
 ///
 /// # Errors
 /// The configuration is invalid, or the node cannot start or stops unexpectedly.
-pub fn node(options: &Options) -> Result<Exit, Failure> {
-    let surroundings = Surroundings::of_this_process().or_exit(Exit::Config)?;
+pub fn node(options: &NodeArgs) -> Result<Exit, CommandFailure> {
+    let surroundings = ProcessEnvironment::of_this_process().or_exit(Exit::Config)?;
     let file = options.file();
     let mut config = load::load(file.as_deref(), &surroundings).or_exit(Exit::Config)?;
     if options.print_config {
@@ -104,7 +104,7 @@ pub fn node(options: &Options) -> Result<Exit, Failure> {
     actix_rt::System::new().block_on(run(options, &config))
 }
 
-async fn run(options: &Options, config: &NodeConfig) -> Result<Exit, Failure> {
+async fn run(options: &NodeArgs, config: &NodeConfig) -> Result<Exit, CommandFailure> {
     let mut signals = Signals::new()?;
     let (list, listed) = watch::channel(config.members().or_exit(Exit::Config)?);
     let again = reread_when_told(options, &list, Hangups::new()?);
@@ -124,8 +124,8 @@ async fn serve(
     config: &NodeConfig,
     listed: watch::Receiver<Vec<Sighting>>,
     signals: &mut Signals,
-) -> Result<Server, Failure> {
-    let server = Server::launch(config, listed).await?;
+) -> Result<KvServer, CommandFailure> {
+    let server = KvServer::launch(config, listed).await?;
     tokio::select! {
         biased;
         asked = signals.next() => {
@@ -162,7 +162,7 @@ async fn serve(
 
 /// Reloads the member list from the configuration on every SIGHUP.
 async fn reread_when_told(
-    options: &Options,
+    options: &NodeArgs,
     list: &watch::Sender<Vec<Sighting>>,
     mut hangups: Hangups,
 ) -> std::convert::Infallible {
@@ -175,10 +175,10 @@ async fn reread_when_told(
     }
 }
 
-fn reread(options: &Options) -> anyhow::Result<Vec<Sighting>> {
+fn reread(options: &NodeArgs) -> anyhow::Result<Vec<Sighting>> {
     let file = options.file().context("there is no file")?;
-    let config = load::load(Some(&file), &Surroundings::of_this_process()?)?;
-    let listed = config.discovery.as_ref().and_then(Discovery::listed);
+    let config = load::load(Some(&file), &ProcessEnvironment::of_this_process()?)?;
+    let listed = config.discovery.as_ref().and_then(DiscoverySection::listed);
     listed.context("only discovery.static has a list to reload")?;
     config.members()
 }
@@ -206,12 +206,12 @@ fn relist(list: &watch::Sender<Vec<Sighting>>, members: Vec<Sighting>) {
 /// # Errors
 /// The nodes did not stop in time.
 pub async fn stop(
-    servers: Vec<Server>,
+    servers: Vec<KvServer>,
     mut signals: Signals,
     grace: Duration,
     leave: Duration,
-) -> Result<Exit, Failure> {
-    let all = Server::stop(servers);
+) -> Result<Exit, CommandFailure> {
+    let all = KvServer::stop(servers);
     tokio::select! {
         biased;
         () = all => {
@@ -227,7 +227,7 @@ pub async fn stop(
             let cause = anyhow!(
                 "still running {STOP_SLACK:?} after twice the grace period of {grace:?}"
             );
-            Err(Failure { exit: Exit::Failed, cause })
+            Err(CommandFailure { exit: Exit::Failed, cause })
         }
     }
 }

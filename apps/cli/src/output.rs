@@ -23,16 +23,16 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 /// Buffers text for a writer thread.
 #[derive(Clone)]
-pub struct Output(Arc<Shared>);
+pub struct Output(Arc<OutputQueue>);
 
 #[derive(Default)]
-struct Shared {
-    content: Mutex<Content>,
+struct OutputQueue {
+    content: Mutex<OutputBuffer>,
     changed: Condvar,
 }
 
 #[derive(Default)]
-struct Content {
+struct OutputBuffer {
     waiting: Vec<u8>,
     /// The number of lines dropped after the buffered ones because the buffer was full.
     lost: u64,
@@ -101,14 +101,15 @@ impl Output {
     }
 
     fn finish_within(&self, patience: Duration) {
-        let is_busy = |content: &mut Content| content.is_writing || !content.waiting.is_empty();
+        let is_busy =
+            |content: &mut OutputBuffer| content.is_writing || !content.waiting.is_empty();
         let waited = self.0.changed.wait_timeout_while(self.0.content(), patience, is_busy);
         drop(waited.unwrap_or_else(PoisonError::into_inner));
     }
 }
 
-impl Shared {
-    fn content(&self) -> MutexGuard<'_, Content> {
+impl OutputQueue {
+    fn content(&self) -> MutexGuard<'_, OutputBuffer> {
         self.content.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -117,7 +118,7 @@ impl Shared {
         let mut content = self.content();
         content.is_writing = false;
         self.changed.notify_all();
-        let has_none = |content: &mut Content| content.waiting.is_empty();
+        let has_none = |content: &mut OutputBuffer| content.waiting.is_empty();
         let waited = self.changed.wait_while(content, has_none);
         content = waited.unwrap_or_else(PoisonError::into_inner);
         content.is_writing = true;

@@ -5,9 +5,9 @@ use std::time::Duration;
 use clap::Args;
 use peer_ring::admin::api::{RepairOrder, RepairStarted};
 
-use crate::exit::{Exit, Failure, complain};
+use crate::exit::{CommandFailure, Exit, complain};
 use crate::wait;
-use crate::whom::{Whom, read, runtime};
+use crate::whom::{NodeAddressArgs, read, runtime};
 
 /// Compares a node's records with those of the other owners, and copies what either side lacks.
 #[derive(Clone, Debug, Args)]
@@ -18,7 +18,7 @@ once, and then waits until all data is replicated. The repair continues if you i
 Examples:
   peer-ring repair
   peer-ring repair --partition 7 --address host-b:7501 --timeout 2m")]
-pub struct Options {
+pub struct RepairArgs {
     /// Repair only this partition. `peer-ring ring owners KEY` shows the partition of a key.
     #[arg(long, value_name = "NUMBER")]
     partition: Option<u16>,
@@ -26,17 +26,17 @@ pub struct Options {
     #[arg(long, value_name = "SECONDS", value_parser = wait::span)]
     timeout: Option<Duration>,
     #[command(flatten)]
-    whom: Whom,
+    whom: NodeAddressArgs,
 }
 
 /// Starts the repair, and waits for its end.
 ///
 /// # Errors
 /// The node has nothing to compare, or the repair does not end before the timeout.
-pub fn repair(Options { partition, timeout, whom }: Options) -> Result<Exit, Failure> {
+pub fn repair(RepairArgs { partition, timeout, whom }: RepairArgs) -> Result<Exit, CommandFailure> {
     let order = serde_json::json!(RepairOrder { partition }).to_string();
     let answer = runtime()?.block_on(whom.post("/v1/repair", &order))?;
     let RepairStarted { partitions } = read(&answer)?;
     complain(format_args!("partitions to compare: {partitions}"));
-    wait::wait(&wait::Options::replicated(whom, timeout))
+    wait::wait(&wait::WaitArgs::replicated(whom, timeout))
 }

@@ -13,15 +13,15 @@ use std::time::Instant;
 use anyhow::Context;
 use clap::Args;
 use futures::stream::{self, StreamExt, TryStreamExt};
-use peer_ring_kv::backup::file::{Block, Reader};
+use peer_ring_kv::backup::file::{BackupBlock, BackupReader};
 use peer_ring_kv::backup::{Restored, batches};
 
-use crate::backup::progress::{Progress, keys};
-use crate::backup::remote::{REQUESTS_MAX, Remote};
-use crate::exit::{Exit, Failure, OrExit, say};
+use crate::backup::progress::{BackupProgress, keys};
+use crate::backup::remote::{REQUESTS_MAX, RemoteNode};
+use crate::exit::{CommandFailure, Exit, OrExit, say};
 use crate::table::thousands;
 use crate::whom::runtime;
-use contents::Contents;
+use contents::BackupSummary;
 
 /// Writes the keys of a backup into a running cluster of any size.
 #[derive(Clone, Debug, Args)]
@@ -34,7 +34,7 @@ Examples:
   peer-ring restore monday.backup
   peer-ring restore monday.backup --only-missing --address 127.0.0.1:7502
   peer-ring restore monday.backup --check")]
-pub struct Options {
+pub struct RestoreArgs {
     /// A file that `peer-ring backup` wrote.
     file: PathBuf,
     /// Write only keys that have no value. This is not atomic: a key is read and then written, and
@@ -48,18 +48,18 @@ pub struct Options {
     #[arg(long)]
     check: bool,
     #[command(flatten)]
-    remote: Remote,
+    remote: RemoteNode,
 }
 
 /// Restores a backup.
 ///
 /// # Errors
 /// The file is invalid, or the cluster does not accept its entries.
-pub fn restore(options: &Options) -> Result<Exit, Failure> {
+pub fn restore(options: &RestoreArgs) -> Result<Exit, CommandFailure> {
     let began = Instant::now();
     let name = || options.file.display().to_string();
     let mut file = File::open(&options.file).with_context(name).or_exit(Exit::Data)?;
-    let mut contents = Contents::verify(&file).with_context(name).or_exit(Exit::Data)?;
+    let mut contents = BackupSummary::verify(&file).with_context(name).or_exit(Exit::Data)?;
     say(&contents);
     if options.check {
         return Ok(Exit::Ok);
@@ -82,12 +82,16 @@ pub fn restore(options: &Options) -> Result<Exit, Failure> {
 }
 
 /// Sends the blocks of the file, several at a time.
-async fn send_all(options: &Options, file: &File, keys: u64) -> Result<Restored, Failure> {
-    let (_, mut reader) = Reader::open(BufReader::new(file)).or_exit(Exit::Data)?;
+async fn send_all(
+    options: &RestoreArgs,
+    file: &File,
+    keys: u64,
+) -> Result<Restored, CommandFailure> {
+    let (_, mut reader) = BackupReader::open(BufReader::new(file)).or_exit(Exit::Data)?;
     let blocks = std::iter::from_fn(|| reader.block().or_exit(Exit::Data).transpose());
     let sends = stream::iter(blocks).map(|block| async { send(options, block?).await });
     let mut outcomes = pin!(sends.buffer_unordered(REQUESTS_MAX));
-    let progress = Progress::new(keys, "keys");
+    let progress = BackupProgress::new(keys, "keys");
     let mut restored = Restored::default();
     while let Some(more) = outcomes.try_next().await? {
         progress.advance(more.total());
@@ -96,7 +100,10 @@ async fn send_all(options: &Options, file: &File, keys: u64) -> Result<Restored,
     Ok(restored)
 }
 
-async fn send(options: &Options, Block { namespace, entries }: Block) -> Result<Restored, Failure> {
+async fn send(
+    options: &RestoreArgs,
+    BackupBlock { namespace, entries }: BackupBlock,
+) -> Result<Restored, CommandFailure> {
     let mut restored = Restored::default();
     if !options.skip_namespace.contains(&namespace) {
         for batch in batches(&entries) {

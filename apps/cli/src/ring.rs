@@ -7,10 +7,10 @@ mod plan;
 use clap::{Args, Subcommand};
 use peer_ring::admin::api::{KeyOwners, RingReport};
 
-use crate::exit::{Exit, Failure, say};
+use crate::exit::{CommandFailure, Exit, say};
 use crate::http;
-use crate::table::{Side, Table, thousands};
-use crate::whom::{WhomAndHow, read, runtime};
+use crate::table::{Alignment, TextTable, thousands};
+use crate::whom::{NodeQueryArgs, read, runtime};
 
 /// Shows partition ownership as a running node sees it, or changes the ring.
 #[derive(Clone, Debug, Args)]
@@ -25,39 +25,39 @@ Examples:
   peer-ring ring cancel
   peer-ring ring history --json"
 )]
-pub struct Options {
+pub struct RingArgs {
     #[command(subcommand)]
-    question: Option<Question>,
+    question: Option<RingCommand>,
     #[command(flatten)]
-    whom: WhomAndHow,
+    whom: NodeQueryArgs,
 }
 
 /// A subcommand. Without one, the whole ring is shown.
 #[derive(Clone, Debug, Subcommand)]
-enum Question {
+enum RingCommand {
     /// Shows the owners of a key, primary first.
     Owners {
         /// The key.
         key: String,
         #[command(flatten)]
-        whom: WhomAndHow,
+        whom: NodeQueryArgs,
     },
-    Plan(plan::Options),
-    Apply(change::Apply),
-    Cancel(change::Cancel),
-    Recover(change::Recover),
-    History(history::Options),
+    Plan(plan::PlanArgs),
+    Apply(change::ApplyArgs),
+    Cancel(change::CancelArgs),
+    Recover(change::RecoverArgs),
+    History(history::HistoryArgs),
 }
 
 /// Queries or changes the ring through a node.
 ///
 /// # Errors
 /// The node does not respond, or rejects the request.
-pub fn ring(options: &Options) -> Result<Exit, Failure> {
+pub fn ring(options: &RingArgs) -> Result<Exit, CommandFailure> {
     let runtime = runtime()?;
     match &options.question {
         None => {
-            let WhomAndHow { whom, json } = &options.whom;
+            let NodeQueryArgs { whom, json } = &options.whom;
             let body = runtime.block_on(whom.get("/v1/ring"))?;
             match json {
                 true => say(body),
@@ -65,7 +65,7 @@ pub fn ring(options: &Options) -> Result<Exit, Failure> {
             }
             Ok(Exit::Ok)
         }
-        Some(Question::Owners { key, whom: WhomAndHow { whom, json } }) => {
+        Some(RingCommand::Owners { key, whom: NodeQueryArgs { whom, json } }) => {
             let path = format!("/v1/ring/owners/{}", http::segment(key));
             let body = runtime.block_on(whom.get(&path))?;
             match json {
@@ -77,22 +77,22 @@ pub fn ring(options: &Options) -> Result<Exit, Failure> {
             }
             Ok(Exit::Ok)
         }
-        Some(Question::Plan(options)) => runtime.block_on(plan::plan(options)),
-        Some(Question::Apply(options)) => runtime.block_on(change::apply(options)),
-        Some(Question::Cancel(options)) => runtime.block_on(change::cancel(options)),
-        Some(Question::Recover(options)) => runtime.block_on(change::recover(options)),
-        Some(Question::History(options)) => runtime.block_on(history::history(options)),
+        Some(RingCommand::Plan(options)) => runtime.block_on(plan::plan(options)),
+        Some(RingCommand::Apply(options)) => runtime.block_on(change::apply(options)),
+        Some(RingCommand::Cancel(options)) => runtime.block_on(change::cancel(options)),
+        Some(RingCommand::Recover(options)) => runtime.block_on(change::recover(options)),
+        Some(RingCommand::History(options)) => runtime.block_on(history::history(options)),
     }
 }
 
 fn table(ring: &RingReport) -> String {
-    let mut table = Table::new([
-        ("MEMBER", Side::Left),
-        ("STATE", Side::Left),
-        ("ZONE", Side::Left),
-        ("WEIGHT", Side::Right),
-        ("OWNS", Side::Right),
-        ("LEADS", Side::Right),
+    let mut table = TextTable::new([
+        ("MEMBER", Alignment::Left),
+        ("STATE", Alignment::Left),
+        ("ZONE", Alignment::Left),
+        ("WEIGHT", Alignment::Right),
+        ("OWNS", Alignment::Right),
+        ("LEADS", Alignment::Right),
     ]);
     for member in &ring.members {
         table.row([

@@ -10,23 +10,23 @@ use peer_ring_kv::fronts::{FrontError, Serving, serve};
 use tokio::sync::watch;
 
 use crate::config::NodeConfig;
-use crate::exit::{Exit, Failure, OrExit};
+use crate::exit::{CommandFailure, Exit, OrExit};
 
 /// A running node with its fronts.
-pub struct Server {
+pub struct KvServer {
     node: Node<Kv>,
     fronts: Serving,
 }
 
-impl Server {
-    /// Starts a node and its fronts, and waits until it has a ring; see [`Server::launch`].
+impl KvServer {
+    /// Starts a node and its fronts, and waits until it has a ring; see [`KvServer::launch`].
     ///
     /// # Errors
     /// The node cannot start, for example because an address is in use.
     pub async fn start(
         config: &NodeConfig,
         listed: watch::Receiver<Vec<Sighting>>,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self, CommandFailure> {
         let server = Self::launch(config, listed).await?;
         server.until_ring().await?;
         Ok(server)
@@ -36,11 +36,11 @@ impl Server {
     /// given member list, which may be updated.
     ///
     /// # Errors
-    /// As [`Server::start`].
+    /// As [`KvServer::start`].
     pub async fn launch(
         config: &NodeConfig,
         listed: watch::Receiver<Vec<Sighting>>,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self, CommandFailure> {
         let settings = config.settings().or_exit(Exit::Config)?;
         let name = settings.node.name.clone();
         let builder = Node::builder().config(settings.node).app(Kv::new(settings.namespaces));
@@ -60,7 +60,7 @@ impl Server {
     ///
     /// # Errors
     /// The reason why the node will never get a ring.
-    pub async fn until_ring(&self) -> Result<(), Failure> {
+    pub async fn until_ring(&self) -> Result<(), CommandFailure> {
         self.node.until_ring().await.map_err(of_node)
     }
 
@@ -90,9 +90,9 @@ impl Server {
     }
 
     /// Waits until the node stops by itself.
-    pub async fn failed(&self) -> Failure {
+    pub async fn failed(&self) -> CommandFailure {
         match self.node.stopped().await {
-            Ok(()) => Failure { exit: Exit::NodeDied, cause: anyhow!("the node stopped") },
+            Ok(()) => CommandFailure { exit: Exit::NodeDied, cause: anyhow!("the node stopped") },
             Err(failure) => of_node(failure),
         }
     }
@@ -112,22 +112,22 @@ impl Server {
     }
 }
 
-fn not_started(error: StartError, name: &str) -> Failure {
+fn not_started(error: StartError, name: &str) -> CommandFailure {
     let exit = match error {
         StartError::Failed(failure) => return of_node(failure),
         StartError::Config(_) | StartError::App(_) => Exit::Config,
         StartError::Listen { address, source } => {
             let cause = anyhow!("node {name}: listen.peers: cannot listen on {address}: {source}");
-            return Failure { exit: Exit::System, cause };
+            return CommandFailure { exit: Exit::System, cause };
         }
         StartError::Data(error) => {
             let exit = of_data(&error);
             let cause = anyhow!("node {name}: data.directory: {error}");
-            return Failure { exit, cause };
+            return CommandFailure { exit, cause };
         }
         StartError::NoSystem => Exit::Failed,
     };
-    Failure { exit, cause: anyhow::Error::new(error).context(format!("node {name}")) }
+    CommandFailure { exit, cause: anyhow::Error::new(error).context(format!("node {name}")) }
 }
 
 fn of_data(error: &DataError) -> Exit {
@@ -141,7 +141,7 @@ fn of_data(error: &DataError) -> Exit {
 }
 
 /// Describes a front's error in terms of the configuration's fields.
-fn no_fronts(error: FrontError, name: &str) -> Failure {
+fn no_fronts(error: FrontError, name: &str) -> CommandFailure {
     match error {
         FrontError::Listen { field, address, source } => {
             let field = match field {
@@ -150,16 +150,16 @@ fn no_fronts(error: FrontError, name: &str) -> Failure {
                 other => other,
             };
             let cause = anyhow!("node {name}: {field}: cannot listen on {address}: {source}");
-            Failure { exit: Exit::System, cause }
+            CommandFailure { exit: Exit::System, cause }
         }
         error @ (FrontError::Namespace(_) | FrontError::Limit(_)) => {
-            Failure { exit: Exit::Config, cause: anyhow!("node {name}: fronts: {error}") }
+            CommandFailure { exit: Exit::Config, cause: anyhow!("node {name}: fronts: {error}") }
         }
     }
 }
 
 /// A node stops by itself because of a bug or a wrong configuration.
-fn of_node(failure: NodeFailure) -> Failure {
+fn of_node(failure: NodeFailure) -> CommandFailure {
     let exit = match &failure {
         NodeFailure::Panicked { .. } => Exit::NodeDied,
         NodeFailure::Data(error) => of_data(error),
@@ -169,5 +169,5 @@ fn of_node(failure: NodeFailure) -> Failure {
         | NodeFailure::Refused { .. } => Exit::Config,
     };
     // The message already includes its causes.
-    Failure { exit, cause: anyhow!("{failure}") }
+    CommandFailure { exit, cause: anyhow!("{failure}") }
 }

@@ -12,14 +12,14 @@ const ONE: Duration = Duration::from_millis(250);
 
 /// A stop signal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Asked {
+pub enum StopSignal {
     /// Ctrl-C.
     Interrupt,
     /// SIGTERM, which service managers send.
     Terminate,
 }
 
-impl Asked {
+impl StopSignal {
     /// The exit code of a process that a signal ended.
     #[must_use]
     pub fn exit_code(self) -> i32 {
@@ -34,16 +34,16 @@ impl Asked {
 pub struct Signals {
     interrupt: Signal,
     terminate: Signal,
-    last: Last,
+    last: LastSignal,
 }
 
 /// The last signal and its arrival time.
 #[derive(Default)]
-struct Last(Option<(Asked, Instant)>);
+struct LastSignal(Option<(StopSignal, Instant)>);
 
-impl Last {
+impl LastSignal {
     /// Returns whether a signal is distinct from the last one, and records it if so.
-    fn differs(&mut self, asked: Asked, now: Instant) -> bool {
+    fn differs(&mut self, asked: StopSignal, now: Instant) -> bool {
         let is_same = self.0.is_some_and(|(last, at)| last == asked && now - at < ONE);
         if !is_same {
             self.0 = Some((asked, now));
@@ -61,17 +61,17 @@ impl Signals {
         Ok(Self {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
-            last: Last::default(),
+            last: LastSignal::default(),
         })
     }
 
     /// Waits for the next signal.
-    pub async fn next(&mut self) -> Asked {
+    pub async fn next(&mut self) -> StopSignal {
         loop {
             let asked = tokio::select! {
                 biased;
-                _ = self.interrupt.recv() => Asked::Interrupt,
-                _ = self.terminate.recv() => Asked::Terminate,
+                _ = self.interrupt.recv() => StopSignal::Interrupt,
+                _ = self.terminate.recv() => StopSignal::Terminate,
             };
             if self.last.differs(asked, Instant::now()) {
                 return asked;
@@ -105,10 +105,10 @@ mod tests {
 
     #[test]
     fn signals_of_one_kind_within_a_moment_are_one() {
-        let (mut last, start) = (Last::default(), Instant::now());
-        assert!(last.differs(Asked::Terminate, start));
-        assert!(!last.differs(Asked::Terminate, start + ONE / 2));
-        assert!(last.differs(Asked::Terminate, start + ONE), "a second one");
-        assert!(last.differs(Asked::Interrupt, start + ONE), "another one");
+        let (mut last, start) = (LastSignal::default(), Instant::now());
+        assert!(last.differs(StopSignal::Terminate, start));
+        assert!(!last.differs(StopSignal::Terminate, start + ONE / 2));
+        assert!(last.differs(StopSignal::Terminate, start + ONE), "a second one");
+        assert!(last.differs(StopSignal::Interrupt, start + ONE), "another one");
     }
 }

@@ -10,7 +10,7 @@ mod summary;
 use clap::{Args, Subcommand};
 use peer_ring_sim::check::{Class, Violation};
 
-use crate::exit::{Exit, Failure};
+use crate::exit::{CommandFailure, Exit};
 
 /// Runs whole clusters in a deterministic simulator, under faults.
 ///
@@ -19,33 +19,33 @@ use crate::exit::{Exit, Failure};
 #[command(after_help = "\
 All subcommands exit with 0 if all guarantees held, 1 if a response or stored state was wrong, 2 if
 a node panicked, 3 if a cluster did not recover in time, 65 if a schedule is invalid.")]
-pub struct Options {
+pub struct SimArgs {
     #[command(subcommand)]
-    command: Command,
+    command: SimCommand,
 }
 
 #[derive(Clone, Debug, Subcommand)]
-enum Command {
-    Run(run::Swarm),
-    Draw(draw::Draw),
-    Replay(files::Replay),
-    Shrink(files::Shrink),
-    Diagram(files::Diagram),
-    Explain(files::Explain),
+enum SimCommand {
+    Run(run::SwarmArgs),
+    Draw(draw::DrawArgs),
+    Replay(files::ReplayArgs),
+    Shrink(files::ShrinkArgs),
+    Diagram(files::DiagramArgs),
+    Explain(files::ExplainArgs),
 }
 
 /// Runs the simulator.
 ///
 /// # Errors
 /// A file cannot be read or written, or is not a schedule. A violation is an outcome, not an error.
-pub fn sim(options: &Options) -> Result<Exit, Failure> {
+pub fn sim(options: &SimArgs) -> Result<Exit, CommandFailure> {
     match &options.command {
-        Command::Run(swarm) => run::run(swarm),
-        Command::Draw(options) => draw::draw(options),
-        Command::Replay(replay) => files::replay(replay),
-        Command::Shrink(shrink) => files::shrink(shrink),
-        Command::Diagram(diagram) => files::diagram(diagram),
-        Command::Explain(explain) => files::explain(explain),
+        SimCommand::Run(swarm) => run::run(swarm),
+        SimCommand::Draw(options) => draw::draw(options),
+        SimCommand::Replay(replay) => files::replay(replay),
+        SimCommand::Shrink(shrink) => files::shrink(shrink),
+        SimCommand::Diagram(diagram) => files::diagram(diagram),
+        SimCommand::Explain(explain) => files::explain(explain),
     }
 }
 

@@ -11,9 +11,9 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::config::address;
-use crate::exit::{Exit, Failure, complain, say};
+use crate::exit::{CommandFailure, Exit, complain, say};
 use crate::http::{self, AskError, NodeAnswer};
-use crate::table::{Side, Table, thousands};
+use crate::table::{Alignment, TextTable, thousands};
 use crate::whom::read;
 
 /// The timeout of the liveness check. The check needs no work, so a node that takes longer is hung.
@@ -30,7 +30,7 @@ Examples:
 
 Exits with 0 if all nodes are ready, 69 if a node does not respond, 1 if a node is not ready. With
 --alive, a node passes even if it is not ready yet or cannot accept more clients.")]
-pub struct Options {
+pub struct StatusArgs {
     /// HTTP addresses of the nodes, separated by commas.
     #[arg(long, value_name = "HOST:PORT", value_parser = address::of_node, default_value = "127.0.0.1:7501", value_delimiter = ',')]
     address: Vec<String>,
@@ -44,7 +44,7 @@ pub struct Options {
 
 /// The status of one node.
 #[derive(Clone, Debug, Serialize)]
-struct Status {
+struct StatusRow {
     address: String,
     is_ready: bool,
     /// Why it is not ready.
@@ -75,7 +75,7 @@ struct Status {
 ///
 /// # Errors
 /// The process cannot send requests at all.
-pub fn status(options: &Options) -> Result<Exit, Failure> {
+pub fn status(options: &StatusArgs) -> Result<Exit, CommandFailure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     if options.alive {
         for address in &options.address {
@@ -104,7 +104,7 @@ pub fn status(options: &Options) -> Result<Exit, Failure> {
         say(serde_json::to_string_pretty(&found)?);
     } else if !found.is_empty() {
         say(table(&found, &silent).trim_end());
-        found.iter().flat_map(Status::warnings).for_each(say);
+        found.iter().flat_map(StatusRow::warnings).for_each(say);
         for stuck in found.iter().filter_map(|it| it.stuck.as_ref()).collect::<BTreeSet<_>>() {
             say(format_args!("stuck: {stuck}"));
         }
@@ -118,7 +118,7 @@ fn worse(one: Exit, other: Exit) -> Exit {
 }
 
 /// Fails if the node is not alive.
-async fn life(address: &str) -> Result<(), Failure> {
+async fn life(address: &str) -> Result<(), CommandFailure> {
     let health = http::get_within(address, "/healthz", LIFE_WITHIN).await;
     let health = health.map_err(AskError::into_failure)?;
     if lives(&health) {
@@ -135,7 +135,7 @@ fn lives(health: &NodeAnswer) -> bool {
     health.status == 200 || refuses()
 }
 
-async fn ask(address: &str) -> Result<Status, Failure> {
+async fn ask(address: &str) -> Result<StatusRow, CommandFailure> {
     let get = async |path| http::get(address, path).await.map_err(AskError::into_failure);
     life(address).await?;
     let readiness = get("/readyz").await?;
@@ -147,7 +147,7 @@ async fn ask(address: &str) -> Result<Status, Failure> {
     let members = ring.as_ref().map_or(&[][..], |ring| &ring.members);
     let count = |name| metric(&metrics.body, name);
     let stuck = ring.as_ref().and_then(|ring| ring.stuck.clone());
-    Ok(Status {
+    Ok(StatusRow {
         address: address.to_owned(),
         is_ready: readiness.status == 200,
         // This reason is printed once, below the table.
@@ -169,7 +169,7 @@ async fn ask(address: &str) -> Result<Status, Failure> {
     })
 }
 
-impl Status {
+impl StatusRow {
     /// Warnings about the records, one per line.
     fn warnings(&self) -> Vec<String> {
         let Self { address, partitions_under_replicated: under, partitions_lost: lost, .. } = self;
@@ -230,20 +230,20 @@ fn wire(versions: &[u64]) -> String {
 }
 
 /// One row per node, with unresponsive nodes last.
-fn table(found: &[Status], silent: &[&str]) -> String {
-    let mut table = Table::new([
-        ("ADDRESS", Side::Left),
-        ("CLUSTER", Side::Left),
-        ("RING", Side::Left),
-        ("ALIVE", Side::Right),
-        ("RECORDS", Side::Right),
-        ("BYTES", Side::Right),
-        ("IN FLIGHT", Side::Right),
-        ("WIRE", Side::Left),
-        ("READY", Side::Left),
+fn table(found: &[StatusRow], silent: &[&str]) -> String {
+    let mut table = TextTable::new([
+        ("ADDRESS", Alignment::Left),
+        ("CLUSTER", Alignment::Left),
+        ("RING", Alignment::Left),
+        ("ALIVE", Alignment::Right),
+        ("RECORDS", Alignment::Right),
+        ("BYTES", Alignment::Right),
+        ("IN FLIGHT", Alignment::Right),
+        ("WIRE", Alignment::Left),
+        ("READY", Alignment::Left),
     ]);
     for status in found {
-        let Status { address, cluster, epoch, fingerprint, .. } = status;
+        let StatusRow { address, cluster, epoch, fingerprint, .. } = status;
         table.row([
             address.clone(),
             cluster.clone(),
@@ -301,7 +301,7 @@ peer_ring_link_wire_version{peer=\"n3\",lane=\"foreground\"} 1
 
     #[test]
     fn a_node_that_is_not_ready_says_why() {
-        let status = Status {
+        let status = StatusRow {
             address: "h:1".to_owned(),
             is_ready: false,
             stuck: None,

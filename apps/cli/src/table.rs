@@ -4,7 +4,7 @@ use std::fmt::{self, Write};
 
 /// The alignment of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Side {
+pub enum Alignment {
     /// Words.
     Left,
     /// Numbers.
@@ -13,15 +13,15 @@ pub enum Side {
 
 /// Rows under a heading.
 #[derive(Clone, Debug)]
-pub struct Table<const COLUMNS: usize> {
-    heading: [(&'static str, Side); COLUMNS],
+pub struct TextTable<const COLUMNS: usize> {
+    heading: [(&'static str, Alignment); COLUMNS],
     rows: Vec<[String; COLUMNS]>,
 }
 
-impl<const COLUMNS: usize> Table<COLUMNS> {
+impl<const COLUMNS: usize> TextTable<COLUMNS> {
     /// A table without rows.
     #[must_use]
-    pub fn new(heading: [(&'static str, Side); COLUMNS]) -> Self {
+    pub fn new(heading: [(&'static str, Alignment); COLUMNS]) -> Self {
         Self { heading, rows: Vec::new() }
     }
 
@@ -31,7 +31,7 @@ impl<const COLUMNS: usize> Table<COLUMNS> {
     }
 }
 
-impl<const COLUMNS: usize> fmt::Display for Table<COLUMNS> {
+impl<const COLUMNS: usize> fmt::Display for TextTable<COLUMNS> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let heading = self.heading.map(|(name, _)| name.to_owned());
         let mut widths = [0; COLUMNS];
@@ -44,8 +44,8 @@ impl<const COLUMNS: usize> fmt::Display for Table<COLUMNS> {
             let mut line = String::new();
             for ((cell, width), (_, side)) in cells.iter().zip(widths).zip(self.heading) {
                 match side {
-                    Side::Left => write!(line, "{cell:<width$}  ")?,
-                    Side::Right => write!(line, "{cell:>width$}  ")?,
+                    Alignment::Left => write!(line, "{cell:<width$}  ")?,
+                    Alignment::Right => write!(line, "{cell:>width$}  ")?,
                 }
             }
             writeln!(f, "{}", line.trim_end())?;
@@ -74,7 +74,7 @@ mod tests {
 
     #[test]
     fn columns_are_as_wide_as_their_widest_cell() {
-        let mut table = Table::new([("NODE", Side::Left), ("OWNS", Side::Right)]);
+        let mut table = TextTable::new([("NODE", Alignment::Left), ("OWNS", Alignment::Right)]);
         table.row(["a-long-name".to_owned(), "7".to_owned()]);
         table.row(["b".to_owned(), "12345".to_owned()]);
         assert_eq!(
@@ -87,7 +87,7 @@ mod tests {
 
     #[test]
     fn width_is_counted_in_characters() {
-        let mut table = Table::new([("Z", Side::Left), ("N", Side::Right)]);
+        let mut table = TextTable::new([("Z", Alignment::Left), ("N", Alignment::Right)]);
         table.row(["zürich".to_owned(), "1".to_owned()]);
         table.row(["a".to_owned(), "2".to_owned()]);
         assert_eq!(table.to_string(), "Z       N\nzürich  1\na       2\n");

@@ -9,11 +9,11 @@ use clap::Args;
 use peer_ring::admin::api::{Moving, TransferReport};
 use tokio::time::sleep;
 
-use crate::exit::{Exit, Failure, say};
-use crate::table::{Side, Table, thousands};
-use crate::whom::{Whom, WhomAndHow, read, runtime};
+use crate::exit::{CommandFailure, Exit, say};
+use crate::table::{Alignment, TextTable, thousands};
+use crate::whom::{NodeAddressArgs, NodeQueryArgs, read, runtime};
 
-pub use progress::Shown;
+pub use progress::TransferProgressBars;
 
 const PATH: &str = "/v1/transfers";
 /// The polling interval of the live display.
@@ -32,19 +32,19 @@ Examples:
   peer-ring transfers
   peer-ring transfers --once --address 127.0.0.1:7502
   peer-ring transfers --json")]
-pub struct Options {
+pub struct TransfersArgs {
     /// Print the current state once, even in a terminal.
     #[arg(long)]
     once: bool,
     #[command(flatten)]
-    whom: WhomAndHow,
+    whom: NodeQueryArgs,
 }
 
 /// Queries a node's transfers.
 ///
 /// # Errors
 /// The node does not respond, or the response is invalid.
-pub async fn ask(whom: &Whom) -> Result<Moving, Failure> {
+pub async fn ask(whom: &NodeAddressArgs) -> Result<Moving, CommandFailure> {
     Ok(read(&whom.get(PATH).await?)?)
 }
 
@@ -52,18 +52,18 @@ pub async fn ask(whom: &Whom) -> Result<Moving, Failure> {
 ///
 /// # Errors
 /// The node does not respond, or the response is invalid.
-pub fn transfers(options: &Options) -> Result<Exit, Failure> {
-    let WhomAndHow { whom, json } = &options.whom;
+pub fn transfers(options: &TransfersArgs) -> Result<Exit, CommandFailure> {
+    let NodeQueryArgs { whom, json } = &options.whom;
     runtime()?.block_on(async {
         if *json {
             say(whom.get(PATH).await?);
             return Ok(Exit::Ok);
         }
-        if options.once || !Shown::is_terminal() {
+        if options.once || !TransferProgressBars::is_terminal() {
             say(shown(&ask(whom).await?));
             return Ok(Exit::Ok);
         }
-        let mut bar = Shown::new();
+        let mut bar = TransferProgressBars::new();
         loop {
             let moving = ask(whom).await?;
             if moving.is_over() {
@@ -79,13 +79,13 @@ pub fn transfers(options: &Options) -> Result<Exit, Failure> {
 
 /// Formats the current state as text.
 fn shown(moving: &Moving) -> String {
-    let mut table = Table::new([
-        ("NODE", Side::Left),
-        ("STATE", Side::Left),
-        ("RING", Side::Right),
-        ("PENDING", Side::Right),
-        ("STRAYS", Side::Right),
-        ("BYTES", Side::Right),
+    let mut table = TextTable::new([
+        ("NODE", Alignment::Left),
+        ("STATE", Alignment::Left),
+        ("RING", Alignment::Right),
+        ("PENDING", Alignment::Right),
+        ("STRAYS", Alignment::Right),
+        ("BYTES", Alignment::Right),
     ]);
     let number = |number: Option<u64>| number.map_or("?".to_owned(), thousands);
     let mut nodes: Vec<_> = moving.nodes().collect();

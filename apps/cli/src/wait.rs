@@ -8,9 +8,9 @@ use peer_ring_kv::time;
 use serde::Deserialize;
 use tokio::time::{Instant, sleep};
 
-use crate::exit::{Exit, Failure, OrExit, complain, say};
+use crate::exit::{CommandFailure, Exit, OrExit, complain, say};
 use crate::http::{self, AskError, NodeAnswer};
-use crate::whom::{Whom, read, runtime};
+use crate::whom::{NodeAddressArgs, read, runtime};
 
 /// The polling interval.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -30,9 +30,9 @@ Examples:
   peer-ring wait --safe-to-stop --steady 5    # before a stop, while load balancers catch up
 
 Exits with 0 if the condition is met, 1 on timeout, 69 if the node is unreachable at the timeout.")]
-pub struct Options {
+pub struct WaitArgs {
     #[command(flatten)]
-    what: What,
+    what: WaitCondition,
     /// Timeout, in seconds or with a unit, such as 2m. By default, waits forever.
     #[arg(long, value_name = "SECONDS", value_parser = span)]
     timeout: Option<Duration>,
@@ -40,12 +40,12 @@ pub struct Options {
     #[arg(long, value_name = "SECONDS", value_parser = span, default_value = "0")]
     steady: Duration,
     #[command(flatten)]
-    whom: Whom,
+    whom: NodeAddressArgs,
 }
 
 #[derive(Clone, Debug, Args)]
 #[group(required = true, multiple = false)]
-struct What {
+struct WaitCondition {
     /// Wait until every member has all its data and no transfer is in progress.
     #[arg(long)]
     replicated: bool,
@@ -54,10 +54,10 @@ struct What {
     safe_to_stop: bool,
 }
 
-impl Options {
+impl WaitArgs {
     /// Waits until all data is replicated, and the other nodes have had time to report otherwise.
-    pub fn replicated(whom: Whom, timeout: Option<Duration>) -> Self {
-        let what = What { replicated: true, safe_to_stop: false };
+    pub fn replicated(whom: NodeAddressArgs, timeout: Option<Duration>) -> Self {
+        let what = WaitCondition { replicated: true, safe_to_stop: false };
         Self { what, timeout, steady: Duration::from_secs(1), whom }
     }
 }
@@ -72,7 +72,7 @@ struct No {
 ///
 /// # Errors
 /// The condition is not met before the timeout.
-pub fn wait(options: &Options) -> Result<Exit, Failure> {
+pub fn wait(options: &WaitArgs) -> Result<Exit, CommandFailure> {
     runtime()?.block_on(async {
         let deadline = options.timeout.map(|timeout| Instant::now() + timeout);
         let (path, done) = options.what.asked();
@@ -96,9 +96,11 @@ pub fn wait(options: &Options) -> Result<Exit, Failure> {
                         "the condition is met, but has not held for {} s yet",
                         steady.as_secs_f64()
                     );
-                    Failure { exit: Exit::Failed, cause }
+                    CommandFailure { exit: Exit::Failed, cause }
                 }
-                Ok(Some(reason)) => Failure { exit: Exit::Failed, cause: anyhow!("{reason}") },
+                Ok(Some(reason)) => {
+                    CommandFailure { exit: Exit::Failed, cause: anyhow!("{reason}") }
+                }
                 Err(failure) if failure.exit == Exit::Unavailable => failure,
                 Err(failure) => return Err(failure),
             };
@@ -118,7 +120,7 @@ pub fn span(text: &str) -> Result<Duration, String> {
     span.ok_or_else(|| "give seconds, such as 120, or 2m".to_owned())
 }
 
-impl What {
+impl WaitCondition {
     fn asked(&self) -> (&'static str, &'static str) {
         match self.safe_to_stop {
             true => ("/safe-to-stop", "the node may be stopped now"),
@@ -128,7 +130,7 @@ impl What {
 }
 
 /// Returns why the condition does not hold at this node, or `None` if it holds.
-async fn ask(address: &str, path: &str, limit: Duration) -> Result<Option<String>, Failure> {
+async fn ask(address: &str, path: &str, limit: Duration) -> Result<Option<String>, CommandFailure> {
     let answer = http::get_within(address, path, limit).await;
     let NodeAnswer { status, body } = answer.map_err(AskError::into_failure)?;
     match status {
@@ -162,7 +164,7 @@ mod tests {
     #[derive(Debug, Parser)]
     struct Line {
         #[command(flatten)]
-        options: Options,
+        options: WaitArgs,
     }
 
     #[test]

@@ -6,12 +6,12 @@ use peer_ring::admin::api::ErrorBody;
 use serde::de::DeserializeOwned;
 
 use crate::config::address;
-use crate::exit::{Exit, Failure, OrExit};
+use crate::exit::{CommandFailure, Exit, OrExit};
 use crate::http::{self, AskError, NodeAnswer};
 
 /// The node to query.
 #[derive(Clone, Debug, Args)]
-pub struct Whom {
+pub struct NodeAddressArgs {
     /// The node's HTTP address.
     #[arg(long, value_name = "HOST:PORT", value_parser = address::of_node, default_value = "127.0.0.1:7501")]
     pub address: String,
@@ -19,20 +19,20 @@ pub struct Whom {
 
 /// The node to query, and the output format.
 #[derive(Clone, Debug, Args)]
-pub struct WhomAndHow {
+pub struct NodeQueryArgs {
     #[command(flatten)]
-    pub whom: Whom,
+    pub whom: NodeAddressArgs,
     /// Print JSON.
     #[arg(long)]
     pub json: bool,
 }
 
-impl Whom {
+impl NodeAddressArgs {
     /// Sends a GET for `path` and returns the response body.
     ///
     /// # Errors
     /// The node does not respond, or rejects the request.
-    pub async fn get(&self, path: &str) -> Result<String, Failure> {
+    pub async fn get(&self, path: &str) -> Result<String, CommandFailure> {
         let answer = http::get(&self.address, path).await;
         self.body(path, answer)
     }
@@ -41,12 +41,16 @@ impl Whom {
     ///
     /// # Errors
     /// The node does not respond, or rejects the request.
-    pub async fn post(&self, path: &str, body: &str) -> Result<String, Failure> {
+    pub async fn post(&self, path: &str, body: &str) -> Result<String, CommandFailure> {
         let answer = http::post(&self.address, path, body).await;
         self.body(path, answer)
     }
 
-    fn body(&self, path: &str, answer: Result<NodeAnswer, AskError>) -> Result<String, Failure> {
+    fn body(
+        &self,
+        path: &str,
+        answer: Result<NodeAnswer, AskError>,
+    ) -> Result<String, CommandFailure> {
         let NodeAnswer { status, body } = answer.map_err(AskError::into_failure)?;
         if status == 200 {
             return Ok(body);
@@ -81,7 +85,7 @@ mod tests {
     use super::*;
 
     fn said(status: u16, body: &str) -> String {
-        let whom = Whom { address: "h:1".to_owned() };
+        let whom = NodeAddressArgs { address: "h:1".to_owned() };
         let answer = NodeAnswer { status, body: body.to_owned() };
         format!("{:#}", whom.body("/v1/x", Ok(answer)).unwrap_err().cause)
     }

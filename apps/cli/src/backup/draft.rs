@@ -7,18 +7,18 @@ use std::path::Path;
 use anyhow::{Context, anyhow};
 use tempfile::NamedTempFile;
 
-use crate::exit::{Exit, Failure, OrExit};
+use crate::exit::{CommandFailure, Exit, OrExit};
 
 /// A temporary file beside its destination. Dropping the draft removes the file.
-pub struct Draft<'a> {
+pub struct DraftFile<'a> {
     temporary: NamedTempFile,
     path: &'a Path,
     may_overwrite: bool,
 }
 
-impl<'a> Draft<'a> {
+impl<'a> DraftFile<'a> {
     /// Creates an empty draft of `path`, readable only by its owner.
-    pub fn new(path: &'a Path, may_overwrite: bool) -> Result<Self, Failure> {
+    pub fn new(path: &'a Path, may_overwrite: bool) -> Result<Self, CommandFailure> {
         if let Ok(existing) = path.symlink_metadata() {
             if !existing.is_file() {
                 return Err(anyhow!("{} is not a regular file", path.display()).into());
@@ -42,7 +42,7 @@ impl<'a> Draft<'a> {
     }
 
     /// Syncs the file, renames it, and syncs its directory. Returns the file's size in bytes.
-    pub fn publish(self) -> Result<u64, Failure> {
+    pub fn publish(self) -> Result<u64, CommandFailure> {
         let path = self.path.display();
         self.rename().with_context(|| format!("cannot write {path}")).or_exit(Exit::System)
     }

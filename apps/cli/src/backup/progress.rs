@@ -12,13 +12,13 @@ use crate::table::thousands;
 const LINE_EVERY: Duration = Duration::from_secs(10);
 
 /// A progress display on standard error. Dropping it clears the bar.
-pub struct Progress {
+pub struct BackupProgress {
     bar: ProgressBar,
     goal: String,
     last_line: Cell<Instant>,
 }
 
-impl Progress {
+impl BackupProgress {
     /// A display that counts up to `total` `units`.
     pub fn new(total: u64, units: &str) -> Self {
         let goal = format!("{} {units}", thousands(total));

@@ -9,9 +9,9 @@ use peer_ring::admin::api::{ErrorBody, RingReport};
 use peer_ring_kv::backup::{Page, Restored, StoreSettings};
 use serde::de::DeserializeOwned;
 
-use crate::exit::Failure;
+use crate::exit::CommandFailure;
 use crate::http::{self, AskError, NodeAnswer, segment};
-use crate::whom::{Whom, read};
+use crate::whom::{NodeAddressArgs, read};
 
 /// The maximum number of requests in flight.
 pub const REQUESTS_MAX: usize = 4;
@@ -25,17 +25,17 @@ const TRANSIENT: [u16; 5] = [408, 429, 502, 503, 504];
 
 /// The node through which the cluster is read or written.
 #[derive(Clone, Debug, Args)]
-pub struct Remote {
+pub struct RemoteNode {
     #[command(flatten)]
-    whom: Whom,
+    whom: NodeAddressArgs,
     /// How long to retry a request after a transient error, such as a missing quorum.
     #[arg(long, value_name = "SECONDS", default_value_t = 30)]
     retry_for: u64,
 }
 
-impl Remote {
+impl RemoteNode {
     /// The node's settings. This request is not retried, so a wrong address is reported at once.
-    pub async fn settings(&self) -> Result<StoreSettings, Failure> {
+    pub async fn settings(&self) -> Result<StoreSettings, CommandFailure> {
         let address = &self.whom.address;
         let answer = http::get(address, "/v1/backup").await.map_err(AskError::into_failure)?;
         match answer.status {
@@ -48,12 +48,12 @@ impl Remote {
     }
 
     /// The current ring.
-    pub async fn ring(&self) -> Result<RingReport, Failure> {
+    pub async fn ring(&self) -> Result<RingReport, CommandFailure> {
         self.ask("GET", "/v1/ring", &[], json).await
     }
 
     /// The namespaces to read in a partition.
-    pub async fn namespaces(&self, partition: usize) -> Result<Vec<String>, Failure> {
+    pub async fn namespaces(&self, partition: usize) -> Result<Vec<String>, CommandFailure> {
         let names = self.ask("GET", &format!("/v1/backup/{partition}"), &[], json).await;
         names.map_err(|failure| failure.context(format!("cannot back up partition {partition}")))
     }
@@ -64,7 +64,7 @@ impl Remote {
         partition: usize,
         namespace: &str,
         slot: u64,
-    ) -> Result<Page, Failure> {
+    ) -> Result<Page, CommandFailure> {
         let path = format!("/v1/backup/{partition}/{}/{slot}", segment(namespace));
         self.ask("GET", &path, &[], Page::decode).await.map_err(|failure| {
             failure
@@ -78,7 +78,7 @@ impl Remote {
         namespace: &str,
         batch: &[u8],
         only_missing: bool,
-    ) -> Result<Restored, Failure> {
+    ) -> Result<Restored, CommandFailure> {
         let keys = if only_missing { "missing" } else { "all" };
         self.ask("POST", &format!("/v1/restore/{}/{keys}", segment(namespace)), batch, json).await
     }
@@ -89,7 +89,7 @@ impl Remote {
         path: &str,
         body: &[u8],
         decode: fn(Bytes) -> Option<T>,
-    ) -> Result<T, Failure> {
+    ) -> Result<T, CommandFailure> {
         let address = &self.whom.address;
         let (mut pause, mut failing_since) = (PAUSE_MIN, None);
         loop {
@@ -118,7 +118,7 @@ fn json<T: DeserializeOwned>(body: Bytes) -> Option<T> {
     serde_json::from_slice(&body).ok()
 }
 
-fn rejection(status: u16, body: &[u8]) -> Failure {
+fn rejection(status: u16, body: &[u8]) -> CommandFailure {
     match serde_json::from_slice(body) {
         Ok(ErrorBody { error }) => anyhow!(error.message).into(),
         Err(_) => anyhow!("status {status}: {}", String::from_utf8_lossy(body)).into(),

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::Notify;
 
-use super::pace::Schedule;
+use super::pace::OpenLoopSchedule;
 
 /// The shortest sleep. Clients that become due during it are woken together.
 const NAP: Duration = Duration::from_micros(50);
@@ -20,15 +20,15 @@ const NAP: Duration = Duration::from_micros(50);
 const SLEEP_MAX: Duration = Duration::from_millis(50);
 
 /// The running thread; it ends when this is dropped.
-pub struct Clockwork {
+pub struct TimerThread {
     is_over: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl Clockwork {
+impl TimerThread {
     /// Starts the thread. Instants of the schedules are nanoseconds since `origin`.
     #[must_use]
-    pub fn start(origin: Instant, clients: Vec<(Schedule, Arc<Notify>)>) -> Self {
+    pub fn start(origin: Instant, clients: Vec<(OpenLoopSchedule, Arc<Notify>)>) -> Self {
         let is_over = Arc::new(AtomicBool::new(false));
         let seen = Arc::clone(&is_over);
         let thread = thread::spawn(move || run(origin, clients, &seen));
@@ -36,7 +36,7 @@ impl Clockwork {
     }
 }
 
-impl Drop for Clockwork {
+impl Drop for TimerThread {
     fn drop(&mut self) {
         self.is_over.store(true, Ordering::Relaxed);
         if let Some(thread) = self.thread.take() {
@@ -46,7 +46,7 @@ impl Drop for Clockwork {
     }
 }
 
-fn run(origin: Instant, mut clients: Vec<(Schedule, Arc<Notify>)>, is_over: &AtomicBool) {
+fn run(origin: Instant, mut clients: Vec<(OpenLoopSchedule, Arc<Notify>)>, is_over: &AtomicBool) {
     let mut turns: BinaryHeap<_> = clients
         .iter()
         .enumerate()
@@ -85,8 +85,8 @@ mod tests {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         let alarm = Arc::new(Notify::new());
         let origin = Instant::now();
-        let schedule = Schedule { first: 1e6, interval: 1e6 };
-        let _clockwork = Clockwork::start(origin, vec![(schedule, Arc::clone(&alarm))]);
+        let schedule = OpenLoopSchedule { first: 1e6, interval: 1e6 };
+        let _clockwork = TimerThread::start(origin, vec![(schedule, Arc::clone(&alarm))]);
         runtime.block_on(async {
             for turn in 1..=3 {
                 alarm.notified().await;

@@ -16,10 +16,10 @@ use tokio::net::TcpStream;
 use tokio::sync::Notify;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
-use super::pace::{Due, Pace};
-use super::resp::{self, Encoder, ProtocolError, Reply};
-use super::tally::Tally;
-use super::workload::{Values, Verb, Workload};
+use super::pace::{ClientPace, DueTime};
+use super::resp::{self, CommandEncoder, ProtocolError, RespReply};
+use super::tally::OperationTally;
+use super::workload::{ValuePool, Verb, Workload};
 
 /// No more commands are generated while this many bytes are unsent.
 const OUT_BYTES_MAX: usize = 256 * 1024;
@@ -36,11 +36,11 @@ const BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from
 /// State shared by the clients of one thread.
 pub struct SharedByClients {
     /// The results of their operations.
-    pub tally: RefCell<Tally>,
+    pub tally: RefCell<OperationTally>,
     /// The expected value of every key.
-    pub values: Arc<Values>,
+    pub values: Arc<ValuePool>,
     /// Writes commands.
-    pub encoder: Encoder,
+    pub encoder: CommandEncoder,
     /// The maximum number of in-flight operations per client.
     pub pipeline: usize,
     /// How long a reply, or a connection, may take.
@@ -52,11 +52,11 @@ pub struct SharedByClients {
 }
 
 /// One client, on one connection at a time.
-pub struct Client {
+pub struct BenchClient {
     /// `host:port` of the server.
     pub address: String,
     /// When its operations are due.
-    pub pace: Pace,
+    pub pace: ClientPace,
     /// Generates the operations.
     pub workload: Workload,
     /// Wakes the client when an operation is due.
@@ -75,12 +75,12 @@ struct OperationUnderWay {
 }
 
 /// Why a connection became unusable.
-struct Lost {
+struct ConnectionLoss {
     kind: &'static str,
     example: String,
 }
 
-impl Client {
+impl BenchClient {
     /// Runs until the pace ends. Reconnects if the connection is lost.
     pub async fn drive(mut self) {
         let mut pause = BACKOFF.0;
@@ -95,8 +95,12 @@ impl Client {
                         lost
                     }
                 },
-                Ok(Err(error)) => Lost { kind: "cannot connect", example: error.to_string() },
-                Err(_) => Lost { kind: "cannot connect", example: "no answer".to_owned() },
+                Ok(Err(error)) => {
+                    ConnectionLoss { kind: "cannot connect", example: error.to_string() }
+                }
+                Err(_) => {
+                    ConnectionLoss { kind: "cannot connect", example: "no answer".to_owned() }
+                }
             };
             let now = self.now();
             if self.pace.counts(now) {
@@ -112,9 +116,9 @@ impl Client {
         }
     }
 
-    async fn converse(&mut self, stream: &TcpStream) -> Result<(), Lost> {
+    async fn converse(&mut self, stream: &TcpStream) -> Result<(), ConnectionLoss> {
         let _ = stream.set_nodelay(true);
-        let mut talk = Talk::new(self.shared.values.bytes());
+        let mut talk = ConnectionState::new(self.shared.values.bytes());
         let result = self.talk(stream, &mut talk).await;
         if result.is_err() {
             let counted = talk.flights.iter().filter(|flight| self.pace.counts(flight.since));
@@ -126,14 +130,18 @@ impl Client {
         result
     }
 
-    async fn talk(&mut self, stream: &TcpStream, talk: &mut Talk) -> Result<(), Lost> {
+    async fn talk(
+        &mut self,
+        stream: &TcpStream,
+        talk: &mut ConnectionState,
+    ) -> Result<(), ConnectionLoss> {
         let mut watch = interval(WATCH);
         watch.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let waits_for_time = match self.fill(talk) {
-                Due::Over if talk.flights.is_empty() => return Ok(()),
-                Due::Over | Due::Since(_) => false,
-                Due::At(_) => true,
+                DueTime::Over if talk.flights.is_empty() => return Ok(()),
+                DueTime::Over | DueTime::Since(_) => false,
+                DueTime::At(_) => true,
             };
             talk.send(stream)?;
             let interest = match talk.is_all_sent() {
@@ -155,11 +163,11 @@ impl Client {
     }
 
     /// Generates commands while there is room, and returns why it stopped.
-    fn fill(&mut self, talk: &mut Talk) -> Due {
+    fn fill(&mut self, talk: &mut ConnectionState) -> DueTime {
         let now = self.now();
         while talk.flights.len() < self.shared.pipeline && talk.out.len() < OUT_BYTES_MAX {
             match self.pace.next(now) {
-                Due::Since(since) => {
+                DueTime::Since(since) => {
                     let (verb, key) = self.workload.next();
                     let SharedByClients { encoder, values, .. } = &*self.shared;
                     match verb {
@@ -171,11 +179,11 @@ impl Client {
                 not_now => return not_now,
             }
         }
-        Due::Since(now)
+        DueTime::Since(now)
     }
 
     /// Handles all replies that are complete.
-    fn settle(&mut self, talk: &mut Talk) -> Result<(), Lost> {
+    fn settle(&mut self, talk: &mut ConnectionState) -> Result<(), ConnectionLoss> {
         let now = self.now();
         let mut tally = self.shared.tally.borrow_mut();
         let mut ended = 0;
@@ -185,7 +193,7 @@ impl Client {
             let Some((reply, length)) = resp::parse(bytes, value_bytes_max)? else { break };
             let Some(flight) = talk.flights.pop_front() else {
                 let example = format!("unexpected reply: {}", text_of(reply));
-                return Err(Lost { kind: "protocol", example });
+                return Err(ConnectionLoss { kind: "protocol", example });
             };
             ended += 1;
             if self.pace.counts(flight.since) {
@@ -203,27 +211,33 @@ impl Client {
 
     /// Checks a reply against the expected one.
     #[inline]
-    fn judge(&self, flight: OperationUnderWay, reply: Reply<'_>) -> Result<(), (String, String)> {
+    fn judge(
+        &self,
+        flight: OperationUnderWay,
+        reply: RespReply<'_>,
+    ) -> Result<(), (String, String)> {
         match (flight.verb, reply) {
-            (Verb::Put, Reply::Simple(b"OK")) => Ok(()),
-            (Verb::Get, Reply::Bulk(value)) if value == self.shared.values.of(flight.key) => Ok(()),
-            (_, Reply::Error(line)) => {
+            (Verb::Put, RespReply::Simple(b"OK")) => Ok(()),
+            (Verb::Get, RespReply::Bulk(value)) if value == self.shared.values.of(flight.key) => {
+                Ok(())
+            }
+            (_, RespReply::Error(line)) => {
                 let line = String::from_utf8_lossy(&line[..line.len().min(200)]).into_owned();
                 let code = line.split(' ').next().unwrap_or_default();
                 Err((code.chars().take(32).collect(), line))
             }
-            (Verb::Get, Reply::Bulk(_)) => wrong("wrong value", flight.key),
-            (Verb::Get, Reply::Null) => wrong("missing", flight.key),
+            (Verb::Get, RespReply::Bulk(_)) => wrong("wrong value", flight.key),
+            (Verb::Get, RespReply::Null) => wrong("missing", flight.key),
             (_, odd) => Err(("odd reply".to_owned(), text_of(odd))),
         }
     }
 
-    fn watch(&self, talk: &Talk) -> Result<(), Lost> {
+    fn watch(&self, talk: &ConnectionState) -> Result<(), ConnectionLoss> {
         let Some(oldest) = talk.flights.front() else { return Ok(()) };
         let waited = Duration::from_nanos(self.now().saturating_sub(oldest.sent_at));
         if waited > self.shared.reply_timeout {
             let example = format!("nothing for {waited:.1?}");
-            return Err(Lost { kind: "timed out", example });
+            return Err(ConnectionLoss { kind: "timed out", example });
         }
         Ok(())
     }
@@ -234,7 +248,7 @@ impl Client {
 }
 
 /// The state of one connection.
-struct Talk {
+struct ConnectionState {
     flights: VecDeque<OperationUnderWay>,
     out: Vec<u8>,
     sent: usize,
@@ -244,7 +258,7 @@ struct Talk {
     end: usize,
 }
 
-impl Talk {
+impl ConnectionState {
     fn new(value_bytes: usize) -> Self {
         Self {
             flights: VecDeque::new(),
@@ -261,7 +275,7 @@ impl Talk {
     }
 
     /// Sends as much as the socket accepts.
-    fn send(&mut self, stream: &TcpStream) -> Result<(), Lost> {
+    fn send(&mut self, stream: &TcpStream) -> Result<(), ConnectionLoss> {
         while self.sent < self.out.len() {
             match stream.try_write(&self.out[self.sent..]) {
                 Ok(count) => self.sent += count,
@@ -275,12 +289,12 @@ impl Talk {
     }
 
     /// Reads as many available bytes as fit into the buffer.
-    fn receive(&mut self, stream: &TcpStream) -> Result<(), Lost> {
+    fn receive(&mut self, stream: &TcpStream) -> Result<(), ConnectionLoss> {
         if self.end == self.input.len() {
             self.make_room();
         }
         match stream.try_read(&mut self.input[self.end..]) {
-            Ok(0) => Err(Lost { kind: "connection lost", example: "closed".to_owned() }),
+            Ok(0) => Err(ConnectionLoss { kind: "connection lost", example: "closed".to_owned() }),
             Ok(count) => {
                 self.end += count;
                 Ok(())
@@ -306,23 +320,23 @@ fn wrong(kind: &str, key: u64) -> Result<(), (String, String)> {
     Err((kind.to_owned(), format!("key {key}")))
 }
 
-fn text_of(reply: Reply<'_>) -> String {
+fn text_of(reply: RespReply<'_>) -> String {
     match reply {
-        Reply::Simple(text) | Reply::Error(text) | Reply::Bulk(text) => {
+        RespReply::Simple(text) | RespReply::Error(text) | RespReply::Bulk(text) => {
             String::from_utf8_lossy(&text[..text.len().min(80)]).into_owned()
         }
-        Reply::Integer(number) => number.to_string(),
-        Reply::Null => "null".to_owned(),
+        RespReply::Integer(number) => number.to_string(),
+        RespReply::Null => "null".to_owned(),
     }
 }
 
-impl From<io::Error> for Lost {
+impl From<io::Error> for ConnectionLoss {
     fn from(error: io::Error) -> Self {
         Self { kind: "connection lost", example: error.to_string() }
     }
 }
 
-impl From<ProtocolError> for Lost {
+impl From<ProtocolError> for ConnectionLoss {
     fn from(error: ProtocolError) -> Self {
         Self { kind: "protocol", example: error.to_string() }
     }

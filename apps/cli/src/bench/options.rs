@@ -25,9 +25,9 @@ written once. With --rate, operations are scheduled at fixed times and latency c
 scheduled time, so a stall shows in every operation that was due during it.
 
 Exits with 1 if any operation failed.")]
-pub struct Options {
+pub struct BenchArgs {
     /// The workload.
-    pub workload: Kind,
+    pub workload: WorkloadKind,
     /// Redis addresses of the nodes, separated by commas. Clients are distributed over them.
     #[arg(long, value_name = "HOST:PORT", value_parser = address::of_node, default_value = "127.0.0.1:7401", value_delimiter = ',')]
     pub address: Vec<String>,
@@ -78,7 +78,7 @@ pub struct Options {
 
 /// The kind of workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Kind {
+pub enum WorkloadKind {
     /// Write.
     Put,
     /// Read.
@@ -87,7 +87,7 @@ pub enum Kind {
     Mixed,
 }
 
-impl Kind {
+impl WorkloadKind {
     /// The workload's name.
     #[must_use]
     pub fn as_str(self) -> &'static str {
@@ -99,14 +99,14 @@ impl Kind {
     }
 }
 
-impl Options {
+impl BenchArgs {
     /// The share of reads.
     #[must_use]
     pub fn reads(&self) -> f64 {
         match self.workload {
-            Kind::Put => 0.0,
-            Kind::Get => 1.0,
-            Kind::Mixed => self.ratio,
+            WorkloadKind::Put => 0.0,
+            WorkloadKind::Get => 1.0,
+            WorkloadKind::Mixed => self.ratio,
         }
     }
 

@@ -9,7 +9,7 @@
 
 /// When the next operation is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Due {
+pub enum DueTime {
     /// Now; its latency counts from this instant.
     Since(u64),
     /// Not before this instant.
@@ -20,10 +20,10 @@ pub enum Due {
 
 /// The pace of one client.
 #[derive(Clone, Debug)]
-pub struct Pace {
+pub struct ClientPace {
     /// The instant of the first operation and the time from one to the next; `None` in a closed
     /// loop.
-    schedule: Option<Schedule>,
+    schedule: Option<OpenLoopSchedule>,
     /// Operations before this are a warm-up: they are not counted.
     counts_from: u64,
     /// No operation is due from here on.
@@ -34,43 +34,48 @@ pub struct Pace {
 
 /// Instants of an open loop.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Schedule {
+pub struct OpenLoopSchedule {
     /// The first instant.
     pub first: f64,
     /// The time between instants.
     pub interval: f64,
 }
 
-impl Pace {
+impl ClientPace {
     /// Creates a pace that measures at most `left` operations, starting at `counts_from` and ending
     /// before `until`.
     #[must_use]
-    pub fn new(schedule: Option<Schedule>, counts_from: u64, until: u64, left: u64) -> Self {
+    pub fn new(
+        schedule: Option<OpenLoopSchedule>,
+        counts_from: u64,
+        until: u64,
+        left: u64,
+    ) -> Self {
         Self { schedule, counts_from, until, left }
     }
 
     /// Takes the next operation, if it is due.
     #[inline]
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it is time")]
-    pub fn next(&mut self, now: u64) -> Due {
+    pub fn next(&mut self, now: u64) -> DueTime {
         let at = match &mut self.schedule {
             None => now,
             Some(schedule) => {
                 let at = schedule.first as u64;
                 if at > now && at < self.until && self.left > 0 {
-                    return Due::At(at);
+                    return DueTime::At(at);
                 }
                 schedule.first += schedule.interval;
                 at
             }
         };
         if at >= self.until || self.left == 0 {
-            return Due::Over;
+            return DueTime::Over;
         }
         if self.counts(at) {
             self.left -= 1;
         }
-        Due::Since(at)
+        DueTime::Since(at)
     }
 
     /// Whether no operations remain.
@@ -101,31 +106,31 @@ mod tests {
 
     #[test]
     fn a_closed_loop_is_always_due_until_it_is_over() {
-        let mut pace = Pace::new(None, 0, SECOND, u64::MAX);
-        assert_eq!(pace.next(5), Due::Since(5));
-        assert_eq!(pace.next(SECOND - 1), Due::Since(SECOND - 1));
-        assert_eq!(pace.next(SECOND), Due::Over);
+        let mut pace = ClientPace::new(None, 0, SECOND, u64::MAX);
+        assert_eq!(pace.next(5), DueTime::Since(5));
+        assert_eq!(pace.next(SECOND - 1), DueTime::Since(SECOND - 1));
+        assert_eq!(pace.next(SECOND), DueTime::Over);
     }
 
     #[test]
     fn a_warm_up_takes_nothing_from_the_count() {
-        let mut pace = Pace::new(None, 10, u64::MAX, 1);
-        assert_eq!(pace.next(0), Due::Since(0));
+        let mut pace = ClientPace::new(None, 10, u64::MAX, 1);
+        assert_eq!(pace.next(0), DueTime::Since(0));
         assert!(!pace.counts(0));
-        assert_eq!(pace.next(10), Due::Since(10));
-        assert_eq!(pace.next(11), Due::Over);
+        assert_eq!(pace.next(10), DueTime::Since(10));
+        assert_eq!(pace.next(11), DueTime::Over);
     }
 
     #[test]
     fn an_open_loop_that_fell_behind_counts_from_when_it_was_due() {
-        let schedule = Schedule { first: 100.0, interval: 50.0 };
-        let mut pace = Pace::new(Some(schedule), 0, 1_000, u64::MAX);
-        assert_eq!(pace.next(0), Due::At(100));
-        assert_eq!(pace.next(220), Due::Since(100));
-        assert_eq!(pace.next(220), Due::Since(150));
-        assert_eq!(pace.next(220), Due::Since(200));
-        assert_eq!(pace.next(220), Due::At(250));
-        let taken = (0..).take_while(|_| pace.next(5_000) != Due::Over).count();
+        let schedule = OpenLoopSchedule { first: 100.0, interval: 50.0 };
+        let mut pace = ClientPace::new(Some(schedule), 0, 1_000, u64::MAX);
+        assert_eq!(pace.next(0), DueTime::At(100));
+        assert_eq!(pace.next(220), DueTime::Since(100));
+        assert_eq!(pace.next(220), DueTime::Since(150));
+        assert_eq!(pace.next(220), DueTime::Since(200));
+        assert_eq!(pace.next(220), DueTime::At(250));
+        let taken = (0..).take_while(|_| pace.next(5_000) != DueTime::Over).count();
         assert_eq!(taken, 15, "250, 300, .. 950");
     }
 }

@@ -6,13 +6,13 @@ use std::fmt;
 use hdrhistogram::Histogram;
 use serde::Serialize;
 
-use super::options::Options;
-use super::tally::Tally;
-use crate::table::{Side, Table, thousands};
+use super::options::BenchArgs;
+use super::tally::OperationTally;
+use crate::table::{Alignment, TextTable, thousands};
 
 /// The report of a run.
 #[derive(Clone, Debug, Serialize)]
-pub struct Report {
+pub struct BenchReport {
     /// `put`, `get` or `mixed`.
     pub workload: &'static str,
     /// The servers.
@@ -38,11 +38,11 @@ pub struct Report {
     /// Failed operations by kind of error.
     pub errors_by_kind: BTreeMap<String, KindOfError>,
     /// Latencies of reads and writes together.
-    pub latency: Latency,
+    pub latency: LatencySummary,
     /// Read latencies, if the run had both reads and writes.
-    pub gets: Option<Latency>,
+    pub gets: Option<LatencySummary>,
     /// Write latencies, if the run had both reads and writes.
-    pub puts: Option<Latency>,
+    pub puts: Option<LatencySummary>,
 }
 
 /// Errors of one kind.
@@ -56,7 +56,7 @@ pub struct KindOfError {
 
 /// Latencies in microseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub struct Latency {
+pub struct LatencySummary {
     /// How many operations.
     pub operations: u64,
     /// The average.
@@ -73,7 +73,7 @@ pub struct Latency {
     pub max_us: f64,
 }
 
-impl Latency {
+impl LatencySummary {
     /// The latencies of a histogram in nanoseconds.
     #[must_use]
     #[expect(clippy::cast_precision_loss, reason = "it is for people")]
@@ -92,14 +92,14 @@ impl Latency {
     }
 }
 
-impl Report {
+impl BenchReport {
     /// The report of a run.
     #[must_use]
     #[expect(clippy::cast_precision_loss, reason = "it is for people")]
-    pub fn new(options: &Options, tally: &Tally, seconds: f64) -> Self {
+    pub fn new(options: &BenchArgs, tally: &OperationTally, seconds: f64) -> Self {
         let all = tally.all();
         let has_both = !tally.gets.is_empty() && !tally.puts.is_empty();
-        let of_kind = |(kind, errors): (&String, &super::tally::Errors)| {
+        let of_kind = |(kind, errors): (&String, &super::tally::ErrorTally)| {
             let (count, example) = (errors.count, errors.example.clone());
             (kind.clone(), KindOfError { count, example })
         };
@@ -116,14 +116,14 @@ impl Report {
             operations_per_second: if seconds > 0.0 { all.len() as f64 / seconds } else { 0.0 },
             errors: tally.failed(),
             errors_by_kind: tally.errors.iter().map(of_kind).collect(),
-            latency: Latency::of(&all),
-            gets: has_both.then(|| Latency::of(&tally.gets)),
-            puts: has_both.then(|| Latency::of(&tally.puts)),
+            latency: LatencySummary::of(&all),
+            gets: has_both.then(|| LatencySummary::of(&tally.gets)),
+            puts: has_both.then(|| LatencySummary::of(&tally.puts)),
         }
     }
 }
 
-impl fmt::Display for Report {
+impl fmt::Display for BenchReport {
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "for people")]
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { workload, clients, pipeline, value_bytes, keys, .. } = self;
@@ -141,10 +141,10 @@ impl fmt::Display for Report {
         let operations = thousands(self.operations);
         writeln!(f, "{per_second} operations/s ({operations} in {:.2} s)", self.seconds)?;
         writeln!(f)?;
-        let mut table = Table::new(
-            ["", "OPERATIONS", "MEAN", "P50", "P90", "P99", "P99.9", "MAX"]
-                .map(|name| (name, if name.is_empty() { Side::Left } else { Side::Right })),
-        );
+        let mut table =
+            TextTable::new(["", "OPERATIONS", "MEAN", "P50", "P90", "P99", "P99.9", "MAX"].map(
+                |name| (name, if name.is_empty() { Alignment::Left } else { Alignment::Right }),
+            ));
         let rows = [("all", Some(self.latency)), ("get", self.gets), ("put", self.puts)];
         for (name, latency) in rows {
             let Some(l) = latency else { continue };
@@ -187,7 +187,7 @@ mod tests {
         for micros in 1..=1_000_u64 {
             histogram.record(micros * 1_000).unwrap();
         }
-        let latency = Latency::of(&histogram);
+        let latency = LatencySummary::of(&histogram);
         assert_eq!(latency.operations, 1_000);
         for (found, micros) in
             [(latency.p50_us, 500.0), (latency.p99_us, 990.0), (latency.max_us, 1_000.0)]

@@ -10,7 +10,7 @@ const LINE_BYTES_MAX: usize = 64 * 1024;
 
 /// A server's reply, borrowed from the received bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reply<'a> {
+pub enum RespReply<'a> {
     /// `+OK`: the text after the plus.
     Simple(&'a [u8]),
     /// `-ERR no`: the text after the minus.
@@ -57,9 +57,9 @@ pub enum ProtocolError {
 pub fn parse(
     bytes: &[u8],
     value_bytes_max: usize,
-) -> Result<Option<(Reply<'_>, usize)>, ProtocolError> {
+) -> Result<Option<(RespReply<'_>, usize)>, ProtocolError> {
     if bytes.starts_with(b"+OK\r\n") {
-        return Ok(Some((Reply::Simple(b"OK"), 5)));
+        return Ok(Some((RespReply::Simple(b"OK"), 5)));
     }
     let Some(&kind) = bytes.first() else { return Ok(None) };
     if !b"+-:$_".contains(&kind) {
@@ -68,11 +68,11 @@ pub fn parse(
     let Some(line) = line(&bytes[1..])? else { return Ok(None) };
     let end = 1 + line.len() + 2;
     let reply = match kind {
-        b'+' => Reply::Simple(line),
-        b'-' => Reply::Error(line),
-        b':' => Reply::Integer(number(line)?),
-        b'_' => Reply::Null,
-        _ if line == b"-1" => Reply::Null,
+        b'+' => RespReply::Simple(line),
+        b'-' => RespReply::Error(line),
+        b':' => RespReply::Integer(number(line)?),
+        b'_' => RespReply::Null,
+        _ if line == b"-1" => RespReply::Null,
         _ => return value(bytes, end, number(line)?, value_bytes_max),
     };
     Ok(Some((reply, end)))
@@ -83,7 +83,7 @@ fn value(
     start: usize,
     length: i64,
     bytes_max: usize,
-) -> Result<Option<(Reply<'_>, usize)>, ProtocolError> {
+) -> Result<Option<(RespReply<'_>, usize)>, ProtocolError> {
     let announced = u64::try_from(length).map_err(|_| ProtocolError::Number)?;
     let length = usize::try_from(announced).unwrap_or(usize::MAX);
     if length > bytes_max {
@@ -92,7 +92,7 @@ fn value(
     let end = start + length;
     match bytes.get(end..end + 2) {
         None => Ok(None),
-        Some(b"\r\n") => Ok(Some((Reply::Bulk(&bytes[start..end]), end + 2))),
+        Some(b"\r\n") => Ok(Some((RespReply::Bulk(&bytes[start..end]), end + 2))),
         Some(_) => Err(ProtocolError::NoEnd),
     }
 }
@@ -114,7 +114,7 @@ fn number(digits: &[u8]) -> Result<i64, ProtocolError> {
 
 /// Writes commands whose keys are numbers.
 #[derive(Clone, Debug)]
-pub struct Encoder {
+pub struct CommandEncoder {
     get: Vec<u8>,
     set: Vec<u8>,
     value_header: Vec<u8>,
@@ -125,7 +125,7 @@ const KEY_PREFIX: &str = "bench:";
 /// How many digits the number of a key has.
 const KEY_DIGITS: usize = 12;
 
-impl Encoder {
+impl CommandEncoder {
     /// An encoder for values of this size.
     #[must_use]
     pub fn new(value_bytes: usize) -> Self {
@@ -173,7 +173,7 @@ mod tests {
 
     #[test]
     fn commands_are_flat_arrays() {
-        let encoder = Encoder::new(2);
+        let encoder = CommandEncoder::new(2);
         let mut out = Vec::new();
         encoder.get(&mut out, 7);
         encoder.set(&mut out, 123_456_789_012, b"ab");
@@ -185,14 +185,14 @@ mod tests {
     #[test]
     fn every_kind_of_reply_is_read() {
         let read = |text: &'static str| parse(text.as_bytes(), MAX).unwrap().unwrap();
-        assert_eq!(read("+OK\r\n+"), (Reply::Simple(b"OK"), 5));
-        assert_eq!(read("+QUEUED\r\n"), (Reply::Simple(b"QUEUED"), 9));
-        assert_eq!(read("-ERR no\r\n"), (Reply::Error(b"ERR no"), 9));
-        assert_eq!(read(":-12\r\n"), (Reply::Integer(-12), 6));
-        assert_eq!(read("$4\r\na\r\nb\r\n"), (Reply::Bulk(b"a\r\nb"), 10));
-        assert_eq!(read("$0\r\n\r\n"), (Reply::Bulk(b""), 6));
-        assert_eq!(read("$-1\r\n"), (Reply::Null, 5));
-        assert_eq!(read("_\r\n"), (Reply::Null, 3));
+        assert_eq!(read("+OK\r\n+"), (RespReply::Simple(b"OK"), 5));
+        assert_eq!(read("+QUEUED\r\n"), (RespReply::Simple(b"QUEUED"), 9));
+        assert_eq!(read("-ERR no\r\n"), (RespReply::Error(b"ERR no"), 9));
+        assert_eq!(read(":-12\r\n"), (RespReply::Integer(-12), 6));
+        assert_eq!(read("$4\r\na\r\nb\r\n"), (RespReply::Bulk(b"a\r\nb"), 10));
+        assert_eq!(read("$0\r\n\r\n"), (RespReply::Bulk(b""), 6));
+        assert_eq!(read("$-1\r\n"), (RespReply::Null, 5));
+        assert_eq!(read("_\r\n"), (RespReply::Null, 3));
     }
 
     #[test]

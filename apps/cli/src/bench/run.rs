@@ -13,16 +13,16 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use tokio::sync::Notify;
 use tokio::task::LocalSet;
 
-use super::clockwork::Clockwork;
-use super::connection::{Client, SharedByClients};
-use super::pace::{Pace, Schedule};
-use super::resp::Encoder;
-use super::tally::Tally;
-use super::workload::{Mix, Values, Workload};
+use super::clockwork::TimerThread;
+use super::connection::{BenchClient, SharedByClients};
+use super::pace::{ClientPace, OpenLoopSchedule};
+use super::resp::CommandEncoder;
+use super::tally::OperationTally;
+use super::workload::{Mix, ValuePool, Workload};
 
 /// One phase of load.
 #[derive(Clone, Debug)]
-pub struct Run {
+pub struct LoadPhase {
     /// The label of the progress bar.
     pub title: &'static str,
     /// The servers; clients are shared out among them.
@@ -36,9 +36,9 @@ pub struct Run {
     /// The keys that are used.
     pub keys: u64,
     /// Their values.
-    pub values: Arc<Values>,
+    pub values: Arc<ValuePool>,
     /// The workload.
-    pub load: Load,
+    pub load: LoadSpec,
     /// How long the warm-up takes.
     pub warm_up: Duration,
     /// How long a reply may take.
@@ -49,7 +49,7 @@ pub struct Run {
 
 /// What a run does, and when it ends.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Load {
+pub enum LoadSpec {
     /// Writes every key once.
     Fill,
     /// Takes keys at random.
@@ -72,12 +72,12 @@ pub enum EndOfRun {
     Operations(u64),
 }
 
-impl Run {
+impl LoadPhase {
     /// Runs to completion. Returns the results and the measured time in seconds.
     ///
     /// # Errors
     /// When a thread cannot be started.
-    pub fn go(&self) -> anyhow::Result<(Tally, f64)> {
+    pub fn go(&self) -> anyhow::Result<(OperationTally, f64)> {
         let origin = Instant::now();
         let ended = Arc::new(AtomicU64::new(0));
         let alarms: Vec<_> = (0..self.clients).map(|_| Arc::new(Notify::new())).collect();
@@ -87,7 +87,7 @@ impl Run {
                 Some((self.schedule(client)?, Arc::clone(&alarms[client as usize])))
             })
             .collect();
-        let clockwork = (!schedules.is_empty()).then(|| Clockwork::start(origin, schedules));
+        let clockwork = (!schedules.is_empty()).then(|| TimerThread::start(origin, schedules));
         let mut threads = Vec::new();
         for index in 0..self.threads.min(self.clients) {
             let (run, alarms, ended) = (self.clone(), alarms.clone(), Arc::clone(&ended));
@@ -97,7 +97,7 @@ impl Run {
         }
         self.show_progress(origin, &ended, || threads.iter().all(thread::JoinHandle::is_finished));
         drop(clockwork);
-        let mut sum = Tally::default();
+        let mut sum = OperationTally::default();
         for thread in threads {
             let tally =
                 thread.join().map_err(|_| anyhow::anyhow!("a generator thread panicked"))?;
@@ -115,12 +115,12 @@ impl Run {
         origin: Instant,
         alarms: &[Arc<Notify>],
         ended: Arc<AtomicU64>,
-    ) -> anyhow::Result<Tally> {
+    ) -> anyhow::Result<OperationTally> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let shared = Rc::new(SharedByClients {
-            tally: RefCell::new(Tally::default()),
+            tally: RefCell::new(OperationTally::default()),
             values: Arc::clone(&self.values),
-            encoder: Encoder::new(self.values.bytes()),
+            encoder: CommandEncoder::new(self.values.bytes()),
             pipeline: usize::try_from(self.pipeline)?,
             reply_timeout: self.reply_timeout,
             origin,
@@ -129,7 +129,7 @@ impl Run {
         let local = LocalSet::new();
         for client in (index..self.clients).step_by(usize::try_from(self.threads)?) {
             let seat = usize::try_from(client)?;
-            let client = Client {
+            let client = BenchClient {
                 address: self.addresses[seat % self.addresses.len()].clone(),
                 pace: self.pace(client),
                 workload: Workload::new(self.mix(client), self.keys, self.seed ^ (client << 32)),
@@ -144,32 +144,35 @@ impl Run {
 
     fn mix(&self, client: u64) -> Mix {
         match self.load {
-            Load::Fill => Mix::Fill { from: client, step: self.clients },
-            Load::Random { reads, .. } => Mix::Random { reads },
+            LoadSpec::Fill => Mix::Fill { from: client, step: self.clients },
+            LoadSpec::Random { reads, .. } => Mix::Random { reads },
         }
     }
 
-    fn pace(&self, client: u64) -> Pace {
+    fn pace(&self, client: u64) -> ClientPace {
         let warm_up = nanos(self.warm_up);
         let (until, total) = match self.load {
-            Load::Fill => (u64::MAX, self.keys),
-            Load::Random { end: EndOfRun::Time(time), .. } => {
+            LoadSpec::Fill => (u64::MAX, self.keys),
+            LoadSpec::Random { end: EndOfRun::Time(time), .. } => {
                 (warm_up.saturating_add(nanos(time)), u64::MAX)
             }
-            Load::Random { end: EndOfRun::Operations(count), .. } => (u64::MAX, count),
+            LoadSpec::Random { end: EndOfRun::Operations(count), .. } => (u64::MAX, count),
         };
         let left = match total {
             u64::MAX => u64::MAX,
             total => total / self.clients + u64::from(client < total % self.clients),
         };
-        Pace::new(self.schedule(client), warm_up, until, left)
+        ClientPace::new(self.schedule(client), warm_up, until, left)
     }
 
     #[expect(clippy::cast_precision_loss, reason = "a nanosecond in a day does not matter")]
-    fn schedule(&self, client: u64) -> Option<Schedule> {
-        let Load::Random { rate: Some(rate), .. } = self.load else { return None };
+    fn schedule(&self, client: u64) -> Option<OpenLoopSchedule> {
+        let LoadSpec::Random { rate: Some(rate), .. } = self.load else { return None };
         let between = 1e9 / rate as f64;
-        Some(Schedule { first: between * client as f64, interval: between * self.clients as f64 })
+        Some(OpenLoopSchedule {
+            first: between * client as f64,
+            interval: between * self.clients as f64,
+        })
     }
 
     /// Shows progress until the run ends, on a terminal only.
@@ -187,15 +190,15 @@ impl Run {
             (before, at) = (count, Instant::now());
             bar.set_message(format!("{rate:.0} operations/s"));
             bar.set_position(match self.goal() {
-                Goal::Millis(_) => nanos(origin.elapsed()) / 1_000_000,
-                Goal::Count(_) => count,
+                ProgressGoal::Millis(_) => nanos(origin.elapsed()) / 1_000_000,
+                ProgressGoal::Count(_) => count,
             });
         }
         bar.finish_and_clear();
     }
 
     fn bar(&self) -> ProgressBar {
-        let (Goal::Millis(length) | Goal::Count(length)) = self.goal();
+        let (ProgressGoal::Millis(length) | ProgressGoal::Count(length)) = self.goal();
         let target = match std::io::stderr().is_terminal() {
             true => ProgressDrawTarget::stderr(),
             false => ProgressDrawTarget::hidden(),
@@ -207,19 +210,19 @@ impl Run {
             .with_prefix(self.title)
     }
 
-    fn goal(&self) -> Goal {
+    fn goal(&self) -> ProgressGoal {
         match self.load {
-            Load::Fill => Goal::Count(self.keys),
-            Load::Random { end: EndOfRun::Operations(count), .. } => Goal::Count(count),
-            Load::Random { end: EndOfRun::Time(time), .. } => {
-                Goal::Millis(nanos(self.warm_up + time) / 1_000_000)
+            LoadSpec::Fill => ProgressGoal::Count(self.keys),
+            LoadSpec::Random { end: EndOfRun::Operations(count), .. } => ProgressGoal::Count(count),
+            LoadSpec::Random { end: EndOfRun::Time(time), .. } => {
+                ProgressGoal::Millis(nanos(self.warm_up + time) / 1_000_000)
             }
         }
     }
 }
 
 /// The value at which the progress bar is full.
-enum Goal {
+enum ProgressGoal {
     Millis(u64),
     Count(u64),
 }

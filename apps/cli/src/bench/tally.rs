@@ -16,33 +16,33 @@ const KINDS_MAX: usize = 32;
 
 /// The results of a set of operations.
 #[derive(Clone, Debug)]
-pub struct Tally {
+pub struct OperationTally {
     /// Latencies of the reads that succeeded, in nanoseconds.
     pub gets: Histogram<u64>,
     /// Latencies of the writes that succeeded, in nanoseconds.
     pub puts: Histogram<u64>,
     /// Errors by kind.
-    pub errors: BTreeMap<String, Errors>,
+    pub errors: BTreeMap<String, ErrorTally>,
     /// When the last reply came, in nanoseconds since the origin of the run.
     pub last_reply_at: u64,
 }
 
 /// Errors of one kind.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Errors {
+pub struct ErrorTally {
     /// The number of errors.
     pub count: u64,
     /// The message of the first error.
     pub example: String,
 }
 
-impl Default for Tally {
+impl Default for OperationTally {
     fn default() -> Self {
         Self { gets: latencies(), puts: latencies(), errors: BTreeMap::new(), last_reply_at: 0 }
     }
 }
 
-impl Tally {
+impl OperationTally {
     /// Counts a success.
     #[inline]
     pub fn succeed(&mut self, verb: Verb, latency_ns: u64) {
@@ -56,7 +56,7 @@ impl Tally {
     pub fn fail(&mut self, kind: &str, example: &str, count: u64) {
         let is_new = !self.errors.contains_key(kind);
         let kind = if is_new && self.errors.len() >= KINDS_MAX { "other" } else { kind };
-        let errors = || Errors { count: 0, example: example.to_owned() };
+        let errors = || ErrorTally { count: 0, example: example.to_owned() };
         self.errors.entry(kind.to_owned()).or_insert_with(errors).count += count;
     }
 
@@ -96,7 +96,7 @@ mod tests {
 
     #[test]
     fn percentiles_are_exact_to_three_digits() {
-        let mut tally = Tally::default();
+        let mut tally = OperationTally::default();
         for micros in 1..=10_000 {
             tally.succeed(Verb::Get, micros * 1_000);
         }
@@ -109,21 +109,21 @@ mod tests {
 
     #[test]
     fn tallies_of_several_threads_add_up() {
-        let mut one = Tally { last_reply_at: 5, ..Tally::default() };
+        let mut one = OperationTally { last_reply_at: 5, ..OperationTally::default() };
         one.succeed(Verb::Put, 1_000_000);
         one.fail("ERR", "ERR one", 2);
-        let mut other = Tally { last_reply_at: 3, ..Tally::default() };
+        let mut other = OperationTally { last_reply_at: 3, ..OperationTally::default() };
         other.succeed(Verb::Get, 9_000_000);
         other.fail("ERR", "ERR other", 3);
         one.add(&other);
         assert_eq!(one.all().len(), 2);
-        assert_eq!(one.errors["ERR"], Errors { count: 5, example: "ERR one".to_owned() });
+        assert_eq!(one.errors["ERR"], ErrorTally { count: 5, example: "ERR one".to_owned() });
         assert_eq!((one.failed(), one.last_reply_at), (5, 5));
     }
 
     #[test]
     fn a_server_that_makes_up_errors_does_not_fill_the_memory() {
-        let mut tally = Tally::default();
+        let mut tally = OperationTally::default();
         for number in 0..1_000 {
             tally.fail(&format!("E{number}"), "", 1);
         }
@@ -133,7 +133,7 @@ mod tests {
 
     #[test]
     fn a_latency_beyond_an_hour_is_an_hour() {
-        let mut tally = Tally::default();
+        let mut tally = OperationTally::default();
         tally.succeed(Verb::Get, u64::MAX);
         assert_eq!(tally.gets.len(), 1);
     }

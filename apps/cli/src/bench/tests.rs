@@ -6,14 +6,14 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use super::run::{EndOfRun, Load, Run};
-use super::tally::Tally;
-use super::workload::Values;
+use super::run::{EndOfRun, LoadPhase, LoadSpec};
+use super::tally::OperationTally;
+use super::workload::ValuePool;
 
 const VALUE_BYTES: usize = 10;
 
 /// Runs `count` reads against a server that calls `serve` for each connection.
-fn reads(count: u64, serve: impl Fn(TcpStream) + Clone + Send + 'static) -> Tally {
+fn reads(count: u64, serve: impl Fn(TcpStream) + Clone + Send + 'static) -> OperationTally {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();
     thread::spawn(move || {
@@ -22,15 +22,15 @@ fn reads(count: u64, serve: impl Fn(TcpStream) + Clone + Send + 'static) -> Tall
             thread::spawn(move || serve(connection.unwrap()));
         }
     });
-    let run = Run {
+    let run = LoadPhase {
         title: "test",
         addresses: vec![address],
         clients: 1,
         threads: 1,
         pipeline: 4,
         keys: 1,
-        values: Arc::new(Values::new(VALUE_BYTES)),
-        load: Load::Random { reads: 1.0, rate: None, end: EndOfRun::Operations(count) },
+        values: Arc::new(ValuePool::new(VALUE_BYTES)),
+        load: LoadSpec::Random { reads: 1.0, rate: None, end: EndOfRun::Operations(count) },
         warm_up: Duration::ZERO,
         reply_timeout: Duration::from_millis(300),
         seed: 1,
@@ -53,7 +53,7 @@ fn always(reply: &'static [u8]) -> impl Fn(TcpStream) + Clone + Send + 'static {
 
 fn right() -> Vec<u8> {
     let mut reply = format!("${VALUE_BYTES}\r\n").into_bytes();
-    reply.extend_from_slice(Values::new(VALUE_BYTES).of(0));
+    reply.extend_from_slice(ValuePool::new(VALUE_BYTES).of(0));
     reply.extend_from_slice(b"\r\n");
     reply
 }
@@ -160,7 +160,7 @@ fn an_open_loop_sees_a_stall_in_every_operation_that_fell_into_it() {
             let _ = connection.write_all(&reply.repeat(commands));
         }
     });
-    let run = Run {
+    let run = LoadPhase {
         title: "test",
         addresses: vec![address],
         clients: 1,
@@ -168,8 +168,8 @@ fn an_open_loop_sees_a_stall_in_every_operation_that_fell_into_it() {
         // Only one at a time: a closed loop would have one slow operation.
         pipeline: 1,
         keys: 1,
-        values: Arc::new(Values::new(VALUE_BYTES)),
-        load: Load::Random {
+        values: Arc::new(ValuePool::new(VALUE_BYTES)),
+        load: LoadSpec::Random {
             reads: 1.0,
             rate: Some(1_000),
             end: EndOfRun::Time(Duration::from_millis(400)),

@@ -33,7 +33,7 @@ pub enum Mix {
 pub struct Workload {
     mix: Mix,
     keys: u64,
-    dice: Dice,
+    dice: SplitMix64,
     filled: u64,
     /// A random number below this threshold selects a read.
     read_below: u64,
@@ -49,7 +49,7 @@ impl Workload {
             Mix::Fill { .. } => 0.0,
         };
         let read_below = (reads.clamp(0.0, 1.0) * 4_294_967_296.0) as u64;
-        Self { mix, keys, dice: Dice(seed), filled: 0, read_below }
+        Self { mix, keys, dice: SplitMix64(seed), filled: 0, read_below }
     }
 
     /// The next operation.
@@ -72,7 +72,7 @@ impl Workload {
 
 /// The values of all keys: windows into one pool of incompressible bytes.
 #[derive(Clone, Debug)]
-pub struct Values {
+pub struct ValuePool {
     pool: Vec<u8>,
     bytes: usize,
 }
@@ -80,11 +80,11 @@ pub struct Values {
 /// How many windows there are.
 const WINDOWS: usize = 1 << 16;
 
-impl Values {
+impl ValuePool {
     /// Values of this size.
     #[must_use]
     pub fn new(bytes: usize) -> Self {
-        let mut dice = Dice(bytes as u64);
+        let mut dice = SplitMix64(bytes as u64);
         let words = (WINDOWS + bytes).div_ceil(8);
         let pool = (0..words).flat_map(|_| dice.roll().to_le_bytes()).collect();
         Self { pool, bytes }
@@ -107,9 +107,9 @@ impl Values {
 
 /// A stream of random numbers: SplitMix64 (Steele, Lea and Flood, 2014).
 #[derive(Clone, Debug)]
-struct Dice(u64);
+struct SplitMix64(u64);
 
-impl Dice {
+impl SplitMix64 {
     #[inline]
     fn roll(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
@@ -170,10 +170,10 @@ mod tests {
 
     #[test]
     fn a_value_depends_on_its_key_alone() {
-        let values = Values::new(32);
-        assert_eq!(values.of(5), Values::new(32).of(5));
+        let values = ValuePool::new(32);
+        assert_eq!(values.of(5), ValuePool::new(32).of(5));
         assert_ne!(values.of(5), values.of(6));
         assert_eq!(values.of(u64::MAX).len(), 32);
-        assert_eq!(Values::new(0).of(1), b"");
+        assert_eq!(ValuePool::new(0).of(1), b"");
     }
 }

@@ -64,7 +64,7 @@ pub fn of_node(text: &str) -> Result<String, String> {
 
 /// Where an address leads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Leads {
+pub enum AddressReach {
     /// Nowhere: the address is only valid for listening.
     Nowhere,
     /// To the caller's own machine (loopback).
@@ -74,15 +74,15 @@ pub enum Leads {
 }
 
 /// Where `host:port` leads.
-pub fn leads(address: &str) -> Leads {
-    let Some((host, _)) = to_reach(address) else { return Leads::Nowhere };
+pub fn leads(address: &str) -> AddressReach {
+    let Some((host, _)) = to_reach(address) else { return AddressReach::Nowhere };
     if host.eq_ignore_ascii_case("localhost") {
-        return Leads::Home;
+        return AddressReach::Home;
     }
     match inside_brackets(host).unwrap_or(host).parse::<IpAddr>() {
-        Ok(ip) if ip.is_unspecified() => Leads::Nowhere,
-        Ok(ip) if ip.is_loopback() => Leads::Home,
-        Ok(_) | Err(_) => Leads::Somewhere,
+        Ok(ip) if ip.is_unspecified() => AddressReach::Nowhere,
+        Ok(ip) if ip.is_loopback() => AddressReach::Home,
+        Ok(_) | Err(_) => AddressReach::Somewhere,
     }
 }
 
@@ -154,13 +154,13 @@ mod tests {
     #[test]
     fn an_address_to_listen_on_leads_nowhere_and_loopback_leads_home() {
         for (address, expected) in [
-            ("0.0.0.0:1", Leads::Nowhere),
-            ("[::]:1", Leads::Nowhere),
-            ("localhost:1", Leads::Home),
-            ("127.0.1.1:1", Leads::Home),
-            ("[::1]:1", Leads::Home),
-            ("10.0.0.1:1", Leads::Somewhere),
-            ("host-a:1", Leads::Somewhere),
+            ("0.0.0.0:1", AddressReach::Nowhere),
+            ("[::]:1", AddressReach::Nowhere),
+            ("localhost:1", AddressReach::Home),
+            ("127.0.1.1:1", AddressReach::Home),
+            ("[::1]:1", AddressReach::Home),
+            ("10.0.0.1:1", AddressReach::Somewhere),
+            ("host-a:1", AddressReach::Somewhere),
         ] {
             assert_eq!(leads(address), expected, "{address}");
         }

@@ -17,13 +17,13 @@ use peer_ring_core::ring::Strategy;
 use peer_ring_kv::fronts::BadLimit;
 use peer_ring_kv::long_key;
 
-use super::address::Leads;
-use super::discovery::Discovery;
-use super::flight::Flight;
-use super::fronts::Fronts;
-use super::namespaces::Namespace;
-use super::ring::Ring;
-use super::{Listen, Node, NodeConfig, address, leftovers, log};
+use super::address::AddressReach;
+use super::discovery::DiscoverySection;
+use super::flight::FlightSection;
+use super::fronts::FrontsSection;
+use super::namespaces::NamespaceSection;
+use super::ring::RingSection;
+use super::{ListenSection, NodeConfig, NodeSection, address, leftovers, log};
 
 /// The maximum number of shards per node.
 pub const THREADS_MAX: u8 = 254;
@@ -36,14 +36,14 @@ const EVICT_AFTER_MS_MAX: u64 = 365 * WAIT_MS_MAX;
 
 /// One problem in a configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Problem {
+pub struct ConfigProblem {
     /// The path of the field.
     pub field: String,
     /// What is wrong with it.
     pub problem: String,
 }
 
-impl fmt::Display for Problem {
+impl fmt::Display for ConfigProblem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.field, self.problem)
     }
@@ -51,23 +51,23 @@ impl fmt::Display for Problem {
 
 /// All problems in a configuration. Never empty.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Problems(pub Vec<Problem>);
+pub struct ConfigProblems(pub Vec<ConfigProblem>);
 
-impl fmt::Display for Problems {
+impl fmt::Display for ConfigProblems {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let lines: Vec<_> = self.0.iter().map(Problem::to_string).collect();
+        let lines: Vec<_> = self.0.iter().map(ConfigProblem::to_string).collect();
         f.write_str(&lines.join("; "))
     }
 }
 
-impl std::error::Error for Problems {}
+impl std::error::Error for ConfigProblems {}
 
 /// Checks a configuration.
 ///
 /// # Errors
-/// [`Problems`] lists every problem.
-pub fn check(config: &NodeConfig) -> Result<(), Problems> {
-    let mut found = Found(Vec::new());
+/// [`ConfigProblems`] lists every problem.
+pub fn check(config: &NodeConfig) -> Result<(), ConfigProblems> {
+    let mut found = ProblemCollector(Vec::new());
     found.name("cluster", &config.cluster);
     found.node(&config.node);
     found.listen(&config.listen);
@@ -105,15 +105,15 @@ pub fn check(config: &NodeConfig) -> Result<(), Problems> {
     }
     found.flight(&config.flight);
     found.leftovers(config);
-    if found.0.is_empty() { Ok(()) } else { Err(Problems(found.0)) }
+    if found.0.is_empty() { Ok(()) } else { Err(ConfigProblems(found.0)) }
 }
 
 /// The problems found so far.
-struct Found(Vec<Problem>);
+struct ProblemCollector(Vec<ConfigProblem>);
 
-impl Found {
+impl ProblemCollector {
     fn add(&mut self, field: impl Into<String>, problem: impl Into<String>) {
-        self.0.push(Problem { field: field.into(), problem: problem.into() });
+        self.0.push(ConfigProblem { field: field.into(), problem: problem.into() });
     }
 
     fn name(&mut self, field: &str, name: &str) {
@@ -132,7 +132,8 @@ impl Found {
 
     /// Rejects a wildcard address where an address to connect to is needed.
     fn leads(&mut self, field: &str, address: &str) {
-        if address::to_reach(address).is_some() && address::leads(address) == Leads::Nowhere {
+        if address::to_reach(address).is_some() && address::leads(address) == AddressReach::Nowhere
+        {
             let problem = format!(
                 "{address} is a wildcard address: give an address that peers can connect to"
             );
@@ -171,7 +172,7 @@ impl Found {
         }
     }
 
-    fn node(&mut self, node: &Node) {
+    fn node(&mut self, node: &NodeSection) {
         match &node.name {
             Some(name) => self.name("node.name", name),
             None => self.add("node.name", "is missing, and the host name is not available"),
@@ -184,7 +185,7 @@ impl Found {
         }
     }
 
-    fn listen(&mut self, listen: &Listen) {
+    fn listen(&mut self, listen: &ListenSection) {
         let fields = [
             ("listen.peers", Some(listen.peers)),
             ("listen.resp", listen.resp),
@@ -206,7 +207,7 @@ impl Found {
     }
 
     /// Checks a discovery source other than `static`.
-    fn source(&mut self, config: &NodeConfig, discovery: &Discovery) {
+    fn source(&mut self, config: &NodeConfig, discovery: &DiscoverySection) {
         let name = discovery.name();
         if config.ring.bootstrap_expect.is_none() {
             let problem = format!(
@@ -272,7 +273,7 @@ impl Found {
         self.wait("links.conflict_timeout_ms", millis::of(links.conflict_timeout));
     }
 
-    fn changes(&mut self, ring: &Ring, transfers: &transfer::Settings) {
+    fn changes(&mut self, ring: &RingSection, transfers: &transfer::Settings) {
         if ring.bootstrap_expect == Some(0) {
             self.add("ring.bootstrap_expect", "0 is not above 0");
         }
@@ -297,7 +298,7 @@ impl Found {
         self.positive("transfers.foreground_max", transfers.foreground_max);
     }
 
-    fn partitions(&mut self, ring: &Ring) {
+    fn partitions(&mut self, ring: &RingSection) {
         let (count, max) = (ring.partitions, Partitions::MAX);
         let takes_any = ring.strategy.takes_any_number_of_partitions();
         match Partitions::any(count) {
@@ -312,7 +313,7 @@ impl Found {
         }
     }
 
-    fn flight(&mut self, flight: &Flight) {
+    fn flight(&mut self, flight: &FlightSection) {
         if flight.bytes_max < FLIGHT_BYTES_MIN {
             let problem = format!("{} is less than {FLIGHT_BYTES_MIN}", flight.bytes_max);
             self.add("flight.bytes_max", problem);
@@ -321,7 +322,7 @@ impl Found {
     }
 
     fn fronts(&mut self, config: &NodeConfig) {
-        let Fronts { limits, resp, http } = &config.fronts;
+        let FrontsSection { limits, resp, http } = &config.fronts;
         if !config.namespaces.contains_key(&resp.namespace) {
             let problem = format!("there is no namespace {}", resp.namespace);
             self.add("fronts.resp.namespace", problem);
@@ -356,7 +357,7 @@ impl Found {
         }
     }
 
-    fn namespace(&mut self, name: &str, namespace: &Namespace, replicas: u8) {
+    fn namespace(&mut self, name: &str, namespace: &NamespaceSection, replicas: u8) {
         let field = format!("namespaces.{name}");
         self.name(&field, name);
         let n = namespace.n.unwrap_or(replicas);

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 /// it, so it survives the end of the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Durability {
+pub enum DurabilitySetting {
     /// Before the write is acknowledged.
     Always,
     /// Within one second.
@@ -20,14 +20,14 @@ pub enum Durability {
 /// A node's persistence settings.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct Data {
+pub struct DataSection {
     /// The directory in which the node persists its records and its votes on the ring. Without one,
     /// all state is in memory, and the node counts as new at each start.
     pub directory: Option<PathBuf>,
     /// When writes are synced to disk: `always` (before the acknowledgement), `interval` (within
     /// one second) or `never` (left to the operating system). If unset, the node uses `interval`,
     /// and continues in memory if the disk stops accepting writes.
-    pub durability: Option<Durability>,
+    pub durability: Option<DurabilitySetting>,
     /// The maximum bytes of values in memory. Other values are read from disk. If unset, all values
     /// are in memory.
     pub cache_bytes_max: Option<u64>,
@@ -36,12 +36,12 @@ pub struct Data {
     pub memory_bytes_max: Option<u64>,
 }
 
-impl From<Durability> for peer_ring::Durability {
-    fn from(durability: Durability) -> Self {
+impl From<DurabilitySetting> for peer_ring::Durability {
+    fn from(durability: DurabilitySetting) -> Self {
         match durability {
-            Durability::Always => Self::Always,
-            Durability::Interval => Self::Interval,
-            Durability::Never => Self::Never,
+            DurabilitySetting::Always => Self::Always,
+            DurabilitySetting::Interval => Self::Interval,
+            DurabilitySetting::Never => Self::Never,
         }
     }
 }

@@ -13,9 +13,9 @@ use tokio::sync::watch;
 /// A source of discovery, under its name: `static: {members: [..]}`.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Discovery {
+pub enum DiscoverySection {
     /// The configuration lists the members, identically on every node.
-    Static(Static),
+    Static(StaticSection),
     /// The DNS records of a name list the nodes.
     #[cfg(feature = "dns")]
     Dns(peer_ring_discovery::dns::Settings),
@@ -46,12 +46,12 @@ const SOURCES: [(&str, bool); 6] = [
 /// The placeholder for a redacted secret.
 pub const HIDDEN: &str = "(hidden)";
 
-impl Discovery {
+impl DiscoverySection {
     /// A block of each source that this build has, with every field at its default.
     #[must_use]
     pub fn defaults() -> Vec<Self> {
         vec![
-            Self::Static(Static::default()),
+            Self::Static(StaticSection::default()),
             #[cfg(feature = "dns")]
             Self::Dns(peer_ring_discovery::dns::Settings::default()),
             #[cfg(feature = "swim")]
@@ -85,9 +85,9 @@ impl Discovery {
 
     /// The members listed in the configuration, or `None` for a source other than `static`.
     #[must_use]
-    pub fn listed(&self) -> Option<&[Member]> {
+    pub fn listed(&self) -> Option<&[StaticMember]> {
         match self {
-            Self::Static(Static { members }) => Some(members),
+            Self::Static(StaticSection { members }) => Some(members),
             #[cfg(feature = "dns")]
             Self::Dns(_) => None,
             #[cfg(feature = "swim")]
@@ -197,16 +197,16 @@ impl Discovery {
 /// The block of the source `static`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct Static {
+pub struct StaticSection {
     /// Nodes of the cluster, including this one. Not all others need to be listed or running: a
     /// node linked to any of them learns of the rest. Reloaded on SIGHUP.
-    pub members: Vec<Member>,
+    pub members: Vec<StaticMember>,
 }
 
 /// A member of the cluster.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Member {
+pub struct StaticMember {
     /// The name of its seat.
     pub name: String,
     /// Where its peers reach it: `host:port`.
@@ -221,7 +221,7 @@ pub struct Member {
     pub weight: Option<u32>,
 }
 
-impl Member {
+impl StaticMember {
     /// The member as discovery reports it.
     ///
     /// # Errors
@@ -234,7 +234,7 @@ impl Member {
     }
 }
 
-impl<'de> Deserialize<'de> for Discovery {
+impl<'de> Deserialize<'de> for DiscoverySection {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_map(OneSource)
     }
@@ -244,28 +244,28 @@ impl<'de> Deserialize<'de> for Discovery {
 struct OneSource;
 
 impl<'de> Visitor<'de> for OneSource {
-    type Value = Discovery;
+    type Value = DiscoverySection;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "one source of discovery, of: {}", names().join(", "))
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut block: A) -> Result<Discovery, A::Error> {
+    fn visit_map<A: MapAccess<'de>>(self, mut block: A) -> Result<DiscoverySection, A::Error> {
         let Some(source) = block.next_key::<String>()? else {
             return Err(A::Error::custom(format_args!("names no source; {}", there_is())));
         };
         let discovery = match source.as_str() {
-            "static" => Discovery::Static(block.next_value()?),
+            "static" => DiscoverySection::Static(block.next_value()?),
             #[cfg(feature = "dns")]
-            "dns" => Discovery::Dns(block.next_value()?),
+            "dns" => DiscoverySection::Dns(block.next_value()?),
             #[cfg(feature = "swim")]
-            "swim" => Discovery::Swim(block.next_value()?),
+            "swim" => DiscoverySection::Swim(block.next_value()?),
             #[cfg(feature = "etcd")]
-            "etcd" => Discovery::Etcd(block.next_value()?),
+            "etcd" => DiscoverySection::Etcd(block.next_value()?),
             #[cfg(feature = "zookeeper")]
-            "zookeeper" => Discovery::Zookeeper(block.next_value()?),
+            "zookeeper" => DiscoverySection::Zookeeper(block.next_value()?),
             #[cfg(feature = "kubernetes")]
-            "kubernetes" => Discovery::Kubernetes(block.next_value()?),
+            "kubernetes" => DiscoverySection::Kubernetes(block.next_value()?),
             known if SOURCES.iter().any(|(name, _)| *name == known) => {
                 let message = format_args!(
                     "this build lacks the source `{known}`: build it with `cargo build --release \

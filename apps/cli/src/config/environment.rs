@@ -17,8 +17,8 @@ use std::sync::LazyLock;
 use serde_json::{Map, Value};
 
 use super::NodeConfig;
-use super::discovery::Discovery;
-use super::namespaces::Namespace;
+use super::discovery::DiscoverySection;
+use super::namespaces::NamespaceSection;
 use super::yaml::{self, YamlError};
 
 /// The prefix of all variable names.
@@ -126,7 +126,7 @@ fn fields_of_namespaces(config: &NodeConfig) -> Vec<Vec<String>> {
     let names: BTreeSet<_> = config.namespaces.keys().cloned().chain([default]).collect();
     let mut paths = Vec::new();
     for name in names {
-        let block = serde_json::to_value(Namespace::default()).expect("it has scalars only");
+        let block = serde_json::to_value(NamespaceSection::default()).expect("it has scalars only");
         collect(&block, &mut vec!["namespaces".to_owned(), name], &mut paths);
     }
     paths
@@ -135,7 +135,7 @@ fn fields_of_namespaces(config: &NodeConfig) -> Vec<Vec<String>> {
 /// The paths of all fields and blocks.
 static FIELDS: LazyLock<Vec<Vec<String>>> = LazyLock::new(|| {
     let mut paths = Vec::new();
-    for source in Discovery::defaults() {
+    for source in DiscoverySection::defaults() {
         let config = NodeConfig { discovery: Some(source), ..NodeConfig::default() };
         collect(&tree(&config), &mut Vec::new(), &mut paths);
     }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 /// The flight recorder.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct Flight {
+pub struct FlightSection {
     /// The directory for recordings, one per node start. If unset, nothing is recorded.
     pub directory: Option<PathBuf>,
     /// The maximum size of a recording in bytes. Recording stops at this size.
@@ -18,7 +18,7 @@ pub struct Flight {
     pub recordings_max: usize,
 }
 
-impl Flight {
+impl FlightSection {
     /// Converts to the node's settings.
     #[must_use]
     pub fn settings(&self) -> Option<FlightSettings> {
@@ -29,7 +29,7 @@ impl Flight {
     }
 }
 
-impl Default for Flight {
+impl Default for FlightSection {
     fn default() -> Self {
         let FlightSettings { bytes_max, recordings_max, .. } = FlightSettings::new("");
         Self { directory: None, bytes_max, recordings_max }

@@ -11,19 +11,19 @@ use serde::{Deserialize, Serialize};
 /// The client interfaces.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct Fronts {
+pub struct FrontsSection {
     /// Limits, applied to each front separately.
     pub limits: Limits,
     /// The Redis protocol.
-    pub resp: Resp,
+    pub resp: RespSection,
     /// HTTP.
-    pub http: Http,
+    pub http: HttpSection,
 }
 
 /// The Redis protocol.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct Resp {
+pub struct RespSection {
     /// The one namespace that it serves.
     pub namespace: String,
     /// Whether `FLUSHALL` and `FLUSHDB` may delete every key of the namespace.
@@ -35,7 +35,7 @@ pub struct Resp {
 /// HTTP.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct Http {
+pub struct HttpSection {
     /// How long a new client may take to send the head of its first request. Between requests, a
     /// client may be idle for this time or eleven minutes, whichever is longer.
     pub head_timeout_ms: u64,
@@ -43,7 +43,7 @@ pub struct Http {
     pub body_timeout_ms: u64,
 }
 
-impl Fronts {
+impl FrontsSection {
     /// Converts to the fronts' settings.
     #[must_use]
     pub fn settings(
@@ -67,14 +67,14 @@ impl Fronts {
     }
 }
 
-impl Default for Resp {
+impl Default for RespSection {
     fn default() -> Self {
         let RedisConfig { namespace, allow_flush, idle_timeout_ms, .. } = RedisConfig::default();
         Self { namespace, allow_flush, idle_timeout_ms }
     }
 }
 
-impl Default for Http {
+impl Default for HttpSection {
     fn default() -> Self {
         let HttpConfig { head_timeout_ms, body_timeout_ms, .. } = HttpConfig::default();
         Self { head_timeout_ms, body_timeout_ms }

@@ -3,16 +3,16 @@
 use serde_json::Value;
 
 use super::NodeConfig;
-use super::check::Problem;
+use super::check::ConfigProblem;
 use super::discovery::HIDDEN;
 use super::environment::tree;
 
 /// Finds such values in all fields except secrets, which may contain anything.
-pub fn find(config: &NodeConfig) -> Vec<Problem> {
+pub fn find(config: &NodeConfig) -> Vec<ConfigProblem> {
     let mut found = Vec::new();
     each_text(&tree(config), &mut String::new(), &mut |field, text| {
         if let Some(problem) = problem(field, text) {
-            found.push(Problem { field: field.to_owned(), problem });
+            found.push(ConfigProblem { field: field.to_owned(), problem });
         }
     });
     found

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::{Context, anyhow, bail};
 
-use super::discovery::Discovery;
+use super::discovery::DiscoverySection;
 use super::{NodeConfig, check, environment, yaml};
 
 /// The largest file that is read.
@@ -13,14 +13,14 @@ const FILE_BYTES_MAX: u64 = 1024 * 1024;
 
 /// The parts of a process's environment that affect its configuration.
 #[derive(Clone, Debug, Default)]
-pub struct Surroundings {
+pub struct ProcessEnvironment {
     /// The environment's variables.
     pub variables: Vec<(String, String)>,
     /// The host's name.
     pub host: Option<String>,
 }
 
-impl Surroundings {
+impl ProcessEnvironment {
     /// Reads the surroundings of this process.
     ///
     /// # Errors
@@ -45,7 +45,7 @@ impl Surroundings {
 ///
 /// # Errors
 /// The problem, with its field, line or variable.
-pub fn load(file: Option<&Path>, surroundings: &Surroundings) -> anyhow::Result<NodeConfig> {
+pub fn load(file: Option<&Path>, surroundings: &ProcessEnvironment) -> anyhow::Result<NodeConfig> {
     let config = match file {
         Some(file) => read(file)?,
         None => NodeConfig::default(),
@@ -86,12 +86,12 @@ fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, String> {
 }
 
 /// Fills in what depends on other fields or on the host.
-pub fn settle(mut config: NodeConfig, surroundings: &Surroundings) -> NodeConfig {
+pub fn settle(mut config: NodeConfig, surroundings: &ProcessEnvironment) -> NodeConfig {
     if config.node.name.is_none() {
         config.node.name.clone_from(&surroundings.host);
     }
     // Only a static list implies the expected number of nodes.
-    let listed = config.discovery.as_ref().map(Discovery::listed);
+    let listed = config.discovery.as_ref().map(DiscoverySection::listed);
     if let (None, Some(Some(_)) | None) = (config.ring.bootstrap_expect, listed) {
         let count = listed.flatten().unwrap_or_default().len();
         config.ring.bootstrap_expect = Some(count.max(1));

@@ -7,19 +7,19 @@ use tracing_subscriber::filter::LevelFilter;
 /// A node's log settings.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct Log {
+pub struct LogSection {
     /// The level: `error`, `warn`, `info`, `debug` or `trace`, or a filter such as
     /// `warn,peer_ring=debug`. Level names of other programs are accepted, such as `verbose` for
     /// `debug`. A filter in `PEER_RING_LOG` takes precedence.
     pub level: String,
     /// The format of log lines.
-    pub format: Format,
+    pub format: LogFormat,
 }
 
 /// The form of log lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Format {
+pub enum LogFormat {
     /// For people: a line of text.
     #[default]
     Text,
@@ -82,9 +82,9 @@ fn with_our_levels(text: &str) -> String {
     directives.collect::<Vec<_>>().join(",")
 }
 
-impl Default for Log {
+impl Default for LogSection {
     fn default() -> Self {
-        Self { level: "info".to_owned(), format: Format::default() }
+        Self { level: "info".to_owned(), format: LogFormat::default() }
     }
 }
 

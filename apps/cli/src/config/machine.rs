@@ -9,8 +9,8 @@ use rustix::fs::{Access, access, statvfs};
 use tokio::net::TcpSocket;
 
 use super::NodeConfig;
-use super::check::{Problem, Problems};
-use super::discovery::Discovery;
+use super::check::{ConfigProblem, ConfigProblems};
+use super::discovery::DiscoverySection;
 
 /// Directories in which only the kernel can create files, regardless of permissions.
 const OF_THE_SYSTEM: [&str; 2] = ["/proc", "/sys"];
@@ -18,27 +18,28 @@ const OF_THE_SYSTEM: [&str; 2] = ["/proc", "/sys"];
 /// Checks what startup needs, without changing anything.
 ///
 /// # Errors
-/// [`Problems`] lists everything that would make startup fail, except resources currently in use.
-pub fn check(config: &NodeConfig) -> Result<(), Problems> {
+/// [`ConfigProblems`] lists everything that would make startup fail, except resources currently in
+/// use.
+pub fn check(config: &NodeConfig) -> Result<(), ConfigProblems> {
     let failed = not_bound(config).filter(|(.., error)| error.kind() != ErrorKind::AddrInUse);
     let mut found: Vec<_> = failed
         .map(|(field, address, error)| {
             let problem = format!("cannot listen on {address}: {error}");
-            Problem { field: field.to_owned(), problem }
+            ConfigProblem { field: field.to_owned(), problem }
         })
         .collect();
     found.extend(problem("data.directory", config.data.directory.as_deref()));
-    if found.is_empty() { Ok(()) } else { Err(Problems(found)) }
+    if found.is_empty() { Ok(()) } else { Err(ConfigProblems(found)) }
 }
 
 /// Warns about ports in use, possibly by this same node, and about an unusable flight directory,
 /// which does not prevent the node from running.
-pub fn doubts(config: &NodeConfig) -> Vec<Problem> {
+pub fn doubts(config: &NodeConfig) -> Vec<ConfigProblem> {
     let taken = not_bound(config).filter(|(.., error)| error.kind() == ErrorKind::AddrInUse);
     let taken = taken.map(|(field, address, _)| {
         let problem =
             format!("{address} is in use: if another process holds it, this node cannot start");
-        Problem { field: field.to_owned(), problem }
+        ConfigProblem { field: field.to_owned(), problem }
     });
     taken.chain(problem("flight.directory", config.flight.directory.as_deref())).collect()
 }
@@ -46,7 +47,7 @@ pub fn doubts(config: &NodeConfig) -> Vec<Problem> {
 /// The listen addresses that cannot be bound, each with its field.
 fn not_bound(config: &NodeConfig) -> impl Iterator<Item = (&'static str, SocketAddr, io::Error)> {
     let listen = &config.listen;
-    let gossip = config.discovery.as_ref().and_then(Discovery::gossip);
+    let gossip = config.discovery.as_ref().and_then(DiscoverySection::gossip);
     let addresses: [(_, _, Bind); 4] = [
         ("listen.peers", Some(listen.peers), bind),
         ("listen.resp", listen.resp, bind),
@@ -76,9 +77,9 @@ fn bind_udp(address: SocketAddr) -> io::Result<()> {
     UdpSocket::bind(address).map(drop)
 }
 
-fn problem(field: &str, directory: Option<&Path>) -> Option<Problem> {
+fn problem(field: &str, directory: Option<&Path>) -> Option<ConfigProblem> {
     let problem = unusable(directory?)?;
-    Some(Problem { field: field.to_owned(), problem })
+    Some(ConfigProblem { field: field.to_owned(), problem })
 }
 
 /// Returns why a directory could not be written to, or created if it is missing.
@@ -135,7 +136,7 @@ mod tests {
         let gossiping = |address: SocketAddr| {
             let settings =
                 peer_ring_discovery::swim::Settings { listen: address, ..Default::default() };
-            let discovery = Some(Discovery::Swim(settings));
+            let discovery = Some(DiscoverySection::Swim(settings));
             NodeConfig { discovery, ..NodeConfig::default() }
         };
         let problem = check(&gossiping("192.0.2.1:7946".parse().unwrap())).unwrap_err().to_string();
@@ -154,7 +155,7 @@ mod tests {
         let mut config = NodeConfig::default();
         config.listen.resp = Some(address);
         assert_eq!(check(&config), Ok(()));
-        let doubts: Vec<_> = doubts(&config).iter().map(Problem::to_string).collect();
+        let doubts: Vec<_> = doubts(&config).iter().map(ConfigProblem::to_string).collect();
         let expected = format!("listen.resp: {address} is in use: ");
         assert!(doubts.iter().any(|doubt| doubt.starts_with(&expected)), "{doubts:?}");
     }
@@ -178,7 +179,7 @@ mod tests {
         let mut config = NodeConfig::default();
         config.flight.directory = inside("file/flight");
         assert_eq!(check(&config), Ok(()), "a node runs without recording");
-        let is_told = |problem: &Problem| problem.field == "flight.directory";
+        let is_told = |problem: &ConfigProblem| problem.field == "flight.directory";
         assert!(doubts(&config).iter().any(is_told));
     }
 }

@@ -7,7 +7,7 @@ use bytesize::ByteSize;
 use peer_ring_kv::fronts::Limits;
 
 use super::NodeConfig;
-use super::check::Problem;
+use super::check::ConfigProblem;
 
 /// Links to each peer: one for requests, one for data transfers.
 const LINKS_PER_PEER: u64 = 2;
@@ -77,7 +77,7 @@ pub fn fit(config: &mut NodeConfig, limit: Option<u64>) -> Option<String> {
 
 /// Warns if the memory that clients and peers can tie up exceeds the control group's limit. Records
 /// need additional memory.
-pub fn doubts(config: &NodeConfig, limit: Option<u64>) -> Option<Problem> {
+pub fn doubts(config: &NodeConfig, limit: Option<u64>) -> Option<ConfigProblem> {
     let limit = limit?;
     let bounds = bounds(config);
     let (bounds, limit) = (bounds >= limit).then_some((ByteSize(bounds), ByteSize(limit)))?;
@@ -85,7 +85,7 @@ pub fn doubts(config: &NodeConfig, limit: Option<u64>) -> Option<Problem> {
         "requests alone may take {bounds} with the bounds of fronts, requests and links, and memory is \
          limited to {limit}: lower them, and leave room for records"
     );
-    Some(Problem { field: "fronts.limits.memory_bytes_max".to_owned(), problem })
+    Some(ConfigProblem { field: "fronts.limits.memory_bytes_max".to_owned(), problem })
 }
 
 /// Gives records the memory that requests leave of `memory`, unless their limit is configured. A third

@@ -6,12 +6,12 @@ use peer_ring_kv::namespace;
 use serde::{Deserialize, Serialize};
 
 use super::NodeConfig;
-use super::check::Problem;
+use super::check::ConfigProblem;
 
 /// Replication and expiry of a namespace's records.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct Namespace {
+pub struct NamespaceSection {
     /// The number of replicas. Defaults to the ring's number of owners per partition.
     pub n: Option<u8>,
     /// How many replicas must answer a read. Defaults to a majority of `n`.
@@ -22,7 +22,7 @@ pub struct Namespace {
     pub ttl_ms: Option<u64>,
 }
 
-impl Namespace {
+impl NamespaceSection {
     /// The store's settings for a ring with `replicas` replicas, or `None` if a count is zero.
     #[must_use]
     pub fn settings(&self, replicas: u8) -> Option<namespace::Settings> {
@@ -36,11 +36,12 @@ impl Namespace {
 }
 
 /// Warns of a namespace that turns the exchange off.
-pub fn doubts(config: &NodeConfig) -> Option<Problem> {
+pub fn doubts(config: &NodeConfig) -> Option<ConfigProblem> {
     let is_wanted = !config.transfers.exchange_every.is_zero() && !config.transfers.fill_all_owners;
-    let has_fewer = |namespace: &Namespace| namespace.n.is_some_and(|n| n < config.replicas());
+    let has_fewer =
+        |namespace: &NamespaceSection| namespace.n.is_some_and(|n| n < config.replicas());
     let (name, _) = config.namespaces.iter().find(|(_, it)| is_wanted && has_fewer(it))?;
     let problem = "it is less than ring.replicas, so the exchange is off and no tombstone is collected: \
         make them equal, or set transfers.fill_all_owners";
-    Some(Problem { field: format!("namespaces.{name}.n"), problem: problem.to_owned() })
+    Some(ConfigProblem { field: format!("namespaces.{name}.n"), problem: problem.to_owned() })
 }

@@ -2,26 +2,26 @@
 //! work, so a suspicious address is a warning, not an error.
 
 use super::NodeConfig;
-use super::address::{Leads, leads};
-use super::check::Problem;
+use super::address::{AddressReach, leads};
+use super::check::ConfigProblem;
 use super::environment::tree;
 use super::leftovers::each_text;
 
 /// Warns if peers on other machines probably cannot reach this node.
-pub fn doubts(config: &NodeConfig) -> Option<Problem> {
+pub fn doubts(config: &NodeConfig) -> Option<ConfigProblem> {
     let listens = config.listen.peers;
     let elsewhere = elsewhere(config)?;
     let (field, told) = told(config);
-    if leads(&told) == Leads::Home {
+    if leads(&told) == AddressReach::Home {
         let problem = format!("{told} is a loopback address, but there are {elsewhere}");
-        return Some(Problem { field, problem });
+        return Some(ConfigProblem { field, problem });
     }
     let problem = format!(
         "{listens} is reachable only from this machine, but there are {elsewhere}: listen on \
          0.0.0.0:{}, unless they connect through a tunnel",
         listens.port()
     );
-    listens.ip().is_loopback().then(|| Problem { field: "listen.peers".to_owned(), problem })
+    listens.ip().is_loopback().then(|| ConfigProblem { field: "listen.peers".to_owned(), problem })
 }
 
 /// The address that peers get for this node, and the field that sets it.
@@ -44,21 +44,23 @@ fn elsewhere(config: &NodeConfig) -> Option<String> {
     if let Some(members) = discovery.listed() {
         let is_own = |name: &String| Some(name) == config.node.name.as_ref();
         let mut others = members.iter().filter(|member| !is_own(&member.name));
-        let other = others.find(|member| leads(&member.address) == Leads::Somewhere)?;
+        let other = others.find(|member| leads(&member.address) == AddressReach::Somewhere)?;
         return Some(format!("remote nodes, such as {} at {}", other.name, other.address));
     }
     let mut servers = Vec::new();
     each_text(&tree(config)["discovery"], &mut String::new(), &mut |_, text| {
         let address = text.split("://").last().unwrap_or_default().trim_end_matches('/');
         match leads(address) {
-            Leads::Nowhere => {}
-            way @ (Leads::Home | Leads::Somewhere) => servers.push((way, address.to_owned())),
+            AddressReach::Nowhere => {}
+            way @ (AddressReach::Home | AddressReach::Somewhere) => {
+                servers.push((way, address.to_owned()))
+            }
         }
     });
     if servers.is_empty() {
         return Some(format!("remote nodes, discovered by {}", discovery.name()));
     }
-    let (_, server) = servers.into_iter().find(|(way, _)| *way == Leads::Somewhere)?;
+    let (_, server) = servers.into_iter().find(|(way, _)| *way == AddressReach::Somewhere)?;
     Some(format!("remote nodes, discovered through {server}"))
 }
 

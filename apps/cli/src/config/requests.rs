@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 /// Limits on requests.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct Requests {
+pub struct RequestsSection {
     /// The request timeout, unless the client sets one. Large writes get more time.
     pub timeout_ms: u64,
     /// The maximum number of in-flight requests per shard. Further requests are rejected
@@ -24,7 +24,7 @@ pub struct Requests {
     pub hedge_after_max_ms: u64,
 }
 
-impl Requests {
+impl RequestsSection {
     /// Converts to the coordinator's settings.
     #[must_use]
     pub fn coordinator(&self) -> coordinator::Settings {
@@ -37,7 +37,7 @@ impl Requests {
     }
 }
 
-impl Default for Requests {
+impl Default for RequestsSection {
     fn default() -> Self {
         let bounds = coordinator::Settings::default();
         Self {
@@ -56,6 +56,6 @@ mod tests {
 
     #[test]
     fn defaults_are_those_of_the_crates() {
-        assert_eq!(Requests::default().coordinator(), coordinator::Settings::default());
+        assert_eq!(RequestsSection::default().coordinator(), coordinator::Settings::default());
     }
 }

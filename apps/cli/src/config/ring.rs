@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 /// How the key space is divided.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct Ring {
+pub struct RingSection {
     /// How partitions are placed on members: `balanced`, `tokens`, `rendezvous`, `modulo` or
     /// `full`.
     pub strategy: Strategy,
@@ -41,7 +41,7 @@ pub struct Ring {
     pub leave_timeout_ms: u64,
 }
 
-impl Ring {
+impl RingSection {
     /// The settings for ring changes.
     #[must_use]
     pub fn changes(&self) -> ChangeSettings {
@@ -62,7 +62,7 @@ impl Ring {
     }
 }
 
-impl Default for Ring {
+impl Default for RingSection {
     fn default() -> Self {
         let reconfigurator::Settings { strategy, partitions, replicas } =
             reconfigurator::Settings::default();
@@ -89,12 +89,12 @@ mod tests {
 
     #[test]
     fn defaults_are_those_of_the_crates() {
-        assert_eq!(Ring::default().changes(), ChangeSettings::default());
+        assert_eq!(RingSection::default().changes(), ChangeSettings::default());
     }
 
     #[test]
     fn a_member_that_is_down_is_never_evicted_after_zero() {
-        let ring = Ring { evict_after_ms: 0, ..Ring::default() };
+        let ring = RingSection { evict_after_ms: 0, ..RingSection::default() };
         assert_eq!(ring.changes().evict_after, None);
     }
 }

@@ -20,7 +20,7 @@ use super::{NodeConfig, load};
 
 /// The settings of the library crates.
 #[derive(Clone, Debug)]
-pub struct Settings {
+pub struct LibrarySettings {
     /// The node.
     pub node: peer_ring::Config,
     /// The namespaces of its store.
@@ -34,10 +34,10 @@ impl NodeConfig {
     ///
     /// # Errors
     /// The configuration was not validated and is invalid.
-    pub fn settings(&self) -> anyhow::Result<Settings> {
+    pub fn settings(&self) -> anyhow::Result<LibrarySettings> {
         let Self { listen, stop, .. } = self;
         let fronts = self.fronts.settings(listen.resp, listen.http, stop.grace_ms);
-        Ok(Settings { node: self.node_settings()?, namespaces: self.store()?, fronts })
+        Ok(LibrarySettings { node: self.node_settings()?, namespaces: self.store()?, fronts })
     }
 
     fn node_settings(&self) -> anyhow::Result<peer_ring::Config> {
@@ -152,17 +152,17 @@ fn cores() -> u8 {
 /// Fills in the derived values of a configuration that was not loaded from a file.
 #[must_use]
 pub fn settled(config: NodeConfig) -> NodeConfig {
-    load::settle(config, &load::Surroundings::default())
+    load::settle(config, &load::ProcessEnvironment::default())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::discovery::{Discovery, Member, Static};
+    use crate::config::discovery::{DiscoverySection, StaticMember, StaticSection};
 
     #[test]
     fn what_a_default_configuration_says_is_what_the_crates_default_to() {
-        let member = Member {
+        let member = StaticMember {
             name: "n1".into(),
             address: "127.0.0.1:7601".into(),
             zone: None,
@@ -170,7 +170,7 @@ mod tests {
         };
         let mut config = NodeConfig::default();
         config.node.name = Some("n1".to_owned());
-        config.discovery = Some(Discovery::Static(Static { members: vec![member] }));
+        config.discovery = Some(DiscoverySection::Static(StaticSection { members: vec![member] }));
         let settings = settled(config).settings().unwrap();
         let mut expected = peer_ring::Config::new("n1").unwrap();
         expected.threads = settings.node.threads;

@@ -2,8 +2,8 @@
 //!
 //! A field's name determines its kind, whichever crate defines the field. A name ending in `_ms` is
 //! a duration, so `60s` is 60000. A name containing `bytes` is a size, so `64MiB` is 67108864.
-//! [`Written`] sits between the text and the structs and passes them plain numbers. It also skips
-//! user-defined blocks, whose names begin with `x-`.
+//! [`FieldDeserializer`] sits between the text and the structs and passes them plain numbers. It
+//! also skips user-defined blocks, whose names begin with `x-`.
 
 use std::fmt;
 
@@ -26,12 +26,12 @@ const FLOAT_MAX: f64 = 9_007_199_254_740_992.0;
 const LISTENING: [&str; 4] = ["peers", "resp", "http", "listen"];
 
 /// A configuration value and the name of its field. The root has no field.
-pub struct Written<'f, D> {
+pub struct FieldDeserializer<'f, D> {
     yaml: D,
     field: &'f str,
 }
 
-impl<D> Written<'_, D> {
+impl<D> FieldDeserializer<'_, D> {
     /// A whole configuration.
     pub fn whole(yaml: D) -> Self {
         Self { yaml, field: "" }
@@ -50,7 +50,7 @@ macro_rules! numbers {
     ($($method:ident: $number:ty,)*) => {$(
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
             let max = u64::from(<$number>::MAX);
-            self.yaml.deserialize_str(Number { visitor, field: self.field, max })
+            self.yaml.deserialize_str(NumberVisitor { visitor, field: self.field, max })
         }
     )*};
 }
@@ -58,12 +58,12 @@ macro_rules! numbers {
 macro_rules! blocks {
     ($($method:ident)*) => {$(
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-            self.yaml.$method(Block { visitor, field: self.field })
+            self.yaml.$method(BlockVisitor { visitor, field: self.field })
         }
     )*};
 }
 
-impl<'de, D: Deserializer<'de>> Deserializer<'de> for Written<'_, D> {
+impl<'de, D: Deserializer<'de>> Deserializer<'de> for FieldDeserializer<'_, D> {
     type Error = D::Error;
 
     numbers! {
@@ -84,7 +84,7 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Written<'_, D> {
 
     fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
         if LISTENING.contains(&self.field) {
-            return self.yaml.deserialize_str(Listening(visitor));
+            return self.yaml.deserialize_str(ListenAddressVisitor(visitor));
         }
         self.yaml.deserialize_str(visitor)
     }
@@ -95,7 +95,7 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Written<'_, D> {
         fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, D::Error> {
-        self.yaml.deserialize_struct(name, fields, Block { visitor, field: self.field })
+        self.yaml.deserialize_struct(name, fields, BlockVisitor { visitor, field: self.field })
     }
 
     fn deserialize_enum<V: Visitor<'de>>(
@@ -142,12 +142,12 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Written<'_, D> {
 }
 
 /// Visits the contents of a block, a list or an optional field.
-struct Block<'f, V> {
+struct BlockVisitor<'f, V> {
     visitor: V,
     field: &'f str,
 }
 
-impl<'de, V: Visitor<'de>> Visitor<'de> for Block<'_, V> {
+impl<'de, V: Visitor<'de>> Visitor<'de> for BlockVisitor<'_, V> {
     type Value = V::Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -163,28 +163,28 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Block<'_, V> {
     }
 
     fn visit_some<D: Deserializer<'de>>(self, yaml: D) -> Result<V::Value, D::Error> {
-        self.visitor.visit_some(Written { yaml, field: self.field })
+        self.visitor.visit_some(FieldDeserializer { yaml, field: self.field })
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, items: A) -> Result<V::Value, A::Error> {
-        self.visitor.visit_seq(Items(items))
+        self.visitor.visit_seq(ListItems(items))
     }
 
     fn visit_map<A: MapAccess<'de>>(self, fields: A) -> Result<V::Value, A::Error> {
         let is_whole = self.field.is_empty();
-        self.visitor.visit_map(Fields { fields, is_whole, name: String::new() })
+        self.visitor.visit_map(BlockFields { fields, is_whole, name: String::new() })
     }
 }
 
 /// The fields of a block.
-struct Fields<A> {
+struct BlockFields<A> {
     fields: A,
     is_whole: bool,
     /// The name of the last field read.
     name: String,
 }
 
-impl<'de, A: MapAccess<'de>> MapAccess<'de> for Fields<A> {
+impl<'de, A: MapAccess<'de>> MapAccess<'de> for BlockFields<A> {
     type Error = A::Error;
 
     fn next_key_seed<K: DeserializeSeed<'de>>(
@@ -204,45 +204,45 @@ impl<'de, A: MapAccess<'de>> MapAccess<'de> for Fields<A> {
     }
 
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, A::Error> {
-        self.fields.next_value_seed(Value { seed, field: &self.name })
+        self.fields.next_value_seed(ValueSeed { seed, field: &self.name })
     }
 }
 
 /// The items of a list.
-struct Items<A>(A);
+struct ListItems<A>(A);
 
-impl<'de, A: SeqAccess<'de>> SeqAccess<'de> for Items<A> {
+impl<'de, A: SeqAccess<'de>> SeqAccess<'de> for ListItems<A> {
     type Error = A::Error;
 
     fn next_element_seed<S: DeserializeSeed<'de>>(
         &mut self,
         seed: S,
     ) -> Result<Option<S::Value>, A::Error> {
-        self.0.next_element_seed(Value { seed, field: "an item" })
+        self.0.next_element_seed(ValueSeed { seed, field: "an item" })
     }
 }
 
-struct Value<'f, S> {
+struct ValueSeed<'f, S> {
     seed: S,
     field: &'f str,
 }
 
-impl<'de, S: DeserializeSeed<'de>> DeserializeSeed<'de> for Value<'_, S> {
+impl<'de, S: DeserializeSeed<'de>> DeserializeSeed<'de> for ValueSeed<'_, S> {
     type Value = S::Value;
 
     fn deserialize<D: Deserializer<'de>>(self, yaml: D) -> Result<S::Value, D::Error> {
-        self.seed.deserialize(Written { yaml, field: self.field })
+        self.seed.deserialize(FieldDeserializer { yaml, field: self.field })
     }
 }
 
 /// Visits the text of a number.
-struct Number<'f, V> {
+struct NumberVisitor<'f, V> {
     visitor: V,
     field: &'f str,
     max: u64,
 }
 
-impl<'de, V: Visitor<'de>> Visitor<'de> for Number<'_, V> {
+impl<'de, V: Visitor<'de>> Visitor<'de> for NumberVisitor<'_, V> {
     type Value = V::Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -250,7 +250,7 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Number<'_, V> {
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<V::Value, E> {
-        let kind = Kind::of(self.field);
+        let kind = NumberKind::of(self.field);
         match kind.read(text.trim()) {
             Some(number) if number <= self.max => self.visitor.visit_u64(number),
             Some(_) | None => Err(E::custom(format!("{text:?} is {}", kind.wanted(self.max)))),
@@ -260,13 +260,13 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Number<'_, V> {
 
 /// What a number counts.
 #[derive(Clone, Copy)]
-enum Kind {
+enum NumberKind {
     Millis,
     Bytes,
     Things,
 }
 
-impl Kind {
+impl NumberKind {
     fn of(field: &str) -> Self {
         match field {
             _ if field.ends_with("_ms") => Self::Millis,
@@ -302,9 +302,9 @@ fn whole(text: &str) -> Option<u64> {
 }
 
 /// Visits the text of a listen address.
-struct Listening<V>(V);
+struct ListenAddressVisitor<V>(V);
 
-impl<'de, V: Visitor<'de>> Visitor<'de> for Listening<V> {
+impl<'de, V: Visitor<'de>> Visitor<'de> for ListenAddressVisitor<V> {
     type Value = V::Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -8,8 +8,8 @@ use serde::de::DeserializeOwned;
 use serde_saphyr::{Error, MessageFormatter, RenderOptions, SnippetMode, UserMessageFormatter};
 
 use super::NodeConfig;
-use super::discovery::Discovery;
-use super::written::Written;
+use super::discovery::DiscoverySection;
+use super::written::FieldDeserializer;
 
 /// The start of the error message for a list or block where a string is expected.
 pub const IS_TEXT: &str = "must be text";
@@ -49,7 +49,7 @@ pub fn parse<T: DeserializeOwned>(text: &str) -> Result<T, YamlError> {
     let options = serde_saphyr::options! { strict_booleans: true };
     let field = RefCell::new(String::new());
     serde_saphyr::with_deserializer_from_str_with_options(text, options, |deserializer| {
-        serde_path_to_error::deserialize(Written::whole(deserializer)).map_err(|error| {
+        serde_path_to_error::deserialize(FieldDeserializer::whole(deserializer)).map_err(|error| {
             field.replace(error.path().to_string());
             error.into_inner()
         })
@@ -74,7 +74,7 @@ pub fn may_be_shown(text: &str) -> bool {
 /// Serialises a configuration with its secrets redacted.
 #[must_use]
 pub fn print(config: &NodeConfig) -> String {
-    let discovery = config.discovery.clone().map(Discovery::without_secrets);
+    let discovery = config.discovery.clone().map(DiscoverySection::without_secrets);
     print_whole(&NodeConfig { discovery, ..config.clone() })
 }
 
@@ -89,13 +89,13 @@ pub fn print_whole(config: &NodeConfig) -> String {
 
 fn yaml_error(error: &Error, field: String) -> YamlError {
     let line = error.location().map(|at| at.line());
-    let mut plain = RenderOptions::new(&Words);
+    let mut plain = RenderOptions::new(&YamlErrorFormatter);
     plain.snippets = SnippetMode::Off;
     let mut problem = error.render_with_options(plain);
     if let Some(at) = problem.rfind(" at line ") {
         problem.truncate(at);
     }
-    let rendered = error.render_with_options(RenderOptions::new(&Words));
+    let rendered = error.render_with_options(RenderOptions::new(&YamlErrorFormatter));
     // Its first two lines repeat the message and the place.
     let snippet = rendered.lines().skip(2).collect::<Vec<_>>().join("\n");
     // A path segment that has no name yet appears as a question mark.
@@ -104,9 +104,9 @@ fn yaml_error(error: &Error, field: String) -> YamlError {
 }
 
 /// Formats errors for operators, with a valid example where that helps.
-struct Words;
+struct YamlErrorFormatter;
 
-impl MessageFormatter for Words {
+impl MessageFormatter for YamlErrorFormatter {
     fn format_message<'a>(&self, error: &'a Error) -> Cow<'a, str> {
         if let Error::DuplicateMappingKey { key: Some(key), .. } = error {
             return format!("duplicate key: {key} appears twice").into();

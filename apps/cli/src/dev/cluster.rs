@@ -14,24 +14,24 @@ use peer_ring_kv::Kv;
 use tokio::sync::watch;
 
 use crate::config::NodeConfig;
-use crate::config::discovery::{Discovery, Static};
-use crate::dev::Options;
-use crate::dev::command::{Command, HELP};
+use crate::config::discovery::{DiscoverySection, StaticSection};
+use crate::dev::DevArgs;
+use crate::dev::command::{DevCommand, HELP};
 use crate::dev::watch::said;
-use crate::exit::{Failure, in_full};
-use crate::server::Server;
+use crate::exit::{CommandFailure, in_full};
+use crate::server::KvServer;
 
 /// How long a node may take to get a ring.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The nodes of a cluster, in the order they were added, and their pending operations.
-pub struct Cluster {
-    options: Options,
+pub struct DevCluster {
+    options: DevArgs,
     nodes: BTreeMap<NodeName, NodePlace>,
     /// The number of nodes ever created.
     count: u16,
     list: watch::Sender<Vec<Sighting>>,
-    under_way: FuturesUnordered<LocalBoxFuture<'static, Done>>,
+    under_way: FuturesUnordered<LocalBoxFuture<'static, CompletedOperation>>,
 }
 
 /// A node's slot, which remains when the node is killed.
@@ -42,30 +42,33 @@ struct NodePlace {
 
 enum NodeState {
     Starting,
-    Runs(Box<Server>),
-    Leaves(Box<Server>),
+    Runs(Box<KvServer>),
+    Leaves(Box<KvServer>),
     Killed,
 }
 
 /// A completed operation.
-enum Done {
-    Started(NodeName, Result<Box<Server>, Failure>),
+enum CompletedOperation {
+    Started(NodeName, Result<Box<KvServer>, CommandFailure>),
     Left(NodeName, anyhow::Result<()>),
     Evicted(NodeName, anyhow::Result<()>),
     Stopped(NodeName),
 }
 
-impl Cluster {
+impl DevCluster {
     /// Starts nodes with these configurations, all of which list the same members.
     ///
     /// # Errors
     /// When one of them cannot start.
-    pub async fn start(options: &Options, configs: Vec<NodeConfig>) -> Result<Self, Failure> {
+    pub async fn start(
+        options: &DevArgs,
+        configs: Vec<NodeConfig>,
+    ) -> Result<Self, CommandFailure> {
         let count = u16::try_from(configs.len()).unwrap_or(u16::MAX);
         let members = configs.first().map(NodeConfig::members).transpose()?.unwrap_or_default();
         let (list, listed) = watch::channel(members);
         // Start concurrently: no node gets a ring before it sees the others.
-        let starts = configs.iter().map(|config| Server::start(config, listed.clone()));
+        let starts = configs.iter().map(|config| KvServer::start(config, listed.clone()));
         let servers = join_all(starts).await.into_iter().collect::<Result<Vec<_>, _>>()?;
         let place = |(config, server): (NodeConfig, _)| {
             Ok((name_of(&config)?, NodePlace { config, state: NodeState::Runs(Box::new(server)) }))
@@ -82,16 +85,16 @@ impl Cluster {
 
     /// Waits until every replica on every node has its data.
     pub async fn ready(&self) {
-        join_all(self.servers().map(Server::ready)).await;
+        join_all(self.servers().map(KvServer::ready)).await;
     }
 
     /// A handle to a running node, if there is one.
     pub fn handle(&self) -> Option<Handle<Kv>> {
-        self.servers().next().map(Server::handle)
+        self.servers().next().map(KvServer::handle)
     }
 
     /// The nodes that run.
-    pub fn into_servers(self) -> Vec<Server> {
+    pub fn into_servers(self) -> Vec<KvServer> {
         let running = |place: NodePlace| match place.state {
             NodeState::Runs(server) | NodeState::Leaves(server) => Some(*server),
             NodeState::Starting | NodeState::Killed => None,
@@ -99,7 +102,7 @@ impl Cluster {
         self.nodes.into_values().filter_map(running).collect()
     }
 
-    fn servers(&self) -> impl Iterator<Item = &Server> {
+    fn servers(&self) -> impl Iterator<Item = &KvServer> {
         running(&self.nodes)
     }
 
@@ -107,14 +110,14 @@ impl Cluster {
     ///
     /// # Errors
     /// The reason why the command cannot be executed.
-    pub fn obey(&mut self, command: Command) -> anyhow::Result<String> {
+    pub fn obey(&mut self, command: DevCommand) -> anyhow::Result<String> {
         match command {
-            Command::Add(None) => self.add(),
-            Command::Add(Some(name)) => self.bring_back(&name),
-            Command::Remove(name) => self.remove(&name),
-            Command::Kill(name) => self.kill(&name),
-            Command::Ring => self.ring(),
-            Command::Help => Ok(HELP.to_owned()),
+            DevCommand::Add(None) => self.add(),
+            DevCommand::Add(Some(name)) => self.bring_back(&name),
+            DevCommand::Remove(name) => self.remove(&name),
+            DevCommand::Kill(name) => self.kill(&name),
+            DevCommand::Ring => self.ring(),
+            DevCommand::Help => Ok(HELP.to_owned()),
         }
     }
 
@@ -122,7 +125,7 @@ impl Cluster {
         let mut members = self.list.borrow().clone();
         let listed: Vec<_> = members.iter().map(crate::dev::member).collect();
         let config = self.options.config(self.count, listed)?;
-        let (name, shown) = (name_of(&config)?, Options::shown(&[&config]));
+        let (name, shown) = (name_of(&config)?, DevArgs::shown(&[&config]));
         self.count += 1;
         members = config.members().unwrap_or(members);
         self.list.send_replace(members);
@@ -137,7 +140,8 @@ impl Cluster {
                 let mut config = place.config.clone();
                 // Other nodes may have joined or left since.
                 let listed = self.list.borrow().iter().map(crate::dev::member).collect();
-                config.discovery = Some(Discovery::Static(Static { members: listed }));
+                config.discovery =
+                    Some(DiscoverySection::Static(StaticSection { members: listed }));
                 self.launch(name.clone(), config);
                 Ok(format!("{name} starts again, {}", self.options.with_what()))
             }
@@ -151,9 +155,9 @@ impl Cluster {
         let (listed, of) = (self.list.subscribe(), config.clone());
         self.nodes.insert(name.clone(), NodePlace { config, state: NodeState::Starting });
         let start = async move {
-            let started = tokio::time::timeout(START_TIMEOUT, Server::start(&of, listed)).await;
+            let started = tokio::time::timeout(START_TIMEOUT, KvServer::start(&of, listed)).await;
             let late = |_| Err(anyhow!("has no ring after {START_TIMEOUT:?}").into());
-            Done::Started(name, started.unwrap_or_else(late).map(Box::new))
+            CompletedOperation::Started(name, started.unwrap_or_else(late).map(Box::new))
         };
         self.under_way.push(start.boxed_local());
     }
@@ -176,7 +180,7 @@ impl Cluster {
                     if ordered.is_ok() {
                         handle.left().await;
                     }
-                    Done::Left(of, ordered.map(drop).map_err(Into::into))
+                    CompletedOperation::Left(of, ordered.map(drop).map_err(Into::into))
                 };
                 self.under_way.push(leave.boxed_local());
                 Ok(format!("{name} is handing off its partitions"))
@@ -187,7 +191,7 @@ impl Cluster {
                 let evict = async move {
                     let change = Change { remove: vec![of.clone()], weights: Vec::new() };
                     let ordered = other.order(Order::Apply { epoch: None, change }).await;
-                    Done::Evicted(of, ordered.map(drop).map_err(Into::into))
+                    CompletedOperation::Evicted(of, ordered.map(drop).map_err(Into::into))
                 };
                 self.under_way.push(evict.boxed_local());
                 Ok(format!("{name} is being evicted: other nodes recover its partitions"))
@@ -236,7 +240,7 @@ impl Cluster {
     ///
     /// # Errors
     /// When a node stops by itself.
-    pub async fn next(&mut self) -> Result<String, Failure> {
+    pub async fn next(&mut self) -> Result<String, CommandFailure> {
         let Self { nodes, under_way, .. } = self;
         let done = tokio::select! {
             biased;
@@ -246,17 +250,17 @@ impl Cluster {
         Ok(self.conclude(done))
     }
 
-    fn conclude(&mut self, done: Done) -> String {
+    fn conclude(&mut self, done: CompletedOperation) -> String {
         match done {
-            Done::Started(name, Ok(server)) => {
+            CompletedOperation::Started(name, Ok(server)) => {
                 self.set(&name, NodeState::Runs(server));
                 format!("{name} runs")
             }
-            Done::Started(name, Err(failure)) => {
+            CompletedOperation::Started(name, Err(failure)) => {
                 self.set(&name, NodeState::Killed);
                 format!("{name} failed to start: {}", in_full(&failure.cause))
             }
-            Done::Left(name, Ok(())) => {
+            CompletedOperation::Left(name, Ok(())) => {
                 if let Some(NodePlace {
                     state: NodeState::Runs(server) | NodeState::Leaves(server),
                     ..
@@ -264,18 +268,19 @@ impl Cluster {
                 {
                     let of = name.clone();
                     let stop = async move {
-                        Server::stop(vec![*server]).await;
-                        Done::Stopped(of)
+                        KvServer::stop(vec![*server]).await;
+                        CompletedOperation::Stopped(of)
                     };
                     self.under_way.push(stop.boxed_local());
                 }
                 format!("{name} has left the ring")
             }
-            Done::Evicted(name, Ok(())) => {
+            CompletedOperation::Evicted(name, Ok(())) => {
                 self.forget(&name);
                 format!("{name} will be removed from the ring shortly")
             }
-            Done::Left(name, Err(why)) | Done::Evicted(name, Err(why)) => {
+            CompletedOperation::Left(name, Err(why))
+            | CompletedOperation::Evicted(name, Err(why)) => {
                 if let Some(place) = self.nodes.get_mut(&name) {
                     place.state = match std::mem::replace(&mut place.state, NodeState::Killed) {
                         NodeState::Leaves(server) | NodeState::Runs(server) => {
@@ -286,7 +291,7 @@ impl Cluster {
                 }
                 format!("{name} stays: {why:#}")
             }
-            Done::Stopped(name) => format!("{name} has stopped"),
+            CompletedOperation::Stopped(name) => format!("{name} has stopped"),
         }
     }
 
@@ -302,7 +307,7 @@ impl Cluster {
     }
 }
 
-fn running(nodes: &BTreeMap<NodeName, NodePlace>) -> impl Iterator<Item = &Server> {
+fn running(nodes: &BTreeMap<NodeName, NodePlace>) -> impl Iterator<Item = &KvServer> {
     nodes.values().filter_map(|place| match &place.state {
         NodeState::Runs(server) | NodeState::Leaves(server) => Some(&**server),
         NodeState::Starting | NodeState::Killed => None,
@@ -310,7 +315,7 @@ fn running(nodes: &BTreeMap<NodeName, NodePlace>) -> impl Iterator<Item = &Serve
 }
 
 /// Waits until a node stops by itself.
-async fn failed(nodes: &BTreeMap<NodeName, NodePlace>) -> Failure {
+async fn failed(nodes: &BTreeMap<NodeName, NodePlace>) -> CommandFailure {
     let failures: Vec<_> = running(nodes).map(|server| server.failed().boxed_local()).collect();
     if failures.is_empty() { pending().await } else { select_all(failures).await.0 }
 }

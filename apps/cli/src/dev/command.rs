@@ -11,7 +11,7 @@ pub const HELP: &str = "  add          add a node, or restart a killed node: add
 
 /// An interactive command.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Command {
+pub enum DevCommand {
     /// Adds a node, or restarts the named node.
     Add(Option<NodeName>),
     /// Removes a node.
@@ -24,7 +24,7 @@ pub enum Command {
     Help,
 }
 
-impl Command {
+impl DevCommand {
     /// Parses a line. Returns `None` if it is empty.
     ///
     /// # Errors
@@ -55,18 +55,18 @@ mod tests {
     #[test]
     fn a_line_is_a_command_and_a_name() {
         let name = |name| NodeName::new(name).unwrap();
-        assert_eq!(Command::parse("  \n"), Ok(None));
-        assert_eq!(Command::parse("add\n"), Ok(Some(Command::Add(None))));
-        assert_eq!(Command::parse("add n4"), Ok(Some(Command::Add(Some(name("n4"))))));
-        assert_eq!(Command::parse(" kill  n2 "), Ok(Some(Command::Kill(name("n2")))));
-        assert_eq!(Command::parse("remove n2"), Ok(Some(Command::Remove(name("n2")))));
+        assert_eq!(DevCommand::parse("  \n"), Ok(None));
+        assert_eq!(DevCommand::parse("add\n"), Ok(Some(DevCommand::Add(None))));
+        assert_eq!(DevCommand::parse("add n4"), Ok(Some(DevCommand::Add(Some(name("n4"))))));
+        assert_eq!(DevCommand::parse(" kill  n2 "), Ok(Some(DevCommand::Kill(name("n2")))));
+        assert_eq!(DevCommand::parse("remove n2"), Ok(Some(DevCommand::Remove(name("n2")))));
     }
 
     #[test]
     fn what_is_none_is_told_what_there_is() {
         for line in ["kill", "grow", "add a b c", "ring now"] {
-            assert!(Command::parse(line).unwrap_err().contains("remove n2"), "{line}");
+            assert!(DevCommand::parse(line).unwrap_err().contains("remove n2"), "{line}");
         }
-        assert!(Command::parse("kill n/2").unwrap_err().contains("only"), "a name is checked");
+        assert!(DevCommand::parse("kill n/2").unwrap_err().contains("only"), "a name is checked");
     }
 }

@@ -15,12 +15,12 @@ const PROGRESS_EVERY: Duration = Duration::from_secs(1);
 
 /// Tracks what has been reported.
 #[derive(Default)]
-pub struct Watch {
+pub struct ClusterWatcher {
     epoch: u64,
     progress: Option<(u64, Instant)>,
 }
 
-impl Watch {
+impl ClusterWatcher {
     /// Marks the current ring as reported.
     pub fn know(&mut self, handle: &Handle<Kv>) {
         self.epoch = handle.view().ring.as_ref().map_or(0, |ring| ring.epoch().0);

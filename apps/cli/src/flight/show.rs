@@ -11,21 +11,21 @@ use peer_ring_sim::story::flight::{Follow, Halt, Replay, Turn, Words, state};
 use serde_json::{Value, json};
 
 use crate::exit::say;
-use crate::flight::ReplayOptions;
+use crate::flight::FlightReplayArgs;
 use crate::utc::Utc;
 
 /// Prints the selected parts of a replay.
-pub struct Show<'a> {
-    options: &'a ReplayOptions,
+pub struct ReplayPrinter<'a> {
+    options: &'a FlightReplayArgs,
     words: Words<'a>,
     follow: Option<Follow<'a>>,
     began: Instant,
     printed: usize,
 }
 
-impl<'a> Show<'a> {
+impl<'a> ReplayPrinter<'a> {
     /// Prints what `options` ask for.
-    pub fn new(options: &'a ReplayOptions, recording: &Recording) -> Self {
+    pub fn new(options: &'a FlightReplayArgs, recording: &Recording) -> Self {
         let key = options.key.as_ref().map(|key| key.clone().into_bytes().into());
         let first = (!recording.is_empty()).then(|| recording.entry(0).ok()).flatten();
         Self {

@@ -8,30 +8,30 @@ use std::io::BufReader;
 use anyhow::ensure;
 use peer_ring::Wall;
 use peer_ring_kv::backup::StoreSettings;
-use peer_ring_kv::backup::file::{FileError, Header, Reader};
+use peer_ring_kv::backup::file::{BackupHeader, BackupReader, FileError};
 
 use crate::backup::progress::keys;
 use crate::utc::Utc;
 
 /// The summary of an intact backup file.
-pub struct Contents {
-    header: Header,
-    namespaces: BTreeMap<String, Sizes>,
+pub struct BackupSummary {
+    header: BackupHeader,
+    namespaces: BTreeMap<String, NamespaceSizes>,
 }
 
 /// The sizes of one namespace.
 #[derive(Default)]
-struct Sizes {
+struct NamespaceSizes {
     keys: u64,
     key_bytes_max: usize,
     value_bytes_max: usize,
 }
 
-impl Contents {
+impl BackupSummary {
     /// Reads and verifies the whole file.
     pub fn verify(file: &File) -> Result<Self, FileError> {
-        let (header, mut reader) = Reader::open(BufReader::new(file))?;
-        let mut namespaces = BTreeMap::<_, Sizes>::new();
+        let (header, mut reader) = BackupReader::open(BufReader::new(file))?;
+        let mut namespaces = BTreeMap::<_, NamespaceSizes>::new();
         while let Some(block) = reader.block()? {
             let sizes = namespaces.entry(block.namespace).or_default();
             for entry in block.entries {
@@ -84,9 +84,9 @@ impl Contents {
     }
 }
 
-impl fmt::Display for Contents {
+impl fmt::Display for BackupSummary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Header { cluster, node, began_at_ms } = &self.header;
+        let BackupHeader { cluster, node, began_at_ms } = &self.header;
         let node = node.as_ref().map(|node| format!("node {node} in ")).unwrap_or_default();
         let began = Utc(Wall(*began_at_ms));
         write!(f, "verified the backup of {node}cluster {cluster} from {began}")?;

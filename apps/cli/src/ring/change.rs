@@ -7,9 +7,9 @@ use clap::Args;
 use peer_ring::admin::api::{ApplyOrder, OrderDecided, RecoverOrder};
 use serde_json::json;
 
-use crate::exit::{Exit, Failure, OrExit, say};
-use crate::ring::plan::Change;
-use crate::whom::{WhomAndHow, read};
+use crate::exit::{CommandFailure, Exit, OrExit, say};
+use crate::ring::plan::RingChangeArgs;
+use crate::whom::{NodeQueryArgs, read};
 
 /// Applies a change together with any pending changes, and resumes ring changes after `cancel`.
 #[derive(Clone, Debug, Args)]
@@ -21,21 +21,21 @@ Examples:
   peer-ring ring apply
   peer-ring ring apply --remove n2 --epoch 7
   peer-ring ring apply --weight n1=2 n3=0")]
-pub struct Apply {
+pub struct ApplyArgs {
     #[command(flatten)]
-    change: Change,
+    change: RingChangeArgs,
     /// Apply only if the ring still has this epoch.
     #[arg(long, value_name = "E")]
     epoch: Option<u64>,
     #[command(flatten)]
-    whom: WhomAndHow,
+    whom: NodeQueryArgs,
 }
 
 /// Cancels the change in progress. All data stays where it was until the next `apply`.
 #[derive(Clone, Debug, Args)]
-pub struct Cancel {
+pub struct CancelArgs {
     #[command(flatten)]
-    whom: WhomAndHow,
+    whom: NodeQueryArgs,
 }
 
 /// Continues without permanently lost members, when too few voters or copies remain.
@@ -63,7 +63,7 @@ If there is no ring yet, this command founds the cluster without the nodes that 
 Examples:
   peer-ring ring recover --lost n2 --lost n3
   peer-ring ring recover --lost n2 n3 --yes")]
-pub struct Recover {
+pub struct RecoverArgs {
     /// A voter that is permanently lost.
     #[arg(long, value_name = "NAME", required = true, num_args = 1..)]
     lost: Vec<String>,
@@ -71,14 +71,14 @@ pub struct Recover {
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
-    whom: WhomAndHow,
+    whom: NodeQueryArgs,
 }
 
 /// Applies a change.
 ///
 /// # Errors
 /// The node does not respond, or rejects the request.
-pub async fn apply(options: &Apply) -> Result<Exit, Failure> {
+pub async fn apply(options: &ApplyArgs) -> Result<Exit, CommandFailure> {
     order(&options.whom, "/v1/ring/apply", &options.body(), "begun").await
 }
 
@@ -86,7 +86,7 @@ pub async fn apply(options: &Apply) -> Result<Exit, Failure> {
 ///
 /// # Errors
 /// The node does not respond, or rejects the request.
-pub async fn cancel(Cancel { whom }: &Cancel) -> Result<Exit, Failure> {
+pub async fn cancel(CancelArgs { whom }: &CancelArgs) -> Result<Exit, CommandFailure> {
     order(
         whom,
         "/v1/ring/cancel",
@@ -100,7 +100,7 @@ pub async fn cancel(Cancel { whom }: &Cancel) -> Result<Exit, Failure> {
 ///
 /// # Errors
 /// The node does not respond or rejects the request, or the operator does not confirm.
-pub async fn recover(options: &Recover) -> Result<Exit, Failure> {
+pub async fn recover(options: &RecoverArgs) -> Result<Exit, CommandFailure> {
     let names = options.lost.join(", ");
     if !options.yes {
         let stdin = std::io::stdin();
@@ -120,7 +120,7 @@ pub async fn recover(options: &Recover) -> Result<Exit, Failure> {
     order(&options.whom, "/v1/ring/recover", &body, "recovered").await
 }
 
-impl Apply {
+impl ApplyArgs {
     fn body(&self) -> String {
         let (remove, weights) =
             (self.change.remove.clone(), self.change.weight.iter().cloned().collect());
@@ -129,11 +129,11 @@ impl Apply {
 }
 
 async fn order(
-    WhomAndHow { whom, json }: &WhomAndHow,
+    NodeQueryArgs { whom, json }: &NodeQueryArgs,
     path: &str,
     body: &str,
     done: &str,
-) -> Result<Exit, Failure> {
+) -> Result<Exit, CommandFailure> {
     let answer = whom.post(path, body).await?;
     match json {
         true => say(answer),
@@ -165,13 +165,13 @@ mod tests {
     #[derive(Parser)]
     struct Line {
         #[command(flatten)]
-        apply: Apply,
+        apply: ApplyArgs,
     }
 
     #[derive(Parser)]
     struct Lost {
         #[command(flatten)]
-        recover: Recover,
+        recover: RecoverArgs,
     }
 
     #[test]

@@ -4,24 +4,24 @@ use clap::Args;
 use peer_ring::admin::api::RingHistory;
 use peer_ring_core::actor::Wall;
 
-use crate::exit::{Exit, Failure, say};
-use crate::table::{Side, Table, thousands};
+use crate::exit::{CommandFailure, Exit, say};
+use crate::table::{Alignment, TextTable, thousands};
 use crate::utc::Utc;
-use crate::whom::{WhomAndHow, read};
+use crate::whom::{NodeQueryArgs, read};
 
 /// Shows the past rings that the node remembers, the reason for each, and how much each moved.
 #[derive(Clone, Debug, Args)]
-pub struct Options {
+pub struct HistoryArgs {
     #[command(flatten)]
-    whom: WhomAndHow,
+    whom: NodeQueryArgs,
 }
 
 /// Shows past rings.
 ///
 /// # Errors
 /// The node does not respond, or the response is invalid.
-pub async fn history(options: &Options) -> Result<Exit, Failure> {
-    let WhomAndHow { whom, json } = &options.whom;
+pub async fn history(options: &HistoryArgs) -> Result<Exit, CommandFailure> {
+    let NodeQueryArgs { whom, json } = &options.whom;
     let body = whom.get("/v1/ring/history").await?;
     match json {
         true => say(body),
@@ -31,14 +31,14 @@ pub async fn history(options: &Options) -> Result<Exit, Failure> {
 }
 
 fn table(RingHistory { history }: &RingHistory) -> String {
-    let mut table = Table::new([
-        ("RING", Side::Right),
-        ("DECIDED", Side::Left),
-        ("WHY", Side::Left),
-        ("COPIES", Side::Right),
-        ("LEADS", Side::Right),
-        ("JOINED", Side::Left),
-        ("LEFT", Side::Left),
+    let mut table = TextTable::new([
+        ("RING", Alignment::Right),
+        ("DECIDED", Alignment::Left),
+        ("WHY", Alignment::Left),
+        ("COPIES", Alignment::Right),
+        ("LEADS", Alignment::Right),
+        ("JOINED", Alignment::Left),
+        ("LEFT", Alignment::Left),
     ]);
     let names = |names: &[String]| match names {
         [] => "-".to_owned(),

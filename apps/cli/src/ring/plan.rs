@@ -3,10 +3,10 @@
 use clap::Args;
 use peer_ring::admin::api::{ChangePlan, MemberLoad};
 
-use crate::exit::{Exit, Failure, say};
+use crate::exit::{CommandFailure, Exit, say};
 use crate::http;
-use crate::table::{Side, Table, thousands};
-use crate::whom::{WhomAndHow, read};
+use crate::table::{Alignment, TextTable, thousands};
+use crate::whom::{NodeQueryArgs, read};
 
 /// Previews a change: moves, bytes, time, balance, and zones.
 #[derive(Clone, Debug, Args)]
@@ -17,16 +17,16 @@ If no change is given, shows the pending changes: nodes waiting to join, leave o
 Examples:
   peer-ring ring plan
   peer-ring ring plan --remove n2 n3 --weight n1=2")]
-pub struct Options {
+pub struct PlanArgs {
     #[command(flatten)]
-    pub change: Change,
+    pub change: RingChangeArgs,
     #[command(flatten)]
-    whom: WhomAndHow,
+    whom: NodeQueryArgs,
 }
 
 /// The requested change, in addition to any pending changes.
 #[derive(Clone, Debug, Default, Args)]
-pub struct Change {
+pub struct RingChangeArgs {
     /// A member to remove. A running member rejoins automatically, so use `leave` for it instead.
     #[arg(long, value_name = "NAME", num_args = 1..)]
     pub remove: Vec<String>,
@@ -39,8 +39,8 @@ pub struct Change {
 ///
 /// # Errors
 /// The node does not respond, or the requested ring is impossible.
-pub async fn plan(options: &Options) -> Result<Exit, Failure> {
-    let WhomAndHow { whom, json } = &options.whom;
+pub async fn plan(options: &PlanArgs) -> Result<Exit, CommandFailure> {
+    let NodeQueryArgs { whom, json } = &options.whom;
     let body = whom.get(&options.change.path()).await?;
     match json {
         true => say(body),
@@ -55,7 +55,7 @@ fn weight(text: &str) -> Result<(String, u32), String> {
     Ok((name.to_owned(), weight))
 }
 
-impl Change {
+impl RingChangeArgs {
     fn path(&self) -> String {
         let removed = self.remove.iter().map(|name| format!("remove={}", http::segment(name)));
         let weights = self.weight.iter();
@@ -74,12 +74,12 @@ fn shown(plan: &ChangePlan) -> String {
     if plan.is_empty {
         return format!("nothing to change in ring {epoch}");
     }
-    let mut table = Table::new([
-        ("MEMBER", Side::Left),
-        ("OWNS", Side::Right),
-        ("THEN", Side::Right),
-        ("LEADS", Side::Right),
-        ("THEN", Side::Right),
+    let mut table = TextTable::new([
+        ("MEMBER", Alignment::Left),
+        ("OWNS", Alignment::Right),
+        ("THEN", Alignment::Right),
+        ("LEADS", Alignment::Right),
+        ("THEN", Alignment::Right),
     ]);
     let mut names: Vec<_> = before.iter().chain(after).map(|load| &load.name).collect();
     names.sort();
@@ -175,9 +175,9 @@ not applied automatically: the ring is held";
     #[test]
     fn a_change_becomes_a_query() {
         let remove = vec!["n2".to_owned(), "a&b".to_owned()];
-        let change = Change { remove, weight: vec![("n1".to_owned(), 2)] };
+        let change = RingChangeArgs { remove, weight: vec![("n1".to_owned(), 2)] };
         assert_eq!(change.path(), "/v1/ring/plan?remove=n2&remove=a%26b&weight=n1=2");
-        assert_eq!(Change::default().path(), "/v1/ring/plan");
+        assert_eq!(RingChangeArgs::default().path(), "/v1/ring/plan");
         assert_eq!(weight("n1=2"), Ok(("n1".to_owned(), 2)));
         assert!(weight("n1").is_err() && weight("n1=-1").is_err());
     }

@@ -10,7 +10,7 @@ const NODES_MAX: u8 = 100;
 
 /// Which clusters, clients and faults a seed draws from.
 #[derive(Clone, Debug, Args)]
-pub(super) struct Choices {
+pub(super) struct SeedArgs {
     /// Faults to inject: `all`, `none`, a list such as `crash,drop`, or exclusions such as
     /// `-crash,-drop`.
     #[arg(
@@ -24,7 +24,7 @@ pub(super) struct Choices {
     /// Discovery sources to pick from at random: `all`, or a list of `static`, `dns`, `swim`,
     /// `etcd`, `zookeeper` and `kubernetes`.
     #[arg(long, value_name = "LIST", default_value = "all", value_parser = sources)]
-    discovery: Sources,
+    discovery: SourceList,
     /// Cluster topology: `default`, `linearizable`, `weak`, or sizes such as
     /// `nodes=5,founders=3,n=3,r=2,w=2`. Nodes that are not founders may join later. `weak` claims
     /// guarantees that it cannot meet, so runs are expected to fail.
@@ -36,7 +36,7 @@ pub(super) struct Choices {
     workload: Mix,
 }
 
-impl Choices {
+impl SeedArgs {
     /// The store with the selected options.
     pub(super) fn store(&self) -> Store {
         Store { profile: self.topology, mix: self.workload }
@@ -50,12 +50,12 @@ impl Choices {
 
 /// A non-empty list of discovery sources.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Sources(Vec<Source>);
+pub(super) struct SourceList(Vec<Source>);
 
 /// The sources of a list such as `dns,swim`, or `all`.
-fn sources(list: &str) -> Result<Sources, String> {
+fn sources(list: &str) -> Result<SourceList, String> {
     if list == "all" {
-        return Ok(Sources(Source::ALL.to_vec()));
+        return Ok(SourceList(Source::ALL.to_vec()));
     }
     let source = |name: &str| {
         let names = Source::ALL.map(Source::name).join(", ");
@@ -63,7 +63,7 @@ fn sources(list: &str) -> Result<Sources, String> {
             .parse()
             .map_err(|error: UnknownSource| format!("'{name}': {error}: all, or some of {names}"))
     };
-    list.split(',').map(source).collect::<Result<_, String>>().map(Sources)
+    list.split(',').map(source).collect::<Result<_, String>>().map(SourceList)
 }
 
 /// Parses `all`, `none` or a list of faults such as `crash,drop`. A minus sign excludes a fault.
@@ -151,8 +151,8 @@ mod tests {
 
     #[test]
     fn sources_are_chosen_by_name() {
-        assert_eq!(sources("all"), Ok(Sources(Source::ALL.to_vec())));
-        assert_eq!(sources("swim, dns"), Ok(Sources(vec![Source::Swim, Source::Dns])));
+        assert_eq!(sources("all"), Ok(SourceList(Source::ALL.to_vec())));
+        assert_eq!(sources("swim, dns"), Ok(SourceList(vec![Source::Swim, Source::Dns])));
         assert!(sources("swim,bees").unwrap_err().contains("'bees': no source"));
     }
 

@@ -7,23 +7,23 @@ use clap::Args;
 use peer_ring_sim::plan::Plan;
 use peer_ring_sim::schedule::{self, Schedule};
 
-use crate::exit::{Exit, Failure, say};
-use crate::sim::choices::Choices;
+use crate::exit::{CommandFailure, Exit, say};
+use crate::sim::choices::SeedArgs;
 
 /// Writes the schedule that a seed generates, as a starting point for editing.
 #[derive(Clone, Debug, Args)]
-pub struct Draw {
+pub struct DrawArgs {
     /// The seed.
     #[arg(long, value_name = "S", default_value_t = 0)]
     seed: u64,
     #[command(flatten)]
-    choices: Choices,
+    choices: SeedArgs,
     /// Output file. Defaults to standard output.
     #[arg(long, short, value_name = "FILE")]
     out: Option<PathBuf>,
 }
 
-pub(super) fn draw(options: &Draw) -> Result<Exit, Failure> {
+pub(super) fn draw(options: &DrawArgs) -> Result<Exit, CommandFailure> {
     let store = options.choices.store();
     let plan = Plan::draw(&store, options.seed, &options.choices.swarm());
     let text = schedule::write(&store, &Schedule { plan, found: None });

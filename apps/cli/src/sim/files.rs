@@ -16,11 +16,11 @@ use peer_ring_sim::world::trace::Trace;
 use serde::Serialize;
 
 use crate::bench::options::duration;
-use crate::exit::{Exit, Failure, OrExit, complain, say};
+use crate::exit::{CommandFailure, Exit, OrExit, complain, say};
 
 /// Runs a schedule.
 #[derive(Clone, Debug, Args)]
-pub struct Replay {
+pub struct ReplayArgs {
     /// The schedule.
     file: PathBuf,
     /// Print every event.
@@ -33,7 +33,7 @@ pub struct Replay {
 
 /// Minimises a schedule while preserving its failure.
 #[derive(Clone, Debug, Args)]
-pub struct Shrink {
+pub struct ShrinkArgs {
     /// The schedule.
     file: PathBuf,
     /// Output file for the shrunk schedule. Defaults to standard output.
@@ -49,7 +49,7 @@ pub struct Shrink {
 /// Time runs downwards. Client requests are on the left, followed by a lane for each node and then
 /// the faults. The diagram shows the events that led to the violation and omits unrelated events.
 #[derive(Clone, Debug, Args)]
-pub struct Diagram {
+pub struct DiagramArgs {
     /// The schedule.
     file: PathBuf,
     /// Output SVG file. By default, the diagram is printed as text.
@@ -65,30 +65,30 @@ pub struct Diagram {
 
 /// Runs a schedule and describes the run in prose.
 #[derive(Clone, Debug, Args)]
-pub struct Explain {
+pub struct ExplainArgs {
     /// The schedule.
     file: PathBuf,
 }
 
 /// The result of running a schedule.
 #[derive(Clone, Debug, Serialize)]
-struct Replayed {
+struct ReplayResult {
     hash: String,
     events: u64,
     simulated_seconds: f64,
-    violation: Option<Broken>,
+    violation: Option<ViolationSummary>,
     /// The violation that the schedule expects.
     expected: Option<String>,
 }
 
 #[derive(Clone, Debug, Serialize)]
-struct Broken {
+struct ViolationSummary {
     class: &'static str,
     checker: &'static str,
     text: String,
 }
 
-pub(super) fn replay(options: &Replay) -> Result<Exit, Failure> {
+pub(super) fn replay(options: &ReplayArgs) -> Result<Exit, CommandFailure> {
     let Schedule { plan, found } = read(&options.file)?;
     let trace = if options.trace { Trace::with_lines() } else { Trace::default() };
     let watched = run::watch(&Store::default(), &plan, trace);
@@ -100,13 +100,13 @@ pub(super) fn replay(options: &Replay) -> Result<Exit, Failure> {
     let hash = format!("{:016x}", outcomes.hash);
     let violation = outcomes.violation.as_ref();
     if options.json {
-        let violation = violation.map(|violation| Broken {
+        let violation = violation.map(|violation| ViolationSummary {
             class: violation.class.as_str(),
             checker: violation.checker,
             text: violation.text.clone(),
         });
         let (events, simulated_seconds) = (outcomes.events, outcomes.simulated.as_secs_f64());
-        let replayed = Replayed { hash, events, simulated_seconds, violation, expected };
+        let replayed = ReplayResult { hash, events, simulated_seconds, violation, expected };
         say(serde_json::to_string_pretty(&replayed)?);
         return Ok(exit(&watched));
     }
@@ -131,7 +131,7 @@ pub(super) fn replay(options: &Replay) -> Result<Exit, Failure> {
     Ok(exit(&watched))
 }
 
-pub(super) fn shrink(options: &Shrink) -> Result<Exit, Failure> {
+pub(super) fn shrink(options: &ShrinkArgs) -> Result<Exit, CommandFailure> {
     let Schedule { plan, .. } = read(&options.file)?;
     let end = Instant::now() + options.time_limit;
     let store = Store::default();
@@ -154,7 +154,7 @@ pub(super) fn shrink(options: &Shrink) -> Result<Exit, Failure> {
     Ok(super::exit([shrunk.violation].iter()))
 }
 
-pub(super) fn diagram(options: &Diagram) -> Result<Exit, Failure> {
+pub(super) fn diagram(options: &DiagramArgs) -> Result<Exit, CommandFailure> {
     let Schedule { plan, .. } = read(&options.file)?;
     let (watched, story) = run::record(&Store::default(), &plan);
     let shown = diagram::Options {
@@ -170,7 +170,7 @@ pub(super) fn diagram(options: &Diagram) -> Result<Exit, Failure> {
     Ok(exit(&watched))
 }
 
-pub(super) fn explain(options: &Explain) -> Result<Exit, Failure> {
+pub(super) fn explain(options: &ExplainArgs) -> Result<Exit, CommandFailure> {
     let Schedule { plan, .. } = read(&options.file)?;
     let store = Store::default();
     let (watched, story) = run::record(&store, &plan);
@@ -182,7 +182,7 @@ fn exit(watched: &Watched<Store>) -> Exit {
     super::exit(watched.outcomes.violation.iter())
 }
 
-fn read(file: &Path) -> Result<Schedule<Store>, Failure> {
+fn read(file: &Path) -> Result<Schedule<Store>, CommandFailure> {
     let store = Store::default();
     let shown = file.display();
     let text = std::fs::read_to_string(file).with_context(|| format!("reading {shown}"))?;

@@ -13,13 +13,13 @@ use crate::table::thousands;
 const LINE_EVERY: Duration = Duration::from_secs(10);
 
 /// The progress display of a swarm.
-pub(super) struct Shown {
+pub(super) struct SwarmProgressBar {
     bar: ProgressBar,
     is_terminal: bool,
     last_line: Instant,
 }
 
-impl Shown {
+impl SwarmProgressBar {
     /// Creates a display for `seeds` runs.
     pub(super) fn new(seeds: u64) -> Self {
         let is_terminal = std::io::stderr().is_terminal();

@@ -13,11 +13,11 @@ use peer_ring_sim::simulation::{Files, Found};
 use peer_ring_sim::store::Store;
 
 use crate::bench::options::duration;
-use crate::exit::{Exit, Failure, complain, say};
-use crate::sim::choices::Choices;
+use crate::exit::{CommandFailure, Exit, complain, say};
+use crate::sim::choices::SeedArgs;
 use crate::sim::exit;
-use crate::sim::progress::Shown;
-use crate::sim::summary::Summary;
+use crate::sim::progress::SwarmProgressBar;
+use crate::sim::summary::SwarmSummary;
 
 /// The maximum number of failures that are shrunk and saved.
 const SAVED_MAX: usize = 3;
@@ -33,7 +33,7 @@ Examples:
   peer-ring sim run --seed 4711 --seeds 1
   peer-ring sim run --seeds 100000 --until-failure --time-limit 10m --json
   peer-ring sim run --faults crash,partition --topology nodes=5,n=3,r=2,w=2 --workload hot-key")]
-pub struct Swarm {
+pub struct SwarmArgs {
     /// Number of seeds.
     #[arg(long, value_name = "N", default_value_t = 1_000, value_parser = seeds())]
     pub(super) seeds: u64,
@@ -50,7 +50,7 @@ pub struct Swarm {
     #[arg(long)]
     until_failure: bool,
     #[command(flatten)]
-    choices: Choices,
+    choices: SeedArgs,
     /// Output directory for failures.
     #[arg(long, value_name = "DIR", default_value = "sim-failures")]
     out: PathBuf,
@@ -67,12 +67,12 @@ fn seeds() -> clap::builder::RangedU64ValueParser {
 }
 
 /// A failure that was written to files.
-pub(super) struct Saved {
+pub(super) struct SavedFailure {
     pub(super) found: Found,
     pub(super) files: Files,
 }
 
-pub(super) fn run(swarm: &Swarm) -> Result<Exit, Failure> {
+pub(super) fn run(swarm: &SwarmArgs) -> Result<Exit, CommandFailure> {
     let cores = available_parallelism().unwrap_or(NonZeroUsize::MIN);
     let options = swarm::Options {
         first_seed: swarm.seed,
@@ -89,11 +89,11 @@ pub(super) fn run(swarm: &Swarm) -> Result<Exit, Failure> {
         std::panic::set_hook(Box::new(|_| {}));
     }
     let store = swarm.choices.store();
-    let mut shown = Shown::new(swarm.seeds);
+    let mut shown = SwarmProgressBar::new(swarm.seeds);
     let report = swarm::run(&store, &options, |progress| shown.show(progress));
     shown.finish();
     let saved = save(swarm, &store, &report)?;
-    let summary = Summary::new(&report, options.jobs, &saved);
+    let summary = SwarmSummary::new(&report, options.jobs, &saved);
     if swarm.json {
         say(serde_json::to_string_pretty(&summary)?);
     } else {
@@ -102,7 +102,11 @@ pub(super) fn run(swarm: &Swarm) -> Result<Exit, Failure> {
     Ok(exit(report.failures.iter().map(|finding| &finding.violation)))
 }
 
-fn save(swarm: &Swarm, store: &Store, report: &Report) -> Result<Vec<Saved>, Failure> {
+fn save(
+    swarm: &SwarmArgs,
+    store: &Store,
+    report: &Report,
+) -> Result<Vec<SavedFailure>, CommandFailure> {
     let mut saved = Vec::new();
     for Finding { seed, .. } in report.failures.iter().take(SAVED_MAX) {
         if !swarm.json {
@@ -118,7 +122,7 @@ fn save(swarm: &Swarm, store: &Store, report: &Report) -> Result<Vec<Saved>, Fai
         };
         let found = Found::of(store, plan, shrunk);
         let files = found.save(&swarm.out)?;
-        saved.push(Saved { found, files });
+        saved.push(SavedFailure { found, files });
     }
     Ok(saved)
 }

@@ -9,8 +9,8 @@ use peer_ring_sim::run::Operations;
 use peer_ring_sim::run::swarm::Report;
 use serde::Serialize;
 
-use crate::sim::run::Saved;
-use crate::table::{Side, Table, thousands};
+use crate::sim::run::SavedFailure;
+use crate::table::{Alignment, TextTable, thousands};
 
 /// The maximum number of failures to print.
 const SHOWN_MAX: usize = 10;
@@ -22,14 +22,14 @@ const MISSED_SHOWN_MAX: usize = 12;
 const PICTURE_LINES_MAX: usize = 80;
 
 #[derive(Clone, Debug, Serialize)]
-pub(super) struct Summary {
+pub(super) struct SwarmSummary {
     runs: u64,
     jobs: usize,
     seconds: f64,
     simulated_seconds: f64,
     simulated_seconds_per_second: f64,
     events: u64,
-    operations: Outcomes,
+    operations: OutcomeCounts,
     faults: BTreeMap<&'static str, u64>,
     faults_over_budget: u64,
     /// How often each rare branch was taken.
@@ -38,12 +38,12 @@ pub(super) struct Summary {
     marks_missed: Vec<&'static str>,
     /// The trace hash, if there was only one run.
     hash: Option<String>,
-    failures: Vec<Failed>,
+    failures: Vec<FailedRun>,
 }
 
 /// Operation counts by outcome.
 #[derive(Clone, Copy, Debug, Serialize)]
-struct Outcomes {
+struct OutcomeCounts {
     done: u64,
     failed: u64,
     unknown: u64,
@@ -51,17 +51,17 @@ struct Outcomes {
 
 /// A run that violated a guarantee.
 #[derive(Clone, Debug, Serialize)]
-struct Failed {
+struct FailedRun {
     seed: u64,
     class: &'static str,
     checker: &'static str,
     text: String,
     /// The result of shrinking. Only the first failures are shrunk.
-    shrunk: Option<Shrunk>,
+    shrunk: Option<ShrunkSchedule>,
 }
 
 #[derive(Clone, Debug, Serialize)]
-struct Shrunk {
+struct ShrunkSchedule {
     steps: usize,
     schedule: String,
     schedule_file: String,
@@ -71,13 +71,13 @@ struct Shrunk {
     picture: String,
 }
 
-impl Summary {
-    pub(super) fn new(report: &Report, jobs: NonZeroUsize, saved: &[Saved]) -> Self {
+impl SwarmSummary {
+    pub(super) fn new(report: &Report, jobs: NonZeroUsize, saved: &[SavedFailure]) -> Self {
         let totals = &report.totals;
         let Operations { done, failed, unknown } = totals.operations;
         let mut saved: BTreeMap<_, _> =
-            saved.iter().map(|saved| (saved.found.seed, Shrunk::new(saved))).collect();
-        let failures = report.failures.iter().map(|finding| Failed {
+            saved.iter().map(|saved| (saved.found.seed, ShrunkSchedule::new(saved))).collect();
+        let failures = report.failures.iter().map(|finding| FailedRun {
             seed: finding.seed,
             class: finding.violation.class.as_str(),
             checker: finding.violation.checker,
@@ -91,7 +91,7 @@ impl Summary {
             simulated_seconds: totals.simulated.as_secs_f64(),
             simulated_seconds_per_second: report.speed(),
             events: totals.events,
-            operations: Outcomes { done, failed, unknown },
+            operations: OutcomeCounts { done, failed, unknown },
             faults: totals.faults.iter().map(|(kind, count)| (kind.as_str(), *count)).collect(),
             faults_over_budget: totals.over_budget,
             marks: totals.marks.iter().map(|(mark, count)| (mark.name(), *count)).collect(),
@@ -109,8 +109,8 @@ impl Summary {
     }
 }
 
-impl Shrunk {
-    fn new(saved: &Saved) -> Self {
+impl ShrunkSchedule {
+    fn new(saved: &SavedFailure) -> Self {
         Self {
             steps: saved.found.steps,
             schedule: saved.found.shrunk.clone(),
@@ -122,7 +122,7 @@ impl Shrunk {
     }
 }
 
-impl fmt::Display for Summary {
+impl fmt::Display for SwarmSummary {
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "for people")]
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for failed in self.failures.iter().take(SHOWN_MAX) {
@@ -131,12 +131,12 @@ impl fmt::Display for Summary {
         if self.failures.len() > SHOWN_MAX {
             writeln!(f, "and {} more failures\n", self.failures.len() - SHOWN_MAX)?;
         }
-        let mut faults = Table::new([("FAULTS", Side::Left), ("BEGAN", Side::Right)]);
+        let mut faults = TextTable::new([("FAULTS", Alignment::Left), ("BEGAN", Alignment::Right)]);
         for (kind, count) in &self.faults {
             faults.row([(*kind).to_owned(), thousands(*count)]);
         }
         writeln!(f, "{faults}")?;
-        let Outcomes { done, failed, unknown } = self.operations;
+        let OutcomeCounts { done, failed, unknown } = self.operations;
         writeln!(
             f,
             "{} operations done, {} failed, {} unknown; {} events",
@@ -165,14 +165,15 @@ impl fmt::Display for Summary {
     }
 }
 
-impl fmt::Display for Failed {
+impl fmt::Display for FailedRun {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { seed, class, checker, text, shrunk } = self;
         write!(f, "seed {seed}: {class}: {checker}: {text}")?;
         let Some(shrunk) = shrunk else {
             return Ok(());
         };
-        let Shrunk { steps, schedule, schedule_file, shrunk_file, diagram_file, picture } = shrunk;
+        let ShrunkSchedule { steps, schedule, schedule_file, shrunk_file, diagram_file, picture } =
+            shrunk;
         writeln!(f, "\n  shrunk to {steps} steps:")?;
         for line in schedule.lines().take(SCHEDULE_LINES_MAX) {
             writeln!(f, "    {line}")?;

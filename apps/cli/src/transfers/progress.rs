@@ -13,7 +13,7 @@ use crate::table::thousands;
 const LINE_EVERY: Duration = Duration::from_secs(3);
 
 /// The progress display of a ring change.
-pub struct Shown {
+pub struct TransferProgressBars {
     bar: ProgressBar,
     is_terminal: bool,
     /// The highest number of pending replicas seen so far.
@@ -21,7 +21,7 @@ pub struct Shown {
     last_line: Option<Instant>,
 }
 
-impl Shown {
+impl TransferProgressBars {
     /// Creates a display that shows nothing yet.
     pub fn new() -> Self {
         let is_terminal = Self::is_terminal();

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use peer_ring_kv::Expiry;
 use peer_ring_kv::backup::Entry;
-use peer_ring_kv::backup::file::{Block, Header, Reader, Writer};
+use peer_ring_kv::backup::file::{BackupBlock, BackupHeader, BackupReader, BackupWriter};
 use tempfile::TempDir;
 
 use crate::harness::cluster::Cluster;
@@ -31,8 +31,10 @@ impl Backup {
     fn of(entries: &[Entry]) -> Self {
         let backup = Self::new();
         let file = File::create(backup.path()).unwrap();
-        let mut writer = Writer::new(file, &Header::default()).unwrap();
-        writer.block(&Block { namespace: "default".into(), entries: entries.into() }).unwrap();
+        let mut writer = BackupWriter::new(file, &BackupHeader::default()).unwrap();
+        writer
+            .block(&BackupBlock { namespace: "default".into(), entries: entries.into() })
+            .unwrap();
         writer.finish().unwrap();
         backup
     }
@@ -47,7 +49,7 @@ impl Backup {
 
     /// The entries of all namespaces, sorted by key.
     fn entries(&self) -> Vec<Entry> {
-        let (_, mut reader) = Reader::open(File::open(self.path()).unwrap()).unwrap();
+        let (_, mut reader) = BackupReader::open(File::open(self.path()).unwrap()).unwrap();
         let blocks = std::iter::from_fn(|| reader.block().unwrap());
         let mut entries: Vec<_> = blocks.flat_map(|block| block.entries).collect();
         entries.sort_by_key(|entry| entry.key.clone());

@@ -4,8 +4,8 @@
 //!
 //! | kind | how many | payload |
 //! |---|---|---|
-//! | `H` | one | the [`Header`], as JSON |
-//! | `B` | any | a [`Block`]: the length of the name (4 bytes), the name, a list as in `entry.rs` |
+//! | `H` | one | the [`BackupHeader`], as JSON |
+//! | `B` | any | a [`BackupBlock`]: name length (4 bytes), the name, a list as in `entry.rs` |
 //! | `E` | one | the number of entries in the file (8 bytes) |
 //!
 //! A record is its kind (1 byte), the payload's length and that length inverted (4 bytes each), the
@@ -30,7 +30,7 @@ const END: u8 = b'E';
 
 /// Where and when a backup was made.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Header {
+pub struct BackupHeader {
     /// The cluster's name.
     pub cluster: String,
     /// The node whose partitions were read; `None` for the whole cluster.
@@ -41,7 +41,7 @@ pub struct Header {
 
 /// Some entries of one namespace.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Block {
+pub struct BackupBlock {
     /// The namespace's name.
     pub namespace: String,
     /// The entries.
@@ -69,19 +69,19 @@ pub enum FileError {
     Io(#[from] io::Error),
 }
 
-/// Writes a backup file. The file is invalid until [`Writer::finish`] returns.
-pub struct Writer<W> {
+/// Writes a backup file. The file is invalid until [`BackupWriter::finish`] returns.
+pub struct BackupWriter<W> {
     to: W,
     checksum: u64,
     entries: u64,
 }
 
-impl<W: Write> Writer<W> {
+impl<W: Write> BackupWriter<W> {
     /// Begins a file.
     ///
     /// # Errors
     /// The error of `to`. The same applies to the methods below.
-    pub fn new(mut to: W, header: &Header) -> io::Result<Self> {
+    pub fn new(mut to: W, header: &BackupHeader) -> io::Result<Self> {
         to.write_all(&MAGIC)?;
         to.write_all(&VERSION.to_be_bytes())?;
         let mut writer = Self { to, checksum: 0, entries: 0 };
@@ -90,7 +90,7 @@ impl<W: Write> Writer<W> {
     }
 
     /// Appends a block.
-    pub fn block(&mut self, block: &Block) -> io::Result<()> {
+    pub fn block(&mut self, block: &BackupBlock) -> io::Result<()> {
         let mut payload = Vec::new();
         entry::put_field(block.namespace.as_bytes(), &mut payload);
         entry::encode(&block.entries, &mut payload);
@@ -116,19 +116,19 @@ impl<W: Write> Writer<W> {
 }
 
 /// Reads and verifies a backup file, one block at a time.
-pub struct Reader<R> {
+pub struct BackupReader<R> {
     from: R,
     offset: u64,
     checksum: u64,
     entries: u64,
 }
 
-impl<R: Read> Reader<R> {
+impl<R: Read> BackupReader<R> {
     /// Reads the beginning of a file.
     ///
     /// # Errors
-    /// [`FileError`] says what is wrong with the file. The same applies to [`Reader::block`].
-    pub fn open(from: R) -> Result<(Header, Self), FileError> {
+    /// [`FileError`] says what is wrong with the file. The same applies to [`BackupReader::block`].
+    pub fn open(from: R) -> Result<(BackupHeader, Self), FileError> {
         let mut reader = Self { from, offset: 0, checksum: 0, entries: 0 };
         if reader.up_to(MAGIC.len() as u64)? != MAGIC {
             return Err(FileError::NotABackup);
@@ -144,7 +144,7 @@ impl<R: Read> Reader<R> {
     }
 
     /// The next block. `None` means that the whole file has been read and is intact.
-    pub fn block(&mut self) -> Result<Option<Block>, FileError> {
+    pub fn block(&mut self) -> Result<Option<BackupBlock>, FileError> {
         let damaged = FileError::Damaged(self.offset);
         let (kind, payload) = self.record()?;
         if kind == END && *payload == self.entries.to_be_bytes() && self.up_to(1)?.is_empty() {
@@ -187,9 +187,9 @@ fn checksum(previous: u64, kind: u8, payload: &[u8]) -> u64 {
     xxh3_64_with_seed(payload, previous ^ u64::from(kind))
 }
 
-fn decode_block(mut payload: Bytes) -> Option<Block> {
+fn decode_block(mut payload: Bytes) -> Option<BackupBlock> {
     let namespace = String::from_utf8(entry::take_field(&mut payload)?.into()).ok()?;
-    Some(Block { namespace, entries: entry::decode(payload)? })
+    Some(BackupBlock { namespace, entries: entry::decode(payload)? })
 }
 
 #[cfg(test)]
@@ -200,17 +200,18 @@ mod tests {
     /// Written by `peer-ring backup` in format 1. Every later release must read it.
     const GOLDEN: &[u8] = include_bytes!("../../tests/golden/v1.backup");
 
-    fn read(file: &[u8]) -> Result<Vec<Block>, FileError> {
-        let (_, mut reader) = Reader::open(file)?;
+    fn read(file: &[u8]) -> Result<Vec<BackupBlock>, FileError> {
+        let (_, mut reader) = BackupReader::open(file)?;
         std::iter::from_fn(|| reader.block().transpose()).collect()
     }
 
     #[test]
     fn the_golden_file_is_read() {
-        let block = |namespace: &str, key: &'static [u8], value: &'static str, expires| Block {
-            namespace: namespace.to_owned(),
-            entries: vec![Entry { key: key.into(), value: value.into(), expires }],
-        };
+        let block =
+            |namespace: &str, key: &'static [u8], value: &'static str, expires| BackupBlock {
+                namespace: namespace.to_owned(),
+                entries: vec![Entry { key: key.into(), value: value.into(), expires }],
+            };
         let blocks = read(GOLDEN).unwrap();
         assert_eq!(blocks.len(), 3);
         assert!(blocks.contains(&block("default", b"\0\xff", "", None)));

@@ -12,7 +12,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
 use super::closing;
-use super::metrics::{Metrics, Open};
+use super::metrics::{Metrics, OpenConnectionGuard};
 
 /// The delay after a failed accept. The usual cause is a lack of file descriptors.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -36,15 +36,15 @@ pub(crate) struct Arrival {
     /// Turns true when the front stops.
     pub stop: watch::Receiver<bool>,
     /// Counts the connection against the limit and in the metrics.
-    pub place: Place,
+    pub place: ConnectionPermit,
     /// Whether the connection uses a reserved place because all regular places are taken.
     pub is_extra: bool,
 }
 
 /// A permit for one connection to a front, released on drop.
-pub(crate) struct Place {
+pub(crate) struct ConnectionPermit {
     _permit: OwnedSemaphorePermit,
-    _open: Open,
+    _open: OpenConnectionGuard,
 }
 
 impl Arrival {
@@ -52,7 +52,7 @@ impl Arrival {
     ///
     /// # Errors
     /// If the connection is already closed.
-    pub(crate) fn into_stream(self) -> io::Result<(TcpStream, Place)> {
+    pub(crate) fn into_stream(self) -> io::Result<(TcpStream, ConnectionPermit)> {
         Ok((TcpStream::from_std(self.stream)?, self.place))
     }
 }
@@ -77,7 +77,7 @@ impl Door {
         let listener = TcpListener::from_std(self.listener.try_clone()?)?;
         let leaving_max = (self.places.available_permits() / 8).clamp(LEAVING_MIN, LEAVING_MAX);
         let mut leaving = FuturesUnordered::new();
-        let mut failures = Failures::default();
+        let mut failures = AcceptFailures::default();
         loop {
             let accepted = tokio::select! {
                 biased;
@@ -102,7 +102,7 @@ impl Door {
                 }
                 continue;
             };
-            let place = Place { _permit: permit, _open: self.metrics.open() };
+            let place = ConnectionPermit { _permit: permit, _open: self.metrics.open() };
             let stop = self.stop.clone();
             // The client may already have disconnected.
             if let Ok(stream) = prepare(stream, self.stall_timeout) {
@@ -128,12 +128,12 @@ impl Door {
 
 /// Failed accepts since the last log message.
 #[derive(Default)]
-struct Failures {
+struct AcceptFailures {
     times: u64,
     said_at: Option<Instant>,
 }
 
-impl Failures {
+impl AcceptFailures {
     /// Counts a failure. Returns the count when a log message is due.
     fn count(&mut self, now: Instant) -> Option<u64> {
         self.times += 1;
@@ -174,7 +174,7 @@ mod tests {
 
     #[test]
     fn what_fails_again_and_again_is_said_now_and_then_with_how_often() {
-        let (mut failures, start) = (Failures::default(), Instant::now());
+        let (mut failures, start) = (AcceptFailures::default(), Instant::now());
         let said: Vec<_> =
             (0..=100).filter_map(|at| failures.count(start + at * SAY_EVERY / 50)).collect();
         assert_eq!(said, [1, 50, 50]);

@@ -1,7 +1,7 @@
 //! A front's metrics: connections, bytes, commands by name and outcome, and latency.
 //!
-//! Each connection counts in its own [`Tally`] and flushes it once per turn. All threads share the
-//! counters here, so an update costs as much as a lookup.
+//! Each connection counts in its own [`TurnTally`] and flushes it once per turn. All threads share
+//! the counters here, so an update costs as much as a lookup.
 
 mod shown;
 
@@ -60,7 +60,7 @@ pub(crate) type Named = (&'static str, Class);
 pub(crate) struct Metrics {
     front: &'static str,
     commands: Vec<Named>,
-    counts: Vec<Command>,
+    counts: Vec<CommandCounters>,
     hits: AtomicU64,
     misses: AtomicU64,
     open: AtomicU64,
@@ -73,7 +73,7 @@ pub(crate) struct Metrics {
 
 /// The outcome and latency counters of one command.
 #[derive(Default)]
-struct Command {
+struct CommandCounters {
     outcomes: [AtomicU64; 3],
     buckets: [AtomicU64; BUCKETS],
     sum_us: AtomicU64,
@@ -81,7 +81,7 @@ struct Command {
 
 /// A snapshot of one command's counters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Counts {
+pub(crate) struct CommandCounts {
     pub done: u64,
     pub refused: u64,
     pub failed: u64,
@@ -90,7 +90,7 @@ pub(crate) struct Counts {
     pub sum_us: u64,
 }
 
-impl Counts {
+impl CommandCounts {
     /// The latency in microseconds at quantile `part`, at bucket resolution; `None` if there were
     /// no calls.
     pub(crate) fn quantile_us(&self, part: f64) -> Option<u64> {
@@ -108,7 +108,7 @@ impl Counts {
 impl Metrics {
     /// Counters for `commands`. A command is identified by its index in that list.
     pub(crate) fn new(front: &'static str, commands: Vec<Named>) -> Self {
-        let counts = commands.iter().map(|_| Command::default()).collect();
+        let counts = commands.iter().map(|_| CommandCounters::default()).collect();
         Self {
             front,
             commands,
@@ -125,10 +125,10 @@ impl Metrics {
     }
 
     /// Counts a connection as open until the returned guard is dropped.
-    pub(crate) fn open(self: &Arc<Self>) -> Open {
+    pub(crate) fn open(self: &Arc<Self>) -> OpenConnectionGuard {
         self.open.fetch_add(1, Ordering::Relaxed);
         self.opened.fetch_add(1, Ordering::Relaxed);
-        Open(Arc::clone(self))
+        OpenConnectionGuard(Arc::clone(self))
     }
 
     /// Counts a connection that was rejected at the limit.
@@ -169,13 +169,13 @@ impl Metrics {
     }
 
     /// The name and counters of each command.
-    pub(crate) fn by_command(&self) -> impl Iterator<Item = (&'static str, Counts)> {
+    pub(crate) fn by_command(&self) -> impl Iterator<Item = (&'static str, CommandCounts)> {
         self.commands.iter().zip(&self.counts).map(|((name, _), command)| {
             let [done, refused, failed] =
                 command.outcomes.each_ref().map(|count| count.load(Ordering::Relaxed));
             let buckets = command.buckets.each_ref().map(|count| count.load(Ordering::Relaxed));
             let sum_us = command.sum_us.load(Ordering::Relaxed);
-            (*name, Counts { done, refused, failed, buckets, sum_us })
+            (*name, CommandCounts { done, refused, failed, buckets, sum_us })
         })
     }
 
@@ -191,12 +191,12 @@ impl Metrics {
 
     /// Counts one command.
     pub(crate) fn command(&self, command: usize, outcome: Outcome, time: Duration) {
-        let mut tally = Tally::default();
+        let mut tally = TurnTally::default();
         tally.add(self, command, outcome, time);
         tally.hand_over(self);
     }
 
-    fn add(&self, run: &Run) {
+    fn add(&self, run: &CommandStreak) {
         let command = &self.counts[run.command];
         command.buckets[run.bucket].fetch_add(run.count, Ordering::Relaxed);
         command.sum_us.fetch_add(run.sum_us, Ordering::Relaxed);
@@ -205,9 +205,9 @@ impl Metrics {
 }
 
 /// A guard that counts a connection as open.
-pub(crate) struct Open(Arc<Metrics>);
+pub(crate) struct OpenConnectionGuard(Arc<Metrics>);
 
-impl Drop for Open {
+impl Drop for OpenConnectionGuard {
     fn drop(&mut self) {
         self.0.open.fetch_sub(1, Ordering::Relaxed);
     }
@@ -215,14 +215,14 @@ impl Drop for Open {
 
 /// One connection's counts in this turn: the latest run of similar commands, and the reads.
 #[derive(Debug, Default)]
-pub(crate) struct Tally {
-    run: Option<Run>,
+pub(crate) struct TurnTally {
+    run: Option<CommandStreak>,
     hits: u64,
     misses: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Run {
+struct CommandStreak {
     command: usize,
     outcome: Outcome,
     bucket: usize,
@@ -230,7 +230,7 @@ struct Run {
     sum_us: u64,
 }
 
-impl Tally {
+impl TurnTally {
     /// Counts one command.
     pub(crate) fn add(
         &mut self,
@@ -241,7 +241,7 @@ impl Tally {
     ) {
         let micros = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
         let bucket = LATENCY_BOUNDS_US.partition_point(|bound| *bound < micros);
-        let like = |run: &&mut Run| {
+        let like = |run: &&mut CommandStreak| {
             run.command == command && run.outcome == outcome && run.bucket == bucket
         };
         if let Some(run) = self.run.as_mut().filter(like) {
@@ -250,7 +250,7 @@ impl Tally {
             return;
         }
         self.hand_over_run(metrics);
-        self.run = Some(Run { command, outcome, bucket, count: 1, sum_us: micros });
+        self.run = Some(CommandStreak { command, outcome, bucket, count: 1, sum_us: micros });
     }
 
     /// Counts one read of a key.
@@ -299,7 +299,7 @@ mod tests {
     fn commands_are_shown_by_name_outcome_and_class() {
         let commands = vec![("get", Class::Read), ("set", Class::Write)];
         let metrics = Arc::new(Metrics::new("redis", commands));
-        let mut tally = Tally::default();
+        let mut tally = TurnTally::default();
         tally.add(&metrics, 0, Outcome::Done, Duration::from_micros(7));
         tally.add(&metrics, 0, Outcome::Done, Duration::from_micros(8));
         let none_yet = r#"kv_commands_total{front="redis",command="get",outcome="done"} 0"#;
@@ -329,7 +329,7 @@ mod tests {
     #[test]
     fn a_slow_command_behind_a_fast_one_is_counted_as_slow() {
         let metrics = Metrics::new("redis", vec![("get", Class::Read)]);
-        let mut tally = Tally::default();
+        let mut tally = TurnTally::default();
         for micros in [7, 90_000_000] {
             tally.add(&metrics, 0, Outcome::Done, Duration::from_micros(micros));
         }

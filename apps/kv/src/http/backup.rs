@@ -25,12 +25,12 @@ use crate::client::UnknownNamespace;
 use crate::namespace::Namespace;
 
 /// The variable parts of a path, if they are valid.
-type Parts<T> = Result<Path<T>, PathRejection>;
+type PathParams<T> = Result<Path<T>, PathRejection>;
 
 /// Which keys of a batch are written.
 #[derive(Clone, Copy, Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum Keys {
+enum RestoreMode {
     All,
     Missing,
 }
@@ -54,7 +54,7 @@ async fn settings(State(api): State<Arc<Api>>) -> Json<StoreSettings> {
 
 async fn namespaces(
     State(api): State<Arc<Api>>,
-    path: Parts<usize>,
+    path: PathParams<usize>,
 ) -> Result<Json<Vec<String>>, Problem> {
     let Path(partition) = path.or(Err(Problem::NoSuchRoute))?;
     Ok(Json(export::namespaces(&api.handle, start_of(&api, partition)?).await?))
@@ -62,7 +62,7 @@ async fn namespaces(
 
 async fn page(
     State(api): State<Arc<Api>>,
-    path: Parts<(usize, String, u64)>,
+    path: PathParams<(usize, String, u64)>,
 ) -> Result<Vec<u8>, Problem> {
     let Path((partition, name, slot)) = path.or(Err(Problem::NoSuchRoute))?;
     let namespace = Namespace::new(&name).or(Err(UnknownNamespace { name }))?;
@@ -71,7 +71,7 @@ async fn page(
 
 async fn restore(
     State(api): State<Arc<Api>>,
-    path: Parts<(String, Keys)>,
+    path: PathParams<(String, RestoreMode)>,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Json<Restored>, Problem> {
@@ -88,8 +88,8 @@ async fn restore(
         limits.check_value(&entry.value)?;
     }
     let restored = match keys {
-        Keys::All => import::all(handle, &namespace, &entries).await,
-        Keys::Missing => import::missing(handle, &namespace, &entries).await,
+        RestoreMode::All => import::all(handle, &namespace, &entries).await,
+        RestoreMode::Missing => import::missing(handle, &namespace, &entries).await,
     };
     restored.map(Json).map_err(Problem::BatchFailed)
 }

@@ -1,9 +1,9 @@
 //! `COMMAND`: command metadata for clients and proxies.
 
-use super::command::{ALL, Group, Keys, Name, Row};
+use super::command::{ALL, CommandGroup, CommandSpec, KeyPositions, Name};
 use super::glob;
 use super::help::{Usage, say_help};
-use super::refusal::{Refusal, text};
+use super::refusal::{RequestRefusal, text};
 use super::reply::Writer;
 use super::request::Request;
 use crate::fronts::metrics::Class;
@@ -29,8 +29,11 @@ const HELP: [Usage; 9] = [
 /// Answers `COMMAND`.
 ///
 /// # Errors
-/// [`Refusal`] if the request is rejected. No reply has been written.
-pub(super) fn say_command(request: &Request, writer: &mut Writer<'_>) -> Result<(), Refusal> {
+/// [`RequestRefusal`] if the request is rejected. No reply has been written.
+pub(super) fn say_command(
+    request: &Request,
+    writer: &mut Writer<'_>,
+) -> Result<(), RequestRefusal> {
     let Some(given) = request.get(1) else {
         say_rows(&asked_for(request), writer);
         return Ok(());
@@ -38,7 +41,7 @@ pub(super) fn say_command(request: &Request, writer: &mut Writer<'_>) -> Result<
     let subcommand = String::from_utf8_lossy(given).to_ascii_uppercase();
     match &subcommand[..] {
         "COUNT" if request.count() > 2 => {
-            return Err(Refusal::WrongArity { command: "command|count" });
+            return Err(RequestRefusal::WrongArity { command: "command|count" });
         }
         "COUNT" => writer.integer(i64::try_from(ALL.len()).unwrap_or(i64::MAX)),
         "DOCS" => say_docs(asked_for(request).into_iter().flatten(), writer),
@@ -55,7 +58,7 @@ pub(super) fn say_command(request: &Request, writer: &mut Writer<'_>) -> Result<
         }
         _ => {
             let given = text(given, REPEATED_BYTES_MAX);
-            return Err(Refusal::UnknownSubcommand { command: "COMMAND", given });
+            return Err(RequestRefusal::UnknownSubcommand { command: "COMMAND", given });
         }
     }
     Ok(())
@@ -70,14 +73,14 @@ fn asked_for(request: &Request) -> Vec<Option<Name>> {
 }
 
 /// The commands that `LIST` asks for.
-fn listed(request: &Request) -> Result<Vec<Name>, Refusal> {
+fn listed(request: &Request) -> Result<Vec<Name>, RequestRefusal> {
     let all = ALL.iter().copied();
     if request.count() == 2 {
         return Ok(all.collect());
     }
     let option = |at: usize| request.get(at).unwrap_or_default().to_ascii_uppercase();
     if request.count() != 5 || option(2) != b"FILTERBY" {
-        return Err(Refusal::Syntax);
+        return Err(RequestRefusal::Syntax);
     }
     let wanted = request.get(4).unwrap_or_default().to_ascii_lowercase();
     match &option(3)[..] {
@@ -90,7 +93,7 @@ fn listed(request: &Request) -> Result<Vec<Name>, Refusal> {
         }
         // There are no modules.
         b"MODULE" => Ok(Vec::new()),
-        _ => Err(Refusal::Syntax),
+        _ => Err(RequestRefusal::Syntax),
     }
 }
 
@@ -99,23 +102,23 @@ fn say_keys(
     command: &'static str,
     has_flags: bool,
     writer: &mut Writer<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), RequestRefusal> {
     let Some(given) = request.get(2).filter(|_| request.count() > 3) else {
-        return Err(Refusal::WrongArity { command });
+        return Err(RequestRefusal::WrongArity { command });
     };
-    let name = Name::find(given).ok_or(Refusal::InvalidCommand)?;
-    if name.row().keys == Keys::None {
-        return Err(Refusal::NoKeys);
+    let name = Name::find(given).ok_or(RequestRefusal::InvalidCommand)?;
+    if name.row().keys == KeyPositions::None {
+        return Err(RequestRefusal::NoKeys);
     }
     if !name.takes(request.count() - 2) {
-        return Err(Refusal::InvalidArity);
+        return Err(RequestRefusal::InvalidArity);
     }
     let arguments = request.iter().skip(3);
     let keys: Vec<_> = match name.row().keys {
-        Keys::None => Vec::new(),
-        Keys::First => arguments.take(1).collect(),
-        Keys::All => arguments.collect(),
-        Keys::Pairs => arguments.step_by(2).collect(),
+        KeyPositions::None => Vec::new(),
+        KeyPositions::First => arguments.take(1).collect(),
+        KeyPositions::All => arguments.collect(),
+        KeyPositions::Pairs => arguments.step_by(2).collect(),
     };
     writer.array(keys.len());
     for key in keys {
@@ -147,10 +150,10 @@ fn say_row(name: Name, writer: &mut Writer<'_>) {
     writer.integer(row.arity.into());
     say_set(&flags(name), writer);
     let (last, step) = match row.keys {
-        Keys::None => (0, 0),
-        Keys::First => (1, 1),
-        Keys::All => (-1, 1),
-        Keys::Pairs => (-1, 2),
+        KeyPositions::None => (0, 0),
+        KeyPositions::First => (1, 1),
+        KeyPositions::All => (-1, 1),
+        KeyPositions::Pairs => (-1, 2),
     };
     for number in [step.min(1), last, step] {
         writer.integer(number);
@@ -161,7 +164,7 @@ fn say_row(name: Name, writer: &mut Writer<'_>) {
     for tip in tips {
         writer.bulk(tip.as_bytes());
     }
-    if row.keys == Keys::None {
+    if row.keys == KeyPositions::None {
         writer.set(0);
     } else {
         writer.set(1);
@@ -241,19 +244,19 @@ fn flags(name: Name) -> Vec<&'static str> {
 
 /// A command's Redis categories.
 fn categories(name: Name) -> impl Iterator<Item = &'static str> {
-    let Row { class, group, .. } = *name.row();
+    let CommandSpec { class, group, .. } = *name.row();
     let is_flush = matches!(name, Name::Flushall | Name::Flushdb);
     let is_fast = flags(name).contains(&"fast");
     [
-        ("@keyspace", group == Group::Generic || is_flush || name == Name::Dbsize),
+        ("@keyspace", group == CommandGroup::Generic || is_flush || name == Name::Dbsize),
         ("@read", matches!(class, Class::Read | Class::Sweep)),
         ("@write", class == Class::Write),
-        ("@string", group == Group::String),
+        ("@string", group == CommandGroup::String),
         ("@fast", is_fast),
         ("@slow", !is_fast),
         ("@dangerous", is_flush || name == Name::Info),
-        ("@connection", group == Group::Connection && name != Name::Client),
-        ("@transaction", group == Group::Transactions),
+        ("@connection", group == CommandGroup::Connection && name != Name::Client),
+        ("@transaction", group == CommandGroup::Transactions),
     ]
     .into_iter()
     .filter_map(|(category, is_in)| is_in.then_some(category))

@@ -10,7 +10,7 @@ use peer_ring_core::failure::Failure;
 
 use super::node::NodeRequests;
 use super::reply::Writer;
-use super::reply_format::{Answer, fail, say_value};
+use super::reply_format::{StoreResult, fail, say_value};
 use crate::app::{Action, Expiry, Found, Reply};
 use crate::fronts::metrics::Outcome;
 use crate::ttl::PAST;
@@ -18,13 +18,13 @@ use crate::ttl::PAST;
 /// A request of two steps.
 pub(super) struct Chain {
     key: Bytes,
-    then: Then,
+    then: SecondStep,
     step: ChainStep,
     held_bytes: usize,
 }
 
 /// The step that follows the read.
-pub(super) enum Then {
+pub(super) enum SecondStep {
     /// Expires the value at this instant, or immediately if `None`.
     Expire(Option<Expiry>),
     /// Removes the value's expiry.
@@ -56,7 +56,7 @@ enum StepReply {
 
 impl Chain {
     /// The request for this key.
-    pub(super) fn new(key: Bytes, then: Then) -> Self {
+    pub(super) fn new(key: Bytes, then: SecondStep) -> Self {
         Self { key, then, step: ChainStep::Reading, held_bytes: 0 }
     }
 
@@ -66,7 +66,7 @@ impl Chain {
     }
 
     /// Handles the response to a step, and sends the next step.
-    pub(super) fn answer(&mut self, answer: Answer, requests: &mut NodeRequests<'_>) {
+    pub(super) fn answer(&mut self, answer: StoreResult, requests: &mut NodeRequests<'_>) {
         let step = std::mem::replace(&mut self.step, ChainStep::Reading);
         self.step = match (step, answer) {
             (_, Err(failure)) => ChainStep::Known(Err(failure)),
@@ -106,22 +106,22 @@ impl Chain {
     fn follow(&mut self, found: Option<Found>, requests: &mut NodeRequests<'_>) -> ChainStep {
         let expires = found.as_ref().and_then(|found| found.expires);
         let (expires, says) = match (&self.then, found.as_ref()) {
-            (Then::Replace { value, fresh }, _) => {
+            (SecondStep::Replace { value, fresh }, _) => {
                 let expires = if found.is_some() { expires } else { *fresh };
                 let action = Action::Put { key: self.key.clone(), value: value.clone(), expires };
                 requests.ask(0, action);
                 return ChainStep::Writing(StepReply::Ok);
             }
-            (Then::Take, None) => return ChainStep::Known(Ok(StepReply::Value(None))),
-            (Then::Expire(_) | Then::Persist, None) => {
+            (SecondStep::Take, None) => return ChainStep::Known(Ok(StepReply::Value(None))),
+            (SecondStep::Expire(_) | SecondStep::Persist, None) => {
                 return ChainStep::Known(Ok(StepReply::Number(0)));
             }
-            (Then::Persist, Some(_)) if expires.is_none() => {
+            (SecondStep::Persist, Some(_)) if expires.is_none() => {
                 return ChainStep::Known(Ok(StepReply::Number(0)));
             }
-            (Then::Persist, Some(_)) => (None, StepReply::Number(1)),
-            (Then::Expire(at), Some(_)) => (Some(at.unwrap_or(PAST)), StepReply::Number(1)),
-            (Then::Take, Some(found)) => {
+            (SecondStep::Persist, Some(_)) => (None, StepReply::Number(1)),
+            (SecondStep::Expire(at), Some(_)) => (Some(at.unwrap_or(PAST)), StepReply::Number(1)),
+            (SecondStep::Take, Some(found)) => {
                 self.held_bytes = found.value.len();
                 requests.flow.hold(self.held_bytes);
                 (Some(PAST), StepReply::Value(Some(found.value.clone())))

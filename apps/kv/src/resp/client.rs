@@ -4,10 +4,10 @@
 //! Subcommands that start one are rejected, so that no client relies on an effect that never
 //! happens.
 
-use super::clients::{Client, Clients, checked_name};
+use super::clients::{Clients, RegisteredClient, checked_name};
 use super::help::{Usage, say_help};
 use super::kill::say_kill;
-use super::refusal::{Refusal, text};
+use super::refusal::{RequestRefusal, text};
 use super::reply::Writer;
 use super::request::Request;
 use super::times::integer;
@@ -58,24 +58,24 @@ const HELP: [Usage; 13] = [
 /// Answers `CLIENT`.
 ///
 /// # Errors
-/// [`Refusal`] if the request is rejected. No reply has been written.
+/// [`RequestRefusal`] if the request is rejected. No reply has been written.
 pub(super) fn say_client(
     request: &Request,
-    client: &Client,
+    client: &RegisteredClient,
     clients: &Clients,
     writer: &mut Writer<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), RequestRefusal> {
     let given = request.get(1).unwrap_or_default();
     let is_given = |row: &(&str, &str, i8)| given.eq_ignore_ascii_case(row.0.as_bytes());
     let Some(at) = SUBCOMMANDS.iter().position(is_given) else {
         let given = text(given, REPEATED_BYTES_MAX);
-        return Err(Refusal::UnknownSubcommand { command: "CLIENT", given });
+        return Err(RequestRefusal::UnknownSubcommand { command: "CLIENT", given });
     };
     client.asks_for(at);
     let (subcommand, command, arity) = SUBCOMMANDS[at];
     let wanted = usize::from(arity.unsigned_abs());
     if request.count() < wanted || (arity > 0 && request.count() > wanted) {
-        return Err(Refusal::WrongArity { command });
+        return Err(RequestRefusal::WrongArity { command });
     }
     let argument = request.get(2).unwrap_or_default();
     let is = |word: &str| argument.eq_ignore_ascii_case(word.as_bytes());
@@ -104,8 +104,8 @@ pub(super) fn say_client(
         }
         "UNPAUSE" => writer.simple("OK"),
         "REPLY" if is("off") || is("skip") => return Err(unsupported("CLIENT REPLY OFF")),
-        "NO-EVICT" | "NO-TOUCH" | "REPLY" => return Err(Refusal::Syntax),
-        "PAUSE" => match integer(argument).map_err(|_| Refusal::TimeoutNotAnInteger)? {
+        "NO-EVICT" | "NO-TOUCH" | "REPLY" => return Err(RequestRefusal::Syntax),
+        "PAUSE" => match integer(argument).map_err(|_| RequestRefusal::TimeoutNotAnInteger)? {
             0 => writer.simple("OK"),
             _ => return Err(unsupported("CLIENT PAUSE")),
         },
@@ -125,12 +125,12 @@ pub(super) fn say_client(
     Ok(())
 }
 
-fn unsupported(command: &'static str) -> Refusal {
-    Refusal::Unsupported { command }
+fn unsupported(command: &'static str) -> RequestRefusal {
+    RequestRefusal::Unsupported { command }
 }
 
 /// The clients that `LIST` asks for, a line each.
-fn list(request: &Request, clients: &Clients) -> Result<String, Refusal> {
+fn list(request: &Request, clients: &Clients) -> Result<String, RequestRefusal> {
     let given = |at: usize| request.get(at).unwrap_or_default();
     let is = |at: usize, word: &str| given(at).eq_ignore_ascii_case(word.as_bytes());
     match request.count() {
@@ -141,30 +141,34 @@ fn list(request: &Request, clients: &Clients) -> Result<String, Refusal> {
             match is(3, "normal") {
                 true => Ok(clients.list(|_| true)),
                 false if others.iter().any(|kind| is(3, kind)) => Ok(String::new()),
-                false => {
-                    Err(Refusal::UnknownClientType { given: text(given(3), REPEATED_BYTES_MAX) })
-                }
+                false => Err(RequestRefusal::UnknownClientType {
+                    given: text(given(3), REPEATED_BYTES_MAX),
+                }),
             }
         }
         4.. if is(2, "ID") => {
             let ids = request.iter().skip(3).map(|id| u64::try_from(integer(id).ok()?).ok());
-            let ids = ids.collect::<Option<Vec<_>>>().ok_or(Refusal::InvalidClientId)?;
+            let ids = ids.collect::<Option<Vec<_>>>().ok_or(RequestRefusal::InvalidClientId)?;
             Ok(clients.list(|client| ids.contains(&client.id())))
         }
-        _ => Err(Refusal::Syntax),
+        _ => Err(RequestRefusal::Syntax),
     }
 }
 
-fn set_info(client: &Client, attribute: &[u8], value: &[u8]) -> Result<(), Refusal> {
+fn set_info(
+    client: &RegisteredClient,
+    attribute: &[u8],
+    value: &[u8],
+) -> Result<(), RequestRefusal> {
     let is = |name: &str| attribute.eq_ignore_ascii_case(name.as_bytes());
     if is("lib-name") {
-        let problem = Refusal::ClientAttributeValue { name: "lib-name" };
+        let problem = RequestRefusal::ClientAttributeValue { name: "lib-name" };
         client.set_library(checked_name(value).map_err(|_| problem)?);
     } else if is("lib-ver") {
-        let problem = Refusal::ClientAttributeValue { name: "lib-ver" };
+        let problem = RequestRefusal::ClientAttributeValue { name: "lib-ver" };
         client.set_library_version(checked_name(value).map_err(|_| problem)?);
     } else {
-        return Err(Refusal::ClientAttribute { given: text(attribute, REPEATED_BYTES_MAX) });
+        return Err(RequestRefusal::ClientAttribute { given: text(attribute, REPEATED_BYTES_MAX) });
     }
     Ok(())
 }

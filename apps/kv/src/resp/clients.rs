@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 
 use super::client::SUBCOMMANDS;
 use super::command::{ALL, Name};
-use super::refusal::Refusal;
+use super::refusal::RequestRefusal;
 use super::reply::Protocol;
 use super::tracking::Tracking;
 
@@ -19,11 +19,11 @@ use super::tracking::Tracking;
 #[derive(Default)]
 pub(super) struct Clients {
     last_id: AtomicU64,
-    connected: Mutex<BTreeMap<u64, Arc<Client>>>,
+    connected: Mutex<BTreeMap<u64, Arc<RegisteredClient>>>,
 }
 
 /// One connection's client.
-pub(super) struct Client {
+pub(super) struct RegisteredClient {
     id: u64,
     address: SocketAddr,
     local_address: SocketAddr,
@@ -32,7 +32,7 @@ pub(super) struct Client {
     asked_s: AtomicU64,
     /// The last command: an index into [`ALL`] followed by [`SUBCOMMANDS`].
     asked: AtomicUsize,
-    said: Mutex<Said>,
+    said: Mutex<ClientAttributes>,
     /// Whether the client caches reads. Checked on every request.
     keeps: AtomicBool,
     /// Ends the connection.
@@ -41,7 +41,7 @@ pub(super) struct Client {
 
 /// The attributes that a client has set.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Said {
+struct ClientAttributes {
     name: String,
     library: String,
     library_version: String,
@@ -51,9 +51,13 @@ struct Said {
 
 impl Clients {
     /// Registers a new client.
-    pub(super) fn enter(&self, address: SocketAddr, local_address: SocketAddr) -> Arc<Client> {
+    pub(super) fn enter(
+        &self,
+        address: SocketAddr,
+        local_address: SocketAddr,
+    ) -> Arc<RegisteredClient> {
         let id = self.last_id.fetch_add(1, atomic::Ordering::Relaxed) + 1;
-        let client = Client {
+        let client = RegisteredClient {
             id,
             address,
             local_address,
@@ -70,12 +74,12 @@ impl Clients {
     }
 
     /// Removes a disconnected client.
-    pub(super) fn leave(&self, client: &Client) {
+    pub(super) fn leave(&self, client: &RegisteredClient) {
         lock(&self.connected).remove(&client.id);
     }
 
     /// Closes the connections of the clients that match `is_wanted`, and returns their number.
-    pub(super) fn end(&self, is_wanted: impl Fn(&Client) -> bool) -> i64 {
+    pub(super) fn end(&self, is_wanted: impl Fn(&RegisteredClient) -> bool) -> i64 {
         let connected = lock(&self.connected);
         let wanted = connected.values().filter(|client| is_wanted(client));
         let ended = wanted.filter_map(|client| lock(&client.end).take()?.send(()).ok());
@@ -83,13 +87,13 @@ impl Clients {
     }
 
     /// One line for each client that matches `is_wanted`.
-    pub(super) fn list(&self, is_wanted: impl Fn(&Client) -> bool) -> String {
+    pub(super) fn list(&self, is_wanted: impl Fn(&RegisteredClient) -> bool) -> String {
         let connected = lock(&self.connected);
         connected.values().filter(|client| is_wanted(client)).map(|client| client.line()).collect()
     }
 }
 
-impl Client {
+impl RegisteredClient {
     /// The client's ID, which is never reused.
     pub(super) fn id(&self) -> u64 {
         self.id
@@ -170,12 +174,13 @@ impl Client {
     /// Clears the client's attributes.
     pub(super) fn reset(&self) {
         self.set_tracking(Tracking::Off);
-        *lock(&self.said) = Said::default();
+        *lock(&self.said) = ClientAttributes::default();
     }
 
     /// Describes the client with Redis's fields. Fields that a node does not measure are 0.
     pub(super) fn line(&self) -> String {
-        let Said { name, library, library_version, protocol, tracking } = lock(&self.said).clone();
+        let ClientAttributes { name, library, library_version, protocol, tracking } =
+            lock(&self.said).clone();
         let Self { id, address, local_address, .. } = self;
         let age = self.since.elapsed().as_secs();
         let idle = age.saturating_sub(self.asked_s.load(atomic::Ordering::Relaxed));
@@ -211,10 +216,10 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 ///
 /// # Errors
 /// [`Refusal::ClientName`] if the name would make the client list ambiguous.
-pub(super) fn checked_name(bytes: &[u8]) -> Result<String, Refusal> {
+pub(super) fn checked_name(bytes: &[u8]) -> Result<String, RequestRefusal> {
     let is_plain = bytes.iter().all(u8::is_ascii_graphic);
     let name = std::str::from_utf8(bytes).ok().filter(|_| is_plain);
-    name.map(str::to_owned).ok_or(Refusal::ClientName)
+    name.map(str::to_owned).ok_or(RequestRefusal::ClientName)
 }
 
 #[cfg(test)]
@@ -226,7 +231,7 @@ mod tests {
         assert_eq!(checked_name(b"worker-1"), Ok("worker-1".to_owned()));
         assert_eq!(checked_name(b""), Ok(String::new()));
         for name in [&b"a b"[..], b"a\n", b"\xff"] {
-            assert_eq!(checked_name(name), Err(Refusal::ClientName));
+            assert_eq!(checked_name(name), Err(RequestRefusal::ClientName));
         }
     }
 

@@ -6,7 +6,7 @@ use crate::fronts::metrics::{Class, Named};
 
 /// The metadata that `COMMAND` reports for a command.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Row {
+pub(super) struct CommandSpec {
     /// Its name in lower case, as Redis writes it in errors.
     pub name: &'static str,
     /// The number of arguments, including the name. A negative arity is a minimum.
@@ -14,18 +14,18 @@ pub(super) struct Row {
     /// The kind of work that the command causes in the cluster.
     pub class: Class,
     /// Which of its arguments are keys.
-    pub keys: Keys,
+    pub keys: KeyPositions,
     /// The Redis version that introduced the command.
     pub since: &'static str,
     /// The command's group.
-    pub group: Group,
+    pub group: CommandGroup,
     /// What it does, in a sentence.
     pub summary: &'static str,
 }
 
 /// Which arguments of a command are keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Keys {
+pub(super) enum KeyPositions {
     /// None.
     None,
     /// The first one.
@@ -38,7 +38,7 @@ pub(super) enum Keys {
 
 /// Redis's command groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Group {
+pub(super) enum CommandGroup {
     /// The connection.
     Connection,
     /// Keys, whatever their values are.
@@ -51,7 +51,7 @@ pub(super) enum Group {
     Transactions,
 }
 
-impl Group {
+impl CommandGroup {
     /// Its name.
     pub(super) fn as_str(self) -> &'static str {
         match self {
@@ -76,13 +76,13 @@ macro_rules! commands {
         /// All commands, in the order of their names.
         pub(super) const ALL: &[Name] = &[$(Name::$variant,)*];
 
-        const ROWS: &[Row] = &[$(Row {
+        const ROWS: &[CommandSpec] = &[$(CommandSpec {
             name: $name,
             arity: $arity,
             class: Class::$class,
-            keys: Keys::$keys,
+            keys: KeyPositions::$keys,
             since: $since,
-            group: Group::$group,
+            group: CommandGroup::$group,
             summary: $summary,
         },)*];
 
@@ -156,7 +156,7 @@ impl Name {
     }
 
     /// The command's metadata.
-    pub(super) fn row(self) -> &'static Row {
+    pub(super) fn row(self) -> &'static CommandSpec {
         &ROWS[self as usize]
     }
 

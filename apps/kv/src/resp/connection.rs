@@ -11,11 +11,11 @@ use tokio::io::{AsyncReadExt, Interest};
 use tokio::net::TcpStream;
 
 use super::Front;
-use super::info::{Facts, info};
-use super::port::Port;
-use super::reply_format::Answer;
+use super::info::{InfoData, info};
+use super::port::SessionPort;
+use super::reply_format::StoreResult;
 use super::request::{self, Request, RequestParser};
-use super::session::{Next, Session};
+use super::session::{NextAction, Session};
 use super::tag::{PARTS_MAX, Tag};
 use crate::app::Kv;
 use crate::fronts::budget::Share;
@@ -38,7 +38,7 @@ pub(super) async fn run(front: Arc<Front>, handle: Handle<Kv>, arrival: Arrival)
         return;
     };
     let client = front.clients.enter(address, stream.local_addr().unwrap_or(front.address));
-    let session = Session::new(Arc::clone(&front), Arc::clone(&client), Port::new(handle));
+    let session = Session::new(Arc::clone(&front), Arc::clone(&client), SessionPort::new(handle));
     let ended = client.ended();
     let stopping = async move {
         tokio::select! {
@@ -47,9 +47,9 @@ pub(super) async fn run(front: Arc<Front>, handle: Handle<Kv>, arrival: Arrival)
             Ok(()) = ended => {}
         }
     };
-    match Connection::new(Arc::clone(&front), stream, session).serve(stopping).await {
-        Ok(()) | Err(Closed::Gone) => {}
-        Err(Closed::Dropped(reason)) => {
+    match RespConnection::new(Arc::clone(&front), stream, session).serve(stopping).await {
+        Ok(()) | Err(CloseReason::Gone) => {}
+        Err(CloseReason::Dropped(reason)) => {
             front.metrics.dropped();
             tracing::debug!(%address, reason, "a client was disconnected");
         }
@@ -58,14 +58,14 @@ pub(super) async fn run(front: Arc<Front>, handle: Handle<Kv>, arrival: Arrival)
 }
 
 /// Why a connection ends without a final reply.
-enum Closed {
+enum CloseReason {
     /// The client has closed it, or it broke.
     Gone,
     /// The server dropped the client for this reason.
     Dropped(&'static str),
 }
 
-impl From<io::Error> for Closed {
+impl From<io::Error> for CloseReason {
     fn from(_: io::Error) -> Self {
         Self::Gone
     }
@@ -77,18 +77,18 @@ impl From<io::Error> for Closed {
 /// already received are still answered. A *closing* connection starts no more requests, and replies
 /// only to those in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Phase {
+enum ConnectionPhase {
     Open,
     Heard,
     Closing,
 }
 
-struct Connection {
+struct RespConnection {
     front: Arc<Front>,
     stream: TcpStream,
-    session: Session<Port>,
+    session: Session<SessionPort>,
     parser: RequestParser,
-    phase: Phase,
+    phase: ConnectionPhase,
     input: BytesMut,
     /// The size of the next read.
     read_bytes: usize,
@@ -105,8 +105,8 @@ struct Connection {
 }
 
 /// An event that a connection waits for.
-enum Event {
-    Answer(u64, Answer),
+enum ConnectionEvent {
+    Answer(u64, StoreResult),
     Read(usize),
     Writable,
     Watch,
@@ -115,22 +115,22 @@ enum Event {
 
 /// Whether the buffered requests have been started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Input {
+enum InputState {
     /// All have started, or the rest must wait for a response.
     Used,
     /// There was no room to start all of them.
     Left,
 }
 
-impl Connection {
-    fn new(front: Arc<Front>, stream: TcpStream, session: Session<Port>) -> Self {
+impl RespConnection {
+    fn new(front: Arc<Front>, stream: TcpStream, session: Session<SessionPort>) -> Self {
         Self {
             parser: RequestParser::new(protocol_limits(&front)),
             share: front.budget.share(),
             front,
             stream,
             session,
-            phase: Phase::Open,
+            phase: ConnectionPhase::Open,
             input: BytesMut::new(),
             read_bytes: READ_BYTES_MIN,
             waiting: None,
@@ -143,7 +143,7 @@ impl Connection {
     }
 
     /// Runs turns until the last reply has been sent.
-    async fn serve(mut self, stopping: impl Future<Output = ()>) -> Result<(), Closed> {
+    async fn serve(mut self, stopping: impl Future<Output = ()>) -> Result<(), CloseReason> {
         let mut stopping = std::pin::pin!(stopping);
         let mut watch = std::pin::pin!(tokio::time::sleep(self.watch_pause()));
         let mut is_stopping = false;
@@ -154,28 +154,28 @@ impl Connection {
             let (mut reader, writer) = self.stream.split();
             let event = tokio::select! {
                 biased;
-                (tag, answer) = self.session.node().client.next() => Event::Answer(tag, answer),
-                read = reader.read_buf(&mut self.input), if wants_input => Event::Read(read?),
+                (tag, answer) = self.session.node().client.next() => ConnectionEvent::Answer(tag, answer),
+                read = reader.read_buf(&mut self.input), if wants_input => ConnectionEvent::Read(read?),
                 writable = writer.writable(), if has_output => {
                     writable?;
-                    Event::Writable
+                    ConnectionEvent::Writable
                 }
-                () = &mut watch, if is_watched => Event::Watch,
-                () = &mut stopping, if !is_stopping => Event::Stop,
+                () = &mut watch, if is_watched => ConnectionEvent::Watch,
+                () = &mut stopping, if !is_stopping => ConnectionEvent::Stop,
             };
             self.session.begin_turn();
             match event {
-                Event::Answer(tag, answer) => self.session.answer(Tag(tag), answer),
-                Event::Read(1..) if self.has_given_up() => return Err(Closed::Gone),
-                Event::Read(bytes) => self.read(bytes),
-                Event::Writable => {}
-                Event::Watch => {
+                ConnectionEvent::Answer(tag, answer) => self.session.answer(Tag(tag), answer),
+                ConnectionEvent::Read(1..) if self.has_given_up() => return Err(CloseReason::Gone),
+                ConnectionEvent::Read(bytes) => self.read(bytes),
+                ConnectionEvent::Writable => {}
+                ConnectionEvent::Watch => {
                     self.check_patience()?;
                     watch.as_mut().reset((Instant::now() + self.watch_pause()).into());
                 }
-                Event::Stop => {
+                ConnectionEvent::Stop => {
                     is_stopping = true;
-                    self.phase = Phase::Closing;
+                    self.phase = ConnectionPhase::Closing;
                     self.ends_at = Some(self.session.now() + self.front.grace);
                     watch.as_mut().reset((self.session.now() + self.front.grace).into());
                 }
@@ -187,7 +187,7 @@ impl Connection {
     }
 
     /// Handles responses, starts buffered requests, and sends ready replies.
-    async fn turn(&mut self) -> Result<(), Closed> {
+    async fn turn(&mut self) -> Result<(), CloseReason> {
         while let Some((tag, answer)) = self.session.node().client.try_next() {
             self.session.answer(Tag(tag), answer);
         }
@@ -195,12 +195,12 @@ impl Connection {
             let input = self.start_requests().await?;
             self.session.node().client.flush();
             if self.session.is_overfull() {
-                return Err(Closed::Dropped("it has too many pending replies"));
+                return Err(CloseReason::Dropped("it has too many pending replies"));
             }
             self.send()?;
             self.check_memory();
             // Sending may have made room for requests that are still buffered.
-            if input == Input::Used || !self.session.has_room() {
+            if input == InputState::Used || !self.session.has_room() {
                 break;
             }
         }
@@ -211,41 +211,41 @@ impl Connection {
     }
 
     /// Starts buffered requests while there is room.
-    async fn start_requests(&mut self) -> Result<Input, Closed> {
-        while self.phase != Phase::Closing && self.session.has_room() {
+    async fn start_requests(&mut self) -> Result<InputState, CloseReason> {
+        while self.phase != ConnectionPhase::Closing && self.session.has_room() {
             let request = match self.waiting.take() {
                 Some(request) => request,
                 None => match self.parser.next(&mut self.input) {
                     Ok(Some(request)) => request,
-                    Ok(None) => return Ok(Input::Used),
+                    Ok(None) => return Ok(InputState::Used),
                     Err(error) => {
                         self.session.say_protocol_error(error);
-                        self.phase = Phase::Closing;
-                        return Ok(Input::Used);
+                        self.phase = ConnectionPhase::Closing;
+                        return Ok(InputState::Used);
                     }
                 },
             };
             match self.session.start(request) {
-                Next::Go => {}
-                Next::Wait(request) => {
+                NextAction::Go => {}
+                NextAction::Wait(request) => {
                     self.waiting = Some(request);
-                    return Ok(Input::Used);
+                    return Ok(InputState::Used);
                 }
-                Next::Info(request) => self.say_info(&request).await,
-                Next::Close => self.phase = Phase::Closing,
-                Next::HangUp => return Err(Closed::Dropped("it speaks HTTP")),
+                NextAction::Info(request) => self.say_info(&request).await,
+                NextAction::Close => self.phase = ConnectionPhase::Closing,
+                NextAction::HangUp => return Err(CloseReason::Dropped("it speaks HTTP")),
             }
         }
-        Ok(if self.phase == Phase::Closing { Input::Used } else { Input::Left })
+        Ok(if self.phase == ConnectionPhase::Closing { InputState::Used } else { InputState::Left })
     }
 
     /// Closes the connection if the shared memory budget is exceeded.
     fn check_memory(&mut self) {
         let held = self.input.len() + self.session.reply_bytes();
-        if self.share.resize(held).is_err() && self.phase != Phase::Closing {
+        if self.share.resize(held).is_err() && self.phase != ConnectionPhase::Closing {
             self.input = BytesMut::new();
             self.session.say_overloaded();
-            self.phase = Phase::Closing;
+            self.phase = ConnectionPhase::Closing;
         }
     }
 
@@ -260,7 +260,7 @@ impl Connection {
     /// Records a read of `bytes` bytes. Zero means end of input.
     fn read(&mut self, bytes: usize) {
         if bytes == 0 {
-            self.phase = Phase::Heard;
+            self.phase = ConnectionPhase::Heard;
             return;
         }
         self.heard_at = self.session.now();
@@ -273,15 +273,15 @@ impl Connection {
     }
 
     /// Sends as much as the socket takes.
-    fn send(&mut self) -> Result<(), Closed> {
+    fn send(&mut self) -> Result<(), CloseReason> {
         let output = self.session.output();
         let before = output.len();
         while !output.is_empty() {
             match self.stream.try_write(output) {
-                Ok(0) => return Err(Closed::Gone),
+                Ok(0) => return Err(CloseReason::Gone),
                 Ok(bytes) => output.advance(bytes),
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
-                Err(_) => return Err(Closed::Gone),
+                Err(_) => return Err(CloseReason::Gone),
             }
         }
         let sent = before - output.len();
@@ -303,13 +303,16 @@ impl Connection {
 
     /// Whether the last reply has been sent.
     fn is_over(&mut self) -> bool {
-        self.phase != Phase::Open && self.session.is_idle() && self.session.output().is_empty()
+        self.phase != ConnectionPhase::Open
+            && self.session.is_idle()
+            && self.session.output().is_empty()
     }
 
     /// Whether there is room for more input. If so, reserves buffer space.
     fn wants_input(&mut self) -> bool {
-        let wants_input =
-            self.phase == Phase::Open && self.waiting.is_none() && self.session.has_room();
+        let wants_input = self.phase == ConnectionPhase::Open
+            && self.waiting.is_none()
+            && self.session.has_room();
         if !wants_input {
             return false;
         }
@@ -332,19 +335,19 @@ impl Connection {
     }
 
     /// Checks the stall and idle timeouts.
-    fn check_patience(&mut self) -> Result<(), Closed> {
+    fn check_patience(&mut self) -> Result<(), CloseReason> {
         let now = self.session.now();
         let is_past = |since: Instant, timeout| now.saturating_duration_since(since) >= timeout;
         if self.ends_at.is_some_and(|end| now >= end) {
-            return Err(Closed::Dropped("its replies were pending at the close deadline"));
+            return Err(CloseReason::Dropped("its replies were pending at the close deadline"));
         }
         let stall_timeout = self.front.limits.stall_timeout();
         if self.stalled_since.is_some_and(|since| is_past(since, stall_timeout)) {
-            return Err(Closed::Dropped("it does not read its replies"));
+            return Err(CloseReason::Dropped("it does not read its replies"));
         }
         let idle_timeout = self.front.idle_timeout.filter(|_| self.session.is_idle());
         if idle_timeout.is_some_and(|timeout| is_past(self.heard_at, timeout)) {
-            return Err(Closed::Dropped("it exceeded the idle timeout"));
+            return Err(CloseReason::Dropped("it exceeded the idle timeout"));
         }
         Ok(())
     }
@@ -357,7 +360,7 @@ impl Connection {
         // A stopping node does not report loading, because waiting for it would be useless.
         let is_loading =
             handle.ready().is_err_and(|why| !matches!(why, NotYet::Stopping | NotYet::Stopped));
-        let facts = Facts {
+        let facts = InfoData {
             node: handle.name().as_str(),
             id: handle.id().to_string(),
             cluster: handle.cluster(),
@@ -379,7 +382,7 @@ impl Connection {
 
     /// Closes the connection, unless the client already has.
     async fn close(mut self) {
-        if self.phase != Phase::Heard {
+        if self.phase != ConnectionPhase::Heard {
             closing::close(&mut self.stream).await;
         }
     }

@@ -8,16 +8,16 @@ use bytes::Bytes;
 use peer_ring_core::failure::Failure;
 
 use super::node::NodeRequests;
-use super::refusal::{self, Refusal};
+use super::refusal::{self, RequestRefusal};
 use super::reply::Writer;
-use super::reply_format::{Answer, say_value};
+use super::reply_format::{StoreResult, say_value};
 use super::request::Request;
 use crate::app::{Action, Expiry, Reply};
 use crate::fronts::metrics::Outcome;
 
 /// A multi-key request.
 pub(super) struct Gather {
-    wants: Wants,
+    wants: KeyOperation,
     /// Holds the keys and values.
     request: Request,
     total: u32,
@@ -27,12 +27,12 @@ pub(super) struct Gather {
     count: i64,
     values: Vec<Option<Bytes>>,
     values_bytes: usize,
-    problem: Option<Problem>,
+    problem: Option<GatherError>,
 }
 
 /// The operation on each key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Wants {
+pub(super) enum KeyOperation {
     /// `MGET`: reads the value.
     Values,
     /// `EXISTS`: counts the key if it exists.
@@ -43,22 +43,22 @@ pub(super) enum Wants {
     Put(Option<Expiry>),
 }
 
-enum Problem {
+enum GatherError {
     Failed(Failure),
-    Refused(Refusal),
+    Refused(RequestRefusal),
 }
 
 impl Gather {
     /// Wraps a request whose argument sizes have already been checked.
-    pub(super) fn new(wants: Wants, request: Request) -> Self {
+    pub(super) fn new(wants: KeyOperation, request: Request) -> Self {
         let arguments = request.count() - 1;
         let total = match wants {
-            Wants::Values | Wants::Exist | Wants::Delete => arguments,
-            Wants::Put(_) => arguments / 2,
+            KeyOperation::Values | KeyOperation::Exist | KeyOperation::Delete => arguments,
+            KeyOperation::Put(_) => arguments / 2,
         };
         let values = match wants {
-            Wants::Values => vec![None; total],
-            Wants::Exist | Wants::Delete | Wants::Put(_) => Vec::new(),
+            KeyOperation::Values => vec![None; total],
+            KeyOperation::Exist | KeyOperation::Delete | KeyOperation::Put(_) => Vec::new(),
         };
         Self {
             wants,
@@ -87,13 +87,18 @@ impl Gather {
     }
 
     /// Handles the response for key number `part`, and sends more commands.
-    pub(super) fn answer(&mut self, part: u32, answer: Answer, requests: &mut NodeRequests<'_>) {
+    pub(super) fn answer(
+        &mut self,
+        part: u32,
+        answer: StoreResult,
+        requests: &mut NodeRequests<'_>,
+    ) {
         self.answered += 1;
         match answer {
             Ok(Reply::Value(found)) => {
                 self.done += 1;
                 self.count += i64::from(found.is_some());
-                if self.wants == Wants::Values && self.problem.is_none() {
+                if self.wants == KeyOperation::Values && self.problem.is_none() {
                     self.take_value(part, found.map(|found| found.value), requests);
                 }
             }
@@ -125,22 +130,22 @@ impl Gather {
     /// Writes the reply.
     pub(super) fn say(&self, writer: &mut Writer<'_>) -> Outcome {
         match &self.problem {
-            Some(Problem::Failed(failure)) => return self.say_failure(failure, writer),
-            Some(Problem::Refused(refusal)) => {
+            Some(GatherError::Failed(failure)) => return self.say_failure(failure, writer),
+            Some(GatherError::Refused(refusal)) => {
                 writer.error(refusal.code(), refusal);
                 return Outcome::Refused;
             }
             None => {}
         }
         match self.wants {
-            Wants::Values => {
+            KeyOperation::Values => {
                 writer.array(self.values.len());
                 for value in &self.values {
                     say_value(value.as_deref(), writer);
                 }
             }
-            Wants::Exist | Wants::Delete => writer.integer(self.count),
-            Wants::Put(_) => writer.simple("OK"),
+            KeyOperation::Exist | KeyOperation::Delete => writer.integer(self.count),
+            KeyOperation::Put(_) => writer.simple("OK"),
         }
         Outcome::Done
     }
@@ -151,9 +156,9 @@ impl Gather {
         };
         let part = part as usize;
         match self.wants {
-            Wants::Values | Wants::Exist => Action::Get { key: argument(1 + part) },
-            Wants::Delete => Action::Delete { key: argument(1 + part) },
-            Wants::Put(expires) => {
+            KeyOperation::Values | KeyOperation::Exist => Action::Get { key: argument(1 + part) },
+            KeyOperation::Delete => Action::Delete { key: argument(1 + part) },
+            KeyOperation::Put(expires) => {
                 let (key, value) = (argument(1 + 2 * part), argument(2 + 2 * part));
                 Action::Put { key, value, expires }
             }
@@ -169,25 +174,25 @@ impl Gather {
             requests.flow.release(self.values_bytes);
             self.values = Vec::new();
             self.values_bytes = 0;
-            self.problem = Some(Problem::Refused(Refusal::ReplyTooLarge { bytes_max }));
+            self.problem = Some(GatherError::Refused(RequestRefusal::ReplyTooLarge { bytes_max }));
         } else if let Some(place) = self.values.get_mut(part as usize) {
             *place = value;
         }
     }
 
     fn fail(&mut self, failure: Failure) {
-        self.problem.get_or_insert(Problem::Failed(failure));
+        self.problem.get_or_insert(GatherError::Failed(failure));
     }
 
     fn say_failure(&self, failure: &Failure, writer: &mut Writer<'_>) -> Outcome {
         let code = refusal::code(failure);
         let (done, total) = (self.done, self.total);
         match self.wants {
-            Wants::Values | Wants::Exist => writer.error(code, failure),
-            Wants::Delete => {
+            KeyOperation::Values | KeyOperation::Exist => writer.error(code, failure),
+            KeyOperation::Delete => {
                 writer.error(code, format_args!("{failure}; {done} of {total} keys were deleted"));
             }
-            Wants::Put(_) => {
+            KeyOperation::Put(_) => {
                 writer.error(code, format_args!("{failure}; {done} of {total} keys were written"));
             }
         }

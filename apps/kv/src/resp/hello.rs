@@ -1,7 +1,7 @@
 //! `HELLO`: selects the protocol version and returns server information.
 
 use super::clients::checked_name;
-use super::refusal::{Refusal, text};
+use super::refusal::{RequestRefusal, text};
 use super::reply::{Protocol, Writer};
 use super::request::Request;
 
@@ -13,24 +13,24 @@ const REPEATED_BYTES_MAX: usize = 128;
 
 /// The arguments of `HELLO`.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Hello {
+pub(super) struct HelloArgs {
     /// The protocol version to switch to, if any.
     pub protocol: Option<Protocol>,
     /// The client name to set.
     pub name: Option<String>,
 }
 
-impl Hello {
+impl HelloArgs {
     /// Parses the arguments.
     ///
     /// # Errors
-    /// [`Refusal`] if they are invalid. Nothing is changed in that case.
-    pub(super) fn read(request: &Request) -> Result<Self, Refusal> {
+    /// [`RequestRefusal`] if they are invalid. Nothing is changed in that case.
+    pub(super) fn read(request: &Request) -> Result<Self, RequestRefusal> {
         let protocol = request.get(1).map(protocol).transpose()?;
         let mut name = None;
         let mut at = 2;
         while let Some(option) = request.get(at) {
-            let odd = || Refusal::HelloOption { given: text(option, REPEATED_BYTES_MAX) };
+            let odd = || RequestRefusal::HelloOption { given: text(option, REPEATED_BYTES_MAX) };
             if option.eq_ignore_ascii_case(b"SETNAME") {
                 name = Some(checked_name(request.get(at + 1).ok_or_else(odd)?)?);
                 at += 2;
@@ -52,16 +52,17 @@ impl Hello {
 ///
 /// # Errors
 /// [`Refusal::WrongPassword`] for any other user.
-pub(super) fn check_user(user: &[u8]) -> Result<(), Refusal> {
-    if user == b"default" { Ok(()) } else { Err(Refusal::WrongPassword) }
+pub(super) fn check_user(user: &[u8]) -> Result<(), RequestRefusal> {
+    if user == b"default" { Ok(()) } else { Err(RequestRefusal::WrongPassword) }
 }
 
-fn protocol(version: &[u8]) -> Result<Protocol, Refusal> {
-    let version = super::times::integer(version).map_err(|_| Refusal::ProtocolNotAnInteger)?;
+fn protocol(version: &[u8]) -> Result<Protocol, RequestRefusal> {
+    let version =
+        super::times::integer(version).map_err(|_| RequestRefusal::ProtocolNotAnInteger)?;
     match version {
         2 => Ok(Protocol::Resp2),
         3 => Ok(Protocol::Resp3),
-        _ => Err(Refusal::NoSuchProtocol),
+        _ => Err(RequestRefusal::NoSuchProtocol),
     }
 }
 

@@ -1,6 +1,6 @@
 //! `CLIENT HELP`, `COMMAND HELP` and `CONFIG HELP`: list and describe the subcommands.
 
-use super::refusal::Refusal;
+use super::refusal::RequestRefusal;
 use super::reply::Writer;
 use super::request::Request;
 
@@ -10,15 +10,15 @@ pub(super) type Usage = (&'static str, &'static str);
 /// Answers the `HELP` subcommand of `command`.
 ///
 /// # Errors
-/// [`Refusal`] if the request is rejected. No reply has been written.
+/// [`RequestRefusal`] if the request is rejected. No reply has been written.
 pub(super) fn say_help(
     request: &Request,
     command: &'static str,
     usages: &[Usage],
     writer: &mut Writer<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), RequestRefusal> {
     if request.count() > 2 {
-        return Err(Refusal::WrongArity { command });
+        return Err(RequestRefusal::WrongArity { command });
     }
     writer.array(2 * usages.len());
     for (usage, summary) in usages {

@@ -10,12 +10,12 @@ use peer_ring_core::view::{PeerState, View};
 
 use super::errors::Errors;
 use super::hello::REDIS_VERSION;
-use super::process::{self, Cpu, Memory};
+use super::process::{self, CpuTime, MemoryUsage};
 use super::request::Request;
-use crate::fronts::metrics::{Counts, Metrics};
+use crate::fronts::metrics::{CommandCounts, Metrics};
 
 /// The data that `INFO` reports.
-pub(super) struct Facts<'a> {
+pub(super) struct InfoData<'a> {
     pub node: &'a str,
     pub id: String,
     pub cluster: &'a str,
@@ -33,7 +33,7 @@ pub(super) struct Facts<'a> {
     pub stats: &'a NodeStats,
 }
 
-type Section = (&'static str, fn(&Facts<'_>, &mut String) -> fmt::Result);
+type Section = (&'static str, fn(&InfoData<'_>, &mut String) -> fmt::Result);
 
 const SECTIONS: [Section; 13] = [
     ("Server", server),
@@ -56,7 +56,7 @@ const COMMANDS: &str = "Commandstats";
 const LATENCIES: &str = "Latencystats";
 
 /// The sections that `request` names, or all of them.
-pub(super) fn info(request: &Request, facts: &Facts<'_>) -> String {
+pub(super) fn info(request: &Request, facts: &InfoData<'_>) -> String {
     let is_asked = |name: &str| {
         let is_default = ![COMMANDS, LATENCIES].contains(&name);
         let every = match is_default {
@@ -85,7 +85,7 @@ fn line(text: &mut String, name: &str, value: impl fmt::Display) -> fmt::Result 
     write!(text, "{name}:{value}\r\n")
 }
 
-fn server(facts: &Facts<'_>, text: &mut String) -> fmt::Result {
+fn server(facts: &InfoData<'_>, text: &mut String) -> fmt::Result {
     line(text, "redis_version", REDIS_VERSION)?;
     line(text, "peer_ring_version", env!("CARGO_PKG_VERSION"))?;
     line(text, "redis_mode", "standalone")?;
@@ -98,19 +98,19 @@ fn server(facts: &Facts<'_>, text: &mut String) -> fmt::Result {
     line(text, "uptime_in_days", facts.uptime_s / 86_400)
 }
 
-fn clients(facts: &Facts<'_>, text: &mut String) -> fmt::Result {
+fn clients(facts: &InfoData<'_>, text: &mut String) -> fmt::Result {
     line(text, "connected_clients", facts.metrics.connections())?;
     line(text, "blocked_clients", 0)?;
     line(text, "maxclients", facts.connections_max)
 }
 
-fn memory(facts: &Facts<'_>, text: &mut String) -> fmt::Result {
+fn memory(facts: &InfoData<'_>, text: &mut String) -> fmt::Result {
     // Keys and values only, without the overhead of the data structures.
     let table = facts.stats.shards.table;
     let used = table.bytes - table.evicted_bytes;
     line(text, "used_memory", used)?;
     line(text, "used_memory_human", human(used))?;
-    if let Some(Memory { resident, peak }) = process::memory() {
+    if let Some(MemoryUsage { resident, peak }) = process::memory() {
         line(text, "used_memory_rss", resident)?;
         line(text, "used_memory_rss_human", human(resident))?;
         line(text, "used_memory_peak", peak)?;
@@ -135,7 +135,7 @@ fn human(bytes: u64) -> String {
 }
 
 /// A node writes no RDB or AOF files, so no failed save is ever reported.
-fn persistence(facts: &Facts<'_>, text: &mut String) -> fmt::Result {
+fn persistence(facts: &InfoData<'_>, text: &mut String) -> fmt::Result {
     line(text, "loading", u8::from(facts.is_loading))?;
     line(text, "async_loading", 0)?;
     line(text, "rdb_bgsave_in_progress", 0)?;
@@ -145,17 +145,17 @@ fn persistence(facts: &Facts<'_>, text: &mut String) -> fmt::Result {
     line(text, "aof_rewrite_in_progress", 0)
 }
 
-fn cpu(_: &Facts<'_>, text: &mut String) -> fmt::Result {
-    let Some(Cpu { user_s, system_s }) = process::cpu() else {
+fn cpu(_: &InfoData<'_>, text: &mut String) -> fmt::Result {
+    let Some(CpuTime { user_s, system_s }) = process::cpu() else {
         return Ok(());
     };
     line(text, "used_cpu_sys", format_args!("{system_s:.6}"))?;
     line(text, "used_cpu_user", format_args!("{user_s:.6}"))
 }
 
-fn commands(facts: &Facts<'_>, text: &mut String) -> fmt::Result {
+fn commands(facts: &InfoData<'_>, text: &mut String) -> fmt::Result {
     for (name, counts) in facts.metrics.by_command() {
-        let Counts { done, refused, failed, sum_us, .. } = counts;
+        let CommandCounts { done, refused, failed, sum_us, .. } = counts;
         let calls = done + failed;
         if calls + refused > 0 {
             let each = sum_us as f64 / calls.max(1) as f64;
@@ -166,12 +166,12 @@ fn commands(facts: &Facts<'_>, text: &mut String) -> fmt::Result {
     Ok(())
 }
 
-fn errors(facts: &Facts<'_>, text: &mut String) -> fmt::Result {
+fn errors(facts: &InfoData<'_>, text: &mut String) -> fmt::Result {
     let mut counts = facts.errors.so_far();
     counts.try_for_each(|(code, count)| write!(text, "errorstat_{code}:count={count}\r\n"))
 }
 
-fn latencies(facts: &Facts<'_>, text: &mut String) -> fmt::Result {
+fn latencies(facts: &InfoData<'_>, text: &mut String) -> fmt::Result {
     for (name, counts) in facts.metrics.by_command() {
         if let [Some(half), Some(most), Some(nearly_all)] =
             [0.5, 0.99, 0.999].map(|part| counts.quantile_us(part))
@@ -183,7 +183,7 @@ fn latencies(facts: &Facts<'_>, text: &mut String) -> fmt::Result {
     Ok(())
 }
 
-fn stats(facts: &Facts<'_>, text: &mut String) -> fmt::Result {
+fn stats(facts: &InfoData<'_>, text: &mut String) -> fmt::Result {
     let (bytes_in, bytes_out) = facts.metrics.bytes_so_far();
     let counters = facts.stats.shards.counters;
     line(text, "total_connections_received", facts.metrics.connections_so_far())?;
@@ -204,7 +204,7 @@ fn stats(facts: &Facts<'_>, text: &mut String) -> fmt::Result {
     line(text, "requests_forwarded", counters.forwarded)
 }
 
-fn replication(facts: &Facts<'_>, text: &mut String) -> fmt::Result {
+fn replication(facts: &InfoData<'_>, text: &mut String) -> fmt::Result {
     let replicas = facts.view.ring.as_ref().map_or(0, |ring| ring.replicas());
     line(text, "role", "master")?;
     line(text, "connected_slaves", 0)?;
@@ -217,7 +217,7 @@ fn replication(facts: &Facts<'_>, text: &mut String) -> fmt::Result {
     line(text, "replicas_stray", progress.strays)
 }
 
-fn cluster(facts: &Facts<'_>, text: &mut String) -> fmt::Result {
+fn cluster(facts: &InfoData<'_>, text: &mut String) -> fmt::Result {
     line(text, "cluster_enabled", 0)?;
     line(text, "cluster_name", facts.cluster)?;
     line(text, "node_name", facts.node)?;
@@ -233,7 +233,7 @@ fn cluster(facts: &Facts<'_>, text: &mut String) -> fmt::Result {
     line(text, "partitions", ring.partitions().count())
 }
 
-fn keyspace(facts: &Facts<'_>, text: &mut String) -> fmt::Result {
+fn keyspace(facts: &InfoData<'_>, text: &mut String) -> fmt::Result {
     let table = facts.stats.shards.table;
     if table.records == 0 {
         return Ok(());

@@ -7,21 +7,21 @@ use super::chain::Chain;
 use super::gather::Gather;
 use super::node::NodeRequests;
 use super::reply::{Protocol, Writer};
-use super::reply_format::{Answer, ReplyFormat, answer_bytes};
+use super::reply_format::{ReplyFormat, StoreResult, answer_bytes};
 use super::sweep::{Scan, Sweep};
 use crate::app::Action;
 use crate::fronts::metrics::Outcome;
 
 /// A parsed request.
-pub(super) enum Plan {
+pub(super) enum RequestPlan {
     /// One command, whose response determines the reply.
     Single(ReplyFormat, Action),
     /// Several commands.
-    Many(Box<Many>),
+    Many(Box<MultiCommandRequest>),
 }
 
 /// A request of several commands.
-pub(super) enum Many {
+pub(super) enum MultiCommandRequest {
     /// One for each of its keys.
     Gather(Gather),
     /// One after the other.
@@ -41,9 +41,9 @@ pub(super) enum Job {
     /// The encoded reply.
     Answered(Bytes),
     /// One command, with its response if that has arrived.
-    Single(ReplyFormat, Option<Answer>),
+    Single(ReplyFormat, Option<StoreResult>),
     /// Several commands.
-    Many(Box<Many>),
+    Many(Box<MultiCommandRequest>),
 }
 
 impl Job {
@@ -51,7 +51,7 @@ impl Job {
     pub(super) fn answer(
         &mut self,
         part: u32,
-        answer: Answer,
+        answer: StoreResult,
         requests: &mut NodeRequests<'_>,
     ) -> bool {
         match self {
@@ -106,7 +106,7 @@ impl Job {
     }
 }
 
-impl Many {
+impl MultiCommandRequest {
     /// Sends the first commands.
     pub(super) fn ask(&mut self, requests: &mut NodeRequests<'_>) {
         match self {
@@ -138,7 +138,7 @@ impl Many {
         }
     }
 
-    fn answer(&mut self, part: u32, answer: Answer, requests: &mut NodeRequests<'_>) {
+    fn answer(&mut self, part: u32, answer: StoreResult, requests: &mut NodeRequests<'_>) {
         match self {
             Self::Gather(gather) => gather.answer(part, answer, requests),
             Self::Chain(chain) => chain.answer(answer, requests),

@@ -12,7 +12,7 @@ use super::tag::Tag;
 
 /// What a command does to its key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Access {
+pub(super) enum KeyAccess {
     Read,
     Write,
 }
@@ -22,7 +22,7 @@ pub(super) struct KeyOrder {
     /// The hash of each command's key, by its tag.
     commands: AHashMap<u64, u64>,
     /// For each key hash: the kind of access and the number of commands.
-    keys: AHashMap<u64, (Access, u32)>,
+    keys: AHashMap<u64, (KeyAccess, u32)>,
 }
 
 impl KeyOrder {
@@ -34,19 +34,19 @@ impl KeyOrder {
 
     /// Whether a command must wait for others on its key.
     #[inline]
-    pub(super) fn must_wait(&self, key: &[u8], access: Access) -> bool {
+    pub(super) fn must_wait(&self, key: &[u8], access: KeyAccess) -> bool {
         let under_way = self.keys.get(&self.hash(key));
-        under_way.is_some_and(|(other, _)| [*other, access].contains(&Access::Write))
+        under_way.is_some_and(|(other, _)| [*other, access].contains(&KeyAccess::Write))
     }
 
     /// Whether any key is being written.
     pub(super) fn has_writes(&self) -> bool {
-        self.keys.values().any(|(access, _)| *access == Access::Write)
+        self.keys.values().any(|(access, _)| *access == KeyAccess::Write)
     }
 
     /// Records the start of a command that does not have to wait.
     #[inline]
-    pub(super) fn begin(&mut self, tag: Tag, key: &[u8], access: Access) {
+    pub(super) fn begin(&mut self, tag: Tag, key: &[u8], access: KeyAccess) {
         let hash = self.hash(key);
         self.commands.insert(tag.0, hash);
         self.keys.entry(hash).or_insert((access, 0)).1 += 1;
@@ -77,11 +77,13 @@ mod tests {
     #[test]
     fn a_key_is_read_until_every_read_of_it_has_ended() {
         let mut order = KeyOrder::new();
-        order.begin(Tag(1), b"k", Access::Read);
-        order.begin(Tag(2), b"k", Access::Read);
+        order.begin(Tag(1), b"k", KeyAccess::Read);
+        order.begin(Tag(2), b"k", KeyAccess::Read);
         order.end(Tag(1));
-        assert!(order.must_wait(b"k", Access::Write) && !order.must_wait(b"other", Access::Write));
+        assert!(
+            order.must_wait(b"k", KeyAccess::Write) && !order.must_wait(b"other", KeyAccess::Write)
+        );
         order.end(Tag(2));
-        assert!(!order.must_wait(b"k", Access::Write));
+        assert!(!order.must_wait(b"k", KeyAccess::Write));
     }
 }

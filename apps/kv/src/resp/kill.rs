@@ -1,7 +1,7 @@
 //! `CLIENT KILL`: closes connections after their requests in flight have completed.
 
-use super::clients::{Client, Clients};
-use super::refusal::{Refusal, text};
+use super::clients::{Clients, RegisteredClient};
+use super::refusal::{RequestRefusal, text};
 use super::reply::Writer;
 use super::request::Request;
 use super::times::integer;
@@ -10,7 +10,7 @@ use super::times::integer;
 const REPEATED_BYTES_MAX: usize = 128;
 
 /// The filters. A connection is closed if it matches all of them.
-struct Wanted<'a> {
+struct KillFilter<'a> {
     id: Option<u64>,
     address: Option<&'a [u8]>,
     local_address: Option<&'a [u8]>,
@@ -22,28 +22,29 @@ struct Wanted<'a> {
 /// Answers `CLIENT KILL`: `OK` for the address form, otherwise the number of connections closed.
 ///
 /// # Errors
-/// [`Refusal`] if a filter is invalid or the address form matches no client. Nothing is closed.
+/// [`RequestRefusal`] if a filter is invalid or the address form matches no client. Nothing is
+/// closed.
 pub(super) fn say_kill(
     request: &Request,
-    own: &Client,
+    own: &RegisteredClient,
     clients: &Clients,
     writer: &mut Writer<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), RequestRefusal> {
     if request.count() == 3 {
         let address = request.get(2).unwrap_or_default();
         if clients.end(|client| client.address().to_string().as_bytes() == address) == 0 {
-            return Err(Refusal::NoSuchClient);
+            return Err(RequestRefusal::NoSuchClient);
         }
         writer.simple("OK");
         return Ok(());
     }
-    let wanted = Wanted::read(request)?;
+    let wanted = KillFilter::read(request)?;
     writer.integer(clients.end(|client| wanted.fits(client, own)));
     Ok(())
 }
 
-impl<'a> Wanted<'a> {
-    fn read(request: &'a Request) -> Result<Self, Refusal> {
+impl<'a> KillFilter<'a> {
+    fn read(request: &'a Request) -> Result<Self, RequestRefusal> {
         let mut wanted = Self {
             id: None,
             address: None,
@@ -53,12 +54,13 @@ impl<'a> Wanted<'a> {
         };
         let mut arguments = request.iter().skip(2);
         while let Some(filter) = arguments.next() {
-            let value = arguments.next().ok_or(Refusal::Syntax)?;
+            let value = arguments.next().ok_or(RequestRefusal::Syntax)?;
             let is = |word: &str| value.eq_ignore_ascii_case(word.as_bytes());
             match &filter.to_ascii_uppercase()[..] {
                 b"ID" => {
                     let id = integer(value).ok().and_then(|id| u64::try_from(id).ok());
-                    wanted.id = Some(id.filter(|id| *id > 0).ok_or(Refusal::ClientIdTooLow)?);
+                    wanted.id =
+                        Some(id.filter(|id| *id > 0).ok_or(RequestRefusal::ClientIdTooLow)?);
                 }
                 b"ADDR" => wanted.address = Some(value),
                 b"LADDR" => wanted.local_address = Some(value),
@@ -68,21 +70,23 @@ impl<'a> Wanted<'a> {
                 }
                 b"TYPE" => {
                     let given = text(value, REPEATED_BYTES_MAX);
-                    return Err(Refusal::UnknownClientType { given });
+                    return Err(RequestRefusal::UnknownClientType { given });
                 }
                 b"USER" if value == b"default" => {}
                 b"USER" => {
-                    return Err(Refusal::NoSuchUser { given: text(value, REPEATED_BYTES_MAX) });
+                    return Err(RequestRefusal::NoSuchUser {
+                        given: text(value, REPEATED_BYTES_MAX),
+                    });
                 }
                 b"SKIPME" if is("yes") => wanted.spares_own = true,
                 b"SKIPME" if is("no") => wanted.spares_own = false,
-                _ => return Err(Refusal::Syntax),
+                _ => return Err(RequestRefusal::Syntax),
             }
         }
         Ok(wanted)
     }
 
-    fn fits(&self, client: &Client, own: &Client) -> bool {
+    fn fits(&self, client: &RegisteredClient, own: &RegisteredClient) -> bool {
         let is_at = |wanted: Option<&[u8]>, address: std::net::SocketAddr| {
             wanted.is_none_or(|wanted| address.to_string().as_bytes() == wanted)
         };

@@ -3,27 +3,27 @@
 use peer_ring_core::actor::Wall;
 
 use super::hello::check_user;
-use super::refusal::Refusal;
+use super::refusal::RequestRefusal;
 use super::reply::Writer;
 use super::request::Request;
 use super::times::integer;
 
 /// Answers `PING`.
-pub(super) fn say_ping(request: &Request, writer: &mut Writer<'_>) -> Result<(), Refusal> {
+pub(super) fn say_ping(request: &Request, writer: &mut Writer<'_>) -> Result<(), RequestRefusal> {
     match (request.count(), request.get(1)) {
         (1, _) => writer.simple("PONG"),
         (2, Some(text)) => writer.bulk(text),
-        _ => return Err(Refusal::WrongArity { command: "ping" }),
+        _ => return Err(RequestRefusal::WrongArity { command: "ping" }),
     }
     Ok(())
 }
 
 /// Answers `AUTH`. A password without a user name returns the error that no password is configured.
-pub(super) fn say_auth(request: &Request, writer: &mut Writer<'_>) -> Result<(), Refusal> {
+pub(super) fn say_auth(request: &Request, writer: &mut Writer<'_>) -> Result<(), RequestRefusal> {
     match (request.count(), request.get(1)) {
-        (2, _) => return Err(Refusal::NoPassword),
+        (2, _) => return Err(RequestRefusal::NoPassword),
         (3, Some(user)) => check_user(user)?,
-        _ => return Err(Refusal::Syntax),
+        _ => return Err(RequestRefusal::Syntax),
     }
     writer.simple("OK");
     Ok(())
@@ -38,9 +38,9 @@ pub(super) fn say_time(wall: Wall, writer: &mut Writer<'_>) {
 }
 
 /// Answers `SELECT`: there is one database.
-pub(super) fn say_select(request: &Request, writer: &mut Writer<'_>) -> Result<(), Refusal> {
+pub(super) fn say_select(request: &Request, writer: &mut Writer<'_>) -> Result<(), RequestRefusal> {
     if integer(request.get(1).unwrap_or_default())? != 0 {
-        return Err(Refusal::NoSuchDatabase);
+        return Err(RequestRefusal::NoSuchDatabase);
     }
     writer.simple("OK");
     Ok(())

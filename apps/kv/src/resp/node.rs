@@ -4,16 +4,16 @@ use peer_ring_core::actor::Wall;
 use peer_ring_core::key::Partitions;
 
 use super::flow::FlowControl;
-use super::key_order::{Access, KeyOrder};
-use super::reply_format::{Answer, answer_bytes};
-use super::tag::{Reads, Tag};
+use super::key_order::{KeyAccess, KeyOrder};
+use super::reply_format::{StoreResult, answer_bytes};
+use super::tag::{ReadKind, Tag};
 use crate::app::{Action, Command, Quorum};
 use crate::fronts::config::Limits;
 use crate::long_key;
 use crate::namespace::Namespace;
 
 /// The node, as a session sees it.
-pub(super) trait Node {
+pub(super) trait SessionNode {
     /// Sends a command to the store. The response carries `tag`.
     fn ask(&mut self, tag: Tag, command: &Command);
 
@@ -25,7 +25,7 @@ pub(super) trait Node {
 }
 
 /// The state that a session's requests share for sending commands.
-pub(super) struct Asking<N> {
+pub(super) struct RequestContext<N> {
     /// The node that receives the commands.
     pub node: N,
     /// The work in flight.
@@ -40,14 +40,14 @@ pub(super) struct Asking<N> {
 pub(super) struct NodeRequests<'a> {
     /// The work in flight.
     pub flow: &'a mut FlowControl,
-    node: &'a mut dyn Node,
+    node: &'a mut dyn SessionNode,
     order: &'a mut KeyOrder,
     command: &'a mut Command,
     output_bytes: usize,
     sequence: u64,
 }
 
-impl<N: Node> Asking<N> {
+impl<N: SessionNode> RequestContext<N> {
     /// Starts with no commands in flight to `node`.
     pub(super) fn new(node: N, namespace: Namespace, limits: Limits) -> Self {
         let command = Command { namespace, quorum: Quorum::default(), action: NOTHING };
@@ -63,9 +63,9 @@ impl<N: Node> Asking<N> {
 
     /// Records the response to the command with `tag`.
     #[inline]
-    pub(super) fn answered(&mut self, tag: Tag, answer: &Answer) {
+    pub(super) fn answered(&mut self, tag: Tag, answer: &StoreResult) {
         let reads = tag.reads();
-        self.flow.answered(reads != Reads::NoValue, answer_bytes(answer));
+        self.flow.answered(reads != ReadKind::NoValue, answer_bytes(answer));
         self.order.end(tag);
     }
 }
@@ -84,20 +84,21 @@ impl NodeRequests<'_> {
 
     fn ask_in(&mut self, part: u32, is_long: bool, action: Action) {
         let (reads, key) = match &action {
-            Action::Get { key } => {
-                (if is_long { Reads::LongKey } else { Reads::Key }, Some((key, Access::Read)))
-            }
+            Action::Get { key } => (
+                if is_long { ReadKind::LongKey } else { ReadKind::Key },
+                Some((key, KeyAccess::Read)),
+            ),
             Action::Put { key, .. } | Action::Delete { key } | Action::Touch { key, .. } => {
-                (Reads::NoValue, Some((key, Access::Write)))
+                (ReadKind::NoValue, Some((key, KeyAccess::Write)))
             }
-            Action::Keys { .. } => (Reads::Keys, None),
-            Action::Count { .. } | Action::Clear { .. } => (Reads::NoValue, None),
+            Action::Keys { .. } => (ReadKind::Keys, None),
+            Action::Count { .. } | Action::Clear { .. } => (ReadKind::NoValue, None),
         };
         let tag = Tag::new(self.sequence, part, reads);
         if let Some((key, access)) = key {
             self.order.begin(tag, key, access);
         }
-        self.flow.asked(reads != Reads::NoValue);
+        self.flow.asked(reads != ReadKind::NoValue);
         self.command.action = if is_long { long_key::kept(action) } else { action };
         self.node.ask(tag, self.command);
         self.command.action = NOTHING;
@@ -105,7 +106,7 @@ impl NodeRequests<'_> {
 
     /// Whether `action` writes a key that has a write in flight. A request may name a key twice.
     pub(super) fn writes_again(&self, action: &Action) -> bool {
-        matches!(action, Action::Put { key, .. } | Action::Delete { key } if self.order.must_wait(key, Access::Write))
+        matches!(action, Action::Put { key, .. } | Action::Delete { key } if self.order.must_wait(key, KeyAccess::Write))
     }
 
     /// Whether there is room for another part after the first.

@@ -4,26 +4,26 @@ use peer_ring::{Client, Handle};
 use peer_ring_core::actor::Wall;
 use peer_ring_core::key::Partitions;
 
-use super::node::Node;
+use super::node::SessionNode;
 use super::tag::Tag;
 use crate::app::{Command, Kv};
 
 /// A running node, and one session's commands in flight to it.
-pub(super) struct Port {
+pub(super) struct SessionPort {
     /// The node.
     pub handle: Handle<Kv>,
     /// The commands in flight. `flush` submits the queued commands.
     pub client: Client<Kv>,
 }
 
-impl Port {
+impl SessionPort {
     /// A port for one session.
     pub(super) fn new(handle: Handle<Kv>) -> Self {
         Self { client: handle.client(), handle }
     }
 }
 
-impl Node for Port {
+impl SessionNode for SessionPort {
     #[inline]
     fn ask(&mut self, tag: Tag, command: &Command) {
         let timeout = self.handle.timeout_for(command.action.value_bytes());

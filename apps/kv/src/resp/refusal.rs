@@ -12,7 +12,7 @@ const REPEATED_BYTES_MAX: usize = 128;
 
 /// Why a client's request is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-pub(super) enum Refusal {
+pub(super) enum RequestRefusal {
     #[error("unknown subcommand '{given}'. Try {command} HELP.")]
     UnknownSubcommand { command: &'static str, given: String },
     #[error("wrong number of arguments for '{command}' command")]
@@ -109,7 +109,7 @@ pub(super) enum Refusal {
     ReplyTooLarge { bytes_max: u32 },
 }
 
-impl Refusal {
+impl RequestRefusal {
     /// The first word of the error, which programs read.
     pub(super) fn code(&self) -> &'static str {
         match self {

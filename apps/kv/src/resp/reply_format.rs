@@ -10,7 +10,7 @@ use crate::app::{Found, Reply};
 use crate::fronts::metrics::Outcome;
 
 /// A reply from the store, or a failure.
-pub(super) type Answer = Result<Reply, Failure>;
+pub(super) type StoreResult = Result<Reply, Failure>;
 
 /// The format of the reply to a single command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,12 +20,12 @@ pub(super) enum ReplyFormat {
     /// `DEL` of one key: 1 if the key existed.
     Existed,
     /// A property of the value that was read.
-    Found(About),
+    Found(ValueProperty),
 }
 
 /// The property to report for a value, which may be missing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum About {
+pub(super) enum ValueProperty {
     /// `GET`: the value itself.
     Value,
     /// `EXISTS` of one key: 1 if the key exists.
@@ -41,7 +41,7 @@ pub(super) enum About {
 
 impl ReplyFormat {
     /// Writes the reply.
-    pub(super) fn say(self, answer: &Answer, wall: Wall, writer: &mut Writer<'_>) -> Outcome {
+    pub(super) fn say(self, answer: &StoreResult, wall: Wall, writer: &mut Writer<'_>) -> Outcome {
         match (self, answer) {
             (Self::Ok, Ok(Reply::Done { .. })) => writer.simple("OK"),
             (Self::Existed, Ok(Reply::Done { existed, .. })) => writer.integer((*existed).into()),
@@ -56,7 +56,7 @@ impl ReplyFormat {
     }
 }
 
-impl About {
+impl ValueProperty {
     fn say(self, found: Option<&Found>, wall: Wall, writer: &mut Writer<'_>) {
         match self {
             Self::Value => say_value(found.map(|found| &found.value[..]), writer),
@@ -91,7 +91,7 @@ pub(super) fn fail(failure: &Failure, writer: &mut Writer<'_>) -> Outcome {
 
 /// The bytes of the values or keys in an answer.
 #[inline]
-pub(super) fn answer_bytes(answer: &Answer) -> usize {
+pub(super) fn answer_bytes(answer: &StoreResult) -> usize {
     match answer {
         Ok(Reply::Value(Some(found))) => found.value.len(),
         Ok(Reply::Keys(page)) => page.keys.iter().map(bytes::Bytes::len).sum(),

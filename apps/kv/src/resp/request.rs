@@ -32,7 +32,7 @@ pub struct RequestParser {
     /// Arguments the array still lacks; 0 while its length is unread.
     missing: usize,
     /// The buffer positions of the arguments parsed so far.
-    arguments: Spans,
+    arguments: ArgumentSpans,
 }
 
 impl RequestParser {
@@ -41,7 +41,7 @@ impl RequestParser {
     /// The parser has no state between requests. To change the limits, create a new parser at that
     /// point.
     pub fn new(limits: Limits) -> Self {
-        Self { limits, position: 0, missing: 0, arguments: Spans::new() }
+        Self { limits, position: 0, missing: 0, arguments: ArgumentSpans::new() }
     }
 
     /// The next request, taken off the front of `buffer`, or `None` until more bytes arrive.
@@ -114,7 +114,7 @@ impl RequestParser {
             if end + CRLF.len() > bytes.len() {
                 return Ok(FrontOfBuffer::Partial);
             }
-            self.arguments.push(Span::of(start..end));
+            self.arguments.push(ArgumentSpan::of(start..end));
             self.position = end + CRLF.len();
             self.missing -= 1;
         }
@@ -174,7 +174,7 @@ pub struct Limits {
 #[derive(Clone)]
 pub struct Request {
     frame: Bytes,
-    arguments: Spans,
+    arguments: ArgumentSpans,
 }
 
 impl Request {
@@ -281,16 +281,16 @@ enum FrontOfBuffer {
 }
 
 /// Six arguments without an allocation: as many as `SET key value NX PX 100`.
-type Spans = SmallVec<[Span; 6]>;
+type ArgumentSpans = SmallVec<[ArgumentSpan; 6]>;
 
 /// An argument's position in its frame.
 #[derive(Debug, Clone, Copy)]
-struct Span {
+struct ArgumentSpan {
     start: u32,
     end: u32,
 }
 
-impl Span {
+impl ArgumentSpan {
     /// A range in a frame. `request_bytes_max` keeps it within `u32`.
     fn of(range: Range<usize>) -> Self {
         Self { start: range.start as u32, end: range.end as u32 }
@@ -313,7 +313,7 @@ const HEADER_DIGITS_MAX: usize = 18;
 const HEADER_BYTES_MAX: usize = 64 * 1024;
 
 /// A parsed count or length line.
-struct Header {
+struct LengthLine {
     number: i64,
     /// The line's size, including its type byte and line ending.
     bytes: usize,
@@ -341,7 +341,7 @@ const BULK: HeaderErrors = HeaderErrors {
 /// Validation is byte by byte, so the result does not depend on how the input was fragmented. As in
 /// Redis, a number has no plus sign, spaces or leading zeros.
 #[inline(always)]
-fn read_header(bytes: &[u8], errors: &HeaderErrors) -> Result<Option<Header>, ProtocolError> {
+fn read_header(bytes: &[u8], errors: &HeaderErrors) -> Result<Option<LengthLine>, ProtocolError> {
     let is_negative = bytes.get(1) == Some(&b'-');
     let start = if is_negative { 2 } else { 1 };
     let mut number = 0;
@@ -367,15 +367,15 @@ fn read_header(bytes: &[u8], errors: &HeaderErrors) -> Result<Option<Header>, Pr
         [] => Err(errors.invalid),
         [b'0'] if is_negative => Err(errors.invalid),
         [b'0', _, ..] => Err(errors.invalid),
-        _ if is_negative => Ok(Some(Header { number: -number, bytes: end + 2 })),
-        _ => Ok(Some(Header { number, bytes: end + 2 })),
+        _ if is_negative => Ok(Some(LengthLine { number: -number, bytes: end + 2 })),
+        _ => Ok(Some(LengthLine { number, bytes: end + 2 })),
     }
 }
 
 /// Handles a line with a newline before its carriage return. Like Redis, waits for the carriage
 /// return, then reports an invalid number.
 #[cold]
-fn endless(rest: &[u8], errors: &HeaderErrors) -> Result<Option<Header>, ProtocolError> {
+fn endless(rest: &[u8], errors: &HeaderErrors) -> Result<Option<LengthLine>, ProtocolError> {
     let rest = &rest[..rest.len().min(HEADER_BYTES_MAX)];
     if rest.contains(&b'\r') {
         return Err(errors.invalid);

@@ -1,12 +1,12 @@
 //! One client's session: accepts requests, sends commands to the store, and writes replies in
 //! order.
 //!
-//! The session does no I/O. The caller passes in requests and responses; commands go to a [`Node`],
-//! and replies are appended to the output buffer. Requests start in arrival order and run
-//! concurrently, so their commands complete in any order. Each request has an entry in a queue, and
-//! replies at the front are written as soon as they are ready. A multi-step request blocks later
-//! requests until it has sent its last command. Commands on the same key wait for each other unless
-//! they only read. A pipeline therefore gets the same replies as sequential requests.
+//! The session does no I/O. The caller passes in requests and responses; commands go to a
+//! [`SessionNode`], and replies are appended to the output buffer. Requests start in arrival order
+//! and run concurrently, so their commands complete in any order. Each request has an entry in a
+//! queue, and replies at the front are written as soon as they are ready. A multi-step request
+//! blocks later requests until it has sent its last command. Commands on the same key wait for each
+//! other unless they only read. A pipeline therefore gets the same replies as sequential requests.
 
 mod own;
 #[cfg(test)]
@@ -20,29 +20,29 @@ use bytes::{Bytes, BytesMut};
 use peer_ring_core::actor::Wall;
 
 use super::Front;
-use super::clients::Client;
-use super::command::{ALL, Keys, Name};
-use super::job::{Job, Plan};
-use super::key_order::Access;
-use super::node::{Asking, Node};
-use super::parse::{Obstacle, Terms, parse};
-use super::refusal::Refusal;
+use super::clients::RegisteredClient;
+use super::command::{ALL, KeyPositions, Name};
+use super::job::{Job, RequestPlan};
+use super::key_order::KeyAccess;
+use super::node::{RequestContext, SessionNode};
+use super::parse::{Obstacle, ParseContext, parse};
+use super::refusal::RequestRefusal;
 use super::reply::{Protocol, Writer};
-use super::reply_format::{Answer, fail};
+use super::reply_format::{StoreResult, fail};
 use super::request::Request;
 use super::stranger::is_http;
-use super::tag::{Reads, Tag};
+use super::tag::{ReadKind, Tag};
 use super::tracking::say_changed;
 use super::transaction::Transaction;
 use crate::app::Reply;
-use crate::fronts::metrics::{Class, Outcome, Tally};
+use crate::fronts::metrics::{Class, Outcome, TurnTally};
 use crate::long_key;
 
 /// A client's session.
 pub(super) struct Session<N> {
     front: Arc<Front>,
-    client: Arc<Client>,
-    asking: Asking<N>,
+    client: Arc<RegisteredClient>,
+    asking: RequestContext<N>,
     protocol: Protocol,
     transaction: Transaction,
     queue: VecDeque<QueuedRequest>,
@@ -51,7 +51,7 @@ pub(super) struct Session<N> {
     /// Whether the last request in the queue still has commands to send.
     is_held_back: bool,
     output: BytesMut,
-    tally: Tally,
+    tally: TurnTally,
     now: Instant,
     wall: Wall,
 }
@@ -66,7 +66,7 @@ struct QueuedRequest {
 }
 
 /// What the caller must do after starting a request.
-pub(super) enum Next {
+pub(super) enum NextAction {
     /// Continue with the next request.
     Go,
     /// Retry this request after some earlier requests have completed.
@@ -79,12 +79,12 @@ pub(super) enum Next {
     HangUp,
 }
 
-impl<N: Node> Session<N> {
+impl<N: SessionNode> Session<N> {
     /// The session of a client that has just connected.
-    pub(super) fn new(front: Arc<Front>, client: Arc<Client>, node: N) -> Self {
+    pub(super) fn new(front: Arc<Front>, client: Arc<RegisteredClient>, node: N) -> Self {
         let wall = node.wall();
         Self {
-            asking: Asking::new(node, front.namespace.clone(), front.limits),
+            asking: RequestContext::new(node, front.namespace.clone(), front.limits),
             front,
             client,
             protocol: Protocol::default(),
@@ -93,7 +93,7 @@ impl<N: Node> Session<N> {
             first: 0,
             is_held_back: false,
             output: BytesMut::new(),
-            tally: Tally::default(),
+            tally: TurnTally::default(),
             now: Instant::now(),
             wall,
         }
@@ -148,33 +148,36 @@ impl<N: Node> Session<N> {
     }
 
     /// Begins a request.
-    pub(super) fn start(&mut self, request: Request) -> Next {
+    pub(super) fn start(&mut self, request: Request) -> NextAction {
         let Some(name) = Name::find(request.name()) else {
             if is_http(request.name()) {
-                return Next::HangUp;
+                return NextAction::HangUp;
             }
             self.refuse_unknown(&request);
-            return Next::Go;
+            return NextAction::Go;
         };
         self.client.asks(name, self.now);
         if !name.takes(request.count()) {
             if name == Name::Exec {
                 // The client assumes that its transaction has ended.
                 self.transaction = Transaction::default();
-                self.refuse(name as usize, &Refusal::ExecArity);
+                self.refuse(name as usize, &RequestRefusal::ExecArity);
             } else {
-                self.refuse(name as usize, &Refusal::WrongArity { command: name.row().name });
+                self.refuse(
+                    name as usize,
+                    &RequestRefusal::WrongArity { command: name.row().name },
+                );
             }
-            return Next::Go;
+            return NextAction::Go;
         }
         if !self.transaction.admits(name) {
-            self.refuse(name as usize, &Refusal::InTransaction);
-            return Next::Go;
+            self.refuse(name as usize, &RequestRefusal::InTransaction);
+            return NextAction::Go;
         }
         if !self.queue.is_empty() && self.must_wait(name, &request) {
-            return Next::Wait(request);
+            return NextAction::Wait(request);
         }
-        let terms = Terms {
+        let terms = ParseContext {
             limits: &self.front.limits,
             settings: &self.front.settings,
             allows_flush: self.front.allows_flush,
@@ -189,15 +192,15 @@ impl<N: Node> Session<N> {
                 self.say_now(name as usize, |writer| fail(&failure, writer));
             }
         }
-        Next::Go
+        NextAction::Go
     }
 
     /// Handles the response to a command.
-    pub(super) fn answer(&mut self, tag: Tag, answer: Answer) {
+    pub(super) fn answer(&mut self, tag: Tag, answer: StoreResult) {
         self.asking.answered(tag, &answer);
         let answer = match tag.reads() {
-            Reads::LongKey => answer.and_then(long_key::opened),
-            Reads::NoValue | Reads::Key | Reads::Keys => answer,
+            ReadKind::LongKey => answer.and_then(long_key::opened),
+            ReadKind::NoValue | ReadKind::Key | ReadKind::Keys => answer,
         };
         if let Ok(Reply::Value(found)) = &answer {
             self.tally.read(found.is_some());
@@ -228,16 +231,16 @@ impl<N: Node> Session<N> {
         }
     }
 
-    fn begin(&mut self, name: Name, request_bytes: usize, plan: Plan) {
+    fn begin(&mut self, name: Name, request_bytes: usize, plan: RequestPlan) {
         self.asking.flow.begin(request_bytes);
         let sequence = self.first.wrapping_add(self.queue.len() as u64);
         let mut requests = self.asking.for_request(sequence, self.output.len());
         let job = match plan {
-            Plan::Single(says, action) => {
+            RequestPlan::Single(says, action) => {
                 requests.ask(0, action);
                 Job::Single(says, None)
             }
-            Plan::Many(mut many) => {
+            RequestPlan::Many(mut many) => {
                 many.ask(&mut requests);
                 self.is_held_back = many.holds_back();
                 Job::Many(many)
@@ -256,18 +259,18 @@ impl<N: Node> Session<N> {
     fn must_wait(&self, name: Name, request: &Request) -> bool {
         let mut keys = request.iter().skip(1);
         let (order, class) = (&self.asking.order, name.row().class);
-        let access = if matches!(class, Class::Write) { Access::Write } else { Access::Read };
+        let access = if matches!(class, Class::Write) { KeyAccess::Write } else { KeyAccess::Read };
         let waits = |key: &[u8]| order.must_wait(key, access);
         match (class, name.row().keys) {
-            (Class::Read | Class::Write, Keys::First) => keys.next().is_some_and(waits),
-            (Class::Read | Class::Write, Keys::All) => keys.any(waits),
-            (Class::Read | Class::Write, Keys::Pairs) => keys.step_by(2).any(waits),
+            (Class::Read | Class::Write, KeyPositions::First) => keys.next().is_some_and(waits),
+            (Class::Read | Class::Write, KeyPositions::All) => keys.any(waits),
+            (Class::Read | Class::Write, KeyPositions::Pairs) => keys.step_by(2).any(waits),
             // A command that changes the session or every key waits for all earlier requests.
-            (Class::Write, Keys::None) => true,
+            (Class::Write, KeyPositions::None) => true,
             (Class::Local, _) => {
                 matches!(name, Name::Hello | Name::Reset | Name::Quit | Name::Info)
             }
-            (Class::Read, Keys::None) | (Class::Sweep, _) => order.has_writes(),
+            (Class::Read, KeyPositions::None) | (Class::Sweep, _) => order.has_writes(),
         }
     }
 

@@ -9,7 +9,7 @@ use super::Front;
 use super::events;
 use super::glob;
 use super::help::{Usage, say_help};
-use super::refusal::{Refusal, text};
+use super::refusal::{RequestRefusal, text};
 use super::reply::Writer;
 use super::request::Request;
 
@@ -22,12 +22,12 @@ const HELP: [Usage; 2] =
 /// Answers `CONFIG`.
 ///
 /// # Errors
-/// [`Refusal`] if the request is rejected. No reply has been written.
+/// [`RequestRefusal`] if the request is rejected. No reply has been written.
 pub(super) fn say_config(
     request: &Request,
     front: &Front,
     writer: &mut Writer<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), RequestRefusal> {
     let given = request.get(1).unwrap_or_default();
     let is = |name: &&str| given.eq_ignore_ascii_case(name.as_bytes());
     if is(&"SET") && request.count() == 4 && is_about_events(request) {
@@ -36,21 +36,21 @@ pub(super) fn say_config(
             writer.simple("OK");
             Ok(())
         } else {
-            Err(Refusal::EventClass)
+            Err(RequestRefusal::EventClass)
         };
     }
     if let Some(given) = ["SET", "REWRITE", "RESETSTAT"].into_iter().find(is) {
-        return Err(Refusal::ConfigIsFixed { given });
+        return Err(RequestRefusal::ConfigIsFixed { given });
     }
     if is(&"HELP") {
         return say_help(request, "config|help", &HELP, writer);
     }
     if !is(&"GET") {
         let given = text(given, REPEATED_BYTES_MAX);
-        return Err(Refusal::UnknownSubcommand { command: "CONFIG", given });
+        return Err(RequestRefusal::UnknownSubcommand { command: "CONFIG", given });
     }
     if request.count() < 3 {
-        return Err(Refusal::WrongArity { command: "config|get" });
+        return Err(RequestRefusal::WrongArity { command: "config|get" });
     }
     let asked = settings(front).into_iter().filter_map(|(name, value)| {
         let mut patterns = request.iter().skip(2);

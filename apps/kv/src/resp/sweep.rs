@@ -8,7 +8,7 @@ use peer_ring_core::key::Partitions;
 use super::glob;
 use super::node::NodeRequests;
 use super::reply::Writer;
-use super::reply_format::{Answer, fail};
+use super::reply_format::{StoreResult, fail};
 use crate::app::{Action, CLEAR_KEYS_MAX, Reply};
 use crate::cursor::Cursor;
 use crate::fronts::metrics::Outcome;
@@ -29,7 +29,7 @@ pub(super) struct Scan {
 /// `DBSIZE` or `FLUSHALL`: every partition, several at once.
 pub(super) struct Sweep {
     partitions: Partitions,
-    what: What,
+    what: SweepOperation,
     next: u32,
     under_way: u32,
     sum: u64,
@@ -38,7 +38,7 @@ pub(super) struct Sweep {
 
 /// The operation on each partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum What {
+pub(super) enum SweepOperation {
     /// Its keys are counted.
     Count,
     /// Its keys are deleted.
@@ -66,7 +66,7 @@ impl Scan {
     }
 
     /// Handles a page, and requests the next.
-    pub(super) fn answer(&mut self, answer: Answer, requests: &mut NodeRequests<'_>) {
+    pub(super) fn answer(&mut self, answer: StoreResult, requests: &mut NodeRequests<'_>) {
         match answer {
             Ok(reply) => match self.listing.answer(reply) {
                 Some(bytes) => {
@@ -119,7 +119,7 @@ pub(super) fn say_page(next: Option<Cursor>, keys: &[Bytes], writer: &mut Writer
 
 impl Sweep {
     /// Every partition, from the first one on.
-    pub(super) fn new(partitions: Partitions, what: What) -> Self {
+    pub(super) fn new(partitions: Partitions, what: SweepOperation) -> Self {
         Self { partitions, what, next: 0, under_way: 0, sum: 0, failure: None }
     }
 
@@ -138,7 +138,7 @@ impl Sweep {
     pub(super) fn answer(
         &mut self,
         partition: u32,
-        answer: Answer,
+        answer: StoreResult,
         requests: &mut NodeRequests<'_>,
     ) {
         self.under_way -= 1;
@@ -147,7 +147,7 @@ impl Sweep {
                 self.sum += count;
                 // A full batch means that more keys may remain. Repeating ends unless other clients
                 // write faster than this deletes.
-                let is_cut = self.what == What::Clear && count >= CLEAR_KEYS_MAX as u64;
+                let is_cut = self.what == SweepOperation::Clear && count >= CLEAR_KEYS_MAX as u64;
                 if is_cut && self.failure.is_none() {
                     self.ask_one(partition, requests);
                 }
@@ -172,8 +172,10 @@ impl Sweep {
     pub(super) fn say(&self, writer: &mut Writer<'_>) -> Outcome {
         match (&self.failure, self.what) {
             (Some(failure), _) => return fail(failure, writer),
-            (None, What::Count) => writer.integer(i64::try_from(self.sum).unwrap_or(i64::MAX)),
-            (None, What::Clear) => writer.simple("OK"),
+            (None, SweepOperation::Count) => {
+                writer.integer(i64::try_from(self.sum).unwrap_or(i64::MAX))
+            }
+            (None, SweepOperation::Clear) => writer.simple("OK"),
         }
         Outcome::Done
     }
@@ -182,8 +184,8 @@ impl Sweep {
         let id = PartitionId(u16::try_from(partition).expect("there are at most 32,768"));
         let at = self.partitions.start(id).position();
         let action = match self.what {
-            What::Count => Action::Count { at },
-            What::Clear => Action::Clear { at },
+            SweepOperation::Count => Action::Count { at },
+            SweepOperation::Clear => Action::Clear { at },
         };
         requests.ask(partition, action);
         self.under_way += 1;

@@ -10,7 +10,7 @@ pub(super) struct Tag(pub u64);
 
 /// What a command reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Reads {
+pub(super) enum ReadKind {
     /// No value: its answer is small.
     NoValue,
     /// The value of one key.
@@ -33,13 +33,13 @@ const SEQUENCE_MASK: u64 = u64::MAX >> SEQUENCE_SHIFT;
 impl Tag {
     /// Part `part` of request number `sequence`.
     #[inline]
-    pub(super) fn new(sequence: u64, part: u32, reads: Reads) -> Self {
+    pub(super) fn new(sequence: u64, part: u32, reads: ReadKind) -> Self {
         assert!(part < PARTS_MAX, "arguments are bounded at the door");
         let reads = match reads {
-            Reads::NoValue => 0,
-            Reads::Key => KEY_BIT,
-            Reads::LongKey => KEYS_BIT | KEY_BIT,
-            Reads::Keys => KEYS_BIT,
+            ReadKind::NoValue => 0,
+            ReadKind::Key => KEY_BIT,
+            ReadKind::LongKey => KEYS_BIT | KEY_BIT,
+            ReadKind::Keys => KEYS_BIT,
         };
         Self(sequence << SEQUENCE_SHIFT | reads | u64::from(part))
     }
@@ -57,11 +57,11 @@ impl Tag {
 
     /// The kind of read.
     #[inline]
-    pub(super) fn reads(self) -> Reads {
+    pub(super) fn reads(self) -> ReadKind {
         if self.0 & KEY_BIT != 0 {
-            return if self.0 & KEYS_BIT != 0 { Reads::LongKey } else { Reads::Key };
+            return if self.0 & KEYS_BIT != 0 { ReadKind::LongKey } else { ReadKind::Key };
         }
-        if self.0 & KEYS_BIT != 0 { Reads::Keys } else { Reads::NoValue }
+        if self.0 & KEYS_BIT != 0 { ReadKind::Keys } else { ReadKind::NoValue }
     }
 }
 
@@ -72,7 +72,7 @@ mod tests {
     #[test]
     fn a_tag_knows_its_request_and_part_even_when_the_count_wraps() {
         let first = (1 << 40) - 1;
-        for reads in [Reads::NoValue, Reads::Keys, Reads::Key, Reads::LongKey] {
+        for reads in [ReadKind::NoValue, ReadKind::Keys, ReadKind::Key, ReadKind::LongKey] {
             let tag = Tag::new(first, PARTS_MAX - 1, reads);
             assert_eq!((tag.requests_after(first), tag.part()), (0, PARTS_MAX - 1));
             assert_eq!(tag.reads(), reads);

@@ -2,7 +2,7 @@
 
 use peer_ring_core::actor::Wall;
 
-use super::refusal::Refusal;
+use super::refusal::RequestRefusal;
 use crate::app::Expiry;
 
 /// The unit and origin of a time.
@@ -19,7 +19,7 @@ pub(super) enum Unit {
 }
 
 /// Parses an integer as Redis does: no spaces, plus sign or leading zeros.
-pub(super) fn integer(bytes: &[u8]) -> Result<i64, Refusal> {
+pub(super) fn integer(bytes: &[u8]) -> Result<i64, RequestRefusal> {
     let digits = bytes.strip_prefix(b"-").unwrap_or(bytes);
     let is_plain = match digits {
         [] => false,
@@ -27,7 +27,7 @@ pub(super) fn integer(bytes: &[u8]) -> Result<i64, Refusal> {
         [first, ..] => *first != b'0' && digits.iter().all(u8::is_ascii_digit),
     };
     let text = std::str::from_utf8(bytes).ok().filter(|_| is_plain);
-    text.and_then(|text| text.parse().ok()).ok_or(Refusal::NotAnInteger)
+    text.and_then(|text| text.parse().ok()).ok_or(RequestRefusal::NotAnInteger)
 }
 
 impl Unit {
@@ -40,8 +40,8 @@ impl Unit {
         time: i64,
         now: Wall,
         command: &'static str,
-    ) -> Result<Option<Expiry>, Refusal> {
-        let invalid = Refusal::InvalidExpireTime { command };
+    ) -> Result<Option<Expiry>, RequestRefusal> {
+        let invalid = RequestRefusal::InvalidExpireTime { command };
         let now = i64::try_from(now.0).unwrap_or(i64::MAX);
         let millis = match self {
             Self::Seconds => time.checked_mul(1_000).and_then(|millis| millis.checked_add(now)),
@@ -82,7 +82,7 @@ mod tests {
             assert_eq!(integer(text.as_bytes()), Ok(wanted));
         }
         for text in ["", "-", "+1", " 1", "1 ", "01", "-0", "1x", "9223372036854775808"] {
-            assert_eq!(integer(text.as_bytes()), Err(Refusal::NotAnInteger), "{text}");
+            assert_eq!(integer(text.as_bytes()), Err(RequestRefusal::NotAnInteger), "{text}");
         }
     }
 
@@ -94,7 +94,7 @@ mod tests {
         assert_eq!(Unit::AtSeconds.instant(12, now, "set"), Ok(Some(Expiry(12_000))));
         assert_eq!(Unit::AtMillis.instant(9_999, now, "set"), Ok(None));
         assert_eq!(Unit::Seconds.instant(-1, now, "set"), Ok(None));
-        let invalid = Err(Refusal::InvalidExpireTime { command: "set" });
+        let invalid = Err(RequestRefusal::InvalidExpireTime { command: "set" });
         assert_eq!(Unit::Seconds.instant(i64::MAX, now, "set"), invalid);
         assert_eq!(Unit::Millis.instant(i64::MAX, now, "set"), invalid);
     }

@@ -5,7 +5,7 @@
 //! tracking table. No client keeps a stale value, and clients that always enable tracking still
 //! work.
 
-use super::refusal::Refusal;
+use super::refusal::RequestRefusal;
 use super::reply::{Protocol, Writer};
 use super::request::Request;
 
@@ -27,9 +27,9 @@ impl Tracking {
     /// Parses the arguments of `CLIENT TRACKING`.
     ///
     /// # Errors
-    /// [`Refusal`] for invalid arguments, and for options that need write notifications: `BCAST`,
-    /// and `REDIRECT` to a connection that reads nothing.
-    pub(super) fn read(request: &Request) -> Result<Self, Refusal> {
+    /// [`RequestRefusal`] for invalid arguments, and for options that need write notifications:
+    /// `BCAST`, and `REDIRECT` to a connection that reads nothing.
+    pub(super) fn read(request: &Request) -> Result<Self, RequestRefusal> {
         let (mut is_opt_in, mut is_opt_out, mut unsupported) = (false, false, None);
         let mut options = request.iter().skip(3);
         while let Some(option) = options.next() {
@@ -41,15 +41,15 @@ impl Tracking {
                 b"PREFIX" | b"REDIRECT" if options.next().is_some() => {
                     unsupported = Some("CLIENT TRACKING with PREFIX or REDIRECT");
                 }
-                _ => return Err(Refusal::Syntax),
+                _ => return Err(RequestRefusal::Syntax),
             }
         }
         let is = |word: &[u8]| request.get(2).is_some_and(|given| given.eq_ignore_ascii_case(word));
         match (is_opt_in, is_opt_out, unsupported) {
             _ if is(b"off") => Ok(Self::Off),
-            _ if !is(b"on") => Err(Refusal::Syntax),
-            (_, _, Some(command)) => Err(Refusal::Unsupported { command }),
-            (true, true, None) => Err(Refusal::OptInAndOut),
+            _ if !is(b"on") => Err(RequestRefusal::Syntax),
+            (_, _, Some(command)) => Err(RequestRefusal::Unsupported { command }),
+            (true, true, None) => Err(RequestRefusal::OptInAndOut),
             (true, false, None) => Ok(Self::OptIn),
             (false, true, None) => Ok(Self::OptOut),
             (false, false, None) => Ok(Self::On),
@@ -60,16 +60,16 @@ impl Tracking {
     /// invalidations are harmless.
     ///
     /// # Errors
-    /// [`Refusal`] if the argument is not valid in this client's mode.
-    pub(super) fn check_caching(self, answer: &[u8]) -> Result<(), Refusal> {
+    /// [`RequestRefusal`] if the argument is not valid in this client's mode.
+    pub(super) fn check_caching(self, answer: &[u8]) -> Result<(), RequestRefusal> {
         let is = |word: &[u8]| answer.eq_ignore_ascii_case(word);
         match self {
-            Self::Off => Err(Refusal::NothingTracked),
+            Self::Off => Err(RequestRefusal::NothingTracked),
             Self::OptIn if is(b"yes") => Ok(()),
             Self::OptOut if is(b"no") => Ok(()),
-            _ if is(b"yes") => Err(Refusal::OnlyWith { answer: "YES", mode: "OPTIN" }),
-            _ if is(b"no") => Err(Refusal::OnlyWith { answer: "NO", mode: "OPTOUT" }),
-            Self::On | Self::OptIn | Self::OptOut => Err(Refusal::Syntax),
+            _ if is(b"yes") => Err(RequestRefusal::OnlyWith { answer: "YES", mode: "OPTIN" }),
+            _ if is(b"no") => Err(RequestRefusal::OnlyWith { answer: "NO", mode: "OPTOUT" }),
+            Self::On | Self::OptIn | Self::OptOut => Err(RequestRefusal::Syntax),
         }
     }
 

@@ -8,7 +8,7 @@
 //! libraries know how to report that.
 
 use super::command::Name;
-use super::refusal::Refusal;
+use super::refusal::RequestRefusal;
 use super::reply::Writer;
 
 /// Whether a client is between `MULTI` and `EXEC`.
@@ -47,25 +47,31 @@ impl Transaction {
     /// Answers `MULTI`, `EXEC`, `DISCARD`, `WATCH` and `UNWATCH`.
     ///
     /// # Errors
-    /// [`Refusal`] if the request is rejected. No reply has been written.
-    pub(super) fn say(&mut self, name: Name, writer: &mut Writer<'_>) -> Result<(), Refusal> {
+    /// [`RequestRefusal`] if the request is rejected. No reply has been written.
+    pub(super) fn say(
+        &mut self,
+        name: Name,
+        writer: &mut Writer<'_>,
+    ) -> Result<(), RequestRefusal> {
         let is_open = matches!(self, Self::Open | Self::Aborted);
         *self = match name {
-            Name::Multi if is_open => return Err(Refusal::NestedMulti),
+            Name::Multi if is_open => return Err(RequestRefusal::NestedMulti),
             Name::Multi if *self == Self::Watching => Self::Aborted,
             Name::Multi => Self::Open,
-            Name::Exec if !is_open => return Err(Refusal::WithoutMulti { command: "EXEC" }),
+            Name::Exec if !is_open => return Err(RequestRefusal::WithoutMulti { command: "EXEC" }),
             Name::Exec if *self == Self::Aborted => {
                 *self = Self::None;
-                return Err(Refusal::TransactionAborted);
+                return Err(RequestRefusal::TransactionAborted);
             }
             Name::Exec => {
                 *self = Self::None;
                 writer.array(0);
                 return Ok(());
             }
-            Name::Discard if !is_open => return Err(Refusal::WithoutMulti { command: "DISCARD" }),
-            Name::Watch if is_open => return Err(Refusal::WatchInsideMulti),
+            Name::Discard if !is_open => {
+                return Err(RequestRefusal::WithoutMulti { command: "DISCARD" });
+            }
+            Name::Watch if is_open => return Err(RequestRefusal::WatchInsideMulti),
             Name::Watch => Self::Watching,
             // Only DISCARD and UNWATCH remain.
             _ => Self::None,

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use super::Found;
+use super::ProblemCollector;
 use crate::config::NodeConfig;
-use crate::config::discovery::Member;
+use crate::config::discovery::StaticMember;
 
-impl Found {
+impl ProblemCollector {
     /// Checks each member, conflicts between members, and that this node is listed.
-    pub(super) fn members(&mut self, config: &NodeConfig, members: &[Member]) {
+    pub(super) fn members(&mut self, config: &NodeConfig, members: &[StaticMember]) {
         let field = "discovery.static.members";
         let mut names = BTreeMap::new();
         let mut addresses = BTreeMap::new();
@@ -43,7 +43,7 @@ impl Found {
     }
 
     /// Settings given both for this node and in its member entry must agree.
-    fn own_entry(&mut self, config: &NodeConfig, entry: &str, own: &Member) {
+    fn own_entry(&mut self, config: &NodeConfig, entry: &str, own: &StaticMember) {
         let weight = |weight: Option<u32>| weight.map(|weight| weight.to_string());
         let node = &config.node;
         let said = [

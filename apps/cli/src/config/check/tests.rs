@@ -5,11 +5,11 @@ use std::time::Duration;
 use peer_ring_core::id::NAME_BYTES_MAX;
 
 use super::*;
-use crate::config::discovery::{Member, Static};
+use crate::config::discovery::{StaticMember, StaticSection};
 use crate::config::settings::settled;
 
-fn member(name: &str, address: &str) -> Member {
-    Member { name: name.to_owned(), address: address.to_owned(), zone: None, weight: None }
+fn member(name: &str, address: &str) -> StaticMember {
+    StaticMember { name: name.to_owned(), address: address.to_owned(), zone: None, weight: None }
 }
 
 /// The error message for a valid configuration after `change` is applied.
@@ -17,7 +17,7 @@ fn said(change: impl Fn(&mut NodeConfig)) -> String {
     let mut config = NodeConfig::default();
     config.node.name = Some("n1".to_owned());
     let members = vec![member("n1", "a:1"), member("n2", "b:1")];
-    config.discovery = Some(Discovery::Static(Static { members }));
+    config.discovery = Some(DiscoverySection::Static(StaticSection { members }));
     let mut config = settled(config);
     change(&mut config);
     match check(&config) {
@@ -26,9 +26,9 @@ fn said(change: impl Fn(&mut NodeConfig)) -> String {
     }
 }
 
-fn members(config: &mut NodeConfig) -> &mut Vec<Member> {
+fn members(config: &mut NodeConfig) -> &mut Vec<StaticMember> {
     match config.discovery.as_mut().unwrap() {
-        Discovery::Static(Static { members }) => members,
+        DiscoverySection::Static(StaticSection { members }) => members,
         other => panic!("{other:?}"),
     }
 }
@@ -47,9 +47,10 @@ fn names_have_letters_digits_and_little_else() {
     let zone = said(|config| members(config)[1].zone = Some("é".to_owned()));
     assert!(zone.starts_with("discovery.static.members[1].zone: "), "{zone}");
     let namespace = said(|config| {
-        config
-            .namespaces
-            .insert("a/b".to_owned(), Namespace { n: Some(1), ..Namespace::default() });
+        config.namespaces.insert(
+            "a/b".to_owned(),
+            NamespaceSection { n: Some(1), ..NamespaceSection::default() },
+        );
     });
     assert!(namespace.starts_with("namespaces.a/b: "), "{namespace}");
 }
@@ -83,7 +84,9 @@ fn a_full_ring_has_its_members_for_replicas_and_no_more_than_sixteen() {
             let more = 2..count;
             let more = more.map(|i| member(&format!("m{i}"), &format!("c:{}", i + 1)));
             members(config).extend(more);
-            config.namespaces.insert("x".to_owned(), Namespace { n, ..Namespace::default() });
+            config
+                .namespaces
+                .insert("x".to_owned(), NamespaceSection { n, ..NamespaceSection::default() });
         })
     };
     assert_eq!(full(16, Some(16)), "right");
@@ -94,19 +97,19 @@ fn a_full_ring_has_its_members_for_replicas_and_no_more_than_sixteen() {
 
 #[test]
 fn a_quorum_is_no_larger_than_the_replicas() {
-    let with = |namespace: &Namespace| {
+    let with = |namespace: &NamespaceSection| {
         said(|config| {
             config.namespaces.insert("x".to_owned(), namespace.clone());
         })
     };
-    let base = Namespace { n: Some(2), ..Namespace::default() };
-    let w = with(&Namespace { w: Some(3), ..base.clone() });
+    let base = NamespaceSection { n: Some(2), ..NamespaceSection::default() };
+    let w = with(&NamespaceSection { w: Some(3), ..base.clone() });
     assert_eq!(w, "namespaces.x.w: 3 is not 1 to n, 2");
-    let r = with(&Namespace { r: Some(0), ..base.clone() });
+    let r = with(&NamespaceSection { r: Some(0), ..base.clone() });
     assert_eq!(r, "namespaces.x.r: 0 is not 1 to n, 2");
-    let n = with(&Namespace { n: Some(4), ..base.clone() });
+    let n = with(&NamespaceSection { n: Some(4), ..base.clone() });
     assert_eq!(n, "namespaces.x.n: 4 is not 1 to ring.replicas, 3");
-    let ttl = with(&Namespace { ttl_ms: Some(0), ..base });
+    let ttl = with(&NamespaceSection { ttl_ms: Some(0), ..base });
     assert_eq!(ttl, "namespaces.x.ttl_ms: 0 is not above 0; use null for no limit");
 }
 

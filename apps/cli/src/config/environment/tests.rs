@@ -1,7 +1,7 @@
 //! Valid and invalid environment variables.
 
 use super::*;
-use crate::config::load::{Surroundings, load};
+use crate::config::load::{ProcessEnvironment, load};
 
 fn with(variables: &[(&str, &str)]) -> Result<NodeConfig, EnvironmentError> {
     let owned = |(name, text): &(&str, &str)| ((*name).to_owned(), (*text).to_owned());
@@ -140,14 +140,14 @@ fn a_node_has_one_source() {
     assert!(error.problem.contains("is the source already"), "{error}");
     let whole = ("PEER_RING_DISCOVERY", "{dns: {host: a}}");
     let config = with(&[("PEER_RING_DISCOVERY_DNS_PORT", "7"), whole]).unwrap();
-    let Some(Discovery::Dns(dns)) = config.discovery else { panic!("the source is dns") };
+    let Some(DiscoverySection::Dns(dns)) = config.discovery else { panic!("the source is dns") };
     assert_eq!((dns.host.as_deref(), dns.port), (Some("a"), Some(7)));
 }
 
 #[test]
 fn a_secret_comes_through_and_is_not_shown_when_it_does_not_fit() {
     let keys = |value| with(&[("PEER_RING_DISCOVERY_SWIM_KEYS", value)]);
-    let Some(Discovery::Swim(swim)) = keys("[a secret]").unwrap().discovery else {
+    let Some(DiscoverySection::Swim(swim)) = keys("[a secret]").unwrap().discovery else {
         panic!("the source is swim")
     };
     assert_eq!(swim.keys, [peer_ring_discovery::swim::Key::new("a secret")]);
@@ -239,7 +239,7 @@ fn whatever_stands_in_a_field_is_understood_or_named() {
             let variables =
                 variables.iter().map(|(name, text)| ((*name).to_owned(), (*text).to_owned()));
             let host = Some("n1".to_owned());
-            let surroundings = Surroundings { variables: variables.collect(), host };
+            let surroundings = ProcessEnvironment { variables: variables.collect(), host };
             if let Err(error) = load(None, &surroundings) {
                 // A conflict between two fields may be reported under either name.
                 let (said, block) = (format!("{error:#}"), path[..path.len() - 1].join("."));

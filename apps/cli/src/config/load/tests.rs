@@ -10,9 +10,12 @@ use crate::config::{memory, reach};
 
 const MEMBERS: &str = "discovery: {static: {members: [{name: n1, address: 127.0.0.1:7601}]}}\n";
 
-fn surroundings(variables: &[(&str, &str)]) -> Surroundings {
+fn surroundings(variables: &[(&str, &str)]) -> ProcessEnvironment {
     let owned = |(name, text): &(&str, &str)| ((*name).to_owned(), (*text).to_owned());
-    Surroundings { variables: variables.iter().map(owned).collect(), host: Some("n1".to_owned()) }
+    ProcessEnvironment {
+        variables: variables.iter().map(owned).collect(),
+        host: Some("n1".to_owned()),
+    }
 }
 
 fn load_text(text: &str, variables: &[(&str, &str)]) -> anyhow::Result<NodeConfig> {
@@ -33,7 +36,7 @@ fn the_file_that_documents_the_defaults_has_them() {
     assert_eq!(discovery.listed().unwrap()[0].address, "127.0.0.1:7601");
     let mut defaults = NodeConfig::default();
     defaults.node.name = Some("n1".to_owned());
-    assert_eq!(documented, settle(defaults, &Surroundings::default()));
+    assert_eq!(documented, settle(defaults, &ProcessEnvironment::default()));
 }
 
 #[test]
@@ -60,7 +63,7 @@ fn documented(source: &str) -> String {
 
 #[test]
 fn the_file_that_documents_the_defaults_has_those_of_every_source() {
-    for source in Discovery::defaults().into_iter().filter(|it| it.listed().is_none()) {
+    for source in DiscoverySection::defaults().into_iter().filter(|it| it.listed().is_none()) {
         let text = documented(source.name());
         let config: NodeConfig = yaml::parse(&text).unwrap_or_else(|it| panic!("{text}{it}"));
         assert_eq!(config.discovery.as_ref(), Some(&source), "{text}");

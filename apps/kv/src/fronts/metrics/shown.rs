@@ -9,14 +9,14 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, MetricEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType;
 
-use super::{BUCKETS, Class, Counts, Metrics};
+use super::{BUCKETS, Class, CommandCounts, Metrics};
 
 /// Exports the fronts' counters to a monitoring system.
 #[derive(Clone)]
 pub(crate) struct Shown(pub Vec<Arc<Metrics>>);
 
 /// A per-front metric: its name, help text, type and accessor.
-type Line = (&'static str, &'static str, MetricType, fn(&Metrics) -> &AtomicU64);
+type FrontMetric = (&'static str, &'static str, MetricType, fn(&Metrics) -> &AtomicU64);
 
 impl fmt::Debug for Shown {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -26,7 +26,7 @@ impl fmt::Debug for Shown {
 
 impl Collector for Shown {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let lines: [Line; 4] = [
+        let lines: [FrontMetric; 4] = [
             ("kv_connections", "Clients' connections", MetricType::Gauge, |m| &m.open),
             ("kv_connections_opened", "Connections so far", MetricType::Counter, |m| &m.opened),
             (
@@ -83,7 +83,7 @@ impl Shown {
         let mut family =
             encoder.encode_descriptor("kv_commands", help, None, MetricType::Counter)?;
         for metrics in &self.0 {
-            for (command, Counts { done, refused, failed, .. }) in metrics.by_command() {
+            for (command, CommandCounts { done, refused, failed, .. }) in metrics.by_command() {
                 for (outcome, count) in [("done", done), ("refused", refused), ("failed", failed)] {
                     let labels =
                         [("front", metrics.front), ("command", command), ("outcome", outcome)];

@@ -7,18 +7,18 @@
 
 use bytes::Bytes;
 
-use super::{Request, Span, Spans};
+use super::{ArgumentSpan, ArgumentSpans, Request};
 
 /// The arguments of `line`, possibly none, or `None` when its quotes are not balanced.
 pub(super) fn split(line: &[u8]) -> Option<Request> {
     // Unquoting only shortens text, so the arguments fit in the line's length.
     let mut unquoted = Vec::with_capacity(line.len());
-    let mut arguments = Spans::new();
+    let mut arguments = ArgumentSpans::new();
     let mut rest = skip_blanks(line);
     while !rest.is_empty() {
         let start = unquoted.len();
         rest = read_argument(rest, &mut unquoted)?;
-        arguments.push(Span::of(start..unquoted.len()));
+        arguments.push(ArgumentSpan::of(start..unquoted.len()));
         rest = skip_blanks(rest);
     }
     Some(Request { frame: Bytes::from(unquoted), arguments })

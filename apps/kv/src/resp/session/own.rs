@@ -6,28 +6,28 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use peer_ring_core::failure::Failure;
 
-use super::{Next, QueuedRequest, Session};
+use super::{NextAction, QueuedRequest, Session};
 use crate::fronts::metrics::Outcome;
 use crate::resp::catalogue::say_command;
 use crate::resp::client::say_client;
 use crate::resp::command::{Name, UNKNOWN_AT};
-use crate::resp::hello::{Hello, say_hello};
+use crate::resp::hello::{HelloArgs, say_hello};
 use crate::resp::job::Job;
 use crate::resp::local;
-use crate::resp::node::Node;
-use crate::resp::refusal::{Refusal, unknown_command};
+use crate::resp::node::SessionNode;
+use crate::resp::refusal::{RequestRefusal, unknown_command};
 use crate::resp::reply::{Protocol, Writer};
 use crate::resp::reply_format::fail;
 use crate::resp::request::{ProtocolError, Request};
 use crate::resp::settings::say_config;
 use crate::resp::transaction::Transaction;
 
-impl<N: Node> Session<N> {
+impl<N: SessionNode> Session<N> {
     /// Starts a request that does not involve the store.
-    pub(super) fn start_local(&mut self, name: Name, request: Request) -> Next {
+    pub(super) fn start_local(&mut self, name: Name, request: Request) -> NextAction {
         match name {
-            Name::Info => return Next::Info(request),
-            Name::Hello => match Hello::read(&request) {
+            Name::Info => return NextAction::Info(request),
+            Name::Hello => match HelloArgs::read(&request) {
                 Ok(hello) => self.hello(hello),
                 Err(refusal) => self.refuse(name as usize, &refusal),
             },
@@ -42,7 +42,7 @@ impl<N: Node> Session<N> {
             }
             _ => self.say_local(name, &request),
         }
-        if name == Name::Quit { Next::Close } else { Next::Go }
+        if name == Name::Quit { NextAction::Close } else { NextAction::Go }
     }
 
     /// Writes the reply to `INFO`.
@@ -67,7 +67,7 @@ impl<N: Node> Session<N> {
     }
 
     /// Rejects a request, and aborts the open transaction, if any.
-    pub(super) fn refuse(&mut self, command: usize, refusal: &Refusal) {
+    pub(super) fn refuse(&mut self, command: usize, refusal: &RequestRefusal) {
         self.transaction.abort();
         self.say_now(command, |writer| {
             writer.error(refusal.code(), refusal);
@@ -84,7 +84,7 @@ impl<N: Node> Session<N> {
         });
     }
 
-    fn hello(&mut self, Hello { protocol, name }: Hello) {
+    fn hello(&mut self, HelloArgs { protocol, name }: HelloArgs) {
         if let Some(protocol) = protocol {
             self.protocol = protocol;
             self.client.set_protocol(protocol);

@@ -29,7 +29,7 @@ struct Fake {
     partitions: Option<Partitions>,
 }
 
-impl Node for Fake {
+impl SessionNode for Fake {
     fn ask(&mut self, tag: Tag, command: &Command) {
         self.asked.push((tag, command.action.clone()));
     }
@@ -83,12 +83,12 @@ impl World {
             && let Some(request) = self.waiting.take()
         {
             match self.session.start(request) {
-                Next::Wait(request) => {
+                NextAction::Wait(request) => {
                     self.waiting = Some(request);
                     return;
                 }
-                Next::Info(_) => self.session.say_info("# Server"),
-                Next::Go | Next::Close | Next::HangUp => {}
+                NextAction::Info(_) => self.session.say_info("# Server"),
+                NextAction::Go | NextAction::Close | NextAction::HangUp => {}
             }
         }
     }
@@ -99,7 +99,7 @@ impl World {
     }
 
     /// Responds to the pending command at index `at`.
-    fn answers(&mut self, at: usize, answer: Answer) -> &mut Self {
+    fn answers(&mut self, at: usize, answer: StoreResult) -> &mut Self {
         let (tag, _) = self.session.asking.node.asked.remove(at);
         self.session.answer(tag, answer);
         self.goes_on();
@@ -132,20 +132,20 @@ fn version(stamp: u64) -> Version {
     Version { epoch: Epoch(1), stamp: Stamp(stamp), node: NodeId(1) }
 }
 
-fn found(value: &'static str) -> Answer {
+fn found(value: &'static str) -> StoreResult {
     expiring(value, None)
 }
 
-fn expiring(value: &'static str, expires: Option<u64>) -> Answer {
+fn expiring(value: &'static str, expires: Option<u64>) -> StoreResult {
     let expires = expires.map(Expiry);
     Ok(Reply::Value(Some(Found { value: Bytes::from(value), version: version(7), expires })))
 }
 
-fn nothing() -> Answer {
+fn nothing() -> StoreResult {
     Ok(Reply::Value(None))
 }
 
-fn done(existed: bool) -> Answer {
+fn done(existed: bool) -> StoreResult {
     Ok(Reply::Done { version: version(8), existed })
 }
 

@@ -18,7 +18,7 @@ struct Store {
 }
 
 impl Store {
-    fn write(&mut self, action: &Action) -> Option<Answer> {
+    fn write(&mut self, action: &Action) -> Option<StoreResult> {
         self.writes += 1;
         let existed = match action {
             Action::Get { .. } => return None,
@@ -40,7 +40,7 @@ impl Store {
         Some(done(existed))
     }
 
-    fn answer(&mut self, action: &Action) -> Answer {
+    fn answer(&mut self, action: &Action) -> StoreResult {
         let written = self.write(action);
         let Action::Get { key } = action else { return written.unwrap() };
         let found = self.held.get(key).map(|(value, stamp, expires)| Found {

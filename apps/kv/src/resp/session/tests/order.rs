@@ -137,7 +137,7 @@ fn cases() -> impl Strategy<Value = (&'static str, &'static str)> {
     ])
 }
 
-fn play(action: &Action) -> Answer {
+fn play(action: &Action) -> StoreResult {
     match action {
         Action::Get { key } if key == "a" => found("A"),
         Action::Get { .. } => nothing(),

@@ -205,7 +205,7 @@ fn values_too_many_for_one_reply_are_refused() {
     assert!(world.session.asking.flow.is_empty());
 }
 
-fn page(keys: &[&'static str], next: Option<u64>) -> Answer {
+fn page(keys: &[&'static str], next: Option<u64>) -> StoreResult {
     let keys = keys.iter().map(|key| Bytes::from_static(key.as_bytes())).collect();
     Ok(Reply::Keys(Page { keys, next }))
 }
