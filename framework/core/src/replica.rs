@@ -12,20 +12,20 @@ mod changes;
 mod collect;
 mod counts;
 mod digest;
+mod execute;
 mod memory;
 mod message;
 mod page;
 mod place;
 mod pull;
 mod room;
+mod sweep;
 mod table;
 mod transfer_request;
 mod tree;
 mod watermarks;
 
 use std::collections::BTreeMap;
-use std::ops::{Bound, ControlFlow};
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -44,13 +44,12 @@ pub use table::{
 pub use tree::{Branch, FANOUT, HashTree, Summary};
 pub use watermarks::{Watermark, Watermarks};
 
-use crate::actor::{Actor, Instant, Now, Outbox, Wall};
-use crate::app::{AppPanic, Apps, Effects, Grant, Records, seen};
-use crate::id::{AppId, Epoch, NodeId, PartitionId, Seat};
-use crate::panic::text_of;
-use crate::peer::{Entry, Execute, PageMarks, Refusal, Request, Response};
+use crate::actor::{Actor, Instant, Now, Outbox};
+use crate::app::{Apps, Effects};
+use crate::id::{Epoch, NodeId, PartitionId, Seat};
+use crate::peer::{Entry, PageMarks, Refusal, Request, Response};
 use crate::rare::{Mark, reached, switched_on};
-use crate::record::{Record, RecordRef, Version};
+use crate::record::RecordRef;
 use crate::ring::Ring;
 use crate::storage::{Change, PersistedPlace};
 use collect::Collector;
@@ -58,9 +57,6 @@ use page::Page;
 use place::ReplicaPlace;
 use pull::Pull;
 
-/// Records examined in one expiry sweep, and the pause between sweeps.
-const SWEEP_RECORDS_MAX: usize = 256;
-const SWEEP_PAUSE: Duration = Duration::from_millis(100);
 /// A listing counts as abandoned after it is idle for one to two times this interval.
 const LISTING_PAUSE: Duration = Duration::from_secs(5);
 
@@ -249,128 +245,6 @@ impl ReplicaStore {
         Response::Refused(Refusal::Recovering)
     }
 
-    fn execute(
-        &mut self,
-        now: Now,
-        execute: &Execute,
-        out: &mut Outbox<Out>,
-    ) -> Result<Response, NotDone> {
-        if !self.place.is_whole() {
-            let plan = self.apps.plan(execute.app, &execute.command);
-            let plan = plan.map_err(|no| no.refusal(|panic| out.push(Out::Panicked(panic))));
-            let begins = |wants| out.push(Out::Wants(wants));
-            self.place.check_count(plan?.n, begins)?;
-        }
-        let grant = match execute.stamp {
-            Some(stamp) => Grant::Write(stamp),
-            None if !self.place.counts() => {
-                reached(Mark::RecoveringAsked);
-                return Err(Refusal::Recovering.into());
-            }
-            None => Grant::Read,
-        };
-        let reply = self.run(now, execute.app, &execute.command, grant, execute.wants_seen, out)?;
-        let counts = match execute.stamp {
-            Some(stamp) if !self.effects.has_looked.get() => self.place.counts_for(stamp.epoch),
-            Some(_) | None => self.place.counts(),
-        };
-        if let Some(by) = self.effects.superseded {
-            reached(Mark::Superseded);
-            return Ok(self.answer_if(counts, Response::Superseded { by }));
-        }
-        let writes = std::mem::take(&mut self.effects.writes);
-        let merged = self.merge(&writes, Watermark::NONE);
-        self.effects.writes = writes;
-        merged?;
-        let seen = self.effects.take_seen();
-        Ok(self.answer_if(counts, Response::Executed { reply, seen }))
-    }
-
-    fn lead(
-        &mut self,
-        now: Now,
-        app: AppId,
-        command: &Bytes,
-        stamp: Version,
-        as_primary: bool,
-        out: &mut Outbox<Out>,
-    ) -> Result<ExecutedAndReplicated, NotDone> {
-        let past_fence =
-            Version { stamp: stamp.stamp.max(self.collector.marks.fence.stamp), ..stamp };
-        let grant = if as_primary {
-            Grant::ExecuteAndReplicate(past_fence)
-        } else {
-            Grant::WriteBehind(stamp)
-        };
-        let reply = self.run(now, app, command, grant, as_primary, out)?;
-        // The write is below the fence. The coordinator learns that when it sends it to all owners.
-        if self.effects.superseded.is_some() {
-            return Err(Refusal::NotReady.into());
-        }
-        let records = std::mem::take(&mut self.effects.writes);
-        let seen = seen::entries(self.effects.take_seen()).unwrap_or_default();
-        let is_written = |key: &Bytes| records.iter().any(|entry| entry.key == *key);
-        let read = seen.into_iter().map(|(key, _)| key).filter(|key| !is_written(key));
-        let read = Page::of(self.table.as_ref(), read).into_records();
-        let read = read.map_err(|miss| self.abandon(app, miss))?;
-        self.merge(&records, Watermark::NONE)?;
-        Ok(ExecutedAndReplicated { reply, records, read, latest: self.effects.latest })
-    }
-
-    fn run(
-        &mut self,
-        now: Now,
-        app: AppId,
-        command: &Bytes,
-        grant: Grant,
-        wants_seen: bool,
-        out: &mut Outbox<Out>,
-    ) -> Result<Bytes, NotDone> {
-        self.effects.clear();
-        let handler = self.apps.get_mut(app).ok_or(Refusal::UnknownApp)?;
-        let epoch = self.place.layout_epoch();
-        let mut records = Records {
-            table: self.table.as_ref(),
-            effects: &mut self.effects,
-            app,
-            grant,
-            wants_seen,
-            notes_scans: false,
-            wall: now.wall,
-            epoch,
-            marks: &self.collector.marks,
-        };
-        let outcome = catch_unwind(AssertUnwindSafe(|| handler.execute(&mut records, command)));
-        if let Some(miss) = self.effects.miss.get_mut().take() {
-            return Err(self.abandon(app, miss));
-        }
-        let reply = match outcome {
-            Ok(reply) => reply.map_err(|_| Refusal::BadCommand)?,
-            Err(panic) => {
-                reached(Mark::AppPanicked);
-                let (name, message) = (handler.name(), text_of(panic.as_ref()));
-                out.push(Out::Panicked(AppPanic { app: name, command: command.clone(), message }));
-                // The app's own state may be inconsistent.
-                self.apps.renew(app, &self.spare_apps);
-                return Err(Refusal::Panicked.into());
-            }
-        };
-        match self.effects {
-            Effects { has_misread: true, .. } => Err(Refusal::UnreadableRecord.into()),
-            Effects { has_overstepped: true, .. } => Err(Refusal::BadCommand.into()),
-            Effects { .. } => {
-                self.check_room(&self.effects.writes, Room::Free)?;
-                Ok(reply)
-            }
-        }
-    }
-
-    /// Resets an app's own state after a command that must run again.
-    fn abandon(&mut self, app: AppId, miss: CacheMiss) -> NotDone {
-        self.apps.renew(app, &self.spare_apps);
-        NotDone::Missed(miss)
-    }
-
     /// The records under `keys`, in that order, as many as fit in one response.
     fn fetch(&self, keys: &[Bytes]) -> Result<Vec<Entry>, CacheMiss> {
         let mut page = Page::default();
@@ -421,48 +295,6 @@ impl ReplicaStore {
             self.clear();
             out.push(Out::Orphaned(false));
         }
-    }
-
-    /// Turns expired records, a bounded number at a time, into tombstones of the same freshness.
-    ///
-    /// They cannot just be removed: another replica may hold an older value that does not expire.
-    fn sweep(&mut self, wall: Wall) {
-        let from = self.sweep_after.take();
-        let from = from.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
-        let mut expired = Vec::new();
-        let mut looked_at = 0;
-        let mut last = None;
-        self.table.scan(from, &mut |key, record| {
-            if looked_at == SWEEP_RECORDS_MAX {
-                return ControlFlow::Break(());
-            }
-            looked_at += 1;
-            let early = Duration::from_secs(if crate::planted!("swept-too-early") { 2 } else { 0 });
-            if record.value.is_some() && record.freshness.is_expired(wall.after(early)) {
-                let record = Record { freshness: record.freshness, value: None };
-                expired.push((Box::<[u8]>::from(key), record));
-            }
-            if looked_at == SWEEP_RECORDS_MAX {
-                last = Some(Box::from(key));
-            }
-            ControlFlow::Continue(())
-        });
-        self.expired += expired.len() as u64;
-        for (key, record) in expired {
-            reached(Mark::Swept);
-            if self.collector.marks.collected.covers(record.freshness) {
-                self.collect(key.into());
-                continue;
-            }
-            self.collector.see(record.view());
-            self.table.put(&key, record.view());
-            self.note(|| Entry { key: key.into(), record });
-        }
-        self.sweep_after = last;
-    }
-
-    fn next_sweep(&self, now: Now) -> Option<Instant> {
-        (self.table.stats().expiring > 0).then(|| now.tick + SWEEP_PAUSE)
     }
 
     fn next_end_of_listings(&self, now: Now) -> Option<Instant> {

@@ -1,0 +1,141 @@
+//! Runs an app's command on a replica's records, and stores its writes.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use bytes::Bytes;
+
+use crate::actor::{Now, Outbox};
+use crate::app::{AppPanic, Effects, Grant, Records, seen};
+use crate::id::AppId;
+use crate::panic::text_of;
+use crate::peer::{Execute, Refusal, Response};
+use crate::rare::{Mark, reached};
+use crate::record::Version;
+use crate::replica::page::Page;
+use crate::replica::{
+    CacheMiss, ExecutedAndReplicated, NotDone, Out, ReplicaStore, Room, Watermark,
+};
+
+impl ReplicaStore {
+    pub(super) fn execute(
+        &mut self,
+        now: Now,
+        execute: &Execute,
+        out: &mut Outbox<Out>,
+    ) -> Result<Response, NotDone> {
+        if !self.place.is_whole() {
+            let plan = self.apps.plan(execute.app, &execute.command);
+            let plan = plan.map_err(|no| no.refusal(|panic| out.push(Out::Panicked(panic))));
+            let begins = |wants| out.push(Out::Wants(wants));
+            self.place.check_count(plan?.n, begins)?;
+        }
+        let grant = match execute.stamp {
+            Some(stamp) => Grant::Write(stamp),
+            None if !self.place.counts() => {
+                reached(Mark::RecoveringAsked);
+                return Err(Refusal::Recovering.into());
+            }
+            None => Grant::Read,
+        };
+        let reply = self.run(now, execute.app, &execute.command, grant, execute.wants_seen, out)?;
+        let counts = match execute.stamp {
+            Some(stamp) if !self.effects.has_looked.get() => self.place.counts_for(stamp.epoch),
+            Some(_) | None => self.place.counts(),
+        };
+        if let Some(by) = self.effects.superseded {
+            reached(Mark::Superseded);
+            return Ok(self.answer_if(counts, Response::Superseded { by }));
+        }
+        let writes = std::mem::take(&mut self.effects.writes);
+        let merged = self.merge(&writes, Watermark::NONE);
+        self.effects.writes = writes;
+        merged?;
+        let seen = self.effects.take_seen();
+        Ok(self.answer_if(counts, Response::Executed { reply, seen }))
+    }
+
+    pub(super) fn lead(
+        &mut self,
+        now: Now,
+        app: AppId,
+        command: &Bytes,
+        stamp: Version,
+        as_primary: bool,
+        out: &mut Outbox<Out>,
+    ) -> Result<ExecutedAndReplicated, NotDone> {
+        let past_fence =
+            Version { stamp: stamp.stamp.max(self.collector.marks.fence.stamp), ..stamp };
+        let grant = if as_primary {
+            Grant::ExecuteAndReplicate(past_fence)
+        } else {
+            Grant::WriteBehind(stamp)
+        };
+        let reply = self.run(now, app, command, grant, as_primary, out)?;
+        // The write is below the fence. The coordinator learns that when it sends it to all owners.
+        if self.effects.superseded.is_some() {
+            return Err(Refusal::NotReady.into());
+        }
+        let records = std::mem::take(&mut self.effects.writes);
+        let seen = seen::entries(self.effects.take_seen()).unwrap_or_default();
+        let is_written = |key: &Bytes| records.iter().any(|entry| entry.key == *key);
+        let read = seen.into_iter().map(|(key, _)| key).filter(|key| !is_written(key));
+        let read = Page::of(self.table.as_ref(), read).into_records();
+        let read = read.map_err(|miss| self.abandon(app, miss))?;
+        self.merge(&records, Watermark::NONE)?;
+        Ok(ExecutedAndReplicated { reply, records, read, latest: self.effects.latest })
+    }
+
+    pub(super) fn run(
+        &mut self,
+        now: Now,
+        app: AppId,
+        command: &Bytes,
+        grant: Grant,
+        wants_seen: bool,
+        out: &mut Outbox<Out>,
+    ) -> Result<Bytes, NotDone> {
+        self.effects.clear();
+        let handler = self.apps.get_mut(app).ok_or(Refusal::UnknownApp)?;
+        let epoch = self.place.layout_epoch();
+        let mut records = Records {
+            table: self.table.as_ref(),
+            effects: &mut self.effects,
+            app,
+            grant,
+            wants_seen,
+            notes_scans: false,
+            wall: now.wall,
+            epoch,
+            marks: &self.collector.marks,
+        };
+        let outcome = catch_unwind(AssertUnwindSafe(|| handler.execute(&mut records, command)));
+        if let Some(miss) = self.effects.miss.get_mut().take() {
+            return Err(self.abandon(app, miss));
+        }
+        let reply = match outcome {
+            Ok(reply) => reply.map_err(|_| Refusal::BadCommand)?,
+            Err(panic) => {
+                reached(Mark::AppPanicked);
+                let (name, message) = (handler.name(), text_of(panic.as_ref()));
+                out.push(Out::Panicked(AppPanic { app: name, command: command.clone(), message }));
+                // The app's own state may be inconsistent.
+                self.apps.renew(app, &self.spare_apps);
+                return Err(Refusal::Panicked.into());
+            }
+        };
+        match self.effects {
+            Effects { has_misread: true, .. } => Err(Refusal::UnreadableRecord.into()),
+            Effects { has_overstepped: true, .. } => Err(Refusal::BadCommand.into()),
+            Effects { .. } => {
+                self.check_room(&self.effects.writes, Room::Free)?;
+                Ok(reply)
+            }
+        }
+    }
+
+    /// Resets an app's own state after a command that must run again.
+    fn abandon(&mut self, app: AppId, miss: CacheMiss) -> NotDone {
+        self.apps.renew(app, &self.spare_apps);
+        NotDone::Missed(miss)
+    }
+}
