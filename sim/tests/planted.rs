@@ -176,6 +176,14 @@ each_is_found! {
     touch_revives_is_found: "touch-revives",
     full_is_asked_again_is_found: "full-is-asked-again",
     serves_and_denies_it_is_found: "serves-and-denies-it",
+    hint_dropped_at_replacement_is_found: "hint-dropped-at-replacement",
+    hint_deleted_when_sent_is_found: "hint-deleted-when-sent",
+    hint_counted_as_strict_is_found: "hint-counted-as-strict",
+    hint_during_handoff_is_found: "hint-during-handoff",
+    fence_passes_hints_is_found: "fence-passes-hints",
+    hint_below_the_fence_is_found: "hint-below-the-fence",
+    evicted_without_a_tombstone_is_found: "evicted-without-a-tombstone",
+    evicts_beyond_the_cache_is_found: "evicts-beyond-the-cache",
 }
 
 /// The path of a bug's saved shrunk schedule.

@@ -242,6 +242,10 @@ transfers:
   # The exchange copies every record to all owners. So it is off if the n of a namespace is less than
   # ring.replicas, unless this is true.
   fill_all_owners: false
+  # For sloppy namespaces. A node takes no more hints for a partition when it has held some for this
+  # long, and none at all while its hints take this much memory. It never drops a hint that it took.
+  hint_window_ms: 600000
+  hint_bytes_max: 67108864
 
 data:
   # The directory in which the node persists its records and its votes on the ring. It must not be
@@ -313,6 +317,12 @@ namespaces:
     w: null
     # The time to live of records written without one. null means that they never expire.
     ttl_ms: null
+    # Whether other nodes acknowledge a write or a delete when fewer than w owners answer. They keep it
+    # as a hint until the owners have it. Reads may miss it until then.
+    sloppy: false
+    # Whether keys are evicted when the records of a node take 75 % of data.memory_bytes_max: first
+    # those that were not read lately, and of these the ones that expire first.
+    cache: false
 
 fronts:
   # Limits, applied to each front separately.

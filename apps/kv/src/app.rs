@@ -219,6 +219,19 @@ impl App for Kv {
         self.namespaces.replica_counts()
     }
 
+    fn cache_prefixes(&self) -> Vec<Vec<u8>> {
+        self.namespaces.caches().iter().map(|cache| record_key(cache, b"").to_vec()).collect()
+    }
+
+    fn has_sloppy_writes(&self) -> bool {
+        !self.namespaces.sloppy().is_empty()
+    }
+
+    fn is_sloppy(&self, command: &Command) -> bool {
+        matches!(command.action, Action::Put { .. } | Action::Delete { .. })
+            && self.namespaces.sloppy().contains(&command.namespace)
+    }
+
     fn handle(&mut self, records: &mut Records<'_>, command: Command) -> Reply {
         let namespace = &command.namespace;
         match command.action {

@@ -55,6 +55,8 @@ pub struct Written {
     pub existed: bool,
     /// The value's expiry time, if any.
     pub expires: Option<Expiry>,
+    /// How many acknowledgements were hints. Zero unless the namespace is sloppy.
+    pub hints: u8,
 }
 
 /// There is no such namespace.
@@ -137,7 +139,7 @@ impl KvClient {
     /// Deletes a value.
     pub async fn delete(&self, key: impl Into<Bytes>) -> Result<Written, Failure> {
         let action = Action::Delete { key: key.into() };
-        written(self.ask(action, self.deadline()).await?, None)
+        self.write(action, None, self.deadline()).await
     }
 
     /// Changes a value's expiry time. Returns false if the key has no value.
@@ -243,7 +245,7 @@ impl KvClient {
         let Found { value, version, .. } = found.clone();
         let deadline = deadline + self.timeout_for(value.len()) - self.timeout_for(0);
         let action = Action::Touch { key, version, value, expires };
-        written(self.ask(action, deadline).await?, expires)?;
+        self.write(action, expires, deadline).await?;
         Ok(Some(found))
     }
 
@@ -261,7 +263,22 @@ impl KvClient {
         deadline: Instant,
     ) -> Result<Written, Failure> {
         let action = Action::Put { key, value, expires };
-        written(self.ask(action, deadline).await?, expires)
+        self.write(action, expires, deadline).await
+    }
+
+    async fn write(
+        &self,
+        action: Action,
+        expires: Option<Expiry>,
+        deadline: Instant,
+    ) -> Result<Written, Failure> {
+        let action = if long_key::is_long(&action) { long_key::kept(action) } else { action };
+        match self.handle.ask_counting_hints(self.command(action), time_left(deadline)).await? {
+            (Reply::Done { version, existed }, hints) => {
+                Ok(Written { version, existed, expires, hints })
+            }
+            (reply, _) => Err(unexpected(&reply)),
+        }
     }
 
     async fn ask(&self, action: Action, deadline: Instant) -> Result<Reply, Failure> {
@@ -272,10 +289,11 @@ impl KvClient {
     }
 
     async fn ask_as_kept(&self, action: Action, deadline: Instant) -> Result<Reply, Failure> {
-        let Self { namespace, quorum, .. } = self;
-        let command = Command { namespace: namespace.clone(), quorum: *quorum, action };
-        let timeout = deadline.saturating_duration_since(Instant::now());
-        self.handle.ask_within(command, timeout).await
+        self.handle.ask_within(self.command(action), time_left(deadline)).await
+    }
+
+    fn command(&self, action: Action) -> Command {
+        Command { namespace: self.namespace.clone(), quorum: self.quorum, action }
     }
 
     fn deadline(&self) -> Instant {
@@ -301,11 +319,8 @@ impl KvClient {
     }
 }
 
-fn written(reply: Reply, expires: Option<Expiry>) -> Result<Written, Failure> {
-    match reply {
-        Reply::Done { version, existed } => Ok(Written { version, existed, expires }),
-        reply => Err(unexpected(&reply)),
-    }
+fn time_left(deadline: Instant) -> Duration {
+    deadline.saturating_duration_since(Instant::now())
 }
 
 fn count(reply: Reply) -> Result<u64, Failure> {

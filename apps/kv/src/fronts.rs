@@ -177,10 +177,10 @@ impl Serving {
         namespace: Namespace,
     ) {
         let metrics = Arc::new(resp::metrics());
-        let settings = *handle.app().namespaces().settings(&namespace);
+        let namespaces = handle.app().namespaces();
         let bounds = (config.limits, config.grace());
         let counted = Arc::clone(&metrics);
-        let front = resp::Front::new(redis, namespace, settings, bounds, address, counted);
+        let front = resp::Front::new(redis, namespace, namespaces, bounds, address, counted);
         front.watch();
         let (front, node) = (Arc::new(front), handle.clone());
         self.open(handle, listener, metrics, (resp::FULL, 0), move |arrival| {

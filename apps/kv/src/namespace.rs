@@ -1,6 +1,6 @@
 //! Namespaces: each with its own replicas, quorums and time to live.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU8;
 use std::time::Duration;
 
@@ -79,6 +79,8 @@ impl Settings {
 pub struct Namespaces {
     fallback: Settings,
     named: BTreeMap<Namespace, Settings>,
+    sloppy: BTreeSet<Namespace>,
+    caches: BTreeSet<Namespace>,
 }
 
 impl Namespaces {
@@ -87,7 +89,32 @@ impl Namespaces {
     #[must_use]
     pub fn new(named: BTreeMap<Namespace, Settings>) -> Self {
         let fallback = named.get(&Namespace::default()).copied().unwrap_or_default();
-        Self { fallback, named }
+        Self { fallback, named, ..Self::default() }
+    }
+
+    /// Gives these namespaces a sloppy write quorum: when too few owners answer, other nodes
+    /// acknowledge a write or a delete, and hand it off later.
+    #[must_use]
+    pub fn with_sloppy(self, sloppy: impl IntoIterator<Item = Namespace>) -> Self {
+        Self { sloppy: sloppy.into_iter().collect(), ..self }
+    }
+
+    /// Makes these namespaces caches: their keys are evicted when a node is short of memory.
+    #[must_use]
+    pub fn with_caches(self, caches: impl IntoIterator<Item = Namespace>) -> Self {
+        Self { caches: caches.into_iter().collect(), ..self }
+    }
+
+    /// The namespaces with a sloppy write quorum.
+    #[must_use]
+    pub fn sloppy(&self) -> &BTreeSet<Namespace> {
+        &self.sloppy
+    }
+
+    /// The namespaces that are caches.
+    #[must_use]
+    pub fn caches(&self) -> &BTreeSet<Namespace> {
+        &self.caches
     }
 
     /// Whether there is such a namespace.

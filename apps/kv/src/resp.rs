@@ -66,7 +66,7 @@ use crate::fronts::budget::Budget;
 use crate::fronts::config::{Limits, RedisConfig};
 use crate::fronts::listener::Arrival;
 use crate::fronts::metrics::Metrics;
-use crate::namespace::{Namespace, Settings};
+use crate::namespace::{Namespace, Namespaces, Settings};
 use clients::Clients;
 use errors::Errors;
 use events::Events;
@@ -76,6 +76,8 @@ use pace::Pace;
 pub(crate) struct Front {
     namespace: Namespace,
     settings: Settings,
+    /// Redis's name for what happens to the namespace when memory is short.
+    eviction_policy: &'static str,
     limits: Limits,
     allows_flush: bool,
     idle_timeout: Option<Duration>,
@@ -103,14 +105,18 @@ impl Front {
     pub(crate) fn new(
         config: &RedisConfig,
         namespace: Namespace,
-        settings: Settings,
+        namespaces: &Namespaces,
         (limits, grace): (Limits, Duration),
         address: SocketAddr,
         metrics: Arc<Metrics>,
     ) -> Self {
         Self {
+            settings: *namespaces.settings(&namespace),
+            eviction_policy: match namespaces.caches().contains(&namespace) {
+                true => "allkeys-lru",
+                false => "noeviction",
+            },
             namespace,
-            settings,
             limits,
             allows_flush: config.allow_flush,
             idle_timeout: config.idle_timeout_ms.map(Duration::from_millis),

@@ -104,6 +104,30 @@ pub trait App: Clone + Send + 'static {
         let _ = command;
         answers.freshest
     }
+
+    /// The prefixes of the keys whose records are a **cache**. A node that is short of memory evicts
+    /// such records, on all owners: first those that were not read lately, and of these the ones that
+    /// expire first. An evicted key has no value, like an expired one.
+    fn cache_prefixes(&self) -> Vec<Vec<u8>> {
+        Vec::new()
+    }
+
+    /// Whether the app has writes with a **sloppy quorum**; see [`App::is_sloppy`]. All nodes must
+    /// give the same answer.
+    fn has_sloppy_writes(&self) -> bool {
+        false
+    }
+
+    /// Whether other nodes may acknowledge this [`Plan::write`] when too few owners answer. Asked
+    /// only if the app [has sloppy writes](App::has_sloppy_writes).
+    ///
+    /// Such a node runs the command without the partition's records, and keeps its writes as a
+    /// **hint** until the owners have them. It refuses a command that reads or scans. Reads may
+    /// miss the write until the hint is handed off.
+    fn is_sloppy(&self, command: &Self::Command) -> bool {
+        let _ = command;
+        true
+    }
 }
 
 /// The replicas' replies to one command.

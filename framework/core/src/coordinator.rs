@@ -6,6 +6,7 @@
 //! because the ring is changing waits here and is retried (see `parked.rs`).
 
 mod begin;
+mod cache;
 mod forward;
 mod latency;
 mod message;
@@ -17,6 +18,7 @@ mod read;
 mod repair;
 mod seal;
 mod silent;
+mod sloppy;
 mod timers;
 mod unconfirmed;
 mod write;
@@ -85,6 +87,8 @@ pub struct Counters {
     pub parked: u64,
     /// Commands rejected by the in-flight limits.
     pub overloaded: u64,
+    /// Sloppy writes that were acknowledged with at least one hint.
+    pub hinted_writes: u64,
 }
 
 impl Counters {
@@ -96,6 +100,7 @@ impl Counters {
         self.forwarded += other.forwarded;
         self.parked += other.parked;
         self.overloaded += other.overloaded;
+        self.hinted_writes += other.hinted_writes;
     }
 }
 
@@ -118,6 +123,8 @@ pub struct Coordinator {
     node: NodeId,
     settings: Settings,
     apps: Apps,
+    has_sloppy_writes: bool,
+    cache_prefixes: Vec<Bytes>,
     view: View,
     clock: Clock,
     ids: RequestIds,
@@ -149,6 +156,8 @@ impl Coordinator {
             seat,
             node,
             settings,
+            has_sloppy_writes: apps.have_sloppy_writes(),
+            cache_prefixes: apps.cache_prefixes(),
             apps,
             view: View::default(),
             clock: Clock::default(),
@@ -232,7 +241,7 @@ impl Coordinator {
     ) {
         match self.admit(&ask) {
             Ok(ring) => self.start(now, client, ask, stamp, &ring, out),
-            Err(failure) => finish(client, Err(failure), out),
+            Err(failure) => finish(client, Err(failure), 0, out),
         }
     }
 
@@ -277,7 +286,9 @@ impl Coordinator {
             self.clients.remove(&op.client);
         }
         self.panics.drain(..).for_each(|panic| out.push(Out::Panicked(panic)));
-        finish(op.client, result.map_err(|failure| op.failed_at_last(failure)), out);
+        let hints = if result.is_ok() { op.hints() } else { 0 };
+        self.counters.hinted_writes += u64::from(hints > 0);
+        finish(op.client, result.map_err(|failure| op.failed_at_last(failure)), hints, out);
     }
 
     fn next_id(&mut self) -> RequestId {
@@ -350,9 +361,9 @@ impl Coordinator {
     }
 }
 
-fn finish(client: Client, result: Result<Bytes, Failure>, out: &mut Outbox<Out>) {
+fn finish(client: Client, result: Result<Bytes, Failure>, hints: u8, out: &mut Outbox<Out>) {
     out.push(match client {
-        Client::Caller(caller) => Out::Reply { caller, result },
+        Client::Caller(caller) => Out::Reply { caller, result, hints },
         Client::Peer(to, id) => Out::Respond { to, id, response: Response::Forwarded(result) },
     });
 }
@@ -377,6 +388,7 @@ impl Actor for Coordinator {
             In::Abandon(whose) => self.abandon(whose, out),
             In::Answer { from, id, response } => self.answer(now, from, id, response, out),
             In::ExecutedAndReplicated { id, outcome } => self.led(now, id, outcome, out),
+            In::Evicted { partition, records } => self.share_evictions(partition, &records, out),
             In::Undelivered { to, id, may_have_arrived } => {
                 self.undelivered(now, to, id, may_have_arrived, out);
             }

@@ -5,8 +5,10 @@
 //! Both stay within the limits of [`transfer`].
 //!
 //! Owners also compare their records periodically, and fetch what they lack ([`exchange`]).
+//! Before they collect tombstones, they [`poll`] the nodes that may hold hints.
 
 pub mod exchange;
 pub mod incoming;
 pub mod outgoing;
+pub mod poll;
 pub mod transfer;

@@ -157,7 +157,8 @@ pub enum Request {
         /// Whether the sender is a restarted owner, which may also lack records of the receiver.
         asks_back: bool,
     },
-    /// Report which records of the sender, a former owner, this replica lacks.
+    /// Report which records of the sender, a former owner, this replica lacks. From a coordinator:
+    /// these keys of a cache were read at other owners.
     Offer {
         /// Which partition.
         partition: PartitionId,

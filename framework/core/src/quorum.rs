@@ -214,6 +214,12 @@ impl Tally {
         Self { failed: self.failed.and(self.open()), ..self }
     }
 
+    /// A copy for a sloppy quorum: any `wanted` of `count` replicas suffice.
+    #[must_use]
+    pub fn widened(self, count: u8, wanted: u8) -> Self {
+        Self { quorums: Quorums::among(count, Need::exactly(wanted)), ..self }
+    }
+
     /// Whether replica `index` may still answer.
     #[must_use]
     pub fn is_open(&self, index: u8) -> bool {

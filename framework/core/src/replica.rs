@@ -12,7 +12,9 @@ mod changes;
 mod collect;
 mod counts;
 mod digest;
+mod eviction;
 mod execute;
+mod hints;
 mod memory;
 mod message;
 mod page;
@@ -37,7 +39,7 @@ pub use memory::MemoryTable;
 pub use message::{ExecutedAndReplicated, In, Origin, Out, PageSource, TransferRequest, Wants};
 pub use page::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX, bytes_in};
 pub use pull::PullState;
-pub use room::Room;
+pub use room::{Pressure, Room};
 pub use table::{
     CacheMiss, HeldRecord, HeldValue, Replaces, SLOTS, Table, TableStats, Visit, slot,
 };
@@ -53,6 +55,7 @@ use crate::record::RecordRef;
 use crate::ring::Ring;
 use crate::storage::{Change, PersistedPlace};
 use collect::Collector;
+use hints::Hints;
 use page::Page;
 use place::ReplicaPlace;
 use pull::Pull;
@@ -74,11 +77,15 @@ pub struct ReplicaStore {
     sweep_after: Option<Box<[u8]>>,
     /// The number of expired values swept.
     expired: u64,
+    /// The key at which the next sample for eviction begins; `None` for the first key.
+    eviction_hand: Option<Bytes>,
+    evicted_keys: u64,
     listings_end_at: Option<Instant>,
     /// The changes to persist, if persistence is on, and the last persisted place.
     changes: Option<Vec<Change>>,
     persisted: PersistedPlace,
-    room: Room,
+    pressure: Pressure,
+    hints: Hints,
     collector: Collector,
     /// The pulls in progress, by the owner that they are from.
     pulls: BTreeMap<Seat, Pull>,
@@ -123,22 +130,30 @@ impl ReplicaStore {
             sweep_at: None,
             sweep_after: None,
             expired: 0,
+            eviction_hand: None,
+            evicted_keys: 0,
             listings_end_at: None,
             changes: None,
             persisted: PersistedPlace::default(),
-            room: Room::Free,
+            pressure: Pressure::NONE,
+            hints: Hints::default(),
             collector: Collector::default(),
             pulls: BTreeMap::new(),
         }
     }
 
-    /// The table's statistics, including the number of expired values.
+    /// The table's statistics, with the replica's own counts.
     #[must_use]
     pub fn stats(&self) -> TableStats {
+        let table = self.table.stats();
         TableStats {
             expired: self.expired,
+            evicted_keys: self.evicted_keys,
             collected: self.collector.removed,
-            ..self.table.stats()
+            hints_stored: self.hints.stored,
+            hints_refused: self.hints.refused,
+            hint_bytes: if self.has_hints() { table.memory_bytes() } else { 0 },
+            ..table
         }
     }
 
@@ -181,7 +196,10 @@ impl ReplicaStore {
         request: &Request,
         out: &mut Outbox<Out>,
     ) -> Result<Response, NotDone> {
-        self.place.check(epoch)?;
+        match self.place.check(epoch) {
+            Err(Refusal::NotOwner) => return self.answer_as_fallback(now, request, out),
+            checked => checked?,
+        }
         // A write may arrive twice, and must not be executed after it was rejected.
         if !request.writes() && switched_on(Mark::ReadRefused) {
             return Err(Refusal::NotReady.into());
@@ -279,7 +297,12 @@ impl ReplicaStore {
 
     fn set_ring(&mut self, now: Now, ring: Arc<Ring>, out: &mut Outbox<Out>) {
         let was_orphaned = self.is_orphaned();
+        self.restart_poll();
         if self.place.set_ring(ring, self.may_hold_obsolete()) {
+            if self.hints.since.is_some() && crate::planted!("hint-dropped-at-replacement") {
+                self.clear();
+            }
+            self.hints.since.take_if(|_| !self.place.is_outsider());
             self.pulls.clear();
             self.restart_collector(now, out);
             if was_orphaned && !self.is_orphaned() {
@@ -310,6 +333,9 @@ impl Actor for ReplicaStore {
         match input {
             In::Ring(ring) => self.set_ring(now, ring, out),
             In::Request { from, id, epoch, ref request } => {
+                if let (Request::Offer { held, .. }, false) = (request, id.is_background()) {
+                    self.mark_read(held);
+                }
                 let answer = |response| Out::Answer { to: from, id, response };
                 match self.answer(now, from, epoch, request, out) {
                     Ok(response) => out.push(answer(response)),
@@ -357,6 +383,7 @@ impl Actor for ReplicaStore {
                 self.note_filled(now, out);
             }
             In::Leads(counts) => self.place.set_leads(counts),
+            In::Polled(fence) => self.end_poll(now, fence, out),
             In::Drop => self.drop_all(out),
         }
         self.plan_fence(now);

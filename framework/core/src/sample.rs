@@ -119,6 +119,46 @@ impl App for Notes {
     }
 }
 
+/// [`Notes`] with sloppy writes, whose notes are a cache if their keys begin with `cached`.
+#[derive(Clone)]
+struct LooseNotes;
+
+impl App for LooseNotes {
+    const NAME: &'static str = Notes::NAME;
+    type Command = Note;
+    type Reply = Option<u64>;
+
+    fn key(note: &Note) -> Key {
+        Notes::key(note)
+    }
+
+    fn plan(&self, note: &Note) -> Plan {
+        Notes.plan(note)
+    }
+
+    fn handle(&mut self, records: &mut Records<'_>, note: Note) -> Option<u64> {
+        Notes.handle(records, note)
+    }
+
+    fn cache_prefixes(&self) -> Vec<Vec<u8>> {
+        vec![b"cached".to_vec()]
+    }
+
+    fn has_sloppy_writes(&self) -> bool {
+        true
+    }
+
+    fn is_sloppy(&self, note: &Note) -> bool {
+        !matches!(note, Note::Set(key, _) if key == "strict")
+    }
+}
+
+pub fn loose_apps() -> Apps {
+    let mut apps = Apps::new();
+    apps.add(LooseNotes).unwrap();
+    apps
+}
+
 pub const APP: &str = Notes::NAME;
 
 pub fn apps() -> Apps {

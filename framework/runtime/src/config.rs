@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use peer_ring_core::app::Apps;
 use peer_ring_core::handoff::transfer;
 use peer_ring_core::id::{BadName, NodeName, check_name};
 use peer_ring_core::membership::Sighting;
@@ -285,6 +286,17 @@ impl Config {
             }
             Some(_) | None => Ok(()),
         }
+    }
+
+    /// Checks that the exchange runs if one of `apps` relies on it.
+    pub(crate) fn check_apps(&self, apps: &Apps) -> Result<(), ConfigError> {
+        let exchanges = self.transfers.exchanges(self.ring.replicas.into(), &apps.replica_counts());
+        if exchanges || !apps.need_exchange() {
+            return Ok(());
+        }
+        let problem = "caches and sloppy writes need the exchange, which is off if exchange_every is \
+            0, or if an app has fewer replicas than the ring and fill_all_owners is not set";
+        Err(ConfigError { field: "transfers", problem: problem.to_owned() })
     }
 
     /// Checks that this node's settings agree with its own entry in `members`.

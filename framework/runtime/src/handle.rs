@@ -9,7 +9,7 @@ use actix::Addr;
 use actix::prelude::SendError;
 use actix_rt::ArbiterHandle;
 use futures::channel::oneshot;
-use futures::{StreamExt, stream};
+use futures::{StreamExt, TryFutureExt, stream};
 use peer_ring_core::actor::Wall;
 use peer_ring_core::app::AppPanic;
 use peer_ring_core::app::{App, encode};
@@ -107,7 +107,7 @@ impl<A: App> Handle<A> {
         };
         let run = |partition| {
             let ask = Ask { key: partitions.start(partition), ..ask.clone() };
-            self.run_at(self.shard_for(ask.key), ask)
+            self.run_at(self.shard_for(ask.key), ask).map_ok(|(reply, _)| reply)
         };
         stream::iter(partitions.iter().map(run)).buffered(PARTITIONS_AT_ONCE).collect().await
     }
@@ -125,17 +125,31 @@ impl<A: App> Handle<A> {
         self.run(&command, Some(timeout)).await
     }
 
+    /// As [`Handle::ask_within`], and also returns how many acknowledgements were hints. That is zero
+    /// unless the command [is sloppy](App::is_sloppy).
+    ///
+    /// # Errors
+    /// [`Failure`] gives the cause, and whether the command may have taken effect.
+    pub async fn ask_counting_hints(
+        &self,
+        command: A::Command,
+        timeout: Duration,
+    ) -> Result<(A::Reply, u8), Failure> {
+        let (shard, ask) = self.prepare(&command, Some(timeout))?;
+        self.run_at(shard, ask).await
+    }
+
     async fn run(
         &self,
         command: &A::Command,
         timeout: Option<Duration>,
     ) -> Result<A::Reply, Failure> {
         let (shard, ask) = self.prepare(command, timeout)?;
-        self.run_at(shard, ask).await
+        self.run_at(shard, ask).await.map(|(reply, _)| reply)
     }
 
-    /// Runs a command at its shard, and waits for its reply.
-    async fn run_at(&self, shard: usize, ask: Ask) -> Result<A::Reply, Failure> {
+    /// Runs a command at its shard, and waits for its reply and its number of hints.
+    async fn run_at(&self, shard: usize, ask: Ask) -> Result<(A::Reply, u8), Failure> {
         let may_have_happened = ask.plan.writes();
         let (sender, receiver) = oneshot::channel();
         let caller = self.shared.next_caller();
@@ -147,7 +161,8 @@ impl<A: App> Handle<A> {
         let mut waiting = CancelGuard { shard, caller, is_over: false };
         let answer = receiver.await;
         waiting.is_over = true;
-        decode_reply(answer.unwrap_or(Err(Failure::Stopping { may_have_happened })))
+        let (answer, hints) = answer.map_err(|_| Failure::Stopping { may_have_happened })?;
+        Ok((decode_reply(answer)?, hints))
     }
 
     /// Creates a client for one connection. A client can have many commands in flight.

@@ -182,6 +182,7 @@ impl<A: App + Sync> Builder<A> {
             None => Config::new("n1").expect("that is a name"),
         };
         config.check()?;
+        config.check_apps(&self.apps)?;
         let listen_error = |source| StartError::Listen { address: config.listen, source };
         let listener = links::bind(config.listen).map_err(listen_error)?;
         let listens_at = listener.local_addr().map_err(listen_error)?;

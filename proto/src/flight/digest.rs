@@ -50,12 +50,12 @@ impl Digested for ShardOut {
                 put_u64(into, to.0);
                 put_message(into, message);
             }
-            Self::Reply { caller, result: Ok(reply) } => {
-                into.push(2);
+            Self::Reply { caller, result: Ok(reply), hints } => {
+                into.extend([2, *hints]);
                 put_u64(into, caller.0);
                 put_bytes(into, reply);
             }
-            Self::Reply { caller, result: Err(failure) } => {
+            Self::Reply { caller, result: Err(failure), .. } => {
                 into.push(3);
                 put_u64(into, caller.0);
                 put_shown(into, format_args!("{failure:?}"));

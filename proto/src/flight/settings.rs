@@ -173,6 +173,8 @@ pub(super) fn put_transfers(into: &mut Vec<u8>, settings: &transfer::Settings) {
         exchange_every,
         tombstone_grace,
         fill_all_owners,
+        hint_window,
+        hint_bytes_max,
     } = settings;
     put_u64(into, *pages_max as u64);
     put_u64(into, *bytes_per_second);
@@ -181,6 +183,8 @@ pub(super) fn put_transfers(into: &mut Vec<u8>, settings: &transfer::Settings) {
     put_span(into, *exchange_every);
     put_span(into, *tombstone_grace);
     into.push((*fill_all_owners).into());
+    put_span(into, *hint_window);
+    put_u64(into, *hint_bytes_max);
 }
 
 /// Decodes the limits on data transfers.
@@ -193,5 +197,7 @@ pub(super) fn take_transfers(cursor: &mut Cursor) -> Result<transfer::Settings, 
         exchange_every: cursor.span("transfers")?,
         tombstone_grace: cursor.span("transfers")?,
         fill_all_owners: cursor.flag("transfers")?,
+        hint_window: cursor.span("transfers")?,
+        hint_bytes_max: cursor.u64("transfers")?,
     })
 }

@@ -174,6 +174,8 @@ fn header_of_any_node() -> impl Strategy<Value = RecordingHeader> {
                 exchange_every: Duration::from_millis(numbers[0].into()),
                 tombstone_grace: Duration::from_millis(numbers[1].into()),
                 fill_all_owners: numbers[0] > numbers[1],
+                hint_window: Duration::from_secs(77),
+                hint_bytes_max: 78,
                 pages_max: numbers[5] as usize,
                 bytes_per_second: numbers[6].into(),
                 timeout: span(7),
@@ -312,10 +314,10 @@ fn a_recording_that_was_cut_anywhere_is_read_up_to_there() {
 #[test]
 fn a_recording_of_another_version_is_refused_by_its_number() {
     let mut file = header().encode();
-    file[16] = 9;
+    file[16] = 99;
     let error = Recording::read(file.into()).unwrap_err();
-    assert_eq!(error, FlightError::Version { found: 9 });
-    let said = "this recording is of version 9, and this build reads version 8";
+    assert_eq!(error, FlightError::Version { found: 99 });
+    let said = "this recording is of version 99, and this build reads version 9";
     assert_eq!(error.to_string(), said);
 }
 
@@ -367,7 +369,7 @@ fn a_view_is_known_by_its_turn_and_a_wake_by_its_desk() {
 
 #[test]
 fn digests_tell_orders_apart() {
-    let reply = |caller, result| ShardOut::Reply { caller: CallerId(caller), result };
+    let reply = |caller, result| ShardOut::Reply { caller: CallerId(caller), result, hints: 0 };
     let probe = |id| {
         let body = Body::Request { id: RequestId(id), request: Request::Probe };
         peer_ring_core::peer::Message { epoch: peer_ring_core::id::Epoch(1), body }

@@ -9,7 +9,7 @@
 //! | [`convergence`] | replicas hold the same in the end |
 //! | [`collected`] | no tombstone is left in the end |
 //! | [`overdue`] | a forwarded command starts within its timeout or not at all |
-//! | [`dropped`] | nothing is dropped before every owner holds it |
+//! | [`dropped`] | no record or hint is dropped before every owner holds it |
 //! | [`strays`] | in the end records are stored only on their owners |
 //! | [`ring`] | one ring per epoch, no node goes back, and every partition owned by distinct nodes |
 //! | [`votes`] | a voter keeps its promises, and persists a vote before sending it |
@@ -29,7 +29,6 @@
 //!
 //! | the claim | waits for |
 //! |---|---|
-//! | `ledger`: every hint and every debt is paid in the end | hinted handoff |
 //! | `rate limit`: no more is let through than was stated | the rate limiter |
 //! | `queue`: at least once, and in order where that is promised | the queue |
 

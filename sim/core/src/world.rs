@@ -117,6 +117,7 @@ pub struct World {
     collected: BTreeMap<PartitionId, Watermark>,
     votes: Votes,
     dropped: Dropped,
+    has_sloppy_writes: bool,
     happened: VecDeque<Happening>,
     /// The activities that the driver waits for.
     awaited: BTreeSet<Activity>,
@@ -176,6 +177,7 @@ impl World {
         let by_seat = nodes.iter().map(|node| node.seat).zip((0..).map(NodeIndex)).collect();
         Self {
             seed,
+            has_sloppy_writes: apps.have_sloppy_writes(),
             apps,
             former_apps: None,
             limits: codec::limits(),

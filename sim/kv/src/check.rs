@@ -15,6 +15,7 @@
 //! |---|---|
 //! | [`durable`] | what is acknowledged or shown is held by as many replicas as had to answer |
 //! | [`kept`] | what was acknowledged stays where every quorum meets it |
+//! | [`hinted`] | a sloppy write has `w` copies, and reaches the owners if one of them lasts |
 //!
 //! A `causal` checker (a write is seen after everything its writer had seen) is pending version
 //! vectors.
@@ -22,6 +23,7 @@
 pub mod counted;
 pub mod durable;
 pub mod expired;
+pub mod hinted;
 pub mod kept;
 pub mod late;
 pub mod lost_write;
@@ -45,6 +47,17 @@ use crate::{Promise, Settings};
 /// # Errors
 /// The first violation.
 pub fn history(history: &History, settings: &Settings) -> Result<(), Violation> {
+    match settings.promise {
+        Promise::LastWriteWins => last_write_wins(history, settings),
+        Promise::Linearizable => {
+            last_write_wins(history, settings).and_then(|()| register::check(history))
+        }
+        Promise::Sloppy => late::check(history).and_then(|()| expired::check(history)),
+        Promise::Cache => last_write_wins(&history.without_misses(), settings),
+    }
+}
+
+fn last_write_wins(history: &History, settings: &Settings) -> Result<(), Violation> {
     lost_write::check(history)?;
     resurrection::check(history)?;
     // Read quorums must intersect, or a read may see a value that the next read misses.
@@ -55,9 +68,5 @@ pub fn history(history: &History, settings: &Settings) -> Result<(), Violation> 
     if 2 * settings.w > settings.n {
         revived::check(history)?;
     }
-    expired::check(history)?;
-    match settings.promise {
-        Promise::LastWriteWins => Ok(()),
-        Promise::Linearizable => register::check(history),
-    }
+    expired::check(history)
 }

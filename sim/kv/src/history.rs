@@ -162,6 +162,16 @@ impl History {
         history
     }
 
+    /// The history without the reads and listings that found no value.
+    #[must_use]
+    pub fn without_misses(&self) -> Self {
+        let is_miss = |operation: &&Operation| {
+            matches!(operation.call, Call::Get | Call::Miss)
+                && operation.done().is_some_and(|done| done.found.is_none())
+        };
+        Self(self.0.iter().filter(|operation| !is_miss(operation)).cloned().collect())
+    }
+
     /// Adds an operation.
     pub fn begin(&mut self, operation: Operation) {
         self.0.push(operation);

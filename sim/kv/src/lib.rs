@@ -48,6 +48,7 @@ pub use settings::Settings;
 pub use telling::KvWords;
 pub use topology::{Profile, Promise, Topology};
 
+use crate::check::hinted::Hinted;
 use crate::check::kept::Kept;
 use crate::check::{counted, durable};
 use crate::counters::Counters;
@@ -72,7 +73,7 @@ impl Subject for Store {
     type Call = Call;
     type Reply = Reply;
     type Settings = Settings;
-    type Memory = Kept;
+    type Memory = (Kept, Hinted);
 
     fn name(&self) -> &'static str {
         "kv"
@@ -85,6 +86,12 @@ impl Subject for Store {
         // must exist from the start, because older nodes cannot work with fewer.
         let may_differ = replicas > n && founders > replicas / 2;
         let counters_on = (may_differ && stream.below(2) == 0).then_some(replicas);
+        let may_be_loose = self.profile == Profile::Default && promise == Promise::LastWriteWins;
+        let promise = match stream.below(16) {
+            0..3 if may_be_loose && nodes > replicas => Promise::Sloppy,
+            3 if may_be_loose => Promise::Cache,
+            _ => promise,
+        };
         let settings = Settings { n, r, w, promise, counters_on };
         (Sizes { nodes, founders, replicas, shards }, settings)
     }
@@ -201,20 +208,29 @@ impl Subject for Store {
     fn acknowledged(
         &self,
         settings: &Settings,
-        kept: &mut Kept,
+        (kept, hinted): &mut Self::Memory,
         world: &World,
         entry: &EntryOf<Self>,
     ) -> Result<(), Violation> {
         let Some(operation) = history::of_one_key(entry) else {
             return Ok(());
         };
+        if settings.promise == Promise::Sloppy && operation.call.writes() {
+            return hinted.see(world, &operation, settings.w);
+        }
         kept.see(world.now(), &operation);
         let wanted = if operation.call.writes() { settings.w } else { settings.r };
         durable::check(world, &operation, wanted)?;
         kept.check(world, operation.key, settings.w)
     }
 
-    fn quiet(&self, settings: &Settings, kept: &Kept, world: &World) -> Result<(), Violation> {
+    fn quiet(
+        &self,
+        settings: &Settings,
+        (kept, hinted): &Self::Memory,
+        world: &World,
+    ) -> Result<(), Violation> {
+        hinted.check(world)?;
         kept.check_all(world, settings.w)?;
         kept.check_repaired(world)
     }
@@ -280,13 +296,16 @@ fn number(value: &[u8]) -> u64 {
 /// The store as nodes run it.
 fn store(settings: &Settings) -> Kv {
     let count = |count| NonZeroU8::new(count).expect("settings have no zeros");
+    let default_if = |promise| (settings.promise == promise).then(Namespace::default);
+    let (sloppy, cache) = (default_if(Promise::Sloppy), default_if(Promise::Cache));
     let settings = peer_ring_kv::namespace::Settings {
         n: count(settings.n),
         r: Some(count(settings.r)),
         w: Some(count(settings.w)),
         ttl_ms: None,
     };
-    Kv::new(Namespaces::new([(Namespace::default(), settings)].into()))
+    let namespaces = Namespaces::new([(Namespace::default(), settings)].into());
+    Kv::new(namespaces.with_sloppy(sloppy).with_caches(cache))
 }
 
 /// The counters as nodes run them.

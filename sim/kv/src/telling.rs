@@ -8,7 +8,8 @@ use peer_ring_sim_core::story::Claims;
 use peer_ring_sim_core::story::words::{Words, plain, quoted};
 
 use crate::check::{
-    counted, durable, expired, kept, late, lost_write, register, resurrection, revived, session,
+    counted, durable, expired, hinted, kept, late, lost_write, register, resurrection, revived,
+    session,
 };
 use crate::counters::{self, Counters, Counts};
 
@@ -25,6 +26,7 @@ const CLAIMS: Claims = &[
     ),
     (expired::NAME, "nothing is served after it has expired"),
     (kept::NAME, "every quorum meets an acknowledged write, and in the end all owners hold it"),
+    (hinted::NAME, "a sloppy write has w copies, and reaches the owners if one of them lasts"),
     (revived::NAME, "what timed out replaces nothing that is acknowledged after that"),
     (late::NAME, "no write is begun after its client was told that its time is over"),
     (lost_write::NAME, "no read shows what an acknowledged write has replaced"),

@@ -32,6 +32,11 @@ pub enum Promise {
     /// In addition, single keys are linearizable. Requires that every node owns everything, all
     /// replicas respond, and none loses its memory.
     Linearizable,
+    /// Writes have a sloppy quorum. None that was acknowledged is lost while one of the nodes that
+    /// took it stays, but reads may miss it.
+    Sloppy,
+    /// The keys are a cache. Any may be missing; otherwise as [`Promise::LastWriteWins`].
+    Cache,
 }
 
 /// Which topologies a swarm draws from.
@@ -146,8 +151,8 @@ impl Topology {
 }
 
 impl Promise {
-    /// Both guarantees.
-    pub const ALL: [Self; 2] = [Self::LastWriteWins, Self::Linearizable];
+    /// All guarantees.
+    pub const ALL: [Self; 4] = [Self::LastWriteWins, Self::Linearizable, Self::Sloppy, Self::Cache];
 
     /// Its name.
     #[must_use]
@@ -155,6 +160,8 @@ impl Promise {
         match self {
             Self::LastWriteWins => "last-write-wins",
             Self::Linearizable => "linearizable",
+            Self::Sloppy => "sloppy",
+            Self::Cache => "cache",
         }
     }
 }

@@ -76,7 +76,7 @@ pub(super) fn settings(line: &str) -> Result<Settings, Wrong> {
     let word = words.word("what is promised")?;
     let promise = Promise::ALL.into_iter().find(|promise| promise.as_str() == word);
     let promise = promise.ok_or_else(|| {
-        Wrong(format!("'{word}' is not a promise: last-write-wins or linearizable"))
+        Wrong(format!("'{word}' is not a promise: last-write-wins, linearizable, sloppy or cache"))
     })?;
     let mut counters_on = None;
     if words.is_next("counters") {

@@ -84,7 +84,7 @@ pub fn check(config: &NodeConfig) -> Result<(), ConfigProblems> {
     }
     found.cluster(config);
     for (name, namespace) in &config.namespaces {
-        found.namespace(name, namespace, config.replicas());
+        found.namespace(name, namespace, config);
     }
     found.fronts(config);
     if config.data.memory_bytes_max.is_some_and(|it| it <= config.data.cache_bytes_max.unwrap_or(0))
@@ -357,7 +357,8 @@ impl ProblemCollector {
         }
     }
 
-    fn namespace(&mut self, name: &str, namespace: &NamespaceSection, replicas: u8) {
+    fn namespace(&mut self, name: &str, namespace: &NamespaceSection, config: &NodeConfig) {
+        let replicas = config.replicas();
         let field = format!("namespaces.{name}");
         self.name(&field, name);
         let n = namespace.n.unwrap_or(replicas);
@@ -370,6 +371,14 @@ impl ProblemCollector {
         }
         if namespace.ttl_ms == Some(0) {
             self.add(format!("{field}.ttl_ms"), "0 is not above 0; use null for no limit");
+        }
+        let counts = config.namespaces.values().filter_map(|it| it.n).collect();
+        for (choice, is_chosen) in [("sloppy", namespace.sloppy), ("cache", namespace.cache)] {
+            if is_chosen && !config.transfers.exchanges(replicas.into(), &counts) {
+                let problem = "it needs the exchange, which is off: set transfers.exchange_every_ms \
+                    above 0, and transfers.fill_all_owners if an n is less than ring.replicas";
+                self.add(format!("{field}.{choice}"), problem);
+            }
         }
     }
 }

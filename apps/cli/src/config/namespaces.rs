@@ -20,6 +20,10 @@ pub struct NamespaceSection {
     pub w: Option<u8>,
     /// The time to live of records written without one. If unset, they never expire.
     pub ttl_ms: Option<u64>,
+    /// Whether other nodes acknowledge a write when fewer than `w` owners answer.
+    pub sloppy: bool,
+    /// Whether keys are evicted when a node is short of memory.
+    pub cache: bool,
 }
 
 impl NamespaceSection {

@@ -135,12 +135,15 @@ impl NodeConfig {
     }
 
     fn store(&self) -> anyhow::Result<Namespaces> {
-        let mut named = BTreeMap::new();
+        let (mut named, mut sloppy, mut caches) = (BTreeMap::new(), Vec::new(), Vec::new());
         for (name, namespace) in &self.namespaces {
             let settings = namespace.settings(self.replicas()).context("a count is zero")?;
-            named.insert(Namespace::new(name)?, settings);
+            let name = Namespace::new(name)?;
+            sloppy.extend(namespace.sloppy.then(|| name.clone()));
+            caches.extend(namespace.cache.then(|| name.clone()));
+            named.insert(name, settings);
         }
-        Ok(Namespaces::new(named))
+        Ok(Namespaces::new(named).with_sloppy(sloppy).with_caches(caches))
     }
 }
 

@@ -20,6 +20,14 @@ pub struct Answer {
     pub status: u16,
     /// The body.
     pub body: String,
+    headers: Vec<(String, String)>,
+}
+
+impl Answer {
+    /// The value of a header, whose name is given in lower case.
+    pub fn header(&self, name: &str) -> Option<&str> {
+        self.headers.iter().find(|(it, _)| it == name).map(|(_, value)| value.as_str())
+    }
 }
 
 impl Client {
@@ -84,7 +92,7 @@ fn read(connection: &mut BufReader<TcpStream>) -> Option<Answer> {
     let mut line = String::new();
     connection.read_line(&mut line).ok()?;
     let status = line.split(' ').nth(1)?.parse().ok()?;
-    let mut length = 0;
+    let (mut length, mut headers) = (0, Vec::new());
     loop {
         line.clear();
         connection.read_line(&mut line).ok()?;
@@ -92,8 +100,9 @@ fn read(connection: &mut BufReader<TcpStream>) -> Option<Answer> {
         if name.eq_ignore_ascii_case("content-length") {
             length = value.parse().ok()?;
         }
+        headers.push((name.to_ascii_lowercase(), value.to_owned()));
     }
     let mut body = vec![0; length];
     connection.read_exact(&mut body).ok()?;
-    Some(Answer { status, body: String::from_utf8_lossy(&body).into_owned() })
+    Some(Answer { status, body: String::from_utf8_lossy(&body).into_owned(), headers })
 }

@@ -11,6 +11,7 @@ mod failures;
 mod flight;
 #[path = "../harness/mod.rs"]
 mod harness;
+mod namespaces;
 mod outputs;
 mod readme;
 mod recovery;

@@ -23,7 +23,7 @@ use super::query::{KEYS, Query};
 use super::target::{KEY, KEY_IN, Target, in_url, names_key};
 use super::{backup, conditions};
 use crate::app::{Expiry, Kv};
-use crate::client::KvClient;
+use crate::client::{KvClient, Written};
 use crate::cursor::Cursor;
 use crate::fronts::budget::{Budget, NoRoom, Share};
 use crate::fronts::config::Limits;
@@ -127,9 +127,7 @@ async fn write(State(api): State<Arc<Api>>, request: Request) -> Response {
         conditions::check_write(&parts.method, &parts.headers)?;
         let (value, _share) = api.body(declared, body, api.limits.value_bytes_max.into()).await?;
         let written = client.put(target.key, value, query.ttl).await?;
-        let mut response = StatusCode::NO_CONTENT.into_response();
-        describe(response.headers_mut(), written.version, written.expires);
-        Ok(response)
+        Ok(acknowledge(written))
     })
     .await
 }
@@ -141,10 +139,9 @@ async fn delete(State(api): State<Arc<Api>>, uri: Uri, headers: HeaderMap) -> Re
         check_origin(&headers)?;
         conditions::check_write(&Method::DELETE, &headers)?;
         let deleted = client.delete(target.key).await?;
-        let mut response = StatusCode::NO_CONTENT.into_response();
+        let mut response = acknowledge(deleted);
         let existed = if deleted.existed { "true" } else { "false" };
         response.headers_mut().insert("peer-ring-existed", HeaderValue::from_static(existed));
-        describe(response.headers_mut(), deleted.version, None);
         Ok(response)
     })
     .await
@@ -249,6 +246,16 @@ pub(super) fn declared_bytes(headers: &HeaderMap) -> Option<u64> {
 /// A version as clients see it.
 fn version_text(version: Version) -> String {
     format!("{:016x}-{}", version.stamp.0, version.node)
+}
+
+/// The response to a write or a delete.
+fn acknowledge(written: Written) -> Response {
+    let mut response = StatusCode::NO_CONTENT.into_response();
+    describe(response.headers_mut(), written.version, written.expires);
+    if written.hints > 0 {
+        response.headers_mut().insert("peer-ring-hints", u16::from(written.hints).into());
+    }
+    response
 }
 
 /// Sets the version and expiry headers.

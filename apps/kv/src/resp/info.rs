@@ -29,6 +29,7 @@ pub(super) struct InfoData<'a> {
     pub commands_per_second: u64,
     pub metrics: &'a Metrics,
     pub errors: &'a Errors,
+    pub eviction_policy: &'static str,
     pub view: &'a View,
     pub stats: &'a NodeStats,
 }
@@ -122,7 +123,7 @@ fn memory(facts: &InfoData<'_>, text: &mut String) -> fmt::Result {
     }
     line(text, "maxmemory", 0)?;
     line(text, "maxmemory_human", "0B")?;
-    line(text, "maxmemory_policy", "noeviction")
+    line(text, "maxmemory_policy", facts.eviction_policy)
 }
 
 /// Formats a byte count in human-readable units.
@@ -193,7 +194,7 @@ fn stats(facts: &InfoData<'_>, text: &mut String) -> fmt::Result {
     line(text, "total_net_output_bytes", bytes_out)?;
     line(text, "rejected_connections", facts.metrics.refused_so_far())?;
     line(text, "expired_keys", facts.stats.shards.table.expired)?;
-    line(text, "evicted_keys", 0)?;
+    line(text, "evicted_keys", facts.stats.shards.table.evicted_keys)?;
     let (hits, misses) = facts.metrics.reads_so_far();
     line(text, "keyspace_hits", hits)?;
     line(text, "keyspace_misses", misses)?;

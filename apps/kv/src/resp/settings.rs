@@ -89,7 +89,7 @@ fn settings(front: &Front) -> [(&'static str, Cow<'static, str>); 16] {
         ("databases", "1".into()),
         ("maxclients", limits.connections_max.to_string().into()),
         ("maxmemory", "0".into()),
-        ("maxmemory-policy", "noeviction".into()),
+        ("maxmemory-policy", front.eviction_policy.into()),
         (events::NAME, front.events.text().into()),
         ("port", front.address.port().to_string().into()),
         ("proto-max-bulk-len", limits.value_bytes_max.to_string().into()),

@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use thiserror::Error;
 
-use crate::app::{Answers, App, Grant, Plan, Reconcile, Records};
+use crate::app::{Answers, App, Grant, Plan, Reconcile, Records, table_key};
 use crate::id::AppId;
 use crate::panic::text_of;
 use crate::peer::Refusal;
@@ -27,6 +27,18 @@ pub trait ErasedApp: Send {
     /// # Errors
     /// [`Undecodable`] when the command is not one of this app's.
     fn plan(&self, command: &[u8]) -> Result<Plan, Undecodable>;
+
+    /// See [`App::cache_prefixes`].
+    fn cache_prefixes(&self) -> Vec<Vec<u8>>;
+
+    /// See [`App::has_sloppy_writes`].
+    fn has_sloppy_writes(&self) -> bool;
+
+    /// See [`App::is_sloppy`].
+    ///
+    /// # Errors
+    /// [`Undecodable`] when the command is not one of this app's.
+    fn is_sloppy(&self, command: &[u8]) -> Result<bool, Undecodable>;
 
     /// Runs one command and encodes its reply.
     ///
@@ -112,6 +124,18 @@ impl<A: App> ErasedApp for A {
         Ok(App::plan(self, &decode(command)?))
     }
 
+    fn cache_prefixes(&self) -> Vec<Vec<u8>> {
+        App::cache_prefixes(self)
+    }
+
+    fn has_sloppy_writes(&self) -> bool {
+        App::has_sloppy_writes(self)
+    }
+
+    fn is_sloppy(&self, command: &[u8]) -> Result<bool, Undecodable> {
+        Ok(App::has_sloppy_writes(self) && App::is_sloppy(self, &decode(command)?))
+    }
+
     fn execute(&mut self, records: &mut Records<'_>, command: &[u8]) -> Result<Bytes, Undecodable> {
         let command = decode(command)?;
         // Replies to a read are compared by the records read, unless the app reconciles them.
@@ -155,6 +179,38 @@ impl Apps {
     #[must_use]
     pub fn replica_counts(&self) -> BTreeSet<u8> {
         self.0.iter().flat_map(|(_, app)| app.replica_counts()).collect()
+    }
+
+    /// All apps' [`App::cache_prefixes`] as prefixes of table keys, in order.
+    #[must_use]
+    pub fn cache_prefixes(&self) -> Vec<Bytes> {
+        let of_app = |(id, app): &(AppId, Box<dyn ErasedApp>)| {
+            let id = *id;
+            app.cache_prefixes().into_iter().map(move |prefix| table_key(id, &prefix))
+        };
+        let mut prefixes: Vec<_> = self.0.iter().flat_map(of_app).collect();
+        prefixes.sort_unstable();
+        prefixes.dedup_by(|longer, shorter| longer.starts_with(shorter));
+        prefixes
+    }
+
+    /// Whether any app [has sloppy writes](App::has_sloppy_writes).
+    #[must_use]
+    pub fn have_sloppy_writes(&self) -> bool {
+        self.0.iter().any(|(_, app)| app.has_sloppy_writes())
+    }
+
+    /// Whether any app has a cache or sloppy writes. Both rely on the
+    /// [exchange](crate::handoff::exchange).
+    #[must_use]
+    pub fn need_exchange(&self) -> bool {
+        self.have_sloppy_writes() || !self.cache_prefixes().is_empty()
+    }
+
+    /// See [`App::is_sloppy`]. A command that its app cannot decode, or panics on, is not sloppy.
+    #[must_use]
+    pub fn is_sloppy(&self, id: AppId, command: &Bytes) -> bool {
+        self.caught(id, command, |app| app.is_sloppy(command)).unwrap_or(false)
     }
 
     /// The apps' periodic tasks.

@@ -55,6 +55,8 @@ pub struct Effects {
     pub has_looked: Cell<bool>,
     /// Whether the command decoded a record as the wrong type.
     pub has_misread: bool,
+    /// Whether the command runs as a hint, on a node without the partition's records.
+    pub(crate) is_hint: bool,
     /// The evicted values that caused the handler to be abandoned.
     pub(crate) miss: RefCell<Option<CacheMiss>>,
     scratch: Vec<u8>,
@@ -165,8 +167,11 @@ impl Records<'_> {
     }
 
     /// Deletes `key`. Returns whether it had a live value.
+    ///
+    /// A node that takes the command as a [hint](crate::app::App::is_sloppy) knows only the values
+    /// of other hints, so the writes of a sloppy command must not depend on the result.
     pub fn delete(&mut self, key: impl AsRef<[u8]>) -> bool {
-        self.effects.has_looked.set(true);
+        self.effects.has_looked.update(|has_looked| has_looked || !self.effects.is_hint);
         self.select(key.as_ref());
         let was_live = self.selected().is_some_and(|record| record.is_live(self.wall));
         self.write(key.as_ref(), None, None);

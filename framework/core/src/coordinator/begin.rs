@@ -24,6 +24,7 @@ impl Coordinator {
         ring: &Ring,
         out: &mut Outbox<Out>,
     ) {
+        let is_sloppy = self.is_sloppy(client, &ask);
         let op = Box::new(Op {
             client,
             app: ask.app,
@@ -47,6 +48,8 @@ impl Coordinator {
             was_parked: false,
             pause: Duration::ZERO,
             goes_on_at: None,
+            is_sloppy,
+            late: Replicas::default(),
             stage: Stage::ExecuteAndReplicate,
         });
         self.begin(now, op, ring, out);
@@ -63,7 +66,9 @@ impl Coordinator {
             Kind::Read | Kind::Write => op.owners().contains(&self.seat),
             Kind::Primary => op.seat(op.primary) == self.seat,
         };
-        if is_here {
+        if op.is_sloppy && !op.owners().iter().any(|owner| self.is_alive(*owner)) {
+            self.take_over(now, op, out);
+        } else if is_here {
             let id = self.next_id();
             match op.plan.kind {
                 Kind::Read => self.begin_read(now, id, &mut op, out),
@@ -71,7 +76,7 @@ impl Coordinator {
                 Kind::Write if op.given.is_some_and(|stamp| stamp.is_second) => {
                     self.begin_lead(now, id, &mut op, out);
                 }
-                Kind::Write => self.send_write(now, id, &mut op, None, out),
+                Kind::Write => return self.send_write(now, id, op, None, out),
                 Kind::Primary => self.begin_lead(now, id, &mut op, out),
             }
             self.keep(id, op);

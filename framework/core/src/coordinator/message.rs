@@ -8,7 +8,7 @@ use crate::app::{AppPanic, Plan};
 use crate::failure::Failure;
 use crate::id::{AppId, CallerId, PartitionId, RequestId, Seat};
 use crate::key::Key;
-use crate::peer::{GivenStamp, Refusal, Request, Response};
+use crate::peer::{Entry, GivenStamp, Refusal, Request, Response};
 use crate::record::Version;
 use crate::replica;
 use crate::view::View;
@@ -68,6 +68,13 @@ pub enum In {
         id: RequestId,
         /// The result.
         outcome: Result<replica::ExecutedAndReplicated, Refusal>,
+    },
+    /// This node's replica has evicted keys of a cache.
+    Evicted {
+        /// Their partition.
+        partition: PartitionId,
+        /// Their tombstones.
+        records: Vec<Entry>,
     },
     /// A request will not be answered.
     Undelivered {
@@ -153,5 +160,7 @@ pub enum Out {
         caller: CallerId,
         /// The app's reply, or why there is none.
         result: Result<Bytes, Failure>,
+        /// How many acknowledgements of a sloppy write were hints.
+        hints: u8,
     },
 }

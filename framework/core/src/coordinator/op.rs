@@ -43,7 +43,8 @@ pub struct Op {
     /// already have written with it.
     pub given: Option<GivenStamp>,
     pub deadline: Instant,
-    /// The command's owners, followed by the partition's targets that are not owners yet.
+    /// The command's owners, followed by the partition's targets that are not owners yet, and then
+    /// by the fallbacks of a sloppy write.
     pub replicas: SmallVec<[Seat; 4]>,
     /// Which of them must answer.
     pub quorums: Quorums,
@@ -74,6 +75,10 @@ pub struct Op {
     pub pause: Duration,
     /// When the command proceeds without the silent replicas, if it can. See `silent.rs`.
     pub goes_on_at: Option<Instant>,
+    /// Whether fallbacks may acknowledge the write. See `sloppy.rs`.
+    pub is_sloppy: bool,
+    /// The replicas that this attempt of a sloppy write no longer relies on.
+    pub late: Replicas,
     pub stage: Stage,
 }
 

@@ -99,6 +99,9 @@ impl Coordinator {
         }
         op.is_maybe_written |= has_written;
         op.enter(Stage::Replicate(Replicate { tally, reply, records, has_written }));
+        if op.is_sloppy {
+            self.bound_silence(now, id, &mut op);
+        }
         self.keep(id, op);
     }
 

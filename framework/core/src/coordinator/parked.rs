@@ -140,7 +140,7 @@ impl Coordinator {
             Again::Start => unreachable!("handled before"),
             Again::Write(stamp) => {
                 reached(Mark::RetriedWrite);
-                self.send_write(now, id, &mut op, Some(stamp), out);
+                self.send_write(now, id, op, Some(stamp), out);
             }
             Again::Replicate { records, reply } => {
                 let is_primary = op.seat(op.primary) == self.seat && !op.is_interrupted;
@@ -151,9 +151,9 @@ impl Coordinator {
                 }
                 reached(Mark::RetriedWrite);
                 self.replicate_again(&mut op, id, records, reply, out);
+                self.keep(id, op);
             }
         }
-        self.keep(id, op);
     }
 
     /// Leads a write that found a newer version. If this node may not lead, resends the write to
@@ -163,7 +163,7 @@ impl Coordinator {
         if op.deadline <= now.tick {
             return self.time_out(&op, out);
         }
-        if crate::planted!("chooses-the-next-stamp-itself") {
+        if op.is_sloppy || crate::planted!("chooses-the-next-stamp-itself") {
             op.given = None;
         }
         if let (Client::Caller(_), Some(_)) = (op.client, op.given) {
@@ -181,7 +181,7 @@ impl Coordinator {
         if let Err(failure) = self.lay_out_anew(&mut op) {
             return self.end(&op, Err(failure), out);
         }
-        if !op.owners().contains(&self.seat) {
+        if !op.owners().contains(&self.seat) || op.has_fallbacks() {
             return self.write_again(now, op, out);
         }
         if !self.is_sealed(&op) {
@@ -201,8 +201,14 @@ impl Coordinator {
             return self.retry(now, op, Again::Start, out);
         }
         let id = self.next_id();
-        self.send_write(now, id, &mut op, None, out);
-        self.keep(id, op);
+        self.send_write(now, id, op, None, out);
+    }
+
+    /// Sends a sloppy write from this node to all replicas, after it was forwarded or led in vain.
+    pub(super) fn take_over(&mut self, now: Now, mut op: Box<Op>, out: &mut Outbox<Out>) {
+        reached(Mark::SloppyTakenOver);
+        op.given = None;
+        self.write_again(now, op, out);
     }
 
     /// Ends a command with a timeout, which its client may already have seen.

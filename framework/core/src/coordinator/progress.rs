@@ -20,6 +20,8 @@ pub(super) enum Verdict {
     End(Result<Bytes, Failure>),
     /// Write again with a later stamp.
     WriteAgain,
+    /// Send a sloppy write from this node to all replicas.
+    TakeOver,
     /// Restart at once.
     BeginAnew,
     /// Retry later, since a new ring may let it succeed. Report the failure if none does.
@@ -125,6 +127,10 @@ impl Coordinator {
         verdict: Verdict,
         out: &mut Outbox<Out>,
     ) {
+        let verdict = match op.is_sloppy {
+            true => self.loosen(now, id, &mut op, verdict, out),
+            false => verdict,
+        };
         match verdict {
             Verdict::Wait => {
                 self.bound_silence(now, id, &mut op);
@@ -145,6 +151,7 @@ impl Coordinator {
                 reached(Mark::WriteAgain);
                 self.lead_write(now, op, out);
             }
+            Verdict::TakeOver => self.take_over(now, op, out),
             Verdict::BeginAnew => self.retry(now, op, Again::Start, out),
             Verdict::Park(again, failure) => self.park(now, op, again, failure, out),
         }

@@ -98,7 +98,7 @@ impl Coordinator {
             app: op.app,
             command: op.command.clone(),
             stamp: None,
-            wants_seen: op.quorums.want_several(),
+            wants_seen: op.quorums.want_several() || !self.cache_prefixes.is_empty(),
         };
         self.send(op.partition, op.seat(index), id, Request::Execute(execute), out);
         read.late_at = self.late_at(now, op, read);
@@ -166,6 +166,7 @@ impl Coordinator {
             return Verdict::Wait;
         }
         let answers = std::mem::take(&mut read.answers);
+        self.share_read(op, &answers, out);
         self.conclude_read(op, &answers, out)
     }
 

@@ -7,8 +7,8 @@
 //! coordinator asks the owners whether they know that layout. The request fetches no records. Any
 //! owner that answers knows the layout, even if it is recovering.
 //!
-//! If the write quorum is less than a majority, consecutive writes may miss each other anyway, so
-//! sealing is skipped.
+//! If the write quorum is sloppy, or less than a majority, consecutive writes may miss each other
+//! anyway, so sealing is skipped.
 
 use crate::actor::Outbox;
 use crate::coordinator::op::{Again, Op, Stage};
@@ -101,7 +101,7 @@ impl Coordinator {
 
 /// Whether any two write quorums of this size have an owner in common.
 fn overlaps(op: &Op) -> bool {
-    op.quorums.wanted() > op.quorums.of_owners().count() / 2
+    !op.is_sloppy && op.quorums.wanted() > op.quorums.of_owners().count() / 2
 }
 
 pub(super) fn seal_failed(op: &mut Op, index: u8) -> Verdict {

@@ -56,11 +56,15 @@ impl Coordinator {
 
     /// Sets when a command proceeds without its pending responses, if it can.
     pub(super) fn bound_silence(&mut self, now: Now, id: RequestId, op: &mut Op) {
-        if op.goes_on_at.is_some() || !self.can_go_on(op) || crate::planted!("waits-for-the-silent")
-        {
+        if op.goes_on_at.is_some() || crate::planted!("waits-for-the-silent") {
+            return;
+        }
+        let can_go_on = self.can_go_on(op);
+        if !can_go_on && !op.may_pass_the_silent() {
             return;
         }
         let span = match op.stage {
+            _ if !can_go_on => self.settings.hedge_after_max,
             Stage::Forward(_) => self.settings.hedge_after_max,
             // A repair may be large, and each attempt restarts from the first byte.
             Stage::Repair(_) => {
@@ -95,6 +99,11 @@ impl Coordinator {
         op.goes_on_at = None;
         // Set the deadline timer again: it may be the timer that just fired.
         self.untimed.push(id);
+        let is_forwarded = matches!(op.stage, Stage::Forward(_));
+        if op.is_sloppy && (is_forwarded || !self.can_go_on(&op)) {
+            let verdict = op.pass_the_silent();
+            return self.settle(now, id, op, verdict, out);
+        }
         let verdict = match &mut op.stage {
             Stage::Read(_) => Verdict::Park(Again::Start, op.not_met(false)),
             Stage::Repair(repair) => {

@@ -11,7 +11,6 @@
 //! needed, however many clients write at once. These are the two phases of Lynch and Shvartsman,
 //! *Robust Emulation of Shared Memory Using Dynamic Quorum-Acknowledged Broadcasts* (1997). The
 //! first phase is skipped as long as no replica objects.
-
 //!
 //! A write that replicas reject because of the ring is resent with the same stamp. To replicas that
 //! already have it, this is just a duplicate message. By then the replicas may have changed, and
@@ -23,37 +22,33 @@ use crate::actor::{Now, Outbox};
 use crate::coordinator::op::{Again, Op, ReplicaAnswer, Stage, Write};
 use crate::coordinator::{Coordinator, Out, Verdict};
 use crate::failure::Failure;
-use crate::id::RequestId;
+use crate::id::{RequestId, Seat};
 use crate::peer::{Execute, Refusal, Request, Response};
 use crate::quorum::{Need, Replicas, Tally, WriteState};
 use crate::rare::{Mark, reached};
 use crate::record::Version;
 
 impl Coordinator {
-    /// Sends the write to all replicas, with the stamp that it has or a new one.
+    /// Sends the write to all replicas, with the stamp that it has or a new one, and stores it until
+    /// they answer.
     pub(super) fn send_write(
         &mut self,
         now: Now,
         id: RequestId,
-        op: &mut Op,
+        mut op: Box<Op>,
         stamp: Option<Version>,
         out: &mut Outbox<Out>,
     ) {
-        let stamp = stamp.unwrap_or_else(|| self.stamp_of(now, op));
+        let stamp = stamp.unwrap_or_else(|| self.stamp_of(now, &op));
         if op.quorums.are_two() {
             reached(Mark::JointWrite);
         }
         op.turned_away = Replicas::default();
         op.kept = Replicas::default();
+        op.late = Replicas::default();
+        op.replicas.truncate(op.quorums.all().count().into());
         for seat in &op.replicas {
-            let execute = Execute {
-                partition: op.partition,
-                app: op.app,
-                command: op.command.clone(),
-                stamp: Some(stamp),
-                wants_seen: op.quorums.want_several(),
-            };
-            self.send(op.partition, *seat, id, Request::Execute(execute), out);
+            self.send_execute(id, &op, *seat, stamp, out);
         }
         op.enter(Stage::Write(Write {
             stamp,
@@ -66,6 +61,29 @@ impl Coordinator {
             fenced: Replicas::default(),
             sent_at: now.tick,
         }));
+        if op.is_sloppy {
+            // No owner may ever answer.
+            return self.settle(now, id, op, Verdict::Wait, out);
+        }
+        self.keep(id, op);
+    }
+
+    pub(super) fn send_execute(
+        &self,
+        id: RequestId,
+        op: &Op,
+        to: Seat,
+        stamp: Version,
+        out: &mut Outbox<Out>,
+    ) {
+        let execute = Execute {
+            partition: op.partition,
+            app: op.app,
+            command: op.command.clone(),
+            stamp: Some(stamp),
+            wants_seen: op.quorums.want_several(),
+        };
+        self.send(op.partition, to, id, Request::Execute(execute), out);
     }
 
     pub(super) fn write_answer(
@@ -127,6 +145,9 @@ impl Coordinator {
     }
 
     pub(super) fn judge_write(&mut self, op: &mut Op) -> Verdict {
+        if op.has_fallbacks() {
+            prefer_replies_of_owners(op);
+        }
         let Stage::Write(write) = &op.stage else {
             unreachable!("the stage was matched");
         };
@@ -176,5 +197,15 @@ impl Coordinator {
                 Verdict::End(Err(failure))
             }
         }
+    }
+}
+
+/// Drops the replies of fallbacks if an owner has replied, since they know none of its records.
+fn prefer_replies_of_owners(op: &mut Op) {
+    let is_owner = |answer: &ReplicaAnswer| op.quorums.all().contains(answer.replica);
+    if let Stage::Write(write) = &mut op.stage
+        && write.answers.iter().any(is_owner)
+    {
+        write.answers.retain(|answer| is_owner(answer));
     }
 }

@@ -9,6 +9,9 @@
 //! owner cannot confirm, and the table waits for it. An owner takes no record below its
 //! [fence](crate::replica::Watermarks) for a key that it lacks: the key may have been deleted.
 //!
+//! A fallback hands over its hints in the same way. An owner that has begun to confirm the table
+//! when another hint arrives must confirm it once more.
+//!
 //! A node that remains an owner checks the other owners in the same way. If another owner may have
 //! missed an acknowledged write, it is asked to confirm the whole partition and is sent the records
 //! it lacks. Until then the partition is **under-replicated**.
@@ -103,6 +106,12 @@ impl OutgoingHandoff {
         self.deliveries.get(&partition).is_some_and(|delivery| delivery.stays)
     }
 
+    /// Whether the table of `partition` is orphaned, and being handed over.
+    #[must_use]
+    pub fn hands_over(&self, partition: PartitionId) -> bool {
+        self.deliveries.get(&partition).is_some_and(|delivery| !delivery.stays)
+    }
+
     /// The ring, while it is settled.
     fn settled(&self) -> Option<&Arc<Ring>> {
         self.ring.as_ref().filter(|ring| !ring.is_moving())
@@ -142,6 +151,16 @@ impl OutgoingHandoff {
         }
         if let Some(ring) = self.ring.as_ref().filter(|_| is_orphaned) {
             self.deliveries.entry(partition).or_insert_with(|| Delivery::new(partition, ring));
+            self.pages.turns.push_back(partition);
+            self.go(now, out);
+        }
+    }
+
+    fn set_hinted(&mut self, now: Now, partition: PartitionId, out: &mut Outbox<Out>) {
+        let Some(delivery) = self.deliveries.get_mut(&partition).filter(|it| !it.stays) else {
+            return self.set_orphaned(now, partition, true, out);
+        };
+        if !crate::planted!("hint-during-handoff") && delivery.miss_all() {
             self.pages.turns.push_back(partition);
             self.go(now, out);
         }
@@ -378,6 +397,7 @@ impl Actor for OutgoingHandoff {
             In::Orphaned { partition, is_orphaned } => {
                 self.set_orphaned(now, partition, is_orphaned, out)
             }
+            In::Hinted(partition) => self.set_hinted(now, partition, out),
             In::Health(health) => {
                 self.health = health;
                 self.begin_all(now, out);

@@ -43,6 +43,11 @@ pub struct Settings {
     /// Whether the exchange runs although an app stores records on fewer than all owners. It copies
     /// those records to all owners.
     pub fill_all_owners: bool,
+    /// A node takes no more hints for a partition when it has held some for this long.
+    #[serde(rename = "hint_window_ms", with = "crate::millis")]
+    pub hint_window: Duration,
+    /// Maximum memory that hints take. Further hints are refused.
+    pub hint_bytes_max: u64,
 }
 
 impl Settings {
@@ -64,6 +69,8 @@ impl Default for Settings {
             exchange_every: Duration::from_secs(5),
             tombstone_grace: Duration::from_secs(10),
             fill_all_owners: false,
+            hint_window: Duration::from_secs(600),
+            hint_bytes_max: 64 * 1024 * 1024,
         }
     }
 }

@@ -99,6 +99,12 @@ impl Quorums {
         (most.count(replicas), most.wanted)
     }
 
+    /// The number of responses that `replicas` lack, in the layout furthest from its quorum.
+    #[must_use]
+    pub fn lack(&self, replicas: Replicas) -> u8 {
+        self.owners.lack(replicas).max(self.targets.lack(replicas))
+    }
+
     /// The responses still needed in addition to those of `replicas`.
     #[must_use]
     pub fn wanting(&self, replicas: Replicas) -> Wanting {

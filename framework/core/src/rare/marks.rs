@@ -98,6 +98,13 @@ marks! {
         ObsoleteIgnored "obsolete-ignored" "An old record arrives for a key that has no record any more.";
         ObsoleteRemoved "obsolete-removed" "A replica removes a leftover record that a complete owner lacks.";
         MemoryFull "memory-full" "A replica refuses a write for lack of memory.";
+        // Sloppy quorums.
+        SloppyTakenOver "sloppy-taken-over" "A sloppy write goes from the client's node straight to all owners.";
+        FallbackAsked "fallback-asked" "A sloppy write turns to a node that is no owner.";
+        HintStored "hint-stored" "A fallback stores a hint.";
+        HintRefused "hint-refused" "A fallback refuses a hint because of its window or its bytes.";
+        HintHoldsFence "hint-holds-fence" "A fence waits because a fallback has hints.";
+        KeyEvicted "key-evicted" "A key of a cache is evicted.";
         // Evicted values.
         CacheMiss "cache-miss" "A request waits for values from the disk.";
         LoadOutdated "load-outdated" "A value comes from the disk that is in memory by now, or replaced.";
@@ -146,6 +153,7 @@ marks! {
         SourceThoughtBusy "source-thought-busy" "A node hands no data over, as if it were busy.";
         PeerThoughtSuspect "peer-thought-suspect" "A peer is suspected that answers.";
         ProposedOutOfTurn "proposed-out-of-turn" "A ring is proposed by one whose turn it is not.";
+        EvictedEarly "evicted-early" "A cache evicts keys although there is memory for them.";
     }
 }
 

@@ -71,6 +71,7 @@ impl ReplicaStore {
 
     pub(super) fn clear(&mut self) {
         self.collector.marks = Watermarks::NONE;
+        self.hints.since = None;
         self.table.clear();
         self.changes.iter_mut().for_each(|it| it.push(Change::Cleared(self.partition)));
     }

@@ -13,7 +13,7 @@
 //!
 //! The watermarks travel with the pulls. No step relies on a clock: the grace period only keeps
 //! the fence away from writes in flight. An owner that is down stops step 2 until it is back or
-//! evicted.
+//! evicted. Where writes are sloppy, step 1 also waits for all other members (`hints.rs`).
 //!
 //! From then on, an old record of a key that a complete replica lacks is obsolete. Such records
 //! come in three ways:
@@ -42,6 +42,9 @@ use crate::replica::{Origin, Out, PageSource, ReplicaStore, Watermark, Watermark
 const STEP_RECORDS_MAX: usize = 4096;
 const STEP_PAUSE: Duration = Duration::from_millis(5);
 
+/// The longest grace period while tombstones take much of the memory.
+const GRACE_UNDER_PRESSURE: Duration = Duration::from_millis(250);
+
 /// One replica's state in the protocol.
 #[derive(Default)]
 pub(super) struct Collector {
@@ -54,6 +57,8 @@ pub(super) struct Collector {
     wanted: Watermark,
     /// The next fence, and the end of its grace period.
     next_fence: Option<(Watermark, Instant)>,
+    /// The fence for which the fallbacks are being polled.
+    polled: Option<Watermark>,
     /// Each owner's watermarks at the start of the last pull that was completed in this layout.
     pulled: BTreeMap<Seat, Watermarks>,
     /// How complete the best source was that this replica has copied in this layout.
@@ -100,10 +105,14 @@ impl ReplicaStore {
 
     /// Starts the grace period of the next fence, if there are tombstones above the last one.
     pub(super) fn plan_fence(&mut self, now: Now) {
-        let Collector { marks, grace, wanted, next_fence, .. } = &mut self.collector;
+        let Collector { marks, grace, wanted, next_fence, polled, .. } = &mut self.collector;
         let next = marks.fence.join(*wanted);
-        if next != marks.fence && next_fence.is_none() && self.place.starts_collections() {
+        let is_idle = next_fence.is_none() && polled.is_none();
+        if next != marks.fence && is_idle && self.place.starts_collections() {
             *next_fence = grace.map(|grace| (next, now.tick + grace));
+        }
+        if let Some((_, at)) = next_fence.as_mut().filter(|_| self.pressure.has_many_tombstones) {
+            *at = (now.tick + GRACE_UNDER_PRESSURE).min(*at);
         }
     }
 
@@ -111,12 +120,36 @@ impl ReplicaStore {
         if let Some((fence, _)) = self.collector.next_fence.take_if(|(_, at)| *at <= now.tick)
             && fence.version().is_credible()
         {
-            self.learn(now, Watermarks { fence, ..Watermarks::NONE }, out);
-            self.advance(now, out);
+            if self.hints.window.is_some() {
+                self.collector.polled = Some(fence);
+                out.push(Out::Poll(fence));
+            } else {
+                self.raise_fence(now, fence, out);
+            }
         }
         if let Some((from, _)) = self.collector.removal.take_if(|(_, at)| *at <= now.tick) {
             self.remove_tombstones(now, &from);
         }
+    }
+
+    /// Raises `fence` if it is the one that the fallbacks are polled for.
+    pub(super) fn end_poll(&mut self, now: Now, fence: Watermark, out: &mut Outbox<Out>) {
+        if self.collector.polled.take_if(|polled| *polled == fence).is_some() {
+            self.raise_fence(now, fence, out);
+        }
+    }
+
+    /// Starts the grace period again under a new ring. A member that has just left is not polled,
+    /// and needs that time to hand off its hints.
+    pub(super) fn restart_poll(&mut self) {
+        if self.hints.window.is_some() {
+            (self.collector.next_fence, self.collector.polled) = (None, None);
+        }
+    }
+
+    fn raise_fence(&mut self, now: Now, fence: Watermark, out: &mut Outbox<Out>) {
+        self.learn(now, Watermarks { fence, ..Watermarks::NONE }, out);
+        self.advance(now, out);
     }
 
     /// Forgets what holds for one layout only.

@@ -46,12 +46,17 @@ impl ReplicaStore {
             reached(Mark::Superseded);
             return Ok(self.answer_if(counts, Response::Superseded { by }));
         }
+        self.store_writes()?;
+        let seen = self.effects.take_seen();
+        Ok(self.answer_if(counts, Response::Executed { reply, seen }))
+    }
+
+    /// Stores the writes of the command that has just run. Returns how many of them were new.
+    pub(super) fn store_writes(&mut self) -> Result<usize, Refusal> {
         let writes = std::mem::take(&mut self.effects.writes);
         let merged = self.merge(&writes, Watermark::NONE);
         self.effects.writes = writes;
-        merged?;
-        let seen = self.effects.take_seen();
-        Ok(self.answer_if(counts, Response::Executed { reply, seen }))
+        merged
     }
 
     pub(super) fn lead(
@@ -95,6 +100,8 @@ impl ReplicaStore {
         out: &mut Outbox<Out>,
     ) -> Result<Bytes, NotDone> {
         self.effects.clear();
+        self.effects.is_hint = self.place.is_outsider();
+        let marks = if self.effects.is_hint { &self.hints.marks } else { &self.collector.marks };
         let handler = self.apps.get_mut(app).ok_or(Refusal::UnknownApp)?;
         let epoch = self.place.layout_epoch();
         let mut records = Records {
@@ -106,7 +113,7 @@ impl ReplicaStore {
             notes_scans: false,
             wall: now.wall,
             epoch,
-            marks: &self.collector.marks,
+            marks,
         };
         let outcome = catch_unwind(AssertUnwindSafe(|| handler.execute(&mut records, command)));
         if let Some(miss) = self.effects.miss.get_mut().take() {

@@ -115,6 +115,11 @@ impl Table for MemoryTable {
         Some(block.read(block.find(Tag::of(key), key)?))
     }
 
+    fn take_read_mark(&mut self, key: &[u8]) -> bool {
+        let block = &self.blocks[self.block_of(key)];
+        block.find(Tag::of(key), key).is_some_and(|at| block.take_read_mark(at))
+    }
+
     fn evict(&mut self, bytes: u64, is_pinned: &dyn Fn(&[u8]) -> bool) -> bool {
         let goal = self.stats.cached_bytes.saturating_sub(bytes);
         while self.stats.cached_bytes > goal && self.hand < self.blocks.len() {
@@ -235,6 +240,8 @@ fn count(stats: &mut TableStats, key: &[u8], record: HeldRecord<'_>, by: i64) {
     stats.evicted_bytes = stats.evicted_bytes.wrapping_add_signed(signed(evicted));
     if record.value.is_none() {
         stats.tombstones = stats.tombstones.wrapping_add_signed(by);
+        stats.tombstone_key_bytes =
+            stats.tombstone_key_bytes.wrapping_add_signed(signed(key.len()));
         return;
     }
     stats.records = stats.records.wrapping_add_signed(by);

@@ -9,7 +9,7 @@ use crate::hlc::Stamp;
 use crate::id::{AppId, Epoch, NodeId, RequestId, Seat};
 use crate::peer::{Entry, PageMarks, Refusal, Request, Response};
 use crate::record::Version;
-use crate::replica::{CacheMiss, PullState, ReplicaCounts};
+use crate::replica::{CacheMiss, PullState, ReplicaCounts, Watermark};
 use crate::ring::Ring;
 
 /// The sender of a request.
@@ -88,6 +88,8 @@ pub enum In {
     /// This primary now holds the writes that its predecessor acknowledged, for these replica
     /// counts.
     Leads(ReplicaCounts),
+    /// No fallback holds a hint below the fence of an [`Out::Poll`], so it may be raised.
+    Polled(Watermark),
     /// Drop the records: this replica is not an owner, and all owners hold them.
     Drop,
 }
@@ -208,6 +210,10 @@ pub enum Out {
         /// The state of its pull.
         state: PullState,
     },
+    /// The replica has stored a hint, which all owners must get.
+    Hinted,
+    /// Ask the fallbacks whether this fence may be raised, then send [`In::Polled`].
+    Poll(Watermark),
     /// The replica's watermarks have changed.
     WatermarksMoved,
     /// This input needs evicted values and had no effect. Resubmit it once they are loaded.

@@ -129,7 +129,7 @@ impl ReplicaStore {
                 });
                 pull.keys = self.lacking(&held, Watermark::NONE);
                 // A full replica still takes the deletes that free it.
-                if self.room == Room::Full {
+                if self.pressure.room == Room::Full {
                     pull.is_partial |=
                         pull.keys.extract_if(.., |key| self.table.get(key).is_none()).count() > 0;
                 }
@@ -156,7 +156,7 @@ impl ReplicaStore {
             None => pull.keys.len(),
         };
         pull.keys.drain(..answered);
-        if self.room == Room::Full {
+        if self.pressure.room == Room::Full {
             let grows = |entry: &mut Entry| self.would_grow(std::slice::from_ref(entry));
             pull.is_partial |= records.extract_if(.., grows).count() > 0;
         }

@@ -15,10 +15,27 @@ pub enum Room {
     Free,
 }
 
+/// How short of memory a replica's shard is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Pressure {
+    /// The room for records.
+    pub room: Room,
+    /// Whether hints have reached their own limit.
+    pub are_hints_full: bool,
+    /// Whether tombstones take so much of the limit that their grace period is cut short.
+    pub has_many_tombstones: bool,
+}
+
+impl Pressure {
+    /// There is enough memory.
+    pub const NONE: Self =
+        Self { room: Room::Free, are_hints_full: false, has_many_tombstones: false };
+}
+
 impl ReplicaStore {
-    /// Sets the room for the inputs that follow.
-    pub fn set_room(&mut self, room: Room) {
-        self.room = room;
+    /// Sets the pressure for the inputs that follow.
+    pub fn set_pressure(&mut self, pressure: Pressure) {
+        self.pressure = pressure;
     }
 
     /// Whether storing `records` would add data.
@@ -36,7 +53,7 @@ impl ReplicaStore {
 
     /// Refuses `records` that add data, if there is less room than `needed`.
     pub(super) fn check_room(&self, records: &[Entry], needed: Room) -> Result<(), Refusal> {
-        if self.room < needed && self.would_grow(records) {
+        if self.pressure.room < needed && self.would_grow(records) {
             reached(Mark::MemoryFull);
             return Err(Refusal::OutOfMemory);
         }

@@ -11,7 +11,7 @@ use crate::replica::ReplicaStore;
 
 /// Records examined in one expiry sweep, and the pause between sweeps.
 const SWEEP_RECORDS_MAX: usize = 256;
-const SWEEP_PAUSE: Duration = Duration::from_millis(100);
+pub(super) const SWEEP_PAUSE: Duration = Duration::from_millis(100);
 
 impl ReplicaStore {
     /// Turns expired records, a bounded number at a time, into tombstones of the same freshness.

@@ -26,6 +26,9 @@ pub trait Table: Send {
     /// As [`Table::get`], and counts as a use of the value: unused ones are evicted first.
     fn read(&self, key: &[u8]) -> Option<HeldRecord<'_>>;
 
+    /// Whether `key` was [read](Table::read) since the last call for it.
+    fn take_read_mark(&mut self, key: &[u8]) -> bool;
+
     /// Evicts values until `bytes` are free, from where the last call stopped. A value stays if it
     /// is pinned, or was read since the last pass. Returns whether a pass over the table has ended.
     fn evict(&mut self, bytes: u64, is_pinned: &dyn Fn(&[u8]) -> bool) -> bool;
@@ -89,6 +92,8 @@ pub struct TableStats {
     pub expiring: u64,
     /// Bytes of keys and values.
     pub bytes: u64,
+    /// Bytes of the keys of tombstones.
+    pub tombstone_key_bytes: u64,
     /// Bytes of the values that are in memory.
     pub cached_bytes: u64,
     /// Bytes of the values that are only on disk.
@@ -97,6 +102,14 @@ pub struct TableStats {
     pub expired: u64,
     /// Tombstones collected since startup. The replica counts these, too.
     pub collected: u64,
+    /// Keys of caches that this node has evicted since startup, by the replica's count.
+    pub evicted_keys: u64,
+    /// Hints stored since startup, by the replica's count.
+    pub hints_stored: u64,
+    /// Hints refused since startup because of a limit, by the replica's count.
+    pub hints_refused: u64,
+    /// The memory that hints take, by the replica's count.
+    pub hint_bytes: u64,
 }
 
 /// The memory that a record takes besides its key and value: its head, its place in a block that is
@@ -108,6 +121,12 @@ impl TableStats {
     #[must_use]
     pub fn memory_bytes(&self) -> u64 {
         self.bytes - self.evicted_bytes + (self.records + self.tombstones) * RECORD_OVERHEAD_BYTES
+    }
+
+    /// The part of [`TableStats::memory_bytes`] that tombstones take.
+    #[must_use]
+    pub fn tombstone_bytes(&self) -> u64 {
+        self.tombstone_key_bytes + self.tombstones * RECORD_OVERHEAD_BYTES
     }
 
     /// Whether there is nothing, not even a tombstone.
@@ -122,9 +141,14 @@ impl TableStats {
         self.tombstones += other.tombstones;
         self.expiring += other.expiring;
         self.bytes += other.bytes;
+        self.tombstone_key_bytes += other.tombstone_key_bytes;
         self.cached_bytes += other.cached_bytes;
         self.evicted_bytes += other.evicted_bytes;
         self.expired += other.expired;
         self.collected += other.collected;
+        self.evicted_keys += other.evicted_keys;
+        self.hints_stored += other.hints_stored;
+        self.hints_refused += other.hints_refused;
+        self.hint_bytes += other.hint_bytes;
     }
 }

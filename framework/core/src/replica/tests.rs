@@ -5,16 +5,16 @@ mod merging;
 mod paging;
 mod refusing;
 
-use std::ops::{Bound, ControlFlow};
+use std::ops::ControlFlow;
 use std::time::Duration;
 
 use super::*;
 use crate::actor::Wall;
-use crate::app::{AppPanic, Records, encode, seen};
+use crate::app::{Records, encode};
 use crate::hlc::Stamp;
 use crate::id::{AppId, NodeId, RequestId};
 use crate::peer::Execute;
-use crate::record::{Freshness, Record, Version};
+use crate::record::{Freshness, Version};
 use crate::ring::Member;
 use crate::sample::{self, Note, entry, freshness, get, set, table_key_of, version};
 

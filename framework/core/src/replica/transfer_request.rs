@@ -47,6 +47,9 @@ impl ReplicaStore {
                 // At most one page of keys, so the records fit in one message.
                 let keys = keys.into_iter().take(PAGE_RECORDS_MAX);
                 let records = Page::of(table, keys).into_records()?;
+                if self.hints.since.is_some() && crate::planted!("hint-deleted-when-sent") {
+                    records.iter().for_each(|entry| self.remove(entry.key.clone()));
+                }
                 Request::Apply { partition, records, as_primary: false }
             }
         })

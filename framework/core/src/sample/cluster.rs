@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::actor::{Actor, Now, Outbox, Wall};
-use crate::app::{Plan, decode};
+use crate::app::{Apps, Plan, decode};
 use crate::coordinator;
 use crate::failure::Failure;
 use crate::handoff::transfer;
@@ -34,6 +34,9 @@ pub struct Cluster {
     pub reports: Vec<(Seat, Report)>,
     /// The identity of each node.
     pub ids: BTreeMap<String, NodeId>,
+    /// How many acknowledgements of the last command were hints.
+    pub hints: u8,
+    apps: Apps,
     nodes: BTreeMap<Seat, Node>,
     down: BTreeSet<Seat>,
     replies: BTreeMap<CallerId, Vec<Result<Bytes, Failure>>>,
@@ -73,6 +76,16 @@ impl Cluster {
         members: &[&str],
         transfers: transfer::Settings,
     ) -> Self {
+        Self::with_apps(partitions, shards, members, transfers, sample::apps())
+    }
+
+    pub fn with_apps(
+        partitions: u32,
+        shards: u8,
+        members: &[&str],
+        transfers: transfer::Settings,
+        apps: Apps,
+    ) -> Self {
         let ids = members.iter().zip(1..).map(|(member, id)| sample::member(member, id));
         let mut cluster = Self {
             ring: sample::ring_from(partitions, 3, ids.collect()),
@@ -81,6 +94,8 @@ impl Cluster {
             now: Now { wall: Wall(1_000_000), ..Now::default() },
             wire: VecDeque::new(),
             ids: BTreeMap::new(),
+            hints: 0,
+            apps,
             nodes: BTreeMap::new(),
             down: BTreeSet::new(),
             replies: BTreeMap::new(),
@@ -122,7 +137,7 @@ impl Cluster {
                 durability: None,
                 cache_bytes_max: None,
                 transfers: self.transfers.clone(),
-                apps: sample::apps(),
+                apps: self.apps.clone(),
             })
         };
         let shards: Vec<_> = (0..shards).map(shard).collect();
@@ -285,6 +300,14 @@ impl Cluster {
         }
     }
 
+    /// Lets `seconds` pass, and delivers all messages every tenth of a second.
+    pub fn wait(&mut self, seconds: u32) {
+        for _ in 0..seconds * 10 {
+            self.pass(Duration::from_millis(100));
+            self.settle();
+        }
+    }
+
     fn now_at(&self, seat: Seat) -> Now {
         Now { wall: self.now.wall.after(self.nodes[&seat].ahead), ..self.now }
     }
@@ -306,7 +329,8 @@ impl Cluster {
                     unreachable!("its records are in memory")
                 }
                 ShardOut::AppPanicked(panic) => panic!("{panic:?}"),
-                ShardOut::Reply { caller, result } => {
+                ShardOut::Reply { caller, result, hints } => {
+                    self.hints = hints;
                     self.replies.entry(caller).or_default().push(result);
                 }
             }

@@ -2,6 +2,7 @@
 
 mod cache;
 mod doubt;
+mod eviction;
 mod kept;
 mod loads;
 mod memory;
@@ -25,6 +26,7 @@ use crate::coordinator::{self, Abandon, Coordinator};
 use crate::handoff::exchange::{self, Exchange};
 use crate::handoff::incoming::{self, IncomingHandoff};
 use crate::handoff::outgoing::{self, OutgoingHandoff};
+use crate::handoff::poll::{self, HintPoll};
 use crate::handoff::transfer::{self, Counters, TransferWindow};
 use crate::id::{ActorId, CallerId, PartitionId, RequestId, Seat};
 use crate::key::Partitions;
@@ -34,6 +36,7 @@ use crate::ring::Ring;
 use crate::view::View;
 use crate::wiring::shard_of;
 use cache::Cache;
+use eviction::Eviction;
 use loads::Loads;
 use memory::MemoryUse;
 use progress::Said;
@@ -49,6 +52,7 @@ pub struct Shard {
     incoming: IncomingHandoff,
     outgoing: OutgoingHandoff,
     exchange: Exchange,
+    poll: HintPoll,
     transfers: transfer::Settings,
     /// The replica counts that the apps declare.
     replica_counts: BTreeSet<u8>,
@@ -64,6 +68,7 @@ pub struct Shard {
     from_incoming: Outbox<incoming::Out>,
     from_outgoing: Outbox<outgoing::Out>,
     from_exchange: Outbox<exchange::Out>,
+    from_poll: Outbox<poll::Out>,
     /// Whether transfers are throttled, because too many commands are in flight.
     is_foreground_busy: bool,
     window: TransferWindow,
@@ -79,6 +84,7 @@ pub struct Shard {
     /// The partitions whose local replica has missed a write that this shard coordinated.
     own_misses: BTreeSet<PartitionId>,
     memory: MemoryUse,
+    eviction: Eviction,
     loads: Loads,
     /// This turn's replica responses to the coordinator that must wait for persistence.
     answers: Vec<coordinator::In>,
@@ -97,6 +103,7 @@ enum Step {
     IncomingHandoff(incoming::In),
     OutgoingHandoff(outgoing::In),
     Exchange(exchange::In),
+    HintPoll(poll::In),
 }
 
 impl Shard {
@@ -111,6 +118,7 @@ impl Shard {
             is_mine(&partition).then(|| {
                 let table = Box::new(MemoryTable::new());
                 let mut store = ReplicaStore::new(partition, seat, node, table, apps.clone());
+                store.take_hints_for(apps.have_sloppy_writes().then_some(transfers.hint_window));
                 if durability.is_some() {
                     store.note_changes();
                 }
@@ -126,17 +134,19 @@ impl Shard {
             seat,
             partitions,
             ring: None,
+            eviction: Eviction::new(apps.cache_prefixes()),
             coordinator: Coordinator::new(seat, run, actor, coordinator, apps)
                 .hearing_of_own(durability.is_some())
                 .doubting_own(cache.is_some()),
             outgoing: OutgoingHandoff::new(run, actor, &transfers),
             incoming: IncomingHandoff::new(seat, run, actor, &transfers, counts.clone()),
             exchange: Exchange::new(seat, run, actor, &transfers),
+            poll: HintPoll::new(run, actor),
+            memory: MemoryUse::new(replicas.len(), transfers.hint_bytes_max),
             transfers,
             replica_counts: counts,
             ticks,
             own_misses: BTreeSet::new(),
-            memory: MemoryUse::new(replicas.len()),
             armed: vec![None; replicas.len()],
             replicas,
             timers: BinaryHeap::new(),
@@ -146,6 +156,7 @@ impl Shard {
             from_incoming: Outbox::new(),
             from_outgoing: Outbox::new(),
             from_exchange: Outbox::new(),
+            from_poll: Outbox::new(),
             is_foreground_busy: false,
             window: TransferWindow::default(),
             counters: Counters::default(),
@@ -220,6 +231,7 @@ impl Shard {
             }
             self.steps.push_back(Step::IncomingHandoff(incoming::In::Ring(ring.clone())));
             self.steps.push_back(Step::OutgoingHandoff(outgoing::In::Ring(ring.clone())));
+            self.steps.push_back(Step::HintPoll(poll::In::Ring(ring.clone())));
             self.plan_exchange(ring);
             let replicas = &self.replicas;
             let has = |partition: &PartitionId| replicas[usize::from(partition.0)].is_some();
@@ -232,6 +244,7 @@ impl Shard {
         }
         self.steps.push_back(Step::OutgoingHandoff(outgoing::In::Health(Arc::clone(&view.health))));
         self.steps.push_back(Step::Exchange(exchange::In::Health(Arc::clone(&view.health))));
+        self.steps.push_back(Step::HintPoll(poll::In::Health(Arc::clone(&view.health))));
         self.steps.push_back(Step::Coordinator(coordinator::In::View(view)));
     }
 
@@ -329,6 +342,8 @@ impl Shard {
         self.route_outgoing();
         self.exchange.wake(now, &mut self.from_exchange);
         self.route_exchange();
+        self.poll.wake(now, &mut self.from_poll);
+        self.route_poll(out);
         self.wake_replicas(now, out);
         while let Some(ring) = &self.ring
             && let Some(ask) = self.ticks.next(now, ring)
@@ -359,7 +374,12 @@ impl Actor for Shard {
 
     fn deadline(&self) -> Option<Instant> {
         let replicas = self.timers.peek().map(|Reverse((at, _))| *at);
-        let movers = [self.incoming.deadline(), self.outgoing.deadline(), self.exchange.deadline()];
+        let movers = [
+            self.incoming.deadline(),
+            self.outgoing.deadline(),
+            self.exchange.deadline(),
+            self.poll.deadline(),
+        ];
         let others =
             [self.coordinator.deadline(), replicas, self.ticks.deadline(), self.said.deadline()];
         movers.into_iter().chain(others).flatten().min()

@@ -1,6 +1,8 @@
+mod cache;
 mod control;
 mod evicted;
 mod exchange;
+mod hints;
 mod memory;
 mod moving;
 mod storm;

@@ -48,8 +48,8 @@ pub struct CallerCommand {
 
 /// Where an answer goes.
 pub enum ReplyTo {
-    /// To a caller that waits for a single answer.
-    Once(oneshot::Sender<CommandResult>),
+    /// To a caller that waits for a single answer, with the number of hints that acknowledged it.
+    Once(oneshot::Sender<(CommandResult, u8)>),
     /// To a client that waits for many answers, with this tag.
     Tagged(u64, replies::Sender),
 }
@@ -61,7 +61,7 @@ impl ReplyTo {
     /// Sends the answer. The receiver may be gone.
     pub fn send(self, answer: CommandResult) {
         match self {
-            Self::Once(sender) => drop(sender.send(answer)),
+            Self::Once(sender) => drop(sender.send((answer, 0))),
             Self::Tagged(tag, sender) => drop(sender.send(vec![(tag, answer)])),
         }
     }
@@ -174,7 +174,7 @@ impl ShardPort {
         let Some(timeout) = time_left(waited, ask.timeout) else {
             self.refused += 1;
             self.stats.fail(&Failure::Overloaded);
-            self.answer(reply, Err(Failure::Overloaded));
+            self.answer(reply, Err(Failure::Overloaded), 0);
             return None;
         };
         ask.timeout = timeout;
@@ -182,9 +182,9 @@ impl ShardPort {
         Some(ShardIn::Ask { caller, ask })
     }
 
-    fn answer(&mut self, reply: ReplyTo, answer: CommandResult) {
+    fn answer(&mut self, reply: ReplyTo, answer: CommandResult, hints: u8) {
         match reply {
-            ReplyTo::Once(_) => reply.send(answer),
+            ReplyTo::Once(sender) => drop(sender.send((answer, hints))),
             ReplyTo::Tagged(tag, sender) => self.replies.keep(sender, tag, answer),
         }
     }
@@ -224,7 +224,7 @@ impl NodePort<Shard> for ShardPort {
             ShardOut::AppPanicked(panic) => self.panics.tell(now, &panic),
             ShardOut::Persist(order) => self.keep(order),
             ShardOut::Load(load) => self.loads.push(load),
-            ShardOut::Reply { caller, result } => {
+            ShardOut::Reply { caller, result, hints } => {
                 let Some((asked_at, reply)) = self.callers.remove(&caller) else {
                     return;
                 };
@@ -232,7 +232,7 @@ impl NodePort<Shard> for ShardPort {
                     Ok(_) => self.stats.latency.add(now.tick.since(asked_at)),
                     Err(failure) => self.stats.fail(failure),
                 }
-                self.answer(reply, result);
+                self.answer(reply, result, hints);
             }
         }
     }
@@ -373,7 +373,7 @@ mod tests {
             (left, receiver.try_recv())
         };
         assert_eq!(comes_after(400), (Some(Duration::from_millis(600)), Ok(None)));
-        assert_eq!(comes_after(600), (None, Ok(Some(Err(Failure::Overloaded)))));
+        assert_eq!(comes_after(600), (None, Ok(Some((Err(Failure::Overloaded), 0)))));
     }
 
     #[test]

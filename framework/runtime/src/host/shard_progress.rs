@@ -38,6 +38,12 @@ impl ShardProgress {
         Some(sum)
     }
 
+    /// The number of partitions for which the node holds hints.
+    pub fn hinted(&self) -> u32 {
+        let shards = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        shards.iter().map(|(_, owned)| owned.hinted).sum()
+    }
+
     /// Whether the node owns partitions and has the data for all of them. Partitions that it gains
     /// in a moving ring may still be in transfer.
     pub fn serves(&self) -> bool {
@@ -80,9 +86,9 @@ mod tests {
         let shards = ShardProgress::new(2);
         assert!(!shards.serves(), "it owns nothing");
         let progress = Progress { pending: 2, ..Progress::default() };
-        shards.show(0, progress, Owned { caught_up: 3, recovering: 0 });
+        shards.show(0, progress, Owned { caught_up: 3, recovering: 0, hinted: 0 });
         assert!(shards.serves(), "what it is to own is no matter");
-        shards.show(1, progress, Owned { caught_up: 0, recovering: 1 });
+        shards.show(1, progress, Owned { caught_up: 0, recovering: 1, hinted: 0 });
         assert!(!shards.serves());
     }
 }

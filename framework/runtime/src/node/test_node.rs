@@ -121,8 +121,8 @@ impl TestNode {
         self.control.do_send(Inputs(inputs));
     }
 
-    /// Sends a request and returns the receiver for its answer.
-    pub fn ask(&self, caller: CallerId, ask: Ask) -> oneshot::Receiver<CommandResult> {
+    /// Sends a request and returns the receiver for its answer and its number of hints.
+    pub fn ask(&self, caller: CallerId, ask: Ask) -> oneshot::Receiver<(CommandResult, u8)> {
         let (sender, receiver) = oneshot::channel();
         let asked = CallerCommand { caller, ask, reply: ReplyTo::Once(sender) };
         self.shard.do_send(Calls::new(vec![ShardCall::Ask(asked)]));

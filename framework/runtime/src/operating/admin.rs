@@ -85,6 +85,7 @@ async fn ring<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
             let mut answer = ring_report(handle.cluster(), here, ring, &view);
             let stuck = handle.stuck().await.map(|stuck| stuck.to_string());
             let mut troubles = handle.shared.disk_troubles();
+            troubles.extend(handle.shared.hint_trouble().await);
             troubles.extend(handle.shared.memory_trouble().await.into_iter().chain(stuck));
             answer.stuck = (!troubles.is_empty()).then(|| troubles.join("; "));
             Json(answer).into_response()

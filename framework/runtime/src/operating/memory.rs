@@ -32,7 +32,10 @@ impl HandleState {
             false => "delete keys, add nodes, or raise data.memory_bytes_max",
         };
         let used = table.memory_bytes() * 100 / bytes_max.max(1);
-        (used >= percent).then(|| {
+        // A cache at work fills the last quarter with the tombstones of evicted keys.
+        let live = (table.memory_bytes() - table.tombstone_bytes()) * 100 / bytes_max.max(1);
+        let is_cache_at_work = table.evicted_keys > 0 && live < WARN_FROM && used < 100;
+        (used >= percent && !is_cache_at_work).then(|| {
             format!(
                 "the records of {} take {used} % of its memory limit of {bytes_max} bytes; at the limit \
                  it refuses new data: {remedy}",
@@ -44,6 +47,17 @@ impl HandleState {
     /// Describes a shortage of memory for the operator.
     pub(crate) async fn memory_trouble(&self) -> Option<String> {
         self.memory_warning(WARN_FROM).await
+    }
+
+    /// Describes the hints that this node holds for the operator.
+    pub(crate) async fn hint_trouble(&self) -> Option<String> {
+        let partitions = Some(self.all_shards.hinted()).filter(|count| *count > 0)?;
+        let table = self.stats().await.shards.table;
+        Some(format!(
+            "{} holds {} bytes of hints for {partitions} partitions until all their owners have \
+             them; since its start it has refused {} at its limits",
+            self.name, table.hint_bytes, table.hints_refused
+        ))
     }
 
     /// Logs the start and the end of each shortage, for as long as the future is polled.

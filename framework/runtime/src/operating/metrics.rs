@@ -90,6 +90,7 @@ impl Collector for LatestCounts {
             "The limit on that, 0 if there is none",
             stats.memory_bytes_max.unwrap_or(0),
         )?;
+        gauge("hints_bytes", "Estimated memory that hints take", shards.table.hint_bytes)?;
         gauge("records_damaged", "Whether the disk has lost records", stats.is_damaged.into())?;
         gauge("ring_epoch", "The ring's epoch, 0 if there is no ring", ring.epoch)?;
         gauge("ring_moving", "Whether partitions move", ring.is_moving.into())?;
@@ -130,6 +131,10 @@ fn encode_counters(encoder: &mut DescriptorEncoder<'_>, stats: &NodeStats) -> fm
     counter("cache_loads", "Reads of evicted values from the disk", stats.values_loaded)?;
     counter("cache_loads_failed", "Reads of evicted values that failed", stats.values_unreadable)?;
     counter("records_expired", "Values that have expired", shards.table.expired)?;
+    counter("keys_evicted", "Keys of caches that this node evicted", shards.table.evicted_keys)?;
+    counter("writes_hinted", "Sloppy writes that hints acknowledged", counts.hinted_writes)?;
+    counter("hints_stored", "Hints that this node took", shards.table.hints_stored)?;
+    counter("hints_refused", "Hints that it refused at a limit", shards.table.hints_refused)?;
     let moved = shards.moved;
     counter("transfer_bytes_in", "Bytes of records received", moved.bytes_in)?;
     counter("transfer_bytes_out", "Bytes of records sent", moved.bytes_out)?;

@@ -199,6 +199,7 @@ impl HandleState {
             view: &view,
             progress,
             serves: self.all_shards.serves(),
+            hinted: self.all_shards.hinted(),
         })
     }
 

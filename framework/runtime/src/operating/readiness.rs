@@ -122,6 +122,8 @@ pub(crate) struct ReadinessSnapshot<'a> {
     pub progress: Option<Progress>,
     /// Whether the node owns partitions and has the data for all of them.
     pub serves: bool,
+    /// The number of partitions for which it holds hints.
+    pub hinted: u32,
     /// Whether the disk rejects writes or has lost records.
     pub is_unkept: bool,
 }
@@ -181,9 +183,12 @@ impl ReadinessSnapshot<'_> {
     }
 
     /// Whether every partition still has a majority of its owners without this node, all of them
-    /// caught up. A non-member is always safe to stop.
+    /// caught up. A node with hints is never safe to stop, and any other non-member always is.
     pub fn safe_to_stop(&self, statuses: &[NodeStatus]) -> Result<(), NotYet> {
         let ring = self.ring()?;
+        if self.hinted > 0 {
+            return Err(NotYet::UnderReplicated { partitions: self.hinted });
+        }
         if ring.member(self.here).is_none() {
             return Ok(());
         }

@@ -38,7 +38,7 @@ pub struct OnActix {
     runner: SystemRunner,
     network: Network,
     machines: Vec<Machine>,
-    answers: BTreeMap<CallerId, oneshot::Receiver<CommandResult>>,
+    answers: BTreeMap<CallerId, oneshot::Receiver<(CommandResult, u8)>>,
     /// The guards that keep crashed nodes paused.
     dead: Vec<Stalled>,
 }
@@ -155,7 +155,7 @@ impl Stage for OnActix {
 
     fn answer(&mut self, asked: CallerId, patience: Duration) -> Option<CommandResult> {
         let receiver = self.answers.remove(&asked)?;
-        self.runner.block_on(async { timeout(patience, receiver).await.ok()?.ok() })
+        self.runner.block_on(async { Some(timeout(patience, receiver).await.ok()?.ok()?.0) })
     }
 
     fn wait(&mut self, span: Duration) {

@@ -5,8 +5,11 @@
 //! the partition, they are compared one by one with the owners' records. Owners that are down, or
 //! have lost their memory since, are skipped. So are records below the fence of an owner that
 //! lacks their key.
+//!
+//! A fallback's records are noted whenever it takes a hint. No fence excuses the loss of a hint,
+//! unless the fallback has restarted or was out of the ring.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use peer_ring_core::id::PartitionId;
@@ -28,6 +31,10 @@ type RecordFreshness = BTreeMap<Bytes, Freshness>;
 #[derive(Debug, Default)]
 pub struct Dropped {
     strays: BTreeMap<(NodeIndex, PartitionId), RecordFreshness>,
+    /// The keys of those records that are hints.
+    hints: BTreeMap<(NodeIndex, PartitionId), BTreeSet<Bytes>>,
+    /// How many hints each replica had stored when it was last looked at.
+    hints_stored: BTreeMap<(NodeIndex, PartitionId), u64>,
     wrong: Option<String>,
 }
 
@@ -45,15 +52,43 @@ impl Dropped {
         node: NodeIndex,
         replicas: impl Iterator<Item = (PartitionId, &'a ReplicaStore)>,
     ) {
-        self.forget(node);
+        self.strays.retain(|(other, _), _| *other != node);
         for (partition, replica) in replicas.filter(|(_, replica)| replica.is_orphaned()) {
             self.strays.insert((node, partition), records(replica.table(), |_, it| it.freshness));
         }
+        self.hints.retain(|at, _| self.strays.contains_key(at));
+    }
+
+    /// Notes the hints that `node` has taken since the last call.
+    pub fn see_hints<'a>(
+        &mut self,
+        node: NodeIndex,
+        replicas: impl Iterator<Item = (PartitionId, &'a ReplicaStore)>,
+    ) {
+        for (partition, replica) in replicas.filter(|(_, replica)| replica.has_hints()) {
+            let (at, stored) = ((node, partition), replica.stats().hints_stored);
+            if self.hints_stored.insert(at, stored).unwrap_or(0) == stored {
+                continue;
+            }
+            let held = self.strays.entry(at).or_default();
+            for (key, freshness) in records(replica.table(), |_, it| it.freshness) {
+                if held.insert(key.clone(), freshness) != Some(freshness) {
+                    self.hints.entry(at).or_default().insert(key);
+                }
+            }
+        }
+    }
+
+    /// The keys of the hints among the records that `node` has just dropped.
+    pub fn take_hints(&mut self, node: NodeIndex, partition: PartitionId) -> BTreeSet<Bytes> {
+        self.hints.remove(&(node, partition)).unwrap_or_default()
     }
 
     /// Forgets what `node` held: it has lost its memory.
     pub fn forget(&mut self, node: NodeIndex) {
         self.strays.retain(|(other, _), _| *other != node);
+        self.hints.retain(|(other, _), _| *other != node);
+        self.hints_stored.retain(|(other, _), _| *other != node);
     }
 
     /// The records that `node` held of each partition that it has since dropped.

@@ -76,6 +76,12 @@ impl Rings {
         self.first.last_key_value().map(|(_, (_, ring))| ring)
     }
 
+    /// Whether every ring has a member on `seat`.
+    #[must_use]
+    pub fn all_have(&self, seat: Seat) -> bool {
+        self.first.values().all(|(_, ring)| ring.member(seat).is_some())
+    }
+
     /// The number of rings.
     #[must_use]
     pub fn count(&self) -> usize {

@@ -10,6 +10,7 @@ use peer_ring_core::storage::Durability;
 use peer_ring_proto::WireVersion;
 use peer_ring_proto::hello::Protocols;
 
+use crate::faults::Kind;
 use crate::plan::{
     Patience, Plan, Planned, Swarm, churn, evictions, faults, founding, gone, lasting,
 };
@@ -26,7 +27,10 @@ const CALLS_AFTER_HEAL: u64 = 4;
 
 pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S> {
     let (sizes, settings) = subject.draw(&mut Stream::new(seed, "settings", &[]));
-    let is_ruled_out = |kind| subject.rules_out(&settings, kind);
+    let apps = subject.apps(&settings);
+    // Earlier releases have no exchange.
+    let is_ruled_out =
+        |kind| subject.rules_out(&settings, kind) || kind == Kind::Upgrade && apps.need_exchange();
     let mut last = Stream::new(seed, "lasting", &[]);
     let lasting = lasting::draw(sizes, swarm, is_ruled_out, &mut last);
     let turmoil = match lasting {
@@ -45,7 +49,7 @@ pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S>
     cluster.records = records.filter(|_| cluster.disk.is_some());
     let caches = [None, None, None, None, Some(0), Some(40)];
     cluster.cache_bytes_max = cluster.records.and(*Stream::new(seed, "cache", &[]).pick(&caches));
-    exchange(&mut cluster, &mut Stream::new(seed, "exchange", &[]));
+    exchange(&mut cluster, apps.need_exchange(), &mut Stream::new(seed, "exchange", &[]));
     let apart = *Stream::new(seed, "threads", &[]).pick(&[0, 0, 0, 1, 30]);
     cluster.threads_apart = Duration::from_millis(apart);
     cluster.discovery.source = *Stream::new(seed, "source", &[]).pick(swarm.sources());
@@ -107,6 +111,10 @@ pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S>
     if is_put_off && collects && swarm.has_switches() && !cluster.spares.is_empty() {
         switches.insert(Mark::HandoverPutOff, 1_000);
     }
+    // Simulated nodes have too few records to run short of memory by themselves.
+    if swarm.has_switches() && !apps.cache_prefixes().is_empty() {
+        switches.insert(Mark::EvictedEarly, 50);
+    }
     Plan { seed, settings, cluster, patience, calls, faults, heal, switches, intensity }
 }
 
@@ -162,8 +170,12 @@ fn switches(swarm: &Swarm, stream: &mut Stream) -> BTreeMap<Mark, u16> {
 
 /// Mostly a short grace period, so that tombstones are collected amid the faults. Some runs have no
 /// exchange, which would hide the mistakes of other repairs.
-fn exchange(cluster: &mut Cluster, stream: &mut Stream) {
-    let every = *stream.pick(&[0, 0, 1_000, 2_000, 5_000]);
+fn exchange(cluster: &mut Cluster, is_needed: bool, stream: &mut Stream) {
+    let mut every = *stream.pick(&[0, 0, 1_000, 2_000, 5_000]);
+    if is_needed {
+        every = every.max(1_000);
+        cluster.wire.fill(Protocols::OURS);
+    }
     // A round must fit into its interval, or partitions are rightly reported as under-replicated.
     let is_slow =
         cluster.transfers.pages_max == 1 && cluster.latency.longest() > Duration::from_millis(100);

@@ -128,6 +128,13 @@ impl World {
         self.nodes[node.at()].blank_at
     }
 
+    /// Whether a node has never gone down, and is a member of every ring so far.
+    #[must_use]
+    pub fn has_lasted(&self, node: NodeIndex) -> bool {
+        let Node { life, crashed_at, seat, .. } = &self.nodes[node.at()];
+        life.is_some() && crashed_at.is_none() && self.rings.all_have(*seat)
+    }
+
     /// Whether records survive a crash.
     #[must_use]
     pub fn keeps_records(&self) -> bool {

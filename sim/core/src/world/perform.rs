@@ -83,7 +83,7 @@ impl World {
                     resume_unwind(Box::new(format!("the app {app} panicked: {message}")));
                 }
                 ShardOut::Reply { caller, .. } if caller.0 > NOBODY => {}
-                ShardOut::Reply { caller, result } => {
+                ShardOut::Reply { caller, result, .. } => {
                     self.tell_recorder(|recorder, now| recorder.reply(now, caller, &result));
                     self.happened.push_back(Happening::Reply { caller, result });
                 }
@@ -157,12 +157,17 @@ impl World {
         if shard.recovering() > 0 {
             machine.recovering_at = self.now.at;
         }
+        if self.has_sloppy_writes {
+            self.dropped.see_hints(node, shard.replicas());
+        }
         if !self.dropped.watches(node) {
             return;
         }
         let gone = self.dropped.take(node, shard.replicas());
         let ring = gone.first().and_then(|_| life.control.view().ring.clone());
         for (partition, records) in gone {
+            let mut hints = self.dropped.take_hints(node, partition);
+            hints.retain(|_| self.has_lasted(node));
             let owners = ring.iter().flat_map(|ring| ring.owners(partition, ring.replicas()));
             for owner in owners.map(|seat| self.by_seat[seat]) {
                 let life = self.nodes[owner.at()].life.as_ref();
@@ -173,7 +178,9 @@ impl World {
                     // An owner takes nothing below its fence from a former owner.
                     let (mut due, fence) = (records.clone(), replica.watermarks().fence);
                     due.retain(|key, it| {
-                        !fence.is_above(it.version) || replica.table().get(key).is_some()
+                        !fence.is_above(it.version)
+                            || replica.table().get(key).is_some()
+                            || hints.contains(key)
                     });
                     self.dropped.compare(node, partition, &due, owner, replica.table());
                 }

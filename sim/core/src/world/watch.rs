@@ -49,7 +49,10 @@ impl World {
         let owners = ring.owners(write.partition, plan.n);
         let count = u8::try_from(owners.len()).expect("at most sixteen owners");
         // The former release of an app may plan the command in another way.
-        if plan.need.of(count) > count / 2 && self.former_apps.is_none() {
+        if plan.need.of(count) > count / 2
+            && self.former_apps.is_none()
+            && !self.apps.is_sloppy(write.app, &write.command)
+        {
             let nodes = owners.iter().map(|seat| self.index_of(*seat));
             let unaware: Vec<_> = nodes.filter(|it| self.nodes[it.at()].knew < *epoch).collect();
             self.judge(sealed::check(node, write.partition, *epoch, owners.len(), &unaware));

@@ -34,11 +34,7 @@ pub fn check(world: &World, operation: &Operation, wanted: u8) -> Result<(), Vio
         return Ok(());
     };
     let place = Place::of(world, operation.key);
-    let counts = |node: &NodeIndex| {
-        let has_forgotten =
-            world.crashed_at(*node).is_some_and(|crashed_at| crashed_at > operation.invoked);
-        has_forgotten || place.persisted(world, *node).is_some_and(|held| held >= version)
-    };
+    let counts = |node: &NodeIndex| place.may_have_taken(world, *node, operation, version);
     let is_held = |replicas: Vec<NodeIndex>| {
         let all = u8::try_from(replicas.len()).expect("at most sixteen owners");
         let holders = replicas.into_iter().filter(counts).count();
@@ -59,7 +55,7 @@ pub fn check(world: &World, operation: &Operation, wanted: u8) -> Result<(), Vio
 
 /// The location of a key's record.
 pub(super) struct Place {
-    partition: PartitionId,
+    pub(super) partition: PartitionId,
     /// The key in the replica's table.
     stored: Bytes,
 }
@@ -91,6 +87,18 @@ impl Place {
     /// The version that `node` holds; `None` if its copy does not count.
     pub(super) fn held(&self, world: &World, node: NodeIndex) -> Option<Version> {
         self.stored(world, node).filter(|_| world.counts(node, self.partition))
+    }
+
+    /// Whether `node` holds `version` or a newer one, or has gone down since `operation` began.
+    pub(super) fn may_have_taken(
+        &self,
+        world: &World,
+        node: NodeIndex,
+        operation: &Operation,
+        version: Version,
+    ) -> bool {
+        world.crashed_at(node).is_some_and(|crashed_at| crashed_at > operation.invoked)
+            || self.persisted(world, node).is_some_and(|held| held >= version)
     }
 
     /// The version that `node` holds in memory and, if records are persisted, also on disk.

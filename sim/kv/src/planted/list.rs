@@ -18,7 +18,6 @@ const fn waiting(
 }
 
 const SIBLINGS: &str = "siblings";
-const HINTS: &str = "hinted handoff";
 const REGISTERS: &str = "linearizable registers";
 
 /// The checkers that detect a missing write.
@@ -33,6 +32,8 @@ const LOST: &[&str] = &[
     "counted",
     "dropped",
 ];
+/// The checkers that detect a lost hint.
+const HINT_LOST: &[&str] = &["dropped", "hinted"];
 /// The checkers that detect a misplaced or unreadable write: either it is missing from its owners,
 /// or the cluster never settles.
 const LEFT_BEHIND: &[&str] = &[
@@ -91,19 +92,17 @@ pub const BUGS: &[Bug] = &[
         SIBLINGS,
     ),
     bug("ties-by-arrival", "equal timestamps are decided by the order of arrival", LOST),
-    waiting(
+    bug(
         "hint-dropped-at-replacement",
         "a hint is dropped when its target is being replaced",
-        LOST,
-        HINTS,
+        HINT_LOST,
     ),
-    waiting(
+    bug(
         "hint-deleted-when-sent",
         "a hint is deleted when it is sent, not when it is acknowledged",
-        LOST,
-        HINTS,
+        HINT_LOST,
     ),
-    waiting("hint-counted-as-strict", "a hint counts towards a strict quorum", &["session"], HINTS),
+    bug("hint-counted-as-strict", "a hint counts towards a strict quorum", LOST),
     bug(
         "tombstone-goes-when-reachable-have-it",
         "a tombstone goes when the reachable owners have it",
@@ -413,6 +412,20 @@ pub const BUGS: &[Bug] = &[
         &["proposals"],
     ),
     bug("cut-off-is-alive", "a peer whose link is lost stays alive", &["links"]),
+    // Hints and caches.
+    bug(
+        "hint-during-handoff",
+        "a hint that arrives during a handoff is dropped with the others",
+        HINT_LOST,
+    ),
+    bug("fence-passes-hints", "a fallback that holds hints agrees to a fence", HINT_LOST),
+    bug(
+        "hint-below-the-fence",
+        "a fallback takes a hint below a fence that it agreed to",
+        HINT_LOST,
+    ),
+    bug("evicted-without-a-tombstone", "a cache just removes the record of a key", LOST),
+    bug("evicts-beyond-the-cache", "records of other apps are evicted, too", LOST),
     // Commands.
     bug(
         "forwarded-twice",

@@ -59,7 +59,8 @@ impl World {
         let metrics = Arc::new(super::super::metrics());
         let bounds = (limits, Duration::ZERO);
         let namespace = Namespace::default();
-        let front = Front::new(&config, namespace, settings, bounds, address, metrics);
+        let namespaces = crate::Namespaces::new([(namespace.clone(), settings)].into());
+        let front = Front::new(&config, namespace, &namespaces, bounds, address, metrics);
         let client = front.clients.enter(address, address);
         let node = Fake { asked: Vec::new(), partitions: Partitions::new(4) };
         Self { session: Session::new(Arc::new(front), client, node), waiting: None }

@@ -90,6 +90,15 @@ impl Delivery {
         false
     }
 
+    /// [`Delivery::miss`] for every owner.
+    pub fn miss_all(&mut self) -> bool {
+        let mut needs_turn = false;
+        for at in 0..self.owners.len() {
+            needs_turn |= self.miss(self.owners[at].seat, false);
+        }
+        needs_turn
+    }
+
     /// Restarts under `ring`, with the owners that still have a replica.
     pub fn begin_anew(&mut self, ring: &Ring) {
         self.layout_epoch = ring.layout_epoch(self.partition);

@@ -22,6 +22,8 @@ pub enum In {
         /// Whether the replica is orphaned.
         is_orphaned: bool,
     },
+    /// The replica of this partition has stored a hint.
+    Hinted(PartitionId),
     /// The peers' health.
     Health(Arc<Health>),
     /// An owner may lack writes acknowledged by the local replica, which is also an owner.

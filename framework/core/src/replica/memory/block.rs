@@ -56,6 +56,11 @@ impl Block {
         self.get(at)
     }
 
+    /// Whether the record with this index is marked as read. Removes the mark.
+    pub fn take_read_mark(&self, at: usize) -> bool {
+        self.used.replace(self.used.get() & !(1 << at)) >> at & 1 == 1
+    }
+
     /// Replaces the record with this index, which is that of `key`.
     pub fn replace(&mut self, at: usize, key: &[u8], record: RecordRef<'_>) {
         self.records[at].replace(key, record);

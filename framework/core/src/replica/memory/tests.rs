@@ -79,7 +79,10 @@ fn the_count_follows_every_replacement() {
         TableStats { records: 1, expiring: 1, bytes: 4, cached_bytes: 1, ..TableStats::default() };
     assert_eq!(table.stats(), stats);
     table.put(b"key", RecordRef { value: None, ..live });
-    assert_eq!(table.stats(), TableStats { tombstones: 1, bytes: 3, ..TableStats::default() });
+    assert_eq!(
+        table.stats(),
+        TableStats { tombstones: 1, bytes: 3, tombstone_key_bytes: 3, ..TableStats::default() }
+    );
 }
 
 #[test]

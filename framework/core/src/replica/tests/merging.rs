@@ -1,6 +1,7 @@
 //! Merging two records with the same key, and sweeping expired records.
 
 use super::*;
+use crate::replica::sweep::SWEEP_PAUSE;
 
 #[test]
 fn a_newer_record_replaces_an_older_one_in_whatever_order_they_come() {

@@ -3,16 +3,26 @@
 //! At the limit, replicas refuse commands that would add data. Reads, deletes and overwrites that
 //! are no larger continue. Copies of writes that other owners have accepted may use a reserve beyond
 //! the limit, since owners do not fill up at the same moment.
+//!
+//! Caches evict keys earlier, at three quarters of the limit. The rest is for the tombstones of those
+//! keys.
 
 use crate::id::PartitionId;
-use crate::replica::{ReplicaStore, Room, TableStats};
+use crate::replica::{Pressure, ReplicaStore, Room};
 
 /// The reserve is the limit divided by this.
 const RESERVE_DIVISOR: u64 = 10;
 
+/// Caches keep records with a value, and all records, below these percentages of the limit.
+const LIVE_PERCENT_MAX: u64 = 75;
+const ALL_PERCENT_MAX: u64 = 95;
+/// Tombstones are many when they take more than this percentage of the limit.
+const TOMBSTONES_PERCENT_MANY: u64 = 5;
+
 /// The memory that each replica uses, and the limit on the sum.
 pub(super) struct MemoryUse {
     pub bytes_max: u64,
+    hint_bytes_max: u64,
     sum: Share,
     by_partition: Vec<Share>,
 }
@@ -22,13 +32,16 @@ struct Share {
     bytes: u64,
     /// The part of those that collection is sure to free.
     dead_bytes: u64,
+    /// The memory that hints take.
+    hint_bytes: u64,
 }
 
 impl MemoryUse {
-    /// No records, and no limit.
-    pub fn new(partitions: usize) -> Self {
+    /// No records, and no limit but that on hints.
+    pub fn new(partitions: usize, hint_bytes_max: u64) -> Self {
         Self {
             bytes_max: u64::MAX,
+            hint_bytes_max,
             sum: Share::default(),
             by_partition: vec![Share::default(); partitions],
         }
@@ -36,18 +49,35 @@ impl MemoryUse {
 
     /// Updates the use of one replica. Its values are left out if a cache bounds them.
     pub fn count(&mut self, partition: PartitionId, store: &ReplicaStore, has_cache: bool) {
-        let stats = store.table().stats();
+        let stats = store.stats();
         let bytes = stats.memory_bytes() - if has_cache { stats.cached_bytes } else { 0 };
-        let dead_bytes =
-            TableStats { tombstones: stats.tombstones, ..TableStats::default() }.memory_bytes();
+        let (dead_bytes, hint_bytes) = (stats.tombstone_bytes(), stats.hint_bytes);
         let share = &mut self.by_partition[usize::from(partition.0)];
-        let before = std::mem::replace(share, Share { bytes, dead_bytes });
+        let before = std::mem::replace(share, Share { bytes, dead_bytes, hint_bytes });
         self.sum.bytes = self.sum.bytes + bytes - before.bytes;
         self.sum.dead_bytes = self.sum.dead_bytes + dead_bytes - before.dead_bytes;
+        self.sum.hint_bytes = self.sum.hint_bytes + hint_bytes - before.hint_bytes;
     }
 
     /// What replicas may add, while the cache holds so many bytes.
-    pub fn room(&self, cached_bytes: u64) -> Room {
+    pub fn pressure(&self, cached_bytes: u64) -> Pressure {
+        let are_hints_full = self.sum.hint_bytes >= self.hint_bytes_max;
+        let has_many_tombstones = self.sum.dead_bytes > self.part(TOMBSTONES_PERCENT_MANY);
+        Pressure { room: self.room(cached_bytes), are_hints_full, has_many_tombstones }
+    }
+
+    /// The bytes that caches must evict.
+    pub fn excess(&self, cached_bytes: u64) -> u64 {
+        let all = self.sum.bytes + cached_bytes;
+        let live = (all - self.sum.dead_bytes).saturating_sub(self.part(LIVE_PERCENT_MAX));
+        live.max(all.saturating_sub(self.part(ALL_PERCENT_MAX)))
+    }
+
+    fn part(&self, percent: u64) -> u64 {
+        self.bytes_max / 100 * percent
+    }
+
+    fn room(&self, cached_bytes: u64) -> Room {
         // Tombstones go only when a replica has all copies, so they must not keep those out.
         let reserve = self.bytes_max / RESERVE_DIVISOR + self.sum.dead_bytes;
         match (self.sum.bytes + cached_bytes).checked_sub(self.bytes_max) {

@@ -117,5 +117,7 @@ pub enum ShardOut {
         caller: CallerId,
         /// The app's reply, or why there is none.
         result: Result<Bytes, Failure>,
+        /// How many acknowledgements of a sloppy write were hints.
+        hints: u8,
     },
 }

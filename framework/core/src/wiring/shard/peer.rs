@@ -7,6 +7,7 @@ use crate::coordinator::{self, Abandon, Ask};
 use crate::handoff::exchange;
 use crate::handoff::incoming;
 use crate::handoff::outgoing;
+use crate::handoff::poll;
 use crate::id::{Epoch, PartitionId, RequestId, Seat};
 use crate::peer::{Body, Message, Refusal, Request, Response};
 use crate::rare::{Mark, reached, switched_on};
@@ -38,6 +39,8 @@ impl Shard {
                     Step::Coordinator(coordinator::In::Answer { from, id, response })
                 } else if self.exchange.awaits(id) {
                     Step::Exchange(exchange::In::Answer { from, id, response })
+                } else if self.poll.awaits(id) {
+                    Step::HintPoll(poll::In::Answer { from, id, response })
                 } else if self.outgoing.awaits(id) {
                     Step::OutgoingHandoff(outgoing::In::Answer { from, id, response })
                 } else {

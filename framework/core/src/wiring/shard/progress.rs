@@ -31,13 +31,15 @@ impl Said {
     }
 }
 
-/// The numbers of a shard's replicas that are owners.
+/// The numbers of a shard's replicas that are owners, or stand in for them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Owned {
     /// Owners that count towards quorums.
     pub caught_up: u32,
     /// Owners that do not count yet, because they lack earlier acknowledged writes.
     pub recovering: u32,
+    /// Fallbacks with hints.
+    pub hinted: u32,
 }
 
 impl Shard {
@@ -49,6 +51,7 @@ impl Shard {
             let serves = replica.has_caught_up() && !crate::planted!("serves-and-denies-it");
             owned.caught_up += u32::from(serves);
             owned.recovering += u32::from(replica.is_recovering());
+            owned.hinted += u32::from(replica.has_hints());
         }
         owned
     }
@@ -62,7 +65,9 @@ impl Shard {
             progress.strays += u32::from(replica.is_orphaned());
             progress.bytes += replica.stats().bytes;
         }
-        let under_replicated = self.outgoing.under_replicated() + self.overdue_pulls().len();
+        let hinted = self.owned().hinted as usize;
+        let under_replicated =
+            self.outgoing.under_replicated() + self.overdue_pulls().len() + hinted;
         progress.under_replicated = u32::try_from(under_replicated).unwrap_or(u32::MAX);
         progress
     }

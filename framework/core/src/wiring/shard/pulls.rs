@@ -1,12 +1,14 @@
-//! Connects the exchange to the replicas that carry out its pulls.
+//! Connects the exchange and the poll for hints to the replicas.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::handoff::exchange;
+use crate::actor::Outbox;
+use crate::handoff::{exchange, poll};
 use crate::id::PartitionId;
 use crate::replica;
 use crate::ring::Ring;
+use crate::wiring::ShardOut;
 use crate::wiring::shard::{Shard, Step};
 
 impl Shard {
@@ -30,6 +32,17 @@ impl Shard {
         }
         let ring = Arc::clone(ring);
         self.steps.push_back(Step::Exchange(exchange::In::Ring { ring, partitions }));
+    }
+
+    pub(super) fn route_poll(&mut self, out: &mut Outbox<ShardOut>) {
+        while let Some(order) = self.from_poll.pop() {
+            match order {
+                poll::Out::Send { to, id, request } => self.send(to, id, request, out),
+                poll::Out::Agreed(partition, fence) => {
+                    self.steps.push_back(Step::Replica(partition, replica::In::Polled(fence)));
+                }
+            }
+        }
     }
 
     pub(super) fn route_exchange(&mut self) {

@@ -5,6 +5,7 @@ use crate::coordinator;
 use crate::handoff::exchange;
 use crate::handoff::incoming;
 use crate::handoff::outgoing;
+use crate::handoff::poll;
 use crate::handoff::transfer::Kind;
 use crate::id::{CallerId, PartitionId, RequestId, Seat};
 use crate::peer::{Refusal, Request, Response};
@@ -17,6 +18,7 @@ use crate::wiring::shard::{Shard, Step};
 impl Shard {
     /// Delivers messages between the inner actors until none are left.
     pub(super) fn run(&mut self, now: Now, out: &mut Outbox<ShardOut>) {
+        self.evict_keys(now);
         loop {
             while let Some(step) = self.steps.pop_front() {
                 self.step(now, step, out);
@@ -44,6 +46,10 @@ impl Shard {
                 self.exchange.handle(now, input, &mut self.from_exchange);
                 self.route_exchange();
             }
+            Step::HintPoll(input) => {
+                self.poll.handle(now, input, &mut self.from_poll);
+                self.route_poll(out);
+            }
             Step::OutgoingHandoff(input) => {
                 self.outgoing.handle(now, input, &mut self.from_outgoing);
                 self.route_outgoing();
@@ -62,17 +68,17 @@ impl Shard {
             reached(Mark::DiskBehind);
             return self.refuse(partition, &input, Refusal::Overloaded, out);
         }
-        let room = self.memory.room(self.cache.as_ref().map_or(0, Cache::bytes));
-        if room < Room::Free {
+        let pressure = self.memory.pressure(self.cache.as_ref().map_or(0, Cache::bytes));
+        if pressure.room < Room::Free {
             self.coordinator.doubt_own();
         }
         // The copy that makes this node an owner waits until there is room.
-        if room == Room::Full && self.is_fill(partition, &input) {
+        if pressure.room == Room::Full && self.is_fill(partition, &input) {
             return self.refuse(partition, &input, Refusal::OutOfMemory, out);
         }
         self.has_moved |= is_about_moves(&input) && !crate::planted!("arrival-unsaid");
         if let Some(store) = &mut self.replicas[usize::from(partition.0)] {
-            store.set_room(room);
+            store.set_pressure(pressure);
             store.handle(now, input, &mut self.from_replica);
             self.memory.count(partition, store, self.cache.is_some());
             self.touch(partition);
@@ -141,8 +147,8 @@ impl Shard {
                 }
                 coordinator::Out::Panicked(panic) => out.push(ShardOut::AppPanicked(panic)),
                 coordinator::Out::Reply { caller: CallerId::NOBODY, .. } => {}
-                coordinator::Out::Reply { caller, result } => {
-                    out.push(ShardOut::Reply { caller, result });
+                coordinator::Out::Reply { caller, result, hints } => {
+                    out.push(ShardOut::Reply { caller, result, hints });
                 }
             }
         }
@@ -194,6 +200,14 @@ impl Shard {
                 }
                 replica::Out::Pulled { id, state } => {
                     self.steps.push_back(Step::Exchange(exchange::In::Settled { id, state }));
+                }
+                replica::Out::Hinted => {
+                    self.has_moved |= !self.outgoing.hands_over(partition);
+                    // Handoff must know of the hint before it next decides to drop the table.
+                    self.steps.push_front(Step::OutgoingHandoff(outgoing::In::Hinted(partition)));
+                }
+                replica::Out::Poll(fence) => {
+                    self.steps.push_back(Step::HintPoll(poll::In::Begin(partition, fence)));
                 }
                 replica::Out::WatermarksMoved => {
                     self.steps.push_back(Step::Exchange(exchange::In::WatermarksMoved(partition)));
@@ -306,13 +320,16 @@ impl Shard {
 
     pub(super) fn route_outgoing(&mut self) {
         while let Some(order) = self.from_outgoing.pop() {
-            let (partition, input) = match order {
+            match order {
                 outgoing::Out::Ask { to, id, partition, wanted } => {
-                    (partition, replica::In::TransferRequest { to, id, wanted })
+                    let input = replica::In::TransferRequest { to, id, wanted };
+                    self.steps.push_back(Step::Replica(partition, input));
                 }
-                outgoing::Out::Drop(partition) => (partition, replica::In::Drop),
-            };
-            self.steps.push_back(Step::Replica(partition, input));
+                // No hint may be stored between the decision and the drop.
+                outgoing::Out::Drop(partition) => {
+                    self.steps.push_front(Step::Replica(partition, replica::In::Drop));
+                }
+            }
         }
     }
 }
@@ -329,6 +346,7 @@ fn is_about_moves(input: &replica::In) -> bool {
         | replica::In::TransferRequest { .. }
         | replica::In::Merge { .. }
         | replica::In::Pulled { .. }
+        | replica::In::Polled(_)
         | replica::In::Leads(_) => false,
     }
 }

@@ -235,7 +235,7 @@ mod tests {
     fn what_the_coordinator_says_goes_at_once() {
         let mut valve = Valve::new(Durability::Synced);
         let request = Body::Request { id: RequestId(1), request: Request::Probe };
-        let reply = ShardOut::Reply { caller: CallerId(1), result: Ok(Bytes::new()) };
+        let reply = ShardOut::Reply { caller: CallerId(1), result: Ok(Bytes::new()), hints: 0 };
         assert_eq!(pass(&mut valve, true, vec![send(request), Word::Out(reply)]), "1! word word");
     }
 

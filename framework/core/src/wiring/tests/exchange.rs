@@ -36,13 +36,6 @@ fn give(cluster: &mut Cluster, nodes: &[&str], records: &[Entry]) {
     cluster.settle();
 }
 
-fn wait(cluster: &mut Cluster, seconds: u32) {
-    for _ in 0..seconds * 10 {
-        cluster.pass(Duration::from_millis(100));
-        cluster.settle();
-    }
-}
-
 fn each(cluster: &Cluster, of: impl Fn(TableStats) -> u64) -> [u64; 3] {
     NODES.map(|node| of(cluster.shard(node).stats()))
 }
@@ -76,7 +69,7 @@ fn values_that_do_not_fit_into_one_response_are_all_pulled() {
     let mut large = many(20, 1, None);
     large.iter_mut().for_each(|entry| entry.record.value = Some(vec![0; 100_000].into()));
     give(&mut cluster, &["a"], &large);
-    wait(&mut cluster, 6);
+    cluster.wait(6);
     assert_eq!(each(&cluster, |it| it.records), [20; 3]);
 }
 
@@ -97,11 +90,11 @@ fn a_partition_is_under_replicated_after_ten_seconds_without_a_pull() {
     let mut cluster = exchanging();
     cluster.stop("c");
     for (seconds, partitions) in [(9, 0), (1, 1)] {
-        wait(&mut cluster, seconds);
+        cluster.wait(seconds);
         assert_eq!(cluster.shard("a").progress().under_replicated, partitions);
     }
     cluster.come_back("c");
-    wait(&mut cluster, 10);
+    cluster.wait(10);
     assert_eq!(cluster.shard("a").progress().under_replicated, 0);
 }
 
@@ -109,13 +102,13 @@ fn a_partition_is_under_replicated_after_ten_seconds_without_a_pull() {
 fn tombstones_wait_for_their_grace_period_and_for_every_owner() {
     let mut cluster = exchanging();
     give(&mut cluster, &NODES, &many(10_000, 1, None));
-    wait(&mut cluster, 9);
+    cluster.wait(9);
     let away = cluster.owner(2);
     cluster.stop(&away);
-    wait(&mut cluster, 30);
+    cluster.wait(30);
     assert_eq!(each(&cluster, |it| it.tombstones), [10_000; 3]);
     cluster.come_back(&away);
-    wait(&mut cluster, 40);
+    cluster.wait(40);
     assert_eq!(each(&cluster, |it| it.tombstones + it.bytes), [0; 3]);
 }
 
@@ -123,7 +116,7 @@ fn tombstones_wait_for_their_grace_period_and_for_every_owner() {
 fn a_delayed_write_does_not_bring_back_a_collected_key() {
     let mut cluster = exchanging();
     give(&mut cluster, &NODES, &[record("k", 2, None)]);
-    wait(&mut cluster, 11);
+    cluster.wait(11);
     give(&mut cluster, &NODES, &[record("k", 1, Some(1))]);
     assert_eq!(each(&cluster, |it| it.records + it.tombstones), [0; 3]);
 }
@@ -132,7 +125,7 @@ fn a_delayed_write_does_not_bring_back_a_collected_key() {
 fn a_write_below_the_fence_is_stamped_past_it() {
     let mut cluster = exchanging();
     give(&mut cluster, &NODES, &[record("other", 1 << 60, None)]);
-    wait(&mut cluster, 11);
+    cluster.wait(11);
     cluster.run("b", Plan::write(3, 2), &set("k", 5)).unwrap();
     assert_eq!(cluster.shard("b").coordinator().counters().restamped_writes, 1);
     cluster.run("c", Plan::primary(3, 2), &set("led", 5)).unwrap();
@@ -148,9 +141,9 @@ fn an_evicted_owner_brings_back_nothing_that_was_deleted_and_collected() {
         let move_to = |cluster: &mut Cluster, count| {
             cluster.decide(cluster.ring.begin(Wall(0), all[..count].to_vec()).unwrap());
             let read = cluster.run("a", Plan::read(3, 2), &get("0"));
-            wait(cluster, 3);
+            cluster.wait(3);
             cluster.decide(cluster.ring.settle(Wall(0)));
-            wait(cluster, 20);
+            cluster.wait(20);
             read
         };
         cluster.stop("c");
@@ -158,7 +151,7 @@ fn an_evicted_owner_brings_back_nothing_that_was_deleted_and_collected() {
         move_to(&mut cluster, 2).unwrap();
         assert_eq!(each(&cluster, |it| it.records + it.tombstones), [500, 500, 2_000]);
         cluster.come_back("c");
-        wait(&mut cluster, hands_over_first.into());
+        cluster.wait(hands_over_first.into());
         assert_eq!(move_to(&mut cluster, 3), Ok(None));
         assert_eq!(each(&cluster, |it| it.records), [500; 3]);
     }
@@ -172,7 +165,7 @@ fn an_expired_value_is_not_pulled_back_from_an_owner_that_has_not_swept_it() {
     let first = cluster.owner(0);
     cluster.set_ahead(&first, Duration::from_secs(60));
     give(&mut cluster, &NODES, &[expiring]);
-    wait(&mut cluster, 30);
+    cluster.wait(30);
     let shard = cluster.shard(&first);
     assert_eq!((shard.stats().collected, shard.transferred().records_pulled), (1, 0));
 }
@@ -184,10 +177,10 @@ fn deletes_free_an_owner_that_was_too_full_for_its_repair() {
     let limit = cluster.shard("c").stats().memory_bytes() * 4 / 5;
     cluster.tell(seat("c"), 0, ShardIn::MemoryLimit(limit));
     give(&mut cluster, &NODES, &[record("missed", 1, Some(1))]);
-    wait(&mut cluster, 6);
+    cluster.wait(6);
     assert_eq!(each(&cluster, |it| it.records), [111, 111, 110]);
     give(&mut cluster, &NODES, &many(50, 2, None));
-    wait(&mut cluster, 20);
+    cluster.wait(20);
     assert_eq!(each(&cluster, |it| it.records + it.tombstones), [61; 3]);
 }
 
@@ -198,8 +191,8 @@ fn a_full_owner_takes_the_deletes_that_it_has_missed() {
     cluster.tell(seat("c"), 0, ShardIn::MemoryLimit(50_000));
     let new: Vec<_> = (0..200).map(|key| record(&format!("new {key}"), 2, Some(1))).collect();
     give(&mut cluster, &["a", "b"], &[many(1_000, 2, None), new].concat());
-    wait(&mut cluster, 6);
+    cluster.wait(6);
     assert_eq!(each(&cluster, |it| it.tombstones), [1_000; 3]);
-    wait(&mut cluster, 20);
+    cluster.wait(20);
     assert_eq!(each(&cluster, |it| it.records + it.tombstones), [200; 3]);
 }

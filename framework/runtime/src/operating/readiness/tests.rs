@@ -17,6 +17,7 @@ struct Seen {
     statuses: Vec<NodeStatus>,
     progress: Option<Progress>,
     serves: bool,
+    hinted: u32,
     is_unkept: bool,
 }
 
@@ -53,6 +54,7 @@ impl Seen {
             statuses: members[1..].iter().map(status).collect(),
             progress: Some(progress),
             serves: true,
+            hinted: 0,
             is_unkept: false,
         }
     }
@@ -69,6 +71,7 @@ impl Seen {
                 view: &view,
                 progress,
                 serves: self.serves,
+                hinted: self.hinted,
                 is_unkept: self.is_unkept,
             },
             &self.statuses,
@@ -124,6 +127,7 @@ fn a_node_without_a_ring_says_so() {
         view: &view,
         progress: None,
         serves: false,
+        hinted: 0,
         is_unkept: false,
     };
     assert_eq!(sight.ready(), Err(NotYet::NoRing));
@@ -226,4 +230,12 @@ fn a_node_with_a_bad_disk_may_stop_though_it_misses_writes() {
     assert_eq!(seen.safe(), Ok(()));
     seen.statuses[1].is_unkept = true;
     assert_eq!(seen.safe(), Err(NotYet::Unkept { name: member(2).name }));
+}
+
+#[test]
+fn a_node_with_hints_is_not_safe_to_stop() {
+    let mut seen = Seen::calm(5, 3);
+    seen.hinted = 2;
+    let answer = seen.asked(|sight, statuses| sight.safe_to_stop(statuses));
+    assert_eq!(answer, Err(NotYet::UnderReplicated { partitions: 2 }));
 }

@@ -208,8 +208,10 @@ impl<'a> Words<'a> {
             ShardOut::Persist(order) => {
                 format!("keep on disk, as number {}: {} changes", order.number, order.changes.len())
             }
-            ShardOut::Reply { caller, result } => {
-                format!("answer caller {}: {}", caller.0, self.result(*caller, result))
+            ShardOut::Reply { caller, result, hints } => {
+                let hints =
+                    if *hints > 0 { format!(", with {hints} hints") } else { String::new() };
+                format!("answer caller {}: {}{hints}", caller.0, self.result(*caller, result))
             }
         }
     }
