@@ -5,6 +5,7 @@
 //! `restore`, `bench`, `sim`, `flight`. They share the configuration (`config`), a node with its
 //! fronts (`server`), requests to a running node (`whom`, `http`), and exit codes (`exit`).
 
+mod allocator;
 mod backup;
 mod bench;
 mod cli;
@@ -38,9 +39,6 @@ use clap::error::ErrorKind;
 
 use cli::Cli;
 use exit::Exit;
-
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     match Cli::try_parse() {

@@ -9,6 +9,7 @@ use peer_ring_kv::Kv;
 use peer_ring_kv::fronts::{FrontError, Serving, serve};
 use tokio::sync::watch;
 
+use crate::allocator;
 use crate::config::NodeConfig;
 use crate::exit::{CommandFailure, Exit, OrExit};
 
@@ -46,6 +47,7 @@ impl KvServer {
         let builder = Node::builder().config(settings.node).app(Kv::new(settings.namespaces));
         let builder = builder.discovery(config.source(listed).or_exit(Exit::Config)?);
         let node = builder.launch().map_err(|error| not_started(error, name.as_str()))?;
+        allocator::return_memory(&node.handle(), config.shards());
         match serve(node.handle(), settings.fronts).await {
             Ok(fronts) => Ok(Self { node, fronts }),
             Err(error) => {
