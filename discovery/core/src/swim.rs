@@ -37,7 +37,7 @@
 //! | 200 | 1.9, 2.0 | 0.8, 0.8 | 1.9, 2.2 | 11.3, 12.2 |
 //!
 //! The next table is for whole clusters in the simulator, with 10% loss on links too, over 10 to 30
-//! seeds (`how_long_whole_clusters_take` in `sim/tests/discovery_swim.rs`). The other tests in that
+//! seeds (`how_long_whole_clusters_take` in `sim/tests/simulator/discovery_swim.rs`). The other tests in that
 //! file require 100 nodes to detect a join within 2 s and a down node within 8 s. A node is known
 //! to a peer once gossip has reported it and the peer's membership considers it alive. The gossip
 //! interval is 80 ms, and five nodes are seeds. Membership detects a down node by itself:

@@ -1,4 +1,4 @@
-//! The wording of every error. `tests/redis.rs` compares Redis's errors with a real server.
+//! The wording of every error. `tests/store/redis.rs` compares Redis's errors with a real server.
 
 use super::*;
 

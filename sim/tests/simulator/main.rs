@@ -1,0 +1,27 @@
+//! The tests of the simulator, and those that run in it. They are one program, so that the
+//! simulator's generic code is compiled once.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by it")]
+
+mod authors;
+mod clocks;
+mod counters;
+mod determinism;
+mod discovery_dns;
+mod discovery_kubernetes;
+mod discovery_registry;
+mod discovery_swim;
+mod faults;
+mod founding;
+#[path = "../../examples/planted/garden.rs"]
+#[allow(dead_code, reason = "others use the rest of it")]
+mod garden;
+mod planted;
+mod purity;
+mod rare;
+mod readme_apps;
+mod regressions;
+mod scenes;
+mod story;
+mod town;
+mod wire;
