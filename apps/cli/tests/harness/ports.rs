@@ -15,9 +15,9 @@ pub fn free(count: u16) -> u16 {
     let start = u16::try_from(std::process::id() * 97 % u32::from(span)).unwrap();
     for _ in 0..span / count {
         let offset = NEXT.fetch_add(count, Ordering::Relaxed);
-        let base = FIRST + (start + offset) % (span - count);
+        let base = FIRST + (start + offset % span) % span;
         let is_free = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok();
-        if (base..base + count).all(is_free) {
+        if base + count <= LAST && (base..base + count).all(is_free) {
             return base;
         }
     }
