@@ -159,6 +159,7 @@ fn converges(nodes: u8) {
 }
 
 #[test]
+#[ignore = "it takes long; .ci/long runs it"]
 fn a_hundred_nodes_converge_on_a_join_and_on_a_crash_under_loss() {
     converges(99);
 }

@@ -37,6 +37,7 @@ fn runs_reach_most_of_the_rare_branches() {
 }
 
 #[test]
+#[ignore = "it takes long; .ci/long runs it"]
 fn each_branch_that_may_be_switched_on_breaks_nothing() {
     let breaks_nothing = |mark: &Mark| {
         // Enough keys that some partitions have more than one record.

@@ -178,6 +178,7 @@ fn no_note_is_lost(seen: &Seen<Notes>) -> Result<(), String> {
 }
 
 #[test]
+#[ignore = "it takes long; .ci/long runs it"]
 fn no_increment_is_lost_on_any_number_of_nodes_and_replicas() {
     for (nodes, replicas) in sizes() {
         Simulation::new(u64::from(nodes * 10 + replicas) * 1_000)
@@ -192,6 +193,7 @@ fn no_increment_is_lost_on_any_number_of_nodes_and_replicas() {
 }
 
 #[test]
+#[ignore = "it takes long; .ci/long runs it"]
 fn no_note_is_lost_on_any_number_of_nodes_and_replicas() {
     for (nodes, replicas) in sizes() {
         Simulation::new(u64::from(nodes * 10 + replicas) * 1_000)

@@ -116,12 +116,14 @@ fn nodes_that_list_each_other_come_and_go_and_the_data_follows() {
 }
 
 #[test]
+#[ignore = "it takes long; .ci/long runs it"]
 fn nodes_that_find_each_other_by_addresses_in_dns_come_and_go_and_the_data_follows() {
     let _alone = alone();
     story(Finding::by(Dns::with_addresses()), "dns, host");
 }
 
 #[test]
+#[ignore = "it takes long; .ci/long runs it"]
 fn nodes_that_find_each_other_by_services_in_dns_come_and_go_and_the_data_follows() {
     let _alone = alone();
     story(Finding::by(Dns::with_services()), "dns, srv");
@@ -146,6 +148,7 @@ fn nodes_find_each_other_though_nobody_answers_at_other_addresses_of_the_name() 
 }
 
 #[test]
+#[ignore = "it takes long; .ci/long runs it"]
 fn nodes_that_find_each_other_by_gossip_come_and_go_and_the_data_follows() {
     let _alone = alone();
     story(Finding::by(Swim::default()), "swim");
@@ -161,6 +164,7 @@ fn nodes_that_find_each_other_in_etcd_come_and_go_and_the_data_follows() {
 }
 
 #[test]
+#[ignore = "it takes long; .ci/long runs it"]
 fn nodes_that_find_each_other_in_zookeeper_come_and_go_and_the_data_follows() {
     let _alone = alone();
     if ZooKeeperServer::is_there() {
@@ -169,6 +173,7 @@ fn nodes_that_find_each_other_in_zookeeper_come_and_go_and_the_data_follows() {
 }
 
 #[test]
+#[ignore = "it takes long; .ci/long runs it"]
 fn nodes_that_find_each_other_through_kubernetes_come_and_go_and_the_data_follows() {
     let _alone = alone();
     story(Finding::by(Kubernetes::start()), "kubernetes");

@@ -177,6 +177,7 @@ fn a_cluster_grows_to_five_and_shrinks_to_three_under_load_and_nothing_is_lost()
 }
 
 #[test]
+#[ignore = "it takes long; .ci/long runs it"]
 fn evicted_values_move_and_a_node_that_is_killed_while_it_is_filled_gets_them_all() {
     let mut cluster = Growing::new(
         "data: {directory: '{folder}/n{at}', cache_bytes_max: 4KiB}\n\

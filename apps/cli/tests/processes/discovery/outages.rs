@@ -143,6 +143,7 @@ fn at_once(outages: &[Outage<'_>]) {
 }
 
 #[test]
+#[ignore = "it takes long; .ci/long runs it"]
 fn no_request_fails_while_what_stands_behind_a_source_is_dead_for_half_a_minute() {
     let dies = Fault::Dies;
     at_once(&[
@@ -154,6 +155,7 @@ fn no_request_fails_while_what_stands_behind_a_source_is_dead_for_half_a_minute(
 }
 
 #[test]
+#[ignore = "it takes long; .ci/long runs it"]
 fn no_request_fails_while_what_stands_behind_a_source_hangs_for_half_a_minute() {
     let hangs = Fault::Hangs;
     at_once(&[

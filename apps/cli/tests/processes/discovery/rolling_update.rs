@@ -65,6 +65,7 @@ fn path(client: usize, number: usize) -> String {
 }
 
 #[test]
+#[ignore = "it takes long; .ci/long runs it"]
 fn a_rolling_update_fails_no_request_and_loses_nothing() {
     let _alone = alone();
     let mut cluster = Finding::by(Kubernetes::start()).evicting_after(Duration::from_secs(600));
