@@ -19,7 +19,7 @@ mod stuck;
 
 pub use history::History;
 pub use known::PeerStatuses;
-pub use next::{Next, Target, can_evict, deposed, target};
+pub use next::{Next, Target, can_evict, deposed, starves_without, target};
 pub use order::{Change, Order, OrderRefused, Past, Plan};
 pub use plan::{MEMBER_DOWN, has_left, ordered, plan, waits};
 pub use settings::{ChangeMode, Settings};

@@ -4,7 +4,7 @@
 //! Such an order discards any state that only the lost nodes had, so it must never do more than
 //! necessary.
 
-use peer_ring_core::id::{Epoch, NodeName};
+use peer_ring_core::id::{Epoch, NodeName, Seat};
 use peer_ring_core::reconfiguration::policy::OrderRefused;
 use peer_ring_core::ring::Ring;
 
@@ -19,22 +19,29 @@ pub const NAME: &str = "orders";
 pub struct Orders {
     /// The remaining and total voters at the last order; `None` if there is no ring.
     left: Option<(usize, usize)>,
-    /// Whether the last one named a majority of some partition's owners.
+    /// Whether the last one left some partition with a minority of its copies.
     lacks_copies: bool,
+    /// Whether an owner that lacks records waits for a lost one. In a move it may wait for others.
+    is_starved: bool,
     is_to_be_tried_again: bool,
     wrong: Option<String>,
 }
 
 impl Orders {
-    /// Records that a node which knows `ring` is about to be ordered to continue without `lost`.
-    pub fn expect(&mut self, ring: Option<&Ring>, lost: &[NodeName]) {
+    /// Records that a node which knows `ring` is about to be ordered to continue without `lost`. It
+    /// has been told that the members `incomplete` lack records while the lost are away.
+    pub fn expect(&mut self, ring: Option<&Ring>, lost: &[NodeName], incomplete: &[Seat]) {
         self.is_to_be_tried_again = false;
         self.lacks_copies = ring.is_some_and(|ring| {
             ring.partitions().iter().any(|partition| {
                 let owners = ring.owners(partition, ring.replicas());
-                lost.iter().filter(|name| owners.contains(&name.seat())).count() * 2 > owners.len()
+                let is_lost = |seat: &Seat| lost.iter().any(|name| name.seat() == *seat);
+                let lacks = |seat: &&Seat| is_lost(seat) || incomplete.contains(seat);
+                owners.iter().any(is_lost) && owners.iter().filter(lacks).count() * 2 > owners.len()
             })
         });
+        let is_settled = ring.is_some_and(|ring| !ring.is_moving());
+        self.is_starved = self.lacks_copies && is_settled && !incomplete.is_empty();
         self.left = ring.map(|ring| {
             let voters = ring.voters();
             let stays = |seat: &&_| !lost.iter().any(|name| name.seat() == **seat);
@@ -56,7 +63,9 @@ impl Orders {
         let is_needed = left * 2 <= voters;
         let what = match result {
             Ok(_) if !is_needed && !self.lacks_copies => "goes on without the others",
-            Err(OrderRefused::NotNeeded) if is_needed => "does not go on without the others",
+            Err(OrderRefused::NotNeeded) if is_needed || self.is_starved => {
+                "does not go on without the others"
+            }
             Ok(_) | Err(_) => return,
         };
         self.wrong.get_or_insert(format!("{left} of {voters} voters are left, and {node} {what}"));
@@ -115,7 +124,7 @@ mod tests {
         let name = NodeName::new("n2").unwrap();
         orders.answer(NodeIndex(0), &Err(OrderRefused::NotLost { name }));
         assert!(orders.is_to_be_tried_again());
-        orders.expect(None, &[]);
+        orders.expect(None, &[], &[]);
         assert!(!orders.is_to_be_tried_again());
     }
 }

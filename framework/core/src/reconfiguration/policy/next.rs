@@ -105,9 +105,7 @@ fn evictable(ring: &Ring, known: &PeerStatuses, late: &BTreeSet<Seat>) -> Vec<Se
     let owns_nothing = |seat: &Seat| ring.owned_by(*seat).next().is_none();
     let (bare, owning): (Vec<_>, Vec<_>) = owning.into_iter().partition(owns_nothing);
     let mut gone: Vec<_> = owning.into_iter().take(tolerated.max(1)).collect();
-    let there = has_data(ring, known);
-    let mut partitions = ring.partitions().iter();
-    if !partitions.all(|it| can_be_copied(ring.owners(it, ring.replicas()), &there)) {
+    if !can_all_be_copied(ring, &sources(ring, known)) {
         gone.clear();
     }
     gone.extend(joining);
@@ -122,6 +120,19 @@ pub(super) fn has_data(ring: &Ring, known: &PeerStatuses) -> BTreeSet<Seat> {
         known.present(member.seat()).is_some_and(|status| status.member.id == member.id)
     };
     ring.members().iter().filter(is_there).map(Member::seat).collect()
+}
+
+/// The members that can be copied from. One with pending partitions may have lost its records, so it
+/// does not count, except during a move, when any node may have some.
+pub(super) fn sources(ring: &Ring, known: &PeerStatuses) -> BTreeSet<Seat> {
+    let is_whole = |seat: &Seat| known.present(*seat).is_some_and(|it| it.pending == 0);
+    let mut sources = has_data(ring, known);
+    sources.retain(|seat| ring.is_moving() || is_whole(seat));
+    sources
+}
+
+fn can_all_be_copied(ring: &Ring, there: &BTreeSet<Seat>) -> bool {
+    ring.partitions().iter().all(|it| can_be_copied(ring.owners(it, ring.replicas()), there))
 }
 
 /// Whether enough `owners` of a partition are `there` to copy it from.
@@ -174,5 +185,18 @@ fn lacks_primaries(ring: &Ring) -> bool {
 #[must_use]
 pub fn can_evict(ring: &Ring, gone: &[Seat]) -> bool {
     let left = ring.members().iter().map(Member::seat).filter(|it| !gone.contains(it)).collect();
-    ring.partitions().iter().all(|it| can_be_copied(ring.owners(it, ring.replicas()), &left))
+    can_all_be_copied(ring, &left)
+}
+
+/// Whether an owner that recovers its records waits for one of the members `gone`, and so would wait
+/// for ever.
+#[must_use]
+pub fn starves_without(ring: &Ring, known: &PeerStatuses, gone: &[Seat]) -> bool {
+    let (there, sources) = (has_data(ring, known), sources(ring, known));
+    let recovers = |seat: &Seat| there.contains(seat) && !sources.contains(seat);
+    ring.partitions().iter().map(|it| ring.owners(it, ring.replicas())).any(|owners| {
+        owners.iter().any(recovers)
+            && owners.iter().any(|seat| gone.contains(seat))
+            && !can_be_copied(owners, &sources)
+    })
 }

@@ -7,7 +7,7 @@ use thiserror::Error;
 
 use crate::id::{Epoch, NodeName, Seat};
 use crate::reconfiguration::policy::PeerStatuses;
-use crate::reconfiguration::policy::next::{can_be_copied, has_data};
+use crate::reconfiguration::policy::next::{can_be_copied, has_data, sources};
 use crate::ring::{Member, Ring};
 
 /// Why a node or its cluster cannot make progress. The message names what it waits for, and what to
@@ -183,11 +183,7 @@ impl Stuck {
         if there.len() == ring.members().len() {
             return None;
         }
-        // A node with pending partitions is not a source, except during a move, when any node may
-        // have some.
-        let is_whole = |seat: &Seat| known.present(*seat).is_some_and(|it| it.pending == 0);
-        let is_source = |seat: &&Seat| ring.is_moving() || is_whole(seat);
-        let sources = there.iter().filter(is_source).copied().collect();
+        let sources = sources(ring, known);
         let (mut partitions, mut away) = (0, BTreeSet::<Seat>::new());
         for partition in ring.partitions().iter() {
             let owners = ring.owners(partition, ring.replicas());

@@ -148,7 +148,9 @@ impl Reconfigurator {
         let voters = ring.voters();
         let left = voters.iter().filter(|seat| !seats.contains(seat)).count();
         if left * 2 > voters.len() && !crate::planted!("recovers-without-need") {
-            if policy::can_evict(&ring, &gone) {
+            if policy::can_evict(&ring, &gone)
+                && !policy::starves_without(&ring, &self.known, &gone)
+            {
                 return Err(OrderRefused::NotNeeded);
             }
             return Ok(Recovery::Proposed(ring.without(now.wall, &gone, &away)?.into()));
