@@ -160,3 +160,20 @@ impl Actor for HintPoll {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sample;
+
+    #[test]
+    fn a_member_that_holds_hints_has_not_agreed() {
+        let (mut poll, mut out) = (HintPoll::new(NodeId(1), ActorId::Shard(0)), Outbox::new());
+        let from = sample::seat("d");
+        poll.ask_next(PartitionId(0), Watermark::NONE, vec![from], &mut out);
+        let id = *poll.polls.keys().next().unwrap();
+        let response = Response::Refused(Refusal::Overloaded);
+        poll.handle(Now::default(), In::Answer { from, id, response }, &mut out);
+        assert!(poll.awaits(id));
+    }
+}

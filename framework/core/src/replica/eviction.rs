@@ -126,4 +126,17 @@ mod tests {
         let evicted: Vec<_> = evicted.into_iter().map(|entry| entry.key).collect();
         assert_eq!(evicted, ["soon", "late", "old"].map(table_key_of));
     }
+
+    #[test]
+    fn an_eviction_is_not_below_the_fence() {
+        let table = Box::new(MemoryTable::new());
+        let (seat, apps) = (sample::seat("a"), sample::apps());
+        let mut store = ReplicaStore::new(PartitionId(0), seat, NodeId(1), table, apps);
+        let old = entry("old", 1, 1);
+        store.load(&old.key, old.record.view());
+        let fence = Watermark::past(sample::freshness(1 << 20));
+        store.collector.marks.fence = fence;
+        let evicted = store.evict_keys(&[table_key_of("")], u64::MAX).unwrap();
+        assert!(!fence.covers(evicted[0].record.freshness));
+    }
 }

@@ -108,3 +108,16 @@ fn no_tombstone_is_collected_past_a_hint() {
     let (_, replica) = cluster.shard(&owners[0]).replicas().next().unwrap();
     assert_eq!((replica.stats().records, replica.stats().tombstones), (1, 0));
 }
+
+#[test]
+fn the_window_begins_with_the_oldest_hint() {
+    let window = Duration::from_secs(3);
+    let transfers = transfer::Settings { hint_window: window, ..transfer::Settings::default() };
+    let (mut cluster, owners, [fallback, _]) = sloppy(transfers);
+    owners.iter().for_each(|owner| cluster.stop(owner));
+    for key in ["first", "second"] {
+        write(&mut cluster, fallback, &set(key, 1)).unwrap();
+        cluster.wait(2);
+    }
+    assert!(write(&mut cluster, fallback, &set("third", 1)).is_err());
+}
