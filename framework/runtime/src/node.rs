@@ -343,6 +343,13 @@ impl<A: App> Node<A> {
     }
 
     async fn end(&mut self) {
+        if let partitions @ 1.. = self.handle.shared.all_shards.hinted() {
+            tracing::warn!(
+                partitions,
+                "stopping with hints: they are lost unless this node returns with its data \
+                 directory before it is evicted"
+            );
+        }
         self.stopper().begin();
         self.handle.shared.control.do_send(Inputs(vec![ControlIn::Leave]));
         for shard in &self.handle.shared.shards {

@@ -13,6 +13,8 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// The percentage of the limit at which the warning begins, and the one below which it ends.
 const WARN_FROM: u64 = 80;
 const WARN_UNTIL: u64 = 75;
+/// A cache stays below this unless its tombstones cannot be collected.
+const CACHE_WARN_FROM: u64 = 97;
 
 impl HandleState {
     /// Gives each shard its share of the limit.
@@ -34,7 +36,7 @@ impl HandleState {
         let used = table.memory_bytes() * 100 / bytes_max.max(1);
         // A cache at work fills the last quarter with the tombstones of evicted keys.
         let live = (table.memory_bytes() - table.tombstone_bytes()) * 100 / bytes_max.max(1);
-        let is_cache_at_work = table.evicted_keys > 0 && live < WARN_FROM && used < 100;
+        let is_cache_at_work = table.evicted_keys > 0 && live < WARN_FROM && used < CACHE_WARN_FROM;
         (used >= percent && !is_cache_at_work).then(|| {
             format!(
                 "the records of {} take {used} % of its memory limit of {bytes_max} bytes; at the limit \
