@@ -18,6 +18,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use thiserror::Error;
 
 use crate::flight::{BYTES_MIN, FlightSettings};
+use crate::security::PeerTls;
 
 /// The time that a returning node needs to receive the ring once a member's reconnect backoff has
 /// elapsed.
@@ -88,6 +89,8 @@ pub struct Config {
     pub limits: WireLimits,
     /// Settings for links to peers.
     pub links: LinkSettings,
+    /// Mutual TLS on links. If unset, whoever reaches `listen` can act as a node.
+    pub tls: Option<PeerTls>,
     /// Where the node's actors are recorded for replay. If unset, recording is off.
     pub flight: Option<FlightSettings>,
 }
@@ -223,6 +226,7 @@ impl Config {
             leave_on_stop: None,
             limits: WireLimits::default(),
             links: LinkSettings::default(),
+            tls: None,
             flight: None,
         })
     }

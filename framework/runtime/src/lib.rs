@@ -60,6 +60,7 @@ mod host;
 mod links;
 mod node;
 mod operating;
+pub mod security;
 
 pub use client::Client;
 pub use config::{ChangeSettings, Config, ConfigError, LinkSettings};

@@ -40,6 +40,7 @@ use crate::host::control_port::{ControlHost, ControlPort};
 use crate::host::shard_port::{ShardHost, ShardPort};
 use crate::node::stop::Stopper;
 use crate::operating::stats::LinkStats;
+use crate::security::PeerTls;
 
 pub use accept::listen;
 use carrier::Grpc;
@@ -57,6 +58,7 @@ pub struct Links(Arc<LinksState>);
 
 struct LinksState {
     settings: LinkSettings,
+    tls: Option<PeerTls>,
     limits: WireLimits,
     partitions: peer_ring_core::key::Partitions,
     identity: Mutex<PeerIdentity>,
@@ -104,6 +106,7 @@ impl Links {
     ) -> Self {
         Self(Arc::new(LinksState {
             settings: config.links,
+            tls: config.tls.clone(),
             limits: config.limits,
             partitions: config.ring.partitions,
             identity: Mutex::new(identity),

@@ -18,23 +18,27 @@ use crate::links::read::{LinkEnd, pump};
 use crate::links::table::MadeBy;
 use crate::links::{Inbound, Links, Outbound, spoken};
 use crate::node::stop::ShutdownPhase;
+use crate::security;
 
 /// Streams that one connection may open: one per lane, and one more while a link is replaced.
 const STREAMS_MAX: u32 = 4;
 const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
 const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
 
+/// TLS handshakes in progress. Further connections wait in the listener's backlog.
+const HANDSHAKES_MAX: usize = 1024;
+
 /// The delay after a failed accept. The usual cause is the limit on open files.
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// Incoming connections from peers. A failed accept is logged and does not end the stream.
-fn connections(listener: TcpListener) -> impl Stream<Item = std::io::Result<TcpStream>> {
+fn connections(listener: TcpListener) -> impl Stream<Item = TcpStream> {
     stream::unfold((listener, false), async |(listener, mut fails)| {
         loop {
             match listener.accept().await {
                 // Skip a connection that has already closed.
                 Ok((connection, _)) if connection.set_nodelay(true).is_err() => {}
-                Ok((connection, _)) => return Some((Ok(connection), (listener, false))),
+                Ok((connection, _)) => return Some((connection, (listener, false))),
                 Err(error) => {
                     if !std::mem::replace(&mut fails, true) {
                         tracing::warn!(%error, "failed to accept a peer: retrying");
@@ -46,12 +50,26 @@ fn connections(listener: TcpListener) -> impl Stream<Item = std::io::Result<TcpS
     })
 }
 
+/// The connection of a peer, if it passes the TLS handshake that this node may require.
+async fn secured(links: Links, connection: TcpStream) -> Option<security::Stream> {
+    match &links.0.tls {
+        Some(tls) => {
+            timeout(links.0.settings.connect_timeout, tls.accept(connection)).await.ok()?
+        }
+        None => Some(connection.into()),
+    }
+}
+
 /// Accepts peers until the node stops.
 ///
 /// # Errors
 /// When the listener cannot be used.
 pub async fn listen(links: Links, listener: std::net::TcpListener) -> std::io::Result<()> {
-    let incoming = connections(TcpListener::from_std(listener)?);
+    let securing = links.clone();
+    let incoming = connections(TcpListener::from_std(listener)?)
+        .map(move |connection| secured(securing.clone(), connection))
+        .buffer_unordered(HANDSHAKES_MAX)
+        .filter_map(|stream| std::future::ready(stream.map(std::io::Result::Ok)));
     let stopped = links.0.stopper.reached(ShutdownPhase::Stopped);
     let limits = &links.0.limits;
     let frame_bytes_max = limits.frame_bytes_max;

@@ -1,17 +1,22 @@
 //! The carrier: the transport for a link's streams of frames. Production uses gRPC.
 
+use std::future::ready;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use futures::future::BoxFuture;
 use futures::{FutureExt, Stream, StreamExt};
+use hyper_util::rt::TokioIo;
 use peer_ring_proto::RawFrame;
 use peer_ring_proto::grpc::PeerClient;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Status};
 
 use crate::links::outbound::FramesGuard;
 use crate::links::{DialError, Frames, Links};
+use crate::security;
 
 /// The windows are large enough that a stream is limited by the CPU, not by round trips within a
 /// site. They are small enough that a small message does not wait long behind earlier chunks.
@@ -63,12 +68,33 @@ async fn connect(links: &Links, address: &str) -> Result<Box<dyn PeerConnection>
         .keep_alive_while_idle(true)
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES);
-    let channel = endpoint.connect().await.map_err(DialError::Connect)?;
+    let channel = match secured(links, address).await? {
+        Some(stream) => {
+            // A link ends with its connection, so tonic never needs a second one.
+            let mut stream = Some(TokioIo::new(stream));
+            let once = move |_| ready(stream.take().ok_or("the connection has ended"));
+            endpoint.connect_with_connector(tower::service_fn(once)).await
+        }
+        None => endpoint.connect().await,
+    };
+    let channel = channel.map_err(DialError::Connect)?;
     let limits = &links.0.limits;
     let client = PeerClient::new(channel)
         .max_decoding_message_size(limits.frame_bytes_max)
         .max_encoding_message_size(limits.frame_bytes_max);
     Ok(Box::new(client))
+}
+
+/// A TLS connection to `address`; `None` if the link is to be plain.
+async fn secured(links: &Links, address: &str) -> Result<Option<security::Stream>, DialError> {
+    let Some(tls) = &links.0.tls else { return Ok(None) };
+    let limit = links.0.settings.connect_timeout;
+    let attempt = async {
+        let tcp = TcpStream::connect(address).await.map_err(DialError::Socket)?;
+        tcp.set_nodelay(true).map_err(DialError::Socket)?;
+        Ok(tls.connect(tcp).await?)
+    };
+    timeout(limit, attempt).await.unwrap_or(Err(DialError::TimedOut(limit)))
 }
 
 impl PeerConnection for PeerClient<Channel> {

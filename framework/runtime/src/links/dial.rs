@@ -20,6 +20,7 @@ use crate::links::read::{LinkEnd, pump};
 use crate::links::table::MadeBy;
 use crate::links::{Inbound, Links, Outbound, lock, spoken};
 use crate::node::stop::{NodeFailure, ShutdownPhase};
+use crate::security::TlsProblem;
 
 /// A link that lasts this long resets the backoff.
 const GOOD_LIFE: Duration = Duration::from_secs(1);
@@ -38,6 +39,12 @@ pub enum DialError {
     /// The connection attempt failed.
     #[error("cannot connect: {}", innermost(.0))]
     Connect(tonic::transport::Error),
+    /// The connection attempt failed, before TLS began.
+    #[error("cannot connect: {0}")]
+    Socket(std::io::Error),
+    /// One end does not accept the other's TLS.
+    #[error("{0}")]
+    Tls(#[from] TlsProblem),
     /// The handshake failed.
     #[error("the handshake failed: {}{}", cause(.0), hint(.0))]
     Handshake(#[from] Status),
@@ -147,7 +154,12 @@ impl Links {
     pub(super) fn weigh(&self, peer: &NodeName, error: &DialError) {
         let mut refusals = lock(&self.0.refusals);
         let DialError::Refused(goodbye) = error else {
-            refusals.forget(peer.seat());
+            match error {
+                DialError::Tls(problem) => {
+                    refusals.say(peer.seat(), format!("there is no TLS link, since {problem}"));
+                }
+                _ => refusals.forget(peer.seat()),
+            }
             return refusals.not_reached(peer.seat());
         };
         refusals.say(peer.seat(), goodbye.text.clone());
@@ -284,7 +296,7 @@ fn cause(status: &Status) -> String {
 /// A hint for the operator when the remote end does not speak the peer protocol.
 fn hint(status: &Status) -> &'static str {
     let is_no_peer = status.source().is_some() || status.code() == Code::Unimplemented;
-    if is_no_peer {
+    if is_no_peer && !cause(status).contains("TLS") {
         "; is this the port where that node listens for peers (listen.peers)?"
     } else {
         ""

@@ -251,6 +251,7 @@ impl HandleState {
             Stuck::Awaited { silent, .. }
             | Stuck::Founding { silent }
             | Stuck::Outnumbered { silent, .. } => silent,
+            Stuck::Voters { away, .. } | Stuck::Copies { away, .. } => away,
             _ => return Some(stuck),
         };
         Some(self.links.refused_by(silent).unwrap_or(stuck))

@@ -331,3 +331,17 @@ fn member() -> String {
 fn balanced() -> String {
     Strategy::Balanced.to_string()
 }
+
+/// The request header that names the node for which an order is meant, by [`OperatePort::node`].
+/// Any other node refuses the order.
+pub const NODE_HEADER: &str = "peer-ring-node";
+
+/// Where a node takes orders. Another port that refuses an order adds this to its error, as
+/// `operate_port`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OperatePort {
+    /// The address on which the node listens, as the node sees it.
+    pub address: std::net::SocketAddr,
+    /// The node's id.
+    pub node: String,
+}
