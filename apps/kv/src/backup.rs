@@ -23,6 +23,9 @@ pub use entry::{Entry, Page, batches};
 pub struct StoreSettings {
     /// The configured namespaces.
     pub namespaces: Vec<String>,
+    /// Those of them that the user who asks may not write.
+    #[serde(default)]
+    pub read_only: Vec<String>,
     /// The longest key that the node accepts.
     pub key_bytes_max: u32,
     /// The largest value that the node accepts.

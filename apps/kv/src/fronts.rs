@@ -22,6 +22,7 @@ pub(crate) mod closing;
 pub(crate) mod config;
 pub(crate) mod listener;
 pub(crate) mod metrics;
+mod security;
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -33,6 +34,7 @@ use thiserror::Error;
 use tokio::sync::{Semaphore, watch};
 
 pub use config::{BadLimit, FrontConfig, HttpConfig, Limits, RedisConfig};
+pub use security::FrontSecurity;
 
 use crate::app::Kv;
 use crate::client::UnknownNamespace;
@@ -41,17 +43,20 @@ use crate::{http, resp};
 use listener::{Arrival, Door};
 use metrics::{Metrics, Shown};
 
+/// The connection limit of the port for orders.
+const OPERATORS_MAX: u32 = 16;
+
 /// The running fronts of a node.
 ///
 /// They stop with the node or on [`Serving::stop`]. Dropping this value does not stop them.
 pub struct Serving {
     redis: Option<SocketAddr>,
     http: Option<SocketAddr>,
+    operate: Option<SocketAddr>,
     stop: watch::Sender<bool>,
     /// The semaphores that limit connections, each with its total number of permits.
     places: Vec<(Arc<Semaphore>, u32)>,
     metrics: Vec<Arc<Metrics>>,
-    connections_max: u32,
     stall_timeout: Duration,
     grace: Duration,
 }
@@ -77,13 +82,25 @@ pub enum FrontError {
     Limit(#[from] BadLimit),
 }
 
-/// Serves clients of `handle`'s node, until it stops.
+/// Serves clients of `handle`'s node, until it stops. There is no TLS, and everybody has every right.
 ///
 /// All addresses are bound before any connection is accepted.
 ///
 /// # Errors
 /// [`FrontError`] names the configuration field that caused the error.
 pub async fn serve(handle: Handle<Kv>, config: FrontConfig) -> Result<Serving, FrontError> {
+    serve_secured(handle, config, FrontSecurity::default()).await
+}
+
+/// Like [`serve`], with TLS, users or a port for orders.
+///
+/// # Errors
+/// As [`serve`].
+pub async fn serve_secured(
+    handle: Handle<Kv>,
+    config: FrontConfig,
+    security: FrontSecurity,
+) -> Result<Serving, FrontError> {
     config.limits.check()?;
     let namespace = config.redis.as_ref().map(|redis| find(&handle, &redis.namespace));
     let namespace = namespace.transpose()?;
@@ -95,12 +112,19 @@ pub async fn serve(handle: Handle<Kv>, config: FrontConfig) -> Result<Serving, F
         Some(http) => Some(bind("http.listen", &http.listen).await?),
         None => None,
     };
+    let operate_socket = match &security.operate_listen {
+        Some(listen) => Some(bind("operate_listen", listen).await?),
+        None => None,
+    };
     let mut serving = Serving::new(&config);
-    if let (Some(redis), Some(socket), Some(namespace)) = (&config.redis, redis_socket, namespace) {
-        serving.open_redis(&handle, &config, redis, socket, namespace);
+    if let Some(socket) = operate_socket {
+        serving.open_operate(&handle, (&config, &security), socket);
     }
-    if let (Some(http), Some(socket)) = (&config.http, http_socket) {
-        serving.open_http(&handle, &config, http, socket);
+    if let (Some(redis), Some(socket), Some(namespace)) = (&config.redis, redis_socket, namespace) {
+        serving.open_redis(&handle, (&config, &security), redis, socket, namespace);
+    }
+    if let Some(socket) = http_socket {
+        serving.open_http(&handle, (&config, &security), socket);
     }
     let shown = Shown(std::mem::take(&mut serving.metrics));
     handle.register(|registry| registry.register_collector(Box::new(shown)));
@@ -139,6 +163,12 @@ impl Serving {
         self.http
     }
 
+    /// Where the port for orders listens, if there is one.
+    #[must_use]
+    pub fn operate(&self) -> Option<SocketAddr> {
+        self.operate
+    }
+
     /// Stops accepting connections, waits up to the configured grace period for requests in flight,
     /// then closes the connections.
     ///
@@ -159,10 +189,10 @@ impl Serving {
         Self {
             redis: None,
             http: None,
+            operate: None,
             stop: watch::channel(false).0,
             places: Vec::new(),
             metrics: Vec::new(),
-            connections_max: config.limits.connections_max,
             stall_timeout: config.limits.stall_timeout(),
             grace: config.grace(),
         }
@@ -171,7 +201,7 @@ impl Serving {
     fn open_redis(
         &mut self,
         handle: &Handle<Kv>,
-        config: &FrontConfig,
+        (config, security): (&FrontConfig, &FrontSecurity),
         redis: &RedisConfig,
         (listener, address): Socket,
         namespace: Namespace,
@@ -181,9 +211,11 @@ impl Serving {
         let bounds = (config.limits, config.grace());
         let counted = Arc::clone(&metrics);
         let front = resp::Front::new(redis, namespace, namespaces, bounds, address, counted);
+        let front = front.secured(security);
         front.watch();
         let (front, node) = (Arc::new(front), handle.clone());
-        self.open(handle, listener, metrics, (resp::FULL, 0), move |arrival| {
+        let places = [config.limits.connections_max, 0];
+        self.open(handle, listener, metrics, (resp::FULL, places), move |arrival| {
             let (front, handle) = (Arc::clone(&front), node.clone());
             node.spawn(move || front.serve(handle, arrival));
         });
@@ -193,31 +225,56 @@ impl Serving {
     fn open_http(
         &mut self,
         handle: &Handle<Kv>,
-        config: &FrontConfig,
-        http: &HttpConfig,
+        (config, security): (&FrontConfig, &FrontSecurity),
         (listener, address): Socket,
     ) {
-        let metrics = Arc::new(http::metrics());
-        let front = http::Front::new(http, config, handle.clone(), Arc::clone(&metrics));
-        let (front, node) = (Arc::new(front), handle.clone());
-        self.open(handle, listener, metrics, (http::FULL, http::KEPT_PLACES), move |arrival| {
-            let front = Arc::clone(&front);
-            node.spawn(move || front.serve(arrival));
-        });
+        let front = http::Front::for_clients(handle, config, security, self.operate);
+        self.serve_http(
+            handle,
+            listener,
+            front,
+            [config.limits.connections_max, http::KEPT_PLACES],
+        );
         self.http = Some(address);
     }
 
-    /// Accepts connections on one of the node's threads and passes each to `serve`. Above the
-    /// connection limit, `kept` more are accepted; the rest are rejected with the response `full`.
+    fn open_operate(
+        &mut self,
+        handle: &Handle<Kv>,
+        (config, security): (&FrontConfig, &FrontSecurity),
+        (listener, address): Socket,
+    ) {
+        let front = http::Front::for_operators(handle, config, security);
+        self.serve_http(handle, listener, front, [OPERATORS_MAX, 0]);
+        self.operate = Some(address);
+    }
+
+    fn serve_http(
+        &mut self,
+        handle: &Handle<Kv>,
+        listener: TcpListener,
+        front: http::Front,
+        places: [u32; 2],
+    ) {
+        let (metrics, front, node) = (front.metrics(), Arc::new(front), handle.clone());
+        self.open(handle, listener, metrics, (http::FULL, places), move |arrival| {
+            let front = Arc::clone(&front);
+            node.spawn(move || front.serve(arrival));
+        });
+    }
+
+    /// Accepts connections on one of the node's threads and passes each to `serve`. `places` has
+    /// the connection limit, and how many more are kept for probes. The rest are rejected with the
+    /// response `full`.
     fn open(
         &mut self,
         handle: &Handle<Kv>,
         listener: TcpListener,
         metrics: Arc<Metrics>,
-        (full, kept): (&'static [u8], u32),
+        (full, places): (&'static [u8], [u32; 2]),
         serve: impl Fn(Arrival) + Send + 'static,
     ) {
-        let [places, kept] = [self.connections_max, kept].map(|count| {
+        let [places, kept] = places.map(|count| {
             let places = Arc::new(Semaphore::new(count as usize));
             self.places.push((Arc::clone(&places), count));
             places

@@ -20,22 +20,28 @@
 //! response to a successful read or write has the header `peer-ring-version` and, if the value
 //! expires, `peer-ring-expires`. Errors are JSON and report whether the write may have happened.
 //!
+//! `guard.rs` decides who may send what. A port for orders is the same front without the routes
+//! for keys.
+//!
 //! At the connection limit, a few extra connections are accepted. Each may make one request that
 //! does not access keys, so the node still responds to probes and operators.
 
 mod backup;
 mod conditions;
+mod guard;
 mod problem;
 mod query;
 mod routes;
 mod target;
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use axum::Router;
 use axum::http::{HeaderValue, Request, StatusCode, header};
+use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Response};
 use hyper::body::{Body, Incoming};
 use hyper::server::conn::http1;
@@ -43,15 +49,17 @@ use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use peer_ring::Handle;
+use peer_ring::security::FrontTls;
 use tokio::io::AsyncWriteExt;
 
 use crate::app::Kv;
 use crate::client::KvClient;
 use crate::fronts::budget::Budget;
-use crate::fronts::closing;
-use crate::fronts::config::{FrontConfig, HttpConfig};
+use crate::fronts::config::FrontConfig;
 use crate::fronts::listener::Arrival;
 use crate::fronts::metrics::Metrics;
+use crate::fronts::{FrontSecurity, closing};
+use guard::{ClientAddress, Guard};
 use problem::Problem;
 
 /// The maximum size of the request line and headers, which are buffered for each connection. A 64
@@ -72,6 +80,7 @@ const KEPT_HEAD_TIMEOUT: Duration = Duration::from_secs(1);
 /// The HTTP front of a node.
 pub(crate) struct Front {
     router: Router,
+    tls: Option<FrontTls>,
     metrics: Arc<Metrics>,
     head_timeout: Duration,
     grace: Duration,
@@ -83,46 +92,80 @@ pub(crate) const FULL: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\n\
     {\"error\":{\"code\":\"too_many_connections\",\"message\":\"max number of clients reached\",\
     \"may_have_happened\":false}}";
 
-/// Counters for this front.
-pub(crate) fn metrics() -> Metrics {
-    Metrics::new("http", routes::counted())
-}
+/// The response to a client that lacks TLS where it is required.
+const NEEDS_TLS: &[u8] = b"HTTP/1.1 400 Bad Request\r\n\
+    content-type: application/json\r\nconnection: close\r\n\r\n\
+    {\"error\":{\"code\":\"tls_required\",\"message\":\"this port requires TLS\",\
+    \"may_have_happened\":false}}";
 
 impl Front {
-    /// The front of `handle`'s node.
-    pub(crate) fn new(
-        http: &HttpConfig,
+    /// The front for the clients of `handle`'s node. It takes orders unless another port does.
+    pub(crate) fn for_clients(
+        handle: &Handle<Kv>,
         config: &FrontConfig,
-        handle: Handle<Kv>,
-        metrics: Arc<Metrics>,
+        security: &FrontSecurity,
+        orders_at: Option<SocketAddr>,
     ) -> Self {
+        let metrics = Arc::new(Metrics::new("http", routes::counted()));
         let api = routes::Api {
             handle: handle.clone(),
             client: KvClient::new(handle.clone()),
             limits: config.limits,
-            body_timeout: Duration::from_millis(http.body_timeout_ms),
+            body_timeout: config.http_or_default().body_timeout(),
             metrics: Arc::clone(&metrics),
             budget: Budget::new(config.limits.memory_bytes_max),
         };
-        let router = routes::router(api).merge(peer_ring::admin::router(handle));
+        Self::new(handle, config, security, orders_at, routes::router(api), metrics)
+    }
+
+    /// The front of the port for orders.
+    pub(crate) fn for_operators(
+        handle: &Handle<Kv>,
+        config: &FrontConfig,
+        security: &FrontSecurity,
+    ) -> Self {
+        let metrics = Arc::new(Metrics::new("operate", Vec::new()));
+        Self::new(handle, config, security, None, Router::new(), metrics)
+    }
+
+    fn new(
+        handle: &Handle<Kv>,
+        config: &FrontConfig,
+        security: &FrontSecurity,
+        orders_at: Option<SocketAddr>,
+        routes: Router,
+        metrics: Arc<Metrics>,
+    ) -> Self {
+        let http = config.http_or_default();
+        let (users, node) = (security.users.clone(), handle.id().to_string());
+        let guard = Arc::new(Guard { users, orders_at, node, body_timeout: http.body_timeout() });
+        let router = routes::with_fallbacks(routes.merge(peer_ring::admin::router(handle.clone())));
         Self {
-            router: routes::with_fallbacks(router),
+            router: router.layer(from_fn_with_state(guard, guard::admit)),
+            tls: security.http_tls.clone(),
             metrics,
             head_timeout: Duration::from_millis(http.head_timeout_ms),
             grace: config.grace(),
         }
     }
 
+    /// The front's counters.
+    pub(crate) fn metrics(&self) -> Arc<Metrics> {
+        Arc::clone(&self.metrics)
+    }
+
     /// Serves a client until either side closes the connection.
     pub(crate) async fn serve(self: Arc<Self>, arrival: Arrival) {
         let (mut stop, is_extra) = (arrival.stop.clone(), arrival.is_extra);
-        // The client may already have disconnected.
-        let Ok((mut stream, _place)) = arrival.into_stream() else {
+        let from = ClientAddress(arrival.address);
+        let Some((mut stream, _place)) = arrival.into_stream(self.tls.as_ref(), NEEDS_TLS).await
+        else {
             return;
         };
         let service = TowerToHyperService::new(self.router.clone());
         let (has_asked, metrics) = (AtomicBool::new(false), &self.metrics);
-        let service = service_fn(|request: Request<Incoming>| {
+        let service = service_fn(|mut request: Request<Incoming>| {
+            request.extensions_mut().insert(from);
             has_asked.store(true, Ordering::Relaxed);
             let has_body = !request.body().is_end_stream();
             let is_too_much = is_extra && target::is_about_keys(request.uri());

@@ -18,6 +18,8 @@
 //! that depend on a key's current value (`SET NX`, `INCR`) are rejected, because the store is
 //! last-write-wins.
 
+mod access;
+mod acl;
 mod catalogue;
 mod chain;
 mod client;
@@ -59,8 +61,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peer_ring::Handle;
+use peer_ring::security::{FrontTls, Users, Watched};
 
 use crate::app::Kv;
+use crate::fronts::FrontSecurity;
 use crate::fronts::awake::Awake;
 use crate::fronts::budget::Budget;
 use crate::fronts::config::{Limits, RedisConfig};
@@ -79,6 +83,8 @@ pub(crate) struct Front {
     /// Redis's name for what happens to the namespace when memory is short.
     eviction_policy: &'static str,
     limits: Limits,
+    tls: Option<FrontTls>,
+    users: Watched<Users>,
     allows_flush: bool,
     idle_timeout: Option<Duration>,
     grace: Duration,
@@ -118,6 +124,8 @@ impl Front {
             },
             namespace,
             limits,
+            tls: None,
+            users: Users::unrestricted(),
             allows_flush: config.allow_flush,
             idle_timeout: config.idle_timeout_ms.map(Duration::from_millis),
             grace,
@@ -130,6 +138,11 @@ impl Front {
             errors: Errors::default(),
             events: Events::default(),
         }
+    }
+
+    /// The same front with TLS and users.
+    pub(crate) fn secured(self, security: &FrontSecurity) -> Self {
+        Self { tls: security.redis_tls.clone(), users: security.users.clone(), ..self }
     }
 
     /// Watches for suspensions of the process while this front is running.

@@ -5,8 +5,7 @@
 
 use std::time::Duration;
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::timeout;
 
 /// A client that is silent for this long has had time to read the response.
@@ -15,8 +14,9 @@ const QUIET: Duration = Duration::from_secs(1);
 const WHOLE: Duration = Duration::from_secs(30);
 
 /// Closes a connection after all responses have been written.
-pub(crate) async fn close(stream: &mut TcpStream) {
-    if stream.shutdown().await.is_err() {
+pub(crate) async fn close(stream: &mut (impl AsyncRead + AsyncWrite + Unpin)) {
+    // TLS sends a last record, for which a client that reads nothing has no room.
+    if !matches!(timeout(WHOLE, stream.shutdown()).await, Ok(Ok(()))) {
         return;
     }
     let discard = async {

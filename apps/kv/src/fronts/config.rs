@@ -37,6 +37,11 @@ impl FrontConfig {
     pub fn grace(&self) -> Duration {
         Duration::from_millis(self.grace_ms)
     }
+
+    /// The settings of HTTP, which also apply to a port for orders.
+    pub(crate) fn http_or_default(&self) -> HttpConfig {
+        self.http.clone().unwrap_or_default()
+    }
 }
 
 /// The Redis front.
@@ -84,6 +89,12 @@ impl Default for HttpConfig {
             head_timeout_ms: 60_000,
             body_timeout_ms: 30_000,
         }
+    }
+}
+
+impl HttpConfig {
+    pub(crate) fn body_timeout(&self) -> Duration {
+        Duration::from_millis(self.body_timeout_ms)
     }
 }
 

@@ -7,7 +7,9 @@ use std::time::{Duration, Instant};
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use peer_ring::security::{FrontTls, NotAccepted, Stream};
 use socket2::{SockRef, TcpKeepalive};
+use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
@@ -25,6 +27,8 @@ const KEEPALIVE_TIMES: u32 = 3;
 /// clamped to these bounds. Others are closed immediately.
 const LEAVING_MAX: usize = 64;
 const LEAVING_MIN: usize = 4;
+/// How long a connection in a reserved place may take for its handshake.
+const KEPT_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The minimum interval between log messages about failed accepts.
 const SAY_EVERY: Duration = Duration::from_secs(10);
 
@@ -48,12 +52,29 @@ pub(crate) struct ConnectionPermit {
 }
 
 impl Arrival {
-    /// The connection, registered with this thread.
-    ///
-    /// # Errors
-    /// If the connection is already closed.
-    pub(crate) fn into_stream(self) -> io::Result<(TcpStream, ConnectionPermit)> {
-        Ok((TcpStream::from_std(self.stream)?, self.place))
+    /// The connection, registered with this thread and past its handshake; `None` if it has ended.
+    /// A client that lacks TLS where it is required gets the response `needs_tls`.
+    pub(crate) async fn into_stream(
+        mut self,
+        tls: Option<&FrontTls>,
+        needs_tls: &[u8],
+    ) -> Option<(Stream, ConnectionPermit)> {
+        let tcp = TcpStream::from_std(self.stream).ok()?;
+        let Some(tls) = tls else { return Some((tcp.into(), self.place)) };
+        let accepted = tokio::select! {
+            accepted = tls.accept(tcp) => accepted,
+            _ = self.stop.wait_for(|stops| *stops) => return None,
+            () = tokio::time::sleep(KEPT_HANDSHAKE_TIMEOUT), if self.is_extra => return None,
+        };
+        match accepted {
+            Ok(stream) => Some((stream, self.place)),
+            Err(NotAccepted::Plain(mut tcp)) => {
+                tcp.write_all(needs_tls).await.ok()?;
+                closing::close(&mut tcp).await;
+                None
+            }
+            Err(NotAccepted::Failed) => None,
+        }
     }
 }
 

@@ -15,11 +15,12 @@ use axum::extract::{Path, State};
 use axum::http::HeaderMap;
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use peer_ring::security::Rights;
 use peer_ring::{Failure, Key};
 use serde::Deserialize;
 
 use super::problem::Problem;
-use super::routes::{Api, check_origin, declared_bytes};
+use super::routes::{Api, By, check_origin, declared_bytes};
 use crate::backup::{BATCH_BYTES_MAX, Restored, StoreSettings, decode, export, import};
 use crate::client::UnknownNamespace;
 use crate::namespace::Namespace;
@@ -44,9 +45,11 @@ pub(super) fn router() -> Router<Arc<Api>> {
         .route("/v1/restore/{namespace}/{keys}", post(restore))
 }
 
-async fn settings(State(api): State<Arc<Api>>) -> Json<StoreSettings> {
+async fn settings(State(api): State<Arc<Api>>, by: By) -> Json<StoreSettings> {
+    let names = || api.handle.app().namespaces().names().map(str::to_owned);
     Json(StoreSettings {
-        namespaces: api.handle.app().namespaces().names().map(str::to_owned).collect(),
+        namespaces: names().collect(),
+        read_only: names().filter(|name| !by.has(Rights::WRITE, name)).collect(),
         key_bytes_max: api.limits.key_bytes_max,
         value_bytes_max: api.limits.value_bytes_max,
     })
@@ -62,21 +65,25 @@ async fn namespaces(
 
 async fn page(
     State(api): State<Arc<Api>>,
+    by: By,
     path: PathParams<(usize, String, u64)>,
 ) -> Result<Vec<u8>, Problem> {
     let Path((partition, name, slot)) = path.or(Err(Problem::NoSuchRoute))?;
+    by.require(Rights::READ, &name)?;
     let namespace = Namespace::new(&name).or(Err(UnknownNamespace { name }))?;
     Ok(export::page(&api.handle, &namespace, start_of(&api, partition)?, slot).await?.encode())
 }
 
 async fn restore(
     State(api): State<Arc<Api>>,
+    by: By,
     path: PathParams<(String, RestoreMode)>,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Json<Restored>, Problem> {
     let Api { handle, limits, .. } = &*api;
     let Path((name, keys)) = path.or(Err(Problem::NoSuchRoute))?;
+    by.require(Rights::WRITE, &name)?;
     let namespace = handle.app().namespaces().find(&name).ok_or(UnknownNamespace { name })?;
     check_origin(&headers)?;
     let entry_bytes_max = u64::from(limits.key_bytes_max) + u64::from(limits.value_bytes_max);

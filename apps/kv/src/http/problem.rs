@@ -3,6 +3,7 @@
 use axum::Json;
 use axum::http::{HeaderName, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use peer_ring::admin::api::OperatePort;
 use peer_ring_core::failure::Failure;
 use serde_json::{Value, json};
 
@@ -44,6 +45,21 @@ pub(super) enum Problem {
     PartialWrite,
     /// The write is a cross-origin request from a browser.
     CrossOrigin,
+    /// The request names no user, or a wrong password.
+    NotLoggedIn,
+    /// The user lacks a right.
+    NoRight {
+        /// The user's name.
+        user: String,
+        /// The grant that would give the right.
+        grant: String,
+        /// Whether the client has logged in. If not, it is asked to.
+        has_password: bool,
+    },
+    /// Only another port takes orders.
+    OrdersElsewhere(OperatePort),
+    /// The order is meant for another node.
+    AnotherNode,
     /// The body timed out or was truncated.
     NoBody {
         /// The body timeout.
@@ -81,6 +97,10 @@ impl Problem {
             | Self::ConditionalWrite { .. }
             | Self::PartialWrite
             | Self::CrossOrigin
+            | Self::NotLoggedIn
+            | Self::NoRight { .. }
+            | Self::OrdersElsewhere(_)
+            | Self::AnotherNode
             | Self::NoBody { .. }
             | Self::Failed(Failure::TooLarge { .. }) => true,
             Self::TooManyConnections | Self::BatchFailed(_) | Self::Failed(_) => false,
@@ -94,7 +114,10 @@ impl Problem {
             "message": self.message(),
             "may_have_happened": self.may_have_happened(),
         });
-        json!({ "error": error })
+        match self {
+            Self::OrdersElsewhere(port) => json!({ "error": error, "operate_port": port }),
+            _ => json!({ "error": error }),
+        }
     }
 
     fn status(&self) -> StatusCode {
@@ -107,7 +130,13 @@ impl Problem {
             | Self::BadKeyHeader
             | Self::BadBatch
             | Self::PartialWrite => StatusCode::BAD_REQUEST,
-            Self::CrossOrigin => StatusCode::FORBIDDEN,
+            Self::NotLoggedIn | Self::NoRight { has_password: false, .. } => {
+                StatusCode::UNAUTHORIZED
+            }
+            Self::CrossOrigin | Self::NoRight { .. } | Self::OrdersElsewhere(_) => {
+                StatusCode::FORBIDDEN
+            }
+            Self::AnotherNode => StatusCode::MISDIRECTED_REQUEST,
             Self::ConditionFailed => StatusCode::PRECONDITION_FAILED,
             Self::ConditionalWrite { .. } => StatusCode::NOT_IMPLEMENTED,
             Self::NoBody { .. } => StatusCode::REQUEST_TIMEOUT,
@@ -131,13 +160,17 @@ impl Problem {
             Self::ConditionalWrite { .. } => "conditional_write",
             Self::PartialWrite => "partial_write",
             Self::CrossOrigin => "cross_origin",
+            Self::NotLoggedIn => "not_logged_in",
+            Self::NoRight { .. } => "no_right",
+            Self::OrdersElsewhere(_) => "operate_port",
+            Self::AnotherNode => "another_node",
             Self::NoBody { .. } => "no_body",
             Self::TooManyConnections => "too_many_connections",
             Self::BatchFailed(failure) | Self::Failed(failure) => failure.code(),
         }
     }
 
-    fn message(&self) -> String {
+    pub(super) fn message(&self) -> String {
         match self {
             Self::NoSuchKey => "there is no such key".to_owned(),
             Self::NoSuchNamespace(unknown) => unknown.to_string(),
@@ -163,8 +196,14 @@ impl Problem {
                     .to_owned()
             }
             Self::CrossOrigin => {
-                "nothing was written: the request comes from a page of another site".to_owned()
+                "nothing was done: the request comes from a page of another site".to_owned()
             }
+            Self::NotLoggedIn => "the user or the password is missing or wrong".to_owned(),
+            Self::NoRight { user, grant, .. } => format!("the user {user} lacks the right {grant}"),
+            Self::OrdersElsewhere(OperatePort { address, .. }) => {
+                format!("nothing was done: this node takes orders only at {address}")
+            }
+            Self::AnotherNode => "nothing was done: the order is meant for another node".to_owned(),
             Self::NoBody { timeout_ms } => {
                 format!("the request body was incomplete, or did not arrive within {timeout_ms} ms")
             }
@@ -190,6 +229,10 @@ impl Problem {
             | Self::ConditionalWrite { .. }
             | Self::PartialWrite
             | Self::CrossOrigin
+            | Self::NotLoggedIn
+            | Self::NoRight { .. }
+            | Self::OrdersElsewhere(_)
+            | Self::AnotherNode
             | Self::NoBody { .. }
             | Self::TooManyConnections => false,
         }
@@ -231,6 +274,10 @@ impl From<UnknownNamespace> for Problem {
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {
         let mut response = (self.status(), Json(self.json())).into_response();
+        if response.status() == StatusCode::UNAUTHORIZED {
+            let challenge = axum::http::HeaderValue::from_static("Basic realm=\"peer-ring\"");
+            response.headers_mut().insert(header::WWW_AUTHENTICATE, challenge);
+        }
         let passes = [Failure::Overloaded, Failure::NotReady].map(Self::Failed).contains(&self);
         if passes {
             let soon = axum::http::HeaderValue::from_static("1");

@@ -7,17 +7,19 @@ use std::time::{Duration, Instant};
 use axum::Json;
 use axum::Router;
 use axum::body::Body;
-use axum::extract::{Request, State};
+use axum::extract::{Extension, Request, State};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use bytes::Bytes;
 use peer_ring::Handle;
 use peer_ring::admin::is_cross_origin;
+use peer_ring::security::Rights;
 use peer_ring_core::failure::{Failure, SizeOf};
 use peer_ring_core::record::Version;
 use serde_json::json;
 
+use super::guard::Requester;
 use super::problem::Problem;
 use super::query::{KEYS, Query};
 use super::target::{KEY, KEY_IN, Target, in_url, names_key};
@@ -38,6 +40,9 @@ pub(super) struct Api {
     pub metrics: Arc<Metrics>,
     pub budget: Arc<Budget>,
 }
+
+/// Who sends a request, as the guard has found.
+pub(super) type By = Extension<Requester>;
 
 /// The routes in the metrics, in the order of [`counted`].
 #[derive(Clone, Copy)]
@@ -78,16 +83,16 @@ pub(super) fn with_fallbacks(router: Router) -> Router {
 
 /// Handles a path that ends with the namespace: lists the keys, unless the query names a key to
 /// read.
-async fn list_or_read(api: State<Arc<Api>>, uri: Uri, headers: HeaderMap) -> Response {
-    if names_key(&uri) { read(api, uri, headers).await } else { list(api, uri).await }
+async fn list_or_read(api: State<Arc<Api>>, by: By, uri: Uri, headers: HeaderMap) -> Response {
+    if names_key(&uri) { read(api, by, uri, headers).await } else { list(api, by, uri).await }
 }
 
-async fn write_named(api: State<Arc<Api>>, request: Request) -> Response {
-    if names_key(request.uri()) { write(api, request).await } else { only_to_be_read() }
+async fn write_named(api: State<Arc<Api>>, by: By, request: Request) -> Response {
+    if names_key(request.uri()) { write(api, by, request).await } else { only_to_be_read() }
 }
 
-async fn delete_named(api: State<Arc<Api>>, uri: Uri, headers: HeaderMap) -> Response {
-    if names_key(&uri) { delete(api, uri, headers).await } else { only_to_be_read() }
+async fn delete_named(api: State<Arc<Api>>, by: By, uri: Uri, headers: HeaderMap) -> Response {
+    if names_key(&uri) { delete(api, by, uri, headers).await } else { only_to_be_read() }
 }
 
 /// The response to a write that targets a whole namespace.
@@ -95,16 +100,21 @@ fn only_to_be_read() -> Response {
     ([(header::ALLOW, "GET,HEAD")], Problem::NoSuchMethod).into_response()
 }
 
-async fn read(State(api): State<Arc<Api>>, uri: Uri, asked: HeaderMap) -> Response {
+async fn read(State(api): State<Arc<Api>>, by: By, uri: Uri, asked: HeaderMap) -> Response {
     api.answer(Route::Get, 0, async {
-        let (target, query) = api.asked(&uri, &asked, &["n", "r", KEY, KEY_IN])?;
+        let (target, query) =
+            api.asked((&by, Rights::READ), &uri, &asked, &["n", "r", KEY, KEY_IN])?;
         let client = api.client_of(&target, query, "r")?;
         let found = client.get(target.key).await?.ok_or(Problem::NoSuchKey)?;
         let etag = format!("\"{}\"", version_text(found.version));
         let mut response = match conditions::check_read(&etag, &asked)? {
             Some(instead) => instead,
             None => {
-                let raw = [(header::CONTENT_TYPE, "application/octet-stream")];
+                // A browser must not run a value as a page of this origin.
+                let raw = [
+                    (header::CONTENT_TYPE, "application/octet-stream"),
+                    (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+                ];
                 (raw, found.value).into_response()
             }
         };
@@ -116,12 +126,13 @@ async fn read(State(api): State<Arc<Api>>, uri: Uri, asked: HeaderMap) -> Respon
     .await
 }
 
-async fn write(State(api): State<Arc<Api>>, request: Request) -> Response {
+async fn write(State(api): State<Arc<Api>>, by: By, request: Request) -> Response {
     let (parts, body) = request.into_parts();
     let declared = declared_bytes(&parts.headers);
     api.answer(Route::Put, declared.unwrap_or(0), async {
         let known = ["n", "w", "ttl", KEY, KEY_IN];
-        let (target, query) = api.asked(&parts.uri, &parts.headers, &known)?;
+        let (target, query) =
+            api.asked((&by, Rights::WRITE), &parts.uri, &parts.headers, &known)?;
         let client = api.client_of(&target, query, "w")?;
         check_origin(&parts.headers)?;
         conditions::check_write(&parts.method, &parts.headers)?;
@@ -132,9 +143,10 @@ async fn write(State(api): State<Arc<Api>>, request: Request) -> Response {
     .await
 }
 
-async fn delete(State(api): State<Arc<Api>>, uri: Uri, headers: HeaderMap) -> Response {
+async fn delete(State(api): State<Arc<Api>>, by: By, uri: Uri, headers: HeaderMap) -> Response {
     api.answer(Route::Delete, 0, async {
-        let (target, query) = api.asked(&uri, &headers, &["n", "w", KEY, KEY_IN])?;
+        let (target, query) =
+            api.asked((&by, Rights::WRITE), &uri, &headers, &["n", "w", KEY, KEY_IN])?;
         let client = api.client_of(&target, query, "w")?;
         check_origin(&headers)?;
         conditions::check_write(&Method::DELETE, &headers)?;
@@ -147,9 +159,10 @@ async fn delete(State(api): State<Arc<Api>>, uri: Uri, headers: HeaderMap) -> Re
     .await
 }
 
-async fn list(State(api): State<Arc<Api>>, uri: Uri) -> Response {
+async fn list(State(api): State<Arc<Api>>, by: By, uri: Uri) -> Response {
     api.answer(Route::List, 0, async {
-        let (target, query) = api.asked(&uri, &HeaderMap::new(), &["after", "limit"])?;
+        let (target, query) =
+            api.asked((&by, Rights::READ), &uri, &HeaderMap::new(), &["after", "limit"])?;
         let client = api.client.clone().namespace(&target.namespace)?;
         let from = query.after.unwrap_or(Cursor::START);
         let listed = client.keys(from, query.limit.unwrap_or(KEYS)).await?;
@@ -182,13 +195,16 @@ impl Api {
         response
     }
 
+    /// Parses a request, and checks that its sender has `rights` in its namespace.
     fn asked(
         &self,
+        (by, rights): (&Requester, Rights),
         uri: &Uri,
         headers: &HeaderMap,
         known: &[&str],
     ) -> Result<(Target, Query), Problem> {
         let target = Target::read(uri, headers)?;
+        by.require(rights, &target.namespace)?;
         self.limits.check_key(&target.key)?;
         Ok((target, Query::read(uri.query(), known)?))
     }

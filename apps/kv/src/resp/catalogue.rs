@@ -11,6 +11,19 @@ use crate::fronts::metrics::Class;
 /// The maximum length of client input quoted in an error.
 const REPEATED_BYTES_MAX: usize = 128;
 
+/// The Redis categories that have commands here.
+pub(super) const CATEGORIES: [&str; 9] = [
+    "@keyspace",
+    "@read",
+    "@write",
+    "@string",
+    "@fast",
+    "@slow",
+    "@dangerous",
+    "@connection",
+    "@transaction",
+];
+
 const HELP: [Usage; 9] = [
     ("(nothing)", "Details of all commands, as INFO returns them."),
     ("COUNT", "How many commands there are."),
@@ -87,10 +100,7 @@ fn listed(request: &Request) -> Result<Vec<Name>, RequestRefusal> {
         b"PATTERN" => {
             Ok(all.filter(|name| glob::matches(&wanted, name.row().name.as_bytes())).collect())
         }
-        b"ACLCAT" => {
-            let is_in = |name: &Name| categories(*name).any(|it| it.as_bytes()[1..] == wanted);
-            Ok(all.filter(is_in).collect())
-        }
+        b"ACLCAT" => Ok(commands_in(&wanted)),
         // There are no modules.
         b"MODULE" => Ok(Vec::new()),
         _ => Err(RequestRefusal::Syntax),
@@ -234,9 +244,13 @@ fn flags(name: Name) -> Vec<&'static str> {
         Name::Exec => &["noscript", "loading", "stale", "skip_slowlog"],
         Name::Echo | Name::Select | Name::Time => &["loading", "stale", "fast"],
         Name::Command | Name::Info => &["loading", "stale"],
-        Name::Client | Name::Config | Name::Del | Name::Flushall | Name::Flushdb | Name::Scan => {
-            &[]
-        }
+        Name::Acl
+        | Name::Client
+        | Name::Config
+        | Name::Del
+        | Name::Flushall
+        | Name::Flushdb
+        | Name::Scan => &[],
         _ => &["fast"],
     });
     flags
@@ -247,19 +261,24 @@ fn categories(name: Name) -> impl Iterator<Item = &'static str> {
     let CommandSpec { class, group, .. } = *name.row();
     let is_flush = matches!(name, Name::Flushall | Name::Flushdb);
     let is_fast = flags(name).contains(&"fast");
-    [
-        ("@keyspace", group == CommandGroup::Generic || is_flush || name == Name::Dbsize),
-        ("@read", matches!(class, Class::Read | Class::Sweep)),
-        ("@write", class == Class::Write),
-        ("@string", group == CommandGroup::String),
-        ("@fast", is_fast),
-        ("@slow", !is_fast),
-        ("@dangerous", is_flush || name == Name::Info),
-        ("@connection", group == CommandGroup::Connection && name != Name::Client),
-        ("@transaction", group == CommandGroup::Transactions),
-    ]
-    .into_iter()
-    .filter_map(|(category, is_in)| is_in.then_some(category))
+    let is_in = move |category: &&str| match *category {
+        "@keyspace" => group == CommandGroup::Generic || is_flush || name == Name::Dbsize,
+        "@read" => matches!(class, Class::Read | Class::Sweep),
+        "@write" => class == Class::Write,
+        "@string" => group == CommandGroup::String,
+        "@fast" => is_fast,
+        "@slow" => !is_fast,
+        "@dangerous" => is_flush || name == Name::Info,
+        "@connection" => group == CommandGroup::Connection && name != Name::Client,
+        _ => group == CommandGroup::Transactions,
+    };
+    CATEGORIES.into_iter().filter(is_in)
+}
+
+/// The commands in a category, which is named without its `@`.
+pub(super) fn commands_in(category: &[u8]) -> Vec<Name> {
+    let is_named = |it: &str| it.as_bytes()[1..].eq_ignore_ascii_case(category);
+    ALL.iter().copied().filter(|name| categories(*name).any(is_named)).collect()
 }
 
 /// A command's tips: how to split a multi-key request, and whether the reply is nondeterministic.

@@ -4,6 +4,7 @@
 //! Subcommands that start one are rejected, so that no client relies on an effect that never
 //! happens.
 
+use super::Front;
 use super::clients::{Clients, RegisteredClient, checked_name};
 use super::help::{Usage, say_help};
 use super::kill::say_kill;
@@ -45,7 +46,10 @@ const HELP: [Usage; 13] = [
     ("ID", "The ID of this connection."),
     ("INFO", "Details of this connection."),
     ("KILL address", "Closes the connection from that address."),
-    ("KILL [ID id] [ADDR address] [LADDR address] [TYPE type] [SKIPME yes | no]", "Ends some."),
+    (
+        "KILL [ID id] [ADDR address] [LADDR address] [TYPE type] [USER name] [SKIPME yes | no]",
+        "Ends some.",
+    ),
     ("LIST [ID id ... | TYPE type]", "Details of all connections, or of those selected."),
     ("NO-EVICT ON | OFF", "No effect: no client is ever evicted."),
     ("NO-TOUCH ON | OFF", "No effect: reading a key leaves no trace."),
@@ -62,7 +66,7 @@ const HELP: [Usage; 13] = [
 pub(super) fn say_client(
     request: &Request,
     client: &RegisteredClient,
-    clients: &Clients,
+    front: &Front,
     writer: &mut Writer<'_>,
 ) -> Result<(), RequestRefusal> {
     let given = request.get(1).unwrap_or_default();
@@ -94,7 +98,7 @@ pub(super) fn say_client(
             writer.simple("OK");
         }
         "INFO" => writer.verbatim(&client.line()),
-        "LIST" => writer.verbatim(&list(request, clients)?),
+        "LIST" => writer.verbatim(&list(request, &front.clients)?),
         "HELP" => say_help(request, command, &HELP, writer)?,
         "NO-EVICT" | "NO-TOUCH" if is("on") || is("off") => writer.simple("OK"),
         "REPLY" if is("on") => writer.simple("OK"),
@@ -120,7 +124,7 @@ pub(super) fn say_client(
             writer.simple("OK");
         }
         // Only KILL remains.
-        _ => say_kill(request, client, clients, writer)?,
+        _ => say_kill(request, client, front, writer)?,
     }
     Ok(())
 }

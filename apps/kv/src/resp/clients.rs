@@ -33,6 +33,7 @@ pub(super) struct RegisteredClient {
     /// The last command: an index into [`ALL`] followed by [`SUBCOMMANDS`].
     asked: AtomicUsize,
     said: Mutex<ClientAttributes>,
+    user: Mutex<String>,
     /// Whether the client caches reads. Checked on every request.
     keeps: AtomicBool,
     /// Ends the connection.
@@ -65,6 +66,7 @@ impl Clients {
             asked_s: AtomicU64::new(0),
             asked: AtomicUsize::new(usize::MAX),
             said: Mutex::default(),
+            user: Mutex::default(),
             keeps: AtomicBool::new(false),
             end: Mutex::default(),
         };
@@ -129,6 +131,15 @@ impl RegisteredClient {
         self.asked.store(ALL.len() + subcommand, atomic::Ordering::Relaxed);
     }
 
+    /// The name of the user that it is logged in as.
+    pub(super) fn user(&self) -> String {
+        lock(&self.user).clone()
+    }
+
+    pub(super) fn set_user(&self, name: &str) {
+        name.clone_into(&mut lock(&self.user));
+    }
+
     /// Its name; empty when it has none.
     pub(super) fn name(&self) -> String {
         lock(&self.said).name.clone()
@@ -189,12 +200,12 @@ impl RegisteredClient {
             Some(name) => name.row().name,
             None => SUBCOMMANDS.get(asked.wrapping_sub(ALL.len())).map_or("NULL", |row| row.1),
         };
-        let resp = protocol.number();
+        let (resp, user) = (protocol.number(), self.user());
         let flags = if tracking == Tracking::Off { "N" } else { "t" };
         let mut line = format!(
             "id={id} addr={address} laddr={local_address} fd=0 name={name} age={age} idle={idle} \
              flags={flags} db=0 sub=0 psub=0 ssub=0 multi=-1 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 \
-             rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=0 events=r cmd={command} user=default \
+             rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=0 events=r cmd={command} user={user} \
              redir=-1 resp={resp}",
         );
         for (field, value) in [("lib-name", library), ("lib-ver", library_version)] {

@@ -96,7 +96,8 @@ macro_rules! commands {
 }
 
 commands! {
-    Auth b"AUTH" "auth" -2 Local None "1.0.0" Connection "Takes any password for the user default.";
+    Acl b"ACL" "acl" -2 Local None "6.0.0" Server "Shows the users and their rights.";
+    Auth b"AUTH" "auth" -2 Local None "1.0.0" Connection "Logs in as a user.";
     Client b"CLIENT" "client" -2 Local None "2.4.0" Connection "Inspects and manages connections.";
     Command b"COMMAND" "command" -1 Local None "2.8.13" Server "Returns information about commands.";
     Config b"CONFIG" "config" -2 Local None "2.0.0" Server "Returns the configuration parameters that tools ask for.";

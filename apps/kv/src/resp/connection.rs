@@ -1,14 +1,17 @@
 //! One client's connection: performs the I/O for its [`Session`].
 
+use std::future::poll_fn;
 use std::io;
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::{Duration, Instant};
 
 use bytes::{Buf, BytesMut};
 use futures::FutureExt as _;
+use peer_ring::security::Stream;
 use peer_ring::{Handle, NotYet};
 use tokio::io::{AsyncReadExt, Interest};
-use tokio::net::TcpStream;
 
 use super::Front;
 use super::info::{InfoData, info};
@@ -29,15 +32,18 @@ const READ_BYTES_MAX: usize = 256 * 1024;
 const OUTPUT_BYTES_KEPT: usize = 64 * 1024;
 /// The maximum size of an inline command, the same as in Redis.
 const INLINE_BYTES_MAX: u32 = 64 * 1024;
+/// The maximum of unfinished requests, and of unread replies, of a client that has not logged in.
+const STRANGER_BYTES_MAX: usize = 16 * 1024;
+/// The response to a client that lacks TLS where it is required.
+const NEEDS_TLS: &[u8] = b"-ERR this port requires TLS\r\n";
 
 /// Serves a client until either side closes the connection.
 pub(super) async fn run(front: Arc<Front>, handle: Handle<Kv>, arrival: Arrival) {
     let (address, mut stop) = (arrival.address, arrival.stop.clone());
-    // The client may already have disconnected.
-    let Ok((stream, _place)) = arrival.into_stream() else {
+    let Some((stream, _place)) = arrival.into_stream(front.tls.as_ref(), NEEDS_TLS).await else {
         return;
     };
-    let client = front.clients.enter(address, stream.local_addr().unwrap_or(front.address));
+    let client = front.clients.enter(address, stream.tcp().local_addr().unwrap_or(front.address));
     let session = Session::new(Arc::clone(&front), Arc::clone(&client), SessionPort::new(handle));
     let ended = client.ended();
     let stopping = async move {
@@ -85,7 +91,7 @@ enum ConnectionPhase {
 
 struct RespConnection {
     front: Arc<Front>,
-    stream: TcpStream,
+    stream: Stream,
     session: Session<SessionPort>,
     parser: RequestParser,
     phase: ConnectionPhase,
@@ -123,7 +129,7 @@ enum InputState {
 }
 
 impl RespConnection {
-    fn new(front: Arc<Front>, stream: TcpStream, session: Session<SessionPort>) -> Self {
+    fn new(front: Arc<Front>, stream: Stream, session: Session<SessionPort>) -> Self {
         Self {
             parser: RequestParser::new(protocol_limits(&front)),
             share: front.budget.share(),
@@ -144,22 +150,17 @@ impl RespConnection {
 
     /// Runs turns until the last reply has been sent.
     async fn serve(mut self, stopping: impl Future<Output = ()>) -> Result<(), CloseReason> {
-        let mut stopping = std::pin::pin!(stopping);
-        let mut watch = std::pin::pin!(tokio::time::sleep(self.watch_pause()));
+        let mut stopping = pin!(stopping);
+        let mut watch = pin!(tokio::time::sleep(self.watch_pause()));
         let mut is_stopping = false;
         while !self.is_over() {
-            let has_output = !self.session.output().is_empty();
-            let wants_input = self.wants_input();
+            let (has_output, wants_input) = (self.has_output(), self.wants_input());
             let is_watched = self.is_watched();
-            let (mut reader, writer) = self.stream.split();
+            let input = wants_input.then_some(&mut self.input);
             let event = tokio::select! {
                 biased;
                 (tag, answer) = self.session.node().client.next() => ConnectionEvent::Answer(tag, answer),
-                read = reader.read_buf(&mut self.input), if wants_input => ConnectionEvent::Read(read?),
-                writable = writer.writable(), if has_output => {
-                    writable?;
-                    ConnectionEvent::Writable
-                }
+                event = socket_event(&mut self.stream, input, has_output) => event?,
                 () = &mut watch, if is_watched => ConnectionEvent::Watch,
                 () = &mut stopping, if !is_stopping => ConnectionEvent::Stop,
             };
@@ -198,6 +199,9 @@ impl RespConnection {
                 return Err(CloseReason::Dropped("it has too many pending replies"));
             }
             self.send()?;
+            if !self.session.is_logged_in() && self.session.reply_bytes() > STRANGER_BYTES_MAX {
+                return Err(CloseReason::Dropped("it neither logs in nor reads its replies"));
+            }
             self.check_memory();
             // Sending may have made room for requests that are still buffered.
             if input == InputState::Used || !self.session.has_room() {
@@ -239,8 +243,13 @@ impl RespConnection {
         Ok(if self.phase == ConnectionPhase::Closing { InputState::Used } else { InputState::Left })
     }
 
-    /// Closes the connection if the shared memory budget is exceeded.
+    /// Closes the connection if the shared memory budget is exceeded, or a stranger would use it.
     fn check_memory(&mut self) {
+        if !self.session.is_logged_in() && self.input.len() > STRANGER_BYTES_MAX {
+            self.input = BytesMut::new();
+            self.session.say_not_logged_in();
+            self.phase = ConnectionPhase::Closing;
+        }
         let held = self.input.len() + self.session.reply_bytes();
         if self.share.resize(held).is_err() && self.phase != ConnectionPhase::Closing {
             self.input = BytesMut::new();
@@ -253,7 +262,7 @@ impl RespConnection {
     /// start.
     fn has_given_up(&self) -> bool {
         // No need to wait: the disconnect is already visible when the client's bytes are read.
-        let is_closed = || self.stream.ready(Interest::READABLE).now_or_never()?.ok();
+        let is_closed = || self.stream.tcp().ready(Interest::READABLE).now_or_never()?.ok();
         self.front.awake.has_just_woken() && is_closed().is_some_and(|it| it.is_read_closed())
     }
 
@@ -275,18 +284,10 @@ impl RespConnection {
     /// Sends as much as the socket takes.
     fn send(&mut self) -> Result<(), CloseReason> {
         let output = self.session.output();
-        let before = output.len();
-        while !output.is_empty() {
-            match self.stream.try_write(output) {
-                Ok(0) => return Err(CloseReason::Gone),
-                Ok(bytes) => output.advance(bytes),
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
-                Err(_) => return Err(CloseReason::Gone),
-            }
-        }
-        let sent = before - output.len();
+        let sent = self.stream.send_now(output)?;
+        output.advance(sent);
         self.bytes_out += sent;
-        if !output.is_empty() {
+        if !output.is_empty() || self.stream.has_unsent() {
             let has_moved = sent > 0 || self.stalled_since.is_none();
             if has_moved {
                 self.stalled_since = Some(self.session.now());
@@ -303,9 +304,11 @@ impl RespConnection {
 
     /// Whether the last reply has been sent.
     fn is_over(&mut self) -> bool {
-        self.phase != ConnectionPhase::Open
-            && self.session.is_idle()
-            && self.session.output().is_empty()
+        self.phase != ConnectionPhase::Open && self.session.is_idle() && !self.has_output()
+    }
+
+    fn has_output(&mut self) -> bool {
+        !self.session.output().is_empty() || self.stream.has_unsent()
     }
 
     /// Whether there is room for more input. If so, reserves buffer space.
@@ -387,6 +390,25 @@ impl RespConnection {
             closing::close(&mut self.stream).await;
         }
     }
+}
+
+/// Waits until bytes are read into `input`, if that is given, or the socket has room for output.
+fn socket_event(
+    stream: &mut Stream,
+    mut input: Option<&mut BytesMut>,
+    has_output: bool,
+) -> impl Future<Output = io::Result<ConnectionEvent>> {
+    poll_fn(move |context| {
+        if let Some(input) = &mut input
+            && let Poll::Ready(read) = pin!(stream.read_buf(input)).poll(context)
+        {
+            return Poll::Ready(read.map(ConnectionEvent::Read));
+        }
+        match has_output {
+            true => stream.tcp().poll_write_ready(context).map_ok(|()| ConnectionEvent::Writable),
+            false => Poll::Pending,
+        }
+    })
 }
 
 fn protocol_limits(front: &Front) -> request::Limits {

@@ -3,12 +3,15 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// All error codes, in alphabetical order.
-const CODES: [&str; 12] = [
+const CODES: [&str; 15] = [
     "ERR",
     "EXECABORT",
     "LOADING",
+    "NOAUTH",
+    "NOPERM",
     "NOPROTO",
     "NOQUORUM",
+    "OOM",
     "OVERLOADED",
     "RINGCHANGED",
     "STOPPING",

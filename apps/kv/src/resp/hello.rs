@@ -1,4 +1,4 @@
-//! `HELLO`: selects the protocol version and returns server information.
+//! `HELLO`: selects the protocol version, may log in, and returns server information.
 
 use super::clients::checked_name;
 use super::refusal::{RequestRefusal, text};
@@ -12,22 +12,23 @@ pub(super) const REDIS_VERSION: &str = "7.2.0";
 const REPEATED_BYTES_MAX: usize = 128;
 
 /// The arguments of `HELLO`.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct HelloArgs {
+pub(super) struct HelloArgs<'a> {
     /// The protocol version to switch to, if any.
     pub protocol: Option<Protocol>,
     /// The client name to set.
     pub name: Option<String>,
+    /// The user to log in as, and its password.
+    pub login: Option<(&'a [u8], &'a [u8])>,
 }
 
-impl HelloArgs {
+impl<'a> HelloArgs<'a> {
     /// Parses the arguments.
     ///
     /// # Errors
     /// [`RequestRefusal`] if they are invalid. Nothing is changed in that case.
-    pub(super) fn read(request: &Request) -> Result<Self, RequestRefusal> {
+    pub(super) fn read(request: &'a Request) -> Result<Self, RequestRefusal> {
         let protocol = request.get(1).map(protocol).transpose()?;
-        let mut name = None;
+        let (mut name, mut login) = (None, None);
         let mut at = 2;
         while let Some(option) = request.get(at) {
             let odd = || RequestRefusal::HelloOption { given: text(option, REPEATED_BYTES_MAX) };
@@ -36,24 +37,16 @@ impl HelloArgs {
                 at += 2;
             } else if option.eq_ignore_ascii_case(b"AUTH")
                 && let Some(user) = request.get(at + 1)
-                && request.count() > at + 2
+                && let Some(password) = request.get(at + 2)
             {
-                check_user(user)?;
+                login = Some((user, password));
                 at += 3;
             } else {
                 return Err(odd());
             }
         }
-        Ok(Self { protocol, name })
+        Ok(Self { protocol, name, login })
     }
-}
-
-/// Accepts the user `default` with any password, like a Redis server that has no password set.
-///
-/// # Errors
-/// [`Refusal::WrongPassword`] for any other user.
-pub(super) fn check_user(user: &[u8]) -> Result<(), RequestRefusal> {
-    if user == b"default" { Ok(()) } else { Err(RequestRefusal::WrongPassword) }
 }
 
 fn protocol(version: &[u8]) -> Result<Protocol, RequestRefusal> {

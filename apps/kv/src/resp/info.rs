@@ -121,8 +121,9 @@ fn memory(facts: &InfoData<'_>, text: &mut String) -> fmt::Result {
             line(text, "mem_fragmentation_ratio", format_args!("{ratio:.2}"))?;
         }
     }
-    line(text, "maxmemory", 0)?;
-    line(text, "maxmemory_human", "0B")?;
+    let limit = facts.stats.memory_bytes_max.unwrap_or(0);
+    line(text, "maxmemory", limit)?;
+    line(text, "maxmemory_human", human(limit))?;
     line(text, "maxmemory_policy", facts.eviction_policy)
 }
 

@@ -1,6 +1,9 @@
 //! `CLIENT KILL`: closes connections after their requests in flight have completed.
 
-use super::clients::{Clients, RegisteredClient};
+use peer_ring::security::Users;
+
+use super::Front;
+use super::clients::RegisteredClient;
 use super::refusal::{RequestRefusal, text};
 use super::reply::Writer;
 use super::request::Request;
@@ -14,6 +17,7 @@ struct KillFilter<'a> {
     id: Option<u64>,
     address: Option<&'a [u8]>,
     local_address: Option<&'a [u8]>,
+    user: Option<&'a [u8]>,
     /// Whether the type filter matches normal clients, the only type here.
     is_for_normal: bool,
     spares_own: bool,
@@ -27,9 +31,10 @@ struct KillFilter<'a> {
 pub(super) fn say_kill(
     request: &Request,
     own: &RegisteredClient,
-    clients: &Clients,
+    front: &Front,
     writer: &mut Writer<'_>,
 ) -> Result<(), RequestRefusal> {
+    let clients = &front.clients;
     if request.count() == 3 {
         let address = request.get(2).unwrap_or_default();
         if clients.end(|client| client.address().to_string().as_bytes() == address) == 0 {
@@ -38,17 +43,18 @@ pub(super) fn say_kill(
         writer.simple("OK");
         return Ok(());
     }
-    let wanted = KillFilter::read(request)?;
+    let wanted = KillFilter::read(request, &front.users.current())?;
     writer.integer(clients.end(|client| wanted.fits(client, own)));
     Ok(())
 }
 
 impl<'a> KillFilter<'a> {
-    fn read(request: &'a Request) -> Result<Self, RequestRefusal> {
+    fn read(request: &'a Request, users: &Users) -> Result<Self, RequestRefusal> {
         let mut wanted = Self {
             id: None,
             address: None,
             local_address: None,
+            user: None,
             is_for_normal: true,
             spares_own: true,
         };
@@ -72,7 +78,7 @@ impl<'a> KillFilter<'a> {
                     let given = text(value, REPEATED_BYTES_MAX);
                     return Err(RequestRefusal::UnknownClientType { given });
                 }
-                b"USER" if value == b"default" => {}
+                b"USER" if users.find(value).is_some() => wanted.user = Some(value),
                 b"USER" => {
                     return Err(RequestRefusal::NoSuchUser {
                         given: text(value, REPEATED_BYTES_MAX),
@@ -93,6 +99,7 @@ impl<'a> KillFilter<'a> {
         self.is_for_normal
             && !(self.spares_own && client.id() == own.id())
             && self.id.is_none_or(|id| id == client.id())
+            && self.user.is_none_or(|user| user == client.user().as_bytes())
             && is_at(self.address, client.address())
             && is_at(self.local_address, client.local_address())
     }

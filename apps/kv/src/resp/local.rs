@@ -1,8 +1,7 @@
-//! Simple commands that the front answers locally: `AUTH`, `PING`, `TIME` and `SELECT`.
+//! Simple commands that the front answers locally: `PING`, `TIME` and `SELECT`.
 
 use peer_ring_core::actor::Wall;
 
-use super::hello::check_user;
 use super::refusal::RequestRefusal;
 use super::reply::Writer;
 use super::request::Request;
@@ -15,17 +14,6 @@ pub(super) fn say_ping(request: &Request, writer: &mut Writer<'_>) -> Result<(),
         (2, Some(text)) => writer.bulk(text),
         _ => return Err(RequestRefusal::WrongArity { command: "ping" }),
     }
-    Ok(())
-}
-
-/// Answers `AUTH`. A password without a user name returns the error that no password is configured.
-pub(super) fn say_auth(request: &Request, writer: &mut Writer<'_>) -> Result<(), RequestRefusal> {
-    match (request.count(), request.get(1)) {
-        (2, _) => return Err(RequestRefusal::NoPassword),
-        (3, Some(user)) => check_user(user)?,
-        _ => return Err(RequestRefusal::Syntax),
-    }
-    writer.simple("OK");
     Ok(())
 }
 

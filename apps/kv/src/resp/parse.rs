@@ -104,7 +104,8 @@ pub(super) fn parse(
             many(MultiCommandRequest::Sweep(Sweep::new(partitions(terms)?, SweepOperation::Count)))
         }
         Name::Flushall | Name::Flushdb => flush(name, request, terms)?,
-        Name::Auth
+        Name::Acl
+        | Name::Auth
         | Name::Client
         | Name::Command
         | Name::Config

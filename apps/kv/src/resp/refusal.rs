@@ -79,6 +79,20 @@ pub(super) enum RequestRefusal {
     NoPassword,
     #[error("invalid username-password pair or user is disabled.")]
     WrongPassword,
+    #[error("Authentication required.")]
+    NotLoggedIn,
+    #[error(
+        "HELLO must be called with the client already authenticated, otherwise the HELLO AUTH \
+         <user> <pass> option can be used to authenticate the client and select the RESP protocol \
+         version at the same time"
+    )]
+    HelloWithoutLogin,
+    #[error("User {user} has no permissions to run the '{command}' command: it needs {grant}")]
+    NoRight { user: String, command: &'static str, grant: String },
+    #[error("Unknown category '{given}'")]
+    UnknownCategory { given: String },
+    #[error("users are changed in their file, users.file, which a node reads again by itself")]
+    UsersAreFixed,
     #[error(
         "{command} with {option} is not supported: this store has no commands that depend on a \
          key's current value"
@@ -117,6 +131,8 @@ impl RequestRefusal {
             Self::ReplyTooLarge { .. } => "TOOLARGE",
             Self::TransactionAborted | Self::ExecArity => "EXECABORT",
             Self::WrongPassword => "WRONGPASS",
+            Self::NotLoggedIn | Self::HelloWithoutLogin => "NOAUTH",
+            Self::NoRight { .. } => "NOPERM",
             Self::UnknownSubcommand { .. }
             | Self::WrongArity { .. }
             | Self::Syntax
@@ -145,6 +161,8 @@ impl RequestRefusal {
             | Self::ClientAttribute { .. }
             | Self::ClientAttributeValue { .. }
             | Self::NoPassword
+            | Self::UnknownCategory { .. }
+            | Self::UsersAreFixed
             | Self::NeedsRegister { .. }
             | Self::InTransaction
             | Self::NestedMulti

@@ -17,9 +17,11 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::{Bytes, BytesMut};
+use peer_ring::security::Rights;
 use peer_ring_core::actor::Wall;
 
 use super::Front;
+use super::access::Access;
 use super::clients::RegisteredClient;
 use super::command::{ALL, KeyPositions, Name};
 use super::job::{Job, RequestPlan};
@@ -42,6 +44,7 @@ use crate::long_key;
 pub(super) struct Session<N> {
     front: Arc<Front>,
     client: Arc<RegisteredClient>,
+    access: Access,
     asking: RequestContext<N>,
     protocol: Protocol,
     transaction: Transaction,
@@ -84,6 +87,7 @@ impl<N: SessionNode> Session<N> {
     pub(super) fn new(front: Arc<Front>, client: Arc<RegisteredClient>, node: N) -> Self {
         let wall = node.wall();
         Self {
+            access: Access::new(front.users.clone(), front.namespace.clone(), Arc::clone(&client)),
             asking: RequestContext::new(node, front.namespace.clone(), front.limits),
             front,
             client,
@@ -99,8 +103,14 @@ impl<N: SessionNode> Session<N> {
         }
     }
 
-    /// Reads the clocks once for the whole turn.
+    /// Whether the client may run commands other than `AUTH`.
+    pub(super) fn is_logged_in(&self) -> bool {
+        self.access.is_logged_in()
+    }
+
+    /// Reads the clocks and the client's rights once for the whole turn.
     pub(super) fn begin_turn(&mut self) {
+        self.access.follow_users();
         self.now = Instant::now();
         self.wall = self.asking.node.wall();
     }
@@ -177,6 +187,13 @@ impl<N: SessionNode> Session<N> {
         if !self.queue.is_empty() && self.must_wait(name, &request) {
             return NextAction::Wait(request);
         }
+        let needed = match self.access.check(name, &request) {
+            Ok(needed) => needed,
+            Err(refusal) => {
+                self.refuse(name as usize, &refusal);
+                return NextAction::Go;
+            }
+        };
         let terms = ParseContext {
             limits: &self.front.limits,
             settings: &self.front.settings,
@@ -184,7 +201,11 @@ impl<N: SessionNode> Session<N> {
             wall: self.wall,
             node: &self.asking.node,
         };
-        match parse(name, &request, &terms) {
+        let parsed = parse(name, &request, &terms);
+        if needed == Rights::OPERATE && parsed.is_ok() {
+            self.access.log_order(name, &request);
+        }
+        match parsed {
             Ok(Some(plan)) => self.begin(name, request.frame_bytes(), plan),
             Ok(None) => return self.start_local(name, request),
             Err(Obstacle::Refused(refusal)) => self.refuse(name as usize, &refusal),

@@ -4,10 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use peer_ring::security::audit;
 use peer_ring_core::failure::Failure;
 
 use super::{NextAction, QueuedRequest, Session};
 use crate::fronts::metrics::Outcome;
+use crate::resp::acl::say_acl;
 use crate::resp::catalogue::say_command;
 use crate::resp::client::say_client;
 use crate::resp::command::{Name, UNKNOWN_AT};
@@ -27,14 +29,20 @@ impl<N: SessionNode> Session<N> {
     pub(super) fn start_local(&mut self, name: Name, request: Request) -> NextAction {
         match name {
             Name::Info => return NextAction::Info(request),
-            Name::Hello => match HelloArgs::read(&request) {
-                Ok(hello) => self.hello(hello),
+            Name::Hello => {
+                if let Err(refusal) = self.hello(&request) {
+                    self.refuse(name as usize, &refusal);
+                }
+            }
+            Name::Auth => match self.access.auth(&request) {
+                Ok(()) => self.say_local(name, &request),
                 Err(refusal) => self.refuse(name as usize, &refusal),
             },
             Name::Reset => {
                 self.protocol = Protocol::default();
                 self.transaction = Transaction::default();
                 self.client.reset();
+                self.access.log_out();
                 self.say_now(name as usize, |writer| {
                     writer.simple("RESET");
                     Outcome::Done
@@ -66,6 +74,12 @@ impl<N: SessionNode> Session<N> {
         self.say_now(UNKNOWN_AT, |writer| fail(&Failure::Overloaded, writer));
     }
 
+    /// Writes the error for a large request of a client that has not logged in.
+    pub(in crate::resp) fn say_not_logged_in(&mut self) {
+        audit::refused(self.client.address(), None, "a large request", "not logged in");
+        self.refuse(UNKNOWN_AT, &RequestRefusal::NotLoggedIn);
+    }
+
     /// Rejects a request, and aborts the open transaction, if any.
     pub(super) fn refuse(&mut self, command: usize, refusal: &RequestRefusal) {
         self.transaction.abort();
@@ -84,7 +98,13 @@ impl<N: SessionNode> Session<N> {
         });
     }
 
-    fn hello(&mut self, HelloArgs { protocol, name }: HelloArgs) {
+    fn hello(&mut self, request: &Request) -> Result<(), RequestRefusal> {
+        let HelloArgs { protocol, name, login } = HelloArgs::read(request)?;
+        match login {
+            Some((user, password)) => self.access.log_in(user, password)?,
+            None if self.access.is_logged_in() => {}
+            None => return Err(RequestRefusal::HelloWithoutLogin),
+        }
         if let Some(protocol) = protocol {
             self.protocol = protocol;
             self.client.set_protocol(protocol);
@@ -97,6 +117,7 @@ impl<N: SessionNode> Session<N> {
             say_hello(id, writer);
             Outcome::Done
         });
+        Ok(())
     }
 
     fn say_local(&mut self, name: Name, request: &Request) {
@@ -108,8 +129,8 @@ impl<N: SessionNode> Session<N> {
                 Name::Select => local::say_select(request, writer),
                 Name::Config => say_config(request, &front, writer),
                 Name::Command => say_command(request, writer),
-                Name::Client => say_client(request, &client, &front.clients, writer),
-                Name::Auth => local::say_auth(request, writer),
+                Name::Client => say_client(request, &client, &front, writer),
+                Name::Acl => say_acl(request, &client, &front, writer),
                 Name::Multi | Name::Exec | Name::Discard | Name::Watch | Name::Unwatch => {
                     transaction.say(name, writer)
                 }
@@ -121,7 +142,7 @@ impl<N: SessionNode> Session<N> {
                     local::say_time(wall, writer);
                     Ok(())
                 }
-                // Only QUIT remains: the other commands go to the store or were handled earlier.
+                // Only QUIT and an accepted AUTH remain.
                 _ => {
                     writer.simple("OK");
                     Ok(())

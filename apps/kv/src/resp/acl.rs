@@ -1,0 +1,87 @@
+//! `ACL`: shows the users. Only their file changes them.
+
+use peer_ring::security::{Rights, User};
+
+use super::Front;
+use super::catalogue::{CATEGORIES, commands_in};
+use super::clients::RegisteredClient;
+use super::help::{Usage, say_help};
+use super::refusal::{RequestRefusal, text};
+use super::reply::Writer;
+use super::request::Request;
+
+/// The maximum length of client input quoted in an error.
+const REPEATED_BYTES_MAX: usize = 128;
+
+const HELP: [Usage; 5] = [
+    ("CAT [category]", "The categories of commands, or the commands in one."),
+    ("HELP", "This text."),
+    ("LIST", "Each user with its rights in this namespace, without its passwords."),
+    ("USERS", "The names of all users."),
+    ("WHOAMI", "The user of this connection."),
+];
+
+/// Answers `ACL`.
+///
+/// # Errors
+/// [`RequestRefusal`] if the request is rejected. No reply has been written.
+pub(super) fn say_acl(
+    request: &Request,
+    client: &RegisteredClient,
+    front: &Front,
+    writer: &mut Writer<'_>,
+) -> Result<(), RequestRefusal> {
+    let (given, users) = (request.get(1).unwrap_or_default(), front.users.current());
+    let wrong_arity = |command| Err(RequestRefusal::WrongArity { command });
+    match (&given.to_ascii_uppercase()[..], request.count()) {
+        (b"WHOAMI", 2) => writer.bulk(client.user().as_bytes()),
+        (b"USERS", 2) => say_all(users.iter().map(User::name), writer),
+        (b"LIST", 2) => say_all(users.iter().map(|it| rules(it, front.namespace.name())), writer),
+        (b"CAT", 2) => say_all(CATEGORIES.iter().map(|it| &it[1..]), writer),
+        (b"CAT", 3) => {
+            let category = request.get(2).unwrap_or_default();
+            let commands = commands_in(category);
+            if commands.is_empty() {
+                let given = text(category, REPEATED_BYTES_MAX);
+                return Err(RequestRefusal::UnknownCategory { given });
+            }
+            say_all(commands.iter().map(|name| name.row().name), writer);
+        }
+        (b"HELP", _) => say_help(request, "acl|help", &HELP, writer)?,
+        (b"WHOAMI", _) => return wrong_arity("acl|whoami"),
+        (b"USERS", _) => return wrong_arity("acl|users"),
+        (b"LIST", _) => return wrong_arity("acl|list"),
+        (b"CAT", _) => return wrong_arity("acl|cat"),
+        (b"SETUSER" | b"DELUSER" | b"LOAD" | b"SAVE", _) => {
+            return Err(RequestRefusal::UsersAreFixed);
+        }
+        _ => {
+            let given = text(given, REPEATED_BYTES_MAX);
+            return Err(RequestRefusal::UnknownSubcommand { command: "ACL", given });
+        }
+    }
+    Ok(())
+}
+
+fn say_all(texts: impl Iterator<Item = impl AsRef<str>>, writer: &mut Writer<'_>) {
+    let texts: Vec<_> = texts.collect();
+    writer.array(texts.len());
+    texts.iter().for_each(|text| writer.bulk(text.as_ref().as_bytes()));
+}
+
+/// A user in the words of Redis. `operate` is shown as the category `admin`.
+fn rules(user: &User, namespace: &str) -> String {
+    let state = match (user.is_open(), user.has_password()) {
+        (true, _) => "on nopass",
+        (false, true) => "on",
+        (false, false) => "off",
+    };
+    let rights = user.rights_in(namespace);
+    let named =
+        [(Rights::READ, " +@read"), (Rights::WRITE, " +@write"), (Rights::OPERATE, " +@admin")];
+    let held: String = named.iter().filter(|it| rights.contains(it.0)).map(|it| it.1).collect();
+    match rights {
+        Rights::ALL => format!("user {} {state} ~* &* +@all", user.name()),
+        _ => format!("user {} {state} ~* &* -@all +@connection{held}", user.name()),
+    }
+}
