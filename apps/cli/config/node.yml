@@ -36,6 +36,9 @@ listen:
   resp: 127.0.0.1:7401
   # For HTTP clients, probes and metrics. null disables it.
   http: 127.0.0.1:7501
+  # For orders that change the cluster, such as 127.0.0.1:7701. The port for HTTP clients then refuses
+  # them, and names this one. With null, that port takes them.
+  operate: null
 
 # The host:port at which peers reach this node, if it differs from the listen address. If the node has
 # an entry in discovery.static, that entry's address applies.
@@ -364,6 +367,27 @@ fronts:
     head_timeout_ms: 60000
     # How long a client may take to send a request's body.
     body_timeout_ms: 30000
+
+# Certificates are PEM files, which are read again when they change. `peer-ring certs` makes some.
+tls:
+  # disabled, required, or optional: both, on the same port. Between peers TLS is mutual. The mode of
+  # http also applies to listen.operate.
+  peers: disabled
+  resp: disabled
+  http: disabled
+  # The node's certificate and its key. For peers it must have the DNS name CLUSTER.cluster.internal.
+  certificate: null
+  key: null
+  # One or more authorities that sign the certificates of peers.
+  authority: null
+  # The certificate that clients see, if it is another one, and its key.
+  front_certificate: null
+  front_key: null
+
+users:
+  # The users, with the hashes of their passwords and their rights. It is read again when it changes.
+  # `peer-ring user` writes it. With null, everybody has every right.
+  file: null
 
 stop:
   # How long in-flight requests may take to finish after SIGTERM or SIGINT. A second signal stops the

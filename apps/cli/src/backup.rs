@@ -44,6 +44,9 @@ pub struct BackupArgs {
     /// Copy only the partitions that this node owns. The node may be down.
     #[arg(long, value_name = "NAME")]
     node: Option<String>,
+    /// Leave out this namespace, such as a cache or one that the user may not read. May be repeated.
+    #[arg(long, value_name = "NAME")]
+    skip_namespace: Vec<String>,
     /// Replace FILE if it exists, once the new backup is complete.
     #[arg(long)]
     overwrite: bool,
@@ -71,7 +74,7 @@ pub fn backup(options: &BackupArgs) -> Result<Exit, CommandFailure> {
 }
 
 async fn run(
-    BackupArgs { file, node, overwrite, remote }: &BackupArgs,
+    BackupArgs { file, node, skip_namespace, overwrite, remote }: &BackupArgs,
 ) -> Result<Exit, CommandFailure> {
     let began = Instant::now();
     let began_at_ms = u64::try_from(UNIX_EPOCH.elapsed()?.as_millis())?;
@@ -86,7 +89,8 @@ async fn run(
         let written = write(draft.file(), &header, blocks).await;
         written.with_context(|| format!("cannot write {}", file.display())).or_exit(Exit::System)
     };
-    let ((), counts) = futures::try_join!(read(remote, &partitions, sender), writing)?;
+    let ((), counts) =
+        futures::try_join!(read(remote, &partitions, skip_namespace, sender), writing)?;
     if remote.ring().await?.cluster_id != ring.cluster_id {
         return Err(
             anyhow!("the node now belongs to another cluster; no backup was written").into()
@@ -124,12 +128,13 @@ fn partitions(ring: &RingReport, node: Option<&str>) -> anyhow::Result<Vec<usize
 async fn read(
     remote: &RemoteNode,
     partitions: &[usize],
+    skipped: &[String],
     to: mpsc::Sender<BackupBlock>,
 ) -> Result<(), CommandFailure> {
     let progress = BackupProgress::new(partitions.len() as u64, "partitions");
     let each = async |partition: &usize| {
         for namespace in remote.namespaces(*partition).await? {
-            let mut from = Some(0);
+            let mut from = (!skipped.contains(&namespace)).then_some(0);
             while let Some(slot) = from {
                 let Page { entries, next } = remote.page(*partition, &namespace, slot).await?;
                 if !entries.is_empty() {

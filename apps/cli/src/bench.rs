@@ -2,6 +2,7 @@
 
 mod clockwork;
 mod connection;
+mod dial;
 pub mod options;
 mod pace;
 mod report;
@@ -18,11 +19,10 @@ use std::thread::available_parallelism;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 
+use crate::access::AccessArgs;
+use crate::descriptors;
 use crate::exit::{CommandFailure, Exit, OrExit, say};
-use crate::{descriptors, http};
 use options::{BenchArgs, WorkloadKind};
 use report::BenchReport;
 use run::{EndOfRun, LoadPhase, LoadSpec};
@@ -39,13 +39,14 @@ pub fn bench(options: &BenchArgs) -> Result<Exit, CommandFailure> {
     // Each client needs a file descriptor.
     descriptors::raise();
     for address in &options.address {
-        knock(address, options.timeout).or_exit(Exit::Unavailable)?;
+        knock(address, &options.access, options.timeout).or_exit(Exit::Unavailable)?;
     }
     let size = usize::try_from(options.size)?;
     let cores = available_parallelism().map_or(1, NonZero::get) as u64;
     let run = LoadPhase {
         title: options.workload.as_str(),
         addresses: options.address.clone(),
+        access: options.access.clone(),
         clients: options.clients,
         threads: options.threads.unwrap_or((cores / 2).max(1)),
         pipeline: options.pipeline,
@@ -100,18 +101,19 @@ fn fill(run: &LoadPhase) -> anyhow::Result<()> {
 }
 
 /// Checks that a server responds at `address` and speaks the Redis protocol.
-fn knock(address: &str, timeout: Duration) -> anyhow::Result<()> {
+fn knock(address: &str, access: &AccessArgs, timeout: Duration) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let ping = async {
-        let connected = TcpStream::connect(address).await;
-        let mut stream = connected.map_err(|error| http::unreachable(address, &error))?;
-        stream.write_all(b"PING\r\n").await.with_context(|| address.to_owned())?;
-        let mut answer = [0; 64];
-        let bytes = stream.read(&mut answer).await.with_context(|| address.to_owned())?;
-        match &answer[..bytes] {
-            [] => bail!("{address}: the connection was closed without an answer"),
-            [b'H', b'T', b'T', b'P', ..] => {
+        let mut stream = dial::dial(address, access).await?;
+        match dial::ask(&mut stream, "PING\r\n").await.with_context(|| address.to_owned())? {
+            reply if reply.starts_with("HTTP") => {
                 bail!("{address} speaks HTTP: use the port for Redis clients, listen.resp")
+            }
+            reply if reply.starts_with("-NOAUTH") => {
+                bail!("{address} asks for a login: see --user")
+            }
+            reply if reply.ends_with("requires TLS") => {
+                bail!("{address} requires TLS: see --authority")
             }
             _ => Ok(()),
         }

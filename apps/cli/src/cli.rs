@@ -5,7 +5,8 @@ use clap_complete::Shell;
 
 use crate::exit::{self, CommandFailure, Exit};
 use crate::{
-    backup, bench, dev, flight, leave, node, repair, restore, ring, sim, status, transfers, wait,
+    backup, bench, certs, dev, flight, leave, node, repair, restore, ring, sim, status, transfers,
+    user, wait,
 };
 
 /// A Dynamo-like key-value store: a server, a whole cluster for a laptop, a load generator, and
@@ -29,6 +30,8 @@ enum CliCommand {
     Leave(leave::LeaveArgs),
     Backup(backup::BackupArgs),
     Restore(restore::RestoreArgs),
+    Certs(certs::CertsArgs),
+    User(user::UserArgs),
     Bench(bench::options::BenchArgs),
     Sim(sim::SimArgs),
     Flight(flight::FlightArgs),
@@ -61,6 +64,8 @@ impl Cli {
             CliCommand::Leave(options) => leave::leave(&options),
             CliCommand::Backup(options) => backup::backup(&options),
             CliCommand::Restore(options) => restore::restore(&options),
+            CliCommand::Certs(options) => certs::certs(&options),
+            CliCommand::User(options) => user::user(&options),
             CliCommand::Bench(options) => bench::bench(&options),
             CliCommand::Sim(options) => sim::sim(&options),
             CliCommand::Flight(options) => flight::flight(&options),
@@ -98,6 +103,7 @@ mod tests {
         let pages = [
             include_str!("../../../README.md"),
             include_str!("../../kv/README.md"),
+            include_str!("../../kv/SECURITY.md"),
             include_str!("../../../examples/kubernetes/README.md"),
         ];
         let blocks = pages.iter().flat_map(|page| page.split("```sh\n").skip(1));
@@ -112,6 +118,8 @@ mod tests {
             let is_cut = line.last() == Some(&"\\") || line.iter().any(|word| word.contains('\''));
             if let Err(error) = Cli::try_parse_from(&line)
                 && !is_cut
+                // Options that name a file read it.
+                && !error.to_string().contains("No such file")
             {
                 panic!("{line:?}: {error}");
             }

@@ -20,6 +20,7 @@ pub mod namespaces;
 pub mod reach;
 pub mod requests;
 pub mod ring;
+pub mod security;
 pub mod settings;
 pub mod written;
 pub mod yaml;
@@ -40,6 +41,7 @@ use log::LogSection;
 use namespaces::NamespaceSection;
 use requests::RequestsSection;
 use ring::RingSection;
+use security::{TlsSection, UsersSection};
 
 /// The complete configuration of a node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -72,6 +74,10 @@ pub struct NodeConfig {
     pub namespaces: BTreeMap<String, NamespaceSection>,
     /// The client interfaces.
     pub fronts: FrontsSection,
+    /// Certificates, and the ports that use them.
+    pub tls: TlsSection,
+    /// Who may use the node.
+    pub users: UsersSection,
     /// How the node stops.
     pub stop: StopSection,
     /// Logging to standard error.
@@ -106,6 +112,8 @@ pub struct ListenSection {
     pub resp: Option<SocketAddr>,
     /// The address for HTTP clients, probes and metrics. Null disables it.
     pub http: Option<SocketAddr>,
+    /// The address for orders that change the cluster. If null, `http` takes them.
+    pub operate: Option<SocketAddr>,
 }
 
 /// How a node stops.
@@ -132,6 +140,8 @@ impl Default for NodeConfig {
             links: LinkSettings::default(),
             namespaces: BTreeMap::new(),
             fronts: FrontsSection::default(),
+            tls: TlsSection::default(),
+            users: UsersSection::default(),
             stop: StopSection::default(),
             log: LogSection::default(),
             flight: FlightSection::default(),
@@ -142,7 +152,7 @@ impl Default for NodeConfig {
 impl Default for ListenSection {
     fn default() -> Self {
         let local = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-        Self { peers: local(7601), resp: Some(local(7401)), http: Some(local(7501)) }
+        Self { peers: local(7601), resp: Some(local(7401)), http: Some(local(7501)), operate: None }
     }
 }
 

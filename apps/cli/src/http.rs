@@ -3,15 +3,24 @@
 //! It uses HTTP/1.0, so the response ends with the connection and is never chunked. That is enough
 //! for operator commands.
 
+use std::io::ErrorKind;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use bytes::Bytes;
+use peer_ring::admin::api::{ErrorBody, NODE_HEADER, OperatePort};
+use peer_ring::security::Stream;
+use serde::Deserialize;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 
+use crate::access::AccessArgs;
+use crate::config::address::{self, AddressReach};
 use crate::exit::{CommandFailure, Exit};
+
+const JSON: &str = "Content-Type: application/json\r\n";
 
 /// The maximum size of a response.
 const ANSWER_BYTES_MAX: u64 = 64 * 1024 * 1024;
@@ -19,7 +28,7 @@ const ANSWER_BYTES_MAX: u64 = 64 * 1024 * 1024;
 /// The default timeout for the whole exchange.
 pub const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The limits of a [`binary`] exchange, which may carry the largest value that a node stores.
+/// The limits of a [binary](NodeClient::binary) exchange, which may carry the largest value that a node stores.
 const BINARY_BYTES_MAX: u64 = u32::MAX as u64;
 const BINARY_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -39,6 +48,8 @@ pub enum AskError {
     Nobody(anyhow::Error),
     /// A server responds, but not like a node.
     Odd(anyhow::Error),
+    /// The TLS handshake fails, or the node asks for TLS or for a login.
+    Refused(anyhow::Error),
 }
 
 impl AskError {
@@ -47,127 +58,184 @@ impl AskError {
     pub fn into_failure(self) -> CommandFailure {
         match self {
             Self::Nobody(cause) => CommandFailure { exit: Exit::Unavailable, cause },
-            Self::Odd(cause) => CommandFailure { exit: Exit::Failed, cause },
+            Self::Odd(cause) | Self::Refused(cause) => CommandFailure { exit: Exit::Failed, cause },
         }
     }
 }
 
-/// Sends a GET for `path` to the node at `address` (`host:port`).
-///
-/// # Errors
-/// [`AskError`] distinguishes no response from an invalid response.
-pub async fn get(address: &str, path: &str) -> Result<NodeAnswer, AskError> {
-    get_within(address, path, TIMEOUT).await
+/// A node's HTTP port, and how to get in.
+#[derive(Clone, Copy)]
+pub struct NodeClient<'a> {
+    /// `host:port`.
+    pub address: &'a str,
+    /// TLS and the login.
+    pub access: &'a AccessArgs,
 }
 
-/// Like [`get`], with an explicit timeout.
-///
-/// # Errors
-/// As [`get`].
-pub async fn get_within(
-    address: &str,
-    path: &str,
-    limit: Duration,
-) -> Result<NodeAnswer, AskError> {
-    ask(address, path, request("GET", address, path, ""), limit).await
-}
-
-/// Sends a POST to the node at `address`. The body is JSON or empty.
-///
-/// # Errors
-/// As [`get`].
-pub async fn post(address: &str, path: &str, body: &str) -> Result<NodeAnswer, AskError> {
-    ask(address, path, request("POST", address, path, body), TIMEOUT).await
-}
-
-/// Sends a request whose body and response are any bytes. The caller must detect a response that
-/// was cut short.
-///
-/// # Errors
-/// As [`get`].
-pub async fn binary(
-    method: &str,
-    address: &str,
-    path: &str,
-    body: &[u8],
-) -> Result<NodeAnswer<Bytes>, AskError> {
-    let length = body.len();
-    let head =
-        format!("{method} {path} HTTP/1.0\r\nHost: {address}\r\nContent-Length: {length}\r\n\r\n");
-    let request = [head.as_bytes(), body].concat();
-    let answer =
-        Bytes::from(send(address, path, &request, BINARY_TIMEOUT, BINARY_BYTES_MAX).await?);
-    let (status, body) = split(&answer).context(not_http(&answer)).map_err(AskError::Odd)?;
-    Ok(NodeAnswer { status, body: answer.slice_ref(body) })
-}
-
-async fn ask(
-    address: &str,
-    path: &str,
-    request: String,
-    limit: Duration,
-) -> Result<NodeAnswer, AskError> {
-    let answer = send(address, path, request.as_bytes(), limit, ANSWER_BYTES_MAX).await?;
-    parse(&answer).with_context(|| format!("{address}{path}")).map_err(AskError::Odd)
-}
-
-async fn send(
-    address: &str,
-    path: &str,
-    request: &[u8],
-    limit: Duration,
-    bytes_max: u64,
-) -> Result<Vec<u8>, AskError> {
-    let deadline = Instant::now() + limit;
-    let connection = match timeout_at(deadline, TcpStream::connect(address)).await {
-        Ok(Ok(connection)) => connection,
-        Ok(Err(error)) => return Err(AskError::Nobody(unreachable(address, &error))),
-        Err(_) => return Err(AskError::Nobody(anyhow!("{address}: no connection in {limit:.0?}"))),
-    };
-    let place = || format!("{address}{path}");
-    let in_doubt = match request.starts_with(b"POST") {
-        true => "; the operation may still take effect",
-        false => "",
-    };
-    match timeout_at(deadline, exchange(connection, request, bytes_max)).await {
-        Ok(Ok(answer)) => Ok(answer),
-        Ok(Err(error)) => Err(AskError::Nobody(anyhow!("{}: {error:#}{in_doubt}", place()))),
-        Err(_) => Err(AskError::Nobody(anyhow!("{}: no answer in {limit:.0?}{in_doubt}", place()))),
+impl NodeClient<'_> {
+    /// Sends a GET for `path`.
+    ///
+    /// # Errors
+    /// [`AskError`] distinguishes no response from an invalid response and from a refused login.
+    pub async fn get(self, path: &str) -> Result<NodeAnswer, AskError> {
+        self.get_within(path, TIMEOUT).await
     }
+
+    /// Like [`NodeClient::get`], with an explicit timeout.
+    ///
+    /// # Errors
+    /// As [`NodeClient::get`].
+    pub async fn get_within(self, path: &str, limit: Duration) -> Result<NodeAnswer, AskError> {
+        self.ask(self.address, path, &self.request("GET", path, "", b""), limit).await
+    }
+
+    /// Sends an order, whose body is JSON or empty. If the node takes orders on another port, the
+    /// order goes there.
+    ///
+    /// # Errors
+    /// As [`NodeClient::get`].
+    pub async fn post(self, path: &str, body: &str) -> Result<NodeAnswer, AskError> {
+        let request = |headers: &str| self.request("POST", path, headers, body.as_bytes());
+        let answer = self.ask(self.address, path, &request(JSON), TIMEOUT).await?;
+        let Ok(Redirection { operate_port }) = serde_json::from_str(&answer.body) else {
+            return Ok(answer);
+        };
+        let address = reachable(self.address, operate_port.address).map_err(AskError::Odd)?;
+        // Behind a forwarded port, that address may belong to another node.
+        let headers = format!("{JSON}{NODE_HEADER}: {}\r\n", segment(&operate_port.node));
+        self.ask(&address, path, &request(&headers), TIMEOUT).await
+    }
+
+    /// Sends a request whose body and response are any bytes. The caller must detect a response that
+    /// was cut short.
+    ///
+    /// # Errors
+    /// As [`NodeClient::get`].
+    pub async fn binary(
+        self,
+        method: &str,
+        path: &str,
+        body: &[u8],
+    ) -> Result<NodeAnswer<Bytes>, AskError> {
+        let request = self.request(method, path, "", body);
+        let answer = self.send(self.address, path, &request, BINARY_TIMEOUT, BINARY_BYTES_MAX);
+        let answer = Bytes::from(answer.await?);
+        let (status, body) = split(&answer).context(not_http(&answer)).map_err(AskError::Odd)?;
+        Ok(NodeAnswer { status, body: answer.slice_ref(body) })
+    }
+
+    fn request(self, method: &str, path: &str, headers: &str, body: &[u8]) -> Vec<u8> {
+        let (host, login, length) = (self.address, self.access.header(), body.len());
+        let head = format!(
+            "{method} {path} HTTP/1.0\r\nHost: {host}\r\n{login}{headers}Content-Length: {length}\r\n\r\n"
+        );
+        [head.as_bytes(), body].concat()
+    }
+
+    async fn ask(
+        self,
+        address: &str,
+        path: &str,
+        request: &[u8],
+        limit: Duration,
+    ) -> Result<NodeAnswer, AskError> {
+        let answer = self.send(address, path, request, limit, ANSWER_BYTES_MAX).await?;
+        parse(&answer).with_context(|| format!("{address}{path}")).map_err(AskError::Odd)
+    }
+
+    /// Sends a request to `address`, which is one of this node's.
+    async fn send(
+        self,
+        address: &str,
+        path: &str,
+        request: &[u8],
+        limit: Duration,
+        bytes_max: u64,
+    ) -> Result<Vec<u8>, AskError> {
+        let deadline = Instant::now() + limit;
+        let connect = async {
+            let tcp = TcpStream::connect(address).await;
+            let tcp = tcp.map_err(|error| AskError::Nobody(unreachable(address, &error)))?;
+            self.access.secure(self.address, tcp).await.map_err(AskError::Refused)
+        };
+        let connection = timeout_at(deadline, connect).await;
+        let connection = connection
+            .map_err(|_| AskError::Nobody(anyhow!("{address}: no connection in {limit:.0?}")))??;
+        let place = || format!("{address}{path}");
+        let in_doubt = match request.starts_with(b"POST") {
+            true => "; the operation may still take effect",
+            false => "",
+        };
+        match timeout_at(deadline, exchange(connection, request, bytes_max)).await {
+            Ok(Ok(answer)) => match refusal(&answer) {
+                Some(why) => Err(AskError::Refused(anyhow!("{address}: {why}"))),
+                None => Ok(answer),
+            },
+            Ok(Err(error)) => Err(AskError::Nobody(anyhow!("{}: {error:#}{in_doubt}", place()))),
+            Err(_) => {
+                Err(AskError::Nobody(anyhow!("{}: no answer in {limit:.0?}{in_doubt}", place())))
+            }
+        }
+    }
+}
+
+/// The part of an error that names the port for orders.
+#[derive(Deserialize)]
+struct Redirection {
+    operate_port: OperatePort,
+}
+
+/// The address of the port for orders, from where the node's HTTP port is `asked`.
+fn reachable(asked: &str, operate: SocketAddr) -> anyhow::Result<String> {
+    match address::to_reach(asked) {
+        Some((host, _)) if operate.ip().is_unspecified() => {
+            Ok(format!("{host}:{}", operate.port()))
+        }
+        _ if operate.ip().is_loopback() && address::leads(asked) != AddressReach::Home => {
+            Err(anyhow!("{asked} takes orders only at {operate}: run this command on its machine"))
+        }
+        _ => Ok(operate.to_string()),
+    }
+}
+
+/// Why a response does not let this client in, with the options that would.
+fn refusal(answer: &[u8]) -> Option<String> {
+    let (status, body) = split(answer).filter(|(status, _)| [400, 401].contains(status))?;
+    let ErrorBody { error } = serde_json::from_slice(body).ok()?;
+    let options = match (status, &error.code[..]) {
+        (401, _) => "--user and --password-file",
+        (_, "tls_required") => "--authority",
+        _ => return None,
+    };
+    Some(format!("{}; see {options}", error.message))
 }
 
 /// Describes a connection failure and its likely cause.
 #[must_use]
 pub fn unreachable(address: &str, error: &std::io::Error) -> anyhow::Error {
     let hint = match error.kind() {
-        std::io::ErrorKind::ConnectionRefused => "; is a node running there?",
+        ErrorKind::ConnectionRefused => "; is a node running there?",
         _ => "",
     };
     anyhow!("cannot connect to {address}: {error}{hint}")
 }
 
-fn request(method: &str, host: &str, path: &str, body: &str) -> String {
-    let mut request =
-        format!("{method} {path} HTTP/1.0\r\nHost: {host}\r\nAccept: application/json\r\n");
-    if !body.is_empty() {
-        let length = body.len();
-        request += &format!("Content-Type: application/json\r\nContent-Length: {length}\r\n");
-    }
-    request + "\r\n" + body
-}
-
 /// Sends the request and returns the whole response, which is never empty.
 async fn exchange(
-    mut connection: TcpStream,
+    mut connection: Stream,
     request: &[u8],
     bytes_max: u64,
 ) -> anyhow::Result<Vec<u8>> {
-    let sent = connection.write_all(request).await;
+    let sent = connection.write_all(request).await.and(connection.flush().await);
     let mut answer = Vec::new();
     let received = connection.take(bytes_max + 1).read_to_end(&mut answer).await;
     // A server that responds before reading the whole request may then close the connection.
     if answer.is_empty() {
-        sent.and(received)?;
+        // A TLS port that hangs up sends no closing record.
+        let is_hung_up = received.as_ref().is_err_and(|it| it.kind() == ErrorKind::UnexpectedEof);
+        if !is_hung_up {
+            sent.and(received)?;
+        }
         return Err(anyhow!(
             "the connection was closed without an answer; is this the port for Redis clients, \
              listen.resp? Use listen.http"
@@ -226,71 +294,4 @@ pub fn segment(text: &str) -> String {
 }
 
 #[cfg(test)]
-mod tests {
-    use tokio::net::TcpListener;
-
-    use super::*;
-
-    #[test]
-    fn an_answer_has_a_status_and_a_body() {
-        let answer = parse(b"HTTP/1.0 503 Service Unavailable\r\ncontent-length: 2\r\n\r\nno");
-        assert_eq!(answer.unwrap(), NodeAnswer { status: 503, body: "no".to_owned() });
-    }
-
-    #[test]
-    fn a_body_is_announced() {
-        let said = request("POST", "h:1", "/v1/leave", "{}");
-        assert!(said.starts_with("POST /v1/leave HTTP/1.0\r\nHost: h:1\r\n"), "{said}");
-        assert!(said.ends_with("Content-Length: 2\r\n\r\n{}"), "{said}");
-    }
-
-    #[test]
-    fn what_is_not_http_is_refused() {
-        for odd in [&b"-ERR unknown command\r\n\r\n"[..], b"", b"HTTP/1.1 ok\r\n\r\n", b"\xff\r\n"]
-        {
-            assert!(parse(odd).is_err());
-        }
-    }
-
-    #[test]
-    fn a_key_cannot_leave_its_segment() {
-        assert_eq!(segment("a/b?c=ü"), "a%2Fb%3Fc%3D%C3%BC");
-    }
-
-    #[test]
-    fn a_port_that_is_not_for_http_is_named() {
-        let said = |answer| parse(answer).unwrap_err().to_string();
-        assert!(said(b"-ERR unknown command\r\n").contains("may be listen.resp"));
-        assert!(said(b"\0\0\x18\x04\0\0\0\0\0\xff").contains("may be listen.peers"));
-    }
-
-    #[tokio::test]
-    async fn who_does_not_answer_is_nobody() {
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let address = listener.local_addr().unwrap().to_string();
-        // The kernel accepts the connection, as it does for a suspended process.
-        let answer = get_within(&address, "/healthz", Duration::from_millis(50)).await;
-        let Err(AskError::Nobody(error)) = answer else { panic!("{answer:?}") };
-        assert_eq!(error.to_string(), format!("{address}/healthz: no answer in 50ms"));
-        let closing = std::thread::spawn(move || {
-            (0..3).for_each(|_| drop(listener.accept()));
-        });
-        let answer = get(&address, "/healthz").await;
-        assert!(matches!(answer, Err(AskError::Nobody(_))), "{answer:?}");
-        let answer = post(&address, "/v1/leave", "").await;
-        let Err(AskError::Nobody(error)) = answer else { panic!("{answer:?}") };
-        assert!(error.to_string().ends_with("may still take effect"), "{error}");
-        closing.join().unwrap();
-    }
-
-    #[tokio::test]
-    async fn a_refused_connection_asks_whether_a_node_runs() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = listener.local_addr().unwrap().to_string();
-        drop(listener);
-        let Err(AskError::Nobody(error)) = get(&address, "/healthz").await else {
-            panic!("nobody listens there");
-        };
-        assert!(error.to_string().ends_with("is a node running there?"), "{error}");
-    }
-}
+mod tests;

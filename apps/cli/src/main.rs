@@ -2,12 +2,15 @@
 //! simulator.
 //!
 //! Each command has a file: `dev`, `node`, `status`, `ring`, `transfers`, `wait`, `leave`, `backup`,
-//! `restore`, `bench`, `sim`, `flight`. They share the configuration (`config`), a node with its
-//! fronts (`server`), requests to a running node (`whom`, `http`), and exit codes (`exit`).
+//! `restore`, `certs`, `user`, `bench`, `sim`, `flight`. They share the configuration (`config`), a
+//! node with its fronts (`server`), requests to a running node (`whom`, `http`, `access`), and exit
+//! codes (`exit`).
 
+mod access;
 mod allocator;
 mod backup;
 mod bench;
+mod certs;
 mod cli;
 mod config;
 mod descriptors;
@@ -28,6 +31,7 @@ mod sim;
 mod status;
 mod table;
 mod transfers;
+mod user;
 mod utc;
 mod wait;
 mod whom;

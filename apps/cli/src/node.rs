@@ -11,7 +11,7 @@ use tracing::field::display;
 
 use crate::config::discovery::DiscoverySection;
 use crate::config::load::{self, ProcessEnvironment};
-use crate::config::{NodeConfig, machine, memory, namespaces, reach, yaml};
+use crate::config::{NodeConfig, machine, memory, namespaces, reach, security, yaml};
 use crate::exit::{CommandFailure, Exit, OrExit, complain, say};
 use crate::server::KvServer;
 use crate::signals::{Hangups, Signals};
@@ -31,7 +31,7 @@ Environment variables override the file. A field's variable is PEER_RING_ plus i
 case, joined by _: PEER_RING_NAMESPACES_DEFAULT_N sets namespaces.default.n. Strings are taken
 literally. Other values are parsed as YAML.
 
-SIGHUP reloads only discovery.static.members from the file.
+SIGHUP reloads only discovery.static.members from the file. Certificates and users need no signal.
 
 Examples:
   peer-ring node --config node.yml
@@ -44,7 +44,7 @@ pub struct NodeArgs {
     /// the defaults and environment variables.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// Only validate the configuration, and check its addresses and directories on this machine. A
+    /// Only validate the configuration, and check its addresses and files on this machine. A
     /// port in use is only a warning, because this node may already be running.
     #[arg(long, conflicts_with = "print_config")]
     pub check: bool,
@@ -89,11 +89,13 @@ pub fn node(options: &NodeArgs) -> Result<Exit, CommandFailure> {
         memory::doubts(&config, memory),
         reach::doubts(&config),
         namespaces::doubts(&config),
+        security::doubts(&config),
     ];
     if options.check {
+        let of_files = config.load_security().or_exit(Exit::Config)?.doubts(&config);
         say("the configuration is valid");
         // The node itself reports when it cannot record.
-        for doubt in doubts.into_iter().flatten().chain(machine::doubts(&config)) {
+        for doubt in doubts.into_iter().flatten().chain(of_files).chain(machine::doubts(&config)) {
             complain(format_args!("warning: {doubt}"));
         }
         return Ok(Exit::Ok);
@@ -126,6 +128,13 @@ async fn serve(
     signals: &mut Signals,
 ) -> Result<KvServer, CommandFailure> {
     let server = KvServer::launch(config, listed).await?;
+    match (server.operate(), server.http()) {
+        (Some(address), _) => tracing::info!(%address, "orders are taken on a port of their own"),
+        (None, Some(address)) => {
+            tracing::info!(%address, "orders are taken on the port for clients: listen.operate is null");
+        }
+        (None, None) => {}
+    }
     tokio::select! {
         biased;
         asked = signals.next() => {

@@ -4,13 +4,15 @@ use std::net::SocketAddr;
 
 use anyhow::anyhow;
 use futures::future::join_all;
+use peer_ring::security::SecurityMetrics;
 use peer_ring::{DataError, Handle, Node, NodeFailure, Sighting, StartError};
 use peer_ring_kv::Kv;
-use peer_ring_kv::fronts::{FrontError, Serving, serve};
+use peer_ring_kv::fronts::{FrontError, Serving, serve_secured};
 use tokio::sync::watch;
 
 use crate::allocator;
 use crate::config::NodeConfig;
+use crate::config::security::LoadedSecurity;
 use crate::exit::{CommandFailure, Exit, OrExit};
 
 /// A running node with its fronts.
@@ -42,13 +44,19 @@ impl KvServer {
         config: &NodeConfig,
         listed: watch::Receiver<Vec<Sighting>>,
     ) -> Result<Self, CommandFailure> {
-        let settings = config.settings().or_exit(Exit::Config)?;
+        let mut settings = config.settings().or_exit(Exit::Config)?;
+        let LoadedSecurity { peers, fronts: security } =
+            config.load_security().or_exit(Exit::Config)?;
+        settings.node.tls.clone_from(&peers);
         let name = settings.node.name.clone();
         let builder = Node::builder().config(settings.node).app(Kv::new(settings.namespaces));
         let builder = builder.discovery(config.source(listed).or_exit(Exit::Config)?);
         let node = builder.launch().map_err(|error| not_started(error, name.as_str()))?;
         allocator::return_memory(&node.handle(), config.shards());
-        match serve(node.handle(), settings.fronts).await {
+        let front = security.http_tls.clone().or_else(|| security.redis_tls.clone());
+        let metrics = SecurityMetrics { peers, front, users: security.users.clone() };
+        node.handle().register(|registry| registry.register_collector(Box::new(metrics)));
+        match serve_secured(node.handle(), settings.fronts, security).await {
             Ok(fronts) => Ok(Self { node, fronts }),
             Err(error) => {
                 // The discovery source may have announced the node already.
@@ -79,6 +87,11 @@ impl KvServer {
     /// The listen address for HTTP clients.
     pub fn http(&self) -> Option<SocketAddr> {
         self.fronts.http()
+    }
+
+    /// The listen address for orders, if they have one of their own.
+    pub fn operate(&self) -> Option<SocketAddr> {
+        self.fronts.operate()
     }
 
     /// A handle to the node.
@@ -149,6 +162,7 @@ fn no_fronts(error: FrontError, name: &str) -> CommandFailure {
             let field = match field {
                 "redis.listen" => "listen.resp",
                 "http.listen" => "listen.http",
+                "operate_listen" => "listen.operate",
                 other => other,
             };
             let cause = anyhow!("node {name}: {field}: cannot listen on {address}: {source}");

@@ -1,23 +1,29 @@
 //! `peer-ring status`: the status of running nodes, a line each.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::anyhow;
 use clap::Args;
 use futures::future::join_all;
+use peer_ring::Wall;
 use peer_ring::admin::api::RingReport;
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::access::AccessArgs;
 use crate::config::address;
 use crate::exit::{CommandFailure, Exit, complain, say};
-use crate::http::{self, AskError, NodeAnswer};
+use crate::http::{AskError, NodeAnswer, NodeClient};
 use crate::table::{Alignment, TextTable, thousands};
+use crate::utc::Utc;
 use crate::whom::read;
 
 /// The timeout of the liveness check. The check needs no work, so a node that takes longer is hung.
 const LIFE_WITHIN: Duration = Duration::from_secs(2);
+
+/// How long before its expiry a certificate is warned of.
+const EXPIRY_WARNING: Duration = Duration::from_secs(14 * 24 * 3_600);
 
 /// Shows the status of running nodes.
 #[derive(Clone, Debug, Args)]
@@ -40,6 +46,8 @@ pub struct StatusArgs {
     /// Only check that the nodes are alive.
     #[arg(long, conflicts_with = "json")]
     alive: bool,
+    #[command(flatten)]
+    access: AccessArgs,
 }
 
 /// The status of one node.
@@ -67,6 +75,10 @@ struct StatusRow {
     partitions_lost: u64,
     /// Partitions for which only a minority of the owners still had records at that time.
     partitions_in_doubt: u64,
+    /// The Unix time in seconds at which a certificate of the node expires first.
+    certificate_expires_at: Option<u64>,
+    /// Whether a file of certificates or users failed to reload.
+    has_invalid_files: bool,
     /// The wire protocol versions in use with peers, oldest first.
     wire: Vec<u64>,
 }
@@ -77,15 +89,17 @@ struct StatusRow {
 /// The process cannot send requests at all.
 pub fn status(options: &StatusArgs) -> Result<Exit, CommandFailure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let nodes =
+        options.address.iter().map(|address| NodeClient { address, access: &options.access });
     if options.alive {
-        for address in &options.address {
-            runtime.block_on(life(address))?;
-            say(format_args!("{address} lives"));
+        for node in nodes {
+            runtime.block_on(life(node))?;
+            say(format_args!("{} lives", node.address));
         }
         return Ok(Exit::Ok);
     }
     let (mut found, mut silent, mut exit) = (Vec::new(), Vec::new(), Exit::Ok);
-    let answers = runtime.block_on(join_all(options.address.iter().map(|it| ask(it))));
+    let answers = runtime.block_on(join_all(nodes.map(ask)));
     for (address, answer) in options.address.iter().zip(answers) {
         match answer {
             Ok(status) if status.is_ready => found.push(status),
@@ -118,13 +132,16 @@ fn worse(one: Exit, other: Exit) -> Exit {
 }
 
 /// Fails if the node is not alive.
-async fn life(address: &str) -> Result<(), CommandFailure> {
-    let health = http::get_within(address, "/healthz", LIFE_WITHIN).await;
-    let health = health.map_err(AskError::into_failure)?;
+async fn life(node: NodeClient<'_>) -> Result<(), CommandFailure> {
+    let health = match node.get_within("/healthz", LIFE_WITHIN).await {
+        // A node at its connection limit refuses even the handshake.
+        Err(AskError::Refused(_)) => return Ok(()),
+        health => health.map_err(AskError::into_failure)?,
+    };
     if lives(&health) {
         return Ok(());
     }
-    Err(anyhow!("{address}/healthz: {}: {}", health.status, health.body).into())
+    Err(anyhow!("{}/healthz: {}: {}", node.address, health.status, health.body).into())
 }
 
 /// Whether this response shows a live node. A node that rejects the request is alive. A node that
@@ -135,9 +152,9 @@ fn lives(health: &NodeAnswer) -> bool {
     health.status == 200 || refuses()
 }
 
-async fn ask(address: &str) -> Result<StatusRow, CommandFailure> {
-    let get = async |path| http::get(address, path).await.map_err(AskError::into_failure);
-    life(address).await?;
+async fn ask(node: NodeClient<'_>) -> Result<StatusRow, CommandFailure> {
+    let get = async |path| node.get(path).await.map_err(AskError::into_failure);
+    life(node).await?;
     let readiness = get("/readyz").await?;
     let ring = get("/v1/ring").await?;
     let metrics = get("/metrics").await?;
@@ -148,10 +165,10 @@ async fn ask(address: &str) -> Result<StatusRow, CommandFailure> {
     let count = |name| metric(&metrics.body, name);
     let stuck = ring.as_ref().and_then(|ring| ring.stuck.clone());
     Ok(StatusRow {
-        address: address.to_owned(),
+        address: node.address.to_owned(),
         is_ready: readiness.status == 200,
         // This reason is printed once, below the table.
-        reason: reason.filter(|reason| stuck.as_ref() != Some(reason)),
+        reason: reason.filter(|reason| !stuck.as_ref().is_some_and(|stuck| stuck.contains(reason))),
         stuck,
         alive: members.iter().filter(|member| member.state == "alive").count(),
         members: members.len(),
@@ -165,12 +182,15 @@ async fn ask(address: &str) -> Result<StatusRow, CommandFailure> {
         partitions_under_replicated: count("peer_ring_partitions_under_replicated"),
         partitions_lost: count("peer_ring_partitions_lost"),
         partitions_in_doubt: count("peer_ring_partitions_in_doubt"),
+        certificate_expires_at: Some(count("peer_ring_certificate_expires_at_seconds"))
+            .filter(|at| *at > 0),
+        has_invalid_files: count("peer_ring_security_files_invalid") > 0,
         wire: values(&metrics.body, "peer_ring_link_wire_version"),
     })
 }
 
 impl StatusRow {
-    /// Warnings about the records, one per line.
+    /// Warnings about the records and the files, one per line.
     fn warnings(&self) -> Vec<String> {
         let Self { address, partitions_under_replicated: under, partitions_lost: lost, .. } = self;
         let mut lines = Vec::new();
@@ -194,6 +214,17 @@ impl StatusRow {
                  left when the node came back; writes that the others had missed are lost, if \
                  there were any",
                 thousands(self.partitions_in_doubt)
+            ));
+        }
+        let soon = (UNIX_EPOCH.elapsed().unwrap_or_default() + EXPIRY_WARNING).as_secs();
+        if let Some(at) = self.certificate_expires_at.filter(|at| *at < soon) {
+            let at = Utc(Wall(at * 1_000));
+            lines.push(format!("certificate: renew that of {address}, which is valid until {at}"));
+        }
+        if self.has_invalid_files {
+            lines.push(format!(
+                "invalid file: {address} cannot reload its certificates or users, and would not \
+                 start again; its log says why"
             ));
         }
         lines
@@ -318,6 +349,8 @@ peer_ring_link_wire_version{peer=\"n3\",lane=\"foreground\"} 1
             partitions_under_replicated: 3,
             partitions_lost: 1_024,
             partitions_in_doubt: 7,
+            certificate_expires_at: None,
+            has_invalid_files: false,
             wire: vec![1, 2],
         };
         let expected = "\

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use tokio::time::{Instant, sleep};
 
 use crate::exit::{CommandFailure, Exit, OrExit, complain, say};
-use crate::http::{self, AskError, NodeAnswer};
+use crate::http::{self, AskError, NodeAnswer, NodeClient};
 use crate::whom::{NodeAddressArgs, read, runtime};
 
 /// The polling interval.
@@ -82,7 +82,7 @@ pub fn wait(options: &WaitArgs) -> Result<Exit, CommandFailure> {
         loop {
             let left = deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()));
             let limit = left.map_or(http::TIMEOUT, |left| left.clamp(LAST, http::TIMEOUT));
-            let answer = ask(&options.whom.address, path, limit).await;
+            let answer = ask(options.whom.client(), path, limit).await;
             if !matches!(answer, Ok(None)) {
                 since = None;
             }
@@ -130,13 +130,17 @@ impl WaitCondition {
 }
 
 /// Returns why the condition does not hold at this node, or `None` if it holds.
-async fn ask(address: &str, path: &str, limit: Duration) -> Result<Option<String>, CommandFailure> {
-    let answer = http::get_within(address, path, limit).await;
+async fn ask(
+    node: NodeClient<'_>,
+    path: &str,
+    limit: Duration,
+) -> Result<Option<String>, CommandFailure> {
+    let answer = node.get_within(path, limit).await;
     let NodeAnswer { status, body } = answer.map_err(AskError::into_failure)?;
     match status {
         200 => Ok(None),
         503 => Ok(Some(read::<No>(&body)?.reason)),
-        _ => Err(anyhow!("{address}{path}: {status}: {body}").into()),
+        _ => Err(anyhow!("{}{path}: {status}: {body}", node.address).into()),
     }
 }
 

@@ -5,9 +5,10 @@ use clap::Args;
 use peer_ring::admin::api::ErrorBody;
 use serde::de::DeserializeOwned;
 
+use crate::access::AccessArgs;
 use crate::config::address;
 use crate::exit::{CommandFailure, Exit, OrExit};
-use crate::http::{self, AskError, NodeAnswer};
+use crate::http::{AskError, NodeAnswer, NodeClient};
 
 /// The node to query.
 #[derive(Clone, Debug, Args)]
@@ -15,6 +16,8 @@ pub struct NodeAddressArgs {
     /// The node's HTTP address.
     #[arg(long, value_name = "HOST:PORT", value_parser = address::of_node, default_value = "127.0.0.1:7501")]
     pub address: String,
+    #[command(flatten)]
+    access: AccessArgs,
 }
 
 /// The node to query, and the output format.
@@ -28,12 +31,17 @@ pub struct NodeQueryArgs {
 }
 
 impl NodeAddressArgs {
+    /// A client of the node.
+    pub fn client(&self) -> NodeClient<'_> {
+        NodeClient { address: &self.address, access: &self.access }
+    }
+
     /// Sends a GET for `path` and returns the response body.
     ///
     /// # Errors
     /// The node does not respond, or rejects the request.
     pub async fn get(&self, path: &str) -> Result<String, CommandFailure> {
-        let answer = http::get(&self.address, path).await;
+        let answer = self.client().get(path).await;
         self.body(path, answer)
     }
 
@@ -42,7 +50,7 @@ impl NodeAddressArgs {
     /// # Errors
     /// The node does not respond, or rejects the request.
     pub async fn post(&self, path: &str, body: &str) -> Result<String, CommandFailure> {
-        let answer = http::post(&self.address, path, body).await;
+        let answer = self.client().post(path, body).await;
         self.body(path, answer)
     }
 
@@ -85,7 +93,7 @@ mod tests {
     use super::*;
 
     fn said(status: u16, body: &str) -> String {
-        let whom = NodeAddressArgs { address: "h:1".to_owned() };
+        let whom = NodeAddressArgs { address: "h:1".to_owned(), access: AccessArgs::default() };
         let answer = NodeAnswer { status, body: body.to_owned() };
         format!("{:#}", whom.body("/v1/x", Ok(answer)).unwrap_err().cause)
     }

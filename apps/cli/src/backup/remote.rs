@@ -10,7 +10,7 @@ use peer_ring_kv::backup::{Page, Restored, StoreSettings};
 use serde::de::DeserializeOwned;
 
 use crate::exit::CommandFailure;
-use crate::http::{self, AskError, NodeAnswer, segment};
+use crate::http::{AskError, NodeAnswer, segment};
 use crate::whom::{NodeAddressArgs, read};
 
 /// The maximum number of requests in flight.
@@ -37,7 +37,7 @@ impl RemoteNode {
     /// The node's settings. This request is not retried, so a wrong address is reported at once.
     pub async fn settings(&self) -> Result<StoreSettings, CommandFailure> {
         let address = &self.whom.address;
-        let answer = http::get(address, "/v1/backup").await.map_err(AskError::into_failure)?;
+        let answer = self.whom.client().get("/v1/backup").await.map_err(AskError::into_failure)?;
         match answer.status {
             200 => Ok(read(&answer.body)?),
             404 => {
@@ -93,7 +93,7 @@ impl RemoteNode {
         let address = &self.whom.address;
         let (mut pause, mut failing_since) = (PAUSE_MIN, None);
         loop {
-            let failure = match http::binary(method, address, path, body).await {
+            let failure = match self.whom.client().binary(method, path, body).await {
                 Ok(NodeAnswer { status: 200, body }) => match decode(body) {
                     Some(decoded) => return Ok(decoded),
                     None => anyhow!("{address}{path}: the response is incomplete").into(),
@@ -102,6 +102,7 @@ impl RemoteNode {
                     rejection(status, &body)
                 }
                 Ok(NodeAnswer { status, body }) => return Err(rejection(status, &body)),
+                Err(error @ AskError::Refused(_)) => return Err(error.into_failure()),
                 Err(error) => error.into_failure(),
             };
             if failing_since.get_or_insert_with(Instant::now).elapsed().as_secs() >= self.retry_for

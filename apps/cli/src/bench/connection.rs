@@ -11,15 +11,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use peer_ring::security::Stream;
 use tokio::io::Interest;
-use tokio::net::TcpStream;
 use tokio::sync::Notify;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
+use super::dial::dial;
 use super::pace::{ClientPace, DueTime};
 use super::resp::{self, CommandEncoder, ProtocolError, RespReply};
 use super::tally::OperationTally;
 use super::workload::{ValuePool, Verb, Workload};
+use crate::access::AccessArgs;
 
 /// No more commands are generated while this many bytes are unsent.
 const OUT_BYTES_MAX: usize = 256 * 1024;
@@ -43,6 +45,8 @@ pub struct SharedByClients {
     pub encoder: CommandEncoder,
     /// The maximum number of in-flight operations per client.
     pub pipeline: usize,
+    /// TLS and the login.
+    pub access: AccessArgs,
     /// How long a reply, or a connection, may take.
     pub reply_timeout: Duration,
     /// The start time of the run.
@@ -86,9 +90,10 @@ impl BenchClient {
         let mut pause = BACKOFF.0;
         let mut alone_since = self.now();
         loop {
-            let connecting = timeout(self.shared.reply_timeout, TcpStream::connect(&self.address));
+            let connecting =
+                timeout(self.shared.reply_timeout, dial(&self.address, &self.shared.access));
             let lost = match connecting.await {
-                Ok(Ok(stream)) => match self.converse(&stream).await {
+                Ok(Ok(mut stream)) => match self.converse(&mut stream).await {
                     Ok(()) => return,
                     Err(lost) => {
                         (pause, alone_since) = (BACKOFF.0, self.now());
@@ -116,8 +121,7 @@ impl BenchClient {
         }
     }
 
-    async fn converse(&mut self, stream: &TcpStream) -> Result<(), ConnectionLoss> {
-        let _ = stream.set_nodelay(true);
+    async fn converse(&mut self, stream: &mut Stream) -> Result<(), ConnectionLoss> {
         let mut talk = ConnectionState::new(self.shared.values.bytes());
         let result = self.talk(stream, &mut talk).await;
         if result.is_err() {
@@ -132,7 +136,7 @@ impl BenchClient {
 
     async fn talk(
         &mut self,
-        stream: &TcpStream,
+        stream: &mut Stream,
         talk: &mut ConnectionState,
     ) -> Result<(), ConnectionLoss> {
         let mut watch = interval(WATCH);
@@ -144,13 +148,13 @@ impl BenchClient {
                 DueTime::At(_) => true,
             };
             talk.send(stream)?;
-            let interest = match talk.is_all_sent() {
+            let interest = match talk.is_all_sent() && !stream.has_unsent() {
                 true => Interest::READABLE,
                 false => Interest::READABLE | Interest::WRITABLE,
             };
             tokio::select! {
                 biased;
-                ready = stream.ready(interest) => {
+                ready = stream.tcp().ready(interest) => {
                     if ready?.is_readable() {
                         talk.receive(stream)?;
                         self.settle(talk)?;
@@ -275,21 +279,17 @@ impl ConnectionState {
     }
 
     /// Sends as much as the socket accepts.
-    fn send(&mut self, stream: &TcpStream) -> Result<(), ConnectionLoss> {
-        while self.sent < self.out.len() {
-            match stream.try_write(&self.out[self.sent..]) {
-                Ok(count) => self.sent += count,
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(()),
-                Err(error) => return Err(error.into()),
-            }
+    fn send(&mut self, stream: &mut Stream) -> Result<(), ConnectionLoss> {
+        self.sent += stream.send_now(&self.out[self.sent..])?;
+        if self.sent == self.out.len() {
+            self.out.clear();
+            self.sent = 0;
         }
-        self.out.clear();
-        self.sent = 0;
         Ok(())
     }
 
     /// Reads as many available bytes as fit into the buffer.
-    fn receive(&mut self, stream: &TcpStream) -> Result<(), ConnectionLoss> {
+    fn receive(&mut self, stream: &mut Stream) -> Result<(), ConnectionLoss> {
         if self.end == self.input.len() {
             self.make_room();
         }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use peer_ring_kv::time;
 
+use crate::access::AccessArgs;
 use crate::config::address;
 
 /// The maximum of `--size`. The store accepts values of this size by default.
@@ -74,6 +75,8 @@ pub struct BenchArgs {
     /// Print JSON.
     #[arg(long)]
     pub json: bool,
+    #[command(flatten)]
+    pub access: AccessArgs,
 }
 
 /// The kind of workload.

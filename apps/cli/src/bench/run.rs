@@ -19,6 +19,7 @@ use super::pace::{ClientPace, OpenLoopSchedule};
 use super::resp::CommandEncoder;
 use super::tally::OperationTally;
 use super::workload::{Mix, ValuePool, Workload};
+use crate::access::AccessArgs;
 
 /// One phase of load.
 #[derive(Clone, Debug)]
@@ -27,6 +28,8 @@ pub struct LoadPhase {
     pub title: &'static str,
     /// The servers; clients are shared out among them.
     pub addresses: Vec<String>,
+    /// TLS and the login.
+    pub access: AccessArgs,
     /// How many clients.
     pub clients: u64,
     /// How many threads they run on.
@@ -122,6 +125,7 @@ impl LoadPhase {
             values: Arc::clone(&self.values),
             encoder: CommandEncoder::new(self.values.bytes()),
             pipeline: usize::try_from(self.pipeline)?,
+            access: self.access.clone(),
             reply_timeout: self.reply_timeout,
             origin,
             ended,

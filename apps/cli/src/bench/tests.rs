@@ -25,6 +25,7 @@ fn reads(count: u64, serve: impl Fn(TcpStream) + Clone + Send + 'static) -> Oper
     let run = LoadPhase {
         title: "test",
         addresses: vec![address],
+        access: crate::access::AccessArgs::default(),
         clients: 1,
         threads: 1,
         pipeline: 4,
@@ -163,6 +164,7 @@ fn an_open_loop_sees_a_stall_in_every_operation_that_fell_into_it() {
     let run = LoadPhase {
         title: "test",
         addresses: vec![address],
+        access: crate::access::AccessArgs::default(),
         clients: 1,
         threads: 1,
         // Only one at a time: a closed loop would have one slow operation.

@@ -50,6 +50,9 @@ pub fn to_reach(address: &str) -> Option<(&str, u16)> {
 /// A message that explains the problem and where to find the right address.
 pub fn of_node(text: &str) -> Result<String, String> {
     let address = text.trim().trim_end_matches('/');
+    if address.starts_with("https://") || address.starts_with("rediss://") {
+        return Err("give a host and a port, and --authority for TLS".to_owned());
+    }
     let address = address.trim_start_matches("http://").trim_start_matches("redis://");
     if to_reach(address).is_some() {
         return Ok(address.to_owned());

@@ -87,6 +87,7 @@ pub fn check(config: &NodeConfig) -> Result<(), ConfigProblems> {
         found.namespace(name, namespace, config);
     }
     found.fronts(config);
+    found.0.extend(config.tls.problems());
     if config.data.memory_bytes_max.is_some_and(|it| it <= config.data.cache_bytes_max.unwrap_or(0))
     {
         found.add("data.memory_bytes_max", "it must be above 0, and above data.cache_bytes_max");
@@ -190,6 +191,7 @@ impl ProblemCollector {
             ("listen.peers", Some(listen.peers)),
             ("listen.resp", listen.resp),
             ("listen.http", listen.http),
+            ("listen.operate", listen.operate),
         ];
         let mut taken: Vec<(SocketAddr, &str)> = Vec::new();
         for (field, address) in fields {

@@ -7,8 +7,8 @@
 //! block's fields are applied on top. A namespace's fields have variables if the namespace is
 //! configured or is `default`. `-` and `.` in its name become `_`. A variable with the prefix that
 //! matches no field is an error, because it is probably misspelt. The exceptions are
-//! `PEER_RING_LOG` and `PEER_RING_CONFIG`, which are read elsewhere, and the variables that
-//! Kubernetes generates for every service, including one called `peer-ring`.
+//! `PEER_RING_LOG`, `PEER_RING_CONFIG` and `PEER_RING_CLIENT_*`, which are read elsewhere, and the
+//! variables that Kubernetes generates for every service, including one called `peer-ring`.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -20,6 +20,7 @@ use super::NodeConfig;
 use super::discovery::DiscoverySection;
 use super::namespaces::NamespaceSection;
 use super::yaml::{self, YamlError};
+use crate::access;
 
 /// The prefix of all variable names.
 pub const PREFIX: &str = "PEER_RING_";
@@ -56,7 +57,8 @@ pub fn overlay(
     variables: &[(String, String)],
 ) -> Result<NodeConfig, EnvironmentError> {
     let ours = variables.iter().filter(|(name, _)| name.starts_with(PREFIX));
-    let ours = ours.filter(|(name, _)| !ELSEWHERE.contains(&name.as_str()));
+    let is_read_elsewhere = |name| ELSEWHERE.contains(&name) || access::VARIABLES.contains(&name);
+    let ours = ours.filter(|(name, _)| !is_read_elsewhere(name.as_str()));
     // A variable may define which namespaces exist.
     let (of_namespaces, others): (Vec<_>, Vec<_>) =
         ours.partition(|(name, _)| name.starts_with(OF_NAMESPACES));

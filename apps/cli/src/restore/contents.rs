@@ -69,6 +69,10 @@ impl BackupSummary {
                 "the cluster has no namespace {name}; add it to `namespaces` on every node, or use \
                  --skip-namespace {name}"
             );
+            ensure!(
+                !node.read_only.contains(name),
+                "this user lacks the right write:{name}; use another, or --skip-namespace {name}"
+            );
             for (what, bytes, limit) in [
                 ("key", sizes.key_bytes_max, node.key_bytes_max),
                 ("value", sizes.value_bytes_max, node.value_bytes_max),

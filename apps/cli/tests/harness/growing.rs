@@ -36,10 +36,20 @@ impl Growing {
         Self { folder, ports, nodes: BTreeMap::new(), more: more.to_owned() }
     }
 
+    /// Replaces `more` for the nodes that are launched from now on.
+    pub fn configure(&mut self, more: &str) {
+        more.clone_into(&mut self.more);
+    }
+
     /// Starts node `at`, counting from 0.
     pub fn launch(&mut self, at: usize) {
+        self.launch_with(at, &[]);
+    }
+
+    /// Starts node `at` with these variables.
+    pub fn launch_with(&mut self, at: usize, variables: &[(&str, &str)]) {
         let config = self.write_config(at);
-        let process = Process::start(&["node", "--config", config.to_str().unwrap()], &[]);
+        let process = Process::start(&["node", "--config", config.to_str().unwrap()], variables);
         self.nodes.insert(at, process);
     }
 
@@ -66,6 +76,11 @@ impl Growing {
     /// Where a node serves HTTP.
     pub fn http(&self, at: usize) -> SocketAddr {
         self.address(NODES_MAX + at)
+    }
+
+    /// Where a node serves the Redis protocol.
+    pub fn resp(&self, at: usize) -> SocketAddr {
+        self.address(2 * NODES_MAX + at)
     }
 
     /// A client of a node's HTTP front.
@@ -116,7 +131,7 @@ impl Growing {
             at + 1,
             self.address(at),
             self.http(at),
-            self.address(2 * NODES_MAX + at),
+            self.resp(at),
         );
         text += "discovery:\n  static:\n    members:\n";
         for member in 0..=at {

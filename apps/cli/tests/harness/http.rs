@@ -11,6 +11,7 @@ const PATIENCE: Duration = Duration::from_secs(40);
 pub struct Client {
     address: SocketAddr,
     connection: Option<BufReader<TcpStream>>,
+    headers: String,
 }
 
 /// An answer.
@@ -33,7 +34,12 @@ impl Answer {
 impl Client {
     /// A client of the node at this address.
     pub fn new(address: SocketAddr) -> Self {
-        Self { address, connection: None }
+        Self { address, connection: None, headers: "host: x\r\n".to_owned() }
+    }
+
+    /// Adds a line to the head of each request.
+    pub fn with_header(self, line: &str) -> Self {
+        Self { headers: format!("{}{line}\r\n", self.headers), ..self }
     }
 
     /// The node's address.
@@ -71,12 +77,11 @@ impl Client {
             Some(connection) => connection,
             None => self.connect()?,
         };
-        let length = body.len();
-        let head =
-            format!("{method} {path} HTTP/1.1\r\nhost: x\r\ncontent-length: {length}\r\n\r\n");
+        let (headers, length) = (&self.headers, body.len());
+        let head = format!("{method} {path} HTTP/1.1\r\n{headers}content-length: {length}\r\n\r\n");
         connection.get_mut().write_all((head + body).as_bytes()).ok()?;
         let answer = read(&mut connection)?;
-        self.connection = Some(connection);
+        self.connection = (answer.header("connection") != Some("close")).then_some(connection);
         Some(answer)
     }
 

@@ -18,5 +18,6 @@ mod recovery;
 mod refusals;
 mod repair;
 mod ring_changes;
+mod security;
 mod sim;
 mod storage;

@@ -1,5 +1,10 @@
 //! Copies heal without reads, and deleted keys leave nothing behind.
 
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpStream;
+use std::time::Duration;
+use std::{fs, thread};
+
 use crate::harness::growing::{Growing, PATIENCE};
 use crate::harness::process::run;
 use crate::harness::until;
@@ -69,8 +74,36 @@ fn nodes_at_their_memory_limit_serve_reads_and_take_writes_again_after_deletes()
     assert!((0..10).all(|key| put(key).status == 204));
     let refused = put(10);
     assert!(refused.status == 507 && refused.body.contains("out_of_memory"), "{}", refused.body);
+    let mut redis = TcpStream::connect(cluster.resp(0)).unwrap();
+    write!(redis, "SET k11 {value}\r\n").unwrap();
+    assert!(BufReader::new(redis).lines().next().unwrap().unwrap().starts_with("-OOM "));
     until("the log warns", PATIENCE, || cluster.said(1).contains("% of its memory limit"));
     assert_eq!(cluster.client(1).get("/v1/kv/default/k0").unwrap().body, value);
     assert_eq!(cluster.client(1).delete("/v1/kv/default/k0?w=3").unwrap().status, 204);
     assert_eq!(put(10).status, 204);
+}
+
+#[test]
+fn an_owner_that_is_back_empty_while_another_is_lost_waits_for_the_operator_and_not_for_ever() {
+    let mut cluster = Growing::new(
+        "ring: {bootstrap_expect: 5, partitions: 8, settle_delay_ms: 100, evict_after_ms: 3000}\n\
+         data: {directory: '{folder}/n{at}'}\n",
+    );
+    (0..5).for_each(|at| cluster.launch(at));
+    cluster.wait_replicated();
+    put(&cluster, 40, "w=3");
+    [0, 4].into_iter().for_each(|at| cluster.kill(at));
+    fs::remove_dir_all(cluster.config(0).with_extension("")).unwrap();
+    cluster.launch(0);
+    thread::sleep(Duration::from_secs(6));
+    let address = cluster.http(1).to_string();
+    let (_, said) = run(&["status", "--address", &address]);
+    assert!(said.contains("too few owners left") && said.contains("ring recover"), "{said}");
+    let (code, said) = run(&["ring", "recover", "--lost", "n5", "--yes", "--address", &address]);
+    assert_eq!(code, Some(0), "{said}");
+    cluster.wait_replicated();
+    let mut client = cluster.client(0);
+    assert!(
+        (0..40).all(|key| client.get(&format!("/v1/kv/default/k{key}")).unwrap().status == 200)
+    );
 }
