@@ -9,6 +9,17 @@ data:
       peers: 0.0.0.0:7601
       resp: 0.0.0.0:7401
       http: 0.0.0.0:7501
+      # Orders are taken only inside the pod: kubectl exec.
+      operate: 127.0.0.1:7701
+    tls:
+      peers: required
+      resp: required
+      http: required
+      certificate: /secrets/node.pem
+      key: /secrets/node.key
+      authority: /secrets/authority.pem
+    users:
+      file: /secrets/users
     discovery:
       kubernetes:
         service: peer-ring
@@ -106,6 +117,13 @@ spec:
             # With IPv6, write "[$(POD_IP)]:7601".
             - name: PEER_RING_ADVERTISE
               value: $(POD_IP):7601
+            # For preStop, and for commands that are run in the pod.
+            - name: PEER_RING_CLIENT_AUTHORITY
+              value: /secrets/authority.pem
+            - name: PEER_RING_CLIENT_USER
+              value: admin
+            - name: PEER_RING_CLIENT_PASSWORD_FILE
+              value: /secrets/admin.password
           ports:
             - name: peers
               containerPort: 7601
@@ -118,6 +136,7 @@ spec:
             httpGet:
               path: /healthz
               port: http
+              scheme: HTTPS
             periodSeconds: 10
             timeoutSeconds: 2
             failureThreshold: 6
@@ -126,6 +145,7 @@ spec:
             httpGet:
               path: /readyz
               port: http
+              scheme: HTTPS
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2
@@ -150,12 +170,18 @@ spec:
             - name: config
               mountPath: /config
               readOnly: true
+            - name: secrets
+              mountPath: /secrets
+              readOnly: true
             - name: data
               mountPath: /data
       volumes:
         - name: config
           configMap:
             name: peer-ring
+        - name: secrets
+          secret:
+            secretName: peer-ring
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
