@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import socket
+import ssl
 import subprocess
 import threading
 import time
@@ -36,12 +37,21 @@ def free_ports(count):
     return ports
 
 
+def secured(folder, mode):
+    """The settings for TLS on every port, and for users, with the files in this folder."""
+    files = {"certificate": "node.pem", "key": "node.key", "authority": "authority.pem"}
+    tls = {"peers": mode, "resp": mode, "http": mode} | {it: str(folder / files[it]) for it in files}
+    return {"tls": tls, "users": {"file": str(folder / "users")}}
+
+
 class Node:
     """A node's place, with whatever binary runs there."""
 
     def __init__(self, folder, name, ports):
         self.name, (self.peers, self.resp, self.http) = name, ports
         self.folder, self.process = folder / name, None
+        # The file of the authority, if the node speaks TLS.
+        self.trusts = None
         self.folder.mkdir()
 
     def start(self, binary, wire_max, members, **more):
@@ -54,6 +64,7 @@ class Node:
             "data": {"directory": str(self.folder / "data")},
             **more,
         }
+        self.trusts = more.get("tls", {}).get("authority")
         if wire_max:
             config["links"] = {"wire_max": wire_max}
         file = self.folder / "node.yml"
@@ -64,12 +75,19 @@ class Node:
             command = [binary, "node", "--config", file]
             self.process = subprocess.Popen(command, stdout=log, stderr=log, env=variables)
 
+    def connect(self, port, timeout_s, is_secured):
+        connection = socket.create_connection(("127.0.0.1", port), timeout_s)
+        if not is_secured:
+            return connection
+        return ssl.create_default_context(cafile=self.trusts).wrap_socket(connection, server_hostname="localhost")
+
     def until(self, path):
         """Waits until the node answers a question with yes."""
         end, answer = time.monotonic() + START_TIMEOUT_S, None
         while time.monotonic() < end:
             try:
-                client = http.client.HTTPConnection("127.0.0.1", self.http, timeout=5)
+                client = http.client.HTTPConnection("127.0.0.1", self.http)
+                client.sock = self.connect(self.http, 5, is_secured=self.trusts)
                 client.request("GET", path)
                 response = client.getresponse()
                 answer = response.read().decode()
@@ -80,6 +98,13 @@ class Node:
             time.sleep(0.1)
         log = "".join((self.folder / "log").read_text(errors="replace").splitlines(True)[-20:])
         raise SystemExit(f"{self.name}: no yes to {path} in {START_TIMEOUT_S} s: {answer}; its log ends:\n{log}")
+
+    def stat(self):
+        """The fields that Linux keeps of the process."""
+        return pathlib.Path(f"/proc/{self.process.pid}/stat").read_text().split()
+
+    def cpu_s(self):
+        return sum(map(int, self.stat()[13:15])) / os.sysconf("SC_CLK_TCK")
 
     def stop(self):
         if self.process:
@@ -105,8 +130,9 @@ def cluster_of(count, folder):
 class Client:
     """Speaks the Redis protocol with one node after the other: with the next when one closes."""
 
-    def __init__(self, nodes, first):
-        self.nodes, self.at, self.file = nodes, first, None
+    def __init__(self, nodes, first, login=None):
+        """With a user and its password as `login`, it also speaks TLS."""
+        self.nodes, self.at, self.file, self.login = nodes, first, None, login
 
     def ask(self, *words):
         """The reply, whose first byte is its kind."""
@@ -122,9 +148,12 @@ class Client:
         while time.monotonic() < end:
             try:
                 if not self.file:
-                    port = self.nodes[self.at % len(self.nodes)].resp
-                    connection = socket.create_connection(("127.0.0.1", port), REQUEST_TIMEOUT_S)
-                    self.file = connection.makefile("rwb")
+                    node = self.nodes[self.at % len(self.nodes)]
+                    self.file = node.connect(node.resp, REQUEST_TIMEOUT_S, self.login).makefile("rwb")
+                    if self.login:
+                        self.file.write("AUTH {} {}\r\n".format(*self.login).encode())
+                        self.file.flush()
+                        self.reply()
                 self.file.write(packed.encode())
                 self.file.flush()
                 return [self.reply() for _ in requests]
@@ -146,8 +175,8 @@ class Client:
 class Load:
     """Writers of unique keys, who remember what was acknowledged."""
 
-    def __init__(self, nodes):
-        self.nodes, self.is_over = nodes, False
+    def __init__(self, nodes, prefix="", login=None):
+        self.nodes, self.prefix, self.login, self.is_over = nodes, prefix, login, False
         self.acknowledged = [[] for _ in range(WRITERS)]
         self.requests, self.failures = 0, collections.Counter()
         self.lock = threading.Lock()
@@ -156,10 +185,10 @@ class Load:
             thread.start()
 
     def write(self, writer):
-        client, number = Client(self.nodes, writer), 0
+        client, number = Client(self.nodes, writer, self.login), 0
         while not self.is_over:
             number += 1
-            reply = client.ask("SET", f"{writer}:{number}", str(number))
+            reply = client.ask("SET", f"{self.prefix}{writer}:{number}", str(number))
             with self.lock:
                 self.requests += 1
                 if reply.startswith("-"):
@@ -177,13 +206,13 @@ class Load:
 
     def lost(self):
         """How many acknowledged writes cannot be read."""
-        client, lost = Client(self.nodes, 0), 0
+        client, lost = Client(self.nodes, 0, self.login), 0
         for writer, numbers in enumerate(self.acknowledged):
             with self.lock:
                 numbers = list(numbers)
             for at in range(0, len(numbers), 100):
                 part = numbers[at : at + 100]
-                replies = client.ask_all([("GET", f"{writer}:{number}") for number in part])
+                replies = client.ask_all([("GET", f"{self.prefix}{writer}:{number}") for number in part])
                 lost += sum(reply != f"${number}" for reply, number in zip(replies, part))
         return lost
 
