@@ -125,9 +125,11 @@ fn who_is_down_amid_the_move_that_evicts_another_is_evicted_next() {
         .filter(|(one, other)| seat(one) < seat(other) && *one != "a" && *other != "a")
         .find(|(one, other)| share_nothing(one, other))
         .unwrap();
-    nodes.unready.insert(seat("a"));
     nodes.stop(first);
-    nodes.pass(Duration::from_secs(14));
+    nodes.pass(Duration::from_secs(8));
+    // It is slow in the move, and lacked nothing before.
+    nodes.unready.insert(seat("a"));
+    nodes.pass(Duration::from_secs(6));
     assert!(nodes.ring("a").is_moving());
     nodes.stop(second);
     nodes.pass(Duration::from_secs(15));
@@ -135,6 +137,22 @@ fn who_is_down_amid_the_move_that_evicts_another_is_evicted_next() {
     nodes.pass(Duration::from_secs(30));
     let members = nodes.members("a");
     assert!(!members.contains(&first) && !members.contains(&second), "{members:?}");
+}
+
+#[test]
+fn nobody_is_evicted_while_an_owner_that_lacks_records_may_wait_for_it() {
+    let mut nodes = Nodes::new(4);
+    nodes.settings.evict_after = Some(Duration::from_secs(10));
+    for name in ["a", "b", "c", "d"] {
+        nodes.start(name);
+    }
+    nodes.unready.insert(seat("a"));
+    nodes.stop("d");
+    nodes.pass(Duration::from_secs(30));
+    assert!(!nodes.ring("a").is_moving() && nodes.members("a").contains(&"d"));
+    nodes.has_all("a");
+    nodes.pass(Duration::from_secs(30));
+    assert!(!nodes.members("a").contains(&"d"));
 }
 
 #[test]
