@@ -8,7 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::{Body, to_bytes};
+use axum::body::{Body, HttpBody, to_bytes};
 use axum::extract::{Extension, Request, State};
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, Method, Uri, header};
@@ -24,7 +24,8 @@ use super::problem::Problem;
 use super::target::is_about_keys;
 
 const PROBES: [&str; 3] = ["/healthz", "/readyz", "/safe-to-stop"];
-const ORDER_BYTES_MAX: usize = 1024 * 1024;
+/// The largest body that axum gives to a route.
+const ORDER_BYTES_MAX: usize = 2 * 1024 * 1024;
 
 /// What a port needs to know to let requests in.
 pub(super) struct Guard {
@@ -94,14 +95,26 @@ impl Guard {
     /// Checks an order, and logs it with its body.
     async fn admit_order(&self, by: &Requester, request: Request) -> Result<Request, Problem> {
         let (head, body) = request.into_parts();
-        check_order(&by.login, &head.headers).map_err(|problem| by.refused(problem))?;
+        self.check_order(&by.login, &head.headers).map_err(|problem| by.refused(problem))?;
         self.check_port(&head.headers)?;
+        if body.size_hint().lower() > ORDER_BYTES_MAX as u64 {
+            // No route carries it out, and each has its own error.
+            return Ok(Request::from_parts(head, body));
+        }
         let Ok(Ok(body)) = timeout(self.body_timeout, to_bytes(body, ORDER_BYTES_MAX)).await else {
             return Err(Problem::NoBody { timeout_ms: self.body_timeout.as_millis() });
         };
         let order = format!("{} {}", route(&by.method, &by.uri), String::from_utf8_lossy(&body));
         audit::ordered(by.from, by.login.user.name(), order.trim_end());
         Ok(Request::from_parts(head, Body::from(body)))
+    }
+
+    fn check_order(&self, login: &Login, headers: &HeaderMap) -> Result<(), Problem> {
+        let is_unproven = self.users.current().has_file() && !login.has_password;
+        if is_cross_origin(headers) || (is_unproven && may_be_rebound(headers)) {
+            return Err(Problem::CrossOrigin);
+        }
+        check(login, Rights::OPERATE, EVERY_NAMESPACE)
     }
 
     /// Checks that an order has come to the right place. An error is no refusal: the order is sent
@@ -138,13 +151,6 @@ impl Requester {
 /// A request as the log shows it. The rest of the path may be a key.
 fn route(method: &Method, uri: &Uri) -> String {
     format!("{method} {}", uri.path().split('/').take(4).collect::<Vec<_>>().join("/"))
-}
-
-fn check_order(login: &Login, headers: &HeaderMap) -> Result<(), Problem> {
-    if is_cross_origin(headers) || (!login.has_password && may_be_rebound(headers)) {
-        return Err(Problem::CrossOrigin);
-    }
-    check(login, Rights::OPERATE, EVERY_NAMESPACE)
 }
 
 fn check(login: &Login, rights: Rights, namespace: &str) -> Result<(), Problem> {

@@ -244,11 +244,14 @@ fn orders_go_to_their_own_port_and_the_command_finds_it() {
 
 #[test]
 fn a_page_whose_name_points_at_the_node_gives_no_order() {
-    let mut cluster = Growing::new("");
+    let users = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&users, "default nopass operate:*").unwrap();
+    let mut cluster = Growing::new(&format!("users: {{file: {}}}\n", users.path().display()));
     cluster.launch(0);
     cluster.wait_replicated();
-    // The harness sends `host: x`, so a browser takes this for one origin.
+    // The harness sends `host: x`, so a browser takes this for one origin. The login is `default:any`.
     let page = cluster.client(0).with_header("origin: http://x");
-    let answer = page.with_header("authorization: Bearer any").post("/v1/leave", "").unwrap();
+    let answer =
+        page.with_header("authorization: Basic ZGVmYXVsdDphbnk=").post("/v1/leave", "").unwrap();
     assert!(answer.status == 403 && answer.body.contains("cross_origin"), "{answer:?}");
 }
