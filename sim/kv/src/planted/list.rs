@@ -23,6 +23,7 @@ const REGISTERS: &str = "linearizable registers";
 /// The checkers that detect a missing write.
 const LOST: &[&str] = &[
     "durable",
+    "hinted",
     "kept",
     "lost write",
     "linearizable",
