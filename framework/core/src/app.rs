@@ -21,7 +21,7 @@
 //!     type Command = Add;
 //!     type Reply = u64;
 //!     fn key(command: &Add) -> Key { Key::from(&command.name) }
-//!     fn plan(&self, _: &Add) -> Plan { Plan::primary(3, 2) }
+//!     fn plan(&self, _: &Add) -> Plan { Plan::change(3) }
 //!     fn handle(&mut self, records: &mut Records<'_>, command: Add) -> u64 {
 //!         let total = records.get_as::<u64>(&command.name).unwrap_or(0) + command.by;
 //!         records.put_as(&command.name, &total);
@@ -103,6 +103,32 @@ pub trait App: Clone + Send + 'static {
     fn reconcile(&self, command: &Self::Command, answers: Answers<Self::Reply>) -> Self::Reply {
         let _ = command;
         answers.freshest
+    }
+
+    /// The **namespace** of the command's records, if the app has namespaces whose consistency an
+    /// operator chooses.
+    ///
+    /// While the ring lists a namespace as *agreed*, every write in it runs as a
+    /// [change](crate::change). Otherwise a [`Plan::write`] is a plain write, and a [`Plan::change`]
+    /// takes a second round trip to allow for plain writes beside it.
+    fn namespace(command: &Self::Command) -> Option<&str> {
+        let _ = command;
+        None
+    }
+
+    /// The [namespaces](App::namespace) that are agreed when a cluster is founded. The app's own name
+    /// stands for its [`Plan::primary`] commands without a namespace.
+    fn agreed_namespaces(&self) -> Vec<String> {
+        vec![Self::NAME.to_owned()]
+    }
+
+    /// Whether an operator may make this [namespace](App::namespace) agreed.
+    ///
+    /// # Errors
+    /// Why not, for the operator.
+    fn check_agreed(&self, namespace: &str) -> Result<(), String> {
+        let is_known = self.agreed_namespaces().iter().any(|name| name == namespace);
+        if is_known { Ok(()) } else { Err(format!("there is no namespace {namespace:?}")) }
     }
 
     /// The prefixes of the keys whose records are a **cache**. A node that is short of memory evicts

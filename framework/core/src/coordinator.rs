@@ -7,6 +7,7 @@
 
 mod begin;
 mod cache;
+mod change;
 mod forward;
 mod latency;
 mod message;
@@ -14,7 +15,10 @@ mod op;
 mod owner;
 mod parked;
 mod progress;
+mod proposer;
+mod proposers;
 mod read;
+mod relay;
 mod repair;
 mod seal;
 mod silent;
@@ -33,17 +37,22 @@ pub use message::{Abandon, Ask, In, Out};
 
 use crate::actor::{Actor, Instant, Now, Outbox};
 use crate::app::{AppPanic, Apps};
+use crate::change::Relayed;
 use crate::failure::Failure;
 use crate::hlc::Clock;
 use crate::id::{ActorId, Epoch, NodeId, PartitionId, RequestId, RequestIds, Seat};
 use crate::peer::{GivenStamp, Request, Response};
+use crate::quorum::Replicas;
 use crate::rare::{Mark, reached, switched_on};
 use crate::record::Version;
 use crate::ring::Ring;
 use crate::view::View;
+use change::Tickets;
 use latency::Latency;
 use op::{Client, Op, Stage};
 use progress::Verdict;
+use proposers::Proposers;
+use relay::Contacts;
 use seal::Sealed;
 use timers::Timers;
 use unconfirmed::Unconfirmed;
@@ -89,6 +98,12 @@ pub struct Counters {
     pub overloaded: u64,
     /// Sloppy writes that were acknowledged with at least one hint.
     pub hinted_writes: u64,
+    /// Batches of changes that wrote something, and were decided under a ballot of this node.
+    pub batches: u64,
+    /// Ballots that this node has prepared.
+    pub ballots: u64,
+    /// Reads that met an undecided change, and had a batch decided first.
+    pub settled_reads: u64,
 }
 
 impl Counters {
@@ -101,6 +116,9 @@ impl Counters {
         self.parked += other.parked;
         self.overloaded += other.overloaded;
         self.hinted_writes += other.hinted_writes;
+        self.batches += other.batches;
+        self.ballots += other.ballots;
+        self.settled_reads += other.settled_reads;
     }
 }
 
@@ -141,10 +159,21 @@ pub struct Coordinator {
     counters: Counters,
     unconfirmed: Unconfirmed,
     sealed: Sealed,
+    proposers: Proposers,
+    from_proposers: Outbox<proposers::Out>,
+    tickets: Tickets,
+    contacts: Contacts,
     /// App panics not yet reported.
     panics: Vec<AppPanic>,
     /// See [`Coordinator::hearing_of_own`].
     hears_of_own: bool,
+}
+
+/// What a command brings along if another node has begun it.
+#[derive(Clone, Copy, Default)]
+struct Handed {
+    stamp: Option<GivenStamp>,
+    change: Option<Relayed>,
 }
 
 impl Coordinator {
@@ -172,6 +201,10 @@ impl Coordinator {
             counters: Counters::default(),
             unconfirmed: Unconfirmed::new(seat),
             sealed: Sealed::default(),
+            proposers: Proposers::new(seat, node, actor),
+            from_proposers: Outbox::new(),
+            tickets: Tickets::default(),
+            contacts: Contacts::new(seat),
             panics: Vec::new(),
             hears_of_own: false,
         }
@@ -199,7 +232,7 @@ impl Coordinator {
     /// Whether a command waits for the answer to the request `id`, and has time left.
     #[must_use]
     pub fn awaits(&self, now: Now, id: RequestId) -> bool {
-        self.ops.get(&id).is_some_and(|op| now.tick < op.deadline)
+        self.ops.get(&id).is_some_and(|op| now.tick < op.deadline) || self.proposers.awaits(id)
     }
 
     /// The number of commands in flight.
@@ -231,23 +264,17 @@ impl Coordinator {
         self.counters
     }
 
-    fn take(
-        &mut self,
-        now: Now,
-        client: Client,
-        ask: Ask,
-        stamp: Option<GivenStamp>,
-        out: &mut Outbox<Out>,
-    ) {
-        match self.admit(&ask) {
-            Ok(ring) => self.start(now, client, ask, stamp, &ring, out),
+    fn take(&mut self, now: Now, client: Client, ask: Ask, handed: Handed, out: &mut Outbox<Out>) {
+        let runs_app = handed.change.is_none_or(|change| change.ticket.is_some());
+        match self.admit(&ask, runs_app) {
+            Ok(ring) => self.start(now, client, ask, handed, &ring, out),
             Err(failure) => finish(client, Err(failure), 0, out),
         }
     }
 
-    fn admit(&mut self, ask: &Ask) -> Result<Arc<Ring>, Failure> {
+    fn admit(&mut self, ask: &Ask, runs_app: bool) -> Result<Arc<Ring>, Failure> {
         let ring = self.view.ring.clone().ok_or(Failure::NotReady)?;
-        if self.apps.get(ask.app).is_none() {
+        if runs_app && self.apps.get(ask.app).is_none() {
             return Err(Failure::UnknownApp { app: ask.app.0 });
         }
         let bytes = self.bytes.saturating_add(ask.command.len());
@@ -285,6 +312,7 @@ impl Coordinator {
         if !crate::planted!("clients-are-kept") {
             self.clients.remove(&op.client);
         }
+        self.tickets.end(op);
         self.panics.drain(..).for_each(|panic| out.push(Out::Panicked(panic)));
         let hints = if result.is_ok() { op.hints() } else { 0 };
         self.counters.hinted_writes += u64::from(hints > 0);
@@ -340,7 +368,7 @@ impl Coordinator {
         self.timers.tidy(|id| self.ops.contains_key(&id));
     }
 
-    fn abandon(&mut self, whose: Abandon, out: &mut Outbox<Out>) {
+    fn abandon(&mut self, now: Now, whose: Abandon, out: &mut Outbox<Out>) {
         let client = match whose {
             Abandon::Caller(caller) => Client::Caller(caller),
             Abandon::Peer(seat, id) => Client::Peer(seat, id),
@@ -352,11 +380,21 @@ impl Coordinator {
             return;
         };
         reached(Mark::Abandoned);
-        if let Stage::Forward(forward) = &op.stage {
-            for index in forward.open.iter() {
-                let to = op.seat(index);
-                out.push(Out::Send { to, id, request: Request::Cancel { key: op.key } });
+        self.tickets.end(&op);
+        let open = match &op.stage {
+            Stage::Forward(forward) => forward.open,
+            Stage::Relay(relay) => Replicas::only(relay.to),
+            Stage::Propose => {
+                return self.tell_proposers(now, proposers::In::Forget(self.register_of(&op), id));
             }
+            _ => return,
+        };
+        for index in open.iter() {
+            out.push(Out::Send {
+                to: op.seat(index),
+                id,
+                request: Request::Cancel { key: op.key },
+            });
         }
     }
 }
@@ -375,30 +413,40 @@ impl Actor for Coordinator {
     fn handle(&mut self, now: Now, input: In, out: &mut Outbox<Out>) {
         match input {
             In::View(view) => self.see(now, view, out),
-            In::Ask { caller, ask } => self.take(now, Client::Caller(caller), ask, None, out),
+            In::Ask { caller, ask } => {
+                self.take(now, Client::Caller(caller), ask, Handed::default(), out);
+            }
             // A duplicate delivery. The first copy is in flight and will be answered.
             In::Forwarded { from, id, .. }
                 if self.clients.contains_key(&Client::Peer(from, id)) =>
             {
                 reached(Mark::ForwardTwice);
             }
-            In::Forwarded { from, id, ask, stamp } => {
-                self.take(now, Client::Peer(from, id), ask, stamp, out);
+            In::Forwarded { from, id, ask, stamp, change } => {
+                let handed = Handed { stamp, change: change.map(|change| *change) };
+                self.take(now, Client::Peer(from, id), ask, handed, out);
             }
-            In::Abandon(whose) => self.abandon(whose, out),
+            In::Abandon(whose) => self.abandon(now, whose, out),
             In::Answer { from, id, response } => self.answer(now, from, id, response, out),
             In::ExecutedAndReplicated { id, outcome } => self.led(now, id, outcome, out),
+            In::TaskDone { id, result } => {
+                self.tell_proposers(now, proposers::In::TaskDone { id, result });
+            }
+            In::Settle { partition, n } => self.settle_register(now, (partition, n), out),
             In::Evicted { partition, records } => self.share_evictions(partition, &records, out),
             In::Undelivered { to, id, may_have_arrived } => {
                 self.undelivered(now, to, id, may_have_arrived, out);
             }
             In::LinkLost(seat) => self.link_lost(now, seat, out),
         }
+        self.route_proposers(now, out);
     }
 
     fn deadline(&self) -> Option<Instant> {
         let untimed = self.untimed.iter().filter_map(|id| Some(self.ops.get(id)?.due()));
-        untimed.chain(self.timers.next_at()).chain(self.unconfirmed.deadline()).min()
+        let others =
+            [self.timers.next_at(), self.unconfirmed.deadline(), self.proposers.deadline()];
+        untimed.chain(others.into_iter().flatten()).min()
     }
 
     fn wake(&mut self, now: Now, out: &mut Outbox<Out>) {
@@ -435,6 +483,8 @@ impl Actor for Coordinator {
             self.timers.set(op.due(), id);
             self.keep(id, op);
         }
+        self.proposers.wake(now, &mut self.from_proposers);
+        self.route_proposers(now, out);
     }
 }
 

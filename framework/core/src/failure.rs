@@ -112,6 +112,13 @@ pub enum Failure {
         /// Whether the command may have taken effect somewhere.
         may_have_happened: bool,
     },
+    /// The command is a change, and a member does not speak a wire version that has changes. Nothing
+    /// happened.
+    #[error(
+        "this command needs wire version 4 on every member: upgrade them all, and raise \
+         links.wire_max where it is lower"
+    )]
+    OldWire,
 }
 
 /// What was too large.
@@ -138,7 +145,7 @@ impl std::fmt::Display for SizeOf {
 
 impl Failure {
     /// Every value that [`Failure::code`] can return.
-    pub const CODES: [&'static str; 15] = [
+    pub const CODES: [&'static str; 16] = [
         "quorum_not_met",
         "timed_out",
         "overloaded",
@@ -154,6 +161,7 @@ impl Failure {
         "wrong_epoch",
         "stopping",
         "out_of_memory",
+        "old_wire",
     ];
 
     /// Whether the command may have taken effect although it was not acknowledged.
@@ -174,6 +182,7 @@ impl Failure {
             | Self::BadCommand
             | Self::UnreadableRecord
             | Self::Panicked
+            | Self::OldWire
             | Self::TooLarge { .. } => false,
         }
     }
@@ -197,6 +206,7 @@ impl Failure {
             Self::WrongEpoch { .. } => "wrong_epoch",
             Self::Stopping { .. } => "stopping",
             Self::OutOfMemory { .. } => "out_of_memory",
+            Self::OldWire => "old_wire",
         }
     }
 }

@@ -262,6 +262,18 @@ impl CallerId {
     pub const NOBODY: Self = Self(u64::MAX);
 }
 
+/// A [namespace](crate::app::App::namespace) as peers know it: the xxh3-64 hash of its name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct NamespaceId(pub u64);
+
+impl NamespaceId {
+    /// The id of the namespace called `name`.
+    #[must_use]
+    pub fn of(name: &str) -> Self {
+        Self(xxh3_64(name.as_bytes()))
+    }
+}
+
 /// An app as peers know it: the low half of the xxh3-64 hash of its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AppId(pub u32);

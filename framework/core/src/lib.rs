@@ -71,6 +71,9 @@
 //! 5. A later `GET` reads from a quorum. If the replicas differ, the stale ones are repaired before
 //!    the reply, so no later read returns older data.
 //!
+//! That is a plain write. A command that must be linearizable is a [`change`]: it runs at one owner,
+//! and a majority of the owners agree on its result.
+//!
 //! # How the ring changes
 //!
 //! 1. On each voter, the [policy](reconfiguration::policy) of the
@@ -112,6 +115,7 @@
 //! | names and numbers | [`id`], [`key`], [`hlc`] |
 //! | data | [`record`], [`ring`], [`view`], [`peer`], [`failure`], [`quorum`], [`clocks`] |
 //! | deciding the next ring | [`reconfiguration`], [`identity`] |
+//! | commands that decide | [`change`] |
 //! | how records move | [`handoff`] |
 //! | persistence | [`storage`] |
 //! | the app interface | [`app`] |
@@ -123,6 +127,7 @@
 
 pub mod actor;
 pub mod app;
+pub mod change;
 pub mod clocks;
 pub mod coordinator;
 pub mod failure;

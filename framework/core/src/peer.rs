@@ -9,11 +9,13 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use crate::actor::{Instant, Wall};
 use crate::app::Plan;
+use crate::change::{ChangeRequest, ReadVote, Relayed, Snapshot, Step, Voted};
 use crate::failure::Failure;
-use crate::id::{AppId, Epoch, NodeId, PartitionId, RequestId};
+use crate::id::{AppId, Epoch, NamespaceId, NodeId, PartitionId, RequestId};
 use crate::key::Key;
 use crate::reconfiguration::node_status::NodeStatus;
 use crate::reconfiguration::paxos;
@@ -68,6 +70,7 @@ impl Message {
                 Request::Offer { .. } => "a peer's offer",
                 Request::Compare { .. } => "a peer's comparison",
                 Request::Summarize(_) => "a peer's pull",
+                Request::Change(_) => "a peer's change",
                 Request::Forward { .. } => "a peer's forward request",
                 Request::Cancel { .. } => "a peer's cancel request",
                 Request::Probe => "a peer's probe",
@@ -167,6 +170,8 @@ pub enum Request {
     },
     /// Describe a branch of this replica's hash tree.
     Summarize(Box<Summarize>),
+    /// Vote as an acceptor of [changes](crate::change).
+    Change(Box<ChangeRequest>),
     /// Coordinate a client's command for a key that you own.
     Forward {
         /// The command's app.
@@ -184,6 +189,10 @@ pub enum Request {
         until: Option<Instant>,
         /// The stamp for a write; `None` lets the receiver choose.
         stamp: Option<GivenStamp>,
+        /// The command's namespace, if it has one.
+        namespace: Option<NamespaceId>,
+        /// Present if the command is a change.
+        change: Option<Box<Relayed>>,
     },
     /// The caller no longer waits for the command forwarded under this message's id.
     Cancel {
@@ -219,6 +228,8 @@ pub struct Execute {
     pub stamp: Option<Version>,
     /// Whether the response must include the read set, for comparison with other replicas.
     pub wants_seen: bool,
+    /// For a read: the replica count of the register whose undecided changes it must not miss.
+    pub register: Option<u8>,
 }
 
 /// A step of a pull by another owner.
@@ -245,17 +256,20 @@ pub struct Summarized {
     pub marks: Watermarks,
 }
 
-/// Tells the receiver of a page which of its own records are obsolete.
+/// What the receiver of a page learns besides its records: which of its own are obsolete, and what
+/// the sender has accepted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PageMarks {
     /// The sender's watermarks.
     pub marks: Watermarks,
     /// Whether the records are omitted because the receiver has the same.
     pub is_same: bool,
+    /// With the first page: the sender's registers, by replica count.
+    pub registers: Vec<(u8, Snapshot)>,
 }
 
 /// A table key and its record.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
     /// The key in the partition's table: the app's id, then the app's own key.
     pub key: Bytes,
@@ -272,6 +286,8 @@ pub enum Response {
         reply: Bytes,
         /// The read set, encoded by [`crate::app::seen`]; empty unless requested.
         seen: Bytes,
+        /// The state of [`Execute::register`]; the default if the replica has none.
+        vote: ReadVote,
     },
     /// To [`Request::Execute`]: nothing was written, because this replica holds a newer version. To
     /// [`Request::Forward`] with a stamp: too many replicas hold a newer version, and the write
@@ -280,7 +296,8 @@ pub enum Response {
         /// The newest version encountered.
         by: Version,
     },
-    /// To [`Request::Apply`]: this replica now holds these records or newer ones.
+    /// To [`Request::Apply`]: this replica now holds these records or newer ones. To a proposal: it
+    /// is accepted.
     Applied,
     /// To [`Request::Fetch`]: the first requested records, as many as fit in one response. Records
     /// that the replica lacks are omitted.
@@ -296,7 +313,7 @@ pub enum Response {
         upto: Option<Bytes>,
         /// Whether the responding replica is itself recovering, so its records may be incomplete.
         is_recovering: bool,
-        /// `None` if the replica has no watermarks, or the wire version lacks them.
+        /// `None` if the replica has neither watermarks nor registers, or the wire version lacks them.
         marks: Option<Box<PageMarks>>,
     },
     /// To [`Request::Summarize`].
@@ -311,6 +328,8 @@ pub enum Response {
         /// The table keys whose records are missing or older on this replica.
         keys: Vec<Bytes>,
     },
+    /// To [`Request::Change`].
+    Voted(Box<Voted>),
     /// To [`Request::Forward`]: the app's reply or why there is none.
     Forwarded(Result<Bytes, Failure>),
     /// To [`Request::Probe`]. To any other request that a client waits for: a large response is in
@@ -378,6 +397,7 @@ impl Request {
         match self {
             Self::Execute(execute) => Some(execute.partition),
             Self::Summarize(summarize) => Some(summarize.partition),
+            Self::Change(change) => Some(change.partition),
             Self::Apply { partition, .. }
             | Self::Fetch { partition, .. }
             | Self::Copy { partition, .. }
@@ -394,6 +414,7 @@ impl Request {
         match self {
             Self::Execute(execute) => execute.stamp.is_some(),
             Self::Forward { plan, .. } => plan.writes(),
+            Self::Change(change) => matches!(change.step, Step::Propose { .. }),
             Self::Apply { .. } => true,
             Self::Fetch { .. }
             | Self::Copy { .. }

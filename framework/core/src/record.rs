@@ -46,11 +46,14 @@ impl Version {
 }
 
 /// The order in which records of one key replace each other.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct Freshness {
     /// The version of the value.
     pub version: Version,
-    /// When its expiry was last changed without a write; zero if never.
+    /// When its expiry was last changed, or a mixed [change](crate::change) last amended it; zero if
+    /// never.
     pub touched: Stamp,
     /// When it expires, in milliseconds since the Unix epoch; zero if never.
     pub expires: u64,
@@ -80,7 +83,7 @@ impl Freshness {
 }
 
 /// A record that owns its value, as it travels between nodes.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
     /// Determines which of two records of one key wins.
     pub freshness: Freshness,

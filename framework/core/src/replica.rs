@@ -8,8 +8,10 @@
 //! write depends on no record and is stamped under the layout that names the replica: all lost
 //! records are from earlier layouts, and so are older. See `place.rs` for the other states.
 
+mod accept;
 mod changes;
 mod collect;
+mod compute;
 mod counts;
 mod digest;
 mod eviction;
@@ -48,12 +50,14 @@ pub use watermarks::{Watermark, Watermarks};
 
 use crate::actor::{Actor, Instant, Now, Outbox};
 use crate::app::{Apps, Effects};
-use crate::id::{Epoch, NodeId, PartitionId, Seat};
+use crate::change::{Batch, ChangeRequest, Snapshot, Step};
+use crate::id::{Epoch, NodeId, PartitionId, RequestId, Seat};
 use crate::peer::{Entry, PageMarks, Refusal, Request, Response};
 use crate::rare::{Mark, reached, switched_on};
 use crate::record::RecordRef;
 use crate::ring::Ring;
 use crate::storage::{Change, PersistedPlace};
+use accept::Acceptor;
 use collect::Collector;
 use hints::Hints;
 use page::Page;
@@ -87,6 +91,7 @@ pub struct ReplicaStore {
     pressure: Pressure,
     hints: Hints,
     collector: Collector,
+    acceptor: Acceptor,
     /// The pulls in progress, by the owner that they are from.
     pulls: BTreeMap<Seat, Pull>,
 }
@@ -138,6 +143,7 @@ impl ReplicaStore {
             pressure: Pressure::NONE,
             hints: Hints::default(),
             collector: Collector::default(),
+            acceptor: Acceptor::default(),
             pulls: BTreeMap::new(),
         }
     }
@@ -191,7 +197,7 @@ impl ReplicaStore {
     fn answer(
         &mut self,
         now: Now,
-        from: Origin,
+        (from, id): (Origin, RequestId),
         epoch: Epoch,
         request: &Request,
         out: &mut Outbox<Out>,
@@ -235,6 +241,7 @@ impl ReplicaStore {
                 keys: self.lacking(held, self.ignored_below(from)),
             }),
             Request::Summarize(request) => self.summarize(now, request, out),
+            Request::Change(request) => self.vote(now, (from, id), request, out)?,
             Request::Forward { .. } | Request::Cancel { .. } | Request::Probe => {
                 unreachable!("the wiring gives these to others")
             }
@@ -284,11 +291,20 @@ impl ReplicaStore {
         digest: u64,
     ) -> Result<Response, CacheMiss> {
         let table = self.table.as_ref();
+        let registers = if after.is_none() { self.snapshots()? } else { Vec::new() };
+        let is_large = |(_, it): &(u8, Snapshot)| {
+            it.decided.is_large() || it.undecided.as_deref().is_some_and(Batch::is_large)
+        };
         let is_same = digest != 0 && page::is_same(table, after, until.as_deref(), digest);
-        let (records, upto) =
-            if is_same { (Vec::new(), until) } else { page::copy(table, after, until)? };
+        let (records, upto) = match is_same {
+            true => (Vec::new(), until),
+            // The empty key precedes all records, so this page has only the registers.
+            false if registers.iter().any(is_large) => (Vec::new(), Some(Bytes::new())),
+            false => page::copy(table, after, until)?,
+        };
         let marks = self.collector.marks;
-        let marks = (marks != Watermarks::NONE).then(|| PageMarks { marks, is_same }.into());
+        let has_more = marks != Watermarks::NONE || !registers.is_empty();
+        let marks = has_more.then(|| PageMarks { marks, is_same, registers }.into());
         if upto.is_none() && self.place.goes() && crate::planted!("deleted-before-the-ack") {
             self.clear();
         }
@@ -304,6 +320,7 @@ impl ReplicaStore {
             }
             self.hints.since.take_if(|_| !self.place.is_outsider());
             self.pulls.clear();
+            self.restart_acceptor();
             self.restart_collector(now, out);
             if was_orphaned && !self.is_orphaned() {
                 reached(Mark::DrainStopped);
@@ -332,12 +349,21 @@ impl Actor for ReplicaStore {
     fn handle(&mut self, now: Now, input: In, out: &mut Outbox<Out>) {
         match input {
             In::Ring(ring) => self.set_ring(now, ring, out),
+            In::Request { from, epoch, request: Request::Change(ref change), .. }
+                if matches!(change.step, Step::Decide(_)) =>
+            {
+                if let ChangeRequest { n, step: Step::Decide(slot), .. } = **change
+                    && self.place.check(epoch).is_ok()
+                {
+                    self.decide(now, from, (n, slot), out);
+                }
+            }
             In::Request { from, id, epoch, ref request } => {
                 if let (Request::Offer { held, .. }, false) = (request, id.is_background()) {
                     self.mark_read(held);
                 }
                 let answer = |response| Out::Answer { to: from, id, response };
-                match self.answer(now, from, epoch, request, out) {
+                match self.answer(now, (from, id), epoch, request, out) {
                     Ok(response) => out.push(answer(response)),
                     Err(NotDone::Refused(refusal)) => out.push(answer(Response::Refused(refusal))),
                     Err(NotDone::Missed(miss)) => out.push(Out::CacheMiss(input.into(), miss)),
@@ -353,6 +379,11 @@ impl Actor for ReplicaStore {
                     Err(NotDone::Missed(miss)) => out.push(Out::CacheMiss(input.into(), miss)),
                 }
             }
+            In::Task { id, n, ref task } => match self.do_task(now, n, task, out) {
+                Ok(result) => out.push(Out::TaskDone { id, result: Ok(result.into()) }),
+                Err(NotDone::Refused(no)) => out.push(Out::TaskDone { id, result: Err(no) }),
+                Err(NotDone::Missed(miss)) => out.push(Out::CacheMiss(input.into(), miss)),
+            },
             In::TransferRequest { to, id, ref wanted } => {
                 match self.transfer_request(to, wanted.clone()) {
                     Ok(request) => out.push(Out::Send { to, id, request }),
@@ -387,12 +418,14 @@ impl Actor for ReplicaStore {
             In::Drop => self.drop_all(out),
         }
         self.plan_fence(now);
+        self.acceptor.watch(now);
         self.sweep_at = self.sweep_at.or_else(|| self.next_sweep(now));
         self.listings_end_at = self.listings_end_at.or_else(|| self.next_end_of_listings(now));
     }
 
     fn deadline(&self) -> Option<Instant> {
-        self.sweep_at.into_iter().chain(self.listings_end_at).chain(self.collector.deadline()).min()
+        let parts = [self.collector.deadline(), self.acceptor.deadline()];
+        parts.into_iter().chain([self.sweep_at, self.listings_end_at]).flatten().min()
     }
 
     fn wake(&mut self, now: Now, out: &mut Outbox<Out>) {
@@ -404,6 +437,7 @@ impl Actor for ReplicaStore {
             self.table.drop_idle_slots();
             self.listings_end_at = self.next_end_of_listings(now);
         }
+        self.acceptor.wake(now, out);
         self.wake_collector(now, out);
         self.plan_fence(now);
     }

@@ -39,8 +39,9 @@ pub mod tokens;
 use std::collections::BTreeSet;
 
 use crate::actor::Wall;
-use crate::id::{ClusterId, Epoch, PartitionId, Seat};
+use crate::id::{ClusterId, Epoch, NamespaceId, PartitionId, Seat};
 use crate::key::{Key, Partitions};
+use crate::quorum::REPLICAS_MAX;
 
 pub use blueprint::Blueprint;
 pub use change::Reason;
@@ -54,6 +55,8 @@ pub use strategy::Strategy;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ring {
     parts: Parts,
+    /// The ids of the agreed namespaces, sorted.
+    agreed: Vec<NamespaceId>,
     /// Each member's index in the member list, sorted by seat.
     places: Vec<(Seat, usize)>,
     fingerprint: u64,
@@ -125,6 +128,30 @@ impl Ring {
     #[must_use]
     pub fn is_held(&self) -> bool {
         self.parts.is_held
+    }
+
+    /// The names of the [namespaces](crate::app::App::namespace) whose writes are all
+    /// [changes](crate::change). While there is one, the cluster lets no node with an older wire in.
+    #[must_use]
+    pub fn agreed(&self) -> &BTreeSet<String> {
+        &self.parts.agreed
+    }
+
+    /// Whether `namespace` is among the [agreed](Ring::agreed) ones.
+    #[must_use]
+    pub fn is_agreed(&self, namespace: NamespaceId) -> bool {
+        self.agreed.binary_search(&namespace).is_ok()
+    }
+
+    /// The replica count that identifies the register for commands with `n` replicas. It does not
+    /// change when members come and go.
+    #[must_use]
+    pub fn register(&self, n: u8) -> u8 {
+        n.min(if self.parts.strategy == Strategy::Full {
+            REPLICAS_MAX
+        } else {
+            self.parts.replicas
+        })
     }
 
     /// Why this ring was created.

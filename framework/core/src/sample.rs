@@ -183,6 +183,7 @@ pub fn ask(plan: Plan, note: &Note) -> Ask {
         plan,
         command: encode(note),
         timeout: Duration::from_secs(1),
+        namespace: None,
     }
 }
 

@@ -22,6 +22,7 @@ pub struct Health {
     peers: Vec<PeerHealth>,
     /// The clock offsets of the peers that have reported their time, in the same order.
     clocks: Vec<(Seat, TickOffset)>,
+    has_old_wire: bool,
 }
 
 /// What is known of one peer.
@@ -71,7 +72,7 @@ impl Health {
     #[must_use]
     pub fn new(mut peers: Vec<PeerHealth>) -> Self {
         peers.sort_by_key(|peer| peer.seat);
-        Self { peers, clocks: Vec::new() }
+        Self { peers, clocks: Vec::new(), has_old_wire: false }
     }
 
     /// Adds the known offsets of the peers' monotonic clocks.
@@ -80,6 +81,19 @@ impl Health {
         clocks.sort_by_key(|(seat, _)| *seat);
         self.clocks = clocks;
         self
+    }
+
+    /// Notes that a member speaks no wire version with [changes](crate::change).
+    #[must_use]
+    pub fn with_old_wire(self) -> Self {
+        Self { has_old_wire: true, ..self }
+    }
+
+    /// Whether a member, which may be this node, is known to speak no wire version with
+    /// [changes](crate::change).
+    #[must_use]
+    pub fn has_old_wire(&self) -> bool {
+        self.has_old_wire
     }
 
     /// The state of the peer on `seat`; down when it is not known.

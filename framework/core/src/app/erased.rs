@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 use thiserror::Error;
 
 use crate::app::{Answers, App, Grant, Plan, Reconcile, Records, table_key};
-use crate::id::AppId;
+use crate::id::{AppId, NamespaceId};
 use crate::panic::text_of;
 use crate::peer::Refusal;
 
@@ -27,6 +27,9 @@ pub trait ErasedApp: Send {
     /// # Errors
     /// [`Undecodable`] when the command is not one of this app's.
     fn plan(&self, command: &[u8]) -> Result<Plan, Undecodable>;
+
+    /// See [`App::agreed_namespaces`].
+    fn agreed_namespaces(&self) -> Vec<String>;
 
     /// See [`App::cache_prefixes`].
     fn cache_prefixes(&self) -> Vec<Vec<u8>>;
@@ -66,6 +69,8 @@ pub struct Tick {
     pub every: Duration,
     /// How the command runs.
     pub plan: Plan,
+    /// The command's namespace, if it has one.
+    pub namespace: Option<NamespaceId>,
     /// The command, in the app's encoding.
     pub command: Bytes,
 }
@@ -124,6 +129,10 @@ impl<A: App> ErasedApp for A {
         Ok(App::plan(self, &decode(command)?))
     }
 
+    fn agreed_namespaces(&self) -> Vec<String> {
+        App::agreed_namespaces(self)
+    }
+
     fn cache_prefixes(&self) -> Vec<Vec<u8>> {
         App::cache_prefixes(self)
     }
@@ -148,7 +157,8 @@ impl<A: App> ErasedApp for A {
 
     fn tick(&self) -> Option<Tick> {
         let (every, command) = App::tick(self)?;
-        Some(Tick { every, plan: App::plan(self, &command), command: encode(&command) })
+        let namespace = A::namespace(&command).map(NamespaceId::of);
+        Some(Tick { every, plan: App::plan(self, &command), namespace, command: encode(&command) })
     }
 
     fn reconcile(&self, command: &[u8], answers: Answers<Bytes>) -> Reconciled {
@@ -179,6 +189,12 @@ impl Apps {
     #[must_use]
     pub fn replica_counts(&self) -> BTreeSet<u8> {
         self.0.iter().flat_map(|(_, app)| app.replica_counts()).collect()
+    }
+
+    /// The union of all apps' [`App::agreed_namespaces`].
+    #[must_use]
+    pub fn agreed_namespaces(&self) -> BTreeSet<String> {
+        self.0.iter().flat_map(|(_, app)| app.agreed_namespaces()).collect()
     }
 
     /// All apps' [`App::cache_prefixes`] as prefixes of table keys, in order.

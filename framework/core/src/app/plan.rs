@@ -25,7 +25,10 @@ pub enum Kind {
     /// At all replicas in parallel.
     Write,
     /// At the partition's primary, one command at a time; the other replicas get its records.
+    /// Where the ring agrees on the app's commands, it runs as a [`Kind::Change`].
     Primary,
+    /// At one owner, one command at a time; a majority of the owners agree on its result.
+    Change,
 }
 
 /// How the replicas' replies are merged into one.
@@ -64,8 +67,21 @@ impl Plan {
         Self::new(Kind::Read, n, Need::up_to(q))
     }
 
-    /// Runs at the primary and replies when `w` of `n` replicas, including the primary, hold the
-    /// writes. If `w` is a majority, split brain is impossible.
+    /// Runs as a [change](crate::change) among `n` owners: it is linearizable, takes effect at most
+    /// once, and goes on while any majority of them is there.
+    ///
+    /// The handler may run more than once, and only one run counts. All commands on a record must name
+    /// the same `n`. A [`Plan::read`] of a majority sees every change that was acknowledged before it.
+    #[must_use]
+    pub fn change(n: u8) -> Self {
+        Self::new(Kind::Change, n, Need::Majority)
+    }
+
+    /// As [`Plan::change`], and replies when `w` of `n` replicas hold the writes, if that is more than
+    /// a majority.
+    ///
+    /// In a cluster that was founded before wire version 4, the command runs only at the primary and
+    /// needs exactly `w`, until an operator makes the app [agreed](crate::app::App::agreed_namespaces).
     #[must_use]
     pub fn primary(n: u8, w: u8) -> Self {
         Self::new(Kind::Primary, n, Need::up_to(w))
@@ -103,7 +119,7 @@ impl Plan {
     pub fn writes(&self) -> bool {
         match self.kind {
             Kind::Read => false,
-            Kind::Write | Kind::Primary => true,
+            Kind::Write | Kind::Primary | Kind::Change => true,
         }
     }
 }

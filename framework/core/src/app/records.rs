@@ -36,6 +36,9 @@ pub enum Grant {
     /// Write at this version, or above the stored one. Used when one replica's records are
     /// replicated to the others.
     ExecuteAndReplicate(Version),
+    /// Write directly after the stored record: under its version, and touched at this stamp or later.
+    /// Used by a mixed [change](crate::change).
+    Amend(Version),
 }
 
 /// The effects of a command, buffered until the command is accepted.
@@ -53,6 +56,12 @@ pub struct Effects {
     pub has_overstepped: bool,
     /// Whether the command read any record, so that its effects may depend on stored data.
     pub has_looked: Cell<bool>,
+    /// Whether the command scanned.
+    pub(crate) has_scanned: Cell<bool>,
+    /// Whether a read looked at a record for which a write is pending.
+    pub(crate) has_met_pending: Cell<bool>,
+    /// The latest expiry of the records that the command found expired; zero if there is none.
+    pub(crate) expired: Cell<Wall>,
     /// Whether the command decoded a record as the wrong type.
     pub has_misread: bool,
     /// Whether the command runs as a hint, on a node without the partition's records.
@@ -71,6 +80,9 @@ impl Effects {
         self.latest = Stamp::ZERO;
         self.has_overstepped = false;
         self.has_looked.set(false);
+        self.has_scanned.set(false);
+        self.has_met_pending.set(false);
+        self.expired.take();
         self.has_misread = false;
     }
 
@@ -92,6 +104,9 @@ pub struct Records<'a> {
     pub(crate) wall: Wall,
     pub(crate) epoch: Epoch,
     pub(crate) marks: &'a Watermarks,
+    /// Writes that are not in the table yet, in key order. A change sees those of the commands before
+    /// it in its batch. A read only notes that it has met one of an undecided batch.
+    pub(crate) pending: &'a [Entry],
 }
 
 impl Records<'_> {
@@ -201,19 +216,23 @@ impl Records<'_> {
         let touched = match self.grant {
             Grant::Read => return self.overstep(),
             _ if is_obsolete && !crate::planted!("touch-revives") => return,
-            Grant::Write(_) | Grant::WriteBehind(_) | Grant::ExecuteAndReplicate(_)
-                if held.version > version && !crate::planted!("touch-undoes-a-write") =>
-            {
-                return;
-            }
+            _ if held.version > version && !crate::planted!("touch-undoes-a-write") => return,
             Grant::Write(by) if is_touched_since(by.stamp) => {
                 return self.meet(Version { stamp: held.touched, ..by });
             }
             Grant::Write(by) | Grant::WriteBehind(by) if by.stamp < fence.stamp => {
                 return self.meet(Version { epoch: by.epoch, ..fence });
             }
-            Grant::ExecuteAndReplicate(by) if is_touched_since(by.stamp) => held.touched.next(),
-            Grant::Write(by) | Grant::WriteBehind(by) | Grant::ExecuteAndReplicate(by) => by.stamp,
+            Grant::ExecuteAndReplicate(by) | Grant::Amend(by) if held.version == version => {
+                let freshness = self.after(held, true, by.stamp, until);
+                let record = Record { freshness, value: Some(value.into()) };
+                let entry = Entry { key: table_key(self.app, key.as_ref()), record };
+                return self.gather(entry, freshness.touched);
+            }
+            Grant::Write(by)
+            | Grant::WriteBehind(by)
+            | Grant::ExecuteAndReplicate(by)
+            | Grant::Amend(by) => by.stamp,
         };
         let version = if crate::planted!("touch-undoes-a-write") {
             Version { stamp: touched, ..version.max(held.version) }
@@ -225,13 +244,14 @@ impl Records<'_> {
         self.gather(Entry { key: table_key(self.app, key.as_ref()), record }, touched);
     }
 
-    /// The version of this command's writes, or of its latest write so far.
+    /// The version of this command's writes, or of its latest write so far. Those of the changes in
+    /// one partition only grow, so a change may use it as a fencing token.
     #[must_use]
     pub fn version(&self) -> Option<Version> {
         match self.grant {
             Grant::Read => None,
             Grant::Write(by) | Grant::WriteBehind(by) => Some(by),
-            Grant::ExecuteAndReplicate(by) => {
+            Grant::ExecuteAndReplicate(by) | Grant::Amend(by) => {
                 Some(Version { stamp: by.stamp.max(self.effects.latest), ..by })
             }
         }
@@ -269,16 +289,51 @@ impl Records<'_> {
         if let Ok(at) = writes.binary_search_by(|entry| entry.key[..].cmp(scratch)) {
             return Some(writes[at].record.view().into());
         }
+        if let Ok(at) = self.pending.binary_search_by(|entry| entry.key[..].cmp(scratch)) {
+            if self.grant != Grant::Read {
+                return Some(self.note_expiry(self.pending[at].record.view().into()));
+            }
+            self.effects.has_met_pending.set(true);
+        }
         let held = self.table.read(scratch);
         let held = held.filter(|it| it.value.is_some() || !crate::planted!("tombstone-is-nothing"));
         if self.wants_seen {
             let freshness = held.map_or(Freshness::NONE, |record| record.freshness);
             seen::note(&mut self.effects.seen.borrow_mut(), scratch, freshness);
         }
+        held.map(|held| self.note_expiry(held))
+    }
+
+    fn note_expiry<'r>(&self, held: HeldRecord<'r>) -> HeldRecord<'r> {
+        // The earliest expiry stands for an immediate one, on which all clocks agree.
+        if held.freshness.expires > 1 && !held.is_live(self.wall) {
+            self.effects.expired.update(|latest| latest.max(Wall(held.freshness.expires)));
+        }
         held
     }
 
+    /// The freshness that stands directly after `held`, and before every later plain write.
+    fn after(&self, held: Freshness, has_value: bool, stamp: Stamp, expires: u64) -> Freshness {
+        let fence = self.marks.fence.version();
+        // Other owners may have collected such a record, and would ignore its version.
+        let may_be_gone = !has_value || held.expiry().is_some_and(|at| Stamp::at(at) < fence.stamp);
+        let version = if may_be_gone { held.version.max(fence) } else { held.version };
+        Freshness { version, touched: stamp.max(held.touched.next()), expires }
+    }
+
+    fn amend(&mut self, key: &[u8], value: Option<Bytes>, expires: Option<Wall>, by: Version) {
+        self.select(key);
+        let held = self.selected().map(|held| (held.freshness, held.value.is_some()));
+        let (held, has_value) = held.unwrap_or_default();
+        let freshness = self.after(held, has_value, by.stamp, expiry(expires));
+        let entry = Entry { key: table_key(self.app, key), record: Record { freshness, value } };
+        self.gather(entry, freshness.touched);
+    }
+
     fn write(&mut self, key: &[u8], value: Option<Bytes>, expires: Option<Wall>) {
+        if let Grant::Amend(by) = self.grant {
+            return self.amend(key, value, expires, by);
+        }
         let key = table_key(self.app, key);
         let held = self.table.get(&key).map_or(Version::NONE, |r| r.freshness.version);
         let fence = self.marks.fence.version();
@@ -295,7 +350,10 @@ impl Records<'_> {
                 reached(Mark::LeadPastHeld);
                 Version { epoch: held.epoch, stamp: held.stamp.next(), ..by }
             }
-            Grant::Write(by) | Grant::WriteBehind(by) | Grant::ExecuteAndReplicate(by) => by,
+            Grant::Write(by)
+            | Grant::WriteBehind(by)
+            | Grant::ExecuteAndReplicate(by)
+            | Grant::Amend(by) => by,
         };
         let freshness = Freshness { version, touched: Stamp::ZERO, expires: expiry(expires) };
         self.gather(Entry { key, record: Record { freshness, value } }, version.stamp);

@@ -5,13 +5,14 @@ use std::time::Duration;
 use smallvec::SmallVec;
 
 use crate::actor::{Now, Outbox};
-use crate::app::Kind;
+use crate::app::{Kind, Plan};
+use crate::coordinator::change::Change;
 use crate::coordinator::op::{Client, Op, Stage};
-use crate::coordinator::{Ask, Coordinator, Out};
+use crate::coordinator::{Ask, Coordinator, Handed, Out};
 use crate::failure::Failure;
-use crate::id::Epoch;
-use crate::peer::{GivenStamp, Refusal, Response};
-use crate::quorum::{Quorums, Replicas};
+use crate::id::{Epoch, PartitionId, Seat};
+use crate::peer::{Refusal, Response};
+use crate::quorum::{Need, Quorums, Replicas};
 use crate::ring::Ring;
 
 impl Coordinator {
@@ -20,7 +21,7 @@ impl Coordinator {
         now: Now,
         client: Client,
         ask: Ask,
-        given: Option<GivenStamp>,
+        Handed { stamp: given, change }: Handed,
         ring: &Ring,
         out: &mut Outbox<Out>,
     ) {
@@ -31,7 +32,10 @@ impl Coordinator {
             key: ask.key,
             partition: ring.partition(ask.key),
             plan: ask.plan,
+            namespace: ask.namespace,
             command: ask.command,
+            change: change.map(Change::from),
+            is_settled: false,
             given,
             deadline: now.tick + ask.timeout,
             replicas: SmallVec::new(),
@@ -57,12 +61,23 @@ impl Coordinator {
 
     /// Starts the first attempt or a retry.
     pub(super) fn begin(&mut self, now: Now, mut op: Box<Op>, ring: &Ring, out: &mut Outbox<Out>) {
+        // The node that relayed a change chooses its proposer under the new layout.
+        if op.is_relayed() && op.layout_epoch != Epoch::NONE && self.is_outdated(&op) {
+            return self.end(&op, Err(Failure::WrongEpoch { may_have_happened: false }), out);
+        }
         if let Err(failure) = lay_out(&mut op, ring) {
             return self.end(&op, Err(failure), out);
         }
         op.refusal = None;
         op.turned_away = Replicas::default();
+        let is_change = op.change.is_none() && self.is_change(&op, ring);
+        if op.change.is_some() || is_change && matches!(op.client, Client::Caller(_)) {
+            return self.begin_change(now, op, out);
+        }
         let is_here = match op.plan.kind {
+            // Only the node that the client asked gives a ticket.
+            _ if is_change => false,
+            Kind::Change => false,
             Kind::Read | Kind::Write => op.owners().contains(&self.seat),
             Kind::Primary => op.seat(op.primary) == self.seat,
         };
@@ -77,7 +92,7 @@ impl Coordinator {
                     self.begin_lead(now, id, &mut op, out);
                 }
                 Kind::Write => return self.send_write(now, id, op, None, out),
-                Kind::Primary => self.begin_lead(now, id, &mut op, out),
+                Kind::Primary | Kind::Change => self.begin_lead(now, id, &mut op, out),
             }
             self.keep(id, op);
         } else if op.is_maybe_written && matches!(op.client, Client::Peer(..)) {
@@ -107,34 +122,41 @@ impl Coordinator {
 /// # Errors
 /// There are too few replicas for a quorum.
 pub(super) fn lay_out(op: &mut Op, ring: &Ring) -> Result<(), Failure> {
-    let owners = ring.owners(op.partition, op.plan.n.min(ring.replicas()));
-    op.replicas.clear();
-    op.replicas.extend_from_slice(owners);
+    let is_joint = op.plan.writes() || !crate::planted!("read-in-one-layout");
+    let Plan { n, need, .. } = op.plan;
     op.layout_epoch = ring.layout_epoch(op.partition);
-    let count = u8::try_from(owners.len()).expect("at most 16 owners");
-    op.quorums = Quorums::among(count, op.plan.need);
-    let mut targets = ring.targets(op.partition, op.plan.n.min(ring.target_replicas()));
-    if crate::planted!("old-layout-only") {
-        targets = None;
-    }
-    if crate::planted!("read-in-one-layout") && !op.plan.writes() {
-        targets = None;
-    }
-    if let Some(targets) = targets {
-        let mut members = Replicas::default();
-        for target in targets {
-            let index = op.index_of(*target).unwrap_or_else(|| {
-                op.replicas.push(*target);
-                u8::try_from(op.replicas.len() - 1).expect("at most 32 replicas")
-            });
-            members.insert(index);
-        }
-        op.quorums = Quorums::joint(count, members, op.plan.need);
-    }
+    op.quorums = replicas_of(ring, op.partition, (n, need), is_joint, &mut op.replicas);
     if !op.quorums.are_possible() {
         return Err(op.not_met(false));
     }
-    let primary = ring.primary(op.partition, count);
+    let primary = ring.primary(op.partition, op.quorums.of_owners().count());
     op.primary = op.index_of(primary).expect("a primary is an owner");
     Ok(())
+}
+
+/// Fills `replicas` with the first `n` owners of `partition` and, if `is_joint`, the first `n` targets.
+/// Returns the quorums that `need` means among them.
+pub(super) fn replicas_of(
+    ring: &Ring,
+    partition: PartitionId,
+    (n, need): (u8, Need),
+    is_joint: bool,
+    replicas: &mut SmallVec<[Seat; 4]>,
+) -> Quorums {
+    let owners = ring.owners(partition, n.min(ring.replicas()));
+    replicas.clear();
+    replicas.extend_from_slice(owners);
+    let count = u8::try_from(owners.len()).expect("at most 16 owners");
+    let targets = ring.targets(partition, n.min(ring.target_replicas()));
+    let Some(targets) = targets.filter(|_| is_joint && !crate::planted!("old-layout-only")) else {
+        return Quorums::among(count, need);
+    };
+    let index = |target: &Seat| {
+        let at = replicas.iter().position(|replica| replica == target).unwrap_or_else(|| {
+            replicas.push(*target);
+            replicas.len() - 1
+        });
+        u8::try_from(at).expect("at most 32 replicas")
+    };
+    Quorums::joint(count, targets.iter().map(index).collect(), need)
 }

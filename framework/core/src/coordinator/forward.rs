@@ -16,6 +16,7 @@
 
 use crate::actor::{Now, Outbox};
 use crate::app::Kind;
+use crate::change::Relayed;
 use crate::coordinator::op::{Again, Forward, Op, Stage, is_about_the_ring};
 use crate::coordinator::{Coordinator, Out, Verdict};
 use crate::failure::Failure;
@@ -59,7 +60,9 @@ impl Coordinator {
             PeerState::Leaving | PeerState::Down => false,
         };
         let next = match op.plan.kind {
-            Kind::Primary => Some(op.primary).filter(|primary| !tried.contains(*primary)),
+            Kind::Primary | Kind::Change => {
+                Some(op.primary).filter(|primary| !tried.contains(*primary))
+            }
             Kind::Read | Kind::Write => {
                 let count = op.quorums.of_owners().count();
                 let first = self.first_choice(count);
@@ -137,6 +140,7 @@ impl Coordinator {
             | Response::Compared { .. }
             | Response::Summarized(_)
             | Response::Lacking { .. }
+            | Response::Voted(_)
             | Response::Alive { .. } => Verdict::Wait,
         }
     }
@@ -246,10 +250,6 @@ impl Coordinator {
     }
 
     /// Forwards a command to one owner.
-    ///
-    /// The request may be delayed or the receiver paused, so it carries a start deadline on the
-    /// receiver's clock. Otherwise a write already reported to its client as having an unknown
-    /// outcome could be stamped later than that client's subsequent writes.
     pub(super) fn forward(
         &self,
         now: Now,
@@ -261,21 +261,38 @@ impl Coordinator {
         let to = op.seat(next.to);
         next.tried.insert(next.to);
         next.open.insert(next.to);
-        let until = self.view.health.tick_there(to, op.deadline);
-        // See `takes_stamps`.
-        next.stamp = next.stamp.filter(|_| until.is_some());
+        next.stamp = next.stamp.filter(|_| self.takes_stamps(to));
+        let stamp = next.stamp.filter(|_| !crate::planted!("forwarded-twice"));
+        let request = self.forward_request(now, op, next.to, stamp, None);
+        out.push(Out::Send { to, id, request });
+        op.enter(Stage::Forward(next));
+    }
+
+    /// The request that hands `op` to the owner at index `to`.
+    ///
+    /// The request may be delayed or the receiver paused, so it carries a start deadline on the
+    /// receiver's clock. Otherwise a write already reported to its client as having an unknown
+    /// outcome could be stamped later than that client's subsequent writes.
+    pub(super) fn forward_request(
+        &self,
+        now: Now,
+        op: &Op,
+        to: u8,
+        stamp: Option<GivenStamp>,
+        change: Option<Relayed>,
+    ) -> Request {
         let left = op.deadline.since(now.tick).as_millis();
-        let request = Request::Forward {
+        Request::Forward {
             app: op.app,
             key: op.key,
             plan: op.plan,
             command: op.command.clone(),
             timeout_ms: u32::try_from(left).unwrap_or(u32::MAX),
-            until,
-            stamp: next.stamp.filter(|_| !crate::planted!("forwarded-twice")),
-        };
-        out.push(Out::Send { to, id, request });
-        op.enter(Stage::Forward(next));
+            until: self.view.health.tick_there(op.seat(to), op.deadline),
+            stamp,
+            namespace: op.namespace,
+            change: change.map(Box::new),
+        }
     }
 }
 
@@ -286,6 +303,6 @@ fn nobody_left(op: &Op) -> Failure {
     match (op.refusal, op.plan.kind) {
         (Some(refusal), _) => op.refused(refusal),
         (None, Kind::Primary) => Failure::PrimaryDown { partition },
-        (None, Kind::Read | Kind::Write) => Failure::OwnersDown { partition },
+        (None, Kind::Read | Kind::Write | Kind::Change) => Failure::OwnersDown { partition },
     }
 }

@@ -5,8 +5,9 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::app::{AppPanic, Plan};
+use crate::change::{Relayed, Task, TaskResult};
 use crate::failure::Failure;
-use crate::id::{AppId, CallerId, PartitionId, RequestId, Seat};
+use crate::id::{AppId, CallerId, NamespaceId, PartitionId, RequestId, Seat};
 use crate::key::Key;
 use crate::peer::{Entry, GivenStamp, Refusal, Request, Response};
 use crate::record::Version;
@@ -22,6 +23,8 @@ pub struct Ask {
     pub key: Key,
     /// How it runs.
     pub plan: Plan,
+    /// Its namespace, if it has one.
+    pub namespace: Option<NamespaceId>,
     /// The command, in the app's encoding.
     pub command: Bytes,
     /// How long the caller waits.
@@ -50,6 +53,8 @@ pub enum In {
         ask: Ask,
         /// The stamp for a write, if the peer has chosen one.
         stamp: Option<GivenStamp>,
+        /// Present if the command is a change.
+        change: Option<Box<Relayed>>,
     },
     /// A caller, or the peer acting for it, has stopped waiting.
     Abandon(Abandon),
@@ -68,6 +73,20 @@ pub enum In {
         id: RequestId,
         /// The result.
         outcome: Result<replica::ExecutedAndReplicated, Refusal>,
+    },
+    /// This node's replica has done a proposer's task.
+    TaskDone {
+        /// The request's id.
+        id: RequestId,
+        /// The result.
+        result: Result<Box<TaskResult>, Refusal>,
+    },
+    /// This node's replica holds a batch of changes that stays undecided.
+    Settle {
+        /// The register's partition.
+        partition: PartitionId,
+        /// The register's replica count.
+        n: u8,
     },
     /// This node's replica has evicted keys of a cache.
     Evicted {
@@ -126,6 +145,17 @@ pub enum Out {
         n: u8,
         /// Whether the replica must be the partition's primary. If not, any owner may lead.
         as_primary: bool,
+    },
+    /// Give the local replica a proposer's task.
+    Task {
+        /// The request's id, for the answer.
+        id: RequestId,
+        /// The register's partition.
+        partition: PartitionId,
+        /// The register's replica count.
+        n: u8,
+        /// The task.
+        task: Task,
     },
     /// Send a request to a peer.
     Send {

@@ -4,7 +4,8 @@
 //! If the responses differ, a **repair** precedes the reply. A **write** goes to all replicas at
 //! once. A **primary** command is **led** (executed) here and then **replicated**. So is a write
 //! that found a newer version, with a later stamp. A command for a key that another node owns is
-//! **forwarded**. A command that fails because the ring is changing is **parked** and retried.
+//! **forwarded**. A command that fails because the ring is changing is **parked** and retried. A
+//! **change** is **proposed** here, or **relayed** to the owner that proposes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,8 +15,10 @@ use smallvec::SmallVec;
 
 use crate::actor::Instant;
 use crate::app::Plan;
+use crate::change::ReadVote;
+use crate::coordinator::change::Change;
 use crate::failure::Failure;
-use crate::id::{AppId, CallerId, Epoch, PartitionId, RequestId, Seat};
+use crate::id::{AppId, CallerId, Epoch, NamespaceId, PartitionId, RequestId, Seat};
 use crate::key::Key;
 use crate::peer::{Entry, GivenStamp, Refusal};
 use crate::quorum::{Quorums, Replicas, Tally};
@@ -38,7 +41,12 @@ pub struct Op {
     pub key: Key,
     pub partition: PartitionId,
     pub plan: Plan,
+    pub namespace: Option<NamespaceId>,
     pub command: Bytes,
+    /// Present while the command runs as a change. See `change.rs`.
+    pub change: Option<Change>,
+    /// Whether all changes from before this read are known to be applied by a majority.
+    pub is_settled: bool,
     /// The stamp that the command must use. Either the forwarding peer chose it, or an owner may
     /// already have written with it.
     pub given: Option<GivenStamp>,
@@ -99,8 +107,19 @@ pub enum Stage {
     Replicate(Replicate),
     /// The command was forwarded to an owner.
     Forward(Forward),
+    /// The change is with this node's proposer.
+    Propose,
+    /// The change was handed to another owner.
+    Relay(Relay),
     /// The command waits for a new ring or a retry delay.
     Parked(Parked),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct Relay {
+    pub to: u8,
+    /// How long that owner may be silent.
+    pub patience: Duration,
 }
 
 #[derive(Debug)]
@@ -117,6 +136,7 @@ pub struct Read {
     pub asked: SmallVec<[(u8, Instant); 3]>,
     pub answers: SmallVec<[ReplicaAnswer; 3]>,
     pub late_at: Option<Instant>,
+    pub votes: SmallVec<[ReadVote; 2]>,
 }
 
 /// A replica that returned an older version of a key than another replica.
@@ -260,7 +280,9 @@ impl Op {
             | Stage::Write(_)
             | Stage::ExecuteAndReplicate
             | Stage::Replicate(_)
-            | Stage::Forward(_) => self.deadline,
+            | Stage::Forward(_)
+            | Stage::Propose
+            | Stage::Relay(_) => self.deadline,
         };
         self.goes_on_at.map_or(due, |at| due.min(at))
     }
@@ -301,7 +323,8 @@ impl Op {
             | Stage::Write(Write { tally, .. })
             | Stage::Replicate(Replicate { tally, .. }) => tally.is_open(index),
             Stage::Forward(forward) => forward.open.contains(index),
-            Stage::ExecuteAndReplicate | Stage::Parked(_) => false,
+            Stage::Relay(relay) => relay.to == index,
+            Stage::ExecuteAndReplicate | Stage::Propose | Stage::Parked(_) => false,
         }
     }
 
@@ -343,9 +366,11 @@ impl Op {
             | Stage::Seal(tally)
             | Stage::Write(Write { tally, .. })
             | Stage::Replicate(Replicate { tally, .. }) => (tally.acked(), tally.wanted()),
-            Stage::ExecuteAndReplicate | Stage::Forward(_) | Stage::Parked(_) => {
-                (0, self.quorums.wanted())
-            }
+            Stage::ExecuteAndReplicate
+            | Stage::Forward(_)
+            | Stage::Propose
+            | Stage::Relay(_)
+            | Stage::Parked(_) => (0, self.quorums.wanted()),
         }
     }
 
@@ -369,6 +394,8 @@ impl Op {
             | Stage::Seal(_)
             | Stage::ExecuteAndReplicate
             | Stage::Forward(_)
+            | Stage::Propose
+            | Stage::Relay(_)
             | Stage::Parked(_) => None,
         }
     }
@@ -386,7 +413,9 @@ impl Op {
             | Stage::Write(_)
             | Stage::ExecuteAndReplicate
             | Stage::Replicate(_)
-            | Stage::Forward(_) => {
+            | Stage::Forward(_)
+            | Stage::Propose
+            | Stage::Relay(_) => {
                 Failure::TimedOut { acked, wanted, may_have_happened: self.plan.writes() }
             }
         }
@@ -402,6 +431,7 @@ impl Op {
                 Failure::QuorumNotMet { acked, wanted, may_have_happened }
             }
             Failure::WrongEpoch { .. } => Failure::WrongEpoch { may_have_happened },
+            Failure::OutOfMemory { .. } => Failure::OutOfMemory { may_have_happened },
             // `last` would claim that nothing has happened.
             _ => {
                 let (acked, wanted) = self.progress();
@@ -427,11 +457,12 @@ impl Op {
             Stage::Write(_) => true,
             Stage::Replicate(replicate) => replicate.has_written,
             // A forwarded command is sent once, so an owner that rejects it does not execute it.
-            Stage::Forward(_) => false,
+            Stage::Forward(_) | Stage::Relay(_) => false,
             Stage::Read(_)
             | Stage::Repair(_)
             | Stage::Seal(_)
             | Stage::ExecuteAndReplicate
+            | Stage::Propose
             | Stage::Parked(_) => false,
         };
         self.is_maybe_written |= writes && may_be_done_all_the_same(refusal);

@@ -1,6 +1,7 @@
 //! Leading: a command runs at the local replica, and its writes go to the other replicas.
 //!
-//! Primary commands run this way at the primary, one at a time. The other replicas accept a
+//! Primary commands run this way at the primary, one at a time, unless the ring makes them changes.
+//! The other replicas accept a
 //! primary's records only from the current primary. Serial execution is free, since the replica
 //! store handles one message at a time. A write that found a newer version also runs this way, at
 //! any owner.
@@ -92,7 +93,13 @@ impl Coordinator {
             self.replicate(&op, id, &records, Some(self.seat), out);
         }
         if tally.is_met() && has_written {
-            self.unconfirmed.written(now, id, &op, tally, out);
+            self.unconfirmed.written(
+                now,
+                id,
+                (op.partition, &op.replicas, Some(op.kept)),
+                tally,
+                out,
+            );
         }
         if tally.is_met() || !(has_written || is_confirmed) {
             return self.end(&op, Ok(reply), out);
@@ -125,7 +132,9 @@ impl Coordinator {
                 let failure = op.refused(refusal);
                 self.park(now, op, Again::Start, failure, out);
             }
-            (Kind::Primary | Kind::Read, _) => self.end(&op, Err(op.refused(refusal)), out),
+            (Kind::Primary | Kind::Read | Kind::Change, _) => {
+                self.end(&op, Err(op.refused(refusal)), out);
+            }
         }
     }
 
@@ -153,7 +162,7 @@ impl Coordinator {
         but: Option<Seat>,
         out: &mut Outbox<Out>,
     ) {
-        let as_primary = op.plan.kind == Kind::Primary;
+        let as_primary = op.plan.kind == Kind::Primary && op.change.is_none();
         for seat in op.replicas.iter().filter(|seat| Some(**seat) != but) {
             let records = records.to_vec();
             let request = Request::Apply { partition: op.partition, records, as_primary };
@@ -174,6 +183,7 @@ pub(super) fn replicate_answer(op: &mut Op, index: u8, response: &Response) -> V
             | Response::Compared { .. }
             | Response::Summarized(_)
             | Response::Lacking { .. }
+            | Response::Voted(_)
             | Response::Forwarded(_)
             | Response::Alive { .. } => false,
         };

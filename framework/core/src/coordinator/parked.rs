@@ -20,7 +20,7 @@ use crate::actor::{Now, Outbox};
 use crate::app::Kind;
 use crate::coordinator::begin::lay_out;
 use crate::coordinator::op::{Again, Client, Op, Parked, Stage};
-use crate::coordinator::{Coordinator, Out};
+use crate::coordinator::{Coordinator, Out, proposers};
 use crate::failure::Failure;
 use crate::id::{RequestId, Seat};
 use crate::peer::Response;
@@ -37,6 +37,8 @@ impl Coordinator {
     pub(super) fn see(&mut self, now: Now, view: View, out: &mut Outbox<Out>) {
         let before = std::mem::replace(&mut self.view, view);
         self.unconfirmed.see(&self.view.health, out);
+        self.contacts.retain(|seat| self.view.health.knows(seat));
+        self.tell_proposers(now, proposers::In::View(self.view.clone()));
         let Some(ring) = self.view.ring.clone() else {
             return;
         };
@@ -81,7 +83,9 @@ impl Coordinator {
             | Stage::Repair(_)
             | Stage::Seal(_)
             | Stage::ExecuteAndReplicate
-            | Stage::Forward(_) => self.keep(id, op),
+            | Stage::Forward(_)
+            | Stage::Propose
+            | Stage::Relay(_) => self.keep(id, op),
         }
     }
 
@@ -105,7 +109,7 @@ impl Coordinator {
             self.counters.parked += 1;
         }
         op.was_parked = true;
-        let id = self.next_id();
+        let id = self.id_for(&op);
         op.pause = (op.pause * 2).clamp(PAUSE_MIN, PAUSE_MAX);
         let at = now.tick + op.pause;
         op.enter(Stage::Parked(Parked { again, failure, at }));
@@ -129,7 +133,9 @@ impl Coordinator {
             return self.time_out(&op, out);
         }
         let ring = self.view.ring.clone().expect("what was begun was begun under a ring");
-        if let Again::Start = again {
+        // A write may take effect again as a change. A primary's command must not.
+        let is_write = op.plan.kind == Kind::Write;
+        if matches!(again, Again::Start) || is_write && self.has_become_change(&op) {
             return self.begin(now, op, &ring, out);
         }
         if let Err(failure) = lay_out(&mut op, &ring) {
@@ -144,7 +150,8 @@ impl Coordinator {
             }
             Again::Replicate { records, reply } => {
                 let is_primary = op.seat(op.primary) == self.seat && !op.is_interrupted;
-                if op.plan.kind == Kind::Primary && !is_primary {
+                let may_lead = is_primary && !self.has_become_change(&op);
+                if op.plan.kind == Kind::Primary && op.change.is_none() && !may_lead {
                     reached(Mark::DeposedUnderWay);
                     let failure = Failure::WrongEpoch { may_have_happened: true };
                     return self.end(&op, Err(failure), out);
@@ -181,7 +188,7 @@ impl Coordinator {
         if let Err(failure) = self.lay_out_anew(&mut op) {
             return self.end(&op, Err(failure), out);
         }
-        if !op.owners().contains(&self.seat) || op.has_fallbacks() {
+        if !op.owners().contains(&self.seat) || op.has_fallbacks() || self.has_become_change(&op) {
             return self.write_again(now, op, out);
         }
         if !self.is_sealed(&op) {
@@ -197,7 +204,7 @@ impl Coordinator {
         if let Err(failure) = self.lay_out_anew(&mut op) {
             return self.end(&op, Err(failure), out);
         }
-        if !self.is_sealed(&op) {
+        if !self.is_sealed(&op) || self.has_become_change(&op) {
             return self.retry(now, op, Again::Start, out);
         }
         let id = self.next_id();

@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use crate::actor::{Now, Outbox};
 use crate::coordinator::op::{Again, Op, Stage};
-use crate::coordinator::{Coordinator, Out, owner, repair, seal};
+use crate::coordinator::{Coordinator, Out, owner, proposers, repair, seal};
 use crate::failure::Failure;
 use crate::id::{RequestId, Seat};
 use crate::peer::{Refusal, Response};
@@ -24,6 +24,8 @@ pub(super) enum Verdict {
     TakeOver,
     /// Restart at once.
     BeginAnew,
+    /// Give a change to another owner than the one at this index, which may have failed so.
+    Pass(u8, Option<Failure>),
     /// Retry later, since a new ring may let it succeed. Report the failure if none does.
     Park(Again, Failure),
 }
@@ -39,6 +41,14 @@ impl Coordinator {
     ) {
         if from != self.seat && switched_on(Mark::LinkThoughtLost) {
             return self.link_lost(now, from, out);
+        }
+        self.contacts.hear(now, from);
+        let is_awaited = self.proposers.awaits(id);
+        if is_awaited || matches!(response, Response::Voted(_)) {
+            if !is_awaited {
+                self.unconfirmed.answered(id, from, &response, out);
+            }
+            return self.tell_proposers(now, proposers::In::Answer { from, id, response });
         }
         if let Response::Alive { .. } = response {
             return self.answer_comes(now, from, id, out);
@@ -66,7 +76,10 @@ impl Coordinator {
             Stage::Write(_) => self.write_answer(now, &mut op, index, response),
             Stage::Replicate(_) => owner::replicate_answer(&mut op, index, &response),
             Stage::Forward(_) => self.forward_answer(now, &mut op, index, id, response, out),
-            Stage::ExecuteAndReplicate | Stage::Parked(_) => Verdict::Wait,
+            Stage::Relay(_) | Stage::Propose | Stage::Parked(_) => {
+                self.relay_answer(now, &mut op, index, response)
+            }
+            Stage::ExecuteAndReplicate => Verdict::Wait,
         };
         self.settle(now, id, op, verdict, out);
     }
@@ -80,6 +93,7 @@ impl Coordinator {
         out: &mut Outbox<Out>,
     ) {
         let Some(mut op) = self.remove(id) else {
+            self.tell_proposers(now, proposers::In::Undelivered { to, id });
             return self.unconfirmed.undelivered(id, to, out);
         };
         let Some(index) = op.index_of(to) else {
@@ -101,7 +115,8 @@ impl Coordinator {
             Stage::Forward(_) => {
                 self.forward_failed(now, &mut op, index, id, may_have_arrived, out)
             }
-            Stage::ExecuteAndReplicate | Stage::Parked(_) => Verdict::Wait,
+            Stage::Relay(_) => Verdict::Pass(index, None),
+            Stage::ExecuteAndReplicate | Stage::Propose | Stage::Parked(_) => Verdict::Wait,
         };
         self.settle(now, id, op, verdict, out);
     }
@@ -109,6 +124,7 @@ impl Coordinator {
     /// Treats every request in flight to `seat` as lost, in id order.
     pub(super) fn link_lost(&mut self, now: Now, seat: Seat, out: &mut Outbox<Out>) {
         self.unconfirmed.link_lost(seat, out);
+        self.tell_proposers(now, proposers::In::LinkLost(seat));
         let waits = |op: &Op| op.index_of(seat).is_some_and(|index| op.waits_for(index));
         let waiting = self.ops.iter().filter(|(_, op)| waits(op));
         let mut ids: Vec<_> = waiting.map(|(id, _)| *id).collect();
@@ -140,6 +156,10 @@ impl Coordinator {
                 self.bound_silence(now, id, &mut op);
                 self.keep(id, op);
             }
+            Verdict::End(Ok(_)) if op.change.is_some_and(|change| change.is_before_read) => {
+                (op.change, op.is_settled) = (None, true);
+                self.retry(now, op, Again::Start, out);
+            }
             Verdict::End(result) => {
                 if result.is_ok() {
                     self.unconfirmed.acknowledged(now, id, &op, out);
@@ -151,6 +171,7 @@ impl Coordinator {
                 reached(Mark::WriteAgain);
                 self.lead_write(now, op, out);
             }
+            Verdict::Pass(index, failure) => self.pass(now, op, (index, failure), out),
             Verdict::TakeOver => self.take_over(now, op, out),
             Verdict::BeginAnew => self.retry(now, op, Again::Start, out),
             Verdict::Park(again, failure) => self.park(now, op, again, failure, out),

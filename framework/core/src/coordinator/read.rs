@@ -9,6 +9,7 @@ use smallvec::SmallVec;
 
 use crate::actor::{Instant, Now, Outbox};
 use crate::app::{Answers, Reconcile, seen};
+use crate::change::ReadVote;
 use crate::coordinator::op::{Again, Op, Read, ReplicaAnswer, Stage};
 use crate::coordinator::repair::{needless, stale_replicas};
 use crate::coordinator::{Coordinator, Out, Verdict};
@@ -31,6 +32,7 @@ impl Coordinator {
             asked: SmallVec::new(),
             answers: SmallVec::new(),
             late_at: None,
+            votes: SmallVec::new(),
         };
         if op.quorums.are_two() {
             reached(Mark::JointRead);
@@ -99,6 +101,9 @@ impl Coordinator {
             command: op.command.clone(),
             stamp: None,
             wants_seen: op.quorums.want_several() || !self.cache_prefixes.is_empty(),
+            // A smaller quorum may miss a change anyway.
+            register: (op.quorums.reach_majority() && !op.is_settled)
+                .then(|| self.register_of(op).1),
         };
         self.send(op.partition, op.seat(index), id, Request::Execute(execute), out);
         read.late_at = self.late_at(now, op, read);
@@ -150,7 +155,7 @@ impl Coordinator {
         response: Response,
         out: &mut Outbox<Out>,
     ) -> Verdict {
-        let Response::Executed { reply, seen } = response else {
+        let Response::Executed { reply, seen, vote } = response else {
             return self.read_failed(now, op, index, id, out);
         };
         let seat = op.seat(index);
@@ -162,8 +167,13 @@ impl Coordinator {
         };
         self.sample(seat, now.tick.since(asked_at));
         read.answers.push(ReplicaAnswer { replica: index, reply, seen });
+        read.votes.push(vote);
         if !read.tally.is_met() && !crate::planted!("first-answer-read") {
             return Verdict::Wait;
+        }
+        if ReadVote::are_in_doubt(read.votes.iter().copied()) {
+            self.counters.settled_reads += 1;
+            return Self::settle_for_read(op);
         }
         let answers = std::mem::take(&mut read.answers);
         self.share_read(op, &answers, out);

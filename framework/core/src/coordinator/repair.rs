@@ -106,6 +106,7 @@ impl Coordinator {
             | Response::Compared { .. }
             | Response::Summarized(_)
             | Response::Lacking { .. }
+            | Response::Voted(_)
             | Response::Forwarded(_)
             | Response::Alive { .. }
             | Response::Refused(_) => failed(op, index),

@@ -82,6 +82,7 @@ impl Coordinator {
             | Response::Compared { .. }
             | Response::Summarized(_)
             | Response::Lacking { .. }
+            | Response::Voted(_)
             | Response::Forwarded(_)
             | Response::Alive { .. } => false,
         };

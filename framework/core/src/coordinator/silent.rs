@@ -137,7 +137,11 @@ impl Coordinator {
                 }
                 Verdict::Wait
             }
-            Stage::ExecuteAndReplicate | Stage::Parked(_) => Verdict::Wait,
+            Stage::Relay(relay) => {
+                let relay = *relay;
+                self.relay_late(now, id, &mut op, relay)
+            }
+            Stage::ExecuteAndReplicate | Stage::Propose | Stage::Parked(_) => Verdict::Wait,
         };
         self.settle(now, id, op, verdict, out);
     }
@@ -170,7 +174,9 @@ impl Coordinator {
                 let may_be_several = !op.plan.writes() || stamp.is_some();
                 may_be_several && self.next_owner(op, *tried).is_some()
             }
-            Stage::ExecuteAndReplicate | Stage::Parked(_) => false,
+            // A relayed change has a time of its own to go on.
+            Stage::Relay(_) => false,
+            Stage::ExecuteAndReplicate | Stage::Propose | Stage::Parked(_) => false,
         }
     }
 }

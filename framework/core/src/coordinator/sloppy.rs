@@ -140,6 +140,8 @@ impl Op {
                 | Stage::Repair(_)
                 | Stage::Seal(_)
                 | Stage::ExecuteAndReplicate
+                | Stage::Propose
+                | Stage::Relay(_)
                 | Stage::Parked(_) => false,
             }
     }

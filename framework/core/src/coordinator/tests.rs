@@ -179,6 +179,7 @@ impl World {
                 Out::Respond { response, .. } => self.responses.push(response),
                 Out::Missed { owner, .. } => self.missed.push(owner),
                 Out::Panicked(panic) => self.panics.push(panic),
+                Out::Task { .. } => unreachable!("changes are tested in the simulator"),
                 Out::Reply { result, .. } => {
                     self.replies.push(result.map(|reply| decode(&reply).unwrap()));
                 }
@@ -203,7 +204,13 @@ impl World {
     /// Asks on behalf of a caller of a peer, the owner `index`.
     fn ask_from(&mut self, index: usize, plan: Plan, note: &Note) {
         let (from, id) = (self.owner(index), RequestId(5));
-        self.tell(In::Forwarded { from, id, ask: sample::ask(plan, note), stamp: None });
+        self.tell(In::Forwarded {
+            from,
+            id,
+            ask: sample::ask(plan, note),
+            stamp: None,
+            change: None,
+        });
     }
 
     fn owner(&self, index: usize) -> Seat {
@@ -264,12 +271,16 @@ fn is_seal(request: &Request) -> bool {
 fn executed(value: u64, stamp: u64) -> Response {
     let mut list = bytes::BytesMut::new();
     seen::note(&mut list, &table_key_of("k"), freshness(stamp));
-    Response::Executed { reply: encode(&Some(value)), seen: list.freeze() }
+    Response::Executed {
+        reply: encode(&Some(value)),
+        seen: list.freeze(),
+        vote: Default::default(),
+    }
 }
 
 /// A replica's answer to a write.
 fn written() -> Response {
-    Response::Executed { reply: encode(&Some(1_u64)), seen: Bytes::new() }
+    Response::Executed { reply: encode(&Some(1_u64)), seen: Bytes::new(), vote: Default::default() }
 }
 
 fn not_met(acked: u8, may_have_happened: bool) -> Result<Option<u64>, Failure> {

@@ -40,6 +40,7 @@ pub(super) struct Unconfirmed {
 struct Unanswered {
     partition: PartitionId,
     by: SmallVec<[Seat; 2]>,
+    is_change: bool,
 }
 
 impl Unconfirmed {
@@ -67,7 +68,7 @@ impl Unconfirmed {
         while self.deadline().is_some_and(|at| at <= now.tick)
             && let Some((_, id)) = self.due.pop_front()
         {
-            let Some(Unanswered { partition, by }) = self.writes.remove(&id) else {
+            let Some(Unanswered { partition, by, .. }) = self.writes.remove(&id) else {
                 continue;
             };
             for owner in by {
@@ -102,7 +103,7 @@ impl Unconfirmed {
         match &op.stage {
             Stage::Write(Write { tally, .. })
             | Stage::Replicate(Replicate { tally, has_written: true, .. }) => {
-                self.written(now, id, op, *tally, out);
+                self.written(now, id, (op.partition, &op.replicas, Some(op.kept)), *tally, out);
             }
             Stage::Replicate(Replicate { has_written: false, .. })
             | Stage::Read(_)
@@ -110,40 +111,44 @@ impl Unconfirmed {
             | Stage::Seal(_)
             | Stage::ExecuteAndReplicate
             | Stage::Forward(_)
+            | Stage::Propose
+            | Stage::Relay(_)
             | Stage::Parked(_) => {}
         }
     }
 
-    /// Records the confirmations missing from the `tally` of an acknowledged write.
+    /// Records the confirmations missing from the `tally` of an acknowledged write to `replicas`. Those
+    /// in `kept` have stored the write, although they do not count. `None` is for a change, which a
+    /// recovering replica does not store.
     pub fn written(
         &mut self,
         now: Now,
         id: RequestId,
-        op: &Op,
+        (partition, replicas, kept): (PartitionId, &[Seat], Option<Replicas>),
         tally: Tally,
         out: &mut Outbox<Out>,
     ) {
-        let seats = |replicas: Replicas| {
-            replicas
+        let seats = |indices: Replicas| {
+            indices
                 .iter()
-                .map(|index| op.seat(index))
+                .map(|index| replicas[usize::from(index)])
                 .filter(|seat| self.doubts_own || *seat != self.seat)
         };
-        for seat in seats(tally.failed().without(op.kept)) {
-            out.push(Out::Missed { partition: op.partition, owner: seat });
+        for seat in seats(tally.failed().without(kept.unwrap_or_default())) {
+            out.push(Out::Missed { partition, owner: seat });
         }
         let is_full = self.writes.len() >= WRITES_MAX;
         let mut by = SmallVec::new();
         for owner in seats(tally.open()) {
             let is_down = owner != self.seat && self.health.state(owner) == PeerState::Down;
             if is_full || is_down {
-                out.push(Out::Missed { partition: op.partition, owner });
+                out.push(Out::Missed { partition, owner });
             } else {
                 by.push(owner);
             }
         }
         if !by.is_empty() {
-            self.writes.insert(id, Unanswered { partition: op.partition, by });
+            self.writes.insert(id, Unanswered { partition, by, is_change: kept.is_none() });
             self.due.push_back((now.tick + CONFIRMED_WITHIN, id));
         }
     }
@@ -158,7 +163,10 @@ impl Unconfirmed {
     ) {
         let is_held = match response {
             // A recovering replica still stores the write.
-            Response::Refused(refusal) => *refusal == Refusal::Recovering,
+            Response::Refused(refusal) => {
+                *refusal == Refusal::Recovering
+                    && self.writes.get(&id).is_some_and(|it| !it.is_change)
+            }
             Response::Superseded { by } => !by.is_fence(),
             Response::Executed { .. } | Response::Applied => true,
             Response::Fetched { .. }
@@ -166,6 +174,7 @@ impl Unconfirmed {
             | Response::Compared { .. }
             | Response::Summarized(_)
             | Response::Lacking { .. }
+            | Response::Voted(_)
             | Response::Forwarded(_)
             | Response::Alive { .. } => false,
         };

@@ -82,6 +82,7 @@ impl Coordinator {
             command: op.command.clone(),
             stamp: Some(stamp),
             wants_seen: op.quorums.want_several(),
+            register: None,
         };
         self.send(op.partition, to, id, Request::Execute(execute), out);
     }
@@ -99,7 +100,7 @@ impl Coordinator {
         };
         let waited = now.tick.since(write.sent_at);
         match response {
-            Response::Executed { reply, seen } => {
+            Response::Executed { reply, seen, .. } => {
                 op.is_maybe_written = true;
                 if write.tally.agree(index) {
                     write.answers.push(ReplicaAnswer { replica: index, reply, seen });
@@ -124,6 +125,7 @@ impl Coordinator {
             | Response::Compared { .. }
             | Response::Summarized(_)
             | Response::Lacking { .. }
+            | Response::Voted(_)
             | Response::Forwarded(_)
             | Response::Alive { .. } => {}
         }

@@ -5,7 +5,8 @@
 //! So each of its partitions starts as **recovering** (see [`crate::replica`]) and **recovers**
 //! from the other owners, page by page, in the background. A future owner **joins** a partition by
 //! copying from the current owners. A new primary **leads** only after it has copied the writes
-//! that its predecessor acknowledged.
+//! that its predecessor acknowledged, and so does a proposer of [changes](crate::change) with each
+//! new ballot.
 //!
 //! # How much is enough
 //!
@@ -321,6 +322,10 @@ impl Actor for IncomingHandoff {
         match input {
             In::Ring(ring) => self.set_ring(now, ring, out),
             In::Wants { partition, wants } => self.set_wants(now, partition, wants, out),
+            In::CopyAnew(partition) => {
+                self.pages.forget(partition);
+                self.works.entry(partition).and_modify(Work::forget_copies);
+            }
             In::Answer { from, id, response } => self.answer(now, from, id, response, out),
             In::Merged { id, news } => self.merged(now, id, news, out),
             In::Undelivered { id } => self.give_up(now, id, RETRY_PAUSE, None, out),

@@ -80,6 +80,18 @@ impl Quorums {
         self.owners.wanted
     }
 
+    /// Whether the owners' quorum is at least a majority.
+    #[must_use]
+    pub fn reach_majority(&self) -> bool {
+        self.owners.wanted > self.owners.of.count() / 2
+    }
+
+    /// Whether the quorum of some layout is more than a majority.
+    #[must_use]
+    pub fn exceed_majority(&self) -> bool {
+        [self.owners, self.targets].iter().any(|it| it.wanted > it.of.count() / 2 + 1)
+    }
+
     /// Whether one answer may have to be compared with another.
     #[must_use]
     pub fn want_several(&self) -> bool {

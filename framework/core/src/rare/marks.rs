@@ -42,6 +42,19 @@ macro_rules! marks {
 marks! {
     /// A rare branch.
     reached {
+        // Changes.
+        ProposerOutbid "proposer-outbid" "A proposer meets a higher ballot, and gives up its own.";
+        UndecidedFinished "undecided-finished" "A new proposer finishes a batch that another has left.";
+        UndecidedDropped "undecided-dropped" "An acceptor drops a batch without knowing its fate.";
+        AcceptorBehind "acceptor-behind" "An acceptor is sent the records of the batch before.";
+        BatchWithdrawn "batch-withdrawn" "A batch that too few accept is replaced by an empty one.";
+        ChangeRanBefore "change-ran-before" "A change is answered from its receipt.";
+        ChangeRunAgain "change-run-again" "A check brings a newer record, and a change runs again.";
+        ChangeDetours "change-detours" "A change is handed to an owner that is not the primary.";
+        ChangeHoldsFence "change-holds-fence" "An undecided change holds back a collection.";
+        ExpiryWaits "expiry-waits" "A change waits until a majority of clocks has passed an expiry.";
+        ScanWaits "scan-waits" "A change that scans waits for a copy, or for the next batch.";
+        ReadSettles "read-settles" "A read meets an undecided change, and has a batch decided first.";
         // Coordinators.
         AdmissionFull "admission-full" "A command is refused for want of room.";
         SpareRead "spare-read" "A read turns to a spare replica because one is late.";

@@ -48,6 +48,8 @@ pub struct Reconfigurator {
     seat: Seat,
     founding: ClusterId,
     ring: Settings,
+    /// The namespaces that are agreed if this node founds the cluster.
+    agreed: BTreeSet<String>,
     settings: policy::Settings,
     voter: Voter,
     proposer: Proposer,
@@ -88,13 +90,15 @@ impl Reconfigurator {
     /// Creates the reconfigurator of the node that `settings` describes.
     #[must_use]
     pub fn new(settings: ControlSettings) -> Self {
-        let ControlSettings { me, founding, ring, policy, wire, shards, kept, .. } = settings;
+        let ControlSettings { me, founding, ring, agreed, policy, wire, shards, kept, .. } =
+            settings;
         let seat = me.seat();
         let known = PeerStatuses::new(NodeStatus::new(me.clone(), wire));
         Self {
             seat,
             founding,
             ring,
+            agreed,
             settings: policy,
             voter: Voter::new(seat, me.vote, kept),
             proposer: Proposer::new(seat, start_of(founding, me.id)),

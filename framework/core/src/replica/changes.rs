@@ -2,9 +2,11 @@
 
 use bytes::Bytes;
 
+use crate::change::Registers;
 use crate::peer::{Entry, Refusal};
 use crate::rare::{Mark, reached};
-use crate::record::RecordRef;
+use crate::record::{Freshness, Record, RecordRef};
+use crate::replica::accept::Acceptor;
 use crate::replica::{ReplicaStore, Watermark, Watermarks, replaces};
 use crate::storage::{Change, PersistedPlace};
 
@@ -27,6 +29,7 @@ impl ReplicaStore {
             self.table.put(key, record);
         } else {
             self.collector.marks = record.value.and_then(Watermarks::decode).unwrap_or_default();
+            self.acceptor.registers = record.value.map(Registers::decode).unwrap_or_default();
         }
     }
 
@@ -48,16 +51,31 @@ impl ReplicaStore {
         }
     }
 
-    /// Moves the changes since the last call to `into`.
-    pub fn take_changes(&mut self, into: &mut Vec<Change>) {
+    /// Moves the changes since the last call to `into`. Returns whether they must be synced: other
+    /// owners remove tombstones when they learn of this replica's watermarks.
+    pub fn take_changes(&mut self, into: &mut Vec<Change>) -> bool {
+        if self.acceptor.is_dirty {
+            self.note_marks_and_registers();
+        }
         let Some(changes) = &mut self.changes else {
-            return;
+            return false;
         };
         into.append(changes);
         let place = self.place.persisted();
         if place != self.persisted {
             self.persisted = place;
             into.push(Change::Place(self.partition, place));
+        }
+        std::mem::take(&mut self.collector.is_unsynced)
+    }
+
+    /// Tracks the record under [`Watermarks::KEY`].
+    pub(super) fn note_marks_and_registers(&mut self) {
+        self.acceptor.is_dirty = false;
+        if self.changes.is_some() {
+            let value = self.acceptor.registers.encode(self.collector.marks.encode().into());
+            let record = Record { freshness: Freshness::NONE, value: Some(value.into()) };
+            self.note(|| Entry { key: Bytes::from_static(Watermarks::KEY), record });
         }
     }
 
@@ -72,6 +90,7 @@ impl ReplicaStore {
     pub(super) fn clear(&mut self) {
         self.collector.marks = Watermarks::NONE;
         self.hints.since = None;
+        self.acceptor = Acceptor::default();
         self.table.clear();
         self.changes.iter_mut().for_each(|it| it.push(Change::Cleared(self.partition)));
     }
@@ -84,13 +103,7 @@ impl ReplicaStore {
         records: &[Entry],
         obsolete: Watermark,
     ) -> Result<usize, Refusal> {
-        if !records
-            .iter()
-            .all(|entry| entry.record.freshness.is_credible() && entry.key != Watermarks::KEY)
-        {
-            reached(Mark::NotCredible);
-            return Err(Refusal::BadCommand);
-        }
+        check_credible(records)?;
         let mut news = 0;
         for entry in records {
             let freshness = entry.record.freshness;
@@ -123,4 +136,13 @@ impl ReplicaStore {
             changes.push(Change::Record { partition, key, record });
         }
     }
+}
+
+/// Refuses records that no correct node writes.
+pub(super) fn check_credible(records: &[Entry]) -> Result<(), Refusal> {
+    if records.iter().all(|it| it.record.freshness.is_credible() && it.key != Watermarks::KEY) {
+        return Ok(());
+    }
+    reached(Mark::NotCredible);
+    Err(Refusal::BadCommand)
 }

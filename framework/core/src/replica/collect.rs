@@ -23,6 +23,10 @@
 //!   the pages of a complete source lack, and serves no read until then.
 //! - A command touches a value that it read before the delete. The touch does nothing.
 //!
+//! An undecided [change](crate::change) may still bring a record below the fence. So an owner that
+//! has accepted one neither adopts that fence nor becomes complete until the change is decided. If it
+//! drops the change without learning its fate, it waits until it has pulled from all others again.
+//!
 //! Owners that have caught up never remove a live record because another one lacks it.
 
 use std::collections::BTreeMap;
@@ -35,7 +39,7 @@ use crate::actor::{Instant, Now, Outbox};
 use crate::id::Seat;
 use crate::peer::{Entry, Refusal};
 use crate::rare::{Mark, reached};
-use crate::record::{Freshness, Record, RecordRef};
+use crate::record::RecordRef;
 use crate::replica::{Origin, Out, PageSource, ReplicaStore, Watermark, Watermarks};
 
 /// The number of tombstones examined in one step of a removal, and the pause between steps.
@@ -51,6 +55,12 @@ pub(super) struct Collector {
     pub marks: Watermarks,
     /// The number of tombstones removed.
     pub removed: u64,
+    /// Whether the watermarks have changed since the last order to persist.
+    pub is_unsynced: bool,
+    /// The fence that undecided changes hold back, if they hold back anything.
+    held_back: Option<Watermark>,
+    /// Whether the replica has dropped an undecided change since its last pulls.
+    is_in_doubt: bool,
     /// The grace period; `None` if this replica starts no collection.
     grace: Option<Duration>,
     /// Covers every tombstone that the table has held.
@@ -169,8 +179,41 @@ impl ReplicaStore {
     /// Adopts the watermarks of another owner that hold for the whole partition.
     pub(super) fn learn(&mut self, now: Now, theirs: Watermarks, out: &mut Outbox<Out>) {
         let own = self.collector.marks;
-        let (fence, collected) = (own.fence.max(theirs.fence), own.collected.max(theirs.collected));
+        let collected = own.collected.max(theirs.collected);
+        let is_adopted = theirs.fence > own.fence && !self.holds_back(theirs.fence);
+        let fence = if is_adopted { theirs.fence } else { own.fence.max(collected) };
         self.set_marks(now, Watermarks { fence, collected, ..own }, out);
+    }
+
+    /// Whether an undecided change may bring a record below `fence`. If so, notes that it waits.
+    fn holds_back(&mut self, fence: Watermark) -> bool {
+        let holds = self.collector.is_in_doubt || self.acceptor.has_undecided_below(fence);
+        let holds = holds && self.place.has_caught_up();
+        if holds {
+            reached(Mark::ChangeHoldsFence);
+            self.collector.held_back = self.collector.held_back.max(Some(fence));
+        }
+        holds
+    }
+
+    /// Notes that an undecided change was dropped. If it was decided, the next pulls bring it.
+    pub(super) fn doubt_collection(&mut self) {
+        self.collector.is_in_doubt = true;
+        self.collector.pulled.clear();
+        self.pulls.clear();
+    }
+
+    /// Goes on with what undecided changes have held back, as far as they no longer do.
+    pub(super) fn resume_collection(&mut self, now: Now, out: &mut Outbox<Out>) {
+        if self.collector.is_in_doubt
+            && let Some(mut others) = self.place.other_settled_owners()
+        {
+            let pulled = &self.collector.pulled;
+            self.collector.is_in_doubt = !others.all(|owner| pulled.contains_key(&owner));
+        }
+        if let Some(fence) = self.collector.held_back.take() {
+            self.raise_fence(now, fence, out);
+        }
     }
 
     /// Notes a completed pull from `owner`, which had the watermarks `theirs` at its start.
@@ -182,6 +225,7 @@ impl ReplicaStore {
         out: &mut Outbox<Out>,
     ) {
         self.collector.pulled.insert(owner, theirs);
+        self.resume_collection(now, out);
         self.advance(now, out);
     }
 
@@ -211,6 +255,9 @@ impl ReplicaStore {
         source: &PageSource,
         out: &mut Outbox<Out>,
     ) -> Result<usize, Refusal> {
+        for (n, register) in source.marks.iter().flat_map(|marks| &marks.registers) {
+            self.adopt(now, *n, register, out)?;
+        }
         if source.is_recovering {
             return self.merge(records, self.collector.marks.collected);
         }
@@ -257,10 +304,13 @@ impl ReplicaStore {
 
     /// Raises the watermarks as far as the completed pulls prove.
     fn advance(&mut self, now: Now, out: &mut Outbox<Out>) {
+        let own = self.collector.marks;
+        if own.complete < own.fence && self.holds_back(own.fence) {
+            return;
+        }
         let Some(others) = self.place.other_settled_owners() else {
             return;
         };
-        let own = self.collector.marks;
         let (mut fenced, mut complete) = (own.fence, own.fence);
         for owner in others {
             let theirs = self.collector.pulled.get(&owner).copied().unwrap_or_default();
@@ -283,8 +333,8 @@ impl ReplicaStore {
         if before == marks {
             return;
         }
-        let record = || Record { freshness: Freshness::NONE, value: Some(marks.encode()) };
-        self.note(|| Entry { key: Bytes::from_static(Watermarks::KEY), record: record() });
+        self.collector.is_unsynced = true;
+        self.note_marks_and_registers();
         out.push(Out::WatermarksMoved);
         if before.collected != marks.collected {
             self.remove_tombstones(now, b"");

@@ -8,13 +8,23 @@ use crate::actor::{Now, Outbox};
 use crate::app::{AppPanic, Effects, Grant, Records, seen};
 use crate::id::AppId;
 use crate::panic::text_of;
-use crate::peer::{Execute, Refusal, Response};
+use crate::peer::{Entry, Execute, Refusal, Response};
 use crate::rare::{Mark, reached};
 use crate::record::Version;
 use crate::replica::page::Page;
 use crate::replica::{
     CacheMiss, ExecutedAndReplicated, NotDone, Out, ReplicaStore, Room, Watermark,
 };
+
+/// A command to run, and its terms.
+pub(super) struct Run<'a> {
+    pub app: AppId,
+    pub command: &'a Bytes,
+    pub grant: Grant,
+    pub wants_seen: bool,
+    /// See [`Records::pending`].
+    pub pending: &'a [Entry],
+}
 
 impl ReplicaStore {
     pub(super) fn execute(
@@ -37,7 +47,11 @@ impl ReplicaStore {
             }
             None => Grant::Read,
         };
-        let reply = self.run(now, execute.app, &execute.command, grant, execute.wants_seen, out)?;
+        let Execute { app, ref command, wants_seen, register, .. } = *execute;
+        let register = register.filter(|_| grant == Grant::Read);
+        let undecided = register.and_then(|n| self.acceptor.registers.get(n)?.undecided.clone());
+        let pending = undecided.as_ref().map_or(&[][..], |batch| &batch.writes);
+        let reply = self.run(now, Run { app, command, grant, wants_seen, pending }, out)?;
         let counts = match execute.stamp {
             Some(stamp) if !self.effects.has_looked.get() => self.place.counts_for(stamp.epoch),
             Some(_) | None => self.place.counts(),
@@ -48,7 +62,9 @@ impl ReplicaStore {
         }
         self.store_writes()?;
         let seen = self.effects.take_seen();
-        Ok(self.answer_if(counts, Response::Executed { reply, seen }))
+        let is_undecided = self.effects.has_met_pending.get();
+        let vote = register.map(|n| self.acceptor.read_vote(n, is_undecided)).unwrap_or_default();
+        Ok(self.answer_if(counts, Response::Executed { reply, seen, vote }))
     }
 
     /// Stores the writes of the command that has just run. Returns how many of them were new.
@@ -75,7 +91,8 @@ impl ReplicaStore {
         } else {
             Grant::WriteBehind(stamp)
         };
-        let reply = self.run(now, app, command, grant, as_primary, out)?;
+        let reply =
+            self.run(now, Run { app, command, grant, wants_seen: as_primary, pending: &[] }, out)?;
         // The write is below the fence. The coordinator learns that when it sends it to all owners.
         if self.effects.superseded.is_some() {
             return Err(Refusal::NotReady.into());
@@ -93,10 +110,7 @@ impl ReplicaStore {
     pub(super) fn run(
         &mut self,
         now: Now,
-        app: AppId,
-        command: &Bytes,
-        grant: Grant,
-        wants_seen: bool,
+        Run { app, command, grant, wants_seen, pending }: Run<'_>,
         out: &mut Outbox<Out>,
     ) -> Result<Bytes, NotDone> {
         self.effects.clear();
@@ -114,6 +128,7 @@ impl ReplicaStore {
             wall: now.wall,
             epoch,
             marks,
+            pending,
         };
         let outcome = catch_unwind(AssertUnwindSafe(|| handler.execute(&mut records, command)));
         if let Some(miss) = self.effects.miss.get_mut().take() {
@@ -141,7 +156,7 @@ impl ReplicaStore {
     }
 
     /// Resets an app's own state after a command that must run again.
-    fn abandon(&mut self, app: AppId, miss: CacheMiss) -> NotDone {
+    pub(super) fn abandon(&mut self, app: AppId, miss: CacheMiss) -> NotDone {
         self.apps.renew(app, &self.spare_apps);
         NotDone::Missed(miss)
     }

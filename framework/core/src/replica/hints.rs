@@ -17,10 +17,12 @@ use std::time::Duration;
 
 use crate::actor::{Instant, Now, Outbox};
 use crate::app::Grant;
+use crate::change::ReadVote;
 use crate::hlc::Stamp;
 use crate::peer::{Execute, Refusal, Request, Response, Summarized};
 use crate::rare::{Mark, reached};
 use crate::record::Version;
+use crate::replica::execute::Run;
 use crate::replica::{NotDone, Out, ReplicaStore, Room, Summary, Watermark, Watermarks};
 
 /// One replica's state as a fallback.
@@ -88,8 +90,9 @@ impl ReplicaStore {
         }
         // Any fence of an earlier layout may have been raised without this node.
         self.agree_to(Watermark { epoch: self.place.layout_epoch(), stamp: Stamp::ZERO });
-        let reply =
-            self.run(now, execute.app, &execute.command, Grant::Write(stamp), false, out)?;
+        let (app, command, grant) = (execute.app, &execute.command, Grant::Write(stamp));
+        let run = Run { app, command, grant, wants_seen: false, pending: &[] };
+        let reply = self.run(now, run, out)?;
         if self.effects.has_looked.get() {
             return Err(Refusal::BadCommand.into());
         }
@@ -102,7 +105,7 @@ impl ReplicaStore {
             self.hints.since.get_or_insert(now.tick);
             out.push(Out::Hinted);
         }
-        Ok(Response::Executed { reply, seen: self.effects.take_seen() })
+        Ok(Response::Executed { reply, seen: self.effects.take_seen(), vote: ReadVote::default() })
     }
 
     fn answer_poll(&mut self, fence: Watermark) -> Response {

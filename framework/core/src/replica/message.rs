@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::app::AppPanic;
+use crate::change::{Task, TaskResult};
 use crate::hlc::Stamp;
 use crate::id::{AppId, Epoch, NodeId, RequestId, Seat};
 use crate::peer::{Entry, PageMarks, Refusal, Request, Response};
@@ -52,6 +53,15 @@ pub enum In {
         /// Whether only the primary may run it, once it holds the writes that its predecessors
         /// acknowledged. If not, any owner may.
         as_primary: bool,
+    },
+    /// The local proposer has a task for this replica.
+    Task {
+        /// The request's id, for the answer.
+        id: RequestId,
+        /// The replica count of the proposer's register.
+        n: u8,
+        /// The task.
+        task: Task,
     },
     /// Build a request to a peer from this replica's records.
     TransferRequest {
@@ -180,6 +190,20 @@ pub enum Out {
         /// The app's reply and the records that the other replicas need.
         outcome: Result<ExecutedAndReplicated, Refusal>,
     },
+    /// The outcome of [`In::Task`].
+    TaskDone {
+        /// The request's id.
+        id: RequestId,
+        /// The result.
+        result: Result<Box<TaskResult>, Refusal>,
+    },
+    /// A batch stays undecided, so another one must be decided after it.
+    Unsettled {
+        /// The replica count of its register.
+        n: u8,
+    },
+    /// What this replica has copied so far does not count for the data that it wants next.
+    CopyAnew,
     /// A peer asked for pages of this partition because it is recovering.
     PeerIsRecovering {
         /// Which peer.

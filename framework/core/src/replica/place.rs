@@ -336,6 +336,36 @@ impl ReplicaPlace {
         }
     }
 
+    /// Whether it holds what earlier proposers, or primaries, have decided for the replica count `n`.
+    pub fn leads(&self, n: u8) -> bool {
+        self.leads.contains(n)
+    }
+
+    /// Notes that this node has a new ballot for `n`, and must copy what others have decided.
+    pub fn lead_anew(&mut self, n: u8) {
+        self.leads = self.leads.without(ReplicaCounts::only(n));
+        self.to_lead = self.to_lead.and(ReplicaCounts::only(n));
+    }
+
+    /// Notes that other nodes may have led.
+    pub fn stop_leading(&mut self) {
+        self.leads = ReplicaCounts::NONE;
+    }
+
+    /// Whether it is among the first `n` owners or targets.
+    pub fn is_among(&self, n: u8) -> bool {
+        self.ring.as_ref().is_some_and(|ring| {
+            let targets = ring.targets(self.partition, n.min(ring.target_replicas()));
+            let owners = ring.owners(self.partition, n.min(ring.replicas()));
+            owners.iter().chain(targets.unwrap_or_default()).any(|seat| *seat == self.seat)
+        })
+    }
+
+    /// Whether the partition does not move, and the replica has caught up for the replica count `n`.
+    pub fn is_settled_for(&self, n: u8) -> bool {
+        self.settled_owners().is_some() && self.caught_up.contains(n)
+    }
+
     /// Whether the replica may run a command that is replicated to `n` owners. A primary command
     /// requires it to lead. If it may lead but does not yet, it calls `begins` to start the copy.
     pub fn check_lead(

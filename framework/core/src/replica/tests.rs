@@ -132,6 +132,7 @@ fn execute(note: &Note, stamp: Option<u64>) -> Request {
         command: encode(note),
         stamp: stamp.map(version),
         wants_seen: true,
+        register: None,
     })
 }
 

@@ -72,7 +72,10 @@ impl Watermarks {
     pub const NONE: Self =
         Self { fence: Watermark::NONE, complete: Watermark::NONE, collected: Watermark::NONE };
     /// The table key under which they are persisted. The key of a record begins with an app's id.
+    /// The replica's [registers](crate::change::Registers) follow them in the same value.
     pub const KEY: &[u8] = b"";
+    /// The length of their encoding.
+    pub const BYTES: usize = 48;
 
     /// A write below this is obsolete if the replica has no record of its key.
     #[must_use]

@@ -1,5 +1,7 @@
 //! How a ring is made: the partitions are placed on the members.
 
+use std::collections::BTreeSet;
+
 use crate::actor::Wall;
 use crate::id::Epoch;
 use crate::key::Partitions;
@@ -48,6 +50,7 @@ impl Ring {
             target: None,
             layout_epochs: vec![epoch; partitions.count() as usize],
             is_held: false,
+            agreed: BTreeSet::new(),
             reason: Reason::Founded,
             decided_at: Wall::default(),
         };

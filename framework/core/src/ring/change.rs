@@ -42,6 +42,8 @@ pub enum Reason {
     Held,
     /// An operator recovered the cluster without its lost voters.
     Recovered,
+    /// An operator changed the consistency of a namespace.
+    Consistency,
 }
 
 impl Reason {
@@ -57,6 +59,7 @@ impl Reason {
             Self::Primacy => "primacy",
             Self::Held => "held",
             Self::Recovered => "recovered",
+            Self::Consistency => "consistency",
         }
     }
 
@@ -72,6 +75,7 @@ impl Reason {
             Self::Primacy => "other primaries",
             Self::Held => "changes are held, or not",
             Self::Recovered => "goes on without the lost",
+            Self::Consistency => "a namespace has another consistency",
         }
     }
 }
@@ -189,6 +193,21 @@ impl Ring {
         self.succeed(now, Parts { is_held, reason: Reason::Held, ..self.to_parts() })
     }
 
+    /// This first ring, with the namespaces `agreed`.
+    #[must_use]
+    pub fn founded_with(self, agreed: BTreeSet<String>) -> Self {
+        Self::of(Parts { agreed, ..self.parts })
+    }
+
+    /// The ring in which exactly the namespaces `agreed` are agreed. Every partition gets a new layout
+    /// epoch, so that no command of the earlier consistency is acknowledged after one of the later.
+    #[must_use]
+    pub fn agree_on(&self, now: Wall, agreed: BTreeSet<String>) -> Self {
+        // Without an agreed namespace, older nodes may read the ring. They know no such reason.
+        let reason = if agreed.is_empty() { Reason::Held } else { Reason::Consistency };
+        self.succeed(now, Parts { agreed, reason, ..self.to_parts() })
+    }
+
     /// The settled ring without the members `gone`, which hand nothing over. A move is abandoned.
     ///
     /// Every other owner keeps its partitions. New owners take the free places, and recover from
@@ -285,6 +304,7 @@ impl Ring {
         let targets = next.targets(partition, next.target_replicas());
         let is_primary_same = |n| self.primary(partition, n) == next.primary(partition, n);
         self.owners(partition, self.replicas()) != owners
+            || self.parts.agreed != next.parts.agreed
             || self.targets(partition, self.target_replicas()) != targets
             || !(1..=n).all(is_primary_same)
             || !crate::planted!("same-layout-for-another-node")

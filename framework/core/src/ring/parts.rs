@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::actor::Wall;
-use crate::id::{ClusterId, Epoch, Seat};
+use crate::id::{ClusterId, Epoch, NamespaceId, Seat, check_name};
 use crate::key::Partitions;
 use crate::ring::blueprint::check_seats;
 use crate::ring::{Layout, Member, Reason, Ring, RingError, Strategy};
@@ -37,6 +37,8 @@ pub struct Parts {
     pub layout_epochs: Vec<Epoch>,
     /// Whether an operator has paused changes.
     pub is_held: bool,
+    /// The names of the agreed namespaces.
+    pub agreed: BTreeSet<String>,
     /// Why this ring was created.
     pub reason: Reason,
     /// When it was proposed, on its proposer's clock.
@@ -64,7 +66,9 @@ impl Ring {
         let places = parts.members.iter().enumerate().map(|(at, member)| (member.seat(), at));
         let mut places: Vec<_> = places.collect();
         places.sort_unstable();
-        Self { fingerprint: parts.fingerprint(), places, parts }
+        let mut agreed: Vec<_> = parts.agreed.iter().map(|name| NamespaceId::of(name)).collect();
+        agreed.sort_unstable();
+        Self { fingerprint: parts.fingerprint(), agreed, places, parts }
     }
 }
 
@@ -82,6 +86,9 @@ impl Parts {
         if !self.partitions.is_power_of_two() && !takes_any {
             let (partitions, strategy) = (self.partitions.count(), self.strategy);
             return Err(RingError::NotAPowerOfTwo { partitions, strategy });
+        }
+        if self.agreed.iter().any(|name| check_name(name).is_err()) {
+            return malformed("an agreed namespace has an invalid name");
         }
         if self.epoch == Epoch::NONE {
             return malformed("it has no epoch");
@@ -143,6 +150,7 @@ impl Parts {
                 say(&u64::to_le_bytes(number));
             }
         }
+        self.agreed.iter().for_each(|name| say(name.as_bytes()));
         hash.digest()
     }
 }

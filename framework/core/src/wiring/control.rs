@@ -1,5 +1,6 @@
 //! Membership and ring view of a node, as one actor.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::actor::{Actor, Instant, Now, Outbox};
@@ -12,7 +13,7 @@ use crate::reconfiguration::paxos;
 use crate::reconfiguration::policy::{self, Change, Order, OrderRefused, Plan};
 use crate::reconfiguration::reconfigurator::{self, NoRing, Reconfigurator};
 use crate::ring::{Member, Ring};
-use crate::view::View;
+use crate::view::{Health, View};
 
 /// The inputs of a node's control actor.
 #[derive(Debug)]
@@ -118,6 +119,8 @@ pub struct ControlSettings {
     pub membership: membership::Settings,
     /// The settings for a newly founded ring.
     pub ring: reconfigurator::Settings,
+    /// The namespaces that are agreed in a new cluster, if every founder speaks a wire with changes.
+    pub agreed: BTreeSet<String>,
     /// When the ring changes.
     pub policy: policy::Settings,
     /// The newest wire protocol version that this node supports.
@@ -136,6 +139,8 @@ pub struct Control {
     keeps_records: bool,
     /// The ring published to the shards.
     told: Option<Arc<Ring>>,
+    /// Whether a member speaks no wire version with changes.
+    has_old_wire: bool,
     from_membership: Outbox<membership::Out>,
     from_reconfigurator: Outbox<reconfigurator::Out>,
 }
@@ -149,6 +154,7 @@ impl Control {
             membership,
             keeps_records: false,
             told: None,
+            has_old_wire: false,
             reconfigurator: Reconfigurator::new(settings),
             view: View::default(),
             from_membership: Outbox::new(),
@@ -245,8 +251,9 @@ impl Control {
         }
     }
 
-    /// Delivers messages between the two inner actors until none are left.
-    fn route(&mut self, now: Now, out: &mut Outbox<ControlOut>) {
+    /// Delivers messages between the two inner actors until none are left. `is_status` is whether a
+    /// peer's status has arrived.
+    fn route(&mut self, now: Now, is_status: bool, out: &mut Outbox<ControlOut>) {
         let mut has_changed = false;
         loop {
             if let Some(order) = self.from_reconfigurator.pop() {
@@ -264,9 +271,17 @@ impl Control {
             has_changed = true;
             self.told.clone_from(&self.view.ring);
         }
+        if has_changed || is_status {
+            let known = self.reconfigurator.known();
+            let is_old = self.view.ring.iter().any(|it| known.with_old_wire(it).next().is_some());
+            has_changed |= is_old != std::mem::replace(&mut self.has_old_wire, is_old);
+        }
         if has_changed {
-            let ring = self.told.clone();
-            out.push(ControlOut::View(View { ring, health: Arc::clone(&self.view.health) }));
+            let health = match self.has_old_wire {
+                true => Arc::new(Health::clone(&self.view.health).with_old_wire()),
+                false => Arc::clone(&self.view.health),
+            };
+            out.push(ControlOut::View(View { ring: self.told.clone(), health }));
         }
     }
 
@@ -328,6 +343,10 @@ impl Actor for Control {
     type Out = ControlOut;
 
     fn handle(&mut self, now: Now, input: ControlIn, out: &mut Outbox<ControlOut>) {
+        let is_status = matches!(
+            input,
+            ControlIn::Peer { message: Message { body: Body::NodeStatus(_), .. }, .. }
+        );
         match input {
             ControlIn::Fact(fact) => {
                 self.tell_membership(now, membership::In::Fact(fact.clone()));
@@ -355,7 +374,7 @@ impl Actor for Control {
                 self.tell_reconfigurator(now, reconfigurator::In::Unkept(is_unkept));
             }
         }
-        self.route(now, out);
+        self.route(now, is_status, out);
     }
 
     fn deadline(&self) -> Option<Instant> {
@@ -365,6 +384,6 @@ impl Actor for Control {
     fn wake(&mut self, now: Now, out: &mut Outbox<ControlOut>) {
         self.membership.wake(now, &mut self.from_membership);
         self.reconfigurator.wake(now, &mut self.from_reconfigurator);
-        self.route(now, out);
+        self.route(now, false, out);
     }
 }

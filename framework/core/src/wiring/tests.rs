@@ -189,6 +189,8 @@ fn a_node_without_a_ring_says_that_it_is_not_ready() {
         timeout_ms: u32::MAX,
         until: None,
         stamp: None,
+        change: None,
+        namespace: None,
     };
     for asked in [forward, copy(0)] {
         assert_eq!(answer_of(&mut shard, asked), Response::Refused(Refusal::NotReady));
@@ -220,6 +222,7 @@ fn what_a_peer_says_cannot_stop_a_node() {
             command,
             stamp,
             wants_seen: true,
+            register: None,
         })
     };
     let odd = [
@@ -255,6 +258,8 @@ fn forward_until(until: Option<Instant>) -> Request {
         timeout_ms: u32::MAX,
         until,
         stamp: None,
+        change: None,
+        namespace: None,
     }
 }
 

@@ -60,8 +60,8 @@ impl Records<'_> {
     }
 
     fn by_key(&self, after: Bound<&[u8]>, visit: &mut Visit<'_>) {
-        self.effects.has_looked.set(true);
         let prefix = table_key(self.app, b"");
+        self.note_scan(&prefix);
         let start = match after.map(|key| table_key(self.app, key)) {
             Bound::Unbounded => Bound::Included(prefix.clone()),
             bounded => bounded,
@@ -75,9 +75,16 @@ impl Records<'_> {
     }
 
     fn by_slot(&self, prefix: &[u8], from: u64, visit: &mut Visit<'_>) {
-        self.effects.has_looked.set(true);
         let prefix = table_key(self.app, prefix);
+        self.note_scan(&prefix);
         self.table.scan_slots(&prefix, from, &mut |key, record| self.pass(key, record, visit));
+    }
+
+    fn note_scan(&self, prefix: &[u8]) {
+        self.effects.has_looked.set(true);
+        self.effects.has_scanned.set(true);
+        let is_pending = self.pending.iter().any(|entry| entry.key.starts_with(prefix));
+        self.effects.has_met_pending.update(|has_met| has_met || is_pending);
     }
 
     /// Passes a scanned record to `visit` if it is live.

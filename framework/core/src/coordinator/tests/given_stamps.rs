@@ -190,7 +190,7 @@ fn told(stamp: GivenStamp) -> World {
     let mut world = World::primary();
     let (from, id) = (world.owner(3), RequestId(5));
     let ask = sample::ask(Plan::write(3, 2), &set("k", 1));
-    world.tell(In::Forwarded { from, id, ask, stamp: Some(stamp) });
+    world.tell(In::Forwarded { from, id, ask, stamp: Some(stamp), change: None });
     world
 }
 

@@ -92,7 +92,11 @@ fn what_a_target_lacks_it_gets_before_the_reader_is_answered() {
     let mut world = moving();
     world.set_down(&[2]);
     world.ask(Plan::read(3, 2), &get("k"));
-    let nothing = Response::Executed { reply: encode(&None::<u64>), seen: Bytes::new() };
+    let nothing = Response::Executed {
+        reply: encode(&None::<u64>),
+        seen: Bytes::new(),
+        vote: Default::default(),
+    };
     world.answer(3, nothing);
     world.answer(0, executed(5, 10));
     world.answer(1, executed(5, 10));
@@ -127,7 +131,11 @@ fn a_target_that_read_something_fresh_and_lacks_something_old_does_not_reply() {
         for (key, stamp) in keys {
             seen::note(&mut list, &table_key_of(key), freshness(*stamp));
         }
-        Response::Executed { reply: encode(&Some(value)), seen: list.freeze() }
+        Response::Executed {
+            reply: encode(&Some(value)),
+            seen: list.freeze(),
+            vote: Default::default(),
+        }
     };
     world.answer(3, read(1, &[("k", 20)]));
     world.answer(0, read(2, &[("k", 20), ("l", 10)]));

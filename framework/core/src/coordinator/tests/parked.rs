@@ -347,7 +347,7 @@ fn what_one_replica_took_is_not_refused_as_if_nothing_had_happened() {
     let ask = sample::ask(Plan::write(3, 2), &set("k", 1));
     let world = written_in_vain(|world| {
         let from = world.owner(3);
-        world.tell(In::Forwarded { from, id: RequestId(256), ask, stamp: None });
+        world.tell(In::Forwarded { from, id: RequestId(256), ask, stamp: None, change: None });
     });
     let [Response::Forwarded(Err(failure))] = &world.responses[..] else {
         panic!("{:?}", world.responses);

@@ -96,7 +96,11 @@ fn read_of(keys: &[(&str, u64)]) -> Response {
     for (key, stamp) in keys {
         seen::note(&mut list, &table_key_of(key), freshness(*stamp));
     }
-    Response::Executed { reply: encode(&Some(5_u64)), seen: list.freeze() }
+    Response::Executed {
+        reply: encode(&Some(5_u64)),
+        seen: list.freeze(),
+        vote: Default::default(),
+    }
 }
 
 #[test]

@@ -274,7 +274,7 @@ fn a_write_whose_reply_nobody_understands_has_happened_all_the_same() {
     world.ask(Plan::write(3, 2).reconciled_by_app(), &set("k", 1));
     world.answer(0, written());
     let reply = Bytes::from_static(b"\xff");
-    world.answer(1, Response::Executed { reply, seen: Bytes::new() });
+    world.answer(1, Response::Executed { reply, seen: Bytes::new(), vote: Default::default() });
     assert!(world.reply().unwrap().as_ref().unwrap_err().may_have_happened());
 }
 

@@ -20,6 +20,8 @@ pub enum In {
         /// The data needed.
         wants: Wants,
     },
+    /// Only pages that are requested from now on count for what this partition's replica wants.
+    CopyAnew(PartitionId),
     /// An owner's answer to a page request.
     Answer {
         /// Which owner.

@@ -126,6 +126,13 @@ impl Work {
         self.wants = wants;
     }
 
+    /// Starts all passes again.
+    pub fn forget_copies(&mut self) {
+        for other in &mut self.others {
+            (other.source, other.asking) = (Source::Unknown, Asking::new());
+        }
+    }
+
     /// Whether the replica is recovering. If so, its page requests carry the node's id.
     pub fn is_recovering(&self) -> bool {
         self.wants.recover

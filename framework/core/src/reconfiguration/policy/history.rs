@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use crate::id::{NodeName, Seat};
 use crate::reconfiguration::policy::Past;
 use crate::ring::report::Moves;
-use crate::ring::{Member, Ring};
+use crate::ring::{Member, Reason, Ring};
 
 /// The maximum number of rings remembered.
 const PAST_MAX: usize = 64;
@@ -29,7 +29,10 @@ impl History {
         let left = then.iter().filter(|(seat, _)| !now.contains_key(seat));
         self.0.push_back(Past {
             epoch: ring.epoch(),
-            reason: ring.reason(),
+            reason: match before {
+                Some(before) if before.agreed() != ring.agreed() => Reason::Consistency,
+                Some(_) | None => ring.reason(),
+            },
             decided_at: ring.decided_at(),
             joined: joined.map(|(_, name)| name.clone()).collect(),
             left: left.map(|(_, name)| name.clone()).collect(),

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use crate::change;
 use crate::id::{NodeId, Seat};
 use crate::reconfiguration::node_status::{NodeStatus, Wants};
 use crate::ring::{Member, Ring};
@@ -238,6 +239,12 @@ impl PeerStatuses {
         let own = self.own().wire;
         let statuses = ring.members().iter().filter_map(|it| self.status(it.seat()));
         statuses.map(|it| it.wire).all(|wire| wire == own)
+    }
+
+    /// The members of `ring` that have reported a wire version without [changes](crate::change).
+    pub fn with_old_wire<'a>(&'a self, ring: &'a Ring) -> impl Iterator<Item = &'a Member> {
+        let is_old = |status: &NodeStatus| status.wire < change::WIRE_MIN;
+        ring.members().iter().filter(move |it| self.status(it.seat()).is_some_and(is_old))
     }
 
     /// The members of `ring` among `targets` that are not ready: they are unreachable, have a

@@ -3,7 +3,7 @@
 use thiserror::Error;
 
 use crate::actor::Wall;
-use crate::id::{Epoch, NodeName};
+use crate::id::{BadName, Epoch, NodeName};
 use crate::ring::report::{Crowding, Load, Moves};
 use crate::ring::{Reason, RingError};
 
@@ -25,6 +25,13 @@ pub enum Order {
     Recover {
         /// Their names.
         lost: Vec<NodeName>,
+    },
+    /// Make every write in a namespace a [change](crate::change), or stop doing so.
+    SetAgreed {
+        /// The namespace's name.
+        namespace: String,
+        /// Whether it is to be agreed.
+        is_agreed: bool,
     },
 }
 
@@ -87,6 +94,25 @@ pub enum OrderRefused {
          ring apply --remove`. If more nodes are lost, name all of them"
     )]
     NotNeeded,
+    /// A namespace cannot be agreed while these members speak an older wire version.
+    #[error(
+        "nothing was done: {} must speak wire version 4 first; upgrade, and raise links.wire_max \
+         where it is lower",
+        list(.members, 0)
+    )]
+    OldWire {
+        /// Their names.
+        members: Vec<NodeName>,
+    },
+    /// A namespace cannot be agreed while the wire versions of these members are unknown.
+    #[error("nothing was done: {} must be reachable, to tell its wire version", list(.members, 0))]
+    Unreachable {
+        /// Their names.
+        members: Vec<NodeName>,
+    },
+    /// The namespace's name is invalid.
+    #[error(transparent)]
+    BadName(#[from] BadName),
     /// Too few voters responded. The change may still be decided if they received it.
     #[error("too few voters answered: look at the ring before you try again")]
     NotDecided,

@@ -83,7 +83,9 @@ impl Reconfigurator {
         // Others may consider an earlier proposal possibly decided, so each gets its own cluster
         // id.
         let wish = self.proposer.attempts().wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        Ring::found(ClusterId(self.founding.0 ^ wish), now.wall, blueprint)
+        let ring = Ring::found(ClusterId(self.founding.0 ^ wish), now.wall, blueprint)?;
+        let may_agree = self.known.with_old_wire(&ring).next().is_none();
+        Ok(if may_agree { ring.founded_with(self.agreed.clone()) } else { ring })
     }
 
     /// Retries or gives up after an attempt times out. Records which members of an adopted first

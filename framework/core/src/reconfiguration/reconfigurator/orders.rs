@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::actor::{Now, Outbox};
-use crate::id::{CallerId, Epoch, NodeName, Seat};
+use crate::id::{CallerId, Epoch, NodeName, Seat, check_name};
 use crate::reconfiguration::node_status::Wants;
 use crate::reconfiguration::policy::{self, Change, Order, OrderRefused};
 use crate::reconfiguration::reconfigurator::{Out, Reconfigurator};
@@ -38,6 +38,9 @@ impl Reconfigurator {
         let result = match order {
             Order::Apply { epoch, change } => self.apply(now, epoch, &change).map(Arc::new),
             Order::Cancel => self.cancel(now).map(Arc::new),
+            Order::SetAgreed { namespace, is_agreed } => {
+                self.set_agreed(now, namespace, is_agreed).map(Arc::new)
+            }
             Order::Leave => {
                 let result = self.leave(now, out);
                 return out.push(Out::Answer { caller, result });
@@ -114,6 +117,29 @@ impl Reconfigurator {
     fn cancel(&self, now: Now) -> Result<Ring, OrderRefused> {
         let ring = self.known_ring()?;
         if ring.is_moving() { Ok(ring.cancel(now.wall)) } else { Err(OrderRefused::Idle) }
+    }
+
+    fn set_agreed(&self, now: Now, name: String, is_agreed: bool) -> Result<Ring, OrderRefused> {
+        let ring = self.known_ring()?;
+        check_name(&name)?;
+        let mut agreed = ring.agreed().clone();
+        if !if is_agreed { agreed.insert(name) } else { agreed.remove(&name) } {
+            return Err(OrderRefused::Nothing);
+        }
+        // Once a namespace is agreed, no older node is let in.
+        if ring.agreed().is_empty() {
+            let members: Vec<_> =
+                self.known.with_old_wire(ring).map(|it| it.name.clone()).collect();
+            if !members.is_empty() {
+                return Err(OrderRefused::OldWire { members });
+            }
+            let away = ring.members().iter().filter(|it| self.known.present(it.seat()).is_none());
+            let members: Vec<_> = away.map(|it| it.name.clone()).collect();
+            if !members.is_empty() {
+                return Err(OrderRefused::Unreachable { members });
+            }
+        }
+        Ok(ring.agree_on(now.wall, agreed))
     }
 
     fn leave(&mut self, now: Now, out: &mut Outbox<Out>) -> Result<Epoch, OrderRefused> {

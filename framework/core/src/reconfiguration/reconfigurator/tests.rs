@@ -148,6 +148,7 @@ impl Nodes {
             wire: self.wire,
             shards: 1,
             kept: kept.unwrap_or_default(),
+            agreed: Default::default(),
         });
         self.forget_links(here);
         let node = Node { control, id, ring: None, rings: Vec::new(), is_down: false };

@@ -40,7 +40,7 @@ fn what_a_scan_visits_counts_as_read_even_where_it_is_deleted() {
     world.run(&set("a", 5), Some(10));
     world.run(&set("b", 6), Some(11));
     world.run(&Note::Drop("b".into()), Some(12));
-    let Response::Executed { reply, seen } = world.run(&Note::Sum("a".into()), None) else {
+    let Response::Executed { reply, seen, .. } = world.run(&Note::Sum("a".into()), None) else {
         panic!()
     };
     assert_eq!(crate::app::decode(&reply), Ok(Some(5_u64)));

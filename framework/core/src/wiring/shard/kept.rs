@@ -72,10 +72,10 @@ impl Shard {
         said: &mut Outbox<ShardOut>,
         out: &mut Outbox<ShardOut>,
     ) {
-        let mut changes = Vec::new();
+        let (mut changes, mut must_sync) = (Vec::new(), false);
         for partition in self.touched.drain(..) {
             if let Some(store) = &mut self.replicas[usize::from(partition.0)] {
-                store.take_changes(&mut changes);
+                must_sync |= store.take_changes(&mut changes);
                 self.cache.iter_mut().for_each(|cache| cache.count(partition, store));
             }
         }
@@ -86,6 +86,7 @@ impl Shard {
         let answers = self.answers.drain(..).map(Word::Answer);
         let words = said.drain().map(Word::Out).chain(answers);
         let steps = &mut self.steps;
-        valve.pass(changes, words, out, |answer| steps.push_back(Step::Coordinator(answer)));
+        let hear = |answer| steps.push_back(Step::Coordinator(answer));
+        valve.pass((changes, must_sync), words, out, hear);
     }
 }

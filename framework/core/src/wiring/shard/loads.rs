@@ -10,9 +10,9 @@ use bytes::Bytes;
 
 use crate::actor::{Now, Outbox};
 use crate::id::{Epoch, PartitionId};
-use crate::peer::{Refusal, Response};
+use crate::peer::{Refusal, Request, Response};
 use crate::rare::{Mark, reached};
-use crate::replica::{self, CacheMiss, TransferRequest};
+use crate::replica::{self, CacheMiss, Origin, TransferRequest};
 use crate::storage::{Load, Loaded};
 use crate::wiring::ShardOut;
 use crate::wiring::shard::Shard;
@@ -95,7 +95,9 @@ impl Shard {
 
     fn is_awaited(&self, now: Now, input: &replica::In) -> bool {
         match *input {
-            replica::In::ExecuteAndReplicate { id, .. } => self.coordinator.awaits(now, id),
+            replica::In::ExecuteAndReplicate { id, .. } | replica::In::Task { id, .. } => {
+                self.coordinator.awaits(now, id)
+            }
             replica::In::TransferRequest { id, .. } => self.outgoing.awaits(id),
             _ => true,
         }
@@ -105,8 +107,12 @@ impl Shard {
     pub(super) fn overruns_disk(&self, now: Now, input: &replica::In) -> bool {
         self.cache.as_ref().is_some_and(|cache| cache.is_disk_behind(now.tick))
             && match input {
+                // A proposer's own replica must follow what it has begun.
+                replica::In::Request {
+                    from: Origin::Here, request: Request::Change(_), ..
+                } => false,
                 replica::In::Request { request, .. } => request.writes(),
-                replica::In::ExecuteAndReplicate { .. } => true,
+                replica::In::ExecuteAndReplicate { .. } | replica::In::Task { .. } => true,
                 replica::In::TransferRequest { wanted, .. } => {
                     matches!(wanted, TransferRequest::Copy { .. } | TransferRequest::ContinuePull)
                 }
@@ -131,6 +137,7 @@ impl Shard {
                 let outcome = Err(if as_primary { refusal } else { Refusal::NotReady });
                 replica::Out::ExecutedAndReplicated { id, outcome }
             }
+            replica::In::Task { id, .. } => replica::Out::TaskDone { id, result: Err(refusal) },
             replica::In::TransferRequest { id, .. } | replica::In::Merge { id, .. } => {
                 return self.page_undelivered(id);
             }

@@ -78,7 +78,17 @@ impl Shard {
             );
         }
         match request {
-            Request::Forward { app, key, plan, command, timeout_ms, until, stamp } => {
+            Request::Forward {
+                app,
+                key,
+                plan,
+                command,
+                timeout_ms,
+                until,
+                stamp,
+                namespace,
+                change,
+            } => {
                 let until = until.filter(|_| !crate::planted!("begun-too-late"));
                 let left = until.map_or(Duration::MAX, |until| until.since(now.tick));
                 let may_begin = if left.is_zero() {
@@ -93,8 +103,8 @@ impl Shard {
                 }
                 let timeout = Duration::from_millis(timeout_ms.into());
                 let timeout = timeout.min(left).min(FORWARD_TIMEOUT_MAX);
-                let ask = Ask { app, key, plan, command, timeout };
-                let input = coordinator::In::Forwarded { from, id, ask, stamp };
+                let ask = Ask { app, key, plan, namespace, command, timeout };
+                let input = coordinator::In::Forwarded { from, id, ask, stamp, change };
                 self.steps.push_back(Step::Coordinator(input));
             }
             Request::Cancel { .. } => {
@@ -112,6 +122,7 @@ impl Shard {
             | Request::Compare { .. }
             | Request::Offer { .. }
             | Request::Summarize(_)
+            | Request::Change(_)
             | Request::Probe => {
                 if let Request::Compare { asks_back: true, .. } = request {
                     self.look_back(partition, from);
@@ -203,6 +214,7 @@ fn begins_a_page(request: &Request) -> bool {
         | Request::Fetch { .. }
         | Request::Offer { .. }
         | Request::Summarize(_)
+        | Request::Change(_)
         | Request::Forward { .. }
         | Request::Cancel { .. }
         | Request::Probe => false,

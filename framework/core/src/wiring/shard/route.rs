@@ -129,6 +129,10 @@ impl Shard {
                         replica::In::ExecuteAndReplicate { id, app, command, stamp, n, as_primary };
                     self.steps.push_back(Step::Replica(partition, input));
                 }
+                coordinator::Out::Task { id, partition, n, task } => {
+                    self.steps
+                        .push_back(Step::Replica(partition, replica::In::Task { id, n, task }));
+                }
                 coordinator::Out::Send { to, id, request } => self.send(to, id, request, out),
                 coordinator::Out::Respond { to, id, response } => {
                     let epoch = self.epoch();
@@ -187,6 +191,17 @@ impl Shard {
                         }
                         Some(_) | None => self.steps.push_back(Step::Coordinator(input)),
                     }
+                }
+                replica::Out::TaskDone { id, result } => {
+                    self.steps
+                        .push_back(Step::Coordinator(coordinator::In::TaskDone { id, result }));
+                }
+                replica::Out::Unsettled { n } => {
+                    self.steps
+                        .push_back(Step::Coordinator(coordinator::In::Settle { partition, n }));
+                }
+                replica::Out::CopyAnew => {
+                    self.steps.push_back(Step::IncomingHandoff(incoming::In::CopyAnew(partition)));
                 }
                 replica::Out::PeerIsRecovering { peer, node } => {
                     let input = incoming::In::PeerIsRecovering { peer, node, partition };
@@ -265,6 +280,7 @@ impl Shard {
             | Request::Copy { .. }
             | Request::Offer { .. }
             | Request::Summarize(_)
+            | Request::Change(_)
             | Request::Forward { .. }
             | Request::Cancel { .. }
             | Request::Probe => {}
@@ -343,6 +359,7 @@ fn is_about_moves(input: &replica::In) -> bool {
         | replica::In::Drop => true,
         replica::In::Request { .. }
         | replica::In::ExecuteAndReplicate { .. }
+        | replica::In::Task { .. }
         | replica::In::TransferRequest { .. }
         | replica::In::Merge { .. }
         | replica::In::Pulled { .. }

@@ -86,6 +86,7 @@ impl Ticks {
                 app: *app,
                 key: ring.partitions().start(partition),
                 plan: tick.plan,
+                namespace: tick.namespace,
                 command: tick.command.clone(),
                 timeout: tick.every,
             });
@@ -115,7 +116,8 @@ mod tests {
 
     /// The ticks of a node with one app that ticks every second, and the partitions that it leads.
     fn ticks(ring: &Arc<Ring>, seat: Seat) -> (Ticks, usize) {
-        let tick = Tick { every: SECOND, plan: Plan::primary(3, 2), command: "x".into() };
+        let tick =
+            Tick { every: SECOND, plan: Plan::primary(3, 2), command: "x".into(), namespace: None };
         let mut ticks = Ticks::new(seat, vec![(AppId(7), tick)]);
         ticks.set_ring(now(0), ring, ring.partitions().iter());
         let leads = |partition: &PartitionId| ring.primary(*partition, 3) == seat;

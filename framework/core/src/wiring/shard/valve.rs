@@ -15,7 +15,6 @@ use crate::actor::Outbox;
 use crate::coordinator;
 use crate::peer::{Body, Message, Request, Response};
 use crate::reconfiguration::node_status::Report;
-use crate::replica::Watermarks;
 use crate::storage::{Change, Durability, Order};
 use crate::wiring::ShardOut;
 
@@ -77,18 +76,14 @@ impl Valve {
     /// Issues a persist order for `changes`, and releases or queues the messages of the same turn.
     pub fn pass(
         &mut self,
-        changes: Vec<Change>,
+        (changes, must_sync): (Vec<Change>, bool),
         said: impl Iterator<Item = Word>,
         out: &mut Outbox<ShardOut>,
         mut hear: impl FnMut(coordinator::In),
     ) {
         if !changes.is_empty() {
             self.is_unsynced = true;
-            // Other owners remove tombstones when they learn of this replica's watermarks.
-            let is_watermark =
-                |it: &Change| matches!(it, Change::Record { key, .. } if key == Watermarks::KEY);
-            let is_synced =
-                self.durability == Durability::Synced || changes.iter().any(is_watermark);
+            let is_synced = self.durability == Durability::Synced || must_sync;
             self.order(changes, is_synced, out);
             self.changed = self.ordered;
         }
@@ -156,6 +151,7 @@ fn waits_for(word: &Word) -> WaitsFor {
             ..
         }) => match response {
             Response::Forwarded(_) | Response::Refused(_) => WaitsFor::Nothing,
+            Response::Voted(_) if crate::planted!("promise-before-disk") => WaitsFor::Nothing,
             Response::Summarized(_) | Response::Fetched { .. } => WaitsFor::Kept,
             _ if id.is_background() => WaitsFor::Synced,
             _ => WaitsFor::Kept,
@@ -200,7 +196,7 @@ mod tests {
         let (mut out, mut heard) = (Outbox::new(), Vec::new());
         let changes = has_changed.then_some(Change::Cleared(PartitionId(0)));
         let changes = changes.into_iter().collect();
-        valve.pass(changes, words.into_iter(), &mut out, |it| heard.push(it));
+        valve.pass((changes, false), words.into_iter(), &mut out, |it| heard.push(it));
         in_short(&mut out, &heard)
     }
 

@@ -52,6 +52,7 @@ fn settings(kept: paxos::State) -> ControlSettings {
         wire: 2,
         shards: 1,
         kept,
+        agreed: Default::default(),
     }
 }
 

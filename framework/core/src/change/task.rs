@@ -1,0 +1,86 @@
+//! What a proposer asks of the replica on its own node.
+
+use bytes::Bytes;
+
+use crate::actor::Wall;
+use crate::change::{Ballot, Check, Slot};
+use crate::hlc::Stamp;
+use crate::id::AppId;
+use crate::peer::{Entry, Refusal};
+use crate::record::Version;
+
+/// A proposer's request to the local replica.
+#[derive(Debug)]
+pub enum Task {
+    /// Say whether this node is fit to propose. An unfit one must not outbid a proposer that works.
+    Volunteer,
+    /// Run commands, and store nothing.
+    Compute(Job),
+}
+
+/// The result of a [`Task`].
+#[derive(Debug)]
+pub enum TaskResult {
+    /// The node is fit, and has promised this ballot so far.
+    Fit(Ballot),
+    /// Another owner is just starting under its ballot. If each outbid the other at once, neither
+    /// would ever decide a command.
+    Wait,
+    /// The commands have run.
+    Computed(Computed),
+}
+
+/// Commands to run one after the other.
+#[derive(Debug)]
+pub struct Job {
+    /// The last decided slot. The replica must be exactly there.
+    pub previous: Slot,
+    /// The lowest version for the writes.
+    pub version: Version,
+    /// The commands.
+    pub commands: Vec<Command>,
+    /// Records that a check has brought, to be merged first.
+    pub newer: Vec<Entry>,
+    /// Whether an earlier job was not decided, so that the apps' own fields may be ahead.
+    pub is_after_failure: bool,
+}
+
+/// One command of a [`Job`].
+#[derive(Clone, Debug)]
+pub struct Command {
+    /// Its app.
+    pub app: AppId,
+    /// The command, in the app's encoding.
+    pub bytes: Bytes,
+    /// Whether its records may also get plain writes.
+    pub is_mixed: bool,
+}
+
+/// The effects of a [`Job`].
+#[derive(Debug, Default)]
+pub struct Computed {
+    /// The results of the first commands, at least one. The others belong in another batch.
+    pub results: Vec<Ran>,
+    /// The records written, in key order.
+    pub writes: Vec<Entry>,
+    /// The latest stamp used.
+    pub latest: Stamp,
+    /// The reads that a majority must confirm.
+    pub check: Check,
+}
+
+/// The result of one command.
+#[derive(Debug)]
+pub enum Ran {
+    /// It ran.
+    Done {
+        /// The app's reply.
+        reply: Bytes,
+        /// The latest expiry of the records that it took for expired; zero if there is none.
+        expired: Wall,
+    },
+    /// It scans, and the replica has not yet copied what earlier proposers decided.
+    Early,
+    /// It cannot run, and has no effect.
+    Refused(Refusal),
+}

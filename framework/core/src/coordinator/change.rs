@@ -1,0 +1,251 @@
+//! A command that is a [change](crate::change): its ticket, its time at the local proposer, and its
+//! end. `relay.rs` chooses the proposer.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::actor::{Actor, Now, Outbox};
+use crate::app::{Kind, Plan};
+use crate::change::{Command, Relayed, Ticket};
+use crate::coordinator::op::{Again, Client, Op, Stage};
+use crate::coordinator::proposers::{self, Outcome, RegisterId, Waiting};
+use crate::coordinator::{Ask, Coordinator, Handed, Out, Verdict};
+use crate::failure::Failure;
+use crate::id::{AppId, CallerId, NamespaceId, NodeId, PartitionId, RequestId, Seat};
+use crate::quorum::{Need, Replicas, Tally};
+use crate::rare::{Mark, reached};
+use crate::ring::Ring;
+
+/// How long an acceptor's own wish for a decision is pursued.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The state of a command that is a change, or of a read that waits for one.
+#[derive(Clone, Copy, Debug)]
+pub struct Change {
+    pub relayed: Relayed,
+    /// The owners that could not get it decided in this attempt.
+    pub tried: Replicas,
+    /// Whether a read of this node follows.
+    pub is_before_read: bool,
+    /// The first owner that was given up as late, and the id of that request. Later requests have the
+    /// same id, so that its answer still counts.
+    pub late: Option<(Seat, RequestId)>,
+    /// Whether it has run, and only the late owner may still have its reply.
+    pub has_run: bool,
+}
+
+impl From<Relayed> for Change {
+    fn from(relayed: Relayed) -> Self {
+        Self {
+            relayed,
+            tried: Replicas::default(),
+            is_before_read: false,
+            late: None,
+            has_run: false,
+        }
+    }
+}
+
+/// The tickets of this node's own changes that have not ended.
+#[derive(Default)]
+pub(super) struct Tickets {
+    last: u64,
+    open: BTreeSet<(PartitionId, u64)>,
+}
+
+impl Tickets {
+    fn draw(&mut self, origin: NodeId, partition: PartitionId) -> Ticket {
+        self.last += 1;
+        self.open.insert((partition, self.last));
+        let (_, floor) = self.open.range((partition, 0)..).next().expect("one was just added");
+        Ticket { origin, number: self.last, floor: *floor }
+    }
+
+    /// Notes that `op` has ended.
+    pub fn end(&mut self, op: &Op) {
+        if let (Client::Caller(_), Some(ticket)) = (op.client, op.ticket()) {
+            self.open.remove(&(op.partition, ticket.number));
+        }
+    }
+}
+
+impl Coordinator {
+    /// Whether `op` must run as a change under `ring`.
+    pub(super) fn is_change(&self, op: &Op, ring: &Ring) -> bool {
+        let own_name = || Some(NamespaceId::of(self.apps.get(op.app)?.name()));
+        let namespace = match op.plan.kind {
+            Kind::Read => return false,
+            Kind::Change => return true,
+            Kind::Write => op.namespace,
+            Kind::Primary => op.namespace.or_else(own_name),
+        };
+        namespace.is_some_and(|namespace| ring.is_agreed(namespace))
+    }
+
+    /// Whether `op` began as a plain write, and its namespace has since become agreed.
+    pub(super) fn has_become_change(&self, op: &Op) -> bool {
+        op.change.is_none() && self.view.ring.as_ref().is_some_and(|ring| self.is_change(op, ring))
+    }
+
+    /// Starts the first attempt of a change, or a retry.
+    pub(super) fn begin_change(&mut self, now: Now, mut op: Box<Op>, out: &mut Outbox<Out>) {
+        if op.change.is_none() {
+            if self.view.health.has_old_wire() {
+                return self.end(&op, Err(Failure::OldWire), out);
+            }
+            let ticket = Some(self.tickets.draw(self.node, op.partition));
+            op.change = Some(Relayed { ticket, detours: 0 }.into());
+            op.is_sloppy = false;
+        }
+        op.change.iter_mut().for_each(|change| change.tried = Replicas::default());
+        self.route(now, op, None, out);
+    }
+
+    /// Has an empty batch decided for a read that may have missed a change. The read then starts again.
+    pub(super) fn settle_for_read(op: &mut Op) -> Verdict {
+        reached(Mark::ReadSettles);
+        let change = Relayed { ticket: None, detours: 0 }.into();
+        op.change = Some(Change { is_before_read: true, ..change });
+        Verdict::BeginAnew
+    }
+
+    /// Has an empty batch decided for the local acceptor, which holds an undecided one.
+    pub(super) fn settle_register(
+        &mut self,
+        now: Now,
+        register: RegisterId,
+        out: &mut Outbox<Out>,
+    ) {
+        let Some(ring) = &self.view.ring else {
+            return;
+        };
+        let ask = Ask {
+            app: AppId(0),
+            key: ring.partitions().start(register.0),
+            plan: Plan::new(Kind::Read, register.1, Need::Majority),
+            namespace: None,
+            command: Bytes::new(),
+            timeout: SETTLE_TIMEOUT,
+        };
+        let handed = Handed { stamp: None, change: Some(Relayed { ticket: None, detours: 0 }) };
+        self.take(now, Client::Caller(CallerId::NOBODY), ask, handed, out);
+    }
+
+    pub(super) fn register_of(&self, op: &Op) -> RegisterId {
+        let ring = self.view.ring.as_ref().expect("what was begun was begun under a ring");
+        (op.partition, ring.register(op.plan.n))
+    }
+
+    /// Gives a change to the local proposer.
+    pub(super) fn submit(&mut self, now: Now, mut op: Box<Op>) {
+        let is_agreed = |it| self.view.ring.as_ref().is_some_and(|ring| ring.is_agreed(it));
+        let is_mixed = op.namespace.is_some_and(|namespace| !is_agreed(namespace));
+        let command =
+            |ticket| (ticket, Command { app: op.app, bytes: op.command.clone(), is_mixed });
+        let change = op.ticket().map(command);
+        let waiting = Waiting { id: self.id_for(&op), deadline: op.deadline, change };
+        let register = self.register_of(&op);
+        op.enter(Stage::Propose);
+        self.keep(waiting.id, op);
+        self.tell_proposers(now, proposers::In::Submit(register, waiting));
+    }
+
+    pub(super) fn tell_proposers(&mut self, now: Now, input: proposers::In) {
+        self.proposers.handle(now, input, &mut self.from_proposers);
+    }
+
+    /// Acts on the proposers' outputs, until none are left.
+    pub(super) fn route_proposers(&mut self, now: Now, out: &mut Outbox<Out>) {
+        while let Some(order) = self.from_proposers.pop() {
+            match order {
+                proposers::Out::Send { to, id, partition, request } => {
+                    self.send(partition, to, id, request, out);
+                }
+                proposers::Out::Task { id, register: (partition, n), task } => {
+                    out.push(Out::Task { id, partition, n, task });
+                }
+                proposers::Out::Missed { partition, owner } => {
+                    out.push(Out::Missed { partition, owner })
+                }
+                proposers::Out::Prepared => self.counters.ballots += 1,
+                proposers::Out::Decided { id, partition, replicas, tally } => {
+                    self.counters.batches += 1;
+                    self.unconfirmed.written(now, id, (partition, &replicas, None), tally, out);
+                }
+                proposers::Out::Ended { id, outcome, was_proposed } => {
+                    if let Some(mut op) = self.remove(id) {
+                        op.is_maybe_written |= was_proposed;
+                        self.proposed(now, id, op, outcome, out);
+                    }
+                }
+            }
+        }
+    }
+
+    fn proposed(
+        &mut self,
+        now: Now,
+        id: RequestId,
+        mut op: Box<Op>,
+        outcome: Outcome,
+        out: &mut Outbox<Out>,
+    ) {
+        let own = op.index_of(self.seat).expect("only an owner proposes");
+        let (acked, wanted) = op.progress();
+        let timed_out = Failure::TimedOut { acked, wanted, may_have_happened: false };
+        let outcome = match outcome {
+            // A receipt does not say how many owners hold the writes.
+            Outcome::Replied(_) if op.wants_more_than(Replicas::default()) => Outcome::Unknown,
+            outcome => outcome,
+        };
+        let verdict = match outcome {
+            Outcome::Decided { reply, batch, accepted } if op.wants_more_than(accepted) => {
+                let id = self.next_id();
+                self.replicate_again(&mut op, id, batch.writes.clone(), reply, out);
+                Verdict::WaitAs(id)
+            }
+            Outcome::Decided { reply, .. } | Outcome::Replied(reply) => Verdict::End(Ok(reply)),
+            Outcome::Unknown if self.awaits_late_reply(now, &mut op) => Verdict::Wait,
+            Outcome::Unknown => {
+                Verdict::End(Err(Failure::TimedOut { acked, wanted, may_have_happened: true }))
+            }
+            Outcome::Refused(refusal) => Verdict::End(Err(op.refused(refusal))),
+            Outcome::Early => Verdict::Park(Again::Start, timed_out),
+            // The sender knows better who is to propose now.
+            Outcome::Outbid if op.is_relayed() && (own != op.primary || self.is_outdated(&op)) => {
+                Verdict::End(Err(Failure::WrongEpoch { may_have_happened: false }))
+            }
+            Outcome::Outbid => Verdict::Park(Again::Start, timed_out),
+            Outcome::Unfit(refusal) => Verdict::Pass(own, Some(op.refused(refusal))),
+            Outcome::NoQuorum { is_out_of_memory: true, .. } => {
+                Verdict::End(Err(Failure::OutOfMemory { may_have_happened: false }))
+            }
+            Outcome::NoQuorum { acked, wanted, .. } => {
+                let failure = Failure::QuorumNotMet { acked, wanted, may_have_happened: false };
+                Verdict::Pass(own, Some(failure))
+            }
+        };
+        self.settle(now, id, op, verdict, out);
+    }
+}
+
+impl Op {
+    /// The ticket of a change.
+    pub fn ticket(&self) -> Option<Ticket> {
+        self.change?.relayed.ticket
+    }
+
+    /// Whether it is a change that a peer has handed over.
+    pub fn is_relayed(&self) -> bool {
+        matches!(self.client, Client::Peer(..)) && self.change.is_some_and(|it| !it.is_before_read)
+    }
+
+    /// Whether it is a change whose plan asks for more than a majority, and than `accepted`.
+    fn wants_more_than(&self, accepted: Replicas) -> bool {
+        let mut tally = Tally::new(self.quorums);
+        accepted.iter().for_each(|index| _ = tally.agree(index));
+        self.ticket().is_some() && self.quorums.exceed_majority() && !tally.is_met()
+    }
+}

@@ -1,0 +1,342 @@
+//! The proposer of one register: gets batches of [changes](crate::change) decided, one at a time.
+//!
+//! ```text
+//!  volunteer -> prepare -> propose what was left
+//!                             |
+//!                             v
+//!                   .--> compute --> (check) --> propose --.
+//!                   '--------------------------------------'
+//! ```
+//!
+//! Commands that arrive during a round wait for the next batch. So a contended key costs no more round
+//! trips than a quiet one.
+
+mod batch;
+mod round;
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use smallvec::SmallVec;
+
+use crate::actor::{Instant, Now, Outbox};
+use crate::change::{
+    Ballot, Batch, Previous, Receipts, Slot, Snapshot, Step, Task, TaskResult, Vote,
+};
+use crate::coordinator::begin::replicas_of;
+use crate::coordinator::proposers::{Out, Outcome, RegisterId, Waiting};
+use crate::id::{Epoch, NodeId, RequestId, RequestIds, Seat};
+use crate::peer::{Refusal, Response};
+use crate::quorum::{Need, Quorums, Replicas};
+use crate::rare::{Mark, reached};
+use crate::ring::Ring;
+use crate::view::Health;
+use batch::{Checking, Taken};
+use round::Round;
+
+/// What a proposer is lent for one input.
+pub(super) struct Context<'a> {
+    pub now: Now,
+    /// This run of the node.
+    pub node: NodeId,
+    pub health: &'a Health,
+    pub ids: &'a mut RequestIds,
+    pub out: &'a mut Outbox<Out>,
+}
+
+/// This node as the proposer of one register, in one layout.
+pub(super) struct Proposer {
+    register: RegisterId,
+    layout_epoch: Epoch,
+    replicas: SmallVec<[Seat; 4]>,
+    quorums: Quorums,
+    /// This node's index among the replicas.
+    own: u8,
+    /// The highest ballot seen.
+    highest: Ballot,
+    term: Option<Term>,
+    queue: VecDeque<Waiting>,
+    /// The commands of the batch in progress.
+    taken: Vec<Taken>,
+    /// The keys that a majority has checked since those commands arrived.
+    checked: BTreeSet<Bytes>,
+    /// Whether the last job's commands were not decided as they ran.
+    has_failed: bool,
+    round: Option<Round>,
+}
+
+/// What a proposer knows while it has a ballot.
+struct Term {
+    /// The last slot proposed.
+    slot: Slot,
+    /// The last slot decided under this ballot.
+    decided: Slot,
+    /// The last batch decided under any ballot.
+    last: Arc<Batch>,
+    receipts: Receipts,
+    /// The acceptors that need the records of `last`.
+    behind: Replicas,
+}
+
+/// What a round is for.
+enum Phase {
+    Volunteer,
+    /// Holds the highest register reported so far, and the receipts of all.
+    Prepare(Ballot, Box<Snapshot>, Receipts),
+    Compute,
+    Check(Box<Checking>),
+    Propose(Slot, Arc<Batch>),
+}
+
+impl Proposer {
+    /// The proposer on `seat`, which must be one of the register's owners.
+    pub fn new(seat: Seat, register @ (partition, n): RegisterId, ring: &Ring) -> Self {
+        let mut replicas = SmallVec::new();
+        let quorums = replicas_of(ring, partition, (n, Need::Majority), true, &mut replicas);
+        let own = (0..).zip(&replicas).find(|(_, replica)| **replica == seat);
+        Self {
+            register,
+            layout_epoch: ring.layout_epoch(partition),
+            own: own.expect("only an owner proposes").0,
+            replicas,
+            quorums,
+            highest: Ballot::default(),
+            term: None,
+            queue: VecDeque::new(),
+            taken: Vec::new(),
+            checked: BTreeSet::new(),
+            has_failed: true,
+            round: None,
+        }
+    }
+
+    /// Whether its layout is that of `ring`.
+    pub fn is_of(&self, ring: &Ring) -> bool {
+        ring.layout_epoch(self.register.0) == self.layout_epoch
+    }
+
+    /// Whether it has a ballot, or is getting one.
+    pub fn is_active(&self) -> bool {
+        self.term.is_some() || self.round.is_some()
+    }
+
+    /// The id of the open round, and when that is due.
+    pub fn round(&self) -> Option<(RequestId, Instant)> {
+        self.round.as_ref().map(|round| (round.id, round.due_at))
+    }
+
+    pub fn enqueue(&mut self, waiting: Waiting) {
+        self.queue.push_back(waiting);
+    }
+
+    pub fn forget(&mut self, id: RequestId) {
+        self.queue.retain(|waiting| waiting.id != id);
+    }
+
+    /// Begins the next round, if none is open and there is work.
+    pub fn go_on(&mut self, cx: &mut Context<'_>) {
+        if self.round.is_some() {
+            return;
+        }
+        match &self.term {
+            // A promise, a page and a proposal may each carry the last batch besides another.
+            Some(term) if term.last.is_large() => self.propose_nothing(cx),
+            Some(_) => self.begin_batch(cx),
+            None if self.queue.is_empty() => {}
+            None => self.begin_task(Phase::Volunteer, Task::Volunteer, cx),
+        }
+    }
+
+    pub fn task_done(&mut self, result: Result<Box<TaskResult>, Refusal>, cx: &mut Context<'_>) {
+        self.round = None;
+        match result.map(|result| *result) {
+            Ok(TaskResult::Fit(promised)) => {
+                self.highest = self.highest.max(promised).next(self.layout_epoch, self.own);
+                let phase = Phase::Prepare(self.highest, Box::default(), Receipts::default());
+                self.begin_round(phase, cx);
+            }
+            Ok(TaskResult::Wait) => self.resign(&Outcome::Early, cx),
+            Ok(TaskResult::Computed(computed)) => self.computed(computed, cx),
+            Err(refusal) => self.resign_upon(refusal, cx),
+        }
+    }
+
+    pub fn answer(&mut self, from: Seat, id: RequestId, response: Response, cx: &mut Context<'_>) {
+        let Some(index) = self.index_of(from) else {
+            return;
+        };
+        let is_current = self.round.as_ref().is_some_and(|round| round.id == id);
+        let vote = match response {
+            Response::Voted(voted) => voted.vote,
+            Response::Applied if is_current => return self.agree(index, cx),
+            Response::Refused(refusal) if index == self.own => {
+                return self.resign_upon(refusal, cx);
+            }
+            Response::Refused(refusal) => return self.refused(index, refusal, cx),
+            // An acceptor that sends a large promise is not silent.
+            Response::Alive { .. } => return self.wait_longer(cx),
+            _ => return self.lose(from, cx),
+        };
+        match (vote, self.round.as_mut().filter(|_| is_current).map(|round| &mut round.phase)) {
+            (Vote::Outbid(ballot), _) if is_current || ballot > self.highest => {
+                reached(Mark::ProposerOutbid);
+                self.highest = self.highest.max(ballot);
+                self.resign(&Outcome::Outbid, cx);
+            }
+            (Vote::Behind, _) => {
+                reached(Mark::AcceptorBehind);
+                cx.out.push(Out::Missed { partition: self.register.0, owner: from });
+                self.term.iter_mut().for_each(|term| term.behind.insert(index));
+                if is_current {
+                    self.send(Replicas::only(index), cx);
+                }
+            }
+            (Vote::Promise(snapshot), Some(Phase::Prepare(_, highest, receipts))) => {
+                if !crate::planted!("receipts-are-not-reported") {
+                    receipts.add(cx.now.tick, &snapshot.decided.receipts);
+                }
+                keep_higher(highest, snapshot);
+                self.agree(index, cx);
+            }
+            (Vote::Checked(checked), Some(Phase::Check(checking))) => {
+                checking.add(checked);
+                self.agree(index, cx);
+            }
+            (Vote::Outbid(_) | Vote::Promise(_) | Vote::Checked(_), _) => {}
+        }
+    }
+
+    /// Gives up the ballot, and ends all commands with `outcome`.
+    pub fn resign(&mut self, outcome: &Outcome, cx: &mut Context<'_>) {
+        self.end_all(outcome, cx);
+        (self.term, self.round) = (None, None);
+    }
+
+    /// Resigns because the local replica refuses. Its table would fall behind the decisions.
+    fn resign_upon(&mut self, refusal: Refusal, cx: &mut Context<'_>) {
+        let outcome = match refusal {
+            Refusal::NotPrimary | Refusal::WrongEpoch | Refusal::Behind => Outcome::Outbid,
+            _ => Outcome::Unfit(refusal),
+        };
+        self.resign(&outcome, cx);
+    }
+
+    fn end_all(&mut self, outcome: &Outcome, cx: &mut Context<'_>) {
+        let was_proposed = matches!(self.round, Some(Round { phase: Phase::Propose(..), .. }));
+        let taken = self.taken.drain(..).map(|taken| (taken.waiting.id, was_proposed));
+        for (id, was_proposed) in taken.chain(self.queue.drain(..).map(|it| (it.id, false))) {
+            cx.out.push(Out::Ended { id, outcome: outcome.clone(), was_proposed });
+        }
+    }
+
+    /// Acts on a round that a majority has answered.
+    fn conclude(&mut self, round: Round, cx: &mut Context<'_>) {
+        match round.phase {
+            Phase::Prepare(ballot, highest, receipts) => {
+                let (slot, behind) = (Slot { ballot, number: 0 }, self.quorums.all());
+                let Snapshot { undecided, decided, .. } = *highest;
+                let last = Arc::new(decided);
+                self.term = Some(Term { slot, decided: slot, last, receipts, behind });
+                self.has_failed = true;
+                cx.out.push(Out::Prepared);
+                match undecided.filter(|_| !crate::planted!("undecided-is-not-finished")) {
+                    Some(batch) => {
+                        reached(Mark::UndecidedFinished);
+                        self.propose(batch, cx);
+                    }
+                    None => self.propose_nothing(cx),
+                }
+            }
+            Phase::Check(checking) => self.checked(*checking, cx),
+            Phase::Propose(slot, ref batch) => self.decide(&round, slot, batch, cx),
+            Phase::Volunteer | Phase::Compute => unreachable!("a task has no votes"),
+        }
+    }
+
+    fn propose(&mut self, batch: Arc<Batch>, cx: &mut Context<'_>) {
+        let term = self.term();
+        term.slot = term.slot.next();
+        let slot = term.slot;
+        self.begin_round(Phase::Propose(slot, batch), cx);
+    }
+
+    fn propose_nothing(&mut self, cx: &mut Context<'_>) {
+        let latest = self.term().last.latest;
+        self.propose(Arc::new(Batch { latest, ..Batch::default() }), cx);
+    }
+
+    /// The last decided batch, as the acceptor `index` must be told it.
+    fn previous_for(&mut self, index: u8) -> Previous {
+        let term = self.term();
+        if !term.behind.contains(index) && !term.slot.is_first() {
+            return Previous::Slot(term.decided);
+        }
+        term.behind = term.behind.without(Replicas::only(index));
+        let Batch { writes, latest, .. } = &*term.last;
+        let receipts = term.receipts.all();
+        Previous::Batch(Arc::new(Batch { writes: writes.clone(), receipts, latest: *latest }))
+    }
+
+    fn decide(&mut self, round: &Round, slot: Slot, batch: &Arc<Batch>, cx: &mut Context<'_>) {
+        let term = self.term();
+        (term.decided, term.last) = (slot, Arc::clone(batch));
+        term.receipts.add(cx.now.tick, &batch.receipts);
+        for index in self.quorums.all().iter() {
+            self.request(index, round.id, Step::Decide(slot), cx);
+        }
+        if !batch.writes.is_empty() {
+            let (id, partition, replicas) = (round.id, self.register.0, self.replicas.clone());
+            cx.out.push(Out::Decided { id, partition, replicas, tally: round.final_tally() });
+        }
+        self.has_failed &= batch.receipts.is_empty() || slot.is_first();
+        for Taken { waiting, reply, .. } in self.taken.drain(..) {
+            let (batch, accepted) = (Arc::clone(batch), round.tally.agreed());
+            let outcome = Outcome::Decided { reply, batch, accepted };
+            cx.out.push(Out::Ended { id: waiting.id, outcome, was_proposed: true });
+        }
+    }
+
+    /// Ends a round that cannot get a majority.
+    ///
+    /// The acceptors may be unable to take this very batch, for example because it is too large. So it
+    /// is withdrawn, or each later proposer would try to finish it. That is safe because only this
+    /// proposer could have counted its votes.
+    fn give_up(&mut self, outcome: &Outcome, cx: &mut Context<'_>) {
+        self.end_all(outcome, cx);
+        match self.round.take().map(|round| round.phase) {
+            Some(Phase::Propose(slot, batch)) if !slot.is_first() && !batch.writes.is_empty() => {
+                reached(Mark::BatchWithdrawn);
+                if crate::planted!("ballot-survives-time-out") {
+                    self.term().slot = self.term().decided;
+                    return;
+                }
+                self.term().behind = self.quorums.all();
+                self.propose_nothing(cx);
+            }
+            Some(Phase::Check(_)) => {}
+            Some(_) | None => self.term = None,
+        }
+    }
+
+    fn term(&mut self) -> &mut Term {
+        self.term.as_mut().expect("only a proposer with a ballot computes and proposes")
+    }
+
+    fn index_of(&self, seat: Seat) -> Option<u8> {
+        (0..).zip(&self.replicas).find(|(_, replica)| **replica == seat).map(|(index, _)| index)
+    }
+}
+
+/// Keeps the register with the higher slot, or the one that knows this slot to be decided.
+fn keep_higher(highest: &mut Snapshot, other: Snapshot) {
+    let rank = |it: &Snapshot| match crate::planted!("slots-without-their-ballot") {
+        true => (Slot { ballot: Ballot::default(), ..it.slot }, it.undecided.is_none()),
+        false => (it.slot, it.undecided.is_none()),
+    };
+    let latest = highest.decided.latest.max(other.decided.latest);
+    if rank(&other) > rank(highest) {
+        *highest = other;
+    }
+    highest.decided.latest = latest;
+}

@@ -1,0 +1,186 @@
+//! Making a batch: the waiting commands run at the local replica, and their reads are checked.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use crate::actor::Wall;
+use crate::change::{Batch, Check, Checked, Computed, Job, Ran, Receipt, Seen, Task, Ticket};
+use crate::coordinator::proposer::{Context, Phase, Proposer};
+use crate::coordinator::proposers::{Out, Outcome, Waiting};
+use crate::hlc::Stamp;
+use crate::peer::Entry;
+use crate::quorum::Replicas;
+use crate::rare::{Mark, reached};
+use crate::record::Version;
+
+/// The maximum number of commands in one batch.
+const COMMANDS_MAX: usize = 128;
+
+/// A command of the batch in progress.
+pub(super) struct Taken {
+    pub waiting: Waiting,
+    pub reply: Bytes,
+    /// See [`Ran::Done`].
+    expired: Wall,
+}
+
+/// A batch whose reads are being checked.
+pub(super) struct Checking {
+    pub check: Arc<Check>,
+    writes: Vec<Entry>,
+    latest: Stamp,
+    /// The answers so far, as one: all newer records, and the earliest clock.
+    found: Checked,
+}
+
+impl Checking {
+    pub fn add(&mut self, Checked { newer, has_more, wall }: Checked) {
+        self.found.newer.extend(newer);
+        self.found.has_more |= has_more;
+        self.found.wall = self.found.wall.min(wall);
+    }
+}
+
+impl Taken {
+    fn ticket(&self) -> Option<Ticket> {
+        self.waiting.change.as_ref().map(|(ticket, _)| *ticket)
+    }
+}
+
+impl Proposer {
+    /// Takes commands from the queue, and answers those that have run before.
+    pub(super) fn begin_batch(&mut self, cx: &mut Context<'_>) {
+        while self.taken.len() < COMMANDS_MAX
+            && let Some(waiting) = self.queue.pop_front()
+        {
+            let taken = Taken { waiting, reply: Bytes::new(), expired: Wall(0) };
+            let seen = taken.ticket().map_or(Seen::Never, |it| self.term().receipts.seen(it));
+            let outcome = match seen {
+                _ if taken.waiting.deadline <= cx.now.tick => continue,
+                Seen::Replied(reply) if !crate::planted!("retried-change-counts-twice") => {
+                    Outcome::Replied(reply)
+                }
+                Seen::Ended => Outcome::Unknown,
+                // It has come by two ways. The second copy will find the receipt of the first.
+                _ if taken.ticket().is_some_and(|it| self.has_taken(it)) => {
+                    self.queue.push_front(taken.waiting);
+                    break;
+                }
+                Seen::Never | Seen::Replied(_) => {
+                    self.taken.push(taken);
+                    continue;
+                }
+            };
+            reached(Mark::ChangeRanBefore);
+            cx.out.push(Out::Ended { id: taken.waiting.id, outcome, was_proposed: true });
+        }
+        self.checked.clear();
+        self.compute(Vec::new(), cx);
+    }
+
+    fn has_taken(&self, ticket: Ticket) -> bool {
+        self.taken.iter().any(|taken| taken.ticket() == Some(ticket))
+    }
+
+    fn compute(&mut self, newer: Vec<Entry>, cx: &mut Context<'_>) {
+        let changes = self.taken.iter().filter_map(|taken| taken.waiting.change.as_ref());
+        let commands: Vec<_> = changes.map(|(_, command)| command.clone()).collect();
+        if commands.is_empty() {
+            return self.propose_unless_empty(cx);
+        }
+        let (previous, latest) = (self.term().decided, self.term().last.latest);
+        let stamp = Stamp::at(cx.now.wall).max(latest.next());
+        let version = Version { epoch: self.layout_epoch, stamp, node: cx.node };
+        let is_after_failure = std::mem::replace(&mut self.has_failed, true);
+        let job = Job { previous, version, commands, newer, is_after_failure };
+        self.begin_task(Phase::Compute, Task::Compute(job), cx);
+    }
+
+    /// Proposes an empty batch, if any reader waits for one.
+    fn propose_unless_empty(&mut self, cx: &mut Context<'_>) {
+        if !self.taken.is_empty() {
+            self.propose_nothing(cx);
+        }
+    }
+
+    pub(super) fn computed(&mut self, computed: Computed, cx: &mut Context<'_>) {
+        let Computed { results, writes, latest, mut check } = computed;
+        let (mut results, mut left_over) = (results.into_iter(), Vec::new());
+        let is_over = |taken: &mut Taken| {
+            let outcome = match taken.ticket().map(|_| results.next()) {
+                None => return false,
+                Some(None) => return true,
+                Some(Some(Ran::Done { reply, expired })) => {
+                    (taken.reply, taken.expired) = (reply, expired);
+                    return false;
+                }
+                Some(Some(Ran::Early)) => Outcome::Early,
+                Some(Some(Ran::Refused(refusal))) => Outcome::Refused(refusal),
+            };
+            cx.out.push(Out::Ended { id: taken.waiting.id, outcome, was_proposed: false });
+            taken.waiting.change = None;
+            true
+        };
+        left_over.extend(self.taken.extract_if(.., is_over).map(|taken| taken.waiting));
+        left_over.retain(|waiting| waiting.change.is_some());
+        left_over.into_iter().rev().for_each(|waiting| self.queue.push_front(waiting));
+        check.reads.retain(|(key, _)| !self.checked.contains(key));
+        let relies_on_clock = self.taken.iter().any(|taken| taken.expired != Wall(0))
+            && !crate::planted!("lock-expires-by-a-fast-clock");
+        if check.reads.is_empty() && check.bases.is_empty() && !relies_on_clock {
+            return self.propose_taken(writes, latest, cx);
+        }
+        let found = Checked { newer: Vec::new(), has_more: false, wall: Wall(u64::MAX) };
+        let checking = Checking { check: Arc::new(check), writes, latest, found };
+        self.begin_round(Phase::Check(checking.into()), cx);
+    }
+
+    /// Proposes a batch that a majority has checked, or runs its commands again.
+    pub(super) fn checked(&mut self, checking: Checking, cx: &mut Context<'_>) {
+        let Checking { check, writes, latest, found } = checking;
+        // A later plain write is concurrent with the commands, so they need not run again for it.
+        if !found.has_more {
+            self.checked.extend(check.reads.iter().map(|(key, _)| key.clone()));
+        }
+        let is_early = |taken: &mut Taken| {
+            taken.expired > found.wall && !crate::planted!("lock-expires-by-a-fast-clock")
+        };
+        let count = self.taken.len();
+        for Taken { waiting, .. } in self.taken.extract_if(.., is_early) {
+            reached(Mark::ExpiryWaits);
+            cx.out.push(Out::Ended {
+                id: waiting.id,
+                outcome: Outcome::Early,
+                was_proposed: false,
+            });
+        }
+        if found.newer.is_empty() && self.taken.len() == count {
+            return self.propose_taken(writes, latest, cx);
+        }
+        reached(Mark::ChangeRunAgain);
+        self.compute(found.newer, cx);
+    }
+
+    fn propose_taken(&mut self, writes: Vec<Entry>, latest: Stamp, cx: &mut Context<'_>) {
+        let receipt = |taken: &Taken| {
+            let left = taken.waiting.deadline.since(cx.now.tick);
+            Some(Receipt::new(taken.ticket()?, &taken.reply, left))
+        };
+        let receipts: Vec<_> = self.taken.iter().filter_map(receipt).collect();
+        if receipts.is_empty() {
+            return self.propose_unless_empty(cx);
+        }
+        let is_skipped = writes.is_empty() && crate::planted!("failed-compare-skips-accept");
+        let batch =
+            Arc::new(Batch { writes, receipts, latest: latest.max(self.term().last.latest) });
+        if !is_skipped {
+            return self.propose(batch, cx);
+        }
+        for Taken { waiting, reply, .. } in self.taken.drain(..) {
+            let (batch, accepted) = (Arc::clone(&batch), Replicas::default());
+            let outcome = Outcome::Decided { reply, batch, accepted };
+            cx.out.push(Out::Ended { id: waiting.id, outcome, was_proposed: false });
+        }
+    }
+}

@@ -1,0 +1,201 @@
+//! A proposer's round: one request to all acceptors, repeated until a majority has answered.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::actor::Instant;
+use crate::change::{ChangeRequest, Step, Task};
+use crate::coordinator::op::is_about_the_ring;
+use crate::coordinator::proposer::{Context, Phase, Proposer};
+use crate::coordinator::proposers::{Out, Outcome};
+use crate::coordinator::relay::transfer_time;
+use crate::id::{RequestId, Seat};
+use crate::peer::{Refusal, Request};
+use crate::quorum::{Replicas, Tally};
+use crate::replica::bytes_in;
+use crate::view::PeerState;
+
+/// The first and the longest pause before an acceptor that was not ready is asked again.
+const PAUSE_MIN: Duration = Duration::from_millis(5);
+const PAUSE_MAX: Duration = Duration::from_millis(100);
+/// A silent acceptor is asked again after this time. A full link may have dropped its answer.
+const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
+
+pub(super) struct Round {
+    pub id: RequestId,
+    pub phase: Phase,
+    pub tally: Tally,
+    pub due_at: Instant,
+    /// When the silent acceptors are asked again.
+    again_at: Instant,
+    /// The acceptors that may answer otherwise in a moment. They stay open in the tally.
+    not_ready: Replicas,
+    pause: Duration,
+    is_out_of_memory: bool,
+}
+
+impl Round {
+    /// The tally in which only those acceptors are open that may still acknowledge.
+    pub fn final_tally(&self) -> Tally {
+        let mut tally = self.tally;
+        self.not_ready.iter().for_each(|index| _ = tally.fail(index));
+        tally
+    }
+
+    fn patience(&self) -> Duration {
+        let bytes = match &self.phase {
+            Phase::Propose(_, batch) => bytes_in(&batch.writes),
+            Phase::Check(checking) => bytes_in(&checking.check.bases),
+            Phase::Volunteer | Phase::Prepare(..) | Phase::Compute => 0,
+        };
+        ASK_AGAIN_AFTER + transfer_time(bytes)
+    }
+}
+
+impl Proposer {
+    pub(super) fn begin_round(&mut self, phase: Phase, cx: &mut Context<'_>) {
+        self.open(phase, cx);
+        self.send(self.quorums.all(), cx);
+    }
+
+    pub(super) fn begin_task(&mut self, phase: Phase, task: Task, cx: &mut Context<'_>) {
+        let id = self.open(phase, cx);
+        cx.out.push(Out::Task { id, register: self.register, task });
+    }
+
+    fn open(&mut self, phase: Phase, cx: &mut Context<'_>) -> RequestId {
+        let id = cx.ids.draw();
+        self.round = Some(Round {
+            id,
+            phase,
+            tally: Tally::new(self.quorums),
+            due_at: cx.now.tick,
+            again_at: cx.now.tick,
+            not_ready: Replicas::default(),
+            pause: Duration::ZERO,
+            is_out_of_memory: false,
+        });
+        self.wait_longer(cx);
+        id
+    }
+
+    pub(super) fn wait_longer(&mut self, cx: &Context<'_>) {
+        if let Some(round) = &mut self.round {
+            round.again_at = cx.now.tick + round.patience();
+            if round.not_ready == Replicas::default() {
+                round.due_at = round.again_at;
+            }
+        }
+    }
+
+    /// Sends the round's request to `acceptors`.
+    pub(super) fn send(&mut self, acceptors: Replicas, cx: &mut Context<'_>) {
+        for index in acceptors.iter() {
+            let Some(Round { id, phase, .. }) = &self.round else {
+                return;
+            };
+            let id = *id;
+            let step = match phase {
+                Phase::Prepare(ballot, ..) => Step::Prepare(*ballot),
+                Phase::Check(checking) => Step::Check(Arc::clone(&checking.check)),
+                Phase::Propose(slot, batch) => {
+                    let (slot, batch) = (*slot, Arc::clone(batch));
+                    Step::Propose { slot, previous: self.previous_for(index), batch }
+                }
+                Phase::Volunteer | Phase::Compute => return,
+            };
+            self.request(index, id, step, cx);
+        }
+    }
+
+    pub(super) fn request(&self, index: u8, id: RequestId, step: Step, cx: &mut Context<'_>) {
+        let (partition, n) = self.register;
+        let request = Request::Change(ChangeRequest { partition, n, step }.into());
+        cx.out.push(Out::Send { to: self.replicas[usize::from(index)], id, partition, request });
+    }
+
+    pub(super) fn agree(&mut self, index: u8, cx: &mut Context<'_>) {
+        if let Some(round) = &mut self.round {
+            round.tally.agree(index);
+        }
+        if let Some(round) = self.round.take_if(|round| round.tally.is_met()) {
+            self.conclude(round, cx);
+        }
+    }
+
+    pub(super) fn refused(&mut self, index: u8, refusal: Refusal, cx: &mut Context<'_>) {
+        if is_about_the_ring(refusal) || refusal == Refusal::Recovering {
+            return self.ask_again_soon(index, cx);
+        }
+        if let Some(round) = &mut self.round {
+            round.is_out_of_memory |= refusal == Refusal::OutOfMemory;
+        }
+        self.fail(index, cx);
+    }
+
+    /// Notes that the acceptor on `seat` will not answer.
+    pub fn lose(&mut self, seat: Seat, cx: &mut Context<'_>) {
+        match self.index_of(seat) {
+            // A peer not linked since this node started may be up: links are made one by one.
+            Some(index) if cx.health.id(seat).is_none() => self.ask_again_soon(index, cx),
+            Some(index) => self.fail(index, cx),
+            None => {}
+        }
+    }
+
+    fn ask_again_soon(&mut self, index: u8, cx: &Context<'_>) {
+        if let Some(round) = self.round.as_mut().filter(|round| round.tally.is_open(index)) {
+            round.not_ready.insert(index);
+            round.due_at = round.due_at.min(cx.now.tick + round.pause.max(PAUSE_MIN));
+        }
+    }
+
+    fn fail(&mut self, index: u8, cx: &mut Context<'_>) {
+        let is_vote =
+            |round: &&mut Round| !matches!(round.phase, Phase::Volunteer | Phase::Compute);
+        if let Some(round) = self.round.as_mut().filter(is_vote) {
+            round.tally.fail(index);
+            if round.tally.is_out_of_reach() {
+                self.fail_round(cx);
+            }
+        }
+    }
+
+    fn fail_round(&mut self, cx: &mut Context<'_>) {
+        if let Some(Round { tally, is_out_of_memory, .. }) = self.round {
+            let (acked, wanted) = (tally.acked(), tally.wanted());
+            self.give_up(&Outcome::NoQuorum { acked, wanted, is_out_of_memory }, cx);
+        }
+    }
+
+    /// Asks again those who are due, or ends the round if nobody waits for it.
+    pub fn wake(&mut self, cx: &mut Context<'_>) {
+        let now = cx.now.tick;
+        let Some(round) = self.round.as_mut().filter(|round| round.due_at <= now) else {
+            return;
+        };
+        let mut again = std::mem::take(&mut round.not_ready).within(round.tally.open());
+        round.pause = (round.pause * 2).clamp(PAUSE_MIN * 2, PAUSE_MAX);
+        round.due_at = round.again_at;
+        if round.again_at > now {
+            return self.send(again, cx);
+        }
+        // The local acceptor's answer is never lost.
+        again = again.and(round.tally.open().without(Replicas::only(self.own)));
+        let id = round.id;
+        self.queue.retain(|waiting| waiting.deadline > now);
+        if self.queue.is_empty() && self.taken.iter().all(|taken| taken.waiting.deadline <= now) {
+            return self.fail_round(cx);
+        }
+        self.wait_longer(cx);
+        for index in again.iter() {
+            let seat = self.replicas[usize::from(index)];
+            let is_down = cx.health.of(seat).is_some_and(|it| it.state == PeerState::Down);
+            match self.round.as_ref().map(|round| round.id) {
+                Some(open) if open == id && is_down => self.lose(seat, cx),
+                Some(open) if open == id => self.send(Replicas::only(index), cx),
+                Some(_) | None => return,
+            }
+        }
+    }
+}

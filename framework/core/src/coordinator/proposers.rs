@@ -1,0 +1,233 @@
+//! The proposers of one shard, and the requests that they wait for.
+
+use std::sync::Arc;
+
+use ahash::AHashMap;
+use smallvec::SmallVec;
+
+use crate::actor::{Actor, Instant, Now, Outbox};
+use crate::change::{Batch, Command, Task, TaskResult, Ticket};
+use crate::coordinator::proposer::{Context, Proposer};
+use crate::id::{ActorId, NodeId, PartitionId, RequestId, RequestIds, Seat};
+use crate::peer::{Refusal, Request, Response};
+use crate::quorum::{Replicas, Tally};
+use crate::view::View;
+
+/// Identifies a register: its partition and its replica count.
+pub(super) type RegisterId = (PartitionId, u8);
+
+/// One proposer for each register in which this node has proposed under the current layout.
+pub(super) struct Proposers {
+    seat: Seat,
+    node: NodeId,
+    view: View,
+    ids: RequestIds,
+    proposers: AHashMap<RegisterId, Proposer>,
+    /// The register of each open round.
+    rounds: AHashMap<RequestId, RegisterId>,
+    /// No round is due before this.
+    due_at: Option<Instant>,
+}
+
+/// A client's command at a proposer.
+#[derive(Debug)]
+pub(super) struct Waiting {
+    /// The id under which the coordinator keeps it.
+    pub id: RequestId,
+    pub deadline: Instant,
+    /// `None` if it only waits for a batch to be decided.
+    pub change: Option<(Ticket, Command)>,
+}
+
+#[derive(Debug)]
+pub(super) enum In {
+    View(View),
+    /// Get this command decided.
+    Submit(RegisterId, Waiting),
+    /// Nobody waits for this command any more.
+    Forget(RegisterId, RequestId),
+    Answer {
+        from: Seat,
+        id: RequestId,
+        response: Response,
+    },
+    TaskDone {
+        id: RequestId,
+        result: Result<Box<TaskResult>, Refusal>,
+    },
+    Undelivered {
+        to: Seat,
+        id: RequestId,
+    },
+    LinkLost(Seat),
+}
+
+#[derive(Debug)]
+pub(super) enum Out {
+    /// Send a request to an acceptor, which may be the local one.
+    Send { to: Seat, id: RequestId, partition: PartitionId, request: Request },
+    /// Give the local replica a task.
+    Task { id: RequestId, register: RegisterId, task: Task },
+    /// This acceptor may have dropped a batch that it had acknowledged.
+    Missed { partition: PartitionId, owner: Seat },
+    /// A ballot is prepared.
+    Prepared,
+    /// A batch with writes is decided. The acceptors that are open in `tally` may still answer `id`.
+    Decided { id: RequestId, partition: PartitionId, replicas: SmallVec<[Seat; 4]>, tally: Tally },
+    /// The proposer is done with a command.
+    Ended { id: RequestId, outcome: Outcome, was_proposed: bool },
+}
+
+/// What has become of a command.
+#[derive(Clone, Debug)]
+pub(super) enum Outcome {
+    /// It is decided in `batch`, which the replicas `accepted` have accepted so far.
+    Decided { reply: bytes::Bytes, batch: Arc<Batch>, accepted: Replicas },
+    /// It was decided earlier.
+    Replied(bytes::Bytes),
+    /// It may have run earlier, and must not run now.
+    Unknown,
+    /// The app cannot run it.
+    Refused(Refusal),
+    /// It can run here in a moment.
+    Early,
+    /// Another owner has a higher ballot, or the layout has changed.
+    Outbid,
+    /// This node cannot propose now.
+    Unfit(Refusal),
+    /// Too few acceptors are there, or have room.
+    NoQuorum { acked: u8, wanted: u8, is_out_of_memory: bool },
+}
+
+impl Proposers {
+    pub fn new(seat: Seat, node: NodeId, actor: ActorId) -> Self {
+        let hasher = || ahash::RandomState::with_seeds(seat.0, 0, 0, 0);
+        Self {
+            seat,
+            node,
+            view: View::default(),
+            // Far from the ids that the coordinator draws.
+            ids: RequestIds::new(actor, NodeId(node.0 ^ 1 << 61)),
+            proposers: AHashMap::with_hasher(hasher()),
+            rounds: AHashMap::with_hasher(hasher()),
+            due_at: None,
+        }
+    }
+
+    /// Whether a round waits for answers to the request `id`.
+    pub fn awaits(&self, id: RequestId) -> bool {
+        self.rounds.contains_key(&id)
+    }
+
+    /// Whether this node has, or is preparing, a ballot of `register`.
+    pub fn is_active(&self, register: RegisterId) -> bool {
+        self.proposers.get(&register).is_some_and(Proposer::is_active)
+    }
+
+    /// Lets the proposer of `register` act, and then go on as far as it can.
+    fn with(
+        &mut self,
+        now: Now,
+        register: RegisterId,
+        out: &mut Outbox<Out>,
+        act: impl FnOnce(&mut Proposer, &mut Context<'_>),
+    ) {
+        let Some(proposer) = self.proposers.get_mut(&register) else {
+            return;
+        };
+        let before = proposer.round().map(|(id, _)| id);
+        let (node, health) = (self.node, &*self.view.health);
+        let mut context = Context { now, node, health, ids: &mut self.ids, out };
+        act(proposer, &mut context);
+        proposer.go_on(&mut context);
+        let (after, due_at) = proposer.round().unzip();
+        if before != after {
+            before.map(|id| self.rounds.remove(&id));
+            self.rounds.extend(after.map(|id| (id, register)));
+        }
+        self.due_at = self.due_at.into_iter().chain(due_at).min();
+        self.due_at.take_if(|_| self.rounds.is_empty());
+    }
+
+    fn with_round(
+        &mut self,
+        now: Now,
+        id: RequestId,
+        out: &mut Outbox<Out>,
+        act: impl FnOnce(&mut Proposer, &mut Context<'_>),
+    ) {
+        if let Some(register) = self.rounds.get(&id) {
+            self.with(now, *register, out, act);
+        }
+    }
+
+    /// The registers with an open round, in order.
+    fn busy(&self) -> Vec<RegisterId> {
+        let mut registers: Vec<_> = self.rounds.values().copied().collect();
+        registers.sort_unstable();
+        registers
+    }
+
+    fn see(&mut self, now: Now, view: View, out: &mut Outbox<Out>) {
+        self.view = view;
+        let Some(ring) = self.view.ring.clone() else {
+            return;
+        };
+        for register in self.busy() {
+            self.with(now, register, out, |proposer, context| {
+                if !proposer.is_of(&ring) {
+                    proposer.resign(&Outcome::Outbid, context);
+                }
+            });
+        }
+        self.proposers.retain(|_, proposer| proposer.is_of(&ring));
+    }
+}
+
+impl Actor for Proposers {
+    type In = In;
+    type Out = Out;
+
+    fn handle(&mut self, now: Now, input: In, out: &mut Outbox<Out>) {
+        match input {
+            In::View(view) => self.see(now, view, out),
+            In::Submit(register, waiting) => {
+                let ring = self.view.ring.as_ref().expect("a command is routed under a ring");
+                let new = || Proposer::new(self.seat, register, ring);
+                self.proposers.entry(register).or_insert_with(new);
+                self.with(now, register, out, |proposer, _| proposer.enqueue(waiting));
+            }
+            In::Forget(register, id) => self.with(now, register, out, |it, _| it.forget(id)),
+            In::Answer { from, id, response } => {
+                let register = match &response {
+                    Response::Voted(voted) => Some((voted.partition, voted.n)),
+                    _ => self.rounds.get(&id).copied(),
+                };
+                if let Some(register) = register {
+                    self.with(now, register, out, |it, cx| it.answer(from, id, response, cx));
+                }
+            }
+            In::TaskDone { id, result } => {
+                self.with_round(now, id, out, |it, cx| it.task_done(result, cx));
+            }
+            In::Undelivered { to, id } => self.with_round(now, id, out, |it, cx| it.lose(to, cx)),
+            In::LinkLost(seat) => {
+                for register in self.busy() {
+                    self.with(now, register, out, |it, cx| it.lose(seat, cx));
+                }
+            }
+        }
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        self.due_at
+    }
+
+    fn wake(&mut self, now: Now, out: &mut Outbox<Out>) {
+        if self.due_at.take_if(|at| *at <= now.tick).is_some() {
+            for register in self.busy() {
+                self.with(now, register, out, Proposer::wake);
+            }
+        }
+    }
+}

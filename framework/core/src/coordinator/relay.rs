@@ -1,0 +1,259 @@
+//! Choosing the proposer of a [change](crate::change), and handing the change to it.
+//!
+//! Any owner may propose, but two that do so at once outbid each other. So all nodes prefer the primary,
+//! and after it the other owners in their order.
+//!
+//! Nobody waits for a silent primary. A node that cannot reach it hands the change to the next owner,
+//! which tries the primary too. If the node is that next owner itself, it first lets another owner try.
+//! So one broken link causes a detour, and no contest for the ballot.
+//!
+//! A change has a ticket, so it may be handed to another owner although the first may have run it.
+
+use std::time::Duration;
+
+use ahash::AHashMap;
+
+use crate::actor::{Instant, Now, Outbox};
+use crate::change::Relayed;
+use crate::coordinator::op::{Again, Op, Relay, Stage, is_about_the_ring};
+use crate::coordinator::{Coordinator, Out, Verdict};
+use crate::failure::Failure;
+use crate::id::{RequestId, Seat};
+use crate::peer::{Refusal, Response};
+use crate::rare::{Mark, reached};
+use crate::view::PeerState;
+
+/// How long a silent owner is avoided, unless it answers. By then the probes have judged it.
+const AVOIDED_FOR: Duration = Duration::from_secs(2);
+/// The lowest transfer rate assumed, in bytes per second.
+const BYTES_A_SECOND: u64 = 4 << 20;
+
+/// How long `bytes` may take to arrive.
+pub(super) fn transfer_time(bytes: u64) -> Duration {
+    Duration::from_millis(bytes * 1_000 / BYTES_A_SECOND)
+}
+
+/// When the owners that changes were handed to last answered anything.
+pub(super) struct Contacts(AHashMap<Seat, Contact>);
+
+#[derive(Clone, Copy, Default)]
+struct Contact {
+    heard_at: Instant,
+    avoided_until: Instant,
+}
+
+impl Contacts {
+    pub fn new(seat: Seat) -> Self {
+        Self(AHashMap::with_hasher(ahash::RandomState::with_seeds(seat.0, 0, 0, 0)))
+    }
+
+    #[inline]
+    pub fn hear(&mut self, now: Now, seat: Seat) {
+        if let Some(contact) = self.0.get_mut(&seat) {
+            *contact = Contact { heard_at: now.tick, ..Contact::default() };
+        }
+    }
+
+    /// Drops the contacts for which `is_peer` does not hold.
+    pub fn retain(&mut self, is_peer: impl Fn(Seat) -> bool) {
+        self.0.retain(|seat, _| is_peer(*seat));
+    }
+
+    fn of(&mut self, seat: Seat) -> &mut Contact {
+        self.0.entry(seat).or_default()
+    }
+
+    fn is_avoided(&self, now: Now, seat: Seat) -> bool {
+        self.0.get(&seat).is_some_and(|contact| contact.avoided_until > now.tick)
+    }
+}
+
+impl Coordinator {
+    /// Gives a change to the best proposer that is left. `failure` is that of the last one.
+    pub(super) fn route(
+        &mut self,
+        now: Now,
+        op: Box<Op>,
+        failure: Option<Failure>,
+        out: &mut Outbox<Out>,
+    ) {
+        match self.next_proposer(now, &op) {
+            Some((to, _)) if op.seat(to) == self.seat => self.submit(now, op),
+            Some((to, detours)) => self.relay(now, op, (to, detours), out),
+            None => {
+                let failure = failure.unwrap_or(Failure::OwnersDown { partition: op.partition.0 });
+                let is_final =
+                    matches!(failure, Failure::QuorumNotMet { .. } | Failure::Overloaded);
+                match is_final || op.is_relayed() {
+                    true => self.end(&op, Err(failure), out),
+                    false => self.park(now, op, Again::Start, failure, out),
+                }
+            }
+        }
+    }
+
+    /// The owner to give a change to, and the detours to tell it of.
+    fn next_proposer(&self, now: Now, op: &Op) -> Option<(u8, u8)> {
+        let change = op.change.expect("only changes are routed");
+        let detours = change.relayed.detours;
+        let is_own = |index: &u8| op.seat(*index) == self.seat;
+        let is_usable = |index: &u8| {
+            let seat = op.seat(*index);
+            !change.tried.contains(*index)
+                && (seat == self.seat
+                    || self.is_alive(seat) && !self.contacts.is_avoided(now, seat))
+        };
+        let mut usable = op.quorums.of_owners().iter().filter(is_usable);
+        if detours >= Relayed::DETOURS_MAX {
+            return usable.find(is_own).map(|own| (own, detours));
+        }
+        if is_usable(&op.primary) {
+            return Some((op.primary, Relayed::DETOURS_MAX));
+        }
+        reached(Mark::ChangeDetours);
+        let Some(first) = usable.next() else {
+            // An owner that seems unwell is better than none.
+            let may_answer =
+                |index: &u8| self.view.health.state(op.seat(*index)) <= PeerState::Suspect;
+            let mut untried = op.quorums.of_owners().without(change.tried).iter();
+            return untried.find(may_answer).map(|index| (index, detours + 1));
+        };
+        let needs_witness =
+            is_own(&first) && detours == 0 && !self.proposers.is_active(self.register_of(op));
+        Some((usable.next().filter(|_| needs_witness).unwrap_or(first), detours + 1))
+    }
+
+    fn relay(&mut self, now: Now, mut op: Box<Op>, (to, detours): (u8, u8), out: &mut Outbox<Out>) {
+        let id = self.id_for(&op);
+        self.counters.forwarded += 1;
+        self.contacts.of(op.seat(to));
+        let request = self.forward_request(
+            now,
+            &op,
+            to,
+            None,
+            Some(Relayed { ticket: op.ticket(), detours }),
+        );
+        out.push(Out::Send { to: op.seat(to), id, request });
+        // The receiver of a detour may first wait for the primary itself. A witness need not be awaited
+        // so long, since this node would be the next to propose anyway.
+        let is_owner = op.owners().contains(&self.seat);
+        let is_witness = is_owner && op.index_of(self.seat).is_some_and(|own| own < to);
+        let waits = if detours == Relayed::DETOURS_MAX || is_witness { 1 } else { 2 };
+        let patience = self.settings.hedge_after_max / 2 * waits;
+        let patience = patience + transfer_time(2 * op.command.len() as u64);
+        op.enter(Stage::Relay(Relay { to, patience }));
+        op.goes_on_at = Some(now.tick + patience);
+        self.keep(id, op);
+    }
+
+    /// The id under which a command waits next.
+    pub(super) fn id_for(&mut self, op: &Op) -> RequestId {
+        let Some((_, id)) = op.change.and_then(|change| change.late) else {
+            return self.next_id();
+        };
+        self.untimed.push(id);
+        id
+    }
+
+    /// Goes back to the late owner, if any, after another has found that the change has run. A long
+    /// reply is in no receipt.
+    pub(super) fn awaits_late_reply(&mut self, now: Now, op: &mut Op) -> bool {
+        let late = op.change.filter(|change| !change.has_run).and_then(|change| change.late);
+        let Some((Some(to), id)) = late.map(|(seat, id)| (op.index_of(seat), id)) else {
+            return false;
+        };
+        op.change.iter_mut().for_each(|change| change.has_run = true);
+        self.untimed.push(id);
+        let relay = Relay { to, patience: self.settings.hedge_after_max };
+        op.enter(Stage::Relay(relay));
+        op.goes_on_at = Some(now.tick + relay.patience);
+        true
+    }
+
+    /// Decides what to do with a change whose proposer is late.
+    pub(super) fn relay_late(
+        &mut self,
+        now: Now,
+        id: RequestId,
+        op: &mut Op,
+        relay: Relay,
+    ) -> Verdict {
+        let contact = self.contacts.of(op.seat(relay.to));
+        // An owner that answers other requests is busy, and a rival would not help it.
+        let silent_at = contact.heard_at + relay.patience;
+        if silent_at > now.tick {
+            op.goes_on_at = Some(silent_at);
+            return Verdict::Wait;
+        }
+        contact.avoided_until = now.tick + AVOIDED_FOR;
+        op.is_maybe_written = true;
+        let seat = op.seat(relay.to);
+        let change = op.change.as_mut().expect("only changes are relayed");
+        if change.has_run {
+            return Verdict::End(Err(Failure::TimedOut {
+                acked: 0,
+                wanted: 0,
+                may_have_happened: true,
+            }));
+        }
+        change.tried.insert(relay.to);
+        change.late = change.late.or(Some((seat, id)));
+        if self.is_outdated(op) || self.next_proposer(now, op).is_some() {
+            return Verdict::Pass(relay.to, None);
+        }
+        op.goes_on_at = Some(now.tick + relay.patience);
+        Verdict::Wait
+    }
+
+    /// Goes on with a change that the owner at `index` could not get decided.
+    pub(super) fn pass(
+        &mut self,
+        now: Now,
+        mut op: Box<Op>,
+        (index, failure): (u8, Option<Failure>),
+        out: &mut Outbox<Out>,
+    ) {
+        if self.is_outdated(&op) || op.deadline <= now.tick {
+            return self.retry(now, op, Again::Start, out);
+        }
+        op.change.iter_mut().for_each(|change| change.tried.insert(index));
+        self.route(now, op, failure, out);
+    }
+
+    /// Handles the answer of an owner to which the change was handed, now or earlier.
+    pub(super) fn relay_answer(
+        &mut self,
+        now: Now,
+        op: &mut Op,
+        index: u8,
+        response: Response,
+    ) -> Verdict {
+        let failure = match response {
+            Response::Forwarded(Ok(reply)) => return Verdict::End(Ok(reply)),
+            _ if !op.waits_for(index) => return Verdict::Wait,
+            Response::Forwarded(Err(failure)) => failure,
+            Response::Refused(refusal) if is_about_the_ring(refusal) => {
+                Failure::WrongEpoch { may_have_happened: false }
+            }
+            // The change may have run, with only its response dropped by a full link.
+            Response::Refused(refusal) => {
+                op.is_maybe_written |= refusal == Refusal::Overloaded;
+                op.refused(refusal)
+            }
+            _ => return Verdict::Wait,
+        };
+        op.is_maybe_written |= failure.may_have_happened();
+        match failure {
+            Failure::TimedOut { .. } if self.awaits_late_reply(now, op) => Verdict::Wait,
+            Failure::WrongEpoch { .. } if !op.is_relayed() => Verdict::Park(Again::Start, failure),
+            Failure::QuorumNotMet { .. }
+            | Failure::OwnersDown { .. }
+            | Failure::PrimaryBlank { .. }
+            | Failure::NotReady
+            | Failure::Overloaded
+            | Failure::Stopping { .. } => Verdict::Pass(index, Some(failure)),
+            _ => Verdict::End(Err(failure)),
+        }
+    }
+}

@@ -1,0 +1,298 @@
+//! The replica as an acceptor of [changes](crate::change).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::actor::{Instant, Now, Outbox};
+use crate::change::{
+    Accepting, Batch, ChangeRequest, Check, Checked, Previous, ReadVote, Register, Registers, Slot,
+    Snapshot, Step, Vote, Voted,
+};
+use crate::id::{Epoch, RequestId};
+use crate::peer::{Refusal, Response};
+use crate::rare::{Mark, reached};
+use crate::replica::page::Page;
+use crate::replica::{
+    CacheMiss, NotDone, Origin, Out, ReplicaStore, Room, Watermark, Watermarks, changes,
+};
+
+/// An acceptor has an empty batch decided when one batch stays undecided for once to twice this time.
+const SETTLE_AFTER: Duration = Duration::from_millis(500);
+
+/// How long a new proposer may take for each of its first steps before this owner outbids it.
+const START_STEP_MAX: Duration = Duration::from_millis(200);
+
+/// One replica's state as an acceptor.
+#[derive(Default)]
+pub(super) struct Acceptor {
+    pub registers: Registers,
+    /// Whether the registers have changed since they were last persisted.
+    pub is_dirty: bool,
+    /// An undecided slot, and when to look whether it still is.
+    watched: Option<(Slot, Instant)>,
+}
+
+impl Acceptor {
+    pub fn deadline(&self) -> Option<Instant> {
+        self.watched.map(|(_, at)| at)
+    }
+
+    /// Watches the oldest undecided batch, unless one is watched already.
+    pub fn watch(&mut self, now: Now) {
+        if self.watched.is_none() {
+            let oldest = self.registers.undecided().map(|(slot, _)| slot).min();
+            self.watched = oldest.map(|slot| (slot, now.tick + SETTLE_AFTER));
+        }
+    }
+
+    /// Reports the registers whose proposer, or whose decision, seems to be lost.
+    pub fn wake(&mut self, now: Now, out: &mut Outbox<Out>) {
+        if let Some((slot, _)) = self.watched.take_if(|(_, at)| *at <= now.tick) {
+            let stuck = self.registers.0.iter().filter(|it| it.undecided.is_some());
+            stuck.filter(|it| it.slot == slot).for_each(|it| out.push(Out::Unsettled { n: it.n }));
+        }
+        self.watch(now);
+    }
+
+    /// Whether an undecided batch has a record below `watermark`.
+    pub fn has_undecided_below(&self, watermark: Watermark) -> bool {
+        let mut writes = self.registers.undecided().flat_map(|(_, batch)| &batch.writes);
+        writes.any(|entry| watermark.is_above(entry.record.freshness.version))
+    }
+
+    pub fn read_vote(&self, n: u8, is_undecided: bool) -> ReadVote {
+        let Some(Register { slot, horizon, .. }) = self.registers.get(n) else {
+            return ReadVote::default();
+        };
+        let is_undecided = is_undecided && !crate::planted!("read-ignores-undecided");
+        ReadVote { slot: *slot, horizon: *horizon, is_undecided }
+    }
+
+    /// Whether another owner has a new ballot, and is on its way to its first commands.
+    pub fn has_starting_rival(&self, now: Now, n: u8) -> bool {
+        let stepped_at = self.registers.get(n).and_then(|register| register.rival_stepped_at);
+        stepped_at.is_some_and(|at| now.tick < at + START_STEP_MAX)
+    }
+
+    /// Notes a step that was granted to a proposer. The second slot of a ballot has its first commands.
+    fn note_step(&mut self, now: Now, n: u8, from: Origin, decided_slots: u64) {
+        let is_starting = from != Origin::Here && decided_slots < 2;
+        self.registers.entry(n).rival_stepped_at = is_starting.then_some(now.tick);
+    }
+
+    fn change(&mut self, n: u8) -> &mut Register {
+        self.is_dirty = true;
+        self.registers.entry(n)
+    }
+}
+
+impl ReplicaStore {
+    /// Its registers, for inspection.
+    #[must_use]
+    pub fn registers(&self) -> &Registers {
+        &self.acceptor.registers
+    }
+
+    /// Whether this replica may vote in the register for `n`, under the layout of `epoch`.
+    pub(super) fn check_vote(
+        &mut self,
+        epoch: Epoch,
+        n: u8,
+        out: &mut Outbox<Out>,
+    ) -> Result<(), Refusal> {
+        self.place.check(epoch)?;
+        if !self.place.counts() && !crate::planted!("acceptor-counts-before-it-has-state") {
+            reached(Mark::RecoveringAsked);
+            return Err(Refusal::Recovering);
+        }
+        self.place.check_count(n, |wants| out.push(Out::Wants(wants)))
+    }
+
+    pub(super) fn vote(
+        &mut self,
+        now: Now,
+        (from, id): (Origin, RequestId),
+        request: &ChangeRequest,
+        out: &mut Outbox<Out>,
+    ) -> Result<Response, NotDone> {
+        let ChangeRequest { partition, n, ref step } = *request;
+        self.check_vote(self.place.layout_epoch(), n, out)?;
+        let vote = match step {
+            Step::Prepare(ballot) => match self.acceptor.change(n).promise(*ballot, id) {
+                Ok(()) => {
+                    self.acceptor.note_step(now, n, from, 0);
+                    Vote::Promise(self.snapshot(n)?)
+                }
+                Err(promised) => Vote::Outbid(promised),
+            },
+            Step::Check(check) => Vote::Checked(self.check_reads(now, check, out)?),
+            Step::Propose { slot, previous, batch } => {
+                match self.acceptor.registers.entry(n).judge(*slot, previous) {
+                    Accepting::New => {
+                        // A batch that may be decided already must be finished, with or without room.
+                        if from != Origin::Here && !slot.is_first() {
+                            self.check_room(&batch.writes, Room::Reserve)?;
+                        }
+                        self.accept(now, n, (*slot, batch), previous, out)?;
+                        self.acceptor.note_step(now, n, from, slot.number.saturating_sub(1));
+                        return Ok(Response::Applied);
+                    }
+                    Accepting::Again => return Ok(Response::Applied),
+                    Accepting::Late => return Err(Refusal::NotReady.into()),
+                    Accepting::Outbid(promised) => Vote::Outbid(promised),
+                    Accepting::Behind => Vote::Behind,
+                }
+            }
+            Step::Decide(_) => unreachable!("a decision is not voted on"),
+        };
+        Ok(Response::Voted(Voted { partition, n, vote }.into()))
+    }
+
+    /// Applies the batch in `slot`, if this replica has accepted it.
+    pub(super) fn decide(
+        &mut self,
+        now: Now,
+        from: Origin,
+        (n, slot): (u8, Slot),
+        out: &mut Outbox<Out>,
+    ) {
+        if self.acceptor.registers.get(n).is_some_and(|register| register.slot == slot) {
+            self.apply_undecided(now, n, out);
+            self.acceptor.note_step(now, n, from, slot.number);
+        } else if self.acceptor.registers.get(n).is_some_and(|it| it.slot.next() == slot) {
+            self.acceptor.registers.entry(n).decided_early = slot;
+        }
+        // All that earlier ballots decided is now in the tables of a majority, to be copied from there.
+        if from == Origin::Here && slot.is_first() && !crate::planted!("proposer-trusts-old-copy") {
+            self.place.lead_anew(n);
+            out.push(Out::CopyAnew);
+            out.push(Out::Wants(self.place.wants()));
+        }
+    }
+
+    fn accept(
+        &mut self,
+        now: Now,
+        n: u8,
+        (slot, batch): (Slot, &Arc<Batch>),
+        previous: &Previous,
+        out: &mut Outbox<Out>,
+    ) -> Result<(), Refusal> {
+        changes::check_credible(&batch.writes)?;
+        match previous {
+            Previous::Slot(_) if crate::planted!("decided-dropped-by-next") => {
+                self.acceptor.change(n).undecided = None;
+            }
+            Previous::Slot(_) => self.apply_undecided(now, n, out),
+            Previous::Batch(_) if crate::planted!("previous-is-not-applied") => {}
+            Previous::Batch(previous) => self.apply(now, n, previous)?,
+        }
+        if self.acceptor.change(n).accept(slot, Some(Arc::clone(batch))) {
+            reached(Mark::UndecidedDropped);
+            self.doubt_collection();
+        }
+        if crate::planted!("read-returns-accepted") {
+            self.apply(now, n, batch)?;
+        }
+        if self.acceptor.registers.entry(n).decided_early == slot {
+            self.apply_undecided(now, n, out);
+        }
+        Ok(())
+    }
+
+    fn apply_undecided(&mut self, now: Now, n: u8, out: &mut Outbox<Out>) {
+        if let Some(batch) = self.acceptor.change(n).undecided.take() {
+            self.apply(now, n, &batch).expect("what is accepted is credible");
+            self.resume_collection(now, out);
+        }
+    }
+
+    fn apply(&mut self, now: Now, n: u8, batch: &Batch) -> Result<(), Refusal> {
+        self.merge(&batch.writes, self.ignored_below(Origin::Here))?;
+        if crate::planted!("register-deleted-before-all-know") {
+            let deleted = batch.writes.iter().filter(|entry| entry.record.value.is_none());
+            deleted.for_each(|entry| self.remove(entry.key.clone()));
+        }
+        self.acceptor.change(n).note_applied(now.tick, batch);
+        Ok(())
+    }
+
+    fn check_reads(
+        &mut self,
+        now: Now,
+        check: &Check,
+        out: &mut Outbox<Out>,
+    ) -> Result<Checked, NotDone> {
+        self.learn(now, Watermarks { fence: check.fence, ..Watermarks::NONE }, out);
+        self.merge(&check.bases, self.ignored_below(Origin::Here))?;
+        let is_newer = |(key, read): &&(Bytes, _)| {
+            self.table.get(key).is_some_and(|held| held.freshness > *read)
+        };
+        let keys: Vec<_> = check.reads.iter().filter(is_newer).map(|it| it.0.clone()).collect();
+        let newer = self.fetch(&keys)?;
+        Ok(Checked { has_more: newer.len() < keys.len(), newer, wall: now.wall })
+    }
+
+    fn snapshot(&self, n: u8) -> Result<Snapshot, CacheMiss> {
+        let register = self.acceptor.registers.get(n).expect("it was created or listed");
+        let Register { promised, slot, latest, .. } = *register;
+        let keys = register.decided_keys.iter().map(|key| Bytes::copy_from_slice(key));
+        let writes = Page::of(self.table.as_ref(), keys).into_records()?;
+        let decided = Batch { writes, receipts: register.receipts.all(), latest };
+        Ok(Snapshot { promised, slot, undecided: register.undecided.clone(), decided })
+    }
+
+    /// All registers, for the first page of a copy.
+    pub(super) fn snapshots(&self) -> Result<Vec<(u8, Snapshot)>, CacheMiss> {
+        self.acceptor.registers.0.iter().map(|it| Ok((it.n, self.snapshot(it.n)?))).collect()
+    }
+
+    /// Merges a register of the replica that this one copies.
+    pub(super) fn adopt(
+        &mut self,
+        now: Now,
+        n: u8,
+        theirs: &Snapshot,
+        out: &mut Outbox<Out>,
+    ) -> Result<(), Refusal> {
+        let is_needed = self.place.is_among(n) && !self.place.is_settled_for(n);
+        if !is_needed || crate::planted!("acceptors-replaced-by-empty-ones") {
+            return Ok(());
+        }
+        theirs.undecided.iter().try_for_each(|it| changes::check_credible(&it.writes))?;
+        let own = self.acceptor.registers.entry(n).slot;
+        if theirs.slot > own {
+            self.apply(now, n, &theirs.decided)?;
+            let slot =
+                if crate::planted!("repair-copies-value-not-ballot") { own } else { theirs.slot };
+            if self.acceptor.change(n).accept(slot, theirs.undecided.clone()) {
+                self.doubt_collection();
+            }
+        } else {
+            self.merge(&theirs.decided.writes, self.ignored_below(Origin::Here))?;
+            self.acceptor.change(n).note_receipts(now.tick, &theirs.decided);
+        }
+        if theirs.slot == own && theirs.undecided.is_none()
+            || crate::planted!("copied-acceptance-counts")
+        {
+            self.apply_undecided(now, n, out);
+        }
+        let register = self.acceptor.change(n);
+        register.promised = register.promised.max(theirs.promised);
+        // The source may have dropped what this replica once accepted.
+        register.horizon = register.slot;
+        Ok(())
+    }
+
+    /// Drops the registers in which this replica has no vote under the new layout.
+    pub(super) fn restart_acceptor(&mut self) {
+        let Acceptor { registers, is_dirty, .. } = &mut self.acceptor;
+        if !registers.0.is_empty() {
+            self.place.stop_leading();
+            registers.0.retain(|register| self.place.is_among(register.n));
+            *is_dirty = true;
+        }
+    }
+}

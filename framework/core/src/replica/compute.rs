@@ -1,0 +1,132 @@
+//! Runs a proposer's commands on the replica's records, without storing their writes.
+
+use bytes::Bytes;
+
+use crate::actor::{Now, Outbox};
+use crate::app::{Grant, seen};
+use crate::change::{Command, Computed, Job, Ran, Task, TaskResult};
+use crate::peer::{Entry, Refusal};
+use crate::rare::{Mark, reached};
+use crate::record::Version;
+use crate::replica::execute::Run;
+use crate::replica::page::Page;
+use crate::replica::{
+    NotDone, Origin, Out, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, ReplicaStore, bytes_in,
+};
+
+/// Why a command is not part of a batch.
+enum Skipped {
+    /// It must be the first of a batch.
+    NotFirst,
+    /// See [`Ran::Early`].
+    Early,
+    NotDone(NotDone),
+}
+
+impl ReplicaStore {
+    pub(super) fn do_task(
+        &mut self,
+        now: Now,
+        n: u8,
+        task: &Task,
+        out: &mut Outbox<Out>,
+    ) -> Result<TaskResult, NotDone> {
+        self.check_vote(self.place.layout_epoch(), n, out)?;
+        Ok(match task {
+            Task::Volunteer if self.acceptor.has_starting_rival(now, n) => TaskResult::Wait,
+            Task::Volunteer => TaskResult::Fit(self.acceptor.registers.promised(n)),
+            Task::Compute(job) => TaskResult::Computed(self.compute(now, n, job, out)?),
+        })
+    }
+
+    fn compute(
+        &mut self,
+        now: Now,
+        n: u8,
+        job: &Job,
+        out: &mut Outbox<Out>,
+    ) -> Result<Computed, NotDone> {
+        self.place.check(job.version.epoch)?;
+        if !self.acceptor.registers.get(n).is_some_and(|it| it.rests_at(job.previous)) {
+            return Err(Refusal::NotPrimary.into());
+        }
+        self.merge(&job.newer, self.ignored_below(Origin::Here))?;
+        if job.is_after_failure {
+            self.apps = self.spare_apps.clone();
+        }
+        let fence = self.collector.marks.fence;
+        let mut version = Version { stamp: job.version.stamp.max(fence.stamp), ..job.version };
+        let (mut computed, mut bytes) = (Computed::default(), 0);
+        computed.check.fence = fence;
+        for command in &job.commands {
+            let result = match self.compute_one(now, n, command, version, &mut computed, out) {
+                Ok((reply, written_bytes)) => {
+                    bytes += written_bytes;
+                    computed.latest = version.stamp.max(self.effects.latest);
+                    version.stamp = computed.latest.next();
+                    Ran::Done { reply, expired: self.effects.expired.get() }
+                }
+                Err(Skipped::Early) => Ran::Early,
+                Err(Skipped::NotDone(NotDone::Refused(refusal))) => Ran::Refused(refusal),
+                Err(Skipped::NotDone(miss)) if computed.results.is_empty() => return Err(miss),
+                Err(Skipped::NotFirst | Skipped::NotDone(NotDone::Missed(_))) => break,
+            };
+            computed.results.push(result);
+            let records = computed.writes.len().max(computed.check.reads.len());
+            if bytes >= PAGE_BYTES_MAX as u64 || records >= PAGE_RECORDS_MAX {
+                break;
+            }
+        }
+        Ok(computed)
+    }
+
+    /// Runs one command, and adds its effects to `computed`. Returns its reply, and the bytes added.
+    fn compute_one(
+        &mut self,
+        now: Now,
+        n: u8,
+        Command { app, bytes: command, is_mixed }: &Command,
+        version: Version,
+        computed: &mut Computed,
+        out: &mut Outbox<Out>,
+    ) -> Result<(Bytes, u64), Skipped> {
+        let is_complete = self.place.leads(n) || crate::planted!("proposer-skips-the-check");
+        let grant = match is_mixed {
+            true if !crate::planted!("mixed-change-takes-a-version") => Grant::Amend(version),
+            true | false => Grant::ExecuteAndReplicate(version),
+        };
+        let wants_seen = *is_mixed || !is_complete;
+        let run = Run { app: *app, command, grant, wants_seen, pending: &computed.writes };
+        let reply = self.run(now, run, out).map_err(Skipped::NotDone)?;
+        // A scan sees neither the writes of this batch nor what the replica lacks.
+        if self.effects.has_scanned.get() && !(is_complete && computed.writes.is_empty()) {
+            reached(Mark::ScanWaits);
+            self.apps.renew(*app, &self.spare_apps);
+            return Err(if is_complete { Skipped::NotFirst } else { Skipped::Early });
+        }
+        let mut bytes = bytes_in(&self.effects.writes);
+        if wants_seen {
+            let mut reads = seen::entries(self.effects.take_seen()).unwrap_or_default();
+            reads.sort_unstable();
+            reads.dedup();
+            reads.retain(|read| !computed.check.reads.contains(read));
+            if *is_mixed {
+                let bases = Page::of(self.table.as_ref(), reads.iter().map(|it| it.0.clone()));
+                let bases = bases.into_records();
+                let bases = bases.map_err(|miss| Skipped::NotDone(self.abandon(*app, miss)))?;
+                bytes += bytes_in(&bases);
+                computed.check.bases.extend(bases);
+            }
+            computed.check.reads.extend(reads);
+        }
+        self.effects.writes.drain(..).for_each(|entry| overwrite(&mut computed.writes, entry));
+        Ok((reply, bytes))
+    }
+}
+
+fn overwrite(writes: &mut Vec<Entry>, entry: Entry) {
+    match writes.binary_search_by(|written| written.key.cmp(&entry.key)) {
+        Ok(at) => writes[at] = entry,
+        Err(at) => writes.insert(at, entry),
+    }
+}
