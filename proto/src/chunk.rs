@@ -188,8 +188,10 @@ mod tests {
     #[test]
     fn a_message_has_all_its_room_from_its_first_piece_on() {
         let (reply, seen) = (Bytes::from(vec![7; 100_000]), Bytes::new());
-        let body =
-            Body::Response { id: RequestId(1), response: Response::Executed { reply, seen } };
+        let body = Body::Response {
+            id: RequestId(1),
+            response: Response::Executed { reply, seen, vote: Default::default() },
+        };
         let message = Message { epoch: Epoch(300), body };
         let whole = crate::message::encode(&message, WireVersion::NEWEST);
         assert_eq!(whole_len(&whole[..1_000]), whole.len());

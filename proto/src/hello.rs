@@ -45,8 +45,10 @@ mod wire;
 use std::collections::BTreeSet;
 use std::fmt;
 
+use peer_ring_core::change;
 use peer_ring_core::id::{ClusterId, Epoch, NodeId, NodeName};
 use peer_ring_core::peer::Lane;
+use peer_ring_core::ring::Ring;
 
 use crate::version::WireVersion;
 
@@ -109,6 +111,14 @@ impl Protocols {
     #[must_use]
     pub fn at_most(self, newest: u32) -> Self {
         Self { max: self.max.min(newest).max(self.min), ..self }
+    }
+
+    /// The range that a node with `ring` offers. A ring with an agreed namespace needs changes, so a
+    /// node that lacks them is not let in.
+    #[must_use]
+    pub fn under(self, ring: &Ring) -> Self {
+        let min = if ring.agreed().is_empty() { Self::OURS.min } else { change::WIRE_MIN };
+        Self { min: min.min(self.max), ..self }
     }
 
     /// Whether `protocol` is one of them.

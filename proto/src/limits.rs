@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use peer_ring_core::app::Plan;
+use peer_ring_core::change::{Batch, Previous, Snapshot, Step, Vote};
 use peer_ring_core::id::check_name;
 use peer_ring_core::peer::{Body, Entry, Message, Request, Response};
 use peer_ring_core::quorum::REPLICAS_MAX;
@@ -87,6 +88,7 @@ impl WireLimits {
     /// # Errors
     /// The first limit that the message exceeds.
     pub fn check(&self, message: &Message) -> Result<(), WireError> {
+        check_count("records of a message", records_of(message), self.records_max)?;
         match &message.body {
             Body::Request { request, .. } => self.check_request(request),
             Body::Response { response, .. } => self.check_response(response),
@@ -106,6 +108,16 @@ impl WireLimits {
                 after.iter().chain(until).try_for_each(|key| self.check_key(key))
             }
             Request::Offer { held, .. } => self.check_held(held),
+            Request::Change(change) => match &change.step {
+                Step::Check(check) => {
+                    self.check_held(&check.reads)?;
+                    self.check_records(&check.bases)
+                }
+                Step::Propose { previous, batch, .. } => {
+                    batches(previous, batch).try_for_each(|it| self.check_records(&it.writes))
+                }
+                Step::Prepare(_) | Step::Decide(_) => Ok(()),
+            },
             Request::Forward { plan, command, .. } => {
                 check_plan(plan)?;
                 self.check_command(command.len())
@@ -116,17 +128,24 @@ impl WireLimits {
 
     fn check_response(&self, response: &Response) -> Result<(), WireError> {
         match response {
-            Response::Executed { reply, seen } => {
+            Response::Executed { reply, seen, .. } => {
                 check_size("what a command read", seen.len(), self.seen_bytes_max)?;
                 self.check_reply(reply.len())
             }
             Response::Fetched { records } => self.check_records(records),
-            Response::Copied { records, upto, .. } => {
+            Response::Copied { records, upto, marks, .. } => {
+                let mut registers = marks.iter().flat_map(|marks| &marks.registers);
+                registers.try_for_each(|(_, snapshot)| self.check_snapshot(snapshot))?;
                 upto.iter().try_for_each(|key| self.check_key(key))?;
                 self.check_records(records)
             }
             Response::Summarized(summarized) => self.check_held(summarized.summary.keys()),
             Response::Lacking { keys } => self.check_keys(keys),
+            Response::Voted(voted) => match &voted.vote {
+                Vote::Promise(snapshot) => self.check_snapshot(snapshot),
+                Vote::Checked(checked) => self.check_records(&checked.newer),
+                Vote::Outbid(_) | Vote::Behind => Ok(()),
+            },
             Response::Forwarded(Ok(reply)) => self.check_reply(reply.len()),
             Response::Forwarded(Err(_))
             | Response::Superseded { .. }
@@ -135,6 +154,10 @@ impl WireLimits {
             | Response::Alive { .. }
             | Response::Refused(_) => Ok(()),
         }
+    }
+
+    fn check_snapshot(&self, snapshot: &Snapshot) -> Result<(), WireError> {
+        batches_of(snapshot).try_for_each(|batch| self.check_records(&batch.writes))
     }
 
     fn check_status(&self, status: &NodeStatus) -> Result<(), WireError> {
@@ -203,6 +226,11 @@ pub(crate) fn records_of(message: &Message) -> usize {
             Request::Apply { records, .. } => records.len(),
             Request::Fetch { keys, .. } => keys.len(),
             Request::Offer { held, .. } => held.len(),
+            Request::Change(change) => match &change.step {
+                Step::Check(check) => check.reads.len() + check.bases.len(),
+                Step::Propose { previous, batch, .. } => batches(previous, batch).map(size).sum(),
+                Step::Prepare(_) | Step::Decide(_) => 0,
+            },
             Request::Execute(_)
             | Request::Copy { .. }
             | Request::Compare { .. }
@@ -212,7 +240,16 @@ pub(crate) fn records_of(message: &Message) -> usize {
             | Request::Probe => 0,
         },
         Body::Response { response, .. } => match response {
-            Response::Fetched { records } | Response::Copied { records, .. } => records.len(),
+            Response::Fetched { records } => records.len(),
+            Response::Copied { records, marks, .. } => {
+                let registers = marks.iter().flat_map(|marks| &marks.registers);
+                records.len() + registers.map(|(_, it)| size_of_register(it)).sum::<usize>()
+            }
+            Response::Voted(voted) => match &voted.vote {
+                Vote::Promise(snapshot) => size_of_register(snapshot),
+                Vote::Checked(checked) => checked.newer.len(),
+                Vote::Outbid(_) | Vote::Behind => 0,
+            },
             Response::Summarized(summarized) => summarized.summary.keys().len(),
             Response::Lacking { keys } => keys.len(),
             Response::Executed { .. }
@@ -225,6 +262,27 @@ pub(crate) fn records_of(message: &Message) -> usize {
         },
         Body::Leaving | Body::NodeStatus(_) | Body::Ring(_) | Body::Paxos(_) => 0,
     }
+}
+
+fn batches<'a>(previous: &'a Previous, batch: &'a Batch) -> impl Iterator<Item = &'a Batch> {
+    let previous = match previous {
+        Previous::Batch(previous) => Some(&**previous),
+        Previous::Slot(_) => None,
+    };
+    previous.into_iter().chain([batch])
+}
+
+fn batches_of(snapshot: &Snapshot) -> impl Iterator<Item = &Batch> {
+    snapshot.undecided.as_deref().into_iter().chain([&snapshot.decided])
+}
+
+/// Receipts count as records, and so does a register itself.
+fn size_of_register(snapshot: &Snapshot) -> usize {
+    1 + batches_of(snapshot).map(size).sum::<usize>()
+}
+
+fn size(batch: &Batch) -> usize {
+    batch.writes.len() + batch.receipts.len()
 }
 
 /// Rejects a member with an invalid zone name or address length.

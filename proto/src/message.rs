@@ -5,6 +5,7 @@
 //! the receive buffer. Copy a payload before holding it for long, or it keeps the whole buffer
 //! alive.
 
+mod change;
 mod failure;
 mod member;
 mod node_status;
@@ -73,36 +74,49 @@ fn count_elements(bytes: &Bytes, limits: &WireLimits) -> Result<(), WireError> {
     if bytes.len() / 2 <= limits.records_max {
         return Ok(());
     }
-    let mut count = 0;
+    count_within(bytes, MESSAGE, &mut 0, limits.records_max)
+}
+
+fn count_within(
+    bytes: &[u8],
+    shape: Shape,
+    count: &mut usize,
+    max: usize,
+) -> Result<(), WireError> {
     for field in fields("a message", bytes) {
         let field = field?;
-        let Some(repeated) = repeated(field.number).filter(|_| field.is_delimited) else {
+        let Some((_, inner)) = shape.0.iter().find(|(number, _)| *number == field.number) else {
             continue;
         };
-        for element in fields("a message", &bytes[field.at]) {
-            count += usize::from(element?.number == repeated);
-            check_count("records of a message", count, limits.records_max)?;
+        *count += usize::from(inner.0.is_empty());
+        check_count("records of a message", *count, max)?;
+        if field.is_delimited && !inner.0.is_empty() {
+            count_within(&bytes[field.at], *inner, count, max)?;
         }
     }
     Ok(())
 }
 
-/// Which field repeats in the message that `body`, a field of [`wire::Message`], holds.
-fn repeated(body: u32) -> Option<u32> {
-    const APPLY: u32 = 5;
-    const FETCH: u32 = 16;
-    const FETCHED: u32 = 17;
-    const COPIED: u32 = 19;
-    const COMPARED: u32 = 22;
-    const OFFER: u32 = 23;
-    const LACKING: u32 = 24;
-    match body {
-        FETCHED | COPIED | LACKING => Some(1),
-        APPLY | FETCH | OFFER => Some(2),
-        COMPARED => Some(4),
-        _ => None,
-    }
-}
+/// The numbers of a message's fields that repeat, or that lead to such fields.
+#[derive(Clone, Copy)]
+struct Shape(&'static [(u32, Shape)]);
+
+const ONE: Shape = Shape(&[]);
+const WRITES: Shape = Shape(&[(1, ONE), (2, ONE)]);
+const REGISTER: Shape = Shape(&[(1, ONE), (4, WRITES), (5, WRITES)]);
+const FIRST: Shape = Shape(&[(1, ONE)]);
+const SECOND: Shape = Shape(&[(2, ONE)]);
+const MESSAGE: Shape = Shape(&[
+    (5, SECOND),                                                          // Apply
+    (13, Shape(&[(4, WRITES), (5, Shape(&[(3, WRITES), (4, WRITES)]))])), // Change
+    (16, SECOND),                                                         // Fetch
+    (17, FIRST),                                                          // Fetched
+    (19, Shape(&[(1, ONE), (7, REGISTER)])),                              // Copied
+    (22, Shape(&[(4, ONE)])),                                             // Compared
+    (23, SECOND),                                                         // Offer
+    (24, FIRST),                                                          // Lacking
+    (25, Shape(&[(3, REGISTER), (4, FIRST)])),                            // Voted
+]);
 
 impl From<Message> for wire::Message {
     #[inline]
@@ -132,6 +146,7 @@ fn from_wire(message: wire::Message, limits: &WireLimits) -> Result<Message, Wir
         WireBody::Copy(copy) => request(copy.try_into()?),
         WireBody::Compare(compare) => request(compare.try_into()?),
         WireBody::Offer(offer) => request(offer.try_into()?),
+        WireBody::Change(change) => request(Request::Change(Box::new(change.try_into()?))),
         WireBody::Forward(forward) => request(forward.try_into()?),
         WireBody::Cancel(cancel) => request(cancel.into()),
         WireBody::Probe(wire::Probe {}) => request(Request::Probe),
@@ -142,6 +157,7 @@ fn from_wire(message: wire::Message, limits: &WireLimits) -> Result<Message, Wir
         WireBody::Copied(copied) => response(copied.try_into()?),
         WireBody::Compared(compared) => response(compared.try_into()?),
         WireBody::Lacking(wire::Lacking { keys }) => response(Response::Lacking { keys }),
+        WireBody::Voted(voted) => response(Response::Voted(Box::new((*voted).try_into()?))),
         WireBody::Forwarded(forwarded) => response(forwarded.try_into()?),
         WireBody::Alive(wire::Alive { wall_ms, tick }) => {
             let wall = (wall_ms != 0).then_some(Wall(wall_ms));

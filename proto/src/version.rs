@@ -5,8 +5,9 @@
 //! | 1 | all of `peer.proto` but what is named below |
 //! | 2 | every frame ends with a checksum (`checksum.rs`) of the rest of it, which is verified before anything else is read; a request for pages says which node is recovering |
 //! | 3 | a probe response carries the responder's time; the node that forwards a write chooses its stamp; a quorum may follow the number of owners; refusals and failures describe errors within an app, and lack of memory; a requester is notified while a large response is in flight; comparisons and pages carry hash trees and watermarks |
+//! | 4 | changes: their messages, the registers in reads and pages, and the agreed namespaces of a ring |
 //!
-//! Versions 1 and 2 are released, so their fields and field numbers are fixed.
+//! Versions 1 to 3 are released, so their fields and field numbers are fixed.
 //!
 //! A node's hello lists the versions that it supports, and the newest common version is chosen
 //! ([`crate::hello::negotiate`]). A cluster can therefore be upgraded node by node: a link switches
@@ -16,11 +17,11 @@
 //! The handshake happens before a version is agreed, and is encoded as in version 1. A node that
 //! supports version 2 adds the checksum, which older nodes skip like any unknown field.
 //!
-//! **To add version 4**: add a variant here, and make its number the end of [`Protocols::OURS`].
+//! **To add version 5**: add a variant here, and make its number the end of [`Protocols::OURS`].
 //! Give new fields new numbers, and remove them for older peers in `WireVersion::leave_out` unless
 //! those peers can safely skip them. Never send new kinds of messages on older versions; the sender
 //! must state what it does instead. Released versions keep their golden files byte for byte, and
-//! `golden/v4` holds the differences. Remove the oldest version only after a release in which it
+//! `golden/v5` holds the differences. Remove the oldest version only after a release in which it
 //! was the second oldest. Then raise the start of `OURS`, delete the variant and its golden files,
 //! and make the fields that it lacked required.
 //!
@@ -42,13 +43,15 @@ pub enum WireVersion {
     V2,
     /// With wall clocks, quorums that follow the number of owners, and errors within apps.
     V3,
+    /// With changes.
+    V4,
 }
 
 impl WireVersion {
     /// All versions, oldest first.
-    pub const ALL: [Self; 3] = [Self::V1, Self::V2, Self::V3];
+    pub const ALL: [Self; 4] = [Self::V1, Self::V2, Self::V3, Self::V4];
     /// The newest one.
-    pub const NEWEST: Self = Self::V3;
+    pub const NEWEST: Self = Self::V4;
 
     /// The version with this protocol number; `None` when we do not speak it.
     #[must_use]
@@ -63,6 +66,7 @@ impl WireVersion {
             Self::V1 => 1,
             Self::V2 => 2,
             Self::V3 => 3,
+            Self::V4 => 4,
         }
     }
 
@@ -71,7 +75,7 @@ impl WireVersion {
     pub fn has_checksums(self) -> bool {
         match self {
             Self::V1 => false,
-            Self::V2 | Self::V3 => true,
+            Self::V2 | Self::V3 | Self::V4 => true,
         }
     }
 
@@ -81,13 +85,18 @@ impl WireVersion {
     pub fn has_notices(self) -> bool {
         match self {
             Self::V1 | Self::V2 => false,
-            Self::V3 => true,
+            Self::V3 | Self::V4 => true,
         }
     }
 
     /// Removes the parts of a message that this version lacks, or converts them to its equivalents.
     #[inline]
     pub(crate) fn leave_out(self, message: &mut wire::Message) {
+        if self < Self::V4
+            && let Some(body) = &mut message.body
+        {
+            leave_out_version_4(body);
+        }
         if self < Self::V3
             && let Some(body) = &mut message.body
         {
@@ -98,6 +107,36 @@ impl WireVersion {
         {
             copy.node = 0;
         }
+    }
+}
+
+/// A node begins no change while it knows of a member with an older wire. Until it knows, a change
+/// becomes a command of an app that does not exist, which the peer refuses.
+fn leave_out_version_4(body: &mut Body) {
+    match body {
+        Body::Change(change) => {
+            *body =
+                Body::Execute(wire::Execute { partition: change.partition, ..Default::default() });
+        }
+        Body::Voted(_) => {
+            *body = Body::Refused(wire::Refused { refusal: Refusal::BadCommand.into() })
+        }
+        Body::Execute(execute) => execute.register = 0,
+        Body::Executed(executed) => executed.vote = None,
+        Body::Copied(copied) => copied.registers.clear(),
+        Body::Forward(forward) => {
+            forward.namespace = None;
+            if forward.change.take().is_some() {
+                forward.app = 0;
+                forward.plan.iter_mut().for_each(|plan| plan.set_kind(wire::Kind::Read));
+            }
+        }
+        Body::Forwarded(Forwarded { outcome: Some(Outcome::Failure(failure)) })
+            if failure.code() == FailureCode::OldWire =>
+        {
+            failure.set_code(FailureCode::BadCommand);
+        }
+        _ => {}
     }
 }
 

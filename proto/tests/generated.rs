@@ -24,7 +24,10 @@ fn the_generated_files_are_those_of_the_proto_file() {
         .build_server(false)
         .bytes(PACKAGE)
         .boxed(format!("{PACKAGE}.Message.body.node_status"))
+        .boxed(format!("{PACKAGE}.Message.body.voted"))
         .boxed(format!("{PACKAGE}.Compare.pull"))
+        .boxed(format!("{PACKAGE}.Forward.change"))
+        .boxed(format!("{PACKAGE}.Propose.previous"))
         .out_dir(out)
         .compile_fds(files.clone())
         .unwrap();

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use peer_ring_core::app::Plan;
 use peer_ring_core::coordinator::Ask;
-use peer_ring_core::id::{ActorId, AppId, CallerId, Epoch, NodeId, PartitionId, RequestId, Seat};
+use peer_ring_core::id::{
+    ActorId, AppId, CallerId, Epoch, NamespaceId, NodeId, PartitionId, RequestId, Seat,
+};
 use peer_ring_core::key::Key;
 use peer_ring_core::membership::{Fact, Sighting};
 use peer_ring_core::peer::{Lane, Message};
@@ -242,10 +244,11 @@ fn take_progress(cursor: &mut Cursor) -> Result<Progress, FlightError> {
 }
 
 fn put_ask(into: &mut Vec<u8>, ask: &Ask) {
-    let Ask { app, key, plan, command, timeout } = ask;
+    let Ask { app, key, plan, namespace, command, timeout } = ask;
     into.extend_from_slice(&app.0.to_le_bytes());
     put_u64(into, key.position());
     put_bytes(into, &wire::Plan::from(*plan).encode_to_vec());
+    put_u64(into, namespace.map_or(0, |namespace| namespace.0));
     put_span(into, *timeout);
     put_bytes(into, command);
 }
@@ -254,8 +257,9 @@ fn take_ask(cursor: &mut Cursor) -> Result<Ask, FlightError> {
     let app = AppId(cursor.u32("app")?);
     let key = Key::at(cursor.u64("key")?);
     let plan = take_plan(cursor.bytes("plan")?)?;
+    let namespace = Some(NamespaceId(cursor.u64("namespace")?)).filter(|it| it.0 != 0);
     let timeout = cursor.span("timeout")?;
-    Ok(Ask { app, key, plan, command: cursor.bytes("command")?, timeout })
+    Ok(Ask { app, key, plan, namespace, command: cursor.bytes("command")?, timeout })
 }
 
 fn take_plan(bytes: Bytes) -> Result<Plan, WireError> {

@@ -10,6 +10,7 @@ const APPLY: u8 = 1;
 const CANCEL: u8 = 2;
 const LEAVE: u8 = 3;
 const RECOVER: u8 = 4;
+const SET_AGREED: u8 = 5;
 
 /// Encodes an order.
 pub(super) fn put(into: &mut Vec<u8>, order: &Order) {
@@ -31,6 +32,10 @@ pub(super) fn put(into: &mut Vec<u8>, order: &Order) {
             into.push(RECOVER);
             put_names(into, lost);
         }
+        Order::SetAgreed { namespace, is_agreed } => {
+            into.extend([SET_AGREED, (*is_agreed).into()]);
+            put_bytes(into, namespace.as_bytes());
+        }
     }
 }
 
@@ -50,6 +55,10 @@ pub(super) fn take(cursor: &mut Cursor) -> Result<Order, FlightError> {
         CANCEL => Order::Cancel,
         LEAVE => Order::Leave,
         RECOVER => Order::Recover { lost: take_names(cursor)? },
+        SET_AGREED => {
+            let is_agreed = cursor.flag("order")?;
+            Order::SetAgreed { is_agreed, namespace: cursor.text("order")? }
+        }
         _ => return cursor.wrong("order"),
     })
 }

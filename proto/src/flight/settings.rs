@@ -1,5 +1,6 @@
 //! Encodes and decodes the settings of a node's actors.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -23,11 +24,14 @@ use crate::wire;
 
 /// Encodes the control actor's settings.
 pub(super) fn put_control(into: &mut Vec<u8>, settings: &ControlSettings) {
-    let ControlSettings { me, founding, membership, ring, policy, wire, shards, kept } = settings;
+    let ControlSettings { me, founding, membership, ring, agreed, policy, wire, shards, kept } =
+        settings;
     put_bytes(into, &wire::Member::from(me.clone()).encode_to_vec());
     put_u64(into, founding.0);
     put_membership(into, membership);
     put_ring(into, ring);
+    put_u64(into, agreed.len() as u64);
+    agreed.iter().for_each(|name| put_bytes(into, name.as_bytes()));
     put_policy(into, policy);
     put_u32(into, *wire);
     into.push(*shards);
@@ -41,6 +45,10 @@ pub(super) fn take_control(cursor: &mut Cursor) -> Result<ControlSettings, Fligh
     let founding = ClusterId(cursor.u64("cluster's identity")?);
     let membership = take_membership(cursor)?;
     let ring = take_ring(cursor)?;
+    let mut agreed = BTreeSet::new();
+    for _ in 0..cursor.u64("namespaces")? {
+        agreed.insert(cursor.text("namespaces")?);
+    }
     let policy = take_policy(cursor)?;
     let wire = cursor.u32("newest wire")?;
     let shards = cursor.u8("shards")?;
@@ -48,7 +56,7 @@ pub(super) fn take_control(cursor: &mut Cursor) -> Result<ControlSettings, Fligh
         return cursor.wrong("shards");
     }
     let kept = take_kept(cursor.bytes("kept")?)?;
-    Ok(ControlSettings { me, founding, membership, ring, policy, wire, shards, kept })
+    Ok(ControlSettings { me, founding, membership, ring, agreed, policy, wire, shards, kept })
 }
 
 fn take_member(bytes: Bytes) -> Result<Member, WireError> {

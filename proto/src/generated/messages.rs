@@ -121,7 +121,7 @@ pub struct Message {
     pub request_id: u64,
     #[prost(
         oneof = "message::Body",
-        tags = "3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 16, 17, 18, 19, 20, 21, 22, 23, 24, 64, 65, 66, 67"
+        tags = "3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 64, 65, 66, 67"
     )]
     pub body: ::core::option::Option<message::Body>,
 }
@@ -147,9 +147,11 @@ pub mod message {
         Refused(super::Refused),
         #[prost(message, tag = "11")]
         Probe(super::Probe),
-        /// 13 to 15: kept for what turns out to be sent often.
         #[prost(message, tag = "12")]
         Alive(super::Alive),
+        /// 14 and 15: kept for what turns out to be sent often.
+        #[prost(message, tag = "13")]
+        Change(super::Change),
         #[prost(message, tag = "16")]
         Fetch(super::Fetch),
         #[prost(message, tag = "17")]
@@ -168,6 +170,8 @@ pub mod message {
         Offer(super::Offer),
         #[prost(message, tag = "24")]
         Lacking(super::Lacking),
+        #[prost(message, tag = "25")]
+        Voted(::prost::alloc::boxed::Box<super::Voted>),
         /// Words, which need no response, from here on.
         #[prost(message, tag = "64")]
         Leaving(super::Leaving),
@@ -202,6 +206,9 @@ pub struct Execute {
     /// Of the version: since which ring the partition is laid out as the sender knows it.
     #[prost(uint64, tag = "7")]
     pub stamp_epoch: u64,
+    /// From protocol 4 on, for a read: the `n` of the register whose state the answer must have; zero for none.
+    #[prost(uint32, tag = "8")]
+    pub register: u32,
 }
 /// Merge these records into this replica's.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -309,6 +316,12 @@ pub struct Forward {
     /// to choose that. Where too many replicas hold something newer, the answer is Superseded.
     #[prost(message, optional, tag = "7")]
     pub stamp: ::core::option::Option<GivenStamp>,
+    /// From protocol 4 on: the XXH3-64 of the name of the command's namespace, if it has one.
+    #[prost(fixed64, optional, tag = "8")]
+    pub namespace: ::core::option::Option<u64>,
+    /// From protocol 4 on: present if the command is a change.
+    #[prost(message, optional, boxed, tag = "9")]
+    pub change: ::core::option::Option<::prost::alloc::boxed::Box<Relayed>>,
 }
 /// The version of what a forwarded write writes.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -342,6 +355,9 @@ pub struct Executed {
     /// What it read; empty unless asked for.
     #[prost(bytes = "bytes", tag = "2")]
     pub seen: ::prost::bytes::Bytes,
+    /// From protocol 4 on: the state of Execute.register; absent if the replica has none.
+    #[prost(message, optional, tag = "3")]
+    pub vote: ::core::option::Option<ReadVote>,
 }
 /// To Execute: nothing was written, for this replica holds something newer. To Forward with a stamp: so many
 /// replicas do that it needs a later one.
@@ -355,7 +371,7 @@ pub struct Superseded {
     #[prost(uint64, tag = "3")]
     pub epoch: u64,
 }
-/// To Apply: this replica now holds these records or newer ones.
+/// To Apply: this replica now holds these records or newer ones. To Propose: it is accepted.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Applied {}
 /// To Fetch: the records, without those that this replica does not hold.
@@ -382,6 +398,9 @@ pub struct Copied {
     /// With watermarks: whether the records are omitted because the receiver has the same.
     #[prost(bool, tag = "6")]
     pub is_same: bool,
+    /// From protocol 4 on, with watermarks, in the first page: the sender's registers.
+    #[prost(message, repeated, tag = "7")]
+    pub registers: ::prost::alloc::vec::Vec<Register>,
 }
 /// To Compare.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -570,6 +589,184 @@ pub struct PersistedIdentity {
     #[prost(message, optional, tag = "5")]
     pub accepted: ::core::option::Option<Proposal>,
 }
+/// A proposer's request to an acceptor. A ballot is the layout epoch (32 bits), a round (27) and the owner's
+/// position (5).
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Change {
+    /// The register: a partition, and a replica count from 1 to 16.
+    #[prost(uint32, tag = "1")]
+    pub partition: u32,
+    #[prost(uint32, tag = "2")]
+    pub n: u32,
+    #[prost(oneof = "change::Step", tags = "3, 4, 5, 6")]
+    pub step: ::core::option::Option<change::Step>,
+}
+/// Nested message and enum types in `Change`.
+pub mod change {
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Step {
+        /// Promise to accept no ballot below this one.
+        #[prost(uint64, tag = "3")]
+        Prepare(u64),
+        #[prost(message, tag = "4")]
+        Check(super::Check),
+        #[prost(message, tag = "5")]
+        Propose(super::Propose),
+        /// The batch in this slot is decided. There is no answer.
+        #[prost(message, tag = "6")]
+        Decide(super::Slot),
+    }
+}
+/// Report the records that are newer than these reads.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Check {
+    #[prost(message, repeated, tag = "1")]
+    pub reads: ::prost::alloc::vec::Vec<Held>,
+    /// Records to merge first.
+    #[prost(message, repeated, tag = "2")]
+    pub bases: ::prost::alloc::vec::Vec<Entry>,
+    /// The proposer's fence.
+    #[prost(uint64, tag = "3")]
+    pub fence_epoch: u64,
+    #[prost(fixed64, tag = "4")]
+    pub fence_stamp: u64,
+}
+/// Apply the last decided batch, and accept this one.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Propose {
+    #[prost(message, optional, tag = "1")]
+    pub slot: ::core::option::Option<Slot>,
+    /// The last decided batch: its number under the same ballot, or else its records with all receipts.
+    #[prost(uint64, tag = "2")]
+    pub previous_number: u64,
+    #[prost(message, optional, boxed, tag = "3")]
+    pub previous: ::core::option::Option<::prost::alloc::boxed::Box<Writes>>,
+    #[prost(message, optional, tag = "4")]
+    pub batch: ::core::option::Option<Writes>,
+}
+/// To Change.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Voted {
+    #[prost(uint32, tag = "1")]
+    pub partition: u32,
+    #[prost(uint32, tag = "2")]
+    pub n: u32,
+    #[prost(oneof = "voted::Vote", tags = "3, 4, 5, 6")]
+    pub vote: ::core::option::Option<voted::Vote>,
+}
+/// Nested message and enum types in `Voted`.
+pub mod voted {
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Vote {
+        #[prost(message, tag = "3")]
+        Promise(super::Register),
+        #[prost(message, tag = "4")]
+        Checked(super::Checked),
+        /// This ballot is promised to another proposer.
+        #[prost(uint64, tag = "5")]
+        Outbid(u64),
+        #[prost(message, tag = "6")]
+        Behind(super::Behind),
+    }
+}
+/// To Check.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Checked {
+    #[prost(message, repeated, tag = "1")]
+    pub newer: ::prost::alloc::vec::Vec<Entry>,
+    /// Whether more records are newer than fit.
+    #[prost(bool, tag = "2")]
+    pub has_more: bool,
+    /// The acceptor's wall clock, in milliseconds since the Unix epoch.
+    #[prost(uint64, tag = "3")]
+    pub wall_ms: u64,
+}
+/// To Propose: the acceptor needs the records of the last decided batch.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Behind {}
+/// What an acceptor has promised and accepted.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Register {
+    #[prost(uint32, tag = "1")]
+    pub n: u32,
+    #[prost(uint64, tag = "2")]
+    pub promised: u64,
+    #[prost(message, optional, tag = "3")]
+    pub slot: ::core::option::Option<Slot>,
+    /// The batch in that slot; absent if it is known to be decided.
+    #[prost(message, optional, tag = "4")]
+    pub undecided: ::core::option::Option<Writes>,
+    /// The last batch known to be decided, with all receipts.
+    #[prost(message, optional, tag = "5")]
+    pub decided: ::core::option::Option<Writes>,
+}
+/// The identity of a proposal.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Slot {
+    #[prost(uint64, tag = "1")]
+    pub ballot: u64,
+    #[prost(uint64, tag = "2")]
+    pub number: u64,
+}
+/// A batch of changes.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Writes {
+    /// In the order of their keys.
+    #[prost(message, repeated, tag = "1")]
+    pub records: ::prost::alloc::vec::Vec<Entry>,
+    #[prost(message, repeated, tag = "2")]
+    pub receipts: ::prost::alloc::vec::Vec<Receipt>,
+    /// The latest stamp of this batch and of all before it.
+    #[prost(fixed64, tag = "3")]
+    pub latest: u64,
+}
+/// The proof that a command has run.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Receipt {
+    #[prost(message, optional, tag = "1")]
+    pub ticket: ::core::option::Option<Ticket>,
+    /// Absent if it is too long to keep.
+    #[prost(bytes = "bytes", optional, tag = "2")]
+    pub reply: ::core::option::Option<::prost::bytes::Bytes>,
+    /// How long a copy of the command may still arrive, in milliseconds.
+    #[prost(uint32, tag = "3")]
+    pub keep_ms: u32,
+}
+/// The identity of a command.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Ticket {
+    /// The run of the node that its client asked.
+    #[prost(fixed64, tag = "1")]
+    pub origin: u64,
+    #[prost(uint64, tag = "2")]
+    pub number: u64,
+    /// All lower numbers of that node in this partition have ended.
+    #[prost(uint64, tag = "3")]
+    pub floor: u64,
+}
+/// What a forwarded change carries.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Relayed {
+    /// Absent if the command is not to run, and an empty batch is to be decided.
+    #[prost(message, optional, tag = "1")]
+    pub ticket: ::core::option::Option<Ticket>,
+    /// How many nodes have failed to reach the primary with it. With 2, the receiver must propose it.
+    #[prost(uint32, tag = "2")]
+    pub detours: u32,
+}
+/// What a replica that has served a read knows of changes that the read may have missed.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReadVote {
+    /// The highest slot that it has accepted.
+    #[prost(message, optional, tag = "1")]
+    pub slot: ::core::option::Option<Slot>,
+    /// It may have dropped a decided batch before this slot.
+    #[prost(message, optional, tag = "2")]
+    pub horizon: ::core::option::Option<Slot>,
+    /// Whether the batch in `slot` is undecided, and writes a record that was read.
+    #[prost(bool, tag = "3")]
+    pub is_undecided: bool,
+}
 /// A table key and its record.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Entry {
@@ -653,6 +850,10 @@ pub struct Ring {
     /// When it was proposed, on its proposer's clock, in milliseconds since the Unix epoch.
     #[prost(uint64, tag = "14")]
     pub decided_at: u64,
+    /// From protocol 4 on: the names of the namespaces whose writes are all changes, in order. A ring that has
+    /// one is sent on no older protocol.
+    #[prost(string, repeated, tag = "15")]
+    pub agreed: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// Who is in a ring.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1000,6 +1201,8 @@ pub enum Reason {
     Primacy = 6,
     Held = 7,
     Recovered = 8,
+    /// From protocol 4 on, in a ring with an agreed namespace.
+    Consistency = 9,
 }
 impl Reason {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -1017,6 +1220,7 @@ impl Reason {
             Self::Primacy => "REASON_PRIMACY",
             Self::Held => "REASON_HELD",
             Self::Recovered => "REASON_RECOVERED",
+            Self::Consistency => "REASON_CONSISTENCY",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -1031,6 +1235,7 @@ impl Reason {
             "REASON_PRIMACY" => Some(Self::Primacy),
             "REASON_HELD" => Some(Self::Held),
             "REASON_RECOVERED" => Some(Self::Recovered),
+            "REASON_CONSISTENCY" => Some(Self::Consistency),
             _ => None,
         }
     }
@@ -1043,6 +1248,8 @@ pub enum Kind {
     Read = 1,
     Write = 2,
     Owner = 3,
+    /// From protocol 4 on.
+    Change = 4,
 }
 impl Kind {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -1055,6 +1262,7 @@ impl Kind {
             Self::Read => "KIND_READ",
             Self::Write => "KIND_WRITE",
             Self::Owner => "KIND_OWNER",
+            Self::Change => "KIND_CHANGE",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -1064,6 +1272,7 @@ impl Kind {
             "KIND_READ" => Some(Self::Read),
             "KIND_WRITE" => Some(Self::Write),
             "KIND_OWNER" => Some(Self::Owner),
+            "KIND_CHANGE" => Some(Self::Change),
             _ => None,
         }
     }
@@ -1157,6 +1366,8 @@ pub enum FailureCode {
     Panicked = 14,
     /// From protocol 3 on: with may_have_happened.
     OutOfMemory = 15,
+    /// From protocol 4 on; before it, BAD_COMMAND.
+    OldWire = 16,
 }
 impl FailureCode {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -1181,6 +1392,7 @@ impl FailureCode {
             Self::UnreadableRecord => "FAILURE_CODE_UNREADABLE_RECORD",
             Self::Panicked => "FAILURE_CODE_PANICKED",
             Self::OutOfMemory => "FAILURE_CODE_OUT_OF_MEMORY",
+            Self::OldWire => "FAILURE_CODE_OLD_WIRE",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -1202,6 +1414,7 @@ impl FailureCode {
             "FAILURE_CODE_UNREADABLE_RECORD" => Some(Self::UnreadableRecord),
             "FAILURE_CODE_PANICKED" => Some(Self::Panicked),
             "FAILURE_CODE_OUT_OF_MEMORY" => Some(Self::OutOfMemory),
+            "FAILURE_CODE_OLD_WIRE" => Some(Self::OldWire),
             _ => None,
         }
     }

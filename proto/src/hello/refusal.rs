@@ -23,8 +23,9 @@ pub enum HelloRefusal {
     },
     /// There is no protocol that both speak.
     #[error(
-        "node {} speaks protocols {} and node {} {}: upgrade the older one; versions more than \
-         one release apart need an intermediate upgrade",
+        "node {} speaks protocols {} and node {} {}: upgrade the older one, or raise its \
+         links.wire_max; a cluster with an agreed namespace needs protocol 4, until `peer-ring \
+         namespace set NAME --consistency quorum`",
         .ours.0, .ours.1, .theirs.0, .theirs.1
     )]
     IncompatibleProtocol {

@@ -45,6 +45,7 @@ impl From<Failure> for wire::Failure {
             Failure::WrongEpoch { .. } => with(FailureCode::WrongEpoch),
             Failure::Stopping { .. } => with(FailureCode::Stopping),
             Failure::OutOfMemory { .. } => with(FailureCode::OutOfMemory),
+            Failure::OldWire => with(FailureCode::OldWire),
         }
     }
 }
@@ -81,6 +82,7 @@ impl TryFrom<wire::Failure> for Failure {
             Ok(FailureCode::WrongEpoch) => Self::WrongEpoch { may_have_happened },
             Ok(FailureCode::Stopping) => Self::Stopping { may_have_happened },
             Ok(FailureCode::OutOfMemory) => Self::OutOfMemory { may_have_happened },
+            Ok(FailureCode::OldWire) => Self::OldWire,
             Ok(FailureCode::Unspecified) | Err(_) => {
                 return Err(WireError::NoSuchValue { what: "a failure", value: failure.code });
             }

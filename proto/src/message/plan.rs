@@ -14,6 +14,7 @@ impl From<Plan> for wire::Plan {
             Kind::Read => wire::Kind::Read,
             Kind::Write => wire::Kind::Write,
             Kind::Primary => wire::Kind::Owner,
+            Kind::Change => wire::Kind::Change,
         };
         let (need, need_count) = match plan.need {
             Need::Majority => (wire::Need::Majority, 0),
@@ -53,6 +54,7 @@ fn kind(value: i32) -> Result<Kind, WireError> {
         Ok(wire::Kind::Read) => Ok(Kind::Read),
         Ok(wire::Kind::Write) => Ok(Kind::Write),
         Ok(wire::Kind::Owner) => Ok(Kind::Primary),
+        Ok(wire::Kind::Change) => Ok(Kind::Change),
         Ok(wire::Kind::Unspecified) | Err(_) => {
             Err(WireError::NoSuchValue { what: "a plan's kind", value })
         }

@@ -2,12 +2,13 @@
 
 use peer_ring_core::actor::Instant;
 use peer_ring_core::hlc::Stamp;
-use peer_ring_core::id::{AppId, Epoch, NodeId, PartitionId};
+use peer_ring_core::id::{AppId, Epoch, NamespaceId, NodeId, PartitionId};
 use peer_ring_core::key::Key;
 use peer_ring_core::peer::{Execute, GivenStamp, Request};
 use peer_ring_core::record::Version;
 
 use crate::error::{WireError, in_range};
+use crate::message::change::count;
 use crate::message::pull::summarize;
 use crate::message::record::{from_entries, from_held, into_entries, into_held};
 use crate::wire::{self, message::Body as WireBody};
@@ -48,17 +49,28 @@ impl From<Request> for WireBody {
                 partition: partition.0.into(),
                 held: held.into_iter().map(into_held).collect(),
             }),
-            Request::Forward { app, key, plan, command, timeout_ms, until, stamp } => {
-                Self::Forward(wire::Forward {
-                    app: app.0,
-                    key: key.position(),
-                    plan: Some(plan.into()),
-                    command,
-                    timeout_ms,
-                    until: until.map_or(0, |until| until.0),
-                    stamp: stamp.map(wire::GivenStamp::from),
-                })
-            }
+            Request::Change(change) => Self::Change((*change).into()),
+            Request::Forward {
+                app,
+                key,
+                plan,
+                command,
+                timeout_ms,
+                until,
+                stamp,
+                namespace,
+                change,
+            } => Self::Forward(wire::Forward {
+                app: app.0,
+                key: key.position(),
+                plan: Some(plan.into()),
+                command,
+                timeout_ms,
+                until: until.map_or(0, |until| until.0),
+                stamp: stamp.map(wire::GivenStamp::from),
+                namespace: namespace.map(|namespace| namespace.0),
+                change: change.map(|change| Box::new((*change).into())),
+            }),
             Request::Cancel { key } => Self::Cancel(wire::Cancel { key: key.position() }),
             Request::Probe => Self::Probe(wire::Probe {}),
         }
@@ -76,6 +88,7 @@ impl From<Execute> for wire::Execute {
             stamp_node: execute.stamp.map_or(0, |version| version.node.0),
             stamp_epoch: execute.stamp.map_or(0, |version| version.epoch.0),
             wants_seen: execute.wants_seen,
+            register: execute.register.unwrap_or_default().into(),
         }
     }
 }
@@ -92,6 +105,7 @@ impl TryFrom<wire::Execute> for Execute {
             command: execute.command,
             stamp: execute.stamp.map(|stamp| Version { epoch, stamp: Stamp(stamp), node }),
             wants_seen: execute.wants_seen,
+            register: (execute.register != 0).then(|| count(execute.register)).transpose()?,
         })
     }
 }
@@ -172,6 +186,8 @@ impl TryFrom<wire::Forward> for Request {
             timeout_ms: forward.timeout_ms,
             until: (forward.until != 0).then_some(Instant(forward.until)),
             stamp: forward.stamp.map(GivenStamp::from),
+            namespace: forward.namespace.map(NamespaceId),
+            change: forward.change.map(|it| (*it).try_into().map(Box::new)).transpose()?,
         })
     }
 }
@@ -203,6 +219,6 @@ impl From<wire::Cancel> for Request {
     }
 }
 
-fn partition(number: u32) -> Result<PartitionId, WireError> {
+pub(super) fn partition(number: u32) -> Result<PartitionId, WireError> {
     in_range("a partition", number, 0, u16::MAX.into()).map(PartitionId)
 }

@@ -6,6 +6,7 @@ use peer_ring_core::peer::{PageMarks, Refusal, Response};
 use peer_ring_core::record::Version;
 
 use crate::error::WireError;
+use crate::message::change::{from_read_vote, from_register, into_read_vote, into_register};
 use crate::message::pull;
 use crate::message::record::{from_entries, into_entries};
 use crate::wire::{self, forwarded::Outcome, message::Body as WireBody};
@@ -14,7 +15,10 @@ impl From<Response> for WireBody {
     #[inline]
     fn from(response: Response) -> Self {
         match response {
-            Response::Executed { reply, seen } => Self::Executed(wire::Executed { reply, seen }),
+            Response::Executed { reply, seen, vote } => {
+                Self::Executed(wire::Executed { reply, seen, vote: into_read_vote(vote) })
+            }
+            Response::Voted(voted) => Self::Voted(Box::new((*voted).into())),
             Response::Superseded { by } => Self::Superseded(wire::Superseded {
                 epoch: by.epoch.0,
                 stamp: by.stamp.0,
@@ -25,14 +29,16 @@ impl From<Response> for WireBody {
                 Self::Fetched(wire::Fetched { records: into_entries(records) })
             }
             Response::Copied { records, upto, is_recovering, marks } => {
-                let (watermarks, is_same) =
-                    marks.map(|it| (it.marks.encode(), it.is_same)).unwrap_or_default();
+                let (watermarks, is_same, registers) = marks
+                    .map(|it| (it.marks.encode(), it.is_same, it.registers))
+                    .unwrap_or_default();
                 Self::Copied(wire::Copied {
                     records: into_entries(records),
                     upto,
                     is_recovering,
                     watermarks,
                     is_same,
+                    registers: registers.into_iter().map(into_register).collect(),
                 })
             }
             Response::Compared { is_same } => {
@@ -61,7 +67,8 @@ impl From<Response> for WireBody {
 impl From<wire::Executed> for Response {
     #[inline]
     fn from(executed: wire::Executed) -> Self {
-        Self::Executed { reply: executed.reply, seen: executed.seen }
+        let wire::Executed { reply, seen, vote } = executed;
+        Self::Executed { reply, seen, vote: from_read_vote(vote) }
     }
 }
 
@@ -86,9 +93,10 @@ impl TryFrom<wire::Copied> for Response {
 
     #[inline]
     fn try_from(copied: wire::Copied) -> Result<Self, WireError> {
-        let wire::Copied { records, upto, is_recovering, watermarks, is_same } = copied;
+        let wire::Copied { records, upto, is_recovering, watermarks, is_same, registers } = copied;
+        let registers = registers.into_iter().map(from_register).collect::<Result<_, _>>()?;
         let marks = (!watermarks.is_empty()).then(|| pull::watermarks(&watermarks)).transpose()?;
-        let marks = marks.map(|marks| PageMarks { marks, is_same }.into());
+        let marks = marks.map(|marks| PageMarks { marks, is_same, registers }.into());
         Ok(Self::Copied { records: from_entries(records), upto, is_recovering, marks })
     }
 }

@@ -26,6 +26,9 @@ const BYTE_PLACES_MAX: usize = 1 << 8;
 /// The maximum number of members that a two-byte index can address.
 const PLACES_MAX: usize = 1 << 16;
 
+/// The maximum number of agreed namespaces.
+const AGREED_MAX: usize = 1 << 16;
+
 /// Encodes a ring.
 pub(crate) fn encode(ring: &Ring) -> Bytes {
     wire::Ring::from(ring.to_parts()).encode_to_vec().into()
@@ -42,11 +45,15 @@ pub(crate) fn decode(bytes: Bytes, limits: &WireLimits) -> Result<Ring, WireErro
 
 /// Refuses a ring with more members than `limits` allow, before they take memory.
 fn count_members(bytes: &Bytes, limits: &WireLimits) -> Result<(), WireError> {
-    /// The repeated field of [`wire::Ring`]. The other fields are each encoded in one piece.
+    /// The repeated fields of [`wire::Ring`]. The others are each encoded in one piece.
     const MEMBERS: u32 = 6;
-    let mut count = 0;
+    const AGREED: u32 = 15;
+    let (mut count, mut agreed) = (0, 0);
     for field in fields("a ring", bytes) {
-        count += usize::from(field?.number == MEMBERS);
+        let number = field?.number;
+        count += usize::from(number == MEMBERS);
+        agreed += usize::from(number == AGREED);
+        check_count("agreed namespaces of a ring", agreed, AGREED_MAX)?;
         check_count("members of a ring", count, limits.members_max.min(PLACES_MAX))?;
     }
     Ok(())
@@ -68,6 +75,7 @@ impl From<Parts> for wire::Ring {
             target: parts.target.as_ref().map(|target| from_layout(target, &places)),
             since: from_since(parts.epoch, &parts.layout_epochs),
             is_held: parts.is_held,
+            agreed: parts.agreed.into_iter().collect(),
             reason: wire::Reason::from(parts.reason).into(),
             decided_at: parts.decided_at.0,
             members: parts.members.into_iter().map(Into::into).collect(),
@@ -101,6 +109,7 @@ impl TryFrom<wire::Ring> for Parts {
             target: ring.target.map(to_layout).transpose()?,
             layout_epochs: to_since(epoch, partitions, ring.since)?,
             is_held: ring.is_held,
+            agreed: ring.agreed.into_iter().collect(),
             reason: reason(ring.reason)?,
             decided_at: Wall(ring.decided_at),
             members,
@@ -220,6 +229,7 @@ impl From<Reason> for wire::Reason {
             Reason::Primacy => Self::Primacy,
             Reason::Held => Self::Held,
             Reason::Recovered => Self::Recovered,
+            Reason::Consistency => Self::Consistency,
         }
     }
 }
@@ -234,6 +244,7 @@ fn reason(value: i32) -> Result<Reason, WireError> {
         Ok(wire::Reason::Primacy) => Ok(Reason::Primacy),
         Ok(wire::Reason::Held) => Ok(Reason::Held),
         Ok(wire::Reason::Recovered) => Ok(Reason::Recovered),
+        Ok(wire::Reason::Consistency) => Ok(Reason::Consistency),
         Ok(wire::Reason::Unspecified) | Err(_) => {
             Err(WireError::NoSuchValue { what: "a ring's reason", value })
         }

@@ -116,17 +116,29 @@ mod tests {
         let stamp = Some(Version { node: NodeId(9), ..Version::NONE });
         let (partition, app) = (PartitionId(300), AppId(9));
         let command = payload.clone();
-        let execute = Execute { partition, app, command, stamp, wants_seen: true };
+        let execute = Execute { partition, app, command, stamp, wants_seen: true, register: None };
         let (plan, until) = (Plan::write(3, 2), Some(Instant(4)));
         let (key, command) = (Key::at(1), payload.clone());
         let given = stamp.map(|version| GivenStamp { version, is_second: true });
-        let forward =
-            Request::Forward { app, key, plan, command, timeout_ms: 8, until, stamp: given };
+        let forward = Request::Forward {
+            app,
+            key,
+            plan,
+            command,
+            timeout_ms: 8,
+            until,
+            stamp: given,
+            change: None,
+            namespace: None,
+        };
         let (reply, seen) = (payload.clone(), Bytes::from_static(b"seen"));
         let bodies = [
             Body::Request { id, request: Request::Execute(execute) },
             Body::Request { id, request: forward },
-            Body::Response { id, response: Response::Executed { reply, seen } },
+            Body::Response {
+                id,
+                response: Response::Executed { reply, seen, vote: Default::default() },
+            },
             Body::Response { id, response: Response::Forwarded(Ok(payload)) },
         ];
         for body in bodies {

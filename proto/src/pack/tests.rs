@@ -14,6 +14,7 @@ fn execute(id: u64, command: Bytes) -> Message {
         command,
         stamp: None,
         wants_seen: false,
+        register: None,
     };
     let request = Request::Execute(execute);
     Message { epoch: Epoch(1), body: Body::Request { id: RequestId(id), request } }
@@ -127,7 +128,7 @@ fn large_messages_take_no_room_from_small_ones_nor_the_other_way_round() {
 /// A response of 3 MiB, and its in-flight notice.
 fn answers(id: RequestId) -> [Message; 2] {
     let (reply, seen) = (vec![0; 3 << 20].into(), Bytes::new());
-    let executed = Response::Executed { reply, seen };
+    let executed = Response::Executed { reply, seen, vote: Default::default() };
     [executed, Response::Alive { wall: None, tick: None }]
         .map(|response| Message { epoch: Epoch(1), body: Body::Response { id, response } })
 }

@@ -111,7 +111,14 @@ fn request() -> BoxedStrategy<Request> {
     prop_oneof![
         (partition(), app(), command(), option::of(record_version()), any::<bool>()).prop_map(
             |(partition, app, command, stamp, wants_seen)| {
-                Request::Execute(Execute { partition, app, command, stamp, wants_seen })
+                Request::Execute(Execute {
+                    partition,
+                    app,
+                    command,
+                    stamp,
+                    wants_seen,
+                    register: None,
+                })
             }
         ),
         (partition(), entries(), any::<bool>()).prop_map(|(partition, records, as_primary)| {
@@ -135,7 +142,17 @@ fn request() -> BoxedStrategy<Request> {
         }),
         (app(), key(), plan(), command(), any::<u32>(), tick(), option::of(given_stamp()))
             .prop_map(|(app, key, plan, command, timeout_ms, until, stamp)| {
-                Request::Forward { app, key, plan, command, timeout_ms, until, stamp }
+                Request::Forward {
+                    app,
+                    key,
+                    plan,
+                    command,
+                    timeout_ms,
+                    until,
+                    stamp,
+                    change: None,
+                    namespace: None,
+                }
             }),
         key().prop_map(|key| Request::Cancel { key }),
         Just(Request::Probe),
@@ -146,8 +163,11 @@ fn request() -> BoxedStrategy<Request> {
 fn response() -> BoxedStrategy<Response> {
     let reply = || bytes(limits().reply_bytes_max);
     prop_oneof![
-        (reply(), bytes(limits().seen_bytes_max))
-            .prop_map(|(reply, seen)| Response::Executed { reply, seen }),
+        (reply(), bytes(limits().seen_bytes_max)).prop_map(|(reply, seen)| Response::Executed {
+            reply,
+            seen,
+            vote: Default::default()
+        }),
         record_version().prop_map(|by| Response::Superseded { by }),
         Just(Response::Applied),
         entries().prop_map(|records| Response::Fetched { records }),

@@ -74,7 +74,7 @@ fn ask() -> impl Strategy<Value = Ask> {
     (any::<(u32, u64, u64)>(), plan(), bytes(600)).prop_map(
         |((app, at, timeout), plan, command)| {
             let timeout = Duration::from_nanos(timeout);
-            Ask { app: AppId(app), key: Key::at(at), plan, command, timeout }
+            Ask { app: AppId(app), key: Key::at(at), plan, command, timeout, namespace: None }
         },
     )
 }
@@ -150,7 +150,17 @@ fn control_settings() -> impl Strategy<Value = ControlSettings> {
                 bytes_per_second: bytes.into(),
             };
             let founding = ClusterId(founding.into());
-            ControlSettings { me, founding, membership, ring, policy, wire, shards, kept }
+            ControlSettings {
+                me,
+                founding,
+                membership,
+                ring,
+                policy,
+                wire,
+                shards,
+                kept,
+                agreed: Default::default(),
+            }
         },
     )
 }
@@ -317,7 +327,7 @@ fn a_recording_of_another_version_is_refused_by_its_number() {
     file[16] = 99;
     let error = Recording::read(file.into()).unwrap_err();
     assert_eq!(error, FlightError::Version { found: 99 });
-    let said = "this recording is of version 99, and this build reads version 9";
+    let said = "this recording is of version 99, and this build reads version 10";
     assert_eq!(error.to_string(), said);
 }
 

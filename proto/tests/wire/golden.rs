@@ -13,6 +13,7 @@ use std::{env, fs};
 use bytes::Bytes;
 use peer_ring_proto::{Frame, RawFrame, WireLimits, WireVersion, decode, encode, encoded_len};
 
+use crate::changes;
 use crate::samples::{self, Sample};
 
 /// Samples of one kind, each a label and its bytes.
@@ -25,6 +26,7 @@ fn directory(version: WireVersion) -> PathBuf {
         WireVersion::V1 => golden,
         WireVersion::V2 => golden.join("v2"),
         WireVersion::V3 => golden.join("v3"),
+        WireVersion::V4 => golden.join("v4"),
     }
 }
 
@@ -33,6 +35,7 @@ fn messages(version: WireVersion) -> Vec<Sample> {
         WireVersion::V1 => samples::messages(),
         WireVersion::V2 => samples::since_version_2(),
         WireVersion::V3 => samples::since_version_3(),
+        WireVersion::V4 => changes::since_version_4(),
     }
 }
 
@@ -136,6 +139,9 @@ fn what_an_older_version_says_in_full_is_the_same_in_a_newer_one() {
     for (word, message) in samples::since_version_2() {
         let [old, new] = [WireVersion::V2, WireVersion::V3].map(|it| encode(&message, it));
         assert_eq!(old, new, "{word}");
+    }
+    for (word, message) in samples::since_version_3() {
+        assert_eq!(encode(&message, WireVersion::V3), encode(&message, WireVersion::V4), "{word}");
     }
 }
 

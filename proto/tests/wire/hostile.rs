@@ -118,7 +118,8 @@ fn sizes_are_bounded_each_by_its_own_limit() {
     let long = || Bytes::from(vec![0; 15]);
     let key = wire::Entry { key: long(), ..Default::default() };
     let value = wire::Entry { value: Some(long()), ..Default::default() };
-    let executed = |reply, seen| Body::Executed(wire::Executed { reply, seen });
+    let executed =
+        |reply, seen| Body::Executed(wire::Executed { reply, seen, vote: Default::default() });
     let fetched = |entry| Body::Fetched(wire::Fetched { records: vec![entry] });
     let table = [
         (Body::Execute(wire::Execute { command: long(), ..Default::default() }), "a command", 10),

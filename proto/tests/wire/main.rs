@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "these are tests")]
 
 mod arbitrary;
+mod changes;
 mod checksums;
 mod flight;
 mod golden;

@@ -50,6 +50,7 @@ pub fn parts(members: Vec<Member>) -> Parts {
         reason: Reason::Moving,
         decided_at: Wall(1_700_000_000_000),
         members,
+        agreed: Default::default(),
     }
 }
 

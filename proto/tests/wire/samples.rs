@@ -55,11 +55,13 @@ pub fn kind(message: &Message) -> &'static str {
             Request::Forward { .. } => "forward",
             Request::Cancel { .. } => "cancel",
             Request::Probe => "probe",
+            Request::Change(_) => "change",
         },
         Body::Response { response, .. } => match response {
             Response::Executed { .. } => "executed",
             Response::Superseded { .. } => "superseded",
             Response::Applied => "applied",
+            Response::Voted(_) => "voted",
             Response::Fetched { .. } => "fetched",
             Response::Copied { .. } => "copied",
             Response::Compared { .. } | Response::Summarized(_) => "compared",
@@ -96,10 +98,11 @@ pub fn execute(stamp: Option<Version>, wants_seen: bool, command: Bytes) -> Mess
         command,
         stamp,
         wants_seen,
+        register: None,
     }))
 }
 
-fn entries() -> Vec<Entry> {
+pub fn entries() -> Vec<Entry> {
     let freshness = Freshness { version: VERSION, touched: Stamp(3), expires: 1_700_000_000_000 };
     let untouched = Freshness { version: VERSION, touched: Stamp::ZERO, expires: 0 };
     let entry = |key: &'static str, freshness, value: Option<&'static str>| Entry {
@@ -113,7 +116,7 @@ fn entries() -> Vec<Entry> {
     ]
 }
 
-fn held() -> Vec<(Bytes, Freshness)> {
+pub fn held() -> Vec<(Bytes, Freshness)> {
     entries().into_iter().take(2).map(|entry| (entry.key, entry.record.freshness)).collect()
 }
 
@@ -136,13 +139,23 @@ const TICK: Option<Instant> = Some(Instant(7_000_000_001));
 
 const GIVEN: GivenStamp = GivenStamp { version: VERSION, is_second: true };
 
-fn forward(plan: Plan) -> Message {
+pub fn forward(plan: Plan) -> Message {
     forward_until(plan, None, None)
 }
 
 fn forward_until(plan: Plan, until: Option<Instant>, stamp: Option<GivenStamp>) -> Message {
     let (key, command) = (Key::at(0xfedc_ba98_7654_3210), "do".into());
-    request(Request::Forward { app: APP, key, plan, command, timeout_ms: 1500, until, stamp })
+    request(Request::Forward {
+        app: APP,
+        key,
+        plan,
+        command,
+        timeout_ms: 1500,
+        until,
+        stamp,
+        change: None,
+        namespace: None,
+    })
 }
 
 fn requests() -> Vec<Sample> {
@@ -198,7 +211,7 @@ pub fn since_version_3() -> Vec<Sample> {
     };
     let summarized = |summary| response(Response::Summarized(Summarized { summary, marks }.into()));
     let keys = entries().into_iter().map(|entry| (entry.key, entry.record.freshness));
-    let page_marks = Some(PageMarks { marks, is_same: true }.into());
+    let page_marks = Some(PageMarks { marks, is_same: true, registers: Vec::new() }.into());
     vec![
         ("pull", request(Request::Summarize(pull.into()))),
         ("same_branch", summarized(Summary::Same)),
@@ -236,8 +249,22 @@ fn responses() -> Vec<Sample> {
         response(Response::Copied { records, upto, is_recovering, marks: None })
     };
     let mut all = vec![
-        ("plain", response(Response::Executed { reply: "done".into(), seen: Bytes::new() })),
-        ("seen", response(Response::Executed { reply: "done".into(), seen: "read".into() })),
+        (
+            "plain",
+            response(Response::Executed {
+                reply: "done".into(),
+                seen: Bytes::new(),
+                vote: Default::default(),
+            }),
+        ),
+        (
+            "seen",
+            response(Response::Executed {
+                reply: "done".into(),
+                seen: "read".into(),
+                vote: Default::default(),
+            }),
+        ),
         ("by", response(Response::Superseded { by: VERSION })),
         ("applied", response(Response::Applied)),
         ("three", response(Response::Fetched { records: entries() })),

@@ -45,7 +45,8 @@ fn measure(message: &Message, version: WireVersion) -> (Duration, Duration) {
 fn a_message_costs_less_than_300_ns_both_ways() {
     let payload = Bytes::from(vec![7; 100]);
     let version = Version { stamp: Stamp(1 << 60), ..Version::NONE };
-    let executed = Response::Executed { reply: payload.clone(), seen: Bytes::new() };
+    let executed =
+        Response::Executed { reply: payload.clone(), seen: Bytes::new(), vote: Default::default() };
     for (what, message) in [
         ("execute", samples::execute(Some(version), false, payload)),
         ("executed", samples::response(executed)),

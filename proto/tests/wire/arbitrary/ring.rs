@@ -113,6 +113,7 @@ pub fn ring() -> BoxedStrategy<Ring> {
                     is_held,
                     reason,
                     decided_at: Wall(decided_at),
+                    agreed: Default::default(),
                 };
                 Ring::from_parts(parts).unwrap()
             },
