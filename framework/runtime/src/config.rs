@@ -150,7 +150,8 @@ fn write_wire<S: Serializer>(wire: &WireVersion, serializer: S) -> Result<S::Ok,
 }
 
 fn read_wire<'de, D: Deserializer<'de>>(deserializer: D) -> Result<WireVersion, D::Error> {
-    let (number, newest) = (u32::deserialize(deserializer)?, WireVersion::NEWEST.number());
+    let newest = WireVersion::NEWEST.number();
+    let number = Option::deserialize(deserializer)?.unwrap_or(newest);
     WireVersion::of(number)
         .ok_or_else(|| de::Error::custom(format!("{number} is not 1 to {newest}")))
 }

@@ -15,7 +15,7 @@ use peer_ring_core::app::AppPanic;
 use peer_ring_core::app::{App, encode};
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::failure::Failure;
-use peer_ring_core::id::{AppId, CallerId, NodeId, NodeName};
+use peer_ring_core::id::{AppId, CallerId, NamespaceId, NodeId, NodeName};
 use peer_ring_core::key::{Key, Partitions};
 use peer_ring_core::panic::text_of;
 use peer_ring_core::peer::Lane;
@@ -289,9 +289,11 @@ impl<A: App> Handle<A> {
             return Err(Failure::Stopping { may_have_happened: false });
         }
         // As in a handler, a panic here fails only this command.
-        let planned = catch_unwind(AssertUnwindSafe(|| (A::key(command), self.app.plan(command))));
+        let namespace = || A::namespace(command).map(NamespaceId::of);
+        let planned = || (A::key(command), self.app.plan(command), namespace());
+        let planned = catch_unwind(AssertUnwindSafe(planned));
         let command = encode(command);
-        let (key, plan) = match planned {
+        let (key, plan, namespace) = match planned {
             Ok(planned) => planned,
             Err(panic) => {
                 let message = text_of(panic.as_ref());
@@ -300,7 +302,7 @@ impl<A: App> Handle<A> {
             }
         };
         let timeout = timeout.unwrap_or_else(|| self.timeout_for(command.len()));
-        let ask = Ask { app: AppId::of(A::NAME), key, plan, command, timeout };
+        let ask = Ask { app: AppId::of(A::NAME), key, plan, namespace, command, timeout };
         Ok((self.shard_for(key), ask))
     }
 

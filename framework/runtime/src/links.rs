@@ -143,6 +143,7 @@ impl Links {
         identity.ring_epoch = ring.epoch();
         identity.ring_fingerprint = ring.fingerprint();
         identity.cluster_id = ring.cluster();
+        identity.protocols = identity.protocols.under(ring);
         let is_named = ring.member(identity.name.seat()).is_some_and(|own| own.id == identity.node);
         let others = if is_named { ring.members().len() - 1 } else { 0 };
         lock(&self.0.refusals).set_fellows(others);
@@ -151,11 +152,12 @@ impl Links {
     }
 
     /// Closes links to other clusters. Any cluster could accept this node while it belonged to
-    /// none, and discovery may list nodes of several clusters.
+    /// none, and discovery may list nodes of several clusters. Also closes those whose wire version the ring
+    /// rules out.
     fn close_foreign(&self) {
-        let ours = self.identity().cluster_id;
-        if ours != ClusterId::default() {
-            lock(&self.0.table).close_foreign(ours);
+        let PeerIdentity { cluster_id, protocols, .. } = self.identity();
+        if cluster_id != ClusterId::default() {
+            lock(&self.0.table).close_foreign(cluster_id, protocols.min);
         }
     }
 

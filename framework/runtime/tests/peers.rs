@@ -36,6 +36,11 @@ impl App for Echo {
         Plan::write(3, 1)
     }
 
+    /// Peers of every wire version are let in.
+    fn agreed_namespaces(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     fn handle(&mut self, _: &mut Records<'_>, command: u64) -> u64 {
         command
     }

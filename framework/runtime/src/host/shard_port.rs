@@ -343,7 +343,14 @@ mod tests {
         let caller = CallerId(1);
         let plan = Plan::write(3, 2);
         let timeout = Duration::from_secs(1);
-        let ask = Ask { app: AppId(1), key: Key::at(1), plan, command: Bytes::new(), timeout };
+        let ask = Ask {
+            app: AppId(1),
+            key: Key::at(1),
+            plan,
+            namespace: None,
+            command: Bytes::new(),
+            timeout,
+        };
         let reply = ReplyTo::Once(sender);
         port.admit(
             Now::default(),
@@ -362,7 +369,14 @@ mod tests {
         let mut comes_after = |waited: u64| {
             let (sender, mut receiver) = oneshot::channel();
             let (plan, timeout) = (Plan::write(3, 2), Duration::from_secs(1));
-            let ask = Ask { app: AppId(1), key: Key::at(1), plan, command: Bytes::new(), timeout };
+            let ask = Ask {
+                app: AppId(1),
+                key: Key::at(1),
+                plan,
+                namespace: None,
+                command: Bytes::new(),
+                timeout,
+            };
             let asked = CallerCommand { caller: CallerId(1), ask, reply: ReplyTo::Once(sender) };
             let input =
                 port.admit(Now::default(), Duration::from_millis(waited), ShardCall::Ask(asked));
@@ -380,7 +394,14 @@ mod tests {
     fn a_command_that_is_refused_for_its_wait_is_counted_as_failed() {
         let (mut port, (sender, _receiver)) = (port(), oneshot::channel());
         let (plan, timeout) = (Plan::write(3, 2), Duration::from_secs(1));
-        let ask = Ask { app: AppId(1), key: Key::at(1), plan, command: Bytes::new(), timeout };
+        let ask = Ask {
+            app: AppId(1),
+            key: Key::at(1),
+            plan,
+            namespace: None,
+            command: Bytes::new(),
+            timeout,
+        };
         let asked = CallerCommand { caller: CallerId(1), ask, reply: ReplyTo::Once(sender) };
         port.admit(Now::default(), timeout, ShardCall::Ask(asked));
         assert_eq!((port.refused, port.stats.failures), (1, vec![("overloaded", 1)]));

@@ -130,7 +130,9 @@ fn refusal_of(message: &Message) -> Option<Message> {
             let (acked, wanted, may_have_happened) = (0, 0, true);
             Response::Forwarded(Err(Failure::TimedOut { acked, wanted, may_have_happened }))
         }
-        Response::Superseded { .. }
+        // A proposer asks again for a vote.
+        Response::Voted(_)
+        | Response::Superseded { .. }
         | Response::Applied
         | Response::Compared { .. }
         | Response::Lacking { .. }
@@ -206,7 +208,7 @@ mod tests {
 
     fn message(bytes: usize) -> Message {
         let (reply, seen) = (Bytes::from(vec![0; bytes]), Bytes::new());
-        let response = Response::Executed { reply, seen };
+        let response = Response::Executed { reply, seen, vote: Default::default() };
         Message { epoch: Epoch(1), body: Body::Response { id: RequestId(1), response } }
     }
 

@@ -95,10 +95,13 @@ impl LinkTable {
         self.count
     }
 
-    /// Closes the links to nodes of clusters that were founded separately from `ours`.
-    pub fn close_foreign(&self, ours: ClusterId) {
-        let is_foreign =
-            |link: &&Link| link.cluster != ClusterId::default() && link.cluster != ours;
+    /// Closes the links to nodes of clusters that were founded separately from `ours`, and those below
+    /// the wire version `wire_min`.
+    pub fn close_foreign(&self, ours: ClusterId, wire_min: u32) {
+        let is_foreign = |link: &&Link| {
+            link.cluster != ClusterId::default() && link.cluster != ours
+                || link.outbound.version().number() < wire_min
+        };
         self.links.values().filter(is_foreign).for_each(|link| link.outbound.close());
     }
 

@@ -61,6 +61,7 @@ impl Config {
         founding: ClusterId,
         kept: paxos::State,
         listens_at: SocketAddr,
+        apps: &Apps,
     ) -> ControlSettings {
         let own = self.own_sighting(listens_at);
         let me = Member {
@@ -76,6 +77,7 @@ impl Config {
             founding,
             membership: self.membership.clone(),
             ring: self.ring.clone(),
+            agreed: apps.agreed_namespaces(),
             policy: self.policy(),
             wire: self.links.wire_max.number(),
             shards: self.threads,

@@ -152,7 +152,7 @@ impl NodeParts {
         let agreed = clock.within(&clocks);
         let (who, past) = (memory.who, std::mem::take(&mut memory.past));
         let founding = ClusterId(rand::rng().random_range(1..=u64::MAX));
-        let settings = config.control(who, founding, memory.state.clone(), listens_at);
+        let settings = config.control(who, founding, memory.state.clone(), listens_at, &apps);
         let (stored, given_up) = match memory.stored.take() {
             Some(Ok(stored)) => (Some(stored), None),
             Some(Err(why)) => (None, Some(why)),

@@ -66,7 +66,7 @@ impl TestNode {
         let stopper = Stopper::new();
         let (all_shards, place) = (Arc::new(ShardProgress::new(1)), Arc::new(OnceLock::new()));
         let id = who.id;
-        let shard = config.shard(who, None, 0, apps);
+        let shard = config.shard(who, None, 0, apps.clone());
         let port = ShardPort::new(0, Arc::clone(&all_shards), Arc::clone(&place), None);
         let clocks = SharedBounds::default();
         let shard =
@@ -85,7 +85,8 @@ impl TestNode {
         let shown = PublishedState { view: sender, has_left: watch::channel(false).0, clocks };
         // The carrier uses names as addresses.
         let nowhere = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
-        let control = Control::new(config.control(who, founding, paxos::State::default(), nowhere));
+        let control =
+            Control::new(config.control(who, founding, paxos::State::default(), nowhere, &apps));
         let port = ControlPort::new(links.clone(), shards, shown, None, stopper.clone());
         let control = ActorHost::new(control, port, clock, stopper.clone(), MAILBOX).start();
         place.set(control.clone()).expect("a node has one control actor");

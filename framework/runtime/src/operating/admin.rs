@@ -14,6 +14,7 @@
 //! | `POST /v1/ring/cancel` | cancels the change in progress and suspends further changes |
 //! | `POST /v1/ring/recover` | continues without permanently lost voters: `{"lost": ["n2"]}` |
 //! | `GET /v1/ring/history` | earlier rings |
+//! | `POST /v1/ring/consistency` | sets a namespace's consistency: `{"namespace": "default", "consistency": "agreed"}`, or `"quorum"` |
 //! | `GET /v1/transfers` | transfers to and from this node, and its peers' progress |
 //! | `GET /v1/replicated` | whether every member has all its data |
 //! | `POST /v1/repair` | makes the owners compare their records now: `{"partition": 7}`, or all of this node's |
@@ -171,6 +172,7 @@ fn ring_report(cluster: &str, here: Seat, ring: &Ring, view: &View) -> RingRepor
         cluster_id: ring.cluster().to_string(),
         is_moving: ring.is_moving(),
         is_held: ring.is_held(),
+        agreed: ring.agreed().iter().map(ToString::to_string).collect(),
         reason: ring.reason().as_str().to_owned(),
         epoch: ring.epoch().0,
         fingerprint: format!("{:016x}", ring.fingerprint()),

@@ -125,6 +125,9 @@ fn encode_counters(encoder: &mut DescriptorEncoder<'_>, stats: &NodeStats) -> fm
     counter("writes_restamped", "Writes retried with a newer stamp", counts.restamped_writes)?;
     counter("requests_parked", "Requests that waited for a ring", counts.parked)?;
     counter("requests_forwarded", "Requests forwarded to an owner", counts.forwarded)?;
+    counter("change_batches", "Batches of changes that this node got decided", counts.batches)?;
+    counter("change_ballots", "Times that this node became a proposer", counts.ballots)?;
+    counter("reads_settled", "Reads that waited for an undecided change", counts.settled_reads)?;
     counter("frames_damaged", "Frames corrupted in transit", stats.frames_damaged)?;
     let help = "Syncs of written records to disk";
     counter("records_syncs", help, stats.records_syncs)?;

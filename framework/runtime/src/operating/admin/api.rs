@@ -26,6 +26,9 @@ pub struct RingReport {
     /// Whether an operator has stopped changes.
     #[serde(default)]
     pub is_held: bool,
+    /// The namespaces whose consistency is `agreed`.
+    #[serde(default)]
+    pub agreed: Vec<String>,
     /// A disk problem, or the reason why the ring cannot change.
     pub stuck: Option<String>,
     #[serde(default = "balanced")]
@@ -78,6 +81,15 @@ pub struct KeyOwners {
     pub partition: u64,
     /// The primary comes first.
     pub owners: Vec<String>,
+}
+
+/// The body of `POST /v1/ring/consistency`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ConsistencyOrder {
+    pub namespace: String,
+    /// `agreed` or `quorum`.
+    pub consistency: String,
 }
 
 /// `GET /v1/ring/plan`.

@@ -7,13 +7,14 @@ use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use peer_ring_core::app::App;
-use peer_ring_core::id::{Epoch, NodeName};
+use peer_ring_core::id::{Epoch, NamespaceId, NodeName};
 use peer_ring_core::reconfiguration::policy::{Change, Order, OrderRefused, Past, Plan};
 use peer_ring_core::ring::report::Load;
 use peer_ring_core::view::{PeerState, View};
 
 use super::api::{
-    ApplyOrder, ChangePlan, HasLeft, OrderDecided, PastRing, ProcessId, RecoverOrder, RingHistory,
+    ApplyOrder, ChangePlan, ConsistencyOrder, HasLeft, OrderDecided, PastRing, ProcessId,
+    RecoverOrder, RingHistory,
 };
 use super::repair::repair;
 use super::{percent_decoded, refuse};
@@ -27,6 +28,7 @@ pub(super) fn router<A: App + Sync>() -> axum::Router<Handle<A>> {
         .route("/v1/ring/apply", post(apply))
         .route("/v1/ring/cancel", post(cancel))
         .route("/v1/ring/recover", post(recover))
+        .route("/v1/ring/consistency", post(set_consistency))
         .route("/v1/ring/history", get(history))
         .route("/v1/repair", post(repair))
         .route("/v1/leave", get(has_left).post(leave))
@@ -84,6 +86,27 @@ async fn recover<A: App + Sync>(State(handle): State<Handle<A>>, body: Bytes) ->
     }
 }
 
+async fn set_consistency<A: App + Sync>(State(handle): State<Handle<A>>, body: Bytes) -> Response {
+    let ConsistencyOrder { namespace, consistency } = match serde_json::from_slice(&body) {
+        Ok(order) => order,
+        Err(error) => return bad_request(&error.to_string()),
+    };
+    let is_agreed = match &consistency[..] {
+        "agreed" => true,
+        "quorum" => false,
+        _ => return bad_request("the consistency is `agreed` or `quorum`"),
+    };
+    // One that is no longer configured may still be listed.
+    let is_listed =
+        handle.view().ring.as_ref().is_some_and(|it| it.is_agreed(NamespaceId::of(&namespace)));
+    match handle.app().check_agreed(&namespace) {
+        Err(why) if is_agreed || !is_listed => {
+            refuse(StatusCode::CONFLICT, "cannot_be_agreed", &why)
+        }
+        Ok(()) | Err(_) => ordered(&handle, Order::SetAgreed { namespace, is_agreed }).await,
+    }
+}
+
 async fn history<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
     let history = handle.history().await;
     Json(RingHistory { history: history.iter().map(past_ring).collect() }).into_response()
@@ -121,6 +144,9 @@ fn refused(error: &OrderError) -> Response {
         OrderError::Refused(Refused::NotLost { .. }) => (StatusCode::CONFLICT, "not_lost"),
         OrderError::Refused(Refused::Awaited { .. }) => (StatusCode::CONFLICT, "awaited"),
         OrderError::Refused(Refused::NotNeeded) => (StatusCode::CONFLICT, "not_needed"),
+        OrderError::Refused(Refused::OldWire { .. }) => (StatusCode::CONFLICT, "old_wire"),
+        OrderError::Refused(Refused::Unreachable { .. }) => (StatusCode::CONFLICT, "unreachable"),
+        OrderError::Refused(Refused::BadName(_)) => (StatusCode::BAD_REQUEST, "bad_request"),
         OrderError::Refused(Refused::Ring(_)) => (StatusCode::UNPROCESSABLE_ENTITY, "no_ring"),
         OrderError::Refused(Refused::NotDecided) | OrderError::Unanswered(_) => {
             (StatusCode::GATEWAY_TIMEOUT, "not_decided")
