@@ -17,14 +17,17 @@ use peer_ring_core::record::Version;
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
+use crate::change::{Change, Changed};
+use crate::keyspace::Keyspace;
 use crate::namespace::{self, Namespace, Namespaces};
-use crate::page;
+use crate::redis::{Program, Value};
+use crate::{long_key, page};
 
 /// The maximum number of keys that one [`Action::Clear`] deletes.
 pub(crate) const CLEAR_KEYS_MAX: usize = 1_000;
 
 /// A record key; most keys are short, and so need no allocation.
-type RecordKey = SmallVec<[u8; 64]>;
+pub(crate) type RecordKey = SmallVec<[u8; 64]>;
 
 /// The key-value store.
 #[derive(Clone, Debug, Default)]
@@ -46,7 +49,7 @@ pub struct Command {
 /// Per-command overrides of the namespace's replica count and quorum.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Quorum {
-    /// The number of replicas.
+    /// The number of replicas. Commands on a key are linearizable only if all use the same number.
     pub n: Option<NonZeroU8>,
     /// The number of replicas that must respond.
     pub q: Option<NonZeroU8>,
@@ -104,6 +107,20 @@ pub enum Action {
         /// The partition's first position.
         at: u64,
     },
+    /// As [`Action::Clear`], for the namespace and all its [databases](Namespace::database).
+    ClearAll {
+        /// The partition's first position.
+        at: u64,
+    },
+    /// Edits a value, depending on what it is.
+    Change {
+        /// Its key.
+        key: Bytes,
+        /// The edit and its conditions.
+        change: Box<Change>,
+    },
+    /// Runs Redis commands as one change.
+    Redis(Box<Program>),
 }
 
 impl Action {
@@ -112,7 +129,10 @@ impl Action {
     pub fn value_bytes(&self) -> usize {
         match self {
             Self::Put { value, .. } | Self::Touch { value, .. } => value.len(),
+            Self::Change { change, .. } => change.value_bytes(),
+            Self::Redis(program) => program.value_bytes(),
             Self::Get { .. }
+            | Self::ClearAll { .. }
             | Self::Delete { .. }
             | Self::Keys { .. }
             | Self::Count { .. }
@@ -142,6 +162,10 @@ pub enum Reply {
     /// To [`Action::Count`]: the number of keys. To [`Action::Clear`]: the number of keys deleted;
     /// if it is not zero, more keys may remain.
     Count(u64),
+    /// To [`Action::Change`].
+    Changed(Box<Changed>),
+    /// To [`Action::Redis`]: the reply to each command; `None` if a watched key has changed.
+    Redis(Option<Vec<Value>>),
 }
 
 /// A value that was found.
@@ -175,9 +199,13 @@ impl Action {
     pub fn writes(&self) -> bool {
         match self {
             Self::Get { .. } | Self::Keys { .. } | Self::Count { .. } => false,
-            Self::Put { .. } | Self::Delete { .. } | Self::Touch { .. } | Self::Clear { .. } => {
-                true
-            }
+            Self::Put { .. }
+            | Self::Delete { .. }
+            | Self::Touch { .. }
+            | Self::Clear { .. }
+            | Self::ClearAll { .. }
+            | Self::Change { .. }
+            | Self::Redis(_) => true,
         }
     }
 }
@@ -193,7 +221,30 @@ impl App for Kv {
             | Action::Put { key, .. }
             | Action::Delete { key }
             | Action::Touch { key, .. } => Key::new(key),
-            Action::Keys { at, .. } | Action::Count { at } | Action::Clear { at } => Key::at(*at),
+            Action::Keys { at, .. }
+            | Action::Count { at }
+            | Action::Clear { at }
+            | Action::ClearAll { at } => Key::at(*at),
+            Action::Change { key, .. } => long_key::position(key),
+            Action::Redis(program) => program.key(),
+        }
+    }
+
+    fn namespace(command: &Command) -> Option<&str> {
+        Some(command.namespace.configured_name())
+    }
+
+    fn agreed_namespaces(&self) -> Vec<String> {
+        self.namespaces.agreed().map(str::to_owned).collect()
+    }
+
+    fn check_agreed(&self, name: &str) -> Result<(), String> {
+        match self.namespaces.find(name).filter(|it| it.configured_name() == name) {
+            None => Err(format!("there is no namespace {name:?}")),
+            Some(it) if self.namespaces.is_weak(&it) => Err(format!(
+                "the namespace {name:?} is sloppy, or has an r or a w below a majority"
+            )),
+            Some(_) => Ok(()),
         }
     }
 
@@ -205,9 +256,11 @@ impl App for Kv {
         let need = command.quorum.q.or(q).map_or(Need::Majority, Need::Exactly);
         let plan = Plan::new(kind, n, need);
         match command.action {
-            Action::Keys { .. } | Action::Count { .. } | Action::Clear { .. } => {
-                plan.reconciled_by_app()
-            }
+            Action::Keys { .. }
+            | Action::Count { .. }
+            | Action::Clear { .. }
+            | Action::ClearAll { .. } => plan.reconciled_by_app(),
+            Action::Change { .. } | Action::Redis(_) => Plan::new(Kind::Change, n, need),
             Action::Get { .. }
             | Action::Put { .. }
             | Action::Delete { .. }
@@ -220,7 +273,8 @@ impl App for Kv {
     }
 
     fn cache_prefixes(&self) -> Vec<Vec<u8>> {
-        self.namespaces.caches().iter().map(|cache| record_key(cache, b"").to_vec()).collect()
+        let caches = self.namespaces.caches().iter().flat_map(Namespace::databases);
+        caches.map(|cache| record_key(&cache, b"").to_vec()).collect()
     }
 
     fn has_sloppy_writes(&self) -> bool {
@@ -229,7 +283,7 @@ impl App for Kv {
 
     fn is_sloppy(&self, command: &Command) -> bool {
         matches!(command.action, Action::Put { .. } | Action::Delete { .. })
-            && self.namespaces.sloppy().contains(&command.namespace)
+            && self.namespaces.sloppy().contains(command.namespace.configured())
     }
 
     fn handle(&mut self, records: &mut Records<'_>, command: Command) -> Reply {
@@ -255,7 +309,16 @@ impl App for Kv {
             }
             Action::Keys { from, limit, .. } => Reply::Keys(keys(records, namespace, from, limit)),
             Action::Count { .. } => Reply::Count(count(records, namespace)),
-            Action::Clear { .. } => Reply::Count(clear(records, namespace)),
+            Action::Clear { .. } => Reply::Count(clear(records, [namespace.clone()])),
+            Action::ClearAll { .. } => Reply::Count(clear(records, namespace.databases())),
+            Action::Change { key, change } => {
+                let mut keys = Keyspace::new(records, namespace, change.sizes);
+                Reply::Changed(change.run(&mut keys, &key).into())
+            }
+            Action::Redis(program) => {
+                let mut keys = Keyspace::new(records, namespace, program.sizes);
+                Reply::Redis(program.run(&mut keys))
+            }
         }
     }
 
@@ -315,17 +378,18 @@ fn namespace_names(records: &Records<'_>, from: u64, limit: u32) -> page::Page {
     lowest.into_page()
 }
 
-fn clear(records: &mut Records<'_>, namespace: &Namespace) -> u64 {
-    let prefix = record_key(namespace, b"");
+fn clear(records: &mut Records<'_>, namespaces: impl IntoIterator<Item = Namespace>) -> u64 {
     let mut found = Vec::new();
-    // A scan in slot order does not have to revisit keys that are already deleted.
-    records.scan_slot_keys(&prefix, 0, |key| {
-        found.push(RecordKey::from_slice(key));
-        if found.len() == CLEAR_KEYS_MAX {
-            return ControlFlow::Break(());
-        }
-        ControlFlow::Continue(())
-    });
+    for namespace in namespaces {
+        // A scan in slot order does not have to revisit keys that are already deleted.
+        records.scan_slot_keys(&record_key(&namespace, b""), 0, |key| {
+            if found.len() == CLEAR_KEYS_MAX {
+                return ControlFlow::Break(());
+            }
+            found.push(RecordKey::from_slice(key));
+            ControlFlow::Continue(())
+        });
+    }
     // A command's writes are stored in key order, so adding them in that order is fastest.
     found.sort_unstable();
     for key in &found {
@@ -349,7 +413,7 @@ fn count(records: &Records<'_>, namespace: &Namespace) -> u64 {
 
 /// The record key for a client's key: the length-prefixed namespace name, then the key. The default
 /// namespace has an empty name, so it costs one byte.
-fn record_key(namespace: &Namespace, key: &[u8]) -> RecordKey {
+pub(crate) fn record_key(namespace: &Namespace, key: &[u8]) -> RecordKey {
     let name = namespace.stored_name();
     let mut whole = RecordKey::with_capacity(1 + name.len() + key.len());
     whole.push(u8::try_from(name.len()).expect("names are at most 253 bytes"));

@@ -8,6 +8,7 @@
 //! let sessions = KvClient::new(handle).namespace("sessions")?;
 //! sessions.put("alice", "logged in", Ttl::For(Duration::from_secs(60))).await?;
 //! let found = sessions.get("alice").await?;
+//! let visits = sessions.increment("visits", 1, Ttl::Never).await??;
 //! # Ok(())
 //! # }
 //! ```
@@ -19,15 +20,18 @@ use bytes::Bytes;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use peer_ring::Handle;
 use peer_ring_core::failure::Failure;
+use peer_ring_core::id::NamespaceId;
 use peer_ring_core::key::Partitions;
 use peer_ring_core::record::Version;
 use thiserror::Error;
 
 use crate::app::{Action, Command, Expiry, Found, Kv, Quorum, Reply};
+use crate::change::{Change, Changed, Condition, Edit, Shown, Unmet};
 use crate::cursor::Cursor;
 use crate::listing::{Listed, Listing};
 use crate::long_key;
 use crate::namespace::{Namespace, Settings};
+use crate::redis::times::integer;
 use crate::ttl::{PAST, Ttl};
 
 /// The maximum timeout; longer timeouts are clamped to it.
@@ -85,7 +89,8 @@ impl KvClient {
         }
     }
 
-    /// Overrides the namespace's replica count: records are stored on `n` nodes.
+    /// Overrides the namespace's replica count: records are stored on `n` nodes. An agreed namespace
+    /// keeps its own.
     #[must_use]
     pub fn replicas(self, n: Option<NonZeroU8>) -> Self {
         Self { quorum: Quorum { n, ..self.quorum }, ..self }
@@ -142,22 +147,74 @@ impl KvClient {
         self.write(action, None, self.deadline()).await
     }
 
+    /// Makes a [change](crate::change): an edit that depends on the current value.
+    pub async fn change(&self, key: impl Into<Bytes>, change: Change) -> Result<Changed, Failure> {
+        let deadline = self.deadline_for(change.value_bytes());
+        let action = Action::Change { key: key.into(), change: change.into() };
+        match self.ask_as_kept(action, deadline).await? {
+            Reply::Changed(changed) => Ok(*changed),
+            reply => Err(unexpected(&reply)),
+        }
+    }
+
+    /// Writes a value if the key has the value `expected`, or none. Returns whether it did.
+    pub async fn compare_and_set(
+        &self,
+        key: impl Into<Bytes>,
+        expected: Option<Bytes>,
+        value: impl Into<Bytes>,
+        ttl: Ttl,
+    ) -> Result<bool, Failure> {
+        let change = Change::new(Edit::Put { value: value.into(), expires: self.expiry(ttl) });
+        let change = change.only_if(expected.map_or(Condition::Absent, Condition::Equals));
+        match self.change(key, change.showing(Shown::Nothing)).await?.unmet {
+            Some(Unmet::TooLarge(_)) => Err(Failure::BadCommand),
+            unmet => Ok(unmet.is_none()),
+        }
+    }
+
+    /// Adds to a decimal integer, and returns the sum. `ttl` applies if the key is new.
+    pub async fn increment(
+        &self,
+        key: impl Into<Bytes>,
+        by: i64,
+        ttl: Ttl,
+    ) -> Result<Result<i64, Unmet>, Failure> {
+        let changed = self
+            .change(key, Change::new(Edit::Increment { by, expires: self.expiry(ttl) }))
+            .await?;
+        let sum = changed.found.and_then(|found| integer(&found.value).ok());
+        Ok(changed.unmet.map_or(sum.ok_or(Unmet::NotAnInteger), Err))
+    }
+
     /// Changes a value's expiry time. Returns false if the key has no value.
-    ///
-    /// The value is read first. It is left unchanged if it is overwritten between the two steps.
     pub async fn expire(&self, key: impl Into<Bytes>, ttl: Ttl) -> Result<bool, Failure> {
         let expires = self.expiry(ttl);
+        if self.prefers_changes() {
+            let change = Change::new(Edit::Expire(expires)).showing(Shown::Nothing);
+            return Ok(self.change(key, change).await?.existed);
+        }
         Ok(self.touch(key.into(), |_| Some(expires)).await?.is_some())
     }
 
     /// Removes a value's expiry time. Returns false if the key has no value or no expiry time.
     pub async fn persist(&self, key: impl Into<Bytes>) -> Result<bool, Failure> {
+        if self.prefers_changes() {
+            let change = Change::new(Edit::Expire(None)).only_if(Condition::Expiring);
+            return Ok(self.change(key, change.showing(Shown::Nothing)).await?.unmet.is_none());
+        }
         let forever = |found: &Found| found.expires.map(|_| None);
         Ok(self.touch(key.into(), forever).await?.is_some())
     }
 
-    /// Reads a value and expires it immediately, unless it is overwritten between the two steps.
+    /// Reads a value and deletes it.
     pub async fn take(&self, key: impl Into<Bytes>) -> Result<Option<Found>, Failure> {
+        if self.prefers_changes() {
+            return Ok(self
+                .change(key, Change::new(Edit::Delete).showing(Shown::Before))
+                .await?
+                .found);
+        }
         self.touch(key.into(), |_| Some(Some(PAST))).await
     }
 
@@ -229,7 +286,18 @@ impl KvClient {
         runs.try_fold(0, |sum, more| async move { Ok(sum + more) }).await
     }
 
-    /// Reads a value and sets the expiry that `choose` returns for it, if any.
+    /// Whether a change is possible, and asks for no more replicas than a read and a write would.
+    fn prefers_changes(&self) -> bool {
+        !self.handle.view().health.has_old_wire()
+            && !self.handle.app().namespaces().is_weak(&self.namespace)
+            && self
+                .quorum
+                .q
+                .is_none_or(|q| q.get() > self.quorum.n.unwrap_or(self.settings().n).get() / 2)
+    }
+
+    /// Reads a value and sets the expiry that `choose` returns for it, if any. The value is left
+    /// unchanged if it is overwritten between the two steps.
     async fn touch(
         &self,
         key: Bytes,
@@ -293,7 +361,12 @@ impl KvClient {
     }
 
     fn command(&self, action: Action) -> Command {
-        Command { namespace: self.namespace.clone(), quorum: self.quorum, action }
+        let is_agreed = || {
+            let namespace = NamespaceId::of(self.namespace.configured_name());
+            self.handle.view().ring.as_ref().is_some_and(|ring| ring.is_agreed(namespace))
+        };
+        let quorum = Quorum { n: self.quorum.n.filter(|_| !is_agreed()), ..self.quorum };
+        Command { namespace: self.namespace.clone(), quorum, action }
     }
 
     fn deadline(&self) -> Instant {
@@ -309,7 +382,9 @@ impl KvClient {
         self.timeout.unwrap_or_else(|| self.handle.timeout_for(bytes)).min(TIMEOUT_MAX)
     }
 
-    fn expiry(&self, ttl: Ttl) -> Option<Expiry> {
+    /// The expiry time of a value that is written now with `ttl`.
+    #[must_use]
+    pub fn expiry(&self, ttl: Ttl) -> Option<Expiry> {
         ttl.expiry(self.settings(), self.handle.wall())
     }
 

@@ -34,6 +34,12 @@ impl Cursor {
     /// A position past the last possible partition: a listing from here is empty.
     pub const NOWHERE: Self = Self { partition: PartitionId(u16::MAX), slot: 0 };
 
+    /// A position in one of `partitions`, chosen by `random`.
+    #[must_use]
+    pub fn anywhere(partitions: Partitions, random: u64) -> Self {
+        Self::from_number(random % (u64::from(partitions.count()) * GROUPS))
+    }
+
     /// Decodes a number from [`Cursor::number`]. Every number is a valid cursor.
     #[must_use]
     pub fn from_number(number: u64) -> Self {

@@ -5,7 +5,9 @@
 //! | `GET`, `HEAD /v1/kv/{namespace}/{key}?n=&r=` | reads a value, raw |
 //! | `PUT /v1/kv/{namespace}/{key}?n=&w=&ttl=` | writes the body as a value |
 //! | `DELETE /v1/kv/{namespace}/{key}?n=&w=` | deletes a value |
+//! | `POST /v1/kv/{namespace}/{key}/change?fn=&by=&ttl=` | changes a value with a named function |
 //! | `GET /v1/kv/{namespace}?after=&limit=` | lists keys, percent-encoded, with a cursor |
+//! | `GET /v1/namespaces` | the namespaces, with their consistency and settings |
 //!
 //! Keys are arbitrary bytes, percent-encoded; a slash needs no encoding. Clients strip `.` and `..`
 //! from paths, so these keys are passed as `/v1/kv/{namespace}?key=..` and listed as `?key=..`. A
@@ -13,8 +15,8 @@
 //! A key that does not fit is passed, in its listed form, in the header `peer-ring-key`, with
 //! `/v1/kv/{namespace}?key_in=header`.
 //!
-//! A `GET` honours `If-None-Match` and `If-Match`. Conditional writes are rejected with 501, and
-//! cross-origin writes from a browser with 403.
+//! Reads and writes honour `If-None-Match` and `If-Match`. A write with an `Idempotency-Key` may be
+//! sent again safely. Cross-origin writes from a browser are rejected with 403.
 //!
 //! A time to live is a number of milliseconds, or has units: `500ms`, `30s`, `1h30m`, `7d`. The
 //! response to a successful read or write has the header `peer-ring-version` and, if the value
@@ -27,6 +29,7 @@
 //! does not access keys, so the node still responds to probes and operators.
 
 mod backup;
+mod change;
 mod conditions;
 mod guard;
 mod problem;

@@ -7,12 +7,21 @@
 #![deny(missing_docs)]
 
 pub mod app;
+pub mod change;
+#[cfg_attr(not(feature = "server"), allow(dead_code, reason = "only the fronts count commands"))]
+mod class;
 pub mod cursor;
+mod keyspace;
 pub mod listing;
 #[cfg_attr(not(feature = "server"), allow(dead_code, reason = "only the fronts take keys apart"))]
 pub mod long_key;
 pub mod namespace;
 pub mod page;
+#[cfg_attr(
+    not(feature = "server"),
+    allow(dead_code, unused_imports, reason = "only a front parses")
+)]
+pub mod redis;
 pub mod ttl;
 
 #[cfg(feature = "server")]
@@ -29,5 +38,5 @@ pub mod resp;
 pub mod time;
 
 pub use app::{Action, Command, Expiry, Found, Kv, Quorum, Reply, split_record_key};
-pub use namespace::{Namespace, Namespaces};
+pub use namespace::{Consistency, Namespace, Namespaces};
 pub use ttl::Ttl;

@@ -92,7 +92,9 @@ impl Listing {
                     self.keys.push(key);
                 }
             }
-            Reply::Done { .. } | Reply::Count(_) => return None,
+            Reply::Done { .. } | Reply::Count(_) | Reply::Changed(_) | Reply::Redis(_) => {
+                return None;
+            }
         }
         Some(self.bytes - before)
     }

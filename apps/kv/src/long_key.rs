@@ -5,8 +5,11 @@
 //! are no longer than before. The key is split when a client's request arrives, and reassembled for
 //! the reply. The stored key is longer than any ordinary key, so the two cannot be confused.
 
+use std::borrow::Cow;
+
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use peer_ring_core::failure::Failure;
+use peer_ring_core::key::Key;
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::app::{Action, Found, Reply};
@@ -39,7 +42,12 @@ pub(crate) fn is_long(action: &Action) -> bool {
         | Action::Put { key, .. }
         | Action::Delete { key }
         | Action::Touch { key, .. } => key.len() > PLAIN_BYTES_MAX,
-        Action::Keys { .. } | Action::Count { .. } | Action::Clear { .. } => false,
+        // A change converts its keys where it runs.
+        Action::Change { .. } | Action::Redis(_) => false,
+        Action::Keys { .. }
+        | Action::Count { .. }
+        | Action::Clear { .. }
+        | Action::ClearAll { .. } => false,
     }
 }
 
@@ -56,7 +64,12 @@ pub(crate) fn kept(action: Action) -> Action {
             let value = kept_value(&key, &value);
             Action::Touch { key: kept_key(&key), version, value, expires }
         }
-        Action::Keys { .. } | Action::Count { .. } | Action::Clear { .. } => action,
+        Action::Keys { .. }
+        | Action::Count { .. }
+        | Action::Clear { .. }
+        | Action::ClearAll { .. }
+        | Action::Change { .. }
+        | Action::Redis(_) => action,
     }
 }
 
@@ -70,7 +83,12 @@ pub(crate) fn opened(reply: Reply) -> Result<Reply, Failure> {
             let (_, value) = split(found.value).ok_or(Failure::BadCommand)?;
             Ok(Reply::Value(Some(Found { value, ..found })))
         }
-        Reply::Value(None) | Reply::Done { .. } | Reply::Keys(_) | Reply::Count(_) => Ok(reply),
+        Reply::Value(None)
+        | Reply::Done { .. }
+        | Reply::Keys(_)
+        | Reply::Count(_)
+        | Reply::Changed(_)
+        | Reply::Redis(_) => Ok(reply),
     }
 }
 
@@ -79,6 +97,21 @@ pub(crate) fn opened(reply: Reply) -> Result<Reply, Failure> {
 pub(crate) fn name(kept: &[u8], value: Bytes) -> Option<Bytes> {
     let (rest, _) = split(value)?;
     Some([kept.get(..PLAIN_BYTES_MAX)?, &rest].concat().into())
+}
+
+/// The stored form of any key.
+pub(crate) fn stored_key(key: &[u8]) -> Cow<'_, [u8]> {
+    if key.len() > PLAIN_BYTES_MAX { kept_key(key).to_vec().into() } else { key.into() }
+}
+
+/// The stored form of the value of any key.
+pub(crate) fn stored_value(key: &[u8], value: Bytes) -> Bytes {
+    if key.len() > PLAIN_BYTES_MAX { kept_value(key, &value) } else { value }
+}
+
+/// The position of any key on the ring.
+pub(crate) fn position(key: &[u8]) -> Key {
+    Key::new(&stored_key(key))
 }
 
 /// The stored form of a long key.

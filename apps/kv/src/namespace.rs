@@ -1,10 +1,12 @@
 //! Namespaces: each with its own replicas, quorums and time to live.
 
+use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU8;
 use std::time::Duration;
 
-use peer_ring_core::id::{BadName, check_name};
+use peer_ring_core::id::{BadName, NAME_BYTES_MAX, NamespaceId, check_name};
+use peer_ring_core::ring::Ring;
 use serde::{Deserialize, Serialize};
 
 /// The namespace that always exists. It is used when a client names none.
@@ -13,7 +15,55 @@ pub const DEFAULT: &str = "default";
 /// The name of [`Namespace::index`]. Clients cannot use it, because it is not a valid name.
 const INDEX: &str = "*";
 
-/// The name of a namespace.
+/// The number of databases of a namespace, as in Redis.
+pub const DATABASES: u8 = 16;
+
+/// What the writes of a namespace are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Consistency {
+    /// Every write is a [change](peer_ring_core::change), so all commands on a key are linearizable.
+    Agreed,
+    /// Writes go to all owners at once, and the last one wins.
+    Quorum,
+}
+
+impl Consistency {
+    /// Its name.
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Agreed => "agreed",
+            Self::Quorum => "quorum",
+        }
+    }
+}
+
+/// `GET /v1/namespaces`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct NamespaceList {
+    /// Those that the node is configured with.
+    pub namespaces: Vec<NamespaceReport>,
+}
+
+/// A namespace with its current consistency, and its settings without any defaults left open.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[expect(missing_docs, reason = "they are the fields of the configuration")]
+pub struct NamespaceReport {
+    pub name: String,
+    pub consistency: Consistency,
+    pub n: u8,
+    pub r: u8,
+    pub w: u8,
+    pub ttl_ms: Option<u64>,
+    pub sloppy: bool,
+    pub cache: bool,
+}
+
+/// The name of a namespace, or of one of its databases.
+///
+/// A namespace is its own database 0. The others are called `NAME:1` to `NAME:15`. They have keys of
+/// their own, and the settings of their namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Namespace(String);
 
@@ -23,8 +73,39 @@ impl Namespace {
     /// # Errors
     /// [`BadName`] if the name is invalid.
     pub fn new(name: &str) -> Result<Self, BadName> {
+        if let Some((configured, _)) = name.split_once(':') {
+            let database = Self::new(configured)?.databases().find(|it| it.name() == name);
+            return database.ok_or(BadName::Character { found: ':' });
+        }
         check_name(name)?;
         Ok(Self(if name == DEFAULT { String::new() } else { name.to_owned() }))
+    }
+
+    /// Its database with this number; `None` if there is none, or its name would be too long.
+    #[must_use]
+    pub fn database(&self, number: u8) -> Option<Self> {
+        let name = match number {
+            0 => self.configured().to_owned(),
+            _ => format!("{}:{number}", self.configured_name()),
+        };
+        (number < DATABASES && name.len() <= NAME_BYTES_MAX).then_some(Self(name))
+    }
+
+    /// All its databases.
+    pub fn databases(&self) -> impl Iterator<Item = Self> + use<> {
+        let namespace = self.clone();
+        (0..DATABASES).filter_map(move |number| namespace.database(number))
+    }
+
+    /// The name under which it is configured: that of a database's namespace.
+    #[must_use]
+    pub fn configured_name(&self) -> &str {
+        configured_name(self.name())
+    }
+
+    /// The same in its stored form.
+    pub(crate) fn configured(&self) -> &str {
+        Some(self.configured_name()).filter(|name| *name != DEFAULT).unwrap_or_default()
     }
 
     /// A virtual namespace that can only be listed. Its keys are the names of the namespaces that
@@ -43,6 +124,18 @@ impl Namespace {
     pub(crate) fn stored_name(&self) -> &str {
         &self.0
     }
+}
+
+impl Borrow<str> for Namespace {
+    fn borrow(&self) -> &str {
+        &self.0
+    }
+}
+
+/// `name` without the number of a database.
+#[must_use]
+pub fn configured_name(name: &str) -> &str {
+    name.split_once(':').map_or(name, |(namespace, _)| namespace)
 }
 
 /// The replication and expiry settings of a namespace.
@@ -81,6 +174,7 @@ pub struct Namespaces {
     named: BTreeMap<Namespace, Settings>,
     sloppy: BTreeSet<Namespace>,
     caches: BTreeSet<Namespace>,
+    consistencies: BTreeMap<Namespace, Consistency>,
 }
 
 impl Namespaces {
@@ -105,6 +199,61 @@ impl Namespaces {
         Self { caches: caches.into_iter().collect(), ..self }
     }
 
+    /// Chooses the consistency that these namespaces have when a cluster is founded. Any other is agreed,
+    /// unless it is sloppy or has an `r` or a `w`.
+    #[must_use]
+    pub fn with_consistencies(
+        self,
+        chosen: impl IntoIterator<Item = (Namespace, Consistency)>,
+    ) -> Self {
+        Self { consistencies: chosen.into_iter().collect(), ..self }
+    }
+
+    /// The names of the namespaces that are agreed when a cluster is founded.
+    pub fn agreed(&self) -> impl Iterator<Item = &str> {
+        self.names().filter(|name| {
+            let stored = if *name == DEFAULT { "" } else { name };
+            let Settings { r, w, .. } = self.named.get(stored).unwrap_or(&self.fallback);
+            let is_plain = r.is_none() && w.is_none() && !self.sloppy.contains(stored);
+            self.consistencies.get(stored).map_or(is_plain, |it| *it == Consistency::Agreed)
+        })
+    }
+
+    /// All namespaces, as they are under `ring`.
+    #[must_use]
+    pub fn report(&self, ring: &Ring) -> NamespaceList {
+        let report = |namespace: Namespace| {
+            let Settings { n, r, w, ttl_ms } = *self.settings(&namespace);
+            let n = n.get().min(ring.replicas());
+            let [r, w] = [r, w].map(|quorum| quorum.map_or(n / 2 + 1, NonZeroU8::get));
+            let is_agreed = ring.is_agreed(NamespaceId::of(namespace.name()));
+            let consistency = if is_agreed { Consistency::Agreed } else { Consistency::Quorum };
+            let (sloppy, cache) =
+                (self.sloppy.contains(&namespace), self.caches.contains(&namespace));
+            NamespaceReport {
+                name: namespace.name().to_owned(),
+                consistency,
+                n,
+                r,
+                w,
+                ttl_ms,
+                sloppy,
+                cache,
+            }
+        };
+        NamespaceList {
+            namespaces: self.names().filter_map(|name| self.find(name)).map(report).collect(),
+        }
+    }
+
+    /// Whether the namespace reads or writes with less than a majority of its owners.
+    #[must_use]
+    pub fn is_weak(&self, namespace: &Namespace) -> bool {
+        let Settings { n, r, w, .. } = self.settings(namespace);
+        let is_minority = |quorum: &NonZeroU8| quorum.get() <= n.get() / 2;
+        self.sloppy.contains(namespace.configured()) || r.iter().chain(w).any(is_minority)
+    }
+
     /// The namespaces with a sloppy write quorum.
     #[must_use]
     pub fn sloppy(&self) -> &BTreeSet<Namespace> {
@@ -120,7 +269,7 @@ impl Namespaces {
     /// Whether there is such a namespace.
     #[must_use]
     pub fn contains(&self, namespace: &Namespace) -> bool {
-        *namespace == Namespace::default() || self.named.contains_key(namespace)
+        namespace.configured().is_empty() || self.named.contains_key(namespace.configured())
     }
 
     /// The namespace with this name, if there is one.
@@ -132,7 +281,7 @@ impl Namespaces {
     /// The settings of a namespace.
     #[must_use]
     pub fn settings(&self, namespace: &Namespace) -> &Settings {
-        self.named.get(namespace).unwrap_or(&self.fallback)
+        self.named.get(namespace.configured()).unwrap_or(&self.fallback)
     }
 
     /// The replica counts that the namespaces use.

@@ -9,14 +9,12 @@
 //! Each connection is one task on one of the node's threads (`connection.rs`). In each turn, the
 //! task reads the available bytes, starts every request in them, submits the commands as a batch,
 //! and writes all ready replies with one call. `parse.rs` interprets requests. Requests that need
-//! several commands are in `gather.rs` (many keys), `chain.rs` (a read, then a write) and
-//! `sweep.rs` (every partition). Other fronts can reuse the codec, [`request`] and [`reply`].
+//! several commands are in `gather.rs` (many keys), `chain.rs` (a read, then a write), `exec.rs` (a
+//! transaction), `sweep.rs` and `keys.rs` (every partition). Other fronts can reuse the codec, [`request`] and [`reply`].
 //!
 //! **Differences from Redis.** A command returns after a quorum of replicas has responded, or with
 //! an error that reports whether it may have happened. A multi-key command runs as separate
-//! commands. There are no transactions: commands between `MULTI` and `EXEC` are rejected. Commands
-//! that depend on a key's current value (`SET NX`, `INCR`) are rejected, because the store is
-//! last-write-wins.
+//! commands. Only keys with one hash tag change as one, in a transaction or a script.
 
 mod access;
 mod acl;
@@ -24,10 +22,10 @@ mod catalogue;
 mod chain;
 mod client;
 mod clients;
-mod command;
 mod connection;
 mod errors;
 mod events;
+mod exec;
 mod flow;
 mod gather;
 mod glob;
@@ -36,8 +34,8 @@ mod help;
 mod info;
 mod job;
 mod key_order;
+mod keys;
 mod kill;
-mod local;
 mod node;
 mod pace;
 mod parse;
@@ -47,12 +45,12 @@ mod refusal;
 pub mod reply;
 mod reply_format;
 pub mod request;
+mod scripts;
 mod session;
 mod settings;
 mod stranger;
 mod sweep;
 mod tag;
-mod times;
 mod tracking;
 mod transaction;
 
@@ -69,17 +67,21 @@ use crate::fronts::awake::Awake;
 use crate::fronts::budget::Budget;
 use crate::fronts::config::{Limits, RedisConfig};
 use crate::fronts::listener::Arrival;
-use crate::fronts::metrics::Metrics;
+use crate::fronts::metrics::{Class, Metrics};
 use crate::namespace::{Namespace, Namespaces, Settings};
+use crate::redis::command::ALL;
 use clients::Clients;
 use errors::Errors;
 use events::Events;
 use pace::Pace;
+use scripts::Scripts;
 
 /// The state that all connections of the Redis front share.
 pub(crate) struct Front {
     namespace: Namespace,
     settings: Settings,
+    /// Whether the namespace does without a majority.
+    is_weak: bool,
     /// Redis's name for what happens to the namespace when memory is short.
     eviction_policy: &'static str,
     limits: Limits,
@@ -96,6 +98,7 @@ pub(crate) struct Front {
     pace: Pace,
     errors: Errors,
     events: Events,
+    scripts: Scripts,
 }
 
 /// The response to a client above the connection limit.
@@ -103,8 +106,12 @@ pub(crate) const FULL: &[u8] = b"-ERR max number of clients reached\r\n";
 
 /// Counters for this front.
 pub(crate) fn metrics() -> Metrics {
-    Metrics::new("redis", command::counted())
+    let known = ALL.iter().map(|name| (name.row().name, name.row().class));
+    Metrics::new("redis", known.chain([("unknown", Class::Local)]).collect())
 }
+
+/// The index of unknown commands among the counters.
+const UNKNOWN_AT: usize = ALL.len();
 
 impl Front {
     /// A front of `namespace` that listens at `address`.
@@ -118,6 +125,7 @@ impl Front {
     ) -> Self {
         Self {
             settings: *namespaces.settings(&namespace),
+            is_weak: namespaces.is_weak(&namespace),
             eviction_policy: match namespaces.caches().contains(&namespace) {
                 true => "allkeys-lru",
                 false => "noeviction",
@@ -137,6 +145,7 @@ impl Front {
             pace: Pace::new(),
             errors: Errors::default(),
             events: Events::default(),
+            scripts: Scripts::default(),
         }
     }
 

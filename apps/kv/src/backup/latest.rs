@@ -35,7 +35,7 @@ impl<'a> Latest<'a> {
     pub(super) async fn keys(&self, start: Key, from: u64, limit: u32) -> Result<Page, Failure> {
         match self.ask(Action::Keys { at: start.position(), from, limit }).await? {
             Reply::Keys(page) => Ok(page),
-            Reply::Value(_) | Reply::Done { .. } | Reply::Count(_) => Err(Failure::BadCommand),
+            _ => Err(Failure::BadCommand),
         }
     }
 
@@ -56,7 +56,7 @@ impl<'a> Latest<'a> {
     async fn get(&self, key: Bytes) -> Result<Option<Found>, Failure> {
         match self.ask(Action::Get { key }).await? {
             Reply::Value(found) => Ok(found),
-            Reply::Keys(_) | Reply::Done { .. } | Reply::Count(_) => Err(Failure::BadCommand),
+            _ => Err(Failure::BadCommand),
         }
     }
 

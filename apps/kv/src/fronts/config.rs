@@ -6,6 +6,7 @@ use peer_ring_core::failure::{Failure, SizeOf};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
+use crate::change::Sizes;
 use crate::namespace;
 
 const KIB: u32 = 1024;
@@ -207,6 +208,12 @@ impl Limits {
     /// [`Failure::TooLarge`] if the value exceeds the limit.
     pub fn check_value(&self, value: &[u8]) -> Result<(), Failure> {
         check(SizeOf::Value, value.len(), self.value_bytes_max)
+    }
+
+    /// The limits on what a change writes.
+    #[must_use]
+    pub fn sizes(&self) -> Sizes {
+        Sizes { key_bytes_max: self.key_bytes_max, value_bytes_max: self.value_bytes_max }
     }
 
     /// How long a client may leave replies unread.

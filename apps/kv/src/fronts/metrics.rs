@@ -11,6 +11,8 @@ use std::time::Duration;
 
 use peer_ring::LATENCY_BOUNDS_US;
 
+pub(crate) use crate::class::Class;
+
 pub(crate) use shown::Shown;
 
 const BUCKETS: usize = LATENCY_BOUNDS_US.len() + 1;
@@ -24,19 +26,6 @@ pub(crate) enum Outcome {
     Refused,
     /// The cluster could not execute the command.
     Failed,
-}
-
-/// The kind of work that a command causes in the cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Class {
-    /// It reads one or more keys.
-    Read,
-    /// It writes one or more keys.
-    Write,
-    /// It covers all keys.
-    Sweep,
-    /// It never leaves the front.
-    Local,
 }
 
 impl Class {

@@ -1,29 +1,39 @@
 //! Conditional requests, which run only if a value does or does not match the client's expectation.
 //!
-//! Reads follow RFC 9110, with the value's version as the `ETag`. Conditional writes are not
-//! supported yet and are rejected: ignoring the condition could undo another client's write.
-//! `If-Modified-Since` and `If-Range` do not apply to writes. Values have no modification date, so
-//! reads ignore dates.
+//! They follow RFC 9110, with the value's [`Tag`] as the `ETag`. Values have no modification date. So
+//! reads ignore dates, and a write with `If-Unmodified-Since` is rejected: ignoring its condition could
+//! undo another client's write.
 
 use axum::http::header::{self, HeaderName};
 use axum::http::{HeaderMap, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 
 use super::problem::Problem;
+use crate::change::{Condition, Tag};
 
-/// The headers that make a write conditional.
-const OF_WRITES: [HeaderName; 3] =
-    [header::IF_MATCH, header::IF_NONE_MATCH, header::IF_UNMODIFIED_SINCE];
-
-/// Rejects conditional and partial writes.
-pub(super) fn check_write(method: &Method, headers: &HeaderMap) -> Result<(), Problem> {
-    if let Some(header) = OF_WRITES.iter().find(|name| headers.contains_key(*name)) {
-        return Err(Problem::ConditionalWrite { header: header.clone() });
+/// The conditions of a write. Rejects dates and partial writes.
+pub(super) fn of_write(method: &Method, headers: &HeaderMap) -> Result<Vec<Condition>, Problem> {
+    if headers.contains_key(header::IF_UNMODIFIED_SINCE) && !headers.contains_key(header::IF_MATCH)
+    {
+        return Err(Problem::ConditionalWrite { header: header::IF_UNMODIFIED_SINCE });
     }
-    if method == Method::PUT && headers.contains_key(header::CONTENT_RANGE) {
+    if method != Method::DELETE && headers.contains_key(header::CONTENT_RANGE) {
         return Err(Problem::PartialWrite);
     }
-    Ok(())
+    let tag = |text: &str| text.strip_prefix('"')?.strip_suffix('"')?.parse::<Tag>().ok();
+    let is_any = |list| listed(headers, list).any(|text| text == "*");
+    let must = headers.contains_key(header::IF_MATCH).then(|| match is_any(&header::IF_MATCH) {
+        true => Condition::Present,
+        false => Condition::Tagged(listed(headers, &header::IF_MATCH).filter_map(tag).collect()),
+    });
+    let must_not = headers.contains_key(header::IF_NONE_MATCH).then(|| {
+        let strong = listed(headers, &header::IF_NONE_MATCH).map(|it| it.trim_start_matches("W/"));
+        match is_any(&header::IF_NONE_MATCH) {
+            true => Condition::Absent,
+            false => Condition::NotTagged(strong.filter_map(tag).collect()),
+        }
+    });
+    Ok(must.into_iter().chain(must_not).collect())
 }
 
 /// Evaluates a read's conditions against `etag`. Returns the response to send instead of the value,
@@ -39,11 +49,15 @@ pub(super) fn check_read(etag: &str, headers: &HeaderMap) -> Result<Option<Respo
 
 /// Whether the header `list` contains a matching tag or `*`; `None` if the header is absent.
 fn names(headers: &HeaderMap, list: &HeaderName, is_meant: impl Fn(&str) -> bool) -> Option<bool> {
-    headers.contains_key(list).then(|| {
-        let texts = headers.get_all(list).iter().filter_map(|value| value.to_str().ok());
-        let mut tags = texts.flat_map(|text| text.split(',')).map(str::trim);
-        tags.any(|tag| tag == "*" || is_meant(tag))
-    })
+    headers.contains_key(list).then(|| listed(headers, list).any(|tag| tag == "*" || is_meant(tag)))
+}
+
+fn listed<'a>(
+    headers: &'a HeaderMap,
+    list: &HeaderName,
+) -> impl Iterator<Item = &'a str> + use<'a> {
+    let texts = headers.get_all(list).into_iter().filter_map(|value| value.to_str().ok());
+    texts.flat_map(|text| text.split(',')).map(str::trim)
 }
 
 #[cfg(test)]
@@ -55,21 +69,25 @@ mod tests {
     }
 
     #[test]
-    fn a_write_under_a_condition_is_refused() {
-        let date = "Wed, 21 Oct 2015 07:28:00 GMT";
-        for (name, value, is_refused) in [
-            (header::IF_MATCH, "\"a\"", true),
-            (header::IF_NONE_MATCH, "*", true),
-            (header::IF_UNMODIFIED_SINCE, date, true),
-            (header::IF_MODIFIED_SINCE, date, false),
-            (header::IF_RANGE, "\"a\"", false),
-            (header::RANGE, "bytes=0-1", false),
+    fn no_condition_of_a_write_is_ignored() {
+        let (date, tag) = ("Wed, 21 Oct 2015 07:28:00 GMT", Tag::of(Default::default(), b"a"));
+        let (strong, weak) = (format!("\"b\", \"{tag}\"").leak(), format!("W/\"{tag}\"").leak());
+        for (name, value, wanted) in [
+            (header::IF_MATCH, &*strong, Some(Condition::Tagged(vec![tag]))),
+            (header::IF_MATCH, weak, Some(Condition::Tagged(vec![]))),
+            (header::IF_MATCH, "*", Some(Condition::Present)),
+            (header::IF_NONE_MATCH, weak, Some(Condition::NotTagged(vec![tag]))),
+            (header::IF_NONE_MATCH, "*", Some(Condition::Absent)),
+            (header::IF_MODIFIED_SINCE, date, None),
+            (header::IF_RANGE, "\"a\"", None),
+            (header::RANGE, "bytes=0-1", None),
         ] {
-            let refusal = check_write(&Method::DELETE, &headers(name.clone(), value));
-            assert_eq!(refusal.is_err(), is_refused, "{name}");
+            let conditions = of_write(&Method::DELETE, &headers(name.clone(), value));
+            assert_eq!(conditions, Ok(Vec::from_iter(wanted)), "{name}: {value}");
         }
+        assert!(of_write(&Method::PUT, &headers(header::IF_UNMODIFIED_SINCE, date)).is_err());
         let part = headers(header::CONTENT_RANGE, "bytes 0-1/5");
-        assert_eq!(check_write(&Method::PUT, &part), Err(Problem::PartialWrite));
+        assert_eq!(of_write(&Method::PUT, &part), Err(Problem::PartialWrite));
     }
 
     #[test]

@@ -22,6 +22,7 @@ use tokio::time::timeout;
 
 use super::problem::Problem;
 use super::target::is_about_keys;
+use crate::namespace::configured_name;
 
 const PROBES: [&str; 3] = ["/healthz", "/readyz", "/safe-to-stop"];
 /// The largest body that axum gives to a route.
@@ -154,6 +155,7 @@ fn route(method: &Method, uri: &Uri) -> String {
 }
 
 fn check(login: &Login, rights: Rights, namespace: &str) -> Result<(), Problem> {
+    let namespace = configured_name(namespace);
     if login.user.rights_in(namespace).contains(rights) {
         return Ok(());
     }

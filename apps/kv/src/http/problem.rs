@@ -7,6 +7,7 @@ use peer_ring::admin::api::OperatePort;
 use peer_ring_core::failure::Failure;
 use serde_json::{Value, json};
 
+use crate::change::Unmet;
 use crate::client::UnknownNamespace;
 
 /// Why a request failed.
@@ -36,7 +37,14 @@ pub(super) enum Problem {
     BadKeyHeader,
     /// The value does not match the request's condition.
     ConditionFailed,
-    /// The write is conditional.
+    /// A change was not made.
+    Unmet(Unmet),
+    /// The request id is empty or too long.
+    BadRequestId {
+        /// The limit.
+        bytes_max: usize,
+    },
+    /// The write depends on a date.
     ConditionalWrite {
         /// The header that contains the condition.
         header: HeaderName,
@@ -94,6 +102,8 @@ impl Problem {
             | Self::BadKeyHeader
             | Self::BadBatch
             | Self::ConditionFailed
+            | Self::Unmet(_)
+            | Self::BadRequestId { .. }
             | Self::ConditionalWrite { .. }
             | Self::PartialWrite
             | Self::CrossOrigin
@@ -129,6 +139,7 @@ impl Problem {
             | Self::KeyNamedTwice
             | Self::BadKeyHeader
             | Self::BadBatch
+            | Self::BadRequestId { .. }
             | Self::PartialWrite => StatusCode::BAD_REQUEST,
             Self::NotLoggedIn | Self::NoRight { has_password: false, .. } => {
                 StatusCode::UNAUTHORIZED
@@ -137,7 +148,12 @@ impl Problem {
                 StatusCode::FORBIDDEN
             }
             Self::AnotherNode => StatusCode::MISDIRECTED_REQUEST,
-            Self::ConditionFailed => StatusCode::PRECONDITION_FAILED,
+            Self::ConditionFailed | Self::Unmet(Unmet::Condition) => {
+                StatusCode::PRECONDITION_FAILED
+            }
+            Self::Unmet(Unmet::NotAnInteger | Unmet::Overflow) => StatusCode::CONFLICT,
+            Self::Unmet(Unmet::TooLarge(_)) => StatusCode::PAYLOAD_TOO_LARGE,
+            Self::Unmet(Unmet::IdReused) => StatusCode::UNPROCESSABLE_ENTITY,
             Self::ConditionalWrite { .. } => StatusCode::NOT_IMPLEMENTED,
             Self::NoBody { .. } => StatusCode::REQUEST_TIMEOUT,
             Self::TooManyConnections => StatusCode::SERVICE_UNAVAILABLE,
@@ -156,7 +172,12 @@ impl Problem {
             Self::BadParameter { .. } => "bad_parameter",
             Self::KeyNamedTwice => "key_named_twice",
             Self::BadKeyHeader => "bad_key_header",
-            Self::ConditionFailed => "condition_failed",
+            Self::ConditionFailed | Self::Unmet(Unmet::Condition) => "condition_failed",
+            Self::Unmet(Unmet::NotAnInteger) => "not_an_integer",
+            Self::Unmet(Unmet::Overflow) => "overflow",
+            Self::Unmet(Unmet::TooLarge(_)) => "too_large",
+            Self::Unmet(Unmet::IdReused) => "id_reused",
+            Self::BadRequestId { .. } => "bad_request_id",
             Self::ConditionalWrite { .. } => "conditional_write",
             Self::PartialWrite => "partial_write",
             Self::CrossOrigin => "cross_origin",
@@ -189,7 +210,11 @@ impl Problem {
             }
             Self::ConditionFailed => "the value's version does not match If-Match".to_owned(),
             Self::ConditionalWrite { header } => {
-                format!("nothing was written: conditional writes are not supported yet ({header})")
+                format!("nothing was written: values have no date for {header}; use If-Match")
+            }
+            Self::Unmet(unmet) => format!("nothing was written: {unmet}"),
+            Self::BadRequestId { bytes_max } => {
+                format!("nothing was written: Idempotency-Key has 1 to {bytes_max} bytes")
             }
             Self::PartialWrite => {
                 "nothing was written: a value is written as a whole, without Content-Range"
@@ -226,6 +251,8 @@ impl Problem {
             | Self::BadKeyHeader
             | Self::BadBatch
             | Self::ConditionFailed
+            | Self::Unmet(_)
+            | Self::BadRequestId { .. }
             | Self::ConditionalWrite { .. }
             | Self::PartialWrite
             | Self::CrossOrigin
@@ -253,6 +280,7 @@ fn status(failure: &Failure) -> StatusCode {
         | Failure::PrimaryDown { .. }
         | Failure::OwnersDown { .. }
         | Failure::NotReady
+        | Failure::OldWire
         | Failure::PrimaryBlank { .. }
         | Failure::WrongEpoch { .. }
         | Failure::Stopping { .. } => StatusCode::SERVICE_UNAVAILABLE,

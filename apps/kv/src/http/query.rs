@@ -6,6 +6,7 @@ use std::time::Duration;
 use peer_ring::admin::percent_decoded;
 use peer_ring_core::quorum::REPLICAS_MAX;
 
+use super::change;
 use super::problem::Problem;
 use super::target::{KEY, KEY_IN};
 use crate::cursor::Cursor;
@@ -56,6 +57,8 @@ impl Query {
                 "ttl" => found.ttl = ttl(value)?,
                 // These are parsed with the request's target.
                 KEY | KEY_IN => {}
+                // And these with its body.
+                change::FUNCTION | change::BY => {}
                 "after" => {
                     let number =
                         value.parse().map_err(|_| Problem::bad_parameter(name, "not a cursor"))?;

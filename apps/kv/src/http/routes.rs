@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use axum::Json;
 use axum::Router;
-use axum::body::Body;
+use axum::body::{Body, HttpBody};
 use axum::extract::{Extension, Request, State};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
@@ -19,17 +19,20 @@ use peer_ring_core::failure::{Failure, SizeOf};
 use peer_ring_core::record::Version;
 use serde_json::json;
 
+use super::change::{self, Guards};
 use super::guard::Requester;
 use super::problem::Problem;
 use super::query::{KEYS, Query};
-use super::target::{KEY, KEY_IN, Target, in_url, names_key};
+use super::target::{KEY, KEY_IN, Target, in_url, names_key, without_suffix};
 use super::{backup, conditions};
 use crate::app::{Expiry, Kv};
+use crate::change::{Change, Edit, Shown, Tag};
 use crate::client::{KvClient, Written};
 use crate::cursor::Cursor;
 use crate::fronts::budget::{Budget, NoRoom, Share};
 use crate::fronts::config::Limits;
 use crate::fronts::metrics::{Class, Metrics, Named, Outcome};
+use crate::namespace::NamespaceList;
 
 /// The state that the handlers share.
 pub(super) struct Api {
@@ -51,6 +54,7 @@ enum Route {
     Put,
     Delete,
     List,
+    Change,
 }
 
 /// The routes' names in the metrics.
@@ -60,6 +64,7 @@ pub(super) fn counted() -> Vec<Named> {
         ("put", Class::Write),
         ("delete", Class::Write),
         ("list", Class::Sweep),
+        ("change", Class::Write),
     ]
 }
 
@@ -69,7 +74,8 @@ pub(super) fn router(api: Api) -> Router {
     Router::new()
         .route("/v1/kv/{namespace}", get(list_or_read).put(write_named).delete(delete_named))
         .route("/v1/kv/{namespace}/", of_a_key.clone())
-        .route("/v1/kv/{namespace}/{*key}", of_a_key)
+        .route("/v1/kv/{namespace}/{*key}", of_a_key.post(post))
+        .route("/v1/namespaces", get(namespaces))
         .merge(backup::router())
         .with_state(Arc::new(api))
 }
@@ -79,6 +85,11 @@ pub(super) fn with_fallbacks(router: Router) -> Router {
     router
         .fallback(|| async { Problem::NoSuchRoute })
         .method_not_allowed_fallback(|| async { Problem::NoSuchMethod })
+}
+
+async fn namespaces(State(api): State<Arc<Api>>) -> Result<Json<NamespaceList>, Problem> {
+    let view = api.handle.view();
+    Ok(Json(api.handle.app().namespaces().report(view.ring.as_ref().ok_or(Failure::NotReady)?)))
 }
 
 /// Handles a path that ends with the namespace: lists the keys, unless the query names a key to
@@ -106,20 +117,11 @@ async fn read(State(api): State<Arc<Api>>, by: By, uri: Uri, asked: HeaderMap) -
             api.asked((&by, Rights::READ), &uri, &asked, &["n", "r", KEY, KEY_IN])?;
         let client = api.client_of(&target, query, "r")?;
         let found = client.get(target.key).await?.ok_or(Problem::NoSuchKey)?;
-        let etag = format!("\"{}\"", version_text(found.version));
-        let mut response = match conditions::check_read(&etag, &asked)? {
-            Some(instead) => instead,
-            None => {
-                // A browser must not run a value as a page of this origin.
-                let raw = [
-                    (header::CONTENT_TYPE, "application/octet-stream"),
-                    (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
-                ];
-                (raw, found.value).into_response()
-            }
-        };
+        let etag = etag(found.tag());
+        let instead = conditions::check_read(etag.to_str().expect("digits and dashes"), &asked)?;
+        let mut response = instead.unwrap_or_else(|| raw(found.value));
         let headers = response.headers_mut();
-        headers.insert(header::ETAG, HeaderValue::try_from(etag).expect("digits and a dash"));
+        headers.insert(header::ETAG, etag);
         describe(headers, found.version, found.expires);
         Ok(response)
     })
@@ -135,10 +137,38 @@ async fn write(State(api): State<Arc<Api>>, by: By, request: Request) -> Respons
             api.asked((&by, Rights::WRITE), &parts.uri, &parts.headers, &known)?;
         let client = api.client_of(&target, query, "w")?;
         check_origin(&parts.headers)?;
-        conditions::check_write(&parts.method, &parts.headers)?;
+        let guards = Guards::read(&parts.method, &parts.headers)?;
         let (value, _share) = api.body(declared, body, api.limits.value_bytes_max.into()).await?;
-        let written = client.put(target.key, value, query.ttl).await?;
-        Ok(acknowledge(written))
+        if !guards.are_none() {
+            let put = Change::new(Edit::Put { value, expires: client.expiry(query.ttl) });
+            return api
+                .change(&client, target.key, guards.around(put.showing(Shown::Nothing)))
+                .await;
+        }
+        let written = client.put(target.key, value.clone(), query.ttl).await?;
+        let mut response = acknowledge(written);
+        response.headers_mut().insert(header::ETAG, etag(Tag::of(written.version, &value)));
+        Ok(response)
+    })
+    .await
+}
+
+async fn post(State(api): State<Arc<Api>>, by: By, request: Request) -> Response {
+    let (parts, body) = request.into_parts();
+    let Some(uri) = without_suffix(&parts.uri, change::SUFFIX) else {
+        return ([(header::ALLOW, "GET,HEAD,PUT,DELETE")], Problem::NoSuchMethod).into_response();
+    };
+    let declared = declared_bytes(&parts.headers).or(body.is_end_stream().then_some(0));
+    api.answer(Route::Change, declared.unwrap_or(0), async {
+        let known = [change::FUNCTION, change::BY, "ttl", "n", "w", KEY, KEY_IN];
+        let (target, query) =
+            api.asked((&by, Rights::READ | Rights::WRITE), &uri, &parts.headers, &known)?;
+        let client = api.client_of(&target, query, "w")?;
+        check_origin(&parts.headers)?;
+        let guards = Guards::read(&parts.method, &parts.headers)?;
+        let (value, _share) = api.body(declared, body, api.limits.value_bytes_max.into()).await?;
+        let named = change::named(&uri, value, client.expiry(query.ttl))?;
+        api.change(&client, target.key, guards.around(named)).await
     })
     .await
 }
@@ -149,7 +179,11 @@ async fn delete(State(api): State<Arc<Api>>, by: By, uri: Uri, headers: HeaderMa
             api.asked((&by, Rights::WRITE), &uri, &headers, &["n", "w", KEY, KEY_IN])?;
         let client = api.client_of(&target, query, "w")?;
         check_origin(&headers)?;
-        conditions::check_write(&Method::DELETE, &headers)?;
+        let guards = Guards::read(&Method::DELETE, &headers)?;
+        if !guards.are_none() {
+            let delete = Change::new(Edit::Delete).showing(Shown::Nothing);
+            return api.change(&client, target.key, guards.around(delete)).await;
+        }
         let deleted = client.delete(target.key).await?;
         let mut response = acknowledge(deleted);
         let existed = if deleted.existed { "true" } else { "false" };
@@ -189,10 +223,19 @@ impl Api {
             Err(_) => Outcome::Failed,
         };
         let response = result.unwrap_or_else(Problem::into_response);
-        let bytes_out = axum::body::HttpBody::size_hint(response.body()).lower();
+        let bytes_out = response.body().size_hint().lower();
         self.metrics.command(route as usize, outcome, start.elapsed());
         self.metrics.bytes(in_memory(bytes_in), in_memory(bytes_out));
         response
+    }
+
+    async fn change(
+        &self,
+        client: &KvClient,
+        key: Bytes,
+        change: Change,
+    ) -> Result<Response, Problem> {
+        change::respond(client.change(key, Change { sizes: self.limits.sizes(), ..change }).await?)
     }
 
     /// Parses a request, and checks that its sender has `rights` in its namespace.
@@ -257,6 +300,19 @@ fn in_memory(bytes: u64) -> usize {
 pub(super) fn declared_bytes(headers: &HeaderMap) -> Option<u64> {
     let length = headers.get(header::CONTENT_LENGTH).and_then(|length| length.to_str().ok());
     length.and_then(|length| length.parse().ok())
+}
+
+/// The response with a value. A browser must not run it as a page of this origin.
+pub(super) fn raw(value: Bytes) -> Response {
+    let headers = [
+        (header::CONTENT_TYPE, "application/octet-stream"),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    ];
+    (headers, value).into_response()
+}
+
+pub(super) fn etag(tag: Tag) -> HeaderValue {
+    HeaderValue::try_from(format!("\"{tag}\"")).expect("digits and dashes")
 }
 
 /// A version as clients see it.

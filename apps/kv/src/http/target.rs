@@ -50,6 +50,12 @@ impl Target {
     }
 }
 
+/// `uri` without the last part of its path, if that is `suffix`.
+pub(super) fn without_suffix(uri: &Uri, suffix: &str) -> Option<Uri> {
+    let path = uri.path().strip_suffix(suffix)?;
+    format!("{path}?{}", uri.query().unwrap_or_default()).parse().ok()
+}
+
 /// Whether a path belongs to the key-value store.
 pub(super) fn is_about_keys(uri: &Uri) -> bool {
     [PREFIX, "/v1/backup/", "/v1/restore/"].iter().any(|prefix| uri.path().starts_with(prefix))

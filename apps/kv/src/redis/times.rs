@@ -1,13 +1,14 @@
 //! Times in commands and replies, computed as Redis computes them.
 
 use peer_ring_core::actor::Wall;
+use serde::{Deserialize, Serialize};
 
-use super::refusal::RequestRefusal;
 use crate::app::Expiry;
+use crate::redis::CommandError;
 
 /// The unit and origin of a time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Unit {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Unit {
     /// In seconds from now.
     Seconds,
     /// In milliseconds from now.
@@ -19,7 +20,7 @@ pub(super) enum Unit {
 }
 
 /// Parses an integer as Redis does: no spaces, plus sign or leading zeros.
-pub(super) fn integer(bytes: &[u8]) -> Result<i64, RequestRefusal> {
+pub(crate) fn integer(bytes: &[u8]) -> Result<i64, CommandError> {
     let digits = bytes.strip_prefix(b"-").unwrap_or(bytes);
     let is_plain = match digits {
         [] => false,
@@ -27,21 +28,21 @@ pub(super) fn integer(bytes: &[u8]) -> Result<i64, RequestRefusal> {
         [first, ..] => *first != b'0' && digits.iter().all(u8::is_ascii_digit),
     };
     let text = std::str::from_utf8(bytes).ok().filter(|_| is_plain);
-    text.and_then(|text| text.parse().ok()).ok_or(RequestRefusal::NotAnInteger)
+    text.and_then(|text| text.parse().ok()).ok_or(CommandError::NotAnInteger)
 }
 
 impl Unit {
-    /// Converts a relative or absolute `time` to an expiry; `None` if it has already passed.
+    /// Converts a relative or absolute `time` to a Unix time in milliseconds.
     ///
     /// # Errors
-    /// [`Refusal::InvalidExpireTime`] if the time is out of range.
-    pub(super) fn instant(
+    /// [`CommandError::InvalidExpireTime`] if the time is out of range.
+    pub(crate) fn instant(
         self,
         time: i64,
         now: Wall,
         command: &'static str,
-    ) -> Result<Option<Expiry>, RequestRefusal> {
-        let invalid = RequestRefusal::InvalidExpireTime { command };
+    ) -> Result<i64, CommandError> {
+        let invalid = CommandError::InvalidExpireTime(command);
         let now = i64::try_from(now.0).unwrap_or(i64::MAX);
         let millis = match self {
             Self::Seconds => time.checked_mul(1_000).and_then(|millis| millis.checked_add(now)),
@@ -49,13 +50,11 @@ impl Unit {
             Self::AtSeconds => time.checked_mul(1_000),
             Self::AtMillis => Some(time),
         };
-        let millis = millis.ok_or(invalid)?;
-        let future = u64::try_from(millis).ok().filter(|_| millis > now);
-        Ok(future.map(Expiry))
+        millis.ok_or(invalid)
     }
 
     /// Converts `expires` to the remaining time or to an absolute time, in this unit.
-    pub(super) fn of(self, expires: Expiry, now: Wall) -> i64 {
+    pub(crate) fn of(self, expires: Expiry, now: Wall) -> i64 {
         let at = i64::try_from(expires.0).unwrap_or(i64::MAX);
         let left = i64::try_from(expires.0.saturating_sub(now.0)).unwrap_or(i64::MAX);
         match self {
@@ -82,19 +81,19 @@ mod tests {
             assert_eq!(integer(text.as_bytes()), Ok(wanted));
         }
         for text in ["", "-", "+1", " 1", "1 ", "01", "-0", "1x", "9223372036854775808"] {
-            assert_eq!(integer(text.as_bytes()), Err(RequestRefusal::NotAnInteger), "{text}");
+            assert_eq!(integer(text.as_bytes()), Err(CommandError::NotAnInteger), "{text}");
         }
     }
 
     #[test]
     fn a_time_is_counted_from_now_or_from_the_epoch() {
         let now = Wall(10_000);
-        assert_eq!(Unit::Seconds.instant(2, now, "set"), Ok(Some(Expiry(12_000))));
-        assert_eq!(Unit::Millis.instant(2, now, "set"), Ok(Some(Expiry(10_002))));
-        assert_eq!(Unit::AtSeconds.instant(12, now, "set"), Ok(Some(Expiry(12_000))));
-        assert_eq!(Unit::AtMillis.instant(9_999, now, "set"), Ok(None));
-        assert_eq!(Unit::Seconds.instant(-1, now, "set"), Ok(None));
-        let invalid = Err(RequestRefusal::InvalidExpireTime { command: "set" });
+        assert_eq!(Unit::Seconds.instant(2, now, "set"), Ok(12_000));
+        assert_eq!(Unit::Millis.instant(2, now, "set"), Ok(10_002));
+        assert_eq!(Unit::AtSeconds.instant(12, now, "set"), Ok(12_000));
+        assert_eq!(Unit::AtMillis.instant(9_999, now, "set"), Ok(9_999));
+        assert_eq!(Unit::Seconds.instant(-1, now, "set"), Ok(9_000));
+        let invalid = Err(CommandError::InvalidExpireTime("set"));
         assert_eq!(Unit::Seconds.instant(i64::MAX, now, "set"), invalid);
         assert_eq!(Unit::Millis.instant(i64::MAX, now, "set"), invalid);
     }

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use peer_ring::security::{DEFAULT_USER, Login, Rights, Users, Watched, audit};
 
 use super::clients::RegisteredClient;
-use super::command::Name;
 use super::refusal::{RequestRefusal, text};
 use super::request::Request;
 use crate::fronts::metrics::Class;
 use crate::namespace::Namespace;
+use crate::redis::command::Name;
 
 /// How much of an order is logged: its first words, and the first bytes of each.
 const LOGGED_WORDS_MAX: usize = 16;
@@ -131,7 +131,29 @@ fn needed(name: Name, request: &Request) -> Rights {
     };
     match (name, name.row().class) {
         (Name::Flushall | Name::Flushdb, _) => Rights::OPERATE,
-        (Name::Getdel, _) => Rights::READ | Rights::WRITE,
+        // These show the value that they change, or copy it.
+        (
+            Name::Getdel
+            | Name::Getex
+            | Name::Getset
+            | Name::Incr
+            | Name::Incrby
+            | Name::Incrbyfloat
+            | Name::Decr
+            | Name::Decrby
+            | Name::Setbit
+            | Name::Copy
+            | Name::Rename
+            | Name::Renamenx
+            | Name::Eval
+            | Name::Evalsha,
+            _,
+        ) => Rights::READ | Rights::WRITE,
+        (Name::Set, _) if request.iter().skip(3).any(|it| it.eq_ignore_ascii_case(b"GET")) => {
+            Rights::READ | Rights::WRITE
+        }
+        (Name::Script, _) if is_one_of(&[b"FLUSH"]) => Rights::OPERATE,
+        (Name::Script, _) => Rights::READ,
         (_, Class::Read | Class::Sweep) => Rights::READ,
         (_, Class::Write) => Rights::WRITE,
         (Name::Client, _) if is_one_of(&[b"KILL", b"LIST"]) => Rights::OPERATE,

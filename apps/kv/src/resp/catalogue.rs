@@ -1,27 +1,30 @@
 //! `COMMAND`: command metadata for clients and proxies.
 
-use super::command::{ALL, CommandGroup, CommandSpec, KeyPositions, Name};
 use super::glob;
 use super::help::{Usage, say_help};
 use super::refusal::{RequestRefusal, text};
 use super::reply::Writer;
 use super::request::Request;
 use crate::fronts::metrics::Class;
+use crate::redis::command::{ALL, CommandGroup, CommandSpec, KeyPositions, Name};
+use crate::redis::parse::Arguments;
 
 /// The maximum length of client input quoted in an error.
 const REPEATED_BYTES_MAX: usize = 128;
 
 /// The Redis categories that have commands here.
-pub(super) const CATEGORIES: [&str; 9] = [
+pub(super) const CATEGORIES: [&str; 11] = [
     "@keyspace",
     "@read",
     "@write",
     "@string",
+    "@bitmap",
     "@fast",
     "@slow",
     "@dangerous",
     "@connection",
     "@transaction",
+    "@scripting",
 ];
 
 const HELP: [Usage; 9] = [
@@ -123,13 +126,8 @@ fn say_keys(
     if !name.takes(request.count() - 2) {
         return Err(RequestRefusal::InvalidArity);
     }
-    let arguments = request.iter().skip(3);
-    let keys: Vec<_> = match name.row().keys {
-        KeyPositions::None => Vec::new(),
-        KeyPositions::First => arguments.take(1).collect(),
-        KeyPositions::All => arguments.collect(),
-        KeyPositions::Pairs => arguments.step_by(2).collect(),
-    };
+    let words = request.all(2..request.count());
+    let keys: Vec<_> = name.row().keys.of(&words[..]).map(|at| &words[at]).collect();
     writer.array(keys.len());
     for key in keys {
         if has_flags {
@@ -159,13 +157,14 @@ fn say_row(name: Name, writer: &mut Writer<'_>) {
     writer.bulk(row.name.as_bytes());
     writer.integer(row.arity.into());
     say_set(&flags(name), writer);
-    let (last, step) = match row.keys {
-        KeyPositions::None => (0, 0),
-        KeyPositions::First => (1, 1),
-        KeyPositions::All => (-1, 1),
-        KeyPositions::Pairs => (-1, 2),
+    let [first, last, step] = match row.keys {
+        KeyPositions::None | KeyPositions::Second | KeyPositions::Counted => [0, 0, 0],
+        KeyPositions::First => [1, 1, 1],
+        KeyPositions::Two => [1, 2, 1],
+        KeyPositions::All => [1, -1, 1],
+        KeyPositions::Pairs => [1, -1, 2],
     };
-    for number in [step.min(1), last, step] {
+    for number in [first, last, step] {
         writer.integer(number);
     }
     say_set(&categories(name).collect::<Vec<_>>(), writer);
@@ -174,12 +173,17 @@ fn say_row(name: Name, writer: &mut Writer<'_>) {
     for tip in tips {
         writer.bulk(tip.as_bytes());
     }
-    if row.keys == KeyPositions::None {
+    if first == 0 {
         writer.set(0);
     } else {
         writer.set(1);
         // A key specification counts from the first key; the command's entry counts from the name.
-        say_key_specification(access(name), last.min(0), step, writer);
+        say_key_specification(
+            access(name),
+            if last < 0 { last } else { last - first },
+            step,
+            writer,
+        );
     }
     // HELP lists the subcommands.
     writer.set(0);
@@ -229,12 +233,37 @@ fn access(name: Name) -> &'static [&'static str] {
 /// A command's Redis flags.
 fn flags(name: Name) -> Vec<&'static str> {
     let mut flags = match name.row().class {
+        _ if matches!(
+            name,
+            Name::Watch | Name::Eval | Name::Evalsha | Name::Memory | Name::Object
+        ) =>
+        {
+            Vec::new()
+        }
         Class::Read | Class::Sweep => vec!["readonly"],
         Class::Write => vec!["write"],
         Class::Local => Vec::new(),
     };
     flags.extend_from_slice(match name {
-        Name::Set | Name::Setex | Name::Psetex | Name::Mset => &["denyoom"],
+        Name::Set
+        | Name::Setex
+        | Name::Psetex
+        | Name::Mset
+        | Name::Msetnx
+        | Name::Setbit
+        | Name::Setrange
+        | Name::Copy => &["denyoom"],
+        Name::Append
+        | Name::Decr
+        | Name::Decrby
+        | Name::Getset
+        | Name::Incr
+        | Name::Incrby
+        | Name::Incrbyfloat
+        | Name::Setnx => &["denyoom", "fast"],
+        Name::Eval | Name::Evalsha | Name::EvalRo | Name::EvalshaRo => {
+            &["noscript", "stale", "skip_monitor", "no_mandatory_keys", "movablekeys"]
+        }
         Name::Auth | Name::Hello | Name::Quit | Name::Reset => {
             &["noscript", "loading", "stale", "fast", "no_auth", "allow_busy"]
         }
@@ -250,7 +279,15 @@ fn flags(name: Name) -> Vec<&'static str> {
         | Name::Del
         | Name::Flushall
         | Name::Flushdb
-        | Name::Scan => &[],
+        | Name::Scan
+        | Name::Bitcount
+        | Name::Getrange
+        | Name::Keys
+        | Name::Memory
+        | Name::Object
+        | Name::Randomkey
+        | Name::Rename
+        | Name::Script => &[],
         _ => &["fast"],
     });
     flags
@@ -258,17 +295,19 @@ fn flags(name: Name) -> Vec<&'static str> {
 
 /// A command's Redis categories.
 fn categories(name: Name) -> impl Iterator<Item = &'static str> {
-    let CommandSpec { class, group, .. } = *name.row();
+    let CommandSpec { group, .. } = *name.row();
     let is_flush = matches!(name, Name::Flushall | Name::Flushdb);
     let is_fast = flags(name).contains(&"fast");
     let is_in = move |category: &&str| match *category {
         "@keyspace" => group == CommandGroup::Generic || is_flush || name == Name::Dbsize,
-        "@read" => matches!(class, Class::Read | Class::Sweep),
-        "@write" => class == Class::Write,
+        "@read" => flags(name).contains(&"readonly") && group != CommandGroup::Scripting,
+        "@write" => flags(name).contains(&"write"),
         "@string" => group == CommandGroup::String,
+        "@bitmap" => group == CommandGroup::Bitmap,
+        "@scripting" => group == CommandGroup::Scripting,
         "@fast" => is_fast,
         "@slow" => !is_fast,
-        "@dangerous" => is_flush || name == Name::Info,
+        "@dangerous" => is_flush || matches!(name, Name::Info | Name::Keys),
         "@connection" => group == CommandGroup::Connection && name != Name::Client,
         _ => group == CommandGroup::Transactions,
     };
@@ -284,7 +323,7 @@ pub(super) fn commands_in(category: &[u8]) -> Vec<Name> {
 /// A command's tips: how to split a multi-key request, and whether the reply is nondeterministic.
 fn tips(name: Name) -> &'static [&'static str] {
     match name {
-        Name::Del | Name::Unlink | Name::Exists => {
+        Name::Del | Name::Unlink | Name::Exists | Name::Touch => {
             &["request_policy:multi_shard", "response_policy:agg_sum"]
         }
         Name::Mget => &["request_policy:multi_shard"],

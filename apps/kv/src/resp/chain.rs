@@ -1,11 +1,13 @@
 //! A request that reads a key, then writes based on the result: `EXPIRE`, `PERSIST`, `GETDEL` and
-//! `SET` with `KEEPTTL`.
+//! `SET` with `KEEPTTL`, where they cannot run as changes: beside a node of an earlier release, and in a
+//! namespace that does without a majority.
 //!
 //! The second step does not undo another client's write: a touch applies only to the version that
 //! was read, and has no effect if a later version exists. Only `KEEPTTL` writes a new value, with
 //! the expiry that was read.
 
 use bytes::Bytes;
+use peer_ring_core::actor::Wall;
 use peer_ring_core::failure::Failure;
 
 use super::node::NodeRequests;
@@ -13,6 +15,7 @@ use super::reply::Writer;
 use super::reply_format::{StoreResult, fail, say_value};
 use crate::app::{Action, Expiry, Found, Reply};
 use crate::fronts::metrics::Outcome;
+use crate::redis::{ExpireIf, KeyOp, Op, SetOp};
 use crate::ttl::PAST;
 
 /// A request of two steps.
@@ -24,9 +27,9 @@ pub(super) struct Chain {
 }
 
 /// The step that follows the read.
-pub(super) enum SecondStep {
-    /// Expires the value at this instant, or immediately if `None`.
-    Expire(Option<Expiry>),
+enum SecondStep {
+    /// Expires the value at this instant.
+    Expire(Expiry),
     /// Removes the value's expiry.
     Persist,
     /// Returns and removes the value.
@@ -55,9 +58,23 @@ enum StepReply {
 }
 
 impl Chain {
-    /// The request for this key.
-    pub(super) fn new(key: Bytes, then: SecondStep) -> Self {
-        Self { key, then, step: ChainStep::Reading, held_bytes: 0 }
+    /// The request for `op`, if two steps can do it. `fresh` is the expiry of a new value.
+    pub(super) fn of(op: &Op, fresh: Option<Expiry>, now: Wall) -> Option<Self> {
+        let Op::Key(key, op) = op else {
+            return None;
+        };
+        let then = match op {
+            KeyOp::Expire { time, only } if *only == ExpireIf::default() => SecondStep::Expire(
+                u64::try_from(*time).ok().filter(|at| *at > now.0).map_or(PAST, Expiry),
+            ),
+            KeyOp::Persist => SecondStep::Persist,
+            KeyOp::GetAndDelete => SecondStep::Take,
+            KeyOp::Set(SetOp { value, keeps_ttl: true, must_exist: None, gets: false, .. }) => {
+                SecondStep::Replace { value: value.clone(), fresh }
+            }
+            _ => return None,
+        };
+        Some(Self { key: key.clone(), then, step: ChainStep::Reading, held_bytes: 0 })
     }
 
     /// Sends the first step.
@@ -120,7 +137,7 @@ impl Chain {
                 return ChainStep::Known(Ok(StepReply::Number(0)));
             }
             (SecondStep::Persist, Some(_)) => (None, StepReply::Number(1)),
-            (SecondStep::Expire(at), Some(_)) => (Some(at.unwrap_or(PAST)), StepReply::Number(1)),
+            (SecondStep::Expire(at), Some(_)) => (Some(*at), StepReply::Number(1)),
             (SecondStep::Take, Some(found)) => {
                 self.held_bytes = found.value.len();
                 requests.flow.hold(self.held_bytes);

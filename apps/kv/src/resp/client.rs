@@ -11,8 +11,8 @@ use super::kill::say_kill;
 use super::refusal::{RequestRefusal, text};
 use super::reply::Writer;
 use super::request::Request;
-use super::times::integer;
 use super::tracking::Tracking;
+use crate::redis::times::integer;
 
 /// The maximum length of client input quoted in an error.
 const REPEATED_BYTES_MAX: usize = 128;

@@ -10,10 +10,10 @@ use std::time::Instant;
 use tokio::sync::oneshot;
 
 use super::client::SUBCOMMANDS;
-use super::command::{ALL, Name};
 use super::refusal::RequestRefusal;
 use super::reply::Protocol;
 use super::tracking::Tracking;
+use crate::redis::command::{ALL, Name};
 
 /// The clients of one front.
 #[derive(Default)]
@@ -48,6 +48,7 @@ struct ClientAttributes {
     library_version: String,
     protocol: Protocol,
     tracking: Tracking,
+    database: u8,
 }
 
 impl Clients {
@@ -165,6 +166,10 @@ impl RegisteredClient {
         lock(&self.said).protocol = protocol;
     }
 
+    pub(super) fn set_database(&self, database: u8) {
+        lock(&self.said).database = database;
+    }
+
     /// The tracking mode.
     pub(super) fn tracking(&self) -> Tracking {
         lock(&self.said).tracking
@@ -190,7 +195,7 @@ impl RegisteredClient {
 
     /// Describes the client with Redis's fields. Fields that a node does not measure are 0.
     pub(super) fn line(&self) -> String {
-        let ClientAttributes { name, library, library_version, protocol, tracking } =
+        let ClientAttributes { name, library, library_version, protocol, tracking, database } =
             lock(&self.said).clone();
         let Self { id, address, local_address, .. } = self;
         let age = self.since.elapsed().as_secs();
@@ -204,7 +209,7 @@ impl RegisteredClient {
         let flags = if tracking == Tracking::Off { "N" } else { "t" };
         let mut line = format!(
             "id={id} addr={address} laddr={local_address} fd=0 name={name} age={age} idle={idle} \
-             flags={flags} db=0 sub=0 psub=0 ssub=0 multi=-1 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 \
+             flags={flags} db={database} sub=0 psub=0 ssub=0 multi=-1 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 \
              rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=0 events=r cmd={command} user={user} \
              redir=-1 resp={resp}",
         );

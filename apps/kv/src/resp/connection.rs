@@ -250,7 +250,7 @@ impl RespConnection {
             self.session.say_not_logged_in();
             self.phase = ConnectionPhase::Closing;
         }
-        let held = self.input.len() + self.session.reply_bytes();
+        let held = self.input.len() + self.session.reply_bytes() + self.session.transaction_bytes();
         if self.share.resize(held).is_err() && self.phase != ConnectionPhase::Closing {
             self.input = BytesMut::new();
             self.session.say_overloaded();

@@ -3,7 +3,8 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// All error codes, in alphabetical order.
-const CODES: [&str; 15] = [
+const CODES: [&str; 18] = [
+    "CROSSSLOT",
     "ERR",
     "EXECABORT",
     "LOADING",
@@ -11,6 +12,8 @@ const CODES: [&str; 15] = [
     "NOPERM",
     "NOPROTO",
     "NOQUORUM",
+    "NOSCRIPT",
+    "OLDWIRE",
     "OOM",
     "OVERLOADED",
     "RINGCHANGED",
@@ -26,12 +29,11 @@ const CODES: [&str; 15] = [
 pub(super) struct Errors([AtomicU64; CODES.len()]);
 
 impl Errors {
-    /// Counts a reply, if it is an error.
+    /// Counts a reply, if it is an error. Those that a script has made up are not counted.
     pub(super) fn count(&self, reply: &[u8]) {
         let code =
             reply.strip_prefix(b"-").and_then(|error| error.split(|byte| *byte == b' ').next());
         let known = CODES.iter().position(|known| Some(known.as_bytes()) == code);
-        debug_assert_eq!(code.is_some(), known.is_some(), "{}", reply.escape_ascii());
         if let Some(at) = known {
             self.0[at].fetch_add(1, Ordering::Relaxed);
         }

@@ -1,4 +1,4 @@
-//! A multi-key request that runs one command per key: `MGET`, `MSET`, `DEL` and `EXISTS`.
+//! A multi-key request that runs one command per key: `MGET`, `MSET`, `DEL`, `EXISTS` and `WATCH`.
 //!
 //! The commands are sent in argument order, as many at once as flow control allows, and complete in
 //! any order. If one fails, no more are sent and the whole request fails. The request is not a
@@ -14,6 +14,7 @@ use super::reply_format::{StoreResult, say_value};
 use super::request::Request;
 use crate::app::{Action, Expiry, Reply};
 use crate::fronts::metrics::Outcome;
+use crate::redis::parse::Arguments;
 
 /// A multi-key request.
 pub(super) struct Gather {
@@ -37,6 +38,8 @@ pub(super) enum KeyOperation {
     Values,
     /// `EXISTS`: counts the key if it exists.
     Exist,
+    /// `WATCH`: notes the key's state.
+    Watch,
     /// `DEL`: deletes the key, and counts it if it existed.
     Delete,
     /// `MSET`: writes the next argument as the value, with this expiry.
@@ -53,12 +56,18 @@ impl Gather {
     pub(super) fn new(wants: KeyOperation, request: Request) -> Self {
         let arguments = request.count() - 1;
         let total = match wants {
-            KeyOperation::Values | KeyOperation::Exist | KeyOperation::Delete => arguments,
+            KeyOperation::Values
+            | KeyOperation::Exist
+            | KeyOperation::Watch
+            | KeyOperation::Delete => arguments,
             KeyOperation::Put(_) => arguments / 2,
         };
         let values = match wants {
             KeyOperation::Values => vec![None; total],
-            KeyOperation::Exist | KeyOperation::Delete | KeyOperation::Put(_) => Vec::new(),
+            KeyOperation::Exist
+            | KeyOperation::Watch
+            | KeyOperation::Delete
+            | KeyOperation::Put(_) => Vec::new(),
         };
         Self {
             wants,
@@ -98,6 +107,9 @@ impl Gather {
             Ok(Reply::Value(found)) => {
                 self.done += 1;
                 self.count += i64::from(found.is_some());
+                if self.wants == KeyOperation::Watch {
+                    requests.watches.add(self.request.word(1 + part as usize), found.as_ref());
+                }
                 if self.wants == KeyOperation::Values && self.problem.is_none() {
                     self.take_value(part, found.map(|found| found.value), requests);
                 }
@@ -106,8 +118,11 @@ impl Gather {
                 self.done += 1;
                 self.count += i64::from(existed);
             }
-            Ok(Reply::Keys(_) | Reply::Count(_)) => self.fail(Failure::BadCommand),
+            Ok(_) => self.fail(Failure::BadCommand),
             Err(failure) => self.fail(failure),
+        }
+        if self.wants == KeyOperation::Watch && self.problem.is_some() {
+            requests.watches.spoil();
         }
         self.ask(requests);
     }
@@ -145,7 +160,7 @@ impl Gather {
                 }
             }
             KeyOperation::Exist | KeyOperation::Delete => writer.integer(self.count),
-            KeyOperation::Put(_) => writer.simple("OK"),
+            KeyOperation::Put(_) | KeyOperation::Watch => writer.simple("OK"),
         }
         Outcome::Done
     }
@@ -156,7 +171,9 @@ impl Gather {
         };
         let part = part as usize;
         match self.wants {
-            KeyOperation::Values | KeyOperation::Exist => Action::Get { key: argument(1 + part) },
+            KeyOperation::Values | KeyOperation::Exist | KeyOperation::Watch => {
+                Action::Get { key: argument(1 + part) }
+            }
             KeyOperation::Delete => Action::Delete { key: argument(1 + part) },
             KeyOperation::Put(expires) => {
                 let (key, value) = (argument(1 + 2 * part), argument(2 + 2 * part));
@@ -188,7 +205,9 @@ impl Gather {
         let code = refusal::code(failure);
         let (done, total) = (self.done, self.total);
         match self.wants {
-            KeyOperation::Values | KeyOperation::Exist => writer.error(code, failure),
+            KeyOperation::Values | KeyOperation::Exist | KeyOperation::Watch => {
+                writer.error(code, failure)
+            }
             KeyOperation::Delete => {
                 writer.error(code, format_args!("{failure}; {done} of {total} keys were deleted"));
             }

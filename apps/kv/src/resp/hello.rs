@@ -51,7 +51,7 @@ impl<'a> HelloArgs<'a> {
 
 fn protocol(version: &[u8]) -> Result<Protocol, RequestRefusal> {
     let version =
-        super::times::integer(version).map_err(|_| RequestRefusal::ProtocolNotAnInteger)?;
+        crate::redis::times::integer(version).map_err(|_| RequestRefusal::ProtocolNotAnInteger)?;
     match version {
         2 => Ok(Protocol::Resp2),
         3 => Ok(Protocol::Resp3),

@@ -4,13 +4,16 @@ use bytes::{Bytes, BytesMut};
 use peer_ring_core::actor::Wall;
 
 use super::chain::Chain;
+use super::exec::Exec;
 use super::gather::Gather;
+use super::keys::KeySearch;
 use super::node::NodeRequests;
 use super::reply::{Protocol, Writer};
 use super::reply_format::{ReplyFormat, StoreResult, answer_bytes};
 use super::sweep::{Scan, Sweep};
 use crate::app::Action;
 use crate::fronts::metrics::Outcome;
+use crate::redis::Value;
 
 /// A parsed request.
 pub(super) enum RequestPlan {
@@ -18,6 +21,8 @@ pub(super) enum RequestPlan {
     Single(ReplyFormat, Action),
     /// Several commands.
     Many(Box<MultiCommandRequest>),
+    /// No command: the reply is known.
+    Known(Value),
 }
 
 /// A request of several commands.
@@ -30,6 +35,10 @@ pub(super) enum MultiCommandRequest {
     Scan(Scan),
     /// One for each partition.
     Sweep(Sweep),
+    /// One for each page of each partition.
+    Keys(KeySearch),
+    /// One for each run of commands with one hash tag.
+    Exec(Exec),
 }
 
 /// A request in flight.
@@ -114,6 +123,8 @@ impl MultiCommandRequest {
             Self::Chain(chain) => chain.ask(requests),
             Self::Scan(scan) => scan.ask(requests),
             Self::Sweep(sweep) => sweep.ask(requests),
+            Self::Keys(search) => search.ask(requests),
+            Self::Exec(exec) => exec.ask(requests),
         }
     }
 
@@ -125,6 +136,8 @@ impl MultiCommandRequest {
             Self::Chain(chain) => chain.has_more(),
             Self::Scan(scan) => !scan.is_done(),
             Self::Sweep(sweep) => !sweep.is_done(),
+            Self::Keys(search) => !search.is_done(),
+            Self::Exec(exec) => exec.has_more(),
         }
     }
 
@@ -135,6 +148,8 @@ impl MultiCommandRequest {
             Self::Chain(chain) => chain.is_done(),
             Self::Scan(scan) => scan.is_done(),
             Self::Sweep(sweep) => sweep.is_done(),
+            Self::Keys(search) => search.is_done(),
+            Self::Exec(exec) => exec.is_done(),
         }
     }
 
@@ -144,6 +159,8 @@ impl MultiCommandRequest {
             Self::Chain(chain) => chain.answer(answer, requests),
             Self::Scan(scan) => scan.answer(answer, requests),
             Self::Sweep(sweep) => sweep.answer(part, answer, requests),
+            Self::Keys(search) => search.answer(answer, requests),
+            Self::Exec(exec) => exec.answer(answer, requests),
         }
     }
 
@@ -153,6 +170,8 @@ impl MultiCommandRequest {
             Self::Chain(chain) => chain.held_bytes(),
             Self::Scan(scan) => scan.held_bytes(),
             Self::Sweep(_) => 0,
+            Self::Keys(search) => search.held_bytes(),
+            Self::Exec(exec) => exec.held_bytes(),
         }
     }
 
@@ -162,6 +181,8 @@ impl MultiCommandRequest {
             Self::Chain(chain) => chain.say(writer),
             Self::Scan(scan) => scan.say(writer),
             Self::Sweep(sweep) => sweep.say(writer),
+            Self::Keys(search) => search.say(writer),
+            Self::Exec(exec) => exec.say(writer),
         }
     }
 }

@@ -7,6 +7,7 @@
 use std::collections::hash_map::Entry;
 
 use ahash::{AHashMap, RandomState};
+use smallvec::SmallVec;
 
 use super::tag::Tag;
 
@@ -19,8 +20,8 @@ pub(super) enum KeyAccess {
 
 /// The keyed commands in flight. Keys with the same hash count as one key, which only costs a wait.
 pub(super) struct KeyOrder {
-    /// The hash of each command's key, by its tag.
-    commands: AHashMap<u64, u64>,
+    /// The hashes of each command's keys, by its tag.
+    commands: AHashMap<u64, SmallVec<[u64; 1]>>,
     /// For each key hash: the kind of access and the number of commands.
     keys: AHashMap<u64, (KeyAccess, u32)>,
 }
@@ -44,23 +45,23 @@ impl KeyOrder {
         self.keys.values().any(|(access, _)| *access == KeyAccess::Write)
     }
 
-    /// Records the start of a command that does not have to wait.
+    /// Records one key of a command that starts, and does not have to wait.
     #[inline]
     pub(super) fn begin(&mut self, tag: Tag, key: &[u8], access: KeyAccess) {
         let hash = self.hash(key);
-        self.commands.insert(tag.0, hash);
+        self.commands.entry(tag.0).or_default().push(hash);
         self.keys.entry(hash).or_insert((access, 0)).1 += 1;
     }
 
     /// Records that a command has completed.
     #[inline]
     pub(super) fn end(&mut self, tag: Tag) {
-        if let Some(hash) = self.commands.remove(&tag.0)
-            && let Entry::Occupied(mut key) = self.keys.entry(hash)
-        {
-            key.get_mut().1 -= 1;
-            if key.get().1 == 0 {
-                key.remove();
+        for hash in self.commands.remove(&tag.0).unwrap_or_default() {
+            if let Entry::Occupied(mut key) = self.keys.entry(hash) {
+                key.get_mut().1 -= 1;
+                if key.get().1 == 0 {
+                    key.remove();
+                }
             }
         }
     }

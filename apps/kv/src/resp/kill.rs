@@ -7,7 +7,7 @@ use super::clients::RegisteredClient;
 use super::refusal::{RequestRefusal, text};
 use super::reply::Writer;
 use super::request::Request;
-use super::times::integer;
+use crate::redis::times::integer;
 
 /// The maximum length of client input quoted in an error.
 const REPEATED_BYTES_MAX: usize = 128;

@@ -7,6 +7,7 @@ use super::flow::FlowControl;
 use super::key_order::{KeyAccess, KeyOrder};
 use super::reply_format::{StoreResult, answer_bytes};
 use super::tag::{ReadKind, Tag};
+use super::transaction::Watches;
 use crate::app::{Action, Command, Quorum};
 use crate::fronts::config::Limits;
 use crate::long_key;
@@ -22,6 +23,9 @@ pub(super) trait SessionNode {
 
     /// The cluster's partitions; `None` while there is no ring.
     fn partitions(&self) -> Option<Partitions>;
+
+    /// Whether some member is of a release without changes.
+    fn has_old_wire(&self) -> bool;
 }
 
 /// The state that a session's requests share for sending commands.
@@ -32,6 +36,8 @@ pub(super) struct RequestContext<N> {
     pub flow: FlowControl,
     /// Which keys are being read or written.
     pub order: KeyOrder,
+    /// The keys that the next transaction depends on.
+    pub watches: Watches,
     /// Reused for every command of the session, to avoid copying the namespace.
     command: Command,
 }
@@ -40,6 +46,7 @@ pub(super) struct RequestContext<N> {
 pub(super) struct NodeRequests<'a> {
     /// The work in flight.
     pub flow: &'a mut FlowControl,
+    pub watches: &'a mut Watches,
     node: &'a mut dyn SessionNode,
     order: &'a mut KeyOrder,
     command: &'a mut Command,
@@ -51,14 +58,28 @@ impl<N: SessionNode> RequestContext<N> {
     /// Starts with no commands in flight to `node`.
     pub(super) fn new(node: N, namespace: Namespace, limits: Limits) -> Self {
         let command = Command { namespace, quorum: Quorum::default(), action: NOTHING };
-        Self { node, flow: FlowControl::new(limits), order: KeyOrder::new(), command }
+        Self {
+            node,
+            flow: FlowControl::new(limits),
+            order: KeyOrder::new(),
+            watches: Watches::default(),
+            command,
+        }
+    }
+
+    /// Sends later commands to another database.
+    pub(super) fn select(&mut self, database: Namespace) {
+        if self.command.namespace != database {
+            self.watches.leave_database();
+            self.command.namespace = database;
+        }
     }
 
     /// The sender for request number `sequence`. `output_bytes` is the size of the unsent output.
     #[inline]
     pub(super) fn for_request(&mut self, sequence: u64, output_bytes: usize) -> NodeRequests<'_> {
-        let Self { node, flow, order, command } = self;
-        NodeRequests { flow, node, order, command, output_bytes, sequence }
+        let Self { node, flow, order, watches, command } = self;
+        NodeRequests { flow, watches, node, order, command, output_bytes, sequence }
     }
 
     /// Records the response to the command with `tag`.
@@ -92,11 +113,19 @@ impl NodeRequests<'_> {
                 (ReadKind::NoValue, Some((key, KeyAccess::Write)))
             }
             Action::Keys { .. } => (ReadKind::Keys, None),
-            Action::Count { .. } | Action::Clear { .. } => (ReadKind::NoValue, None),
+            Action::Redis(program) if program.shows_values() => (ReadKind::Key, None),
+            Action::Count { .. }
+            | Action::Clear { .. }
+            | Action::ClearAll { .. }
+            | Action::Redis(_) => (ReadKind::NoValue, None),
+            Action::Change { .. } => unreachable!("Redis commands are sent as programs"),
         };
         let tag = Tag::new(self.sequence, part, reads);
         if let Some((key, access)) = key {
             self.order.begin(tag, key, access);
+        }
+        if let Action::Redis(program) = &action {
+            program.keys().for_each(|key| self.order.begin(tag, key, KeyAccess::Write));
         }
         self.flow.asked(reads != ReadKind::NoValue);
         self.command.action = if is_long { long_key::kept(action) } else { action };

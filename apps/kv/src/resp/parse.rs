@@ -1,38 +1,36 @@
-//! Interprets a request to the store: validates its arguments and converts its times to instants.
+//! Interprets a request to the store: checks its sizes, and chooses the commands that serve it.
 
-use bytes::Bytes;
 use peer_ring_core::actor::Wall;
 use peer_ring_core::failure::Failure;
-use peer_ring_core::key::Partitions;
+use peer_ring_core::key::{Key, Partitions};
 
-use super::chain::{Chain, SecondStep};
-use super::command::{KeyPositions, Name};
+use super::Front;
+use super::chain::Chain;
 use super::gather::{Gather, KeyOperation};
 use super::job::{MultiCommandRequest, RequestPlan};
+use super::keys::KeySearch;
 use super::node::SessionNode;
-use super::refusal::{RequestRefusal, text};
-use super::reply_format::{ReplyFormat, ValueProperty};
+use super::refusal::RequestRefusal;
+use super::reply_format::ReplyFormat;
 use super::request::Request;
 use super::sweep::{Scan, Sweep, SweepOperation};
-use super::times::{Unit, integer};
 use crate::app::{Action, Expiry};
 use crate::cursor::Cursor;
 use crate::fronts::config::Limits;
-use crate::namespace::Settings;
+use crate::redis::command::{KeyPositions, Name};
+use crate::redis::parse::{self, Arguments};
+use crate::redis::times::integer;
+use crate::redis::{CommandError, KeyOp, Op, Program, SetOp, Watched, position};
 use crate::ttl::Ttl;
 
 /// The maximum `COUNT` of `SCAN`; larger values are clamped to it.
 const SCAN_KEYS_MAX: u32 = 10_000;
 /// The default of `COUNT`: more than Redis's ten, since each call asks other nodes.
 const SCAN_KEYS: u32 = 512;
-/// The maximum length of an invalid option quoted in the error.
-const OPTION_BYTES_MAX: usize = 128;
 
 /// The context for parsing a request.
 pub(super) struct ParseContext<'a> {
-    pub limits: &'a Limits,
-    pub settings: &'a Settings,
-    pub allows_flush: bool,
+    pub front: &'a Front,
     pub wall: Wall,
     pub node: &'a dyn SessionNode,
 }
@@ -57,253 +55,144 @@ impl From<Failure> for Obstacle {
     }
 }
 
+impl From<CommandError> for Obstacle {
+    fn from(error: CommandError) -> Self {
+        Self::Refused(error.into())
+    }
+}
+
 /// Parses `request` into a plan; `None` if the request does not involve the store.
 pub(super) fn parse(
     name: Name,
     request: &Request,
     terms: &ParseContext<'_>,
 ) -> Result<Option<RequestPlan>, Obstacle> {
-    check_keys(name, request, terms.limits)?;
-    let plan = match name {
-        Name::Get => read(ValueProperty::Value, request),
-        Name::Set => set(request, terms)?,
-        Name::Setex => set_for(Unit::Seconds, request, terms)?,
-        Name::Psetex => set_for(Unit::Millis, request, terms)?,
-        Name::Mget => {
-            many(MultiCommandRequest::Gather(Gather::new(KeyOperation::Values, request.clone())))
+    check_sizes(name, request, &terms.front.limits)?;
+    let gather = |wants| many(MultiCommandRequest::Gather(Gather::new(wants, request.clone())));
+    let search = |search| many(MultiCommandRequest::Keys(search));
+    Ok(Some(match name {
+        Name::Mget => gather(KeyOperation::Values),
+        Name::Mset if !request.count().is_multiple_of(2) => {
+            gather(KeyOperation::Put(terms.fresh()))
         }
-        Name::Mset => mset(request, terms)?,
         Name::Del | Name::Unlink if request.count() == 2 => {
-            RequestPlan::Single(ReplyFormat::Existed, Action::Delete { key: key(request) })
+            RequestPlan::Single(ReplyFormat::Existed, Action::Delete { key: request.kept(1) })
         }
-        Name::Del | Name::Unlink => {
-            many(MultiCommandRequest::Gather(Gather::new(KeyOperation::Delete, request.clone())))
-        }
-        Name::Exists if request.count() == 2 => read(ValueProperty::Exists, request),
-        Name::Exists => {
-            many(MultiCommandRequest::Gather(Gather::new(KeyOperation::Exist, request.clone())))
-        }
-        Name::Strlen => read(ValueProperty::Length, request),
-        Name::Type => read(ValueProperty::Type, request),
-        Name::Ttl => read(ValueProperty::Expiry(Unit::Seconds), request),
-        Name::Pttl => read(ValueProperty::Expiry(Unit::Millis), request),
-        Name::Expiretime => read(ValueProperty::Expiry(Unit::AtSeconds), request),
-        Name::Pexpiretime => read(ValueProperty::Expiry(Unit::AtMillis), request),
-        Name::Expire => expire(Unit::Seconds, name, request, terms)?,
-        Name::Pexpire => expire(Unit::Millis, name, request, terms)?,
-        Name::Expireat => expire(Unit::AtSeconds, name, request, terms)?,
-        Name::Pexpireat => expire(Unit::AtMillis, name, request, terms)?,
-        Name::Persist => {
-            many(MultiCommandRequest::Chain(Chain::new(key(request), SecondStep::Persist)))
-        }
-        Name::Getdel => {
-            many(MultiCommandRequest::Chain(Chain::new(key(request), SecondStep::Take)))
-        }
+        Name::Del | Name::Unlink => gather(KeyOperation::Delete),
+        Name::Exists | Name::Touch if request.count() > 2 => gather(KeyOperation::Exist),
+        Name::Watch => gather(KeyOperation::Watch),
         Name::Scan => scan(request, terms)?,
+        Name::Keys => search(KeySearch::matching(partitions(terms)?, request.kept(1))),
+        Name::Randomkey => search(KeySearch::any(partitions(terms)?)),
         Name::Dbsize => {
             many(MultiCommandRequest::Sweep(Sweep::new(partitions(terms)?, SweepOperation::Count)))
         }
         Name::Flushall | Name::Flushdb => flush(name, request, terms)?,
-        Name::Acl
-        | Name::Auth
-        | Name::Client
-        | Name::Command
-        | Name::Config
-        | Name::Discard
-        | Name::Echo
-        | Name::Exec
-        | Name::Hello
-        | Name::Info
-        | Name::Multi
-        | Name::Ping
-        | Name::Quit
-        | Name::Reset
-        | Name::Select
-        | Name::Time
-        | Name::Unwatch
-        | Name::Watch => return Ok(None),
-    };
-    Ok(Some(plan))
+        _ => return Ok(terms.op(name, request)?.map(|op| terms.plan(op)).transpose()?),
+    }))
 }
 
-fn check_keys(name: Name, request: &Request, limits: &Limits) -> Result<(), Failure> {
-    match name.row().keys {
-        KeyPositions::None => Ok(()),
-        KeyPositions::First => limits.check_key(argument(request, 1)),
-        KeyPositions::All => request.iter().skip(1).try_for_each(|key| limits.check_key(key)),
-        KeyPositions::Pairs => {
-            let mut arguments = request.iter().skip(1);
-            while let Some(key) = arguments.next() {
-                limits.check_key(key)?;
-                limits.check_value(arguments.next().unwrap_or_default())?;
+impl ParseContext<'_> {
+    /// Parses a command that may be part of a transaction; `None` for any other.
+    #[inline]
+    pub(super) fn op(&self, name: Name, request: &Request) -> Result<Option<Op>, CommandError> {
+        let scripts = &self.front.scripts;
+        let call = match name {
+            Name::Eval | Name::EvalRo => {
+                let call = parse::call(name, request, || Ok(request.kept(1)))?;
+                if let Err(error) = scripts.add(&call.source) {
+                    return Ok(Some(Op::Say(error)));
+                }
+                call
             }
-            Ok(())
-        }
+            Name::Evalsha | Name::EvalshaRo => parse::call(name, request, || {
+                scripts.find(request.word(1)).ok_or(CommandError::NoScript)
+            })?,
+            Name::Script => return Ok(Some(Op::Say(scripts.command(request)))),
+            _ => return parse::op(name, request, self.wall),
+        };
+        Ok(Some(Op::Eval(call.into())))
+    }
+
+    /// The cheapest way to run `op`.
+    #[inline]
+    fn plan(&self, op: Op) -> Result<RequestPlan, CommandError> {
+        Ok(match op {
+            Op::Key(key, KeyOp::Read(query)) => {
+                RequestPlan::Single(ReplyFormat::Found(query), Action::Get { key })
+            }
+            Op::Key(
+                key,
+                KeyOp::Set(SetOp {
+                    value,
+                    expires,
+                    keeps_ttl: false,
+                    must_exist: None,
+                    gets: false,
+                }),
+            ) => {
+                let expires = expires.or_else(|| self.fresh());
+                RequestPlan::Single(ReplyFormat::Ok, Action::Put { key, value, expires })
+            }
+            Op::Say(reply) => RequestPlan::Known(reply),
+            op => match Chain::of(&op, self.fresh(), self.wall)
+                .filter(|_| self.front.is_weak || self.node.has_old_wire())
+            {
+                Some(chain) => many(MultiCommandRequest::Chain(chain)),
+                None => {
+                    let program = self.program(position(op.keys())?, vec![op], Vec::new())?;
+                    RequestPlan::Single(ReplyFormat::Ran, Action::Redis(program.into()))
+                }
+            },
+        })
+    }
+
+    /// The program of `ops`, whose keys have `position`. One without keys may run anywhere.
+    pub(super) fn program(
+        &self,
+        position: Option<u64>,
+        ops: Vec<Op>,
+        watched: Vec<Watched>,
+    ) -> Result<Program, CommandError> {
+        let position = position.unwrap_or_else(|| Key::new(&self.wall.0.to_be_bytes()).position());
+        let (sizes, ttl_ms) = (self.front.limits.sizes(), self.front.settings.ttl_ms);
+        let program = Program { position, watched, ops, sizes, ttl_ms };
+        program.check_size()?;
+        Ok(program)
+    }
+
+    /// The expiry time of a value for which a command names none.
+    fn fresh(&self) -> Option<Expiry> {
+        Ttl::Namespace.expiry(&self.front.settings, self.wall)
     }
 }
 
-fn argument(request: &Request, at: usize) -> &[u8] {
-    request.get(at).expect("the number of arguments was checked")
-}
-
-fn taken(request: &Request, at: usize) -> Bytes {
-    request.bytes(at).expect("the number of arguments was checked")
-}
-
-fn key(request: &Request) -> Bytes {
-    taken(request, 1)
-}
-
-fn read(about: ValueProperty, request: &Request) -> RequestPlan {
-    RequestPlan::Single(ReplyFormat::Found(about), Action::Get { key: key(request) })
+#[inline]
+pub(super) fn check_sizes(name: Name, request: &Request, limits: &Limits) -> Result<(), Failure> {
+    let keys = name.row().keys;
+    keys.of(request).try_for_each(|at| limits.check_key(request.word(at)))?;
+    match name {
+        Name::Set | Name::Setnx | Name::Getset | Name::Append => {
+            limits.check_value(request.word(2))
+        }
+        Name::Setex | Name::Psetex | Name::Setrange => limits.check_value(request.word(3)),
+        _ if keys == KeyPositions::Pairs => {
+            request.iter().skip(2).step_by(2).try_for_each(|value| limits.check_value(value))
+        }
+        _ => Ok(()),
+    }
 }
 
 fn many(many: MultiCommandRequest) -> RequestPlan {
     RequestPlan::Many(Box::new(many))
 }
 
-fn put(request: &Request, value: Bytes, expires: Option<Expiry>) -> RequestPlan {
-    RequestPlan::Single(ReplyFormat::Ok, Action::Put { key: key(request), value, expires })
-}
-
 fn partitions(terms: &ParseContext<'_>) -> Result<Partitions, Failure> {
     terms.node.partitions().ok_or(Failure::NotReady)
 }
 
-fn set(request: &Request, terms: &ParseContext<'_>) -> Result<RequestPlan, Obstacle> {
-    terms.limits.check_value(argument(request, 2))?;
-    let options = SetOptions::read(request, terms.wall)?;
-    if let Some(option) = options.condition {
-        return Err(RequestRefusal::NeedsRegister { command: "SET", option }.into());
-    }
-    let value = taken(request, 2);
-    let expires = options.ttl.expiry(terms.settings, terms.wall);
-    if options.keeps_ttl {
-        let then = SecondStep::Replace { value, fresh: expires };
-        return Ok(many(MultiCommandRequest::Chain(Chain::new(key(request), then))));
-    }
-    Ok(put(request, value, expires))
-}
-
-/// The options of `SET`.
-#[derive(Debug, Default)]
-struct SetOptions {
-    ttl: Ttl,
-    keeps_ttl: bool,
-    condition: Option<&'static str>,
-}
-
-impl SetOptions {
-    fn read(request: &Request, wall: Wall) -> Result<Self, RequestRefusal> {
-        let mut options = Self::default();
-        if request.count() == 3 {
-            return Ok(options);
-        }
-        let (mut is_nx, mut is_xx, mut gets) = (false, false, false);
-        let mut time: Option<(Unit, &[u8])> = None;
-        let mut arguments = request.iter().skip(3);
-        while let Some(option) = arguments.next() {
-            let is = |name: &str| option.eq_ignore_ascii_case(name.as_bytes());
-            let unit = TIME_OPTIONS.iter().find(|(name, _)| is(name)).map(|(_, unit)| *unit);
-            if is("NX") && !is_xx {
-                is_nx = true;
-            } else if is("XX") && !is_nx {
-                is_xx = true;
-            } else if is("GET") {
-                gets = true;
-            } else if is("KEEPTTL") && time.is_none() {
-                options.keeps_ttl = true;
-            } else if let Some(unit) = unit
-                && time.is_none_or(|(before, _)| before == unit)
-                && !options.keeps_ttl
-                && let Some(given) = arguments.next()
-            {
-                // If an option is repeated, the last occurrence wins.
-                time = Some((unit, given));
-            } else {
-                return Err(RequestRefusal::Syntax);
-            }
-        }
-        if let Some((unit, given)) = time {
-            options.ttl = ttl(unit, given, wall, Name::Set)?;
-        }
-        options.condition = [("NX", is_nx), ("XX", is_xx), ("GET", gets)]
-            .into_iter()
-            .find_map(|(option, is_given)| is_given.then_some(option));
-        Ok(options)
-    }
-}
-
-const TIME_OPTIONS: [(&str, Unit); 4] = [
-    ("EX", Unit::Seconds),
-    ("PX", Unit::Millis),
-    ("EXAT", Unit::AtSeconds),
-    ("PXAT", Unit::AtMillis),
-];
-
-/// A time to live that is given with a value: it must not be zero or negative.
-fn ttl(unit: Unit, given: &[u8], wall: Wall, name: Name) -> Result<Ttl, RequestRefusal> {
-    let command = name.row().name;
-    let time = integer(given)?;
-    if time <= 0 {
-        return Err(RequestRefusal::InvalidExpireTime { command });
-    }
-    let expires = unit.instant(time, wall, command)?;
-    Ok(Ttl::Until(expires.unwrap_or(crate::ttl::PAST)))
-}
-
-fn set_for(
-    unit: Unit,
-    request: &Request,
-    terms: &ParseContext<'_>,
-) -> Result<RequestPlan, Obstacle> {
-    let name = if unit == Unit::Seconds { Name::Setex } else { Name::Psetex };
-    terms.limits.check_value(argument(request, 3))?;
-    let ttl = ttl(unit, argument(request, 2), terms.wall, name)?;
-    let expires = ttl.expiry(terms.settings, terms.wall);
-    Ok(put(request, taken(request, 3), expires))
-}
-
-fn mset(request: &Request, terms: &ParseContext<'_>) -> Result<RequestPlan, Obstacle> {
-    if request.count().is_multiple_of(2) {
-        return Err(RequestRefusal::WrongArity { command: "mset" }.into());
-    }
-    let expires = Ttl::Namespace.expiry(terms.settings, terms.wall);
-    Ok(many(MultiCommandRequest::Gather(Gather::new(KeyOperation::Put(expires), request.clone()))))
-}
-
-fn expire(
-    unit: Unit,
-    name: Name,
-    request: &Request,
-    terms: &ParseContext<'_>,
-) -> Result<RequestPlan, Obstacle> {
-    check_expire_options(request)?;
-    let time = integer(argument(request, 2))?;
-    let at = unit.instant(time, terms.wall, name.row().name)?;
-    Ok(many(MultiCommandRequest::Chain(Chain::new(key(request), SecondStep::Expire(at)))))
-}
-
-fn check_expire_options(request: &Request) -> Result<(), RequestRefusal> {
-    let mut given = Vec::new();
-    for option in request.iter().skip(3) {
-        let known = ["NX", "XX", "GT", "LT"];
-        let known = known.into_iter().find(|name| option.eq_ignore_ascii_case(name.as_bytes()));
-        let unknown =
-            || RequestRefusal::UnsupportedOption { given: text(option, OPTION_BYTES_MAX) };
-        given.push(known.ok_or_else(unknown)?);
-    }
-    let Some(&option) = given.first() else {
-        return Ok(());
-    };
-    if given.contains(&"NX") && given.iter().any(|option| *option != "NX") {
-        return Err(RequestRefusal::IncompatibleOptions);
-    }
-    Err(RequestRefusal::NeedsRegister { command: "EXPIRE", option })
-}
-
 fn scan(request: &Request, terms: &ParseContext<'_>) -> Result<RequestPlan, Obstacle> {
-    let cursor = cursor(argument(request, 1)).ok_or(RequestRefusal::InvalidCursor)?;
+    let cursor = cursor(request.word(1)).ok_or(RequestRefusal::InvalidCursor)?;
     let (mut pattern, mut keys, mut is_other_type) = (None, SCAN_KEYS, false);
     let mut at = 2;
     while let Some(option) = request.get(at) {
@@ -350,9 +239,12 @@ fn flush(name: Name, request: &Request, terms: &ParseContext<'_>) -> Result<Requ
     if request.count() > 2 || !request.get(1).is_none_or(is_known) {
         return Err(RequestRefusal::Syntax.into());
     }
-    if !terms.allows_flush {
+    if !terms.front.allows_flush {
         let command = if name == Name::Flushall { "FLUSHALL" } else { "FLUSHDB" };
         return Err(RequestRefusal::FlushNotAllowed { command }.into());
     }
-    Ok(many(MultiCommandRequest::Sweep(Sweep::new(partitions(terms)?, SweepOperation::Clear))))
+    // A node of an earlier release knows one database only.
+    let is_all = name == Name::Flushall && !terms.node.has_old_wire();
+    let what = if is_all { SweepOperation::ClearAll } else { SweepOperation::Clear };
+    Ok(many(MultiCommandRequest::Sweep(Sweep::new(partitions(terms)?, what))))
 }

@@ -37,4 +37,8 @@ impl SessionNode for SessionPort {
     fn partitions(&self) -> Option<Partitions> {
         self.handle.view().ring.as_ref().map(|ring| ring.partitions())
     }
+
+    fn has_old_wire(&self) -> bool {
+        self.handle.view().health.has_old_wire()
+    }
 }

@@ -6,6 +6,7 @@ use peer_ring_core::failure::Failure;
 use thiserror::Error;
 
 use super::request::Request;
+use crate::redis::CommandError;
 
 /// Bytes of an unknown command's name, and of its arguments, that are repeated in the error.
 const REPEATED_BYTES_MAX: usize = 128;
@@ -19,14 +20,8 @@ pub(super) enum RequestRefusal {
     WrongArity { command: &'static str },
     #[error("syntax error")]
     Syntax,
-    #[error("value is not an integer or out of range")]
-    NotAnInteger,
-    #[error("invalid expire time in '{command}' command")]
-    InvalidExpireTime { command: &'static str },
-    #[error("Unsupported option {given}")]
-    UnsupportedOption { given: String },
-    #[error("NX and XX, GT or LT options at the same time are not compatible")]
-    IncompatibleOptions,
+    #[error(transparent)]
+    Command(#[from] CommandError),
     #[error("{command} is not supported")]
     Unsupported { command: &'static str },
     #[error("timeout is not an integer or out of range")]
@@ -93,16 +88,12 @@ pub(super) enum RequestRefusal {
     UnknownCategory { given: String },
     #[error("users are changed in their file, users.file, which a node reads again by itself")]
     UsersAreFixed,
-    #[error(
-        "{command} with {option} is not supported: this store has no commands that depend on a \
-         key's current value"
-    )]
-    NeedsRegister { command: &'static str, option: &'static str },
-    #[error(
-        "nothing between MULTI and EXEC is run: this store has no transactions yet; send the \
-         commands without MULTI"
-    )]
-    InTransaction,
+    #[error("'{command}' cannot be part of a transaction: send it without MULTI")]
+    InTransaction { command: &'static str },
+    #[error("the commands of a transaction have at most {bytes_max} bytes")]
+    TransactionTooLarge { bytes_max: u32 },
+    #[error("a connection watches at most {keys_max} keys")]
+    TooManyWatched { keys_max: usize },
     #[error("Transaction discarded because of previous errors.")]
     TransactionAborted,
     #[error("Transaction discarded because of: wrong number of arguments for 'exec' command")]
@@ -128,7 +119,10 @@ impl RequestRefusal {
     pub(super) fn code(&self) -> &'static str {
         match self {
             Self::NoSuchProtocol => "NOPROTO",
-            Self::ReplyTooLarge { .. } => "TOOLARGE",
+            Self::Command(error) => error.code(),
+            Self::ReplyTooLarge { .. }
+            | Self::TransactionTooLarge { .. }
+            | Self::TooManyWatched { .. } => "TOOLARGE",
             Self::TransactionAborted | Self::ExecArity => "EXECABORT",
             Self::WrongPassword => "WRONGPASS",
             Self::NotLoggedIn | Self::HelloWithoutLogin => "NOAUTH",
@@ -136,10 +130,6 @@ impl RequestRefusal {
             Self::UnknownSubcommand { .. }
             | Self::WrongArity { .. }
             | Self::Syntax
-            | Self::NotAnInteger
-            | Self::InvalidExpireTime { .. }
-            | Self::UnsupportedOption { .. }
-            | Self::IncompatibleOptions
             | Self::Unsupported { .. }
             | Self::TimeoutNotAnInteger
             | Self::NothingTracked
@@ -163,8 +153,7 @@ impl RequestRefusal {
             | Self::NoPassword
             | Self::UnknownCategory { .. }
             | Self::UsersAreFixed
-            | Self::NeedsRegister { .. }
-            | Self::InTransaction
+            | Self::InTransaction { .. }
             | Self::NestedMulti
             | Self::WatchInsideMulti
             | Self::WithoutMulti { .. }
@@ -217,6 +206,7 @@ pub(super) fn code(failure: &Failure) -> &'static str {
         Failure::WrongEpoch { .. } => "RINGCHANGED",
         Failure::Stopping { .. } => "STOPPING",
         Failure::OutOfMemory { .. } => "OOM",
+        Failure::OldWire => "OLDWIRE",
         Failure::UnknownApp { .. }
         | Failure::BadCommand
         | Failure::UnreadableRecord
@@ -239,6 +229,7 @@ pub(super) fn is_refusal(failure: &Failure) -> bool {
         | Failure::BadCommand
         | Failure::UnreadableRecord
         | Failure::Panicked
+        | Failure::OldWire
         | Failure::WrongEpoch { .. }
         | Failure::OutOfMemory { .. }
         | Failure::Stopping { .. } => false,

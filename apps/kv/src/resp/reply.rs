@@ -11,6 +11,8 @@ use std::fmt::{self, Write};
 
 use bytes::BytesMut;
 
+use crate::redis::Value;
+
 /// A connection's protocol version. Every connection starts with RESP2.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Protocol {
@@ -96,6 +98,29 @@ impl<'a> Writer<'a> {
             Protocol::Resp2 => b"$-1\r\n",
             Protocol::Resp3 => b"_\r\n",
         });
+    }
+
+    /// No array, as from a transaction that did not run.
+    pub fn null_array(&mut self) {
+        match self.protocol {
+            Protocol::Resp2 => self.header(b'*', true, 1),
+            Protocol::Resp3 => self.null(),
+        }
+    }
+
+    /// The reply of a command on keys.
+    pub fn value(&mut self, value: &Value) {
+        match value {
+            Value::Null => self.null(),
+            Value::Integer(number) => self.integer(*number),
+            Value::Bulk(bytes) => self.bulk(bytes),
+            Value::Status(text) => self.line(b'+', |buffer| buffer.extend_from_slice(text)),
+            Value::Error(text) => self.line(b'-', |buffer| buffer.extend_from_slice(text)),
+            Value::Array(values) => {
+                self.array(values.len());
+                values.iter().for_each(|value| self.value(value));
+            }
+        }
     }
 
     /// The header of an array; its `elements` follow.

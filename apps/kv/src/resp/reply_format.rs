@@ -5,9 +5,9 @@ use peer_ring_core::failure::Failure;
 
 use super::refusal;
 use super::reply::Writer;
-use super::times::Unit;
-use crate::app::{Found, Reply};
+use crate::app::Reply;
 use crate::fronts::metrics::Outcome;
+use crate::redis::{Query, Value};
 
 /// A reply from the store, or a failure.
 pub(super) type StoreResult = Result<Reply, Failure>;
@@ -20,23 +20,9 @@ pub(super) enum ReplyFormat {
     /// `DEL` of one key: 1 if the key existed.
     Existed,
     /// A property of the value that was read.
-    Found(ValueProperty),
-}
-
-/// The property to report for a value, which may be missing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ValueProperty {
-    /// `GET`: the value itself.
-    Value,
-    /// `EXISTS` of one key: 1 if the key exists.
-    Exists,
-    /// `STRLEN`: the length.
-    Length,
-    /// `TYPE`: the type.
-    Type,
-    /// `TTL` and related commands: -2 for no key, -1 for no expiry, otherwise the expiry time or
-    /// the remaining time.
-    Expiry(Unit),
+    Found(Query),
+    /// The reply of a program with one command.
+    Ran,
 }
 
 impl ReplyFormat {
@@ -45,8 +31,14 @@ impl ReplyFormat {
         match (self, answer) {
             (Self::Ok, Ok(Reply::Done { .. })) => writer.simple("OK"),
             (Self::Existed, Ok(Reply::Done { existed, .. })) => writer.integer((*existed).into()),
-            (Self::Found(about), Ok(Reply::Value(found))) => {
-                about.say(found.as_ref(), wall, writer);
+            (Self::Found(Query::Value), Ok(Reply::Value(found))) => {
+                say_value(found.as_ref().map(|found| &found.value[..]), writer);
+            }
+            (Self::Found(query), Ok(Reply::Value(found))) => {
+                writer.value(&query.answer(found.as_ref(), wall));
+            }
+            (Self::Ran, Ok(Reply::Redis(Some(replies)))) if replies.len() == 1 => {
+                return say_reply(&replies[0], writer);
             }
             (_, Err(failure)) => return fail(failure, writer),
             // Another version of the app sent a reply that does not match the command.
@@ -56,23 +48,10 @@ impl ReplyFormat {
     }
 }
 
-impl ValueProperty {
-    fn say(self, found: Option<&Found>, wall: Wall, writer: &mut Writer<'_>) {
-        match self {
-            Self::Value => say_value(found.map(|found| &found.value[..]), writer),
-            Self::Exists => writer.integer(found.is_some().into()),
-            Self::Length => {
-                let bytes = found.map_or(0, |found| found.value.len());
-                writer.integer(i64::try_from(bytes).unwrap_or(i64::MAX));
-            }
-            Self::Type => writer.simple(if found.is_some() { "string" } else { "none" }),
-            Self::Expiry(unit) => writer.integer(match found.map(|found| found.expires) {
-                None => -2,
-                Some(None) => -1,
-                Some(Some(expires)) => unit.of(expires, wall),
-            }),
-        }
-    }
+/// Writes a command's reply, which may be an error.
+pub(super) fn say_reply(reply: &Value, writer: &mut Writer<'_>) -> Outcome {
+    writer.value(reply);
+    if matches!(reply, Value::Error(_)) { Outcome::Refused } else { Outcome::Done }
 }
 
 /// Writes a value, or null.
@@ -95,6 +74,8 @@ pub(super) fn answer_bytes(answer: &StoreResult) -> usize {
     match answer {
         Ok(Reply::Value(Some(found))) => found.value.len(),
         Ok(Reply::Keys(page)) => page.keys.iter().map(bytes::Bytes::len).sum(),
-        Ok(Reply::Value(None) | Reply::Done { .. } | Reply::Count(_)) | Err(_) => 0,
+        Ok(Reply::Redis(replies)) => replies.iter().flatten().map(Value::bytes).sum(),
+        Ok(Reply::Value(None) | Reply::Done { .. } | Reply::Count(_) | Reply::Changed(_))
+        | Err(_) => 0,
     }
 }

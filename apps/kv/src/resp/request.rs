@@ -16,6 +16,8 @@ use std::ops::Range;
 use bytes::{Buf, Bytes, BytesMut};
 use smallvec::SmallVec;
 
+use crate::redis::parse::Arguments;
+
 use super::stranger::TLS_GREETING;
 
 /// Finds the requests in one connection's bytes.
@@ -212,6 +214,23 @@ impl Request {
     /// Iterates over all arguments, starting with the name.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &[u8]> {
         self.arguments.iter().map(|span| &self.frame[span.range()])
+    }
+}
+
+impl Arguments for Request {
+    #[inline]
+    fn count(&self) -> usize {
+        self.arguments.len()
+    }
+
+    #[inline]
+    fn word(&self, index: usize) -> &[u8] {
+        &self.frame[self.arguments[index].range()]
+    }
+
+    #[inline]
+    fn kept(&self, index: usize) -> Bytes {
+        self.frame.slice(self.arguments[index].range())
     }
 }
 

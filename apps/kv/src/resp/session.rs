@@ -8,6 +8,7 @@
 //! blocks later requests until it has sent its last command. Commands on the same key wait for each
 //! other unless they only read. A pipeline therefore gets the same replies as sequential requests.
 
+mod multi;
 mod own;
 #[cfg(test)]
 mod tests;
@@ -23,14 +24,13 @@ use peer_ring_core::actor::Wall;
 use super::Front;
 use super::access::Access;
 use super::clients::RegisteredClient;
-use super::command::{ALL, KeyPositions, Name};
 use super::job::{Job, RequestPlan};
 use super::key_order::KeyAccess;
 use super::node::{RequestContext, SessionNode};
 use super::parse::{Obstacle, ParseContext, parse};
 use super::refusal::RequestRefusal;
 use super::reply::{Protocol, Writer};
-use super::reply_format::{StoreResult, fail};
+use super::reply_format::{StoreResult, fail, say_reply};
 use super::request::Request;
 use super::stranger::is_http;
 use super::tag::{ReadKind, Tag};
@@ -39,6 +39,8 @@ use super::transaction::Transaction;
 use crate::app::Reply;
 use crate::fronts::metrics::{Class, Outcome, TurnTally};
 use crate::long_key;
+use crate::redis::command::{ALL, CommandSpec, KeyPositions, Name};
+use crate::redis::parse::Arguments;
 
 /// A client's session.
 pub(super) struct Session<N> {
@@ -47,7 +49,7 @@ pub(super) struct Session<N> {
     access: Access,
     asking: RequestContext<N>,
     protocol: Protocol,
-    transaction: Transaction,
+    transaction: Option<Transaction>,
     queue: VecDeque<QueuedRequest>,
     /// The number of the request at the front of the queue, counted from the connection's start.
     first: u64,
@@ -92,7 +94,7 @@ impl<N: SessionNode> Session<N> {
             front,
             client,
             protocol: Protocol::default(),
-            transaction: Transaction::default(),
+            transaction: None,
             queue: VecDeque::new(),
             first: 0,
             is_held_back: false,
@@ -147,6 +149,11 @@ impl<N: SessionNode> Session<N> {
         self.asking.flow.held_bytes() + self.output.len()
     }
 
+    /// The bytes that are kept for the next `EXEC`.
+    pub(super) fn transaction_bytes(&self) -> usize {
+        self.transaction.as_ref().map_or(0, Transaction::bytes) + self.asking.watches.bytes()
+    }
+
     /// Whether every request has been answered.
     pub(super) fn is_idle(&self) -> bool {
         self.queue.is_empty()
@@ -170,7 +177,7 @@ impl<N: SessionNode> Session<N> {
         if !name.takes(request.count()) {
             if name == Name::Exec {
                 // The client assumes that its transaction has ended.
-                self.transaction = Transaction::default();
+                self.transaction = None;
                 self.refuse(name as usize, &RequestRefusal::ExecArity);
             } else {
                 self.refuse(
@@ -180,8 +187,8 @@ impl<N: SessionNode> Session<N> {
             }
             return NextAction::Go;
         }
-        if !self.transaction.admits(name) {
-            self.refuse(name as usize, &RequestRefusal::InTransaction);
+        if self.transaction.is_some() && !Transaction::is_control(name) {
+            self.queue_for_exec(name, request);
             return NextAction::Go;
         }
         if !self.queue.is_empty() && self.must_wait(name, &request) {
@@ -194,26 +201,33 @@ impl<N: SessionNode> Session<N> {
                 return NextAction::Go;
             }
         };
-        let terms = ParseContext {
-            limits: &self.front.limits,
-            settings: &self.front.settings,
-            allows_flush: self.front.allows_flush,
-            wall: self.wall,
-            node: &self.asking.node,
-        };
-        let parsed = parse(name, &request, &terms);
+        if name == Name::Watch && !self.may_watch(&request) {
+            return NextAction::Go;
+        }
+        let parsed = parse(name, &request, &self.terms());
         if needed == Rights::OPERATE && parsed.is_ok() {
             self.access.log_order(name, &request);
         }
         match parsed {
             Ok(Some(plan)) => self.begin(name, request.frame_bytes(), plan),
             Ok(None) => return self.start_local(name, request),
-            Err(Obstacle::Refused(refusal)) => self.refuse(name as usize, &refusal),
-            Err(Obstacle::Failed(failure)) => {
+            Err(obstacle) => self.say_obstacle(name, obstacle),
+        }
+        NextAction::Go
+    }
+
+    fn terms(&self) -> ParseContext<'_> {
+        ParseContext { front: &self.front, wall: self.wall, node: &self.asking.node }
+    }
+
+    fn say_obstacle(&mut self, name: Name, obstacle: Obstacle) {
+        match obstacle {
+            Obstacle::Refused(refusal) => self.refuse(name as usize, &refusal),
+            Obstacle::Failed(failure) => {
+                self.transaction.iter_mut().for_each(Transaction::abort);
                 self.say_now(name as usize, |writer| fail(&failure, writer));
             }
         }
-        NextAction::Go
     }
 
     /// Handles the response to a command.
@@ -253,10 +267,12 @@ impl<N: SessionNode> Session<N> {
     }
 
     fn begin(&mut self, name: Name, request_bytes: usize, plan: RequestPlan) {
-        self.asking.flow.begin(request_bytes);
         let sequence = self.first.wrapping_add(self.queue.len() as u64);
         let mut requests = self.asking.for_request(sequence, self.output.len());
         let job = match plan {
+            RequestPlan::Known(reply) => {
+                return self.say_now(name as usize, |writer| say_reply(&reply, writer));
+            }
             RequestPlan::Single(says, action) => {
                 requests.ask(0, action);
                 Job::Single(says, None)
@@ -267,6 +283,7 @@ impl<N: SessionNode> Session<N> {
                 Job::Many(many)
             }
         };
+        self.asking.flow.begin(request_bytes);
         let is_done = job.is_done();
         let since = self.now;
         self.queue.push_back(QueuedRequest { command: name as usize, since, request_bytes, job });
@@ -278,20 +295,30 @@ impl<N: SessionNode> Session<N> {
     /// Whether some of the requests in the queue must be answered before this one begins.
     #[inline]
     fn must_wait(&self, name: Name, request: &Request) -> bool {
-        let mut keys = request.iter().skip(1);
-        let (order, class) = (&self.asking.order, name.row().class);
-        let access = if matches!(class, Class::Write) { KeyAccess::Write } else { KeyAccess::Read };
-        let waits = |key: &[u8]| order.must_wait(key, access);
-        match (class, name.row().keys) {
-            (Class::Read | Class::Write, KeyPositions::First) => keys.next().is_some_and(waits),
-            (Class::Read | Class::Write, KeyPositions::All) => keys.any(waits),
-            (Class::Read | Class::Write, KeyPositions::Pairs) => keys.step_by(2).any(waits),
+        let (order, CommandSpec { class, keys, .. }) = (&self.asking.order, *name.row());
+        // A script counts as a write while it runs, even if it only reads.
+        let writes = class == Class::Write || keys == KeyPositions::Counted;
+        let access = if writes { KeyAccess::Write } else { KeyAccess::Read };
+        match (class, keys) {
             // A command that changes the session or every key waits for all earlier requests.
             (Class::Write, KeyPositions::None) => true,
             (Class::Local, _) => {
-                matches!(name, Name::Hello | Name::Reset | Name::Quit | Name::Info)
+                matches!(
+                    name,
+                    Name::Hello
+                        | Name::Reset
+                        | Name::Quit
+                        | Name::Info
+                        | Name::Select
+                        | Name::Exec
+                        | Name::Discard
+                        | Name::Unwatch
+                )
             }
             (Class::Read, KeyPositions::None) | (Class::Sweep, _) => order.has_writes(),
+            (Class::Read | Class::Write, _) => {
+                keys.of(request).any(|at| order.must_wait(request.word(at), access))
+            }
         }
     }
 

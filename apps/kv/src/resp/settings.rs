@@ -86,7 +86,7 @@ fn settings(front: &Front) -> [(&'static str, Cow<'static, str>); 16] {
         ("appendonly", "no".into()),
         ("bind", front.address.ip().to_string().into()),
         ("cluster-enabled", "no".into()),
-        ("databases", "1".into()),
+        ("databases", crate::namespace::DATABASES.to_string().into()),
         ("maxclients", limits.connections_max.to_string().into()),
         ("maxmemory", "0".into()),
         ("maxmemory-policy", front.eviction_policy.into()),

@@ -43,6 +43,8 @@ pub(super) enum SweepOperation {
     Count,
     /// Its keys are deleted.
     Clear,
+    /// Its keys in all databases are deleted.
+    ClearAll,
 }
 
 impl Scan {
@@ -147,7 +149,7 @@ impl Sweep {
                 self.sum += count;
                 // A full batch means that more keys may remain. Repeating ends unless other clients
                 // write faster than this deletes.
-                let is_cut = self.what == SweepOperation::Clear && count >= CLEAR_KEYS_MAX as u64;
+                let is_cut = self.what != SweepOperation::Count && count >= CLEAR_KEYS_MAX as u64;
                 if is_cut && self.failure.is_none() {
                     self.ask_one(partition, requests);
                 }
@@ -175,7 +177,7 @@ impl Sweep {
             (None, SweepOperation::Count) => {
                 writer.integer(i64::try_from(self.sum).unwrap_or(i64::MAX))
             }
-            (None, SweepOperation::Clear) => writer.simple("OK"),
+            (None, SweepOperation::Clear | SweepOperation::ClearAll) => writer.simple("OK"),
         }
         Outcome::Done
     }
@@ -186,6 +188,7 @@ impl Sweep {
         let action = match self.what {
             SweepOperation::Count => Action::Count { at },
             SweepOperation::Clear => Action::Clear { at },
+            SweepOperation::ClearAll => Action::ClearAll { at },
         };
         requests.ask(partition, action);
         self.under_way += 1;

@@ -1,82 +1,115 @@
-//! `MULTI` and related commands. Transactions are not supported yet, so every command inside one is
-//! rejected.
-//!
-//! A client sends `MULTI`, its commands and `EXEC`, often together, and treats the reply to `EXEC`
-//! as the outcome. So no command in between may run. `MULTI` itself succeeds. Otherwise the client
-//! would assume that no transaction is open and never end it, and its later commands would be
-//! rejected. Redis behaves the same way when it rejects each command at queue time, and client
-//! libraries know how to report that.
+//! What a client has prepared for its next `EXEC`: the keys that it watches, and the commands that it has
+//! sent since `MULTI`.
 
-use super::command::Name;
+use bytes::Bytes;
+
 use super::refusal::RequestRefusal;
-use super::reply::Writer;
+use super::request::Request;
+use crate::app::Found;
+use crate::redis::Watched;
+use crate::redis::command::Name;
 
-/// Whether a client is between `MULTI` and `EXEC`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Transaction {
-    /// No transaction is open.
-    #[default]
-    None,
-    /// No transaction is open, but the client is watching keys for the next one.
-    Watching,
-    /// A transaction is open and has no commands yet.
-    Open,
-    /// A transaction is open, but a command was rejected or watched keys may have changed.
-    Aborted,
+/// The maximum number of keys that one connection watches.
+const WATCHED_KEYS_MAX: usize = 10_000;
+/// What a queued command takes besides its text.
+const QUEUED_OVERHEAD_BYTES: usize = size_of::<(Name, Request)>();
+
+/// An open transaction.
+#[derive(Debug, Default)]
+pub(super) struct Transaction {
+    queued: Vec<(Name, Request)>,
+    bytes: usize,
+    /// Whether a command was rejected, so that none will run.
+    is_aborted: bool,
+}
+
+/// The keys that a client watches.
+#[derive(Debug, Default)]
+pub(super) struct Watches {
+    watched: Vec<Watched>,
+    bytes: usize,
+    /// Whether the state of some key is unknown, so that it must count as changed.
+    is_spoilt: bool,
 }
 
 impl Transaction {
-    /// Whether this command may run now. In a transaction, only commands that end or control it may
-    /// run.
+    /// Whether this command runs at once, even in a transaction.
     #[inline]
-    pub(super) fn admits(self, name: Name) -> bool {
-        matches!(self, Self::None | Self::Watching)
-            || matches!(
-                name,
-                Name::Multi | Name::Exec | Name::Discard | Name::Watch | Name::Reset | Name::Quit
-            )
+    pub(super) fn is_control(name: Name) -> bool {
+        matches!(
+            name,
+            Name::Multi | Name::Exec | Name::Discard | Name::Watch | Name::Reset | Name::Quit
+        )
     }
 
-    /// Records that a command was rejected.
+    /// Adds a command.
+    ///
+    /// # Errors
+    /// The transaction would have more than `bytes_max` bytes.
+    pub(super) fn queue(
+        &mut self,
+        name: Name,
+        request: Request,
+        bytes_max: u32,
+    ) -> Result<(), RequestRefusal> {
+        if self.is_aborted {
+            return Ok(());
+        }
+        self.bytes += request.frame_bytes() + QUEUED_OVERHEAD_BYTES;
+        self.queued.push((name, request));
+        let fits = self.bytes <= bytes_max as usize;
+        if fits { Ok(()) } else { Err(RequestRefusal::TransactionTooLarge { bytes_max }) }
+    }
+
     pub(super) fn abort(&mut self) {
-        if *self == Self::Open {
-            *self = Self::Aborted;
+        *self = Self { is_aborted: true, ..Self::default() };
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Its commands.
+    ///
+    /// # Errors
+    /// It was aborted.
+    pub(super) fn into_commands(self) -> Result<Vec<(Name, Request)>, RequestRefusal> {
+        if self.is_aborted { Err(RequestRefusal::TransactionAborted) } else { Ok(self.queued) }
+    }
+}
+
+impl Watches {
+    /// Checks that `more` keys may be watched.
+    pub(super) fn check_room(&self, more: usize) -> Result<(), RequestRefusal> {
+        let fits = self.watched.len() + more <= WATCHED_KEYS_MAX;
+        if fits {
+            Ok(())
+        } else {
+            Err(RequestRefusal::TooManyWatched { keys_max: WATCHED_KEYS_MAX })
         }
     }
 
-    /// Answers `MULTI`, `EXEC`, `DISCARD`, `WATCH` and `UNWATCH`.
-    ///
-    /// # Errors
-    /// [`RequestRefusal`] if the request is rejected. No reply has been written.
-    pub(super) fn say(
-        &mut self,
-        name: Name,
-        writer: &mut Writer<'_>,
-    ) -> Result<(), RequestRefusal> {
-        let is_open = matches!(self, Self::Open | Self::Aborted);
-        *self = match name {
-            Name::Multi if is_open => return Err(RequestRefusal::NestedMulti),
-            Name::Multi if *self == Self::Watching => Self::Aborted,
-            Name::Multi => Self::Open,
-            Name::Exec if !is_open => return Err(RequestRefusal::WithoutMulti { command: "EXEC" }),
-            Name::Exec if *self == Self::Aborted => {
-                *self = Self::None;
-                return Err(RequestRefusal::TransactionAborted);
-            }
-            Name::Exec => {
-                *self = Self::None;
-                writer.array(0);
-                return Ok(());
-            }
-            Name::Discard if !is_open => {
-                return Err(RequestRefusal::WithoutMulti { command: "DISCARD" });
-            }
-            Name::Watch if is_open => return Err(RequestRefusal::WatchInsideMulti),
-            Name::Watch => Self::Watching,
-            // Only DISCARD and UNWATCH remain.
-            _ => Self::None,
-        };
-        writer.simple("OK");
-        Ok(())
+    pub(super) fn add(&mut self, key: &[u8], found: Option<&Found>) {
+        self.bytes += key.len();
+        self.watched.push(Watched::new(Bytes::copy_from_slice(key), found));
+    }
+
+    pub(super) fn spoil(&mut self) {
+        self.is_spoilt = true;
+    }
+
+    /// A change cannot look at the keys of another database.
+    pub(super) fn leave_database(&mut self) {
+        self.is_spoilt |= !self.watched.is_empty();
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Ends all watches, and returns them; `None` if a key counts as changed.
+    pub(super) fn take(&mut self) -> Option<Vec<Watched>> {
+        let Self { watched, is_spoilt, .. } = std::mem::take(self);
+        (!is_spoilt).then_some(watched)
     }
 }

@@ -1,8 +1,11 @@
 //! One node's Redis front, from the other end of a socket.
 
 mod bounds;
+mod changes;
 mod loading;
 mod noise;
+#[cfg(feature = "scripts")]
+mod scripts;
 mod strangers;
 mod tools;
 
@@ -27,7 +30,7 @@ fn what_is_set_is_got_in_either_language() {
     assert!(redis.ask("HELLO 3").starts_with("{server redis version 7.2.0 proto :3 id :"));
     assert_eq!(redis.ask("GET missing"), "nil");
     assert_eq!(redis.ask("MGET key missing"), "[value nil]");
-    assert_eq!(redis.ask("CONFIG GET databases"), "{databases 1}");
+    assert_eq!(redis.ask("CONFIG GET databases"), "{databases 16}");
 }
 
 #[test]

@@ -9,13 +9,15 @@ use peer_ring_core::failure::Failure;
 
 use super::{NextAction, QueuedRequest, Session};
 use crate::fronts::metrics::Outcome;
+use crate::redis::command::Name;
+use crate::redis::parse::Arguments;
+use crate::redis::times::integer;
+use crate::resp::UNKNOWN_AT;
 use crate::resp::acl::say_acl;
 use crate::resp::catalogue::say_command;
 use crate::resp::client::say_client;
-use crate::resp::command::{Name, UNKNOWN_AT};
 use crate::resp::hello::{HelloArgs, say_hello};
 use crate::resp::job::Job;
-use crate::resp::local;
 use crate::resp::node::SessionNode;
 use crate::resp::refusal::{RequestRefusal, unknown_command};
 use crate::resp::reply::{Protocol, Writer};
@@ -40,14 +42,18 @@ impl<N: SessionNode> Session<N> {
             },
             Name::Reset => {
                 self.protocol = Protocol::default();
-                self.transaction = Transaction::default();
+                self.transaction = None;
+                self.asking.watches.take();
+                self.asking.select(self.front.namespace.clone());
                 self.client.reset();
                 self.access.log_out();
-                self.say_now(name as usize, |writer| {
-                    writer.simple("RESET");
-                    Outcome::Done
-                });
+                self.say_status(name, "RESET");
             }
+            Name::Select => match self.select(&request) {
+                Ok(()) => self.say_status(name, "OK"),
+                Err(refusal) => self.refuse(name as usize, &refusal),
+            },
+            Name::Multi | Name::Exec | Name::Discard | Name::Unwatch => self.control(name),
             _ => self.say_local(name, &request),
         }
         if name == Name::Quit { NextAction::Close } else { NextAction::Go }
@@ -82,7 +88,18 @@ impl<N: SessionNode> Session<N> {
 
     /// Rejects a request, and aborts the open transaction, if any.
     pub(super) fn refuse(&mut self, command: usize, refusal: &RequestRefusal) {
-        self.transaction.abort();
+        self.transaction.iter_mut().for_each(Transaction::abort);
+        self.say_refusal(command, refusal);
+    }
+
+    pub(super) fn say_status(&mut self, name: Name, text: &str) {
+        self.say_now(name as usize, |writer| {
+            writer.simple(text);
+            Outcome::Done
+        });
+    }
+
+    pub(super) fn say_refusal(&mut self, command: usize, refusal: &RequestRefusal) {
         self.say_now(command, |writer| {
             writer.error(refusal.code(), refusal);
             Outcome::Refused
@@ -91,11 +108,20 @@ impl<N: SessionNode> Session<N> {
 
     /// Rejects an unknown command.
     pub(super) fn refuse_unknown(&mut self, request: &Request) {
-        self.transaction.abort();
+        self.transaction.iter_mut().for_each(Transaction::abort);
         self.say_now(UNKNOWN_AT, |writer| {
             writer.error_bytes("ERR", &unknown_command(request));
             Outcome::Refused
         });
+    }
+
+    fn select(&mut self, request: &Request) -> Result<(), RequestRefusal> {
+        let number =
+            u8::try_from(integer(request.word(1))?).or(Err(RequestRefusal::NoSuchDatabase))?;
+        self.asking
+            .select(self.front.namespace.database(number).ok_or(RequestRefusal::NoSuchDatabase)?);
+        self.client.set_database(number);
+        Ok(())
     }
 
     fn hello(&mut self, request: &Request) -> Result<(), RequestRefusal> {
@@ -122,26 +148,12 @@ impl<N: SessionNode> Session<N> {
 
     fn say_local(&mut self, name: Name, request: &Request) {
         let (front, client) = (Arc::clone(&self.front), Arc::clone(&self.client));
-        let (wall, mut transaction) = (self.wall, self.transaction);
         self.say_now(name as usize, |writer| {
             let said = match name {
-                Name::Ping => local::say_ping(request, writer),
-                Name::Select => local::say_select(request, writer),
                 Name::Config => say_config(request, &front, writer),
                 Name::Command => say_command(request, writer),
                 Name::Client => say_client(request, &client, &front, writer),
                 Name::Acl => say_acl(request, &client, &front, writer),
-                Name::Multi | Name::Exec | Name::Discard | Name::Watch | Name::Unwatch => {
-                    transaction.say(name, writer)
-                }
-                Name::Echo => {
-                    writer.bulk(request.get(1).unwrap_or_default());
-                    Ok(())
-                }
-                Name::Time => {
-                    local::say_time(wall, writer);
-                    Ok(())
-                }
                 // Only QUIT and an accepted AUTH remain.
                 _ => {
                     writer.simple("OK");
@@ -156,7 +168,6 @@ impl<N: SessionNode> Session<N> {
                 }
             }
         });
-        self.transaction = transaction;
     }
 
     /// Writes a local reply, in request order.

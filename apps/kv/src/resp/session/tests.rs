@@ -27,6 +27,7 @@ const NOW: u64 = 1_000_000;
 struct Fake {
     asked: Vec<(Tag, Action)>,
     partitions: Option<Partitions>,
+    has_old_wire: bool,
 }
 
 impl SessionNode for Fake {
@@ -41,6 +42,10 @@ impl SessionNode for Fake {
     fn partitions(&self) -> Option<Partitions> {
         self.partitions
     }
+
+    fn has_old_wire(&self) -> bool {
+        self.has_old_wire
+    }
 }
 
 /// A client and a store, both driven by the test.
@@ -54,6 +59,13 @@ impl World {
         Self::with(roomy(), RedisConfig::default(), Settings::default())
     }
 
+    /// In the others, a node is of an earlier release, and `EXPIRE` takes two steps.
+    fn with_changes() -> Self {
+        let mut world = Self::new();
+        world.session.asking.node.has_old_wire = false;
+        world
+    }
+
     fn with(limits: Limits, config: RedisConfig, settings: Settings) -> Self {
         let address = SocketAddr::from(([127, 0, 0, 1], 6379));
         let metrics = Arc::new(super::super::metrics());
@@ -62,7 +74,7 @@ impl World {
         let namespaces = crate::Namespaces::new([(namespace.clone(), settings)].into());
         let front = Front::new(&config, namespace, &namespaces, bounds, address, metrics);
         let client = front.clients.enter(address, address);
-        let node = Fake { asked: Vec::new(), partitions: Partitions::new(4) };
+        let node = Fake { asked: Vec::new(), partitions: Partitions::new(4), has_old_wire: true };
         Self { session: Session::new(Arc::new(front), client, node), waiting: None }
     }
 

@@ -35,7 +35,7 @@ fn an_answer_that_was_given_before_the_body_was_read_arrives() {
         ("/v1/kv/default/k", "", 413),
         ("/v1/kv/nowhere/k", "", 404),
         ("/v1/kv/default/k?x=1", "", 400),
-        ("/v1/kv/default/k", "if-match: \"a\"\r\n", 501),
+        ("/v1/kv/default/k", "if-unmodified-since: Wed, 21 Oct 2015 07:28:00 GMT\r\n", 501),
         ("/v1/kv/default/k", "sec-fetch-site: cross-site\r\n", 403),
         ("/nowhere", "", 404),
     ] {

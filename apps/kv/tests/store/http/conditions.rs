@@ -10,17 +10,17 @@ fn with(world: &World, method: &str, header: &str) -> Told {
 }
 
 #[test]
-fn a_write_under_a_condition_is_refused_and_nothing_is_written() {
+fn a_write_whose_condition_fails_writes_nothing() {
     let world = World::alone();
     ask(world.http[0], "PUT", "/v1/kv/default/k", b"old");
     for method in ["PUT", "DELETE"] {
-        for header in [
-            "if-match: \"a\"",
-            "If-None-Match: *",
-            "if-unmodified-since: Wed, 21 Oct 2015 07:28:00 GMT",
+        for (header, wanted) in [
+            ("if-match: \"a\"", (412, "condition_failed")),
+            ("If-None-Match: *", (412, "condition_failed")),
+            ("if-unmodified-since: Wed, 21 Oct 2015 07:28:00 GMT", (501, "conditional_write")),
         ] {
             let told = with(&world, method, header);
-            assert_eq!((told.status, &told.code()[..]), (501, "conditional_write"), "{header}");
+            assert_eq!((told.status, &told.code()[..]), wanted, "{header}");
             assert_eq!(told.json()["error"]["may_have_happened"], false);
         }
     }
@@ -42,4 +42,67 @@ fn a_value_that_the_client_holds_is_not_sent_again() {
     assert_eq!(with(&world, "GET", &format!("if-none-match: {etag}")).body, b"new");
     assert_eq!(with(&world, "GET", &format!("if-match: {etag}")).status, 412);
     assert_eq!(with(&world, "GET", "range: bytes=0-0").body, b"new");
+}
+
+#[test]
+fn a_tag_lets_one_write_through() {
+    let world = World::alone();
+    let created = with(&world, "PUT", "if-none-match: *");
+    let if_match = |told: &Told| format!("if-match: {}", told.header("etag").unwrap());
+    assert_eq!(if_match(&created), if_match(&get(world.http[0], "/v1/kv/default/k")));
+    let replaced = with(&world, "PUT", &if_match(&created));
+    assert_eq!([replaced.status, with(&world, "PUT", &if_match(&created)).status], [204, 412]);
+    let plain = ask(world.http[0], "PUT", "/v1/kv/default/k", b"new");
+    assert_eq!(
+        [replaced, plain].map(|it| with(&world, "DELETE", &if_match(&it)).status),
+        [412, 204]
+    );
+    assert_eq!(with(&world, "PUT", "if-match: *").status, 412);
+}
+
+#[test]
+fn named_functions_change_a_value() {
+    let world = World::alone();
+    for (query, body, status, wanted) in [
+        ("increment", "", 200, "1"),
+        ("increment&by=-5", "", 200, "-4"),
+        ("set-if-absent", "x", 412, "condition_failed"),
+        ("append", "x", 200, "-4x"),
+        ("increment", "", 409, "not_an_integer"),
+        ("swap", "9223372036854775807", 200, "-4x"),
+        ("increment", "", 409, "overflow"),
+        ("set", "me", 200, "me"),
+        ("expire-if-equal&ttl=1h", "you", 412, "condition_failed"),
+        ("expire-if-equal&ttl=1h", "me", 200, "me"),
+        ("delete-if-equal", "you", 412, "condition_failed"),
+        ("delete-if-equal", "me", 204, ""),
+        ("expire&ttl=1h", "", 412, "condition_failed"),
+        ("set-if-absent", "x", 200, "x"),
+        ("take", "", 200, "x"),
+        ("take", "", 204, ""),
+        ("increment", "5", 400, "bad_parameter"),
+        ("nothing", "", 400, "bad_parameter"),
+    ] {
+        let path = format!("/v1/kv/default/a/b/change?fn={query}");
+        let told = ask(world.http[0], "POST", &path, body.as_bytes());
+        let said =
+            if told.status < 300 { told.body.escape_ascii().to_string() } else { told.code() };
+        assert_eq!((told.status, &said[..]), (status, wanted), "{query}");
+    }
+}
+
+#[test]
+fn a_change_with_a_request_id_happens_once_at_whichever_node() {
+    let world = World::start(3, crate::world::fronts());
+    let add = |node: usize, by: u8, id: &str| {
+        let line = format!("POST /v1/kv/default/n/change?fn=increment&by={by} HTTP/1.1");
+        let head =
+            format!("{line}\r\nhost: x\r\nconnection: close\r\nidempotency-key: {id}\r\n\r\n");
+        send(world.http[node], head.as_bytes())
+    };
+    let sums = [(0, "a"), (1, "b"), (2, "a")].map(|(node, id)| add(node, 1, id).body);
+    assert_eq!(sums, [b"1", b"2", b"1"]);
+    assert_eq!(add(0, 2, "a").code(), "id_reused");
+    assert_eq!(get(world.http[0], "/v1/kv/default/n").body, b"2");
+    assert_eq!(get(world.http[0], "/v1/kv/default").json()["keys"], serde_json::json!(["n"]));
 }

@@ -58,7 +58,7 @@ impl Redis {
         let line = line.strip_suffix("\r\n").ok_or(io::ErrorKind::UnexpectedEof)?.to_owned();
         let (kind, rest) = line.split_at(1);
         match (kind, rest) {
-            ("$", "-1") | ("_", "") => Ok("nil".to_owned()),
+            ("$" | "*", "-1") | ("_", "") => Ok("nil".to_owned()),
             ("+" | "-" | ":", _) => Ok(line),
             ("$" | "=", length) => {
                 let mut bytes = vec![0; length.parse::<usize>().unwrap() + 2];

@@ -35,7 +35,7 @@ impl Store {
                 }
                 false
             }
-            Action::Keys { .. } | Action::Count { .. } | Action::Clear { .. } => false,
+            _ => unreachable!("no line asks for {action:?}"),
         };
         Some(done(existed))
     }

@@ -145,7 +145,8 @@ fn play(action: &Action) -> StoreResult {
         Action::Put { .. } | Action::Touch { .. } => done(false),
         Action::Keys { .. } => Ok(Reply::Keys(crate::page::Page::default())),
         Action::Count { .. } => Ok(Reply::Count(1)),
-        Action::Clear { .. } => Ok(Reply::Count(0)),
+        Action::Clear { .. } | Action::ClearAll { .. } => Ok(Reply::Count(0)),
+        Action::Change { .. } | Action::Redis(_) => unreachable!("no line makes a change"),
     }
 }
 

@@ -1,68 +1,96 @@
-//! Nothing runs between `MULTI` and `EXEC`, and the client receives errors.
+//! What a transaction sends to the store, and when. What its commands do is compared with Redis in
+//! `tests/store`.
 
 use super::*;
+use crate::redis::Value;
 
-/// The reply to every command in a transaction.
-const REFUSED: &str = "-ERR nothing between MULTI and EXEC is run: this store has no \
-     transactions yet; send the commands without MULTI ";
 const ABORTED: &str = "-EXECABORT Transaction discarded because of previous errors. ";
 
+fn ran(replies: &[i64]) -> StoreResult {
+    Ok(Reply::Redis(Some(replies.iter().copied().map(Value::Integer).collect())))
+}
+
+/// For each program in flight, how many commands it has and how many keys it watches.
+fn programs(world: &mut World) -> Vec<(usize, usize)> {
+    let sizes = |action| match action {
+        Action::Redis(program) => (program.ops.len(), program.watched.len()),
+        other => panic!("{other:?}"),
+    };
+    world.asked().into_iter().map(sizes).collect()
+}
+
 #[test]
-fn nothing_runs_between_multi_and_exec() {
-    let config = RedisConfig { allow_flush: true, ..RedisConfig::default() };
-    let mut world = World::with(roomy(), config, Settings::default());
-    world.types("MULTI");
-    let lines = ["SET a 1", "GET a", "FLUSHALL", "PING", "INFO", "HELLO 3", "UNWATCH", "SELECT 0"];
-    for line in lines {
-        world.types(line);
-    }
-    world.types("EXEC");
+fn the_commands_of_one_tag_are_sent_at_exec_as_one_change() {
+    let mut world = World::with_changes();
+    world.types("MULTI").types("INCR {a}x").types("EXPIRE {a}y 5");
     assert!(world.asked().is_empty());
-    assert_eq!(world.told(), format!("+OK {}{ABORTED}", REFUSED.repeat(lines.len())));
-    world.types("SET a 1").answers(0, done(false));
-    assert_eq!(world.told(), "+OK ");
+    assert_eq!(programs(world.types("EXEC")), [(2, 0)]);
+    assert_eq!(world.answers(0, ran(&[7, 1])).told(), "+OK +QUEUED +QUEUED *2 :7 :1 ");
 }
 
 #[test]
-fn discard_reset_and_exec_end_a_transaction() {
-    for (end, told) in [("DISCARD", "+OK "), ("RESET", "+RESET "), ("EXEC", ABORTED)] {
-        let mut world = World::new();
-        world.types("MULTI").types("DEL a").types(end).types("DEL a");
-        assert_eq!(world.told(), format!("+OK {REFUSED}{told}"));
-        assert_eq!(world.asked().len(), 1, "{end}");
+fn several_tags_run_one_after_the_other_and_a_failure_says_how_far() {
+    let mut world = World::with_changes();
+    world.types("MULTI").types("INCR a").types("DEL a b").types("INCR c").told();
+    assert_eq!(programs(world.types("EXEC").types("GET z")), [(2, 0)]);
+    assert_eq!(programs(world.answers(0, ran(&[1, 1]))), [(1, 0)]);
+    assert_eq!(world.answers(0, ran(&[0])).asked().len(), 2, "the GET follows the last part");
+    let told = world.answers(0, Err(not_met())).told();
+    assert!(
+        told.starts_with("-NOQUORUM") && told.ends_with("first 2 of 3 commands have run "),
+        "{told}"
+    );
+}
+
+#[test]
+fn discard_and_reset_end_a_transaction() {
+    for (end, told) in [("DISCARD", "+OK "), ("RESET", "+RESET ")] {
+        let mut world = World::with_changes();
+        world.types("MULTI").types("INCR a").types(end).types("DEL a");
+        assert_eq!(world.told(), format!("+OK +QUEUED {told}"));
+        assert_eq!(world.asked(), [Action::Delete { key: "a".into() }], "{end}");
     }
 }
 
 #[test]
-fn a_command_that_cannot_be_aborts_a_transaction_too() {
-    for line in ["NOPE", "GET", "MULTI x"] {
-        let mut world = World::new();
-        world.types("MULTI").types(line).types("EXEC");
-        assert!(world.told().ends_with(ABORTED), "{line}");
+fn a_command_that_cannot_be_queued_aborts_a_transaction() {
+    let large = format!("SET a {}", "v".repeat(1_001));
+    for line in ["NOPE", "GET", "MULTI x", "FLUSHALL", "SELECT 1", "HELLO 3", &large] {
+        let mut world = World::with_changes();
+        world.types("MULTI").types("INCR a").types(line).types("INCR a").types("EXEC");
+        assert!(world.told().ends_with(ABORTED) && world.asked().is_empty(), "{line}");
     }
 }
 
 #[test]
 fn a_transaction_of_nothing_succeeds() {
-    let mut world = World::new();
+    let mut world = World::with_changes();
     world.types("MULTI").types("EXEC");
     assert_eq!(world.told(), "+OK *0 ");
 }
 
 #[test]
-fn what_was_asked_before_a_transaction_is_answered_before_it() {
-    let mut world = World::new();
-    world.types("GET a").types("MULTI").types("SET a 1").types("EXEC").types("GET a");
-    assert_eq!((world.asked().len(), &world.told()[..]), (2, ""));
-    world.answers(0, found("A")).answers(0, found("A"));
-    assert_eq!(world.told(), format!("$1 A +OK {REFUSED}{ABORTED}$1 A "));
+fn exec_waits_for_what_was_asked_before_and_holds_up_its_own_keys() {
+    let mut world = World::with_changes();
+    world.types("WATCH a").types("MULTI").types("INCR a").types("EXEC");
+    assert_eq!(world.asked(), [Action::Get { key: "a".into() }]);
+    assert_eq!(programs(world.answers(0, found("1")).types("GET a")), [(1, 1)]);
+    world.answers(0, Ok(Reply::Redis(None))).answers(0, found("A"));
+    assert_eq!(world.told(), "+OK +OK +QUEUED *-1 $1 A ");
+    assert!(world.session.asking.flow.is_empty());
 }
 
 #[test]
-fn no_transaction_claims_that_a_watched_key_has_not_changed() {
-    let mut world = World::new();
-    world.types("WATCH a").types("GET a").answers(0, nothing()).types("MULTI").types("EXEC");
-    assert_eq!(world.told(), format!("+OK $-1 +OK {ABORTED}"));
-    world.types("WATCH a").types("UNWATCH").types("MULTI").types("EXEC");
-    assert_eq!(world.told(), "+OK +OK +OK *0 ");
+fn no_transaction_runs_unless_its_watched_keys_can_be_checked() {
+    let after = |watch: StoreResult, lines: &[&str]| {
+        let mut world = World::with_changes();
+        world.types("WATCH a").answers(0, watch).told();
+        lines.iter().for_each(|line| _ = world.types(line));
+        assert!(world.types("EXEC").asked().is_empty());
+        world.told()
+    };
+    assert_eq!(after(Err(not_met()), &["MULTI", "INCR a"]), "+OK +QUEUED *-1 ");
+    assert_eq!(after(nothing(), &["SELECT 1", "MULTI", "INCR a"]), "+OK +OK +QUEUED *-1 ");
+    assert!(after(nothing(), &["MULTI", "INCR b"]).contains("-CROSSSLOT"));
+    assert_eq!(after(nothing(), &["UNWATCH", "MULTI"]), "+OK +OK *0 ");
 }

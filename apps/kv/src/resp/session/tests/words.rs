@@ -50,24 +50,18 @@ fn a_key_or_value_beyond_the_limits_is_refused_and_the_connection_lives() {
 }
 
 #[test]
-fn what_depends_on_the_value_is_refused_clearly() {
-    for (line, option) in [
-        ("SET k v NX", "SET with NX"),
-        ("SET k v XX EX 5", "SET with XX"),
-        ("SET k v GET", "SET with GET"),
-        ("EXPIRE k 5 NX", "EXPIRE with NX"),
-        ("PEXPIREAT k 5 GT", "EXPIRE with GT"),
-    ] {
-        let said = told(line);
-        assert!(said.starts_with(&format!("-ERR {option} is not supported: ")), "{line}: {said}");
+fn what_depends_on_the_value_says_why_an_older_node_holds_it_back() {
+    for line in ["SET k v NX", "SET k v XX EX 5", "SET k v GET", "EXPIRE k 5 NX", "INCR k"] {
+        let said = World::new().types(line).answers(0, Err(Failure::OldWire)).told();
+        assert!(said.starts_with("-OLDWIRE ") && said.contains("links.wire_max"), "{line}: {said}");
     }
 }
 
 #[test]
 fn an_unknown_command_is_told_with_its_arguments() {
     assert_eq!(
-        told("INCR a"),
-        "-ERR unknown command \\'INCR\\', with args beginning with: \\'a\\'"
+        told("LPOP a"),
+        "-ERR unknown command \\'LPOP\\', with args beginning with: \\'a\\'"
     );
     let long = "x".repeat(200);
     let said = told(&format!("{long} {long} b"));
@@ -115,14 +109,14 @@ fn the_user_default_needs_no_password_and_may_give_any() {
 fn tools_learn_what_they_ask_before_they_start() {
     assert_eq!(told("CONFIG GET save"), "*2 $4 save $0");
     assert_eq!(told("CONFIG GET appendonly"), "*2 $10 appendonly $2 no");
-    assert_eq!(told("CONFIG GET SAVE data*"), "*4 $9 databases $1 1 $4 SAVE $0");
+    assert_eq!(told("CONFIG GET SAVE data*"), "*4 $9 databases $2 16 $4 SAVE $0");
     assert_eq!(told("CONFIG GET nothing"), "*0");
     assert_eq!(told("COMMAND INFO nope"), "*1 $-1");
     assert!(
         told("COMMAND INFO set").starts_with("*1 *10 $3 set :-3 *2 +write +denyoom :1 :1 :1 *3")
     );
     assert!(told("COMMAND DOCS get").starts_with("*2 $3 get *6 $7 summary $14 Reads a value."));
-    assert_eq!(told("COMMAND COUNT"), format!(":{}", super::super::super::command::ALL.len()));
+    assert_eq!(told("COMMAND COUNT"), format!(":{}", crate::redis::command::ALL.len()));
 }
 
 #[test]

@@ -1,0 +1,14 @@
+//! Classes of commands.
+
+/// The kind of work that a command causes in the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Class {
+    /// It reads one or more keys.
+    Read,
+    /// It writes one or more keys.
+    Write,
+    /// It covers all keys.
+    Sweep,
+    /// It never leaves the front.
+    Local,
+}

@@ -1,0 +1,99 @@
+//! The errors of commands on keys, in Redis's wording.
+
+use bytes::Bytes;
+use thiserror::Error;
+
+use crate::change::{TooLarge, Unmet};
+use crate::redis::Value;
+
+/// Why a command on keys fails.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+pub(crate) enum CommandError {
+    #[error("wrong number of arguments for '{0}' command")]
+    WrongArity(&'static str),
+    #[error("unknown subcommand '{given}'. Try {command} HELP.")]
+    UnknownSubcommand { command: &'static str, given: String },
+    #[error("syntax error")]
+    Syntax,
+    #[error("value is not an integer or out of range")]
+    NotAnInteger,
+    #[error("value is not a valid float")]
+    NotAFloat,
+    #[error("increment would produce NaN or Infinity")]
+    NotFinite,
+    #[error("increment or decrement would overflow")]
+    Overflow,
+    #[error("decrement would overflow")]
+    DecrementOverflow,
+    #[error("invalid expire time in '{0}' command")]
+    InvalidExpireTime(&'static str),
+    #[error("Unsupported option {0}")]
+    UnsupportedOption(String),
+    #[error("NX and XX, GT or LT options at the same time are not compatible")]
+    NxAndOthers,
+    #[error("GT and LT options at the same time are not compatible")]
+    GtAndLt,
+    #[error("offset is out of range")]
+    Offset,
+    #[error("bit offset is not an integer or out of range")]
+    BitOffset,
+    #[error("bit is not an integer or out of range")]
+    Bit,
+    #[error("no such key")]
+    NoSuchKey,
+    #[error("source and destination objects are the same")]
+    SameObject,
+    #[error("Copying to another database is not allowed in cluster mode")]
+    OtherDatabase,
+    #[error("{0} is not supported: the store does not track the use of keys")]
+    Untracked(&'static str),
+    #[error("Keys in request don't hash to the same slot")]
+    CrossSlot,
+    #[error("a script may use only keys with the hash tag of those in KEYS")]
+    #[cfg(feature = "scripts")]
+    ForeignKey,
+    #[error("Number of keys can't be greater than number of args")]
+    TooManyKeys,
+    #[error("Number of keys can't be negative")]
+    NegativeKeys,
+    #[error("No matching script. Please use EVAL.")]
+    NoScript,
+    #[error("this build has no scripts: it lacks the cargo feature `scripts`")]
+    #[cfg(not(feature = "scripts"))]
+    NoLua,
+    #[error("the replies of one transaction or script have at most {0} bytes")]
+    ReplyTooLarge(u64),
+    #[error(transparent)]
+    TooLarge(#[from] TooLarge),
+}
+
+impl CommandError {
+    /// The first word of the error, which programs read.
+    pub fn code(&self) -> &'static str {
+        match self {
+            Self::CrossSlot => "CROSSSLOT",
+            #[cfg(feature = "scripts")]
+            Self::ForeignKey => "CROSSSLOT",
+            Self::NoScript => "NOSCRIPT",
+            Self::TooLarge(_) | Self::ReplyTooLarge(_) => "TOOLARGE",
+            _ => "ERR",
+        }
+    }
+}
+
+impl From<Unmet> for CommandError {
+    fn from(unmet: Unmet) -> Self {
+        match unmet {
+            Unmet::NotAnInteger => Self::NotAnInteger,
+            Unmet::Overflow => Self::Overflow,
+            Unmet::TooLarge(too_large) => Self::TooLarge(too_large),
+            Unmet::Condition | Unmet::IdReused => unreachable!("an edit has neither"),
+        }
+    }
+}
+
+impl From<CommandError> for Value {
+    fn from(error: CommandError) -> Self {
+        Self::Error(Bytes::from(format!("{} {error}", error.code())))
+    }
+}

@@ -1,0 +1,257 @@
+//! Parsed commands, and their replies.
+
+use bytes::Bytes;
+use peer_ring_core::key::Key;
+use serde::{Deserialize, Serialize};
+
+use crate::app::{Expiry, Found};
+use crate::change::{Sizes, Tag, TooLarge};
+use crate::long_key;
+use crate::redis::{CommandError, Query};
+
+/// The most that a command or a key adds to the encoding of a program.
+const ENTRY_BYTES: usize = 48;
+/// What the entries of a small program may take beyond the limit.
+const SLACK_BYTES: usize = 4 * 1024;
+
+/// Redis commands on keys with one hash tag, which run as one change.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Program {
+    /// The position of all its keys.
+    pub(crate) position: u64,
+    /// If any of these keys has changed, nothing runs.
+    pub(crate) watched: Vec<Watched>,
+    pub(crate) ops: Vec<Op>,
+    pub(crate) sizes: Sizes,
+    /// The time to live of a new key for which a command names none.
+    pub(crate) ttl_ms: Option<u64>,
+}
+
+/// A key, and its state when `WATCH` read it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Watched {
+    pub key: Bytes,
+    pub state: Option<(Tag, Option<Expiry>)>,
+}
+
+/// A parsed command.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Op {
+    /// A command on one key.
+    Key(Bytes, KeyOp),
+    /// `MGET`.
+    Values(Vec<Bytes>),
+    /// `EXISTS` and `TOUCH`.
+    Count(Vec<Bytes>),
+    /// `DEL` and `UNLINK`.
+    Delete(Vec<Bytes>),
+    /// `MSET` and `MSETNX`.
+    SetAll { pairs: Vec<(Bytes, Bytes)>, only_new: bool },
+    /// `RENAME` and `RENAMENX`.
+    Rename { from: Bytes, to: Bytes, only_new: bool },
+    /// `COPY`.
+    Copy { from: Bytes, to: Bytes, only_new: bool },
+    /// `EVAL` and its variants.
+    Eval(Box<Call>),
+    /// A command whose reply is known without any key.
+    Say(Value),
+}
+
+/// A command on one key.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum KeyOp {
+    Read(Query),
+    Set(SetOp),
+    /// `SETNX`.
+    SetNew(Bytes),
+    Increment(i64),
+    /// `INCRBYFLOAT`, with the text of the increment.
+    IncrementFloat(Bytes),
+    Append(Bytes),
+    SetRange {
+        offset: u64,
+        bytes: Bytes,
+    },
+    SetBit {
+        offset: u64,
+        is_set: bool,
+    },
+    /// `EXPIRE` and its variants. `time` is a Unix time in milliseconds, and may be past.
+    Expire {
+        time: i64,
+        only: ExpireIf,
+    },
+    Persist,
+    /// `GETEX` with an option: the new expiry time, if any.
+    GetAndExpire(Option<Expiry>),
+    GetAndDelete,
+}
+
+/// `SET` and its variants.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SetOp {
+    pub value: Bytes,
+    /// `None` for the namespace's default.
+    pub expires: Option<Expiry>,
+    pub keeps_ttl: bool,
+    /// Whether the key must exist, or must not.
+    pub must_exist: Option<bool>,
+    /// Whether the reply is the old value.
+    pub gets: bool,
+}
+
+/// The options of `EXPIRE`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ExpireIf {
+    pub nx: bool,
+    pub xx: bool,
+    pub gt: bool,
+    pub lt: bool,
+}
+
+/// A script with its arguments.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Call {
+    pub source: Bytes,
+    pub keys: Vec<Bytes>,
+    pub arguments: Vec<Bytes>,
+    pub may_write: bool,
+}
+
+/// A reply in Redis's types.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Value {
+    /// No value.
+    Null,
+    /// A number.
+    Integer(i64),
+    /// Any bytes.
+    Bulk(Bytes),
+    /// One line, such as `OK`.
+    Status(Bytes),
+    /// One line that begins with a code.
+    Error(Bytes),
+    /// Several replies.
+    Array(Vec<Value>),
+}
+
+impl Program {
+    /// The position of its keys.
+    pub(crate) fn key(&self) -> Key {
+        Key::at(self.position)
+    }
+
+    /// The keys that it names.
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &Bytes> {
+        self.ops.iter().flat_map(Op::keys).chain(self.watched.iter().map(|it| &it.key))
+    }
+
+    /// Whether its replies may be large.
+    pub(crate) fn shows_values(&self) -> bool {
+        self.ops.iter().any(|op| match op {
+            Op::Key(_, KeyOp::Set(set)) => set.gets,
+            Op::Key(_, op) => {
+                matches!(op, KeyOp::Read(_) | KeyOp::GetAndExpire(_) | KeyOp::GetAndDelete)
+            }
+            _ => matches!(op, Op::Values(_) | Op::Eval(_) | Op::Say(_)),
+        })
+    }
+
+    /// Checks that it fits into a message: it may be about as large as one key and one value.
+    pub(crate) fn check_size(&self) -> Result<(), TooLarge> {
+        let bytes_max = u64::from(self.sizes.key_bytes_max) + u64::from(self.sizes.value_bytes_max);
+        let keys: usize = self.keys().map(|key| key.len() + ENTRY_BYTES).sum();
+        let bytes = self.value_bytes() + keys + self.ops.len() * ENTRY_BYTES;
+        let fits = bytes.saturating_sub(SLACK_BYTES) as u64 <= bytes_max;
+        if fits { Ok(()) } else { Err(TooLarge::Change(bytes_max)) }
+    }
+
+    /// The bytes of the values in it.
+    pub(crate) fn value_bytes(&self) -> usize {
+        let bytes = |op: &Op| match op {
+            Op::Key(_, KeyOp::IncrementFloat(value)) => value.len(),
+            Op::Say(value) => value.bytes(),
+            Op::Key(
+                _,
+                KeyOp::Set(SetOp { value, .. }) | KeyOp::SetNew(value) | KeyOp::Append(value),
+            )
+            | Op::Key(_, KeyOp::SetRange { bytes: value, .. }) => value.len(),
+            Op::SetAll { pairs, .. } => pairs.iter().map(|(_, value)| value.len()).sum(),
+            Op::Eval(call) => {
+                call.source.len() + call.arguments.iter().map(|it| it.len() + 4).sum::<usize>()
+            }
+            _ => 0,
+        };
+        self.ops.iter().map(bytes).sum()
+    }
+}
+
+impl Watched {
+    pub fn new(key: Bytes, found: Option<&Found>) -> Self {
+        Self { key, state: found.map(|found| (found.tag(), found.expires)) }
+    }
+}
+
+impl Op {
+    /// The keys that it names.
+    pub fn keys(&self) -> impl Iterator<Item = &Bytes> {
+        let (mut two, mut list, mut pairs) = ([None; 2], &[][..], &[][..]);
+        match self {
+            Self::Key(key, _) => two = [Some(key), None],
+            Self::Rename { from, to, .. } | Self::Copy { from, to, .. } => {
+                two = [Some(from), Some(to)]
+            }
+            Self::Values(keys) | Self::Count(keys) | Self::Delete(keys) => list = keys,
+            Self::Eval(call) => list = &call.keys,
+            Self::SetAll { pairs: all, .. } => pairs = all,
+            Self::Say(_) => {}
+        }
+        two.into_iter().flatten().chain(list).chain(pairs.iter().map(|(key, _)| key))
+    }
+
+    /// Whether it may write.
+    pub fn writes(&self) -> bool {
+        match self {
+            Self::Key(_, KeyOp::Read(_)) | Self::Values(_) | Self::Count(_) | Self::Say(_) => false,
+            Self::Eval(call) => call.may_write,
+            _ => true,
+        }
+    }
+}
+
+/// The position that all `keys` share; `None` if there are no keys.
+///
+/// # Errors
+/// [`CommandError::CrossSlot`] if they have several hash tags.
+pub(crate) fn position<'a>(
+    keys: impl Iterator<Item = &'a Bytes>,
+) -> Result<Option<u64>, CommandError> {
+    let mut positions = keys.map(|key| long_key::position(key).position());
+    let first = positions.next();
+    if positions.all(|other| Some(other) == first) {
+        Ok(first)
+    } else {
+        Err(CommandError::CrossSlot)
+    }
+}
+
+impl Value {
+    pub(crate) const OK: Self = Self::Status(Bytes::from_static(b"OK"));
+
+    pub(crate) fn of(found: Option<Found>) -> Self {
+        found.map_or(Self::Null, |found| Self::Bulk(found.value))
+    }
+
+    pub(crate) fn count(count: usize) -> Self {
+        Self::Integer(i64::try_from(count).unwrap_or(i64::MAX))
+    }
+
+    /// The bytes of the strings in it.
+    pub(crate) fn bytes(&self) -> usize {
+        match self {
+            Self::Null | Self::Integer(_) => 0,
+            Self::Bulk(bytes) | Self::Status(bytes) | Self::Error(bytes) => bytes.len(),
+            Self::Array(values) => values.iter().map(Self::bytes).sum(),
+        }
+    }
+}

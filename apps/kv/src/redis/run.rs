@@ -1,0 +1,236 @@
+//! Runs parsed commands on the keys of one partition.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::app::{Expiry, Found};
+use crate::change::Edit;
+use crate::keyspace::Keyspace;
+use crate::redis::op::{ExpireIf, Program};
+use crate::redis::{Call, CommandError, KeyOp, Op, SetOp, Value, Watched, float, query};
+
+/// Runs the commands of one program.
+pub(crate) struct Runner<'k, 'a, 'r> {
+    pub keys: &'k mut Keyspace<'a, 'r>,
+    /// The position of all keys that may be used.
+    pub position: u64,
+    /// The expiry time of a new key for which a command names none.
+    fresh: Option<Expiry>,
+}
+
+impl Program {
+    /// Runs all commands, and returns their replies; `None` if a watched key has changed.
+    ///
+    /// As in Redis, a command that fails does not undo the others.
+    pub(crate) fn run(self, keys: &mut Keyspace<'_, '_>) -> Option<Vec<Value>> {
+        let is_same =
+            |it: &Watched| *it == Watched::new(it.key.clone(), keys.get(&it.key).as_ref());
+        if !self.watched.iter().all(is_same) {
+            return None;
+        }
+        let after = |ms| Expiry(keys.records.wall().after(Duration::from_millis(ms)).0);
+        let (fresh, position) = (self.ttl_ms.map(after), self.position);
+        let mut runner = Runner { keys, position, fresh };
+        // All replies travel in one message.
+        let mut room = 2 * self.sizes.value_bytes_max as usize;
+        let run = |op| {
+            let reply = runner.run(op, room).unwrap_or_else(Value::from);
+            room = room.saturating_sub(reply.bytes());
+            reply
+        };
+        Some(self.ops.into_iter().map(run).collect())
+    }
+}
+
+impl Runner<'_, '_, '_> {
+    /// Runs one command, whose reply may have `room` bytes.
+    pub fn run(&mut self, op: Op, room: usize) -> Result<Value, CommandError> {
+        let too_large = CommandError::ReplyTooLarge(2 * u64::from(self.keys.sizes.value_bytes_max));
+        let reply = match op {
+            Op::Key(key, op) => self.on_key(&key, op)?,
+            Op::Values(keys) => {
+                let (mut values, mut left) = (Vec::new(), room);
+                for key in keys {
+                    let value = Value::of(self.keys.get(&key));
+                    left = left.checked_sub(value.bytes()).ok_or(too_large.clone())?;
+                    values.push(value);
+                }
+                Value::Array(values)
+            }
+            Op::Count(keys) => Value::count(keys.iter().filter(|key| self.exists(key)).count()),
+            Op::Delete(keys) => {
+                let mut count = 0;
+                for key in keys {
+                    count += usize::from(self.take(&key)?.is_some());
+                }
+                Value::count(count)
+            }
+            Op::SetAll { pairs, only_new } => self.set_all(pairs, only_new)?,
+            Op::Rename { from, to, only_new } => self.rename(&from, &to, only_new)?,
+            Op::Copy { from, to, only_new } => match self.keys.get(&from) {
+                Some(found) if !(only_new && self.exists(&to)) => {
+                    self.keys.put(&to, found.value, found.expires)?;
+                    Value::Integer(1)
+                }
+                Some(_) | None => Value::Integer(0),
+            },
+            Op::Eval(call) => self.eval(&call),
+            Op::Say(value) => value,
+        };
+        if reply.bytes() > room { Err(too_large) } else { Ok(reply) }
+    }
+
+    #[cfg(feature = "scripts")]
+    fn eval(&mut self, call: &Call) -> Value {
+        crate::redis::script::run(self, call)
+    }
+
+    #[cfg(not(feature = "scripts"))]
+    #[expect(clippy::unused_self, reason = "with the feature, it runs the script")]
+    fn eval(&mut self, _: &Call) -> Value {
+        CommandError::NoLua.into()
+    }
+
+    fn on_key(&mut self, key: &[u8], op: KeyOp) -> Result<Value, CommandError> {
+        let (found, fresh) = (self.keys.get(key), self.fresh);
+        // These commands keep the expiry time of the value that they replace.
+        let expires = found.as_ref().map_or(fresh, |found| found.expires);
+        let value = found.as_ref().map(|found| &found.value[..]);
+        Ok(match op {
+            KeyOp::Read(query) => query.answer(found.as_ref(), self.keys.records.wall()),
+            KeyOp::Set(set) => self.set(key, set, found)?,
+            KeyOp::SetNew(_) if found.is_some() => Value::Integer(0),
+            KeyOp::SetNew(value) => self.keys.put(key, value, fresh).map(|()| Value::Integer(1))?,
+            KeyOp::Increment(by) => {
+                let before = value.map_or(Ok(0), super::times::integer)?;
+                Edit::Increment { by, expires }.make(self.keys, key, found)?;
+                Value::Integer(before + by)
+            }
+            KeyOp::IncrementFloat(by) => {
+                let sum = Bytes::from(float::sum(value.unwrap_or(b"0"), &by)?);
+                self.keys.put(key, sum.clone(), expires)?;
+                Value::Bulk(sum)
+            }
+            KeyOp::Append(suffix) => {
+                let length = value.unwrap_or_default().len() + suffix.len();
+                Edit::Append { suffix, expires }.make(self.keys, key, found)?;
+                Value::count(length)
+            }
+            KeyOp::SetRange { bytes, .. } if bytes.is_empty() => {
+                Value::count(value.unwrap_or_default().len())
+            }
+            KeyOp::SetRange { offset, bytes } => {
+                let (mut whole, at) = self.padded(value, offset, bytes.len())?;
+                whole[at..at + bytes.len()].copy_from_slice(&bytes);
+                let length = whole.len();
+                self.keys.put(key, whole.into(), expires).map(|()| Value::count(length))?
+            }
+            KeyOp::SetBit { offset, is_set } => {
+                let (mut whole, at) = self.padded(value, offset / 8, 1)?;
+                let (was_set, mask) = (query::bit(&whole, offset), 0x80 >> (offset % 8));
+                whole[at] = if is_set { whole[at] | mask } else { whole[at] & !mask };
+                self.keys
+                    .put(key, whole.into(), expires)
+                    .map(|()| Value::Integer(was_set.into()))?
+            }
+            KeyOp::Expire { time, only } => {
+                let at = Some(Expiry(u64::try_from(time).unwrap_or(0)));
+                self.expire(key, found.filter(|found| only.allows(found.expires, time)), at)?
+            }
+            KeyOp::Persist => self.expire(key, found.filter(|it| it.expires.is_some()), None)?,
+            KeyOp::GetAndExpire(at) => {
+                self.expire(key, found.clone().filter(|found| found.expires != at), at)?;
+                Value::of(found)
+            }
+            KeyOp::GetAndDelete => Value::of(self.take(key)?),
+        })
+    }
+
+    fn set(&mut self, key: &[u8], set: SetOp, found: Option<Found>) -> Result<Value, CommandError> {
+        let is_allowed = set.must_exist.is_none_or(|must| must == found.is_some());
+        if is_allowed {
+            let kept = found.as_ref().filter(|_| set.keeps_ttl).map(|found| found.expires);
+            self.keys.put(key, set.value, kept.unwrap_or(set.expires.or(self.fresh)))?;
+        }
+        Ok(match (set.gets, is_allowed) {
+            (true, _) => Value::of(found),
+            (false, true) => Value::OK,
+            (false, false) => Value::Null,
+        })
+    }
+
+    fn set_all(
+        &mut self,
+        pairs: Vec<(Bytes, Bytes)>,
+        only_new: bool,
+    ) -> Result<Value, CommandError> {
+        if only_new && pairs.iter().any(|(key, _)| self.exists(key)) {
+            return Ok(Value::Integer(0));
+        }
+        self.keys.check_all(pairs.iter().map(|(key, value)| key.len() + value.len()))?;
+        for (key, value) in pairs {
+            self.keys.put(&key, value, self.fresh)?;
+        }
+        Ok(if only_new { Value::Integer(1) } else { Value::OK })
+    }
+
+    fn rename(&mut self, from: &[u8], to: &[u8], only_new: bool) -> Result<Value, CommandError> {
+        let found = self.keys.get(from).ok_or(CommandError::NoSuchKey)?;
+        if only_new && self.exists(to) {
+            return Ok(Value::Integer(0));
+        }
+        if from != to {
+            self.keys.check_all([from.len(), to.len() + found.value.len()].into_iter())?;
+            self.keys.put(to, found.value, found.expires)?;
+            self.keys.delete(from)?;
+        }
+        Ok(if only_new { Value::Integer(1) } else { Value::OK })
+    }
+
+    fn expire(
+        &mut self,
+        key: &[u8],
+        found: Option<Found>,
+        at: Option<Expiry>,
+    ) -> Result<Value, CommandError> {
+        let is_done = found.is_some();
+        Edit::Expire(at).make(self.keys, key, found)?;
+        Ok(Value::Integer(is_done.into()))
+    }
+
+    fn exists(&mut self, key: &[u8]) -> bool {
+        self.keys.get(key).is_some()
+    }
+
+    fn take(&mut self, key: &[u8]) -> Result<Option<Found>, CommandError> {
+        let found = self.keys.get(key);
+        Edit::Delete.make(self.keys, key, found.clone())?;
+        Ok(found)
+    }
+
+    /// `value`, padded with zeros to hold `length` bytes at `offset`, and that offset as an index.
+    fn padded(
+        &self,
+        value: Option<&[u8]>,
+        offset: u64,
+        length: usize,
+    ) -> Result<(Vec<u8>, usize), CommandError> {
+        let at = usize::try_from(offset).unwrap_or(usize::MAX);
+        self.keys.check_value(at.saturating_add(length))?;
+        let mut whole = value.unwrap_or_default().to_vec();
+        whole.resize(whole.len().max(at + length), 0);
+        Ok((whole, at))
+    }
+}
+
+impl ExpireIf {
+    /// Whether a value that `expires` may get the expiry `time`. No expiry counts as the latest.
+    fn allows(self, expires: Option<Expiry>, time: i64) -> bool {
+        let Self { nx, xx, gt, lt } = self;
+        match expires.map(|at| i64::try_from(at.0).unwrap_or(i64::MAX)) {
+            None => !xx && !gt,
+            Some(at) => !nx && (!gt || time > at) && (!lt || time < at),
+        }
+    }
+}

@@ -1,0 +1,104 @@
+//! `cjson.encode` and `cjson.decode`.
+
+use std::io::Write;
+
+use mlua::{Error, Lua, Table, Value};
+
+/// The deepest nesting, which is also that of `serde_json`.
+const DEPTH_MAX: usize = 128;
+/// The longest text.
+const BYTES_MAX: usize = 4 << 20;
+
+pub(super) fn encode(lua: &Lua, value: Value) -> mlua::Result<mlua::String> {
+    let mut text = Vec::new();
+    write(&value, 0, &mut text)?;
+    lua.create_string(text)
+}
+
+pub(super) fn decode(lua: &Lua, text: mlua::String) -> mlua::Result<Value> {
+    check_size(text.as_bytes().len(), 0)?;
+    let json = serde_json::from_slice(&text.as_bytes());
+    to_lua(lua, &json.map_err(|cause| Error::runtime(format_args!("cjson.decode: {cause}")))?)
+}
+
+fn check_size(bytes: usize, depth: usize) -> mlua::Result<()> {
+    if bytes <= BYTES_MAX && depth <= DEPTH_MAX {
+        return Ok(());
+    }
+    Err(Error::runtime(format_args!("cjson takes {BYTES_MAX} bytes, nested {DEPTH_MAX} deep")))
+}
+
+fn to_lua(lua: &Lua, json: &serde_json::Value) -> mlua::Result<Value> {
+    use serde_json::Value as Json;
+    Ok(match json {
+        Json::Null => Value::NULL,
+        Json::Bool(it) => Value::Boolean(*it),
+        Json::Number(it) => Value::Number(it.as_f64().unwrap_or_default()),
+        Json::String(it) => Value::String(lua.create_string(it)?),
+        Json::Array(elements) => {
+            let table = lua.create_table()?;
+            elements.iter().try_for_each(|it| table.raw_push(to_lua(lua, it)?))?;
+            Value::Table(table)
+        }
+        Json::Object(fields) => {
+            let table = lua.create_table()?;
+            fields.iter().try_for_each(|(name, it)| table.raw_set(&name[..], to_lua(lua, it)?))?;
+            Value::Table(table)
+        }
+    })
+}
+
+fn write(value: &Value, depth: usize, text: &mut Vec<u8>) -> mlua::Result<()> {
+    check_size(text.len(), depth)?;
+    match value {
+        Value::Nil | Value::LightUserData(_) => text.extend(b"null"),
+        Value::Boolean(it) => write!(text, "{it}")?,
+        Value::Integer(it) => write!(text, "{it}")?,
+        Value::Number(it) if it.is_finite() => text.extend(value.to_string()?.bytes()),
+        Value::String(it) => write_string(&it.as_bytes(), text)?,
+        Value::Table(table) => write_table(table, depth + 1, text)?,
+        _ => return Err(Error::runtime(format_args!("Cannot serialise {}", value.type_name()))),
+    }
+    Ok(())
+}
+
+/// A table whose keys are positive integers is an array, unless it is empty.
+fn write_table(table: &Table, depth: usize, text: &mut Vec<u8>) -> mlua::Result<()> {
+    let mut last = Some(0);
+    table.for_each(|key: Value, _: Value| {
+        last = last.zip(key.as_integer().filter(|it| *it > 0)).map(|(last, it)| last.max(it));
+        Ok(())
+    })?;
+    if let Some(last @ 1..) = last {
+        for index in 1..=last {
+            text.push(if index == 1 { b'[' } else { b',' });
+            write(&table.raw_get(index)?, depth, text)?;
+        }
+        text.push(b']');
+        return Ok(());
+    }
+    text.push(b'{');
+    table.for_each(|key: mlua::String, value: Value| {
+        write_string(&key.as_bytes(), text)?;
+        text.push(b':');
+        write(&value, depth, text).map(|()| text.push(b','))
+    })?;
+    text.pop_if(|last| *last == b',');
+    text.push(b'}');
+    Ok(())
+}
+
+fn write_string(bytes: &[u8], text: &mut Vec<u8>) -> mlua::Result<()> {
+    check_size(text.len() + bytes.len(), 0)?;
+    text.push(b'"');
+    for byte in bytes {
+        match byte {
+            b'"' | b'\\' | b'/' => text.extend([b'\\', *byte]),
+            b'\n' | b'\r' | b'\t' => text.extend(byte.escape_ascii()),
+            ..0x20 | 0x7f => write!(text, "\\u{byte:04x}")?,
+            _ => text.push(*byte),
+        }
+    }
+    text.push(b'"');
+    Ok(())
+}

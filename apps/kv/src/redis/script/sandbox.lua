@@ -1,0 +1,197 @@
+-- What a script can see and do. Returns the functions `compile` and `run` for script.rs.
+--
+-- A script gets a fresh table of globals, and libraries that it cannot write to. The host counts
+-- the steps of Lua code. A library function that may run for long is charged before it starts.
+
+local host = ...
+local spend, find, rep, sort, insert = host.spend, string.find, string.rep, table.sort, table.insert
+
+local PATTERN_BYTES_MAX = 1000 -- The matcher recurses on the C stack, once for each item.
+local COMPARISONS_A_STEP = 20
+
+-- Of the current run.
+local command, seed
+
+-- Patterns.
+
+-- Where the single character or class that begins at `at` ends.
+local function class_end(pattern, at)
+  local first = pattern:sub(at, at)
+  if first == '%' then return at + 1 end
+  if first ~= '[' then return at end
+  at = at + (pattern:sub(at + 1, at + 1) == '^' and 2 or 1)
+  repeat
+    at = at + (pattern:sub(at, at) == '%' and 2 or 1)
+  until at > #pattern or pattern:sub(at, at) == ']'
+  return at
+end
+
+-- An upper bound on the comparisons that `pattern` takes on a text of `length` bytes.
+local function comparisons(pattern, length)
+  local loops, ways, scans = pattern:sub(1, 1) == '^' and 0 or 1, 1, 0
+  local at = 2 - loops
+  while at <= #pattern do
+    local last = class_end(pattern, at)
+    local class, times = pattern:sub(at, last), pattern:sub(last + 1, last + 1)
+    local after = select(3, find(pattern, '^[()]*(.?.?)', last + 2)) or ''
+    if class == '%b' or find(class, '^%%%d') then
+      scans = 1
+    elseif class == '(' or class == ')' or not find(times, '[*+?-]') then
+      -- It matches in one way.
+    elseif times == '?' then
+      ways, last = ways * 2, last + 1
+    else
+      -- A repetition can end in one place only, if the character after it is not of its class.
+      local is_plain = find(after, '^[^%%%[.][^*?-]?$') and not find(after, '^.[*?-]')
+      if after == '' then
+        -- It ends the match.
+      elseif after == '$' or is_plain and not find(after:sub(1, 1), '^' .. class) then
+        scans = 1
+      else
+        loops = loops + 1
+      end
+      last = last + 1
+    end
+    at = last + 1
+  end
+  for loop = 1, loops + scans do ways = ways * (length + loop) / loop end
+  return ways * (1 + #pattern / 8)
+end
+
+for _, name in ipairs { 'find', 'gmatch', 'gsub', 'match' } do
+  local search = string[name]
+  string[name] = function(text, pattern, ...)
+    local length, bytes = string.len(text), string.len(pattern)
+    if name == 'find' and (select(2, ...) or not find(pattern, '[$%%(*+.?[^-]')) then
+      spend(length * (1 + bytes / 32) / COMPARISONS_A_STEP / 8)
+    elseif bytes > PATTERN_BYTES_MAX then
+      error('a pattern has at most ' .. PATTERN_BYTES_MAX .. ' bytes', 2)
+    else
+      spend(comparisons(tostring(pattern), length) / COMPARISONS_A_STEP)
+    end
+    return search(text, pattern, ...)
+  end
+end
+
+-- Other functions that loop.
+
+function string.rep(text, count)
+  return text == '' and '' or rep(text, count)
+end
+
+function table.sort(list, ...)
+  spend(#list * 20)
+  return sort(list, ...)
+end
+
+function table.insert(list, ...)
+  if select('#', ...) == 2 and tonumber((...)) and not (tonumber((...)) >= 0 and tonumber((...)) < 2 ^ 31) then
+    error("bad argument #2 to 'insert' (position out of bounds)", 2)
+  end
+  return insert(list, ...)
+end
+
+string.dump, string.gfind = nil, nil
+getmetatable('').__metatable = false
+
+-- A script cannot catch the error that stops it.
+local function caught(is_done, ...)
+  if is_done then return true, ... end
+  spend(0)
+  local thrown = ...
+  if type(thrown) == 'userdata' then thrown = tostring(thrown) end
+  return false, type(thrown) == 'table' and rawget(thrown, 'err') or thrown
+end
+
+local function protected(work, ...)
+  return caught(pcall(work, ...))
+end
+
+-- The handler runs after the stack is unwound. At the error itself, its steps would not be counted.
+local function handled(handler, is_done, ...)
+  if is_done then return true, ... end
+  return false, handler(...)
+end
+
+-- Random numbers do not depend on other scripts.
+
+function math.randomseed(number)
+  seed = math.floor(number) % 2147483646 + 1
+end
+
+function math.random(low, high)
+  seed = seed * 48271 % 2147483647
+  local fraction = (seed - 1) / 2147483646
+  if not low then return fraction end
+  if not high then low, high = 1, low end
+  if low > high then error("bad argument to 'random' (interval is empty)", 2) end
+  return math.floor(fraction * (high - low + 1)) + low
+end
+
+-- The globals.
+
+local function read_only(library)
+  local proxy = newproxy(true)
+  local meta = getmetatable(proxy)
+  meta.__index, meta.__metatable = library, false
+  meta.__newindex = function() error('Attempt to modify a readonly table', 2) end
+  return proxy
+end
+
+local globals = {
+  _VERSION = _VERSION, assert = assert, error = error, getmetatable = getmetatable,
+  ipairs = ipairs, next = next, pairs = pairs, rawequal = rawequal, rawget = rawget,
+  rawset = rawset, select = select, setmetatable = setmetatable, tonumber = tonumber,
+  tostring = tostring, type = type, unpack = unpack,
+  pcall = protected,
+  xpcall = function(work, handler) return handled(handler, protected(work)) end,
+  math = read_only(math), string = read_only(string), table = read_only(table),
+  cjson = read_only { encode = host.encode, decode = host.decode, null = host.null },
+  redis = read_only {
+    call = function(...)
+      local reply = command(...)
+      if type(reply) == 'table' and reply.err then error(reply) end
+      return reply
+    end,
+    pcall = function(...) return command(...) end,
+    error_reply = function(text)
+      text = tostring(text):gsub('^%-', '')
+      return { err = find(text, ' ', 1, true) and text or 'ERR ' .. text }
+    end,
+    status_reply = function(text) return { ok = tostring(text) } end,
+    sha1hex = host.sha1hex,
+    replicate_commands = function() return true end,
+    log = function() end,
+    LOG_DEBUG = 0, LOG_VERBOSE = 1, LOG_NOTICE = 2, LOG_WARNING = 3,
+  },
+}
+
+local of_globals = {
+  __metatable = false,
+  __index = function(_, name)
+    return globals[name]
+      or error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'", 2)
+  end,
+  __newindex = function() error('Attempt to modify a readonly table', 2) end,
+}
+
+local compiled = setmetatable({}, { __mode = 'v' })
+
+local function compile(source)
+  if compiled[source] then return compiled[source] end
+  -- Bytecode could escape the sandbox.
+  if source:byte() == 27 then return nil, 'user_script:1: a script must be text' end
+  local script, why = loadstring(source:sub(1, 2) == '#!' and '--' .. source or source, '@user_script')
+  compiled[source] = script
+  return script, why
+end
+
+local function run(script, keys, arguments, on_command, now)
+  command = on_command
+  math.randomseed(now)
+  local own = { KEYS = keys, ARGV = arguments }
+  own._G = own
+  return pcall(setfenv(script, setmetatable(own, of_globals)))
+end
+
+return compile, run

@@ -1,0 +1,79 @@
+//! Converts between Redis's replies and Lua's values, by Redis's rules.
+
+use bytes::Bytes;
+use mlua::{Lua, MultiValue};
+
+use super::error;
+use crate::redis::Value;
+
+/// The deepest nesting of a script's reply.
+const DEPTH_MAX: usize = 32;
+/// What one element of a reply counts towards the reply's size.
+const ELEMENT_BYTES: usize = 32;
+
+/// The words of a command that a script calls. There is at least one.
+pub(super) fn words(values: MultiValue) -> Result<Vec<Bytes>, Value> {
+    if values.is_empty() {
+        return Err(error("ERR Please specify at least one argument for this redis lib call"));
+    }
+    let mut bytes = 0;
+    let word = |value| match value {
+        // One long string may be passed many times.
+        _ if bytes > super::MEMORY_BYTES_MAX => Err(error("TOOLARGE the command is too large")),
+        mlua::Value::String(text) => {
+            bytes += text.as_bytes().len();
+            Ok(Bytes::copy_from_slice(&text.as_bytes()))
+        }
+        mlua::Value::Integer(number) => Ok(number.to_string().into()),
+        mlua::Value::Number(number) => Ok(number.to_string().into()),
+        _ => Err(error("ERR Lua redis lib command arguments must be strings or integers")),
+    };
+    values.into_iter().map(word).collect()
+}
+
+pub(super) fn to_lua(lua: &Lua, value: Value) -> mlua::Result<mlua::Value> {
+    let field = |name, text| lua.create_table_from([(name, lua.create_string(text)?)]);
+    Ok(match value {
+        Value::Null => mlua::Value::Boolean(false),
+        Value::Integer(number) => mlua::Value::Number(number as f64),
+        Value::Bulk(bytes) => mlua::Value::String(lua.create_string(bytes)?),
+        Value::Status(text) => mlua::Value::Table(field("ok", text)?),
+        Value::Error(text) => mlua::Value::Table(field("err", text)?),
+        Value::Array(values) => {
+            let table = lua.create_table()?;
+            values.into_iter().try_for_each(|value| table.raw_push(to_lua(lua, value)?))?;
+            mlua::Value::Table(table)
+        }
+    })
+}
+
+/// The reply for what a script returns. It may have `room` bytes.
+pub(super) fn from_lua(value: &mlua::Value, room: usize) -> mlua::Result<Value> {
+    convert(value, DEPTH_MAX, &mut room.saturating_add(1 << 16))
+}
+
+fn convert(value: &mlua::Value, depth: usize, room: &mut usize) -> mlua::Result<Value> {
+    let too_large =
+        || mlua::Error::runtime("the script's reply is too large, or nested too deeply");
+    let mut take = |bytes: &[u8]| {
+        *room = room.checked_sub(bytes.len() + ELEMENT_BYTES).ok_or_else(too_large)?;
+        Ok::<_, mlua::Error>(Bytes::copy_from_slice(bytes))
+    };
+    take(&[])?;
+    Ok(match value {
+        mlua::Value::Boolean(true) => Value::Integer(1),
+        mlua::Value::Integer(number) => Value::Integer(*number),
+        mlua::Value::Number(number) => Value::Integer(*number as i64),
+        mlua::Value::String(text) => Value::Bulk(take(&text.as_bytes())?),
+        mlua::Value::Table(table) => match (table.raw_get("err")?, table.raw_get("ok")?) {
+            (mlua::Value::String(text), _) => Value::Error(take(&text.as_bytes())?),
+            (_, mlua::Value::String(text)) => Value::Status(take(&text.as_bytes())?),
+            _ => {
+                let depth = depth.checked_sub(1).ok_or_else(too_large)?;
+                let elements = table.sequence_values().map(|it| convert(&it?, depth, room));
+                Value::Array(elements.collect::<mlua::Result<_>>()?)
+            }
+        },
+        _ => Value::Null,
+    })
+}

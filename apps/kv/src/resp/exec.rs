@@ -1,0 +1,193 @@
+//! `EXEC`: runs the commands of a transaction.
+//!
+//! If all their keys have one hash tag, they are one change. Otherwise each run of commands with one tag
+//! is a change, and these follow each other in order. A command with keys of several tags is split.
+
+use std::collections::VecDeque;
+
+use peer_ring_core::failure::Failure;
+
+use super::node::NodeRequests;
+use super::parse::ParseContext;
+use super::refusal::{self, RequestRefusal};
+use super::reply::Writer;
+use super::reply_format::{StoreResult, fail};
+use crate::app::{Action, Reply};
+use crate::fronts::metrics::Outcome;
+use crate::redis::{CommandError, KeyOp, Op, Program, Query, Value, Watched, position};
+
+/// A transaction in flight.
+pub(super) struct Exec {
+    unsent: VecDeque<Program>,
+    is_waiting: bool,
+    /// For each command, how its reply is made from those of its parts.
+    joins: Vec<Join>,
+    replies: Vec<Value>,
+    held_bytes: usize,
+    end: Option<End>,
+}
+
+#[derive(Clone, Copy)]
+enum Join {
+    /// The command was not split.
+    Whole,
+    Array(usize),
+    Sum(usize),
+    Ok(usize),
+}
+
+/// Why a transaction has not run to its end.
+enum End {
+    WatchedChanged,
+    Failed(Failure),
+}
+
+impl Exec {
+    /// # Errors
+    /// Keys are watched and not all have one hash tag, or a change would be too large.
+    pub(super) fn new(
+        ops: Vec<Op>,
+        watched: Vec<Watched>,
+        terms: &ParseContext<'_>,
+    ) -> Result<Self, RequestRefusal> {
+        let mut runs: Vec<(Option<u64>, Vec<Op>)> = Vec::new();
+        if !watched.is_empty() {
+            let keys = watched.iter().map(|it| &it.key).chain(ops.iter().flat_map(Op::keys));
+            runs.push((position(keys)?, Vec::new()));
+        }
+        let (joins, parts): (Vec<_>, Vec<_>) = ops.into_iter().map(split).unzip();
+        for op in parts.into_iter().flatten() {
+            let own = position(op.keys())?;
+            match runs.last_mut().filter(|(shared, _)| shared.zip(own).is_none_or(|(a, b)| a == b))
+            {
+                Some((shared, ops)) => {
+                    *shared = shared.or(own);
+                    ops.push(op);
+                }
+                None => runs.push((own, vec![op])),
+            }
+        }
+        let mut watched = Some(watched);
+        let program = |(at, ops)| terms.program(at, ops, watched.take().unwrap_or_default());
+        let unsent = runs.into_iter().map(program).collect::<Result<_, _>>()?;
+        Ok(Self { unsent, is_waiting: false, joins, replies: Vec::new(), held_bytes: 0, end: None })
+    }
+
+    /// Sends the next change.
+    pub(super) fn ask(&mut self, requests: &mut NodeRequests<'_>) {
+        if let Some(program) = self.unsent.pop_front() {
+            self.is_waiting = true;
+            requests.ask(0, Action::Redis(program.into()));
+        }
+    }
+
+    pub(super) fn answer(&mut self, answer: StoreResult, requests: &mut NodeRequests<'_>) {
+        self.is_waiting = false;
+        self.end = match answer {
+            Ok(Reply::Redis(Some(replies))) => {
+                replies.into_iter().for_each(|reply| self.keep(reply, requests));
+                return self.ask(requests);
+            }
+            Ok(Reply::Redis(None)) => Some(End::WatchedChanged),
+            Ok(_) => Some(End::Failed(Failure::BadCommand)),
+            Err(failure) => Some(End::Failed(failure)),
+        };
+        self.unsent.clear();
+    }
+
+    fn keep(&mut self, mut reply: Value, requests: &mut NodeRequests<'_>) {
+        let bytes_max = requests.flow.values_bytes_max();
+        if matches!(reply, Value::Bulk(_) | Value::Array(_))
+            && self.held_bytes + reply.bytes() > bytes_max as usize
+        {
+            reply = CommandError::ReplyTooLarge(bytes_max.into()).into();
+        }
+        self.held_bytes += reply.bytes();
+        requests.flow.hold(reply.bytes());
+        self.replies.push(reply);
+    }
+
+    /// Whether changes remain to be sent.
+    pub(super) fn has_more(&self) -> bool {
+        !self.unsent.is_empty()
+    }
+
+    pub(super) fn is_done(&self) -> bool {
+        !self.is_waiting && !self.has_more()
+    }
+
+    pub(super) fn held_bytes(&self) -> usize {
+        self.held_bytes
+    }
+
+    pub(super) fn say(self, writer: &mut Writer<'_>) -> Outcome {
+        match &self.end {
+            None => {
+                writer.array(self.joins.len());
+                let mut replies = self.replies.into_iter();
+                self.joins.iter().for_each(|join| writer.value(&join.reply(&mut replies)));
+            }
+            Some(End::WatchedChanged) => writer.null_array(),
+            Some(End::Failed(failure)) if self.replies.is_empty() => return fail(failure, writer),
+            Some(End::Failed(failure)) => {
+                let ends = self.joins.iter().scan(0, |parts, join| {
+                    *parts += join.parts();
+                    Some(*parts)
+                });
+                let (done, all) =
+                    (ends.filter(|end| *end <= self.replies.len()).count(), self.joins.len());
+                let text = format_args!("{failure}; the first {done} of {all} commands have run");
+                writer.error(refusal::code(failure), text);
+                return Outcome::Failed;
+            }
+        }
+        Outcome::Done
+    }
+}
+
+/// Splits a command into parts that each have one hash tag.
+fn split(op: Op) -> (Join, Vec<Op>) {
+    let Err(error) = position(op.keys()) else {
+        return (Join::Whole, vec![op]);
+    };
+    let count = op.keys().count();
+    let each = |query| move |key| Op::Key(key, KeyOp::Read(query));
+    match op {
+        Op::Values(keys) => {
+            (Join::Array(count), keys.into_iter().map(each(Query::Value)).collect())
+        }
+        Op::Count(keys) => (Join::Sum(count), keys.into_iter().map(each(Query::Exists)).collect()),
+        Op::Delete(keys) => {
+            (Join::Sum(count), keys.into_iter().map(|key| Op::Delete(vec![key])).collect())
+        }
+        Op::SetAll { pairs, only_new: false } => {
+            let set = |pair| Op::SetAll { pairs: vec![pair], only_new: false };
+            (Join::Ok(count), pairs.into_iter().map(set).collect())
+        }
+        _ => (Join::Whole, vec![Op::Say(error.into())]),
+    }
+}
+
+impl Join {
+    fn parts(self) -> usize {
+        match self {
+            Self::Whole => 1,
+            Self::Array(parts) | Self::Sum(parts) | Self::Ok(parts) => parts,
+        }
+    }
+
+    fn reply(self, replies: &mut impl Iterator<Item = Value>) -> Value {
+        let mut parts: Vec<_> = replies.take(self.parts()).collect();
+        if let Some(at) = parts.iter().position(|part| matches!(part, Value::Error(_))) {
+            return parts.swap_remove(at);
+        }
+        match self {
+            Self::Whole => parts.pop().unwrap_or(Value::Null),
+            Self::Array(_) => Value::Array(parts),
+            Self::Sum(_) => {
+                Value::count(parts.iter().filter(|it| **it == Value::Integer(1)).count())
+            }
+            Self::Ok(_) => Value::OK,
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! `KEYS` and `RANDOMKEY`: list the database until enough keys are found.
+
+use std::hash::{BuildHasher, RandomState};
+
+use bytes::Bytes;
+use peer_ring_core::failure::Failure;
+use peer_ring_core::key::Partitions;
+
+use super::glob;
+use super::node::NodeRequests;
+use super::refusal::RequestRefusal;
+use super::reply::Writer;
+use super::reply_format::{StoreResult, fail, say_value};
+use crate::cursor::Cursor;
+use crate::fronts::metrics::Outcome;
+use crate::listing::{Listed, Listing};
+
+/// How many keys are listed at once for `KEYS`, and for `RANDOMKEY`.
+const ALL_AT_ONCE: u32 = 10_000;
+const ANY_AT_ONCE: u32 = 1;
+/// What a key in the reply takes besides its bytes.
+const KEY_OVERHEAD_BYTES: usize = size_of::<Bytes>();
+
+/// A search in progress.
+pub(super) struct KeySearch {
+    wanted: Wanted,
+    partitions: Partitions,
+    /// `None` when the search has ended.
+    listing: Option<Listing>,
+    keys: Vec<Bytes>,
+    held_bytes: usize,
+    problem: Option<Problem>,
+}
+
+enum Wanted {
+    Matching(Bytes),
+    /// The search begins anywhere, and may have to go on from the start.
+    Any {
+        has_wrapped: bool,
+    },
+}
+
+enum Problem {
+    Failed(Failure),
+    Refused(RequestRefusal),
+}
+
+impl KeySearch {
+    pub(super) fn matching(partitions: Partitions, pattern: Bytes) -> Self {
+        Self::new(
+            Wanted::Matching(pattern),
+            partitions,
+            Listing::new(partitions, Cursor::START, ALL_AT_ONCE),
+        )
+    }
+
+    pub(super) fn any(partitions: Partitions) -> Self {
+        let from = Cursor::anywhere(partitions, RandomState::new().hash_one(()));
+        Self::new(
+            Wanted::Any { has_wrapped: false },
+            partitions,
+            Listing::new(partitions, from, ANY_AT_ONCE),
+        )
+    }
+
+    fn new(wanted: Wanted, partitions: Partitions, listing: Listing) -> Self {
+        Self {
+            wanted,
+            partitions,
+            listing: Some(listing),
+            keys: Vec::new(),
+            held_bytes: 0,
+            problem: None,
+        }
+    }
+
+    /// Requests the next page, if one is needed.
+    pub(super) fn ask(&mut self, requests: &mut NodeRequests<'_>) {
+        while let Some(listing) = self.listing.take() {
+            if let Some(action) = listing.next() {
+                self.listing = Some(listing);
+                return requests.ask_as_kept(0, action);
+            }
+            self.listing = self.take(listing.finish(), requests);
+        }
+    }
+
+    pub(super) fn answer(&mut self, answer: StoreResult, requests: &mut NodeRequests<'_>) {
+        let listing = self.listing.as_mut().expect("it has asked");
+        match answer.and_then(|reply| listing.answer(reply).ok_or(Failure::BadCommand)) {
+            Ok(_) => self.ask(requests),
+            Err(failure) => (self.listing, self.problem) = (None, Some(Problem::Failed(failure))),
+        }
+    }
+
+    /// Keeps the wanted keys, and returns the listing to go on with.
+    fn take(
+        &mut self,
+        Listed { keys, next }: Listed,
+        requests: &mut NodeRequests<'_>,
+    ) -> Option<Listing> {
+        let pattern = match &mut self.wanted {
+            Wanted::Matching(pattern) => pattern,
+            Wanted::Any { has_wrapped } => {
+                let wrap = || (!std::mem::replace(has_wrapped, true)).then_some(Cursor::START);
+                self.keys = keys;
+                let next = next.or_else(wrap).filter(|_| self.keys.is_empty())?;
+                return Some(Listing::new(self.partitions, next, ANY_AT_ONCE));
+            }
+        };
+        for key in keys.into_iter().filter(|key| glob::matches(pattern, key)) {
+            self.held_bytes += key.len() + KEY_OVERHEAD_BYTES;
+            requests.flow.hold(key.len() + KEY_OVERHEAD_BYTES);
+            self.keys.push(key);
+        }
+        let bytes_max = requests.flow.values_bytes_max();
+        if self.held_bytes > bytes_max as usize {
+            self.problem = Some(Problem::Refused(RequestRefusal::ReplyTooLarge { bytes_max }));
+            return None;
+        }
+        Some(Listing::new(self.partitions, next?, ALL_AT_ONCE))
+    }
+
+    pub(super) fn is_done(&self) -> bool {
+        self.listing.is_none()
+    }
+
+    pub(super) fn held_bytes(&self) -> usize {
+        self.held_bytes
+    }
+
+    pub(super) fn say(&self, writer: &mut Writer<'_>) -> Outcome {
+        match (&self.problem, &self.wanted) {
+            (Some(Problem::Failed(failure)), _) => return fail(failure, writer),
+            (Some(Problem::Refused(refusal)), _) => {
+                writer.error(refusal.code(), refusal);
+                return Outcome::Refused;
+            }
+            (None, Wanted::Any { .. }) => say_value(self.keys.first().map(|key| &key[..]), writer),
+            (None, Wanted::Matching(_)) => {
+                writer.array(self.keys.len());
+                self.keys.iter().for_each(|key| writer.bulk(key));
+            }
+        }
+        Outcome::Done
+    }
+}

@@ -1,0 +1,93 @@
+//! `MULTI`, `EXEC`, `DISCARD`, `WATCH` and `UNWATCH`.
+
+use super::Session;
+use crate::fronts::metrics::{Class, Outcome};
+use crate::redis::command::{KeyPositions, Name};
+use crate::redis::{Op, Value};
+use crate::resp::exec::Exec;
+use crate::resp::job::{MultiCommandRequest, RequestPlan};
+use crate::resp::node::SessionNode;
+use crate::resp::parse::{Obstacle, check_sizes};
+use crate::resp::refusal::RequestRefusal;
+use crate::resp::request::Request;
+use crate::resp::transaction::Transaction;
+
+impl<N: SessionNode> Session<N> {
+    /// Runs `MULTI`, `EXEC`, `DISCARD` or `UNWATCH`.
+    pub(super) fn control(&mut self, name: Name) {
+        let refusal = match (name, self.transaction.take()) {
+            (Name::Multi, open @ Some(_)) => {
+                self.transaction = open;
+                RequestRefusal::NestedMulti
+            }
+            (Name::Multi, None) => {
+                self.transaction = Some(Transaction::default());
+                return self.say_status(name, "OK");
+            }
+            (Name::Exec, None) => RequestRefusal::WithoutMulti { command: "EXEC" },
+            (Name::Discard, None) => RequestRefusal::WithoutMulti { command: "DISCARD" },
+            (Name::Exec, Some(transaction)) => match self.exec(transaction) {
+                Ok(()) => return,
+                Err(refusal) => refusal,
+            },
+            _ => {
+                self.asking.watches.take();
+                return self.say_status(name, "OK");
+            }
+        };
+        self.say_refusal(name as usize, &refusal);
+    }
+
+    /// Whether a `WATCH` may run. If not, it has been answered.
+    pub(super) fn may_watch(&mut self, request: &Request) -> bool {
+        let verdict = match self.transaction {
+            Some(_) => Err(RequestRefusal::WatchInsideMulti),
+            None => self.asking.watches.check_room(request.count() - 1),
+        };
+        verdict.inspect_err(|refusal| self.say_refusal(Name::Watch as usize, refusal)).is_ok()
+    }
+
+    /// Adds a command to the open transaction.
+    pub(super) fn queue_for_exec(&mut self, name: Name, request: Request) {
+        match self.try_queue(name, request) {
+            Ok(()) => self.say_status(name, "QUEUED"),
+            Err(obstacle) => self.say_obstacle(name, obstacle),
+        }
+    }
+
+    fn try_queue(&mut self, name: Name, request: Request) -> Result<(), Obstacle> {
+        let (row, limits) = (name.row(), &self.front.limits);
+        self.access.check(name, &request)?;
+        let is_on_keys = row.keys != KeyPositions::None && row.class != Class::Local;
+        if !is_on_keys && !matches!(name, Name::Ping | Name::Echo | Name::Time | Name::Unwatch) {
+            return Err(RequestRefusal::InTransaction { command: row.name }.into());
+        }
+        check_sizes(name, &request, limits)?;
+        let transaction = self.transaction.as_mut().expect("a transaction is open");
+        Ok(transaction.queue(name, request, limits.request_bytes_max)?)
+    }
+
+    fn exec(&mut self, transaction: Transaction) -> Result<(), RequestRefusal> {
+        let (watched, bytes) = (self.asking.watches.take(), transaction.bytes());
+        let (commands, terms) = (transaction.into_commands()?, self.terms());
+        let mut ops = Vec::with_capacity(commands.len());
+        for (name, request) in &commands {
+            // The user may have lost a right meanwhile.
+            self.access.check(*name, request)?;
+            let op = terms.op(*name, request).unwrap_or_else(|error| Some(Op::Say(error.into())));
+            // Only UNWATCH is no op.
+            ops.push(op.unwrap_or(Op::Say(Value::OK)));
+        }
+        match watched {
+            Some(watched) => {
+                let exec = MultiCommandRequest::Exec(Exec::new(ops, watched, &terms)?);
+                self.begin(Name::Exec, bytes, RequestPlan::Many(exec.into()));
+            }
+            None => self.say_now(Name::Exec as usize, |writer| {
+                writer.null_array();
+                Outcome::Done
+            }),
+        }
+        Ok(())
+    }
+}
