@@ -277,7 +277,7 @@ requests:
   inflight_max: 16384
   inflight_bytes_max: 268435456
   # If a replica is slow, a read is also sent to a spare replica. The delay follows the slow replica's
-  # usual latency, within this range.
+  # usual latency, within this range. A change goes to another owner after half of the maximum.
   hedge_after_min_ms: 5
   hedge_after_max_ms: 250
 
@@ -306,8 +306,8 @@ links:
   conflict_timeout_ms: 10000
   # The highest wire protocol version to use. Two nodes use the highest version that both support,
   # which `peer-ring status` shows. During an upgrade, set the old release's version to keep a
-  # rollback possible.
-  wire_max: 3
+  # rollback possible. null means the newest. Changes, such as INCR and SET NX, need version 4 on every member.
+  wire_max: null
 
 # Replication and expiry for each namespace. `default` always exists.
 namespaces:
@@ -320,6 +320,10 @@ namespaces:
     w: null
     # The time to live of records written without one. null means that they never expire.
     ttl_ms: null
+    # agreed: the owners agree on every write, so all commands on a key are linearizable. quorum: plain
+    # writes go to all owners at once, and the last one wins. null means agreed, unless r, w or sloppy is
+    # set. It is read only when the cluster is founded; `peer-ring namespace set` changes it later.
+    consistency: null
     # Whether other nodes acknowledge a write or a delete when fewer than w owners answer. They keep it
     # as a hint until the owners have it. Reads may miss it until then.
     sloppy: false

@@ -5,8 +5,8 @@ use clap_complete::Shell;
 
 use crate::exit::{self, CommandFailure, Exit};
 use crate::{
-    backup, bench, certs, dev, flight, leave, node, repair, restore, ring, sim, status, transfers,
-    user, wait,
+    backup, bench, certs, dev, flight, leave, namespace, node, repair, restore, ring, sim, status,
+    transfers, user, wait,
 };
 
 /// A Dynamo-like key-value store: a server, a whole cluster for a laptop, a load generator, and
@@ -24,6 +24,7 @@ enum CliCommand {
     Node(node::NodeArgs),
     Status(status::StatusArgs),
     Ring(ring::RingArgs),
+    Namespace(namespace::NamespaceArgs),
     Transfers(transfers::TransfersArgs),
     Repair(repair::RepairArgs),
     Wait(wait::WaitArgs),
@@ -58,6 +59,7 @@ impl Cli {
             CliCommand::Node(options) => node::node(&options),
             CliCommand::Status(options) => status::status(&options),
             CliCommand::Ring(options) => ring::ring(&options),
+            CliCommand::Namespace(options) => namespace::namespace(&options),
             CliCommand::Transfers(options) => transfers::transfers(&options),
             CliCommand::Repair(options) => repair::repair(options),
             CliCommand::Wait(options) => wait::wait(&options),

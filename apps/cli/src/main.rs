@@ -1,8 +1,8 @@
 //! The binary `peer-ring`: a server, a whole cluster for a laptop, a load generator and the
 //! simulator.
 //!
-//! Each command has a file: `dev`, `node`, `status`, `ring`, `transfers`, `wait`, `leave`, `backup`,
-//! `restore`, `certs`, `user`, `bench`, `sim`, `flight`. They share the configuration (`config`), a
+//! Each command has a file: `dev`, `node`, `status`, `ring`, `namespace`, `transfers`, `wait`, `leave`,
+//! `backup`, `restore`, `certs`, `user`, `bench`, `sim`, `flight`. They share the configuration (`config`), a
 //! node with its fronts (`server`), requests to a running node (`whom`, `http`, `access`), and exit
 //! codes (`exit`).
 
@@ -20,6 +20,7 @@ mod flight;
 mod http;
 mod leave;
 mod logging;
+mod namespace;
 mod node;
 mod output;
 mod repair;

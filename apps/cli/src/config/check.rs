@@ -15,7 +15,7 @@ use peer_ring_core::millis;
 use peer_ring_core::quorum::REPLICAS_MAX;
 use peer_ring_core::ring::Strategy;
 use peer_ring_kv::fronts::BadLimit;
-use peer_ring_kv::long_key;
+use peer_ring_kv::{Consistency, long_key};
 
 use super::address::AddressReach;
 use super::discovery::DiscoverySection;
@@ -370,6 +370,12 @@ impl ProblemCollector {
         for (quorum, count) in [("r", namespace.r), ("w", namespace.w)] {
             let Some(count) = count.filter(|count| *count == 0 || *count > n) else { continue };
             self.add(format!("{field}.{quorum}"), format!("{count} is not 1 to n, {n}"));
+        }
+        let is_weak =
+            namespace.sloppy || [namespace.r, namespace.w].iter().flatten().any(|it| *it <= n / 2);
+        if is_weak && namespace.consistency == Some(Consistency::Agreed) {
+            let problem = "agreed needs a majority of the owners: it cannot go with sloppy, or a lower r or w";
+            self.add(format!("{field}.consistency"), problem);
         }
         if namespace.ttl_ms == Some(0) {
             self.add(format!("{field}.ttl_ms"), "0 is not above 0; use null for no limit");

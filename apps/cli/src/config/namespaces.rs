@@ -20,6 +20,9 @@ pub struct NamespaceSection {
     pub w: Option<u8>,
     /// The time to live of records written without one. If unset, they never expire.
     pub ttl_ms: Option<u64>,
+    /// The consistency with which a cluster is founded. Defaults to `agreed`, unless `r`, `w` or
+    /// `sloppy` is set.
+    pub consistency: Option<namespace::Consistency>,
     /// Whether other nodes acknowledge a write when fewer than `w` owners answer.
     pub sloppy: bool,
     /// Whether keys are evicted when a node is short of memory.

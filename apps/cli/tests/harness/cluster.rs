@@ -32,7 +32,13 @@ pub struct Cluster {
 impl Cluster {
     /// Three nodes that run and are ready.
     pub fn start() -> Self {
+        Self::start_with("")
+    }
+
+    /// The same with `more` in each configuration.
+    pub fn start_with(more: &str) -> Self {
         let mut cluster = Self::stopped();
+        (0..3).for_each(|at| cluster.write_config(at, more));
         (0..3).for_each(|at| cluster.launch(at));
         (0..3).for_each(|at| cluster.wait_ready(at));
         cluster

@@ -10,6 +10,9 @@ pub mod sources;
 
 use std::time::{Duration, Instant};
 
+/// The line of a configuration that lets a request lower its own `n` and `w`.
+pub const QUORUM: &str = "namespaces: {default: {consistency: quorum}}\n";
+
 /// The polling interval.
 const PAUSE: Duration = Duration::from_millis(20);
 

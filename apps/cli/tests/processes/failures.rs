@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use crate::harness::cluster::{Cluster, DOWN_AFTER, TIMEOUT};
 use crate::harness::http::{Answer, Client};
 use crate::harness::process::run;
-use crate::harness::until;
+use crate::harness::{QUORUM, until};
 
 const PATIENCE: Duration = Duration::from_secs(15);
 
@@ -97,7 +97,7 @@ fn no_acknowledged_write_is_lost_when_a_node_is_killed_and_comes_back() {
 
 #[test]
 fn with_two_of_three_down_a_write_at_two_fails_in_time_and_one_at_one_is_done() {
-    let mut cluster = Cluster::start();
+    let mut cluster = Cluster::start_with(QUORUM);
     cluster.kill(1);
     cluster.kill(2);
     let mut client = cluster.http(0);

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use peer_ring_proto::flight::{Recording, record};
 
+use crate::harness::QUORUM;
 use crate::harness::cluster::Cluster;
 use crate::harness::process::{Process, run};
 use crate::harness::until;
@@ -16,9 +17,10 @@ const WRITTEN: Duration = Duration::from_millis(500);
 
 /// Starts three nodes. The first has a flight recorder, a data directory and several shards, and
 /// its process is returned separately.
-fn recording_cluster(flight: &Path) -> (Cluster, Process) {
+fn recording_cluster(flight: &Path, more: &str) -> (Cluster, Process) {
     let mut cluster = Cluster::stopped();
-    record_to(&cluster, flight);
+    (1..3).for_each(|at| cluster.write_config(at, more));
+    record_to(&cluster, flight, more);
     let config = cluster.config(0);
     let arguments = ["node", "--config", config.to_str().unwrap()];
     let recording = Process::start(&arguments, &[("PEER_RING_NODE_THREADS", "3")]);
@@ -28,10 +30,10 @@ fn recording_cluster(flight: &Path) -> (Cluster, Process) {
 }
 
 /// Lets the first node record in this directory from its next start on.
-fn record_to(cluster: &Cluster, flight: &Path) {
+fn record_to(cluster: &Cluster, flight: &Path, more: &str) {
     let (flight, data) = (flight.display(), cluster.config(0).with_file_name("data"));
     let data = data.display();
-    let more = format!("flight: {{directory: '{flight}'}}\ndata: {{directory: '{data}'}}\n");
+    let more = format!("{more}flight: {{directory: '{flight}'}}\ndata: {{directory: '{data}'}}\n");
     cluster.write_config(0, &more);
 }
 
@@ -90,7 +92,7 @@ fn edit(file: &Path, copy: &Path, part: &[u8]) -> usize {
 fn a_node_that_was_killed_is_replayed_to_where_it_was() {
     let directory = tempfile::tempdir().unwrap();
     let flight = directory.path().join("flight");
-    load_and_kill(recording_cluster(&flight));
+    load_and_kill(recording_cluster(&flight, QUORUM));
 
     let (code, said) = replay(&flight, &["--key", "key-42", "--state"]);
     assert_eq!(code, Some(0), "{said}");
@@ -134,7 +136,7 @@ fn a_node_that_was_killed_is_replayed_to_where_it_was() {
 #[test]
 fn a_node_that_starts_with_its_records_is_replayed_from_there() {
     let directory = tempfile::tempdir().unwrap();
-    let (mut cluster, first) = recording_cluster(&directory.path().join("first"));
+    let (mut cluster, first) = recording_cluster(&directory.path().join("first"), "");
     let put = |cluster: &Cluster, key: &str, value: &str| {
         let answer = cluster.http(0).put(&format!("/v1/kv/default/{key}"), value).unwrap();
         assert_eq!(answer.status, 204, "{answer:?}");
@@ -142,7 +144,7 @@ fn a_node_that_starts_with_its_records_is_replayed_from_there() {
     (0..100).for_each(|number| put(&cluster, &format!("key-{number}"), "before"));
     drop(first);
     let second = directory.path().join("second");
-    record_to(&cluster, &second);
+    record_to(&cluster, &second, "");
     cluster.launch(0);
     cluster.wait_ready(0);
     put(&cluster, "key-7", "after");
@@ -196,7 +198,7 @@ fn a_node_that_cannot_record_warns_and_runs() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("file");
     std::fs::write(&file, "").unwrap();
-    let (cluster, recording) = recording_cluster(&file.join("inside"));
+    let (cluster, recording) = recording_cluster(&file.join("inside"), "");
     assert_eq!(cluster.http(0).put("/v1/kv/default/a", "1").unwrap().status, 204);
     until("it warns", PATIENCE, || {
         recording.said().contains("this node's actors are not recorded")

@@ -4,6 +4,7 @@
 
 mod backup;
 mod bench;
+mod changes;
 mod commands;
 mod dev;
 mod discovery;

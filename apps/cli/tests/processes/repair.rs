@@ -7,7 +7,7 @@ use std::{fs, thread};
 
 use crate::harness::growing::{Growing, PATIENCE};
 use crate::harness::process::run;
-use crate::harness::until;
+use crate::harness::{QUORUM, until};
 
 fn three(more: &str) -> Growing {
     let mut cluster = Growing::new(more);
@@ -31,7 +31,9 @@ fn all_hold(cluster: &Growing, records: u64) -> bool {
 
 #[test]
 fn an_operator_starts_a_repair() {
-    let cluster = three("ring: {bootstrap_expect: 3}\ntransfers: {exchange_every_ms: 600000}\n");
+    let cluster = three(&format!(
+        "{QUORUM}ring: {{bootstrap_expect: 3}}\ntransfers: {{exchange_every_ms: 600000}}\n"
+    ));
     put(&cluster, 50, "n=2");
     assert!(!all_hold(&cluster, 50));
     let address = cluster.http(0).to_string();

@@ -1,0 +1,89 @@
+//! `peer-ring namespace`: shows the namespaces, and changes their consistency.
+
+use clap::{Args, Subcommand};
+use peer_ring::admin::api::{ConsistencyOrder, OrderDecided};
+use peer_ring_kv::namespace::{NamespaceList, NamespaceReport};
+
+use crate::exit::{CommandFailure, Exit, say};
+use crate::table::{Alignment, TextTable};
+use crate::whom::{NodeQueryArgs, read, runtime};
+
+/// Shows the namespaces, or changes the consistency of one.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = "\
+Examples:
+  peer-ring namespace list
+  peer-ring namespace set default --consistency agreed")]
+pub struct NamespaceArgs {
+    #[command(subcommand)]
+    command: NamespaceCommand,
+}
+
+#[derive(Clone, Debug, Subcommand)]
+enum NamespaceCommand {
+    /// Shows a node's namespaces with their settings.
+    List(NodeQueryArgs),
+    /// Changes the consistency of a namespace in the whole cluster, while it serves.
+    #[command(after_help = "\
+In an agreed namespace all commands on a key are linearizable. In a quorum namespace plain writes are
+cheaper, and the last one wins.
+
+Before a namespace becomes agreed, every member must be up and speak wire version 4. While one is
+agreed, no node of an older release can join. So set all to quorum before a rollback.")]
+    Set {
+        /// The namespace.
+        name: String,
+        /// Its new consistency.
+        #[arg(long, value_parser = ["agreed", "quorum"])]
+        consistency: String,
+        #[command(flatten)]
+        whom: NodeQueryArgs,
+    },
+}
+
+/// Runs the subcommand.
+///
+/// # Errors
+/// The node does not respond, or rejects the request.
+pub fn namespace(NamespaceArgs { command }: &NamespaceArgs) -> Result<Exit, CommandFailure> {
+    match command {
+        NamespaceCommand::List(NodeQueryArgs { whom, json }) => {
+            let body = runtime()?.block_on(whom.get("/v1/namespaces"))?;
+            let list = read(&body)?;
+            say(if *json { body } else { table(&list).to_string().trim_end().to_owned() });
+        }
+        NamespaceCommand::Set { name, consistency, whom: NodeQueryArgs { whom, json } } => {
+            let order =
+                ConsistencyOrder { namespace: name.clone(), consistency: consistency.clone() };
+            let order = serde_json::json!(order).to_string();
+            let body = runtime()?.block_on(whom.post("/v1/ring/consistency", &order))?;
+            let OrderDecided { epoch, .. } = read(&body)?;
+            say(if *json {
+                body
+            } else {
+                format!("ring {epoch}: the consistency of {name} is {consistency}")
+            });
+        }
+    }
+    Ok(Exit::Ok)
+}
+
+fn table(list: &NamespaceList) -> TextTable<7> {
+    let (left, right) = (Alignment::Left, Alignment::Right);
+    let mut table = TextTable::new([
+        ("NAME", left),
+        ("CONSISTENCY", left),
+        ("N", right),
+        ("R", right),
+        ("W", right),
+        ("TTL", right),
+        ("ALSO", left),
+    ]);
+    for NamespaceReport { name, consistency, n, r, w, ttl_ms, sloppy, cache } in &list.namespaces {
+        let ttl = ttl_ms.map_or("-".to_owned(), |ms| format!("{ms}ms"));
+        let also = [sloppy.then_some("sloppy"), cache.then_some("cache")].into_iter().flatten();
+        let ([n, r, w], also) = ([n, r, w].map(u8::to_string), Vec::from_iter(also).join(", "));
+        table.row([name.clone(), consistency.as_str().to_owned(), n, r, w, ttl, also]);
+    }
+    table
+}

@@ -1,0 +1,108 @@
+//! Changes go on while one of three nodes hangs, and a namespace becomes agreed while it serves.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use crate::harness::growing::{Growing, PATIENCE};
+use crate::harness::http::Client;
+use crate::harness::process::run;
+use crate::harness::until;
+
+const KEYS: usize = 12;
+
+fn three(more: &str) -> Growing {
+    let mut cluster =
+        Growing::new(&format!("ring: {{bootstrap_expect: 3, partitions: 16}}\n{more}"));
+    (0..3).for_each(|at| cluster.launch(at));
+    cluster.wait_replicated();
+    cluster
+}
+
+/// Increments each key, and checks that it then has `count`.
+fn count_to(client: &mut Client, count: u32) {
+    for key in 0..KEYS {
+        let sum = client.post(&format!("/v1/kv/default/n{key}/change?fn=increment"), "").unwrap();
+        assert_eq!((sum.status, sum.body), (200, count.to_string()), "n{key}");
+    }
+}
+
+fn namespace(cluster: &Growing, words: &str) -> (Option<i32>, String) {
+    let line = format!("namespace {words} --address {}", cluster.http(1));
+    run(&line.split(' ').collect::<Vec<_>>())
+}
+
+#[test]
+fn counts_go_on_while_a_node_hangs_and_survive_the_death_of_all() {
+    let mut cluster = three("data: {directory: '{folder}/n{at}'}\n");
+    count_to(&mut cluster.client(0), 1);
+    let hanging = cluster.take(0);
+    hanging.signal("STOP");
+    let start = Instant::now();
+    (2..6).for_each(|count| count_to(&mut cluster.client(1 + count as usize % 2), count));
+    assert!(start.elapsed() < Duration::from_secs(5), "no command waited for its timeout");
+    hanging.signal("CONT");
+    count_to(&mut cluster.client(1), 6);
+    drop(hanging);
+    (1..3).for_each(|at| cluster.kill(at));
+    (0..3).for_each(|at| cluster.launch(at));
+    cluster.wait_replicated();
+    count_to(&mut cluster.client(0), 7);
+}
+
+#[test]
+fn the_consistency_changes_while_clients_count() {
+    let cluster = three("namespaces: {default: {consistency: quorum}, fast: {w: 1}}\n");
+    let (cluster, is_over) = (&cluster, &AtomicBool::new(false));
+    let shown = || namespace(cluster, "list").1.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(shown().contains("default quorum 3 2 2 - fast quorum 3 2 1 -"), "{}", shown());
+    thread::scope(|scope| {
+        scope.spawn(move || {
+            let (mut clients, start) = ([0, 1, 2].map(|at| cluster.client(at)), Instant::now());
+            let goes_on = |_: &u32| !is_over.load(Ordering::Relaxed) && start.elapsed() < PATIENCE;
+            for count in (1..).take_while(goes_on) {
+                let [writer, reader, counter] = &mut clients;
+                assert_eq!(
+                    writer.put("/v1/kv/default/plain", &count.to_string()).unwrap().status,
+                    204
+                );
+                assert_eq!(reader.get("/v1/kv/default/plain").unwrap().body, count.to_string());
+                count_to(counter, count);
+                clients.rotate_left(1);
+            }
+        });
+        for consistency in ["agreed", "quorum", "agreed"] {
+            let (code, said) =
+                namespace(cluster, &format!("set default --consistency {consistency}"));
+            assert_eq!(code, Some(0), "{said}");
+            assert!(shown().contains(&format!("default {consistency}")));
+            cluster.wait_replicated();
+        }
+        is_over.store(true, Ordering::Relaxed);
+    });
+    for (name, why) in [("fast", "below a majority"), ("other", "no namespace")] {
+        let (code, said) = namespace(cluster, &format!("set {name} --consistency agreed"));
+        assert!(code == Some(1) && said.contains(why), "{said}");
+    }
+}
+
+#[test]
+fn a_node_on_an_older_wire_holds_changes_back_and_is_named() {
+    let mut cluster = Growing::new("ring: {bootstrap_expect: 3, partitions: 16}\n");
+    (0..2).for_each(|at| cluster.launch(at));
+    cluster.launch_with(2, &[("PEER_RING_LINKS_WIRE_MAX", "3")]);
+    cluster.wait_replicated();
+    let (code, said) = namespace(&cluster, "set default --consistency agreed");
+    assert!(code == Some(1) && said.contains("n3") && said.contains("links.wire_max"), "{said}");
+    let refused = cluster.client(0).post("/v1/kv/default/n/change?fn=increment", "").unwrap();
+    assert!(refused.status == 503 && refused.body.contains("old_wire"), "{refused:?}");
+    assert_eq!(cluster.client(0).put("/v1/kv/default/plain", "v").unwrap().status, 204);
+
+    cluster.kill(2);
+    cluster.launch(2);
+    cluster.wait_replicated();
+    until("it is agreed", PATIENCE, || {
+        namespace(&cluster, "set default --consistency agreed").0 == Some(0)
+    });
+    count_to(&mut cluster.client(1), 1);
+}
