@@ -1,11 +1,12 @@
 //! The swarm by itself, without the rest of the binary:
-//! `swarm FIRST COUNT [--weak] [--nodes N] [--hashes] [--jobs N] [--planted NAME] [--report [--keep
+//! `swarm FIRST COUNT [--weak] [--changes] [--nodes N] [--hashes] [--jobs N] [--planted NAME] [--report [--keep
 //! DIR]]`, or
 //! `swarm --replay FILE [--planted NAME]`, or `swarm --events SEED|FILE`, or
 //! `swarm --explain SEED|FILE [--planted NAME] [--draw FILE.svg]`.
 //!
 //! Prints the failures or each run's hash, and exits with 1 on a violation. With `--nodes`, every
-//! cluster has N nodes, three replicas and majority quorums. `--planted` enables the named bug in a
+//! cluster has N nodes, three replicas and majority quorums. With `--changes`, nearly every run
+//! has changes. `--planted` enables the named bug in a
 //! build with `--cfg planted="any"`.
 //!
 //! `--report` prints one machine-readable line: runs, nanoseconds, and for the first failure its
@@ -71,6 +72,7 @@ fn look(arguments: &Arguments) -> Result<bool, String> {
     let profile = match arguments.after("--nodes").and_then(|word| word.parse().ok()) {
         Some(nodes) => Profile::Only(Topology::majority_of_three(nodes)),
         None if arguments.has("--weak") => Profile::Weak,
+        None if arguments.has("--changes") => Profile::Changes,
         None => Profile::Default,
     };
     let store = Store { profile, ..Store::default() };

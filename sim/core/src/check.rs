@@ -15,6 +15,7 @@
 //! | [`votes`] | a voter keeps its promises, and persists a vote before sending it |
 //! | [`proposals`] | a node proposes only what changes something, and what its peers' statuses support |
 //! | [`sealed`] | no write is stamped under a layout until a majority of owners have known it |
+//! | [`registers`] | a slot has one batch, and no acceptor of changes forgets or invents a decision |
 //! | [`recovering`] | a recovering replica gives no answer that a lost record could contradict |
 //! | [`liveness`] | a healed cluster works again |
 //! | [`orders`] | nodes go on without others by an operator's order where that is needed, and only there |
@@ -46,6 +47,7 @@ pub mod prompt;
 pub mod proposals;
 mod records;
 pub mod recovering;
+pub mod registers;
 pub mod resources;
 pub mod ring;
 pub mod sealed;

@@ -33,6 +33,7 @@
 //! | `strategy NAME` | at most once | how partitions are placed on nodes; `balanced` by default |
 //! | `room N` | at most once | how many commands a coordinator takes at once |
 //! | `spares NODE ...` | at most once | which nodes join later, if at all; the others found the cluster |
+//! | `agreed NAME ...` | at most once | the namespaces that are agreed when the cluster is founded; none by default |
 //! | `discovery [by SOURCE] within SPAN` | at most once | how nodes find each other: `static` (the default), `dns`, `swim`, `etcd`, `zookeeper` or `kubernetes`; and the maximum discovery delay |
 //! | `disks SPAN to SPAN` | at most once | nodes persist their votes, with this disk latency; by default they have no disks |
 //! | `records written` or `records synced` | at most once | nodes also persist records: replies wait until they are written to the operating system, or synced to disk; by default records are only in memory |

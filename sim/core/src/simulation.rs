@@ -132,6 +132,7 @@ impl<A: App> Campaign<UserApp<A>> {
         let UserApp { app, nodes, spares, replicas, .. } = self.subject;
         let apps = user_app::apps_of(&app);
         let mut cluster = Cluster::new(nodes + spares, replicas);
+        cluster.agreed = apps.agreed_namespaces();
         cluster.discovery.source = source;
         cluster.spares = (nodes..nodes + spares).map(NodeIndex).collect();
         let world = World::new(self.seed, cluster, apps, Trace::default());

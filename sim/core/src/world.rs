@@ -64,6 +64,7 @@ pub use network::{Packet, Traffic};
 use crate::check::dropped::Dropped;
 use crate::check::idle::IdleTraffic;
 use crate::check::orders::Orders;
+use crate::check::registers::Proposed;
 use crate::check::ring::Rings;
 use crate::check::votes::Votes;
 use crate::check::{Violation, overdue, recovering};
@@ -116,6 +117,7 @@ pub struct World {
     /// The highest watermarks that nodes had before a crash or a ring change.
     collected: BTreeMap<PartitionId, Watermark>,
     votes: Votes,
+    proposed: Proposed,
     dropped: Dropped,
     has_sloppy_writes: bool,
     happened: VecDeque<Happening>,
@@ -197,6 +199,7 @@ impl World {
             rings: Rings::default(),
             ring_seen_at: Time::ZERO,
             votes: Votes::default(),
+            proposed: Proposed::default(),
             dropped: Dropped::default(),
             happened: VecDeque::new(),
             awaited: BTreeSet::new(),
@@ -445,7 +448,9 @@ impl World {
                 let is_overdue = until.is_some_and(|until| until <= self.agreed_now(node).tick);
                 let before = is_overdue.then(|| self.commands_under_way(node, index));
                 let (to_be_refused, refusals) = (self.to_be_refused(node, &message), self.refusals);
+                let copied = self.undecided_in(node, &message);
                 self.tell_shard(node, index, ShardIn::Peer { from, message });
+                self.look_at_copied(node, copied);
                 if let Some(partition) = to_be_refused.filter(|_| self.refusals == refusals) {
                     self.wrong_step.get_or_insert(recovering::answered(node, hop.to, partition));
                 }

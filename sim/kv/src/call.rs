@@ -42,6 +42,18 @@ pub enum Call {
         /// The new time to live; `None` for no expiry.
         lives: Option<Duration>,
     },
+    /// Writes a value if the key has the one in the client's last reply, or none if that had none.
+    Swap {
+        /// The key.
+        key: u32,
+        /// The time to live, as for a lock.
+        lives: Option<Duration>,
+    },
+    /// Appends to the value.
+    Append {
+        /// The key.
+        key: u32,
+    },
     /// Lists the keys of the partition that a key is in.
     List {
         /// The key.
@@ -84,6 +96,8 @@ impl Call {
             | Self::Put { key, .. }
             | Self::Delete { key }
             | Self::Expire { key, .. }
+            | Self::Swap { key, .. }
+            | Self::Append { key }
             | Self::List { key }
             | Self::Clear { key } => *key,
             Self::Hit { counter }
@@ -106,6 +120,8 @@ impl Call {
             | Self::Put { .. }
             | Self::Delete { .. }
             | Self::Expire { .. }
+            | Self::Swap { .. }
+            | Self::Append { .. }
             | Self::List { .. }
             | Self::Clear { .. } => false,
         }
@@ -121,6 +137,8 @@ impl Call {
             Self::Put { bytes, lives, .. } => Self::Put { key, bytes, lives },
             Self::Delete { .. } => Self::Delete { key },
             Self::Expire { lives, .. } => Self::Expire { key, lives },
+            Self::Swap { lives, .. } => Self::Swap { key, lives },
+            Self::Append { .. } => Self::Append { key },
             Self::List { .. } => Self::List { key },
             Self::Clear { .. } => Self::Clear { key },
             Self::Hit { .. } => Self::Hit { counter },
@@ -149,6 +167,11 @@ impl fmt::Display for Call {
                 write!(f, "expire key-{key} for {}", Span(*lives))
             }
             Self::Expire { key, lives: None } => write!(f, "persist key-{key}"),
+            Self::Swap { key, lives: Some(lives) } => {
+                write!(f, "swap key-{key} for {}", Span(*lives))
+            }
+            Self::Swap { key, lives: None } => write!(f, "swap key-{key}"),
+            Self::Append { key } => write!(f, "append key-{key}"),
             Self::List { key } => write!(f, "list key-{key}"),
             Self::Clear { key } => write!(f, "clear key-{key}"),
             Self::Hit { counter } => write!(f, "hit counter-{counter}"),

@@ -9,6 +9,8 @@
 //! | [`revived`] | what timed out replaces nothing that was acknowledged after that |
 //! | [`expired`] | nothing is served after it has expired |
 //! | [`counted`] | every hit of a counter is counted once, and no count falls |
+//! | [`appended`] | every append stands once, in one place |
+//! | [`replaced`] | no two changes replace the value of one change |
 //! | [`register`] | every key behaves like one register, where that is promised |
 //!
 //! | the claim | of the nodes |
@@ -20,6 +22,7 @@
 //! A `causal` checker (a write is seen after everything its writer had seen) is pending version
 //! vectors.
 
+pub mod appended;
 pub mod counted;
 pub mod durable;
 pub mod expired;
@@ -29,6 +32,7 @@ pub mod late;
 pub mod lost_write;
 mod newest;
 pub mod register;
+pub mod replaced;
 pub mod resurrection;
 pub mod revived;
 #[cfg(test)]
@@ -49,7 +53,12 @@ use crate::{Promise, Settings};
 pub fn history(history: &History, settings: &Settings) -> Result<(), Violation> {
     match settings.promise {
         Promise::LastWriteWins => last_write_wins(history, settings),
-        Promise::Linearizable => {
+        // A mixed change keeps the version of what it replaces, so versions give no order.
+        Promise::Mixed => {
+            lost_write::check(history).and_then(|()| expired::check(history))?;
+            replaced::check(history)
+        }
+        Promise::Linearizable | Promise::Agreed => {
             last_write_wins(history, settings).and_then(|()| register::check(history))
         }
         Promise::Sloppy => late::check(history).and_then(|()| expired::check(history)),

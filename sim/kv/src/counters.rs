@@ -22,6 +22,8 @@ pub struct Counters {
     pub r: u8,
     /// The write quorum.
     pub w: u8,
+    /// Whether the primary's commands run as changes.
+    pub is_agreed: bool,
 }
 
 /// A command for a counter.
@@ -59,12 +61,16 @@ impl App for Counters {
     }
 
     fn plan(&self, command: &Command) -> Plan {
-        let Self { n, r, w } = *self;
+        let Self { n, r, w, .. } = *self;
         match command.action {
             Action::Hit | Action::Look => Plan::new(Kind::Primary, n, Need::up_to(w)),
             Action::Survey => Plan::new(Kind::Read, n, Need::up_to(r)),
             Action::Audit => Plan::new(Kind::Read, n, Need::up_to(n)),
         }
+    }
+
+    fn agreed_namespaces(&self) -> Vec<String> {
+        self.is_agreed.then(|| Self::NAME.to_owned()).into_iter().collect()
     }
 
     fn handle(

@@ -17,6 +17,7 @@ use peer_ring_sim_core::subject::journal::{self, Entry};
 use peer_ring_sim_core::world::time::Moment;
 use peer_ring_sim_core::world::{NodeIndex, cluster};
 
+use crate::check::appended;
 use crate::{self as store, Reply, Store, key_name, number};
 
 /// The operations of a run, in invocation order.
@@ -43,6 +44,25 @@ pub struct Operation {
     /// The latest stamp the operation can have, set when a node reports a timeout with an unknown
     /// outcome. Also `None` if no bound is known.
     pub given_up: Option<Wall>,
+    /// What the key must have held for this write to happen, if it is a change.
+    pub replaces: Option<Replaced>,
+}
+
+/// What a change has found in its key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Replaced {
+    /// No value.
+    Nothing,
+    /// This value.
+    Value(u64),
+    /// It is an append whose result nobody has seen.
+    Unseen,
+}
+
+impl Replaced {
+    fn of(value: Option<u64>) -> Self {
+        value.map_or(Self::Nothing, Self::Value)
+    }
 }
 
 /// A client's call. Every value is written once, so a read identifies the write it saw.
@@ -68,7 +88,7 @@ pub enum Call {
         /// The new expiry time, by the receiving node's clock.
         expires: Option<Wall>,
     },
-    /// A key listing that lacks this key.
+    /// A key listing that lacks this key, or a change that has found no value.
     Miss,
 }
 
@@ -131,6 +151,7 @@ impl History {
             entries.iter().filter(|it| !it.call.counts()).map(|it| it.call.key()).collect();
         let mut history = Self::default();
         let mut told: BTreeMap<u32, &Reply> = BTreeMap::new();
+        let predecessors = appended::predecessors(entries).unwrap_or_default();
         for entry in entries {
             let beside = || keys.iter().copied().filter(|key| are_together(*key, entry.call.key()));
             match entry.call {
@@ -153,6 +174,15 @@ impl History {
                     });
                     history.0.extend(operation(entry, key, call));
                 }
+                store::Call::Swap { key, .. } => {
+                    let found = told.get(&entry.client).and_then(|told| told.value_of(key));
+                    history.add_change(entry, Replaced::of(found.map(|it| number(&it.value))));
+                }
+                store::Call::Append { .. } => {
+                    let before = predecessors.get(&entry.id.into());
+                    history
+                        .add_change(entry, before.map_or(Replaced::Unseen, |it| Replaced::of(*it)));
+                }
                 _ => history.0.extend(of_one_key(entry)),
             }
             if let Some(reply) = entry.reply() {
@@ -160,6 +190,17 @@ impl History {
             }
         }
         history
+    }
+
+    fn add_change(&mut self, entry: &EntryOf<Store>, replaced: Replaced) {
+        let Some(change) = of_one_key(entry) else {
+            return;
+        };
+        let replaces = change.call.writes().then_some(replaced);
+        if replaces == Some(Replaced::Nothing) && change.done().is_some() {
+            self.0.push(Operation { call: Call::Miss, ..change.clone() });
+        }
+        self.0.push(Operation { replaces, ..change });
     }
 
     /// The history without the reads and listings that found no value.
@@ -218,15 +259,18 @@ impl Operation {
 /// other keys too, or only changes an expiry.
 #[must_use]
 pub fn of_one_key(entry: &EntryOf<Store>) -> Option<Operation> {
-    use peer_ring_kv::Reply::Value;
+    use peer_ring_kv::Reply::{Changed, Value};
+    let is_unmet = |reply: &Reply| matches!(reply, Reply::Store { reply: Changed(it), .. } if it.unmet.is_some());
     let is_read = |reply: &Reply| matches!(reply, Reply::Store { reply: Value(_), .. });
     let call = match entry.call {
         store::Call::Get { .. } | store::Call::Audit { .. } => Call::Get,
+        store::Call::Swap { .. } if entry.reply().is_some_and(is_unmet) => Call::Get,
         store::Call::Delete { .. } => Call::Delete,
-        store::Call::Put { lives, .. } => {
+        store::Call::Put { lives, .. } | store::Call::Swap { lives, .. } => {
             let expires = lives.map(|lives| entry.wall.after(lives));
             Call::Put { value: entry.id.into(), expires }
         }
+        store::Call::Append { .. } => Call::Put { value: entry.id.into(), expires: None },
         store::Call::Expire { .. } if entry.reply().is_some_and(is_read) => Call::Get,
         _ => return None,
     };
@@ -249,9 +293,16 @@ fn operation(entry: &EntryOf<Store>, key: u32, call: Call) -> Option<Operation> 
             let (found, version) = match reply {
                 Said::Value(Some(found)) => (Some(number(&found.value)), found.version),
                 Said::Done { version, .. } if call.writes() => (None, *version),
-                Said::Value(None) | Said::Done { .. } | Said::Keys(_) | Said::Count(_) => {
-                    (None, Version::NONE)
+                Said::Changed(changed) => {
+                    changed.found.as_ref().map_or((None, Version::NONE), |it| {
+                        ((call == Call::Get).then(|| number(&it.value)), it.version)
+                    })
                 }
+                Said::Value(None)
+                | Said::Done { .. }
+                | Said::Keys(_)
+                | Said::Count(_)
+                | Said::Redis(_) => (None, Version::NONE),
             };
             Outcome::Done(Done { returned, latest_wall, earliest_wall, found, version })
         }
@@ -264,7 +315,17 @@ fn unknown(entry: &EntryOf<Store>, key: u32, call: Call) -> Operation {
     let Entry { id, client, node, invoked, given_up, .. } = entry;
     let (id, client, node) = (*id, *client, *node);
     let (invoked, given_up) = (*invoked, *given_up);
-    Operation { id, client, node, key, call, invoked, outcome: Outcome::Unknown, given_up }
+    Operation {
+        id,
+        client,
+        node,
+        key,
+        call,
+        invoked,
+        outcome: Outcome::Unknown,
+        given_up,
+        replaces: None,
+    }
 }
 
 /// Whether a listing of a whole partition lacks a key.
@@ -286,7 +347,7 @@ fn are_together(one: u32, other: u32) -> bool {
 /// Includes the call's name, which highlights it in the diagram. `{:#}` omits the name.
 impl fmt::Display for Operation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { id, client, node, key, call, invoked, outcome, given_up: _ } = self;
+        let Self { id, client, node, key, call, invoked, outcome, given_up: _, replaces } = self;
         if !f.alternate() {
             write!(f, "{} of ", story::call(*id))?;
         }
@@ -296,6 +357,11 @@ impl fmt::Display for Operation {
             Call::Get => write!(f, "get key-{key}")?,
             Call::Put { value, expires } => {
                 write!(f, "put key-{key} = {value}")?;
+                match replaces {
+                    Some(Replaced::Nothing) => write!(f, " instead of nothing")?,
+                    Some(Replaced::Value(value)) => write!(f, " instead of {value}")?,
+                    Some(Replaced::Unseen) | None => {}
+                }
                 if let Some(at) = expires {
                     write!(f, " until {}", time(*at))?;
                 }
@@ -305,7 +371,7 @@ impl fmt::Display for Operation {
             Call::Touch { value, expires: Some(at), .. } => {
                 write!(f, "expire key-{key} = {value} at {}", time(*at))?;
             }
-            Call::Miss => write!(f, "list keys, and miss key-{key}")?,
+            Call::Miss => write!(f, "miss key-{key}")?,
         }
         write!(f, ", asked at {}", invoked.at)?;
         match outcome {

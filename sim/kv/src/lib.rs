@@ -31,6 +31,8 @@ use peer_ring_core::app::{Apps, decode};
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::key::Key;
 use peer_ring_core::quorum::Need;
+use peer_ring_kv::change::{Change, Condition, Edit};
+use peer_ring_kv::namespace::Consistency;
 use peer_ring_kv::{Action, Command, Expiry, Found, Kv, Namespace, Namespaces, Quorum};
 use peer_ring_sim_core::check::Violation;
 use peer_ring_sim_core::faults::Kind;
@@ -50,7 +52,7 @@ pub use topology::{Profile, Promise, Topology};
 
 use crate::check::hinted::Hinted;
 use crate::check::kept::Kept;
-use crate::check::{counted, durable};
+use crate::check::{appended, counted, durable};
 use crate::counters::Counters;
 use crate::history::History;
 
@@ -87,9 +89,14 @@ impl Subject for Store {
         let may_differ = replicas > n && founders > replicas / 2;
         let counters_on = (may_differ && stream.below(2) == 0).then_some(replicas);
         let may_be_loose = self.profile == Profile::Default && promise == Promise::LastWriteWins;
+        let may_change =
+            matches!(self.profile, Profile::Default | Profile::Changes) && [r, w] == [n / 2 + 1; 2];
         let promise = match stream.below(16) {
             0..3 if may_be_loose && nodes > replicas => Promise::Sloppy,
             3 if may_be_loose => Promise::Cache,
+            4..10 if may_change => Promise::Agreed,
+            10..12 if may_change => Promise::Mixed,
+            _ if may_change && self.profile == Profile::Changes => Promise::Agreed,
             _ => promise,
         };
         let settings = Settings { n, r, w, promise, counters_on };
@@ -135,6 +142,17 @@ impl Subject for Store {
                 }
                 None => Action::Get { key },
             },
+            Call::Swap { lives, .. } => {
+                let expected = told.and_then(|told| told.value_of(call.key()));
+                let condition =
+                    expected.map_or(Condition::Absent, |it| Condition::Equals(it.value.clone()));
+                let edit = Edit::Put { value: value(id, 8), expires: expires(lives) };
+                Action::Change { key, change: Change::new(edit).only_if(condition).into() }
+            }
+            Call::Append { .. } => {
+                let edit = Edit::Append { suffix: value(id, 8), expires: None };
+                Action::Change { key, change: Change::new(edit).into() }
+            }
             Call::List { .. } => Action::Keys { at, from: 0, limit: u32::MAX },
             Call::Clear { .. } => Action::Clear { at },
             _ => Action::Get { key },
@@ -220,7 +238,11 @@ impl Subject for Store {
         }
         kept.see(world.now(), &operation);
         let wanted = if operation.call.writes() { settings.w } else { settings.r };
-        durable::check(world, &operation, wanted)?;
+        // A change that finds another value reads a decided one, and need not copy it.
+        let is_unmet = matches!(entry.call, Call::Swap { .. }) && !operation.call.writes();
+        if !(is_unmet && settings.promise == Promise::Agreed) {
+            durable::check(world, &operation, wanted)?;
+        }
         kept.check(world, operation.key, settings.w)
     }
 
@@ -237,6 +259,7 @@ impl Subject for Store {
 
     fn judge(&self, settings: &Settings, journal: &JournalOf<Self>) -> Result<(), Violation> {
         counted::check(journal.entries())?;
+        appended::check(journal.entries())?;
         check::history(&History::of(journal.entries()), settings)
     }
 
@@ -288,9 +311,16 @@ fn value(id: u32, bytes: u32) -> Bytes {
     padded.freeze()
 }
 
-/// The number of the call that wrote a value.
+/// The number of the call that wrote a value, and then those of the calls that appended to it.
+fn numbers(value: &[u8]) -> impl DoubleEndedIterator<Item = u64> {
+    let (first, rest) = value.split_first_chunk().expect("a value begins with its number");
+    let appended = &rest[rest.iter().take_while(|byte| **byte == b'.').count()..];
+    [first].into_iter().chain(appended.as_chunks().0).map(|number| u64::from_be_bytes(*number))
+}
+
+/// The number of the last call that made a value what it is.
 fn number(value: &[u8]) -> u64 {
-    u64::from_be_bytes(*value.first_chunk().expect("a value begins with its number"))
+    numbers(value).next_back().expect("there is a first one")
 }
 
 /// The store as nodes run it.
@@ -298,6 +328,7 @@ fn store(settings: &Settings) -> Kv {
     let count = |count| NonZeroU8::new(count).expect("settings have no zeros");
     let default_if = |promise| (settings.promise == promise).then(Namespace::default);
     let (sloppy, cache) = (default_if(Promise::Sloppy), default_if(Promise::Cache));
+    let agreed = default_if(Promise::Agreed).map(|it| (it, Consistency::Agreed));
     let settings = peer_ring_kv::namespace::Settings {
         n: count(settings.n),
         r: Some(count(settings.r)),
@@ -305,15 +336,21 @@ fn store(settings: &Settings) -> Kv {
         ttl_ms: None,
     };
     let namespaces = Namespaces::new([(Namespace::default(), settings)].into());
-    Kv::new(namespaces.with_sloppy(sloppy).with_caches(cache))
+    Kv::new(namespaces.with_sloppy(sloppy).with_caches(cache).with_consistencies(agreed))
+}
+
+/// The store with its default settings, but not agreed.
+fn quorum_store() -> Kv {
+    Kv::new(Namespaces::default().with_consistencies([(Namespace::default(), Consistency::Quorum)]))
 }
 
 /// The counters as nodes run them.
 fn counters(settings: &Settings) -> Counters {
-    let Settings { n, r, w, counters_on, .. } = *settings;
+    let Settings { n, r, w, counters_on, promise } = *settings;
+    let is_agreed = promise.has_changes();
     match counters_on {
-        Some(n) => Counters { n, r: n / 2 + 1, w: n / 2 + 1 },
-        None => Counters { n, r, w },
+        Some(n) => Counters { n, r: n / 2 + 1, w: n / 2 + 1, is_agreed },
+        None => Counters { n, r, w, is_agreed },
     }
 }
 

@@ -44,6 +44,10 @@ pub(super) struct Drawn {
     whole: Chance,
     /// The chance that a call is on counters.
     counts: Chance,
+    /// The chance that a write is a change.
+    changes: Chance,
+    /// The chance that a change is an append. An appended value would inherit an expiry.
+    appends: Chance,
     bytes: RangeInclusive<u64>,
 }
 
@@ -92,7 +96,12 @@ impl Mix {
         let whole = *stream.pick(&[0, 0, 0, 0, 0, 5]);
         let counts = *stream.pick(&[0, 0, 0, 30, 90]);
         let repeats = *stream.pick(&[0, 0, 20]);
+        let changes = if promise.has_changes() { *stream.pick(&[30, 60, 100]) } else { 0 };
+        // A touch names the value by its version, which a mixed change keeps.
+        let touches = if promise == Promise::Mixed { 0 } else { touches };
         Drawn {
+            changes: Chance::percent(changes),
+            appends: Chance::percent(if expiring + touches == 0 { 50 } else { 0 }),
             keys: match self {
                 Self::HotKey => 1,
                 Self::Wide => 100,
@@ -157,6 +166,10 @@ impl Drawn {
             return Call::Delete { key };
         }
         let lives = stream.happens(self.expiring).then(|| lifetime(stream));
+        if self.changes != Chance::percent(0) && stream.happens(self.changes) {
+            let is_append = stream.happens(self.appends);
+            return if is_append { Call::Append { key } } else { Call::Swap { key, lives } };
+        }
         let bytes = u32::try_from(stream.within(self.bytes.clone())).expect("not that long");
         Call::Put { key, bytes, lives }
     }

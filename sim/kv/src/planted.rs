@@ -92,8 +92,8 @@ mod tests {
 
     #[test]
     fn a_bug_whose_feature_does_not_exist_is_refused_with_its_reason() {
-        let refused = find("lower-ballot-accepted").unwrap_err().to_string();
-        assert!(refused.contains("waits for linearizable registers"), "{refused}");
+        let refused = find("siblings-by-clock").unwrap_err().to_string();
+        assert!(refused.contains("waits for siblings"), "{refused}");
         assert_eq!(find("m99"), Err(NotPlanted::Unknown { name: "m99" }));
         assert_eq!(find("ties-by-arrival").unwrap().name, "ties-by-arrival");
     }

@@ -28,6 +28,9 @@ impl Reply {
             Self::Store { key, reply: peer_ring_kv::Reply::Value(found) } if *key == wanted => {
                 found.as_ref()
             }
+            Self::Store { key, reply: peer_ring_kv::Reply::Changed(changed) } if *key == wanted => {
+                changed.found.as_ref()
+            }
             Self::Store { .. } | Self::Counts(_) => None,
         }
     }
@@ -44,6 +47,12 @@ impl fmt::Display for Reply {
             Self::Store { reply: Said::Done { .. }, .. } => write!(f, "ok"),
             Self::Store { reply: Said::Keys(page), .. } => write!(f, "{} keys", page.keys.len()),
             Self::Store { reply: Said::Count(count), .. } => write!(f, "{count} deleted"),
+            Self::Store { reply: Said::Changed(changed), .. } => match &changed.found {
+                _ if changed.unmet.is_none() => write!(f, "ok"),
+                Some(found) => write!(f, "unchanged, found {}", number(&found.value)),
+                None => write!(f, "unchanged, found nothing"),
+            },
+            Self::Store { reply: Said::Redis(_), .. } => write!(f, "ran"),
             Self::Counts(counts) => {
                 let counts: Vec<_> = counts.iter().map(|(_, count)| count.to_string()).collect();
                 write!(f, "counted {}", counts.join(", "))

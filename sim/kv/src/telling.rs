@@ -3,21 +3,25 @@
 use bytes::Bytes;
 use peer_ring_core::app::{App, decode};
 use peer_ring_core::id::AppId;
+use peer_ring_kv::change::Edit;
 use peer_ring_kv::{Action, Command, Namespace, Reply, split_record_key};
 use peer_ring_sim_core::story::Claims;
 use peer_ring_sim_core::story::words::{Words, plain, quoted};
 
 use crate::check::{
-    counted, durable, expired, hinted, kept, late, lost_write, register, resurrection, revived,
-    session,
+    appended, counted, durable, expired, hinted, kept, late, lost_write, register, replaced,
+    resurrection, revived, session,
 };
 use crate::counters::{self, Counters, Counts};
+use crate::number;
 
 /// The maximum number of counters listed per reply.
 const NAMED_MAX: usize = 3;
 
 /// What the checkers of the store and of the counters claim.
 const CLAIMS: Claims = &[
+    (appended::NAME, "every append stands once, in one place"),
+    (replaced::NAME, "no two changes replace the value of one change"),
     (counted::NAME, "every hit of a counter is counted once, and no count falls"),
     (
         durable::NAME,
@@ -56,6 +60,12 @@ impl Words for KvWords {
             Ok(Reply::Done { .. }) => "done".to_owned(),
             Ok(Reply::Keys(page)) => format!("{} keys", page.keys.len()),
             Ok(Reply::Count(count)) => format!("{count} keys"),
+            Ok(Reply::Changed(changed)) => match changed.unmet {
+                Some(unmet) => format!("unchanged: {unmet}"),
+                None => "changed".to_owned(),
+            },
+            Ok(Reply::Redis(Some(replies))) => format!("{} replies", replies.len()),
+            Ok(Reply::Redis(None)) => "a watched key has changed".to_owned(),
             Err(_) => plain(bytes),
         }
     }
@@ -72,11 +82,9 @@ impl Words for KvWords {
         if is_counters(app) {
             return decode::<u64>(bytes).map_or_else(|_| plain(bytes), |count| count.to_string());
         }
-        match bytes.split_first_chunk() {
-            Some((number, rest)) if rest.iter().all(|byte| *byte == b'.') && number[0] == 0 => {
-                u64::from_be_bytes(*number).to_string()
-            }
-            Some(_) | None => quoted(bytes),
+        match bytes {
+            [0, 0, 0, 0, _, _, _, _, ..] => number(bytes).to_string(),
+            _ => quoted(bytes),
         }
     }
 
@@ -92,8 +100,13 @@ impl Words for KvWords {
             Action::Get { key }
             | Action::Put { key, .. }
             | Action::Delete { key }
-            | Action::Touch { key, .. } => Some(key),
-            Action::Keys { .. } | Action::Count { .. } | Action::Clear { .. } => None,
+            | Action::Touch { key, .. }
+            | Action::Change { key, .. } => Some(key),
+            Action::Keys { .. }
+            | Action::Count { .. }
+            | Action::Clear { .. }
+            | Action::ClearAll { .. }
+            | Action::Redis(_) => None,
         }
     }
 
@@ -126,7 +139,17 @@ impl KvWords {
             }
             Action::Keys { .. } => "list keys".to_owned(),
             Action::Count { .. } => "count keys".to_owned(),
-            Action::Clear { .. } => "clear".to_owned(),
+            Action::Clear { .. } | Action::ClearAll { .. } => "clear".to_owned(),
+            Action::Change { key, change } => match &change.edit {
+                Edit::Put { value, .. } => {
+                    format!("swap {} = {}", of(&key), self.value(app, value))
+                }
+                Edit::Append { suffix, .. } => {
+                    format!("append {} to {}", self.value(app, suffix), of(&key))
+                }
+                _ => format!("change {}", of(&key)),
+            },
+            Action::Redis(_) => "run Redis commands".to_owned(),
         })
     }
 }

@@ -37,6 +37,10 @@ pub enum Promise {
     Sloppy,
     /// The keys are a cache. Any may be missing; otherwise as [`Promise::LastWriteWins`].
     Cache,
+    /// The namespace is agreed. All commands on a key are linearizable, under every fault.
+    Agreed,
+    /// As [`Promise::LastWriteWins`], with changes among the writes. No change overlooks another.
+    Mixed,
 }
 
 /// Which topologies a swarm draws from.
@@ -47,6 +51,8 @@ pub enum Profile {
     Default,
     /// The linearizable topologies.
     Linearizable,
+    /// The default topologies with majority quorums, always with changes.
+    Changes,
     /// Three nodes that claim linearizability with quorums of one. This control shows that the
     /// checkers detect violations.
     Weak,
@@ -131,7 +137,7 @@ impl Topology {
     /// Draws a topology that the profile allows.
     pub(crate) fn draw(profile: Profile, stream: &mut Stream) -> Self {
         let topology = match profile {
-            Profile::Default => match stream.below(20) {
+            Profile::Default | Profile::Changes => match stream.below(20) {
                 0..10 => Self::growing(stream),
                 10..13 => Self::majority_of_three(3),
                 13..15 => Self::five_or_more(stream),
@@ -152,7 +158,14 @@ impl Topology {
 
 impl Promise {
     /// All guarantees.
-    pub const ALL: [Self; 4] = [Self::LastWriteWins, Self::Linearizable, Self::Sloppy, Self::Cache];
+    pub const ALL: [Self; 6] = [
+        Self::LastWriteWins,
+        Self::Linearizable,
+        Self::Sloppy,
+        Self::Cache,
+        Self::Agreed,
+        Self::Mixed,
+    ];
 
     /// Its name.
     #[must_use]
@@ -162,6 +175,14 @@ impl Promise {
             Self::Linearizable => "linearizable",
             Self::Sloppy => "sloppy",
             Self::Cache => "cache",
+            Self::Agreed => "agreed",
+            Self::Mixed => "mixed",
         }
+    }
+
+    /// Whether clients make changes.
+    #[must_use]
+    pub fn has_changes(self) -> bool {
+        matches!(self, Self::Agreed | Self::Mixed)
     }
 }

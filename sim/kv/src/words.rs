@@ -19,6 +19,11 @@ pub(super) fn call(line: &str) -> Result<Call, Wrong> {
             Call::Expire { key, lives: Some(words.span()?) }
         }
         "persist" => Call::Expire { key: key(&mut words)?, lives: None },
+        "swap" => {
+            let key = key(&mut words)?;
+            Call::Swap { key, lives: if words.is_next("for") { Some(words.span()?) } else { None } }
+        }
+        "append" => Call::Append { key: key(&mut words)? },
         "list" => Call::List { key: key(&mut words)? },
         "clear" => Call::Clear { key: key(&mut words)? },
         "hit" => Call::Hit { counter: counter(&mut words)? },
@@ -26,8 +31,8 @@ pub(super) fn call(line: &str) -> Result<Call, Wrong> {
         "survey" => Call::Survey { counter: counter(&mut words)? },
         other => {
             return Err(Wrong(format!(
-                "'{other}' is not get, put, delete, expire, persist, list, clear or audit, nor hit, \
-                 look or survey"
+                "'{other}' is not get, put, delete, expire, persist, swap, append, list, clear or \
+                 audit, nor hit, look or survey"
             )));
         }
     };
@@ -76,7 +81,7 @@ pub(super) fn settings(line: &str) -> Result<Settings, Wrong> {
     let word = words.word("what is promised")?;
     let promise = Promise::ALL.into_iter().find(|promise| promise.as_str() == word);
     let promise = promise.ok_or_else(|| {
-        Wrong(format!("'{word}' is not a promise: last-write-wins, linearizable, sloppy or cache"))
+        Wrong(format!("'{word}' is not a promise: last-write-wins, linearizable, sloppy, cache, agreed or mixed"))
     })?;
     let mut counters_on = None;
     if words.is_next("counters") {

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
 mod authors;
+mod changes;
 mod clocks;
 mod counters;
 mod determinism;

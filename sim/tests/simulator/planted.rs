@@ -96,6 +96,28 @@ each_is_found! {
     a_watch_that_begins_one_revision_late_is_found: "watch-one-late",
     a_session_in_which_nobody_registers_is_found: "not-registered-again",
     a_watch_that_a_new_connection_lacks_is_found: "watch-not-set-again",
+    lower_ballot_accepted_is_found: "lower-ballot-accepted",
+    promise_before_disk_is_found: "promise-before-disk",
+    ballot_survives_time_out_is_found: "ballot-survives-time-out",
+    decided_dropped_by_next_is_found: "decided-dropped-by-next",
+    acceptor_counts_before_it_has_state_is_found: "acceptor-counts-before-it-has-state",
+    acceptors_replaced_by_empty_ones_is_found: "acceptors-replaced-by-empty-ones",
+    register_deleted_before_all_know_is_found: "register-deleted-before-all-know",
+    failed_compare_skips_accept_is_found: "failed-compare-skips-accept",
+    repair_copies_value_not_ballot_is_found: "repair-copies-value-not-ballot",
+    read_returns_accepted_is_found: "read-returns-accepted",
+    copied_acceptance_counts_is_found: "copied-acceptance-counts",
+    retried_change_counts_twice_is_found: "retried-change-counts-twice",
+    lock_expires_by_a_fast_clock_is_found: "lock-expires-by-a-fast-clock",
+    read_ignores_undecided_is_found: "read-ignores-undecided",
+    ended_change_runs_is_found: "ended-change-runs",
+    proposer_trusts_old_copy_is_found: "proposer-trusts-old-copy",
+    previous_is_not_applied_is_found: "previous-is-not-applied",
+    proposer_skips_the_check_is_found: "proposer-skips-the-check",
+    mixed_change_takes_a_version_is_found: "mixed-change-takes-a-version",
+    receipts_are_not_reported_is_found: "receipts-are-not-reported",
+    undecided_is_not_finished_is_found: "undecided-is-not-finished",
+    slots_without_their_ballot_is_found: "slots-without-their-ballot",
     promise_falls_is_found: "promise-falls",
     accepts_below_promise_is_found: "accepts-below-promise",
     accepting_is_no_promise_is_found: "accepting-is-no-promise",
@@ -216,8 +238,8 @@ fn a_garden_with_no_bug_in_it_is_silent() {
 #[test]
 #[ignore = "it builds the simulator anew; .ci/long runs it"]
 fn a_bug_whose_feature_does_not_exist_is_refused() {
-    let refused = garden().run(Some("lower-ballot-accepted"), 0, 1, None).unwrap_err();
-    assert!(refused.contains("waits for linearizable registers"), "{refused}");
+    let refused = garden().run(Some("siblings-by-clock"), 0, 1, None).unwrap_err();
+    assert!(refused.contains("waits for siblings"), "{refused}");
 }
 
 #[test]

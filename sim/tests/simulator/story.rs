@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use peer_ring_kv::{Action, Command, Kv};
+use peer_ring_kv::{Action, Command, Consistency, Kv, Namespace, Namespaces};
 use peer_ring_sim::plan::Plan;
 use peer_ring_sim::store::{Profile, Store};
 use peer_ring_sim::story::diagram::{Options, svg, text};
@@ -36,7 +36,9 @@ fn recording_changes_nothing_of_what_happens() {
 
 #[test]
 fn all_that_a_command_caused_is_known_to_be_its_own() {
-    let mut sim = Simulation::new(5).nodes(5).app(Kv::default()).start();
+    let quorum = [(Namespace::default(), Consistency::Quorum)];
+    let kv = Kv::new(Namespaces::default().with_consistencies(quorum));
+    let mut sim = Simulation::new(5).nodes(5).app(kv).start();
     sim.record(KvWords);
     for node in ["n1", "n2", "n3", "n4", "n5"] {
         sim.ask(node, put("apples")).unwrap();

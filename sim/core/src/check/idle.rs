@@ -106,6 +106,7 @@ fn of_request(request: &Request) -> &'static str {
     match request {
         Request::Execute(_) | Request::Forward { .. } => "a command",
         Request::Apply { .. } => "a write",
+        Request::Change(_) => "a change",
         Request::Fetch { .. } => "records",
         Request::Copy { .. } => "a copy",
         Request::Compare { .. } | Request::Offer { .. } | Request::Summarize(_) => "a comparison",

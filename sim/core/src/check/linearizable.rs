@@ -22,7 +22,7 @@
 //! Gibbons & Korach ("Testing shared memories", 1997) show that no search is needed when each value
 //! read has only one possible writer: put every write and its readers into a cluster and look
 //! whether the clusters' *zones* collide. `linearizable/zones.rs` does it in the time of a sort. It
-//! is tried first; where written values are unique, only keys with deletes need the search.
+//! is tried first; where written values are unique, only keys with deletes or swaps need the search.
 //!
 //! # Operations with an unknown outcome
 //!
@@ -117,11 +117,16 @@ pub struct Operation {
 }
 
 impl Operation {
+    fn is_swap(&self) -> bool {
+        matches!(self.action, Action::Swap { .. })
+    }
+
     /// What this operation leaves in the register, `Some(None)` being "absent"; `None` for a read.
     fn writes(&self) -> Option<Option<u64>> {
         match self.action {
             Action::Write { value } => Some(Some(value)),
             Action::Delete => Some(None),
+            Action::Swap { to, .. } => Some(to),
             Action::Read { .. } => None,
         }
     }
@@ -130,7 +135,7 @@ impl Operation {
     fn reads(&self) -> Option<Option<u64>> {
         match self.action {
             Action::Write { .. } | Action::Delete => None,
-            Action::Read { value } => Some(value),
+            Action::Read { value } | Action::Swap { from: value, .. } => Some(value),
         }
     }
 }
@@ -149,6 +154,14 @@ pub enum Action {
     Read {
         /// What was found; `None` is "absent".
         value: Option<u64>,
+    },
+    /// Finds one value and leaves another, at one instant: a compare-and-set that succeeds, or an
+    /// append. One that fails is a read.
+    Swap {
+        /// What was found. If the outcome is unknown, it happens only where it finds this.
+        from: Option<u64>,
+        /// What is left.
+        to: Option<u64>,
     },
 }
 
@@ -225,6 +238,9 @@ fn check_register(operations: &[Operation], limit: Limit) -> RegisterVerdict {
 
 /// `None` if the fast path does not apply.
 fn check_by_zones(operations: &[Operation]) -> Option<RegisterVerdict> {
+    if operations.iter().any(Operation::is_swap) {
+        return None;
+    }
     if ValueClusters::of(&without_the_unseen(operations))?.have_an_order() {
         return Some(RegisterVerdict::Linearizable);
     }
@@ -252,8 +268,8 @@ fn check_by_search(operations: &[Operation], limit: Limit) -> RegisterVerdict {
 /// writes of values that no read saw (the module's page proves that these change nothing).
 fn without_the_unseen(operations: &[Operation]) -> Vec<Operation> {
     let has_returned = |operation: &&Operation| operation.returned.is_some();
-    let seen: BTreeSet<Option<u64>> =
-        operations.iter().filter(has_returned).filter_map(Operation::reads).collect();
+    let readers = operations.iter().filter(|it| has_returned(it) || it.is_swap());
+    let seen: BTreeSet<Option<u64>> = readers.filter_map(Operation::reads).collect();
     let matters = |operation: &&Operation| {
         has_returned(operation) || operation.writes().is_some_and(|value| seen.contains(&value))
     };

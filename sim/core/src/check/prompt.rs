@@ -13,6 +13,9 @@
 //! A command run by the primary needs all owners, because a new primary first copies the
 //! acknowledged writes from each. A node that does not own the key tries the owners in turn. One of
 //! them may be silent; the others must also be available to each other.
+//!
+//! Where there are changes, a majority of the owners must be available to each other, and to the node
+//! that took the call.
 
 use std::time::Duration;
 
@@ -22,6 +25,7 @@ use peer_ring_core::key::Key;
 use peer_ring_core::quorum::Need;
 
 use crate::check::Violation;
+use crate::world::cluster::Cluster;
 use crate::world::time::Time;
 use crate::world::{NodeIndex, World};
 
@@ -32,6 +36,8 @@ pub const NAME: &str = "prompt";
 pub const ENDS_WITHIN: Duration = Duration::from_millis(500);
 /// The maximum number of sequential one-way trips of a command: a round trip for each attempt.
 const JOURNEYS_MAX: u32 = 10;
+/// The same where there are changes. A new proposer prepares, finishes a batch, checks and proposes.
+const CHANGE_JOURNEYS_MAX: u32 = 24;
 /// How long nodes must have been available before a command, so that all of them know it.
 const KNOWN_AFTER: Duration = Duration::from_secs(1);
 
@@ -55,7 +61,14 @@ pub struct EndedCommand<'a> {
 /// How long a command may take in this world.
 #[must_use]
 pub fn ends_within(world: &World) -> Duration {
-    ENDS_WITHIN + world.cluster().latency.longest() * JOURNEYS_MAX
+    let Cluster { latency, disk, records, cache_bytes_max, .. } = world.cluster();
+    if !has_changes(world) {
+        return ENDS_WITHIN + latency.longest() * JOURNEYS_MAX;
+    }
+    // Every vote waits for the disk, and so may each value that a command reads.
+    let sync = disk.as_ref().filter(|_| records.is_some()).map_or(Duration::ZERO, |it| *it.end());
+    let disk = if cache_bytes_max.is_some() { sync * 2 } else { sync / 2 };
+    ENDS_WITHIN + (latency.longest() + disk) * CHANGE_JOURNEYS_MAX
 }
 
 /// Checks that a finished command neither waited for an unavailable node nor failed because of one.
@@ -84,6 +97,10 @@ pub fn check(
     Err(Violation::of_liveness(NAME, format!("with a quorum there {what}: {}", in_words())))
 }
 
+fn has_changes(world: &World) -> bool {
+    world.ring().is_some_and(|ring| !ring.agreed().is_empty())
+}
+
 /// Whether a failure reports missing nodes. The duration of a timeout is checked separately.
 fn is_for_want_of_nodes(failure: &Failure) -> bool {
     match failure {
@@ -99,6 +116,7 @@ fn is_for_want_of_nodes(failure: &Failure) -> bool {
         | Failure::BadCommand
         | Failure::UnreadableRecord
         | Failure::Panicked
+        | Failure::OldWire
         | Failure::OutOfMemory { .. }
         | Failure::TooLarge { .. }
         | Failure::Stopping { .. } => false,
@@ -131,11 +149,21 @@ fn has_quorum(world: &World, ended: &EndedCommand<'_>) -> bool {
     if owners.len() < wanted {
         return false;
     }
+    if has_changes(world) {
+        let is_near =
+            |it: &&NodeIndex| world.was_there(**it, since) && world.were_linked(*node, **it, since);
+        let near: Vec<_> = owners.iter().filter(is_near).collect();
+        let are_linked =
+            |one: &&NodeIndex| near.iter().all(|other| world.were_linked(**one, **other, since));
+        let absent_max = if owners.contains(node) { owners.len() } else { 1 };
+        let wanted = wanted.max(owners.len() / 2 + 1).max(owners.len() - absent_max);
+        return near.len() >= wanted && near.iter().all(are_linked);
+    }
     let primary = world.index_of(ring.primary(partition, count));
     // A primary requests a lost page again after this timeout.
     let asks_again_after = match plan.kind {
         Kind::Primary => world.cluster().transfers.timeout,
-        Kind::Read | Kind::Write => Duration::ZERO,
+        Kind::Read | Kind::Write | Kind::Change => Duration::ZERO,
     };
     let linked_since = invoked.before(KNOWN_AFTER.max(asks_again_after));
     // The node that sends the requests to the others.

@@ -1,8 +1,9 @@
 //! A recovering replica gives no answer that a lost record could contradict.
 //!
-//! It refuses every read. It refuses every write of a layout that its node knew before it went down: a lost
+//! It refuses every read and every vote. It refuses every write of a layout that its node knew before it went down: a lost
 //! record of that layout may be newer than the write.
 
+use peer_ring_core::change::Step;
 use peer_ring_core::id::{Epoch, PartitionId};
 use peer_ring_core::peer::Request;
 
@@ -22,6 +23,9 @@ pub fn to_be_refused(request: &Request, lost: Epoch) -> Option<PartitionId> {
         }
         Request::Apply { partition, records, .. } => {
             records.iter().any(|it| it.record.freshness.version.epoch <= lost).then_some(*partition)
+        }
+        Request::Change(change) => {
+            (!matches!(change.step, Step::Decide(_))).then_some(change.partition)
         }
         Request::Summarize(pull) => Some(pull.partition),
         Request::Fetch { partition, .. }
@@ -67,6 +71,7 @@ mod tests {
                 command: "".into(),
                 stamp: epoch.map(|epoch| Version { epoch: Epoch(epoch), ..Version::NONE }),
                 wants_seen: false,
+                register: None,
             };
             to_be_refused(&Request::Execute(execute), Epoch(7)).is_some()
         };

@@ -28,9 +28,13 @@ const CALLS_AFTER_HEAL: u64 = 4;
 pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S> {
     let (sizes, settings) = subject.draw(&mut Stream::new(seed, "settings", &[]));
     let apps = subject.apps(&settings);
-    // Earlier releases have no exchange.
+    // A cluster that a former release has founded has no agreed namespace.
+    let mut agreed = apps.agreed_namespaces();
+    agreed.retain(|_| subject.former_apps(&settings).is_none());
+    // Earlier releases have no exchange and no changes.
+    let needs_newest = apps.need_exchange() || !agreed.is_empty();
     let is_ruled_out =
-        |kind| subject.rules_out(&settings, kind) || kind == Kind::Upgrade && apps.need_exchange();
+        |kind| subject.rules_out(&settings, kind) || kind == Kind::Upgrade && needs_newest;
     let mut last = Stream::new(seed, "lasting", &[]);
     let lasting = lasting::draw(sizes, swarm, is_ruled_out, &mut last);
     let turmoil = match lasting {
@@ -42,6 +46,10 @@ pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S>
     let drawn = patience(&mut clients);
     let patience = if lasting.is_some() { lasting::PATIENCE } else { drawn };
     let mut cluster = cluster(sizes, &mut Stream::new(seed, "cluster", &[]));
+    if needs_newest {
+        cluster.wire.fill(Protocols::OURS);
+    }
+    cluster.agreed = agreed;
     cluster.ring.strategy = strategy(sizes, &mut Stream::new(seed, "strategy", &[]));
     churn::settle(&mut cluster, sizes, &mut Stream::new(seed, "churn", &[]));
     let records = [None, Some(Durability::Written), Some(Durability::Synced)];
@@ -174,7 +182,6 @@ fn exchange(cluster: &mut Cluster, is_needed: bool, stream: &mut Stream) {
     let mut every = *stream.pick(&[0, 0, 1_000, 2_000, 5_000]);
     if is_needed {
         every = every.max(1_000);
-        cluster.wire.fill(Protocols::OURS);
     }
     // A round must fit into its interval, or partitions are rightly reported as under-replicated.
     let is_slow =

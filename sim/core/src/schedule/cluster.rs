@@ -19,6 +19,15 @@ pub(super) fn spares(mut words: Words<'_>) -> Result<BTreeSet<NodeIndex>, Wrong>
     words.nodes(|_| false).map(|nodes| nodes.into_iter().collect())
 }
 
+/// `NAME ...`: the namespaces that are agreed.
+pub(super) fn agreed(mut words: Words<'_>) -> Result<BTreeSet<String>, Wrong> {
+    let mut names = BTreeSet::new();
+    while names.is_empty() || words.peek().is_some() {
+        names.insert(words.word("a namespace")?.to_owned());
+    }
+    Ok(names)
+}
+
 /// `[by SOURCE] within SPAN`: how nodes find each other.
 pub(super) fn discovery(mut words: Words<'_>) -> Result<Discovery, Wrong> {
     let source = match words.is_next("by") {
@@ -111,6 +120,9 @@ pub(super) fn write(cluster: &Cluster) -> Vec<String> {
     if !cluster.spares.is_empty() {
         let names: Vec<_> = cluster.spares.iter().map(NodeIndex::to_string).collect();
         lines.push(format!("spares {}", names.join(" ")));
+    }
+    if !cluster.agreed.is_empty() {
+        lines.push(format!("agreed {}", Vec::from_iter(cluster.agreed.iter().cloned()).join(" ")));
     }
     if cluster.discovery != Discovery::default() {
         let Discovery { source, within } = &cluster.discovery;

@@ -141,6 +141,7 @@ struct PartialSchedule<S: Subject> {
     strategy: Option<Strategy>,
     room: Option<usize>,
     spares: Option<BTreeSet<NodeIndex>>,
+    agreed: Option<BTreeSet<String>>,
     discovery: Option<Discovery>,
     disk: Option<RangeInclusive<Duration>>,
     records: Option<Durability>,
@@ -171,6 +172,7 @@ impl<S: Subject> Default for PartialSchedule<S> {
             strategy: None,
             room: None,
             spares: None,
+            agreed: None,
             discovery: None,
             disk: None,
             records: None,
@@ -207,6 +209,7 @@ impl<S: Subject> PartialSchedule<S> {
             "strategy" => set(&mut self.strategy, "strategy", last(words, strategy)?),
             "room" => set(&mut self.room, "room", last(words, |words| words.number("a number"))?),
             "spares" => set(&mut self.spares, "spares", cluster::spares(words)?),
+            "agreed" => set(&mut self.agreed, "agreed", cluster::agreed(words)?),
             "discovery" => set(&mut self.discovery, "discovery", cluster::discovery(words)?),
             "disks" => set(&mut self.disk, "disks", last(words, cluster::range)?),
             "records" => set(&mut self.records, "records", cluster::records(words)?),
@@ -263,6 +266,7 @@ impl<S: Subject> PartialSchedule<S> {
         if cluster.spares.len() == usize::from(sizes.nodes) {
             return Err("founder that is not among the spares");
         }
+        cluster.agreed = self.agreed.unwrap_or_default();
         cluster.discovery = self.discovery.unwrap_or_default();
         cluster.disk = self.disk;
         cluster.records = self.records;

@@ -2,7 +2,7 @@
 
 use crate::check::{
     collected, convergence, dropped, idle, links, liveness, moves, orders, overdue, prompt,
-    proposals, recovering, resources, ring, sealed, strays, votes,
+    proposals, recovering, registers, resources, ring, sealed, strays, votes,
 };
 
 /// The names of checkers, each with its claim.
@@ -27,6 +27,10 @@ pub const OF_ALL: Claims = &[
     (prompt::NAME, "a command is done, and soon, while a quorum is up, linked and awake"),
     (proposals::NAME, "a node proposes only changes that the statuses of its peers support"),
     (
+        registers::NAME,
+        "a slot has one batch, and no acceptor of changes forgets or invents a decision",
+    ),
+    (
         recovering::NAME,
         "a recovering replica counts for nothing that a lost record could contradict",
     ),
@@ -34,7 +38,7 @@ pub const OF_ALL: Claims = &[
     (resources::NAME, "nothing is kept for ever, and nothing grows without bound"),
     (ring::NAME, "all nodes mean the same ring by an epoch, and none goes back to an earlier one"),
     (strays::NAME, "in the end records lie on the owners of their key, and nowhere else"),
-    (votes::NAME, "a voter never goes back behind a ballot that it promised, nor forgets a vote"),
+    (votes::NAME, "a voter never goes back behind a ballot that it nor forgets a vote"),
 ];
 
 /// What a checker claims, if that is known.

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use peer_ring_core::app::{Kind, Plan};
+use peer_ring_core::change::{ChangeRequest, Step, Vote};
 use peer_ring_core::id::{AppId, Epoch};
 use peer_ring_core::key::Partitions;
 use peer_ring_core::peer::{Body, Entry, Execute, Message, Refusal, Request, Response};
@@ -80,7 +81,7 @@ impl MessageFormatter<'_> {
 
     fn request(&self, request: &Request) -> Phrase {
         match request {
-            Request::Execute(Execute { partition, app, command, stamp, wants_seen }) => {
+            Request::Execute(Execute { partition, app, command, stamp, wants_seen, .. }) => {
                 let version = stamp.map(|stamp| format!(", written {}", self.names.version(stamp)));
                 let seen = if *wants_seen { ", and say what was read" } else { "" };
                 let version = version.unwrap_or_default();
@@ -118,6 +119,7 @@ impl MessageFormatter<'_> {
                 let gist = format!("forward {}", self.words.command(*app, command));
                 Phrase::new(gist, format!(", {}, within {timeout_ms} ms", plan_of(plan)))
             }
+            Request::Change(change) => self.step(change),
             Request::Cancel { .. } => Phrase::short("cancel"),
             Request::Probe => Phrase::short("probe"),
         }
@@ -131,6 +133,7 @@ impl MessageFormatter<'_> {
                 Phrase::new("has a newer one", format!(", written {}", self.names.version(*by)))
             }
             Response::Applied => Phrase::short("applied"),
+            Response::Voted(voted) => self.vote(&voted.vote),
             Response::Fetched { records } if records.is_empty() => Phrase::short("yes, no records"),
             Response::Fetched { records } => self.with_records("fetched", records, ""),
             Response::Copied { records, upto, is_recovering, .. } => {
@@ -165,6 +168,35 @@ impl MessageFormatter<'_> {
             Response::Refused(refusal) => {
                 Phrase::short(format!("refused: {}", of_refusal(*refusal, epoch)))
             }
+        }
+    }
+
+    fn step(&self, ChangeRequest { partition, step, .. }: &ChangeRequest) -> Phrase {
+        let rest = format!(" in partition {partition}");
+        match step {
+            Step::Prepare(ballot) => Phrase::new(format!("prepare {ballot}"), rest),
+            Step::Check(check) => {
+                self.with_keys("check", check.reads.iter().map(|(key, _)| &key[..]), &rest)
+            }
+            Step::Propose { slot, batch, .. } => {
+                self.with_records(&format!("propose {slot}:"), &batch.writes, &rest)
+            }
+            Step::Decide(slot) => Phrase::new(format!("decide {slot}"), rest),
+        }
+    }
+
+    fn vote(&self, vote: &Vote) -> Phrase {
+        match vote {
+            Vote::Promise(register) => match &register.undecided {
+                Some(batch) => {
+                    let verb = format!("promise, accepted {}:", register.slot);
+                    self.with_records(&verb, &batch.writes, "")
+                }
+                None => Phrase::short(format!("promise, decided {}", register.slot)),
+            },
+            Vote::Checked(checked) => self.with_records("newer:", &checked.newer, ""),
+            Vote::Outbid(ballot) => Phrase::short(format!("outbid by {ballot}")),
+            Vote::Behind => Phrase::short("behind"),
         }
     }
 
@@ -316,6 +348,7 @@ pub fn plan_of(plan: &Plan) -> String {
         Kind::Read => "read at",
         Kind::Write => "written at",
         Kind::Primary => "led, at",
+        Kind::Change => "agreed by",
     };
     format!("{kind} {} of {}", plan.need.of(plan.n), plan.n)
 }
@@ -371,6 +404,7 @@ pub fn app_of(request: &Request) -> Option<AppId> {
         | Request::Compare { .. }
         | Request::Summarize(_)
         | Request::Offer { .. }
+        | Request::Change(_)
         | Request::Cancel { .. }
         | Request::Probe => None,
     }
@@ -388,6 +422,7 @@ pub fn command_of(request: &Request) -> Option<&Bytes> {
         | Request::Compare { .. }
         | Request::Summarize(_)
         | Request::Offer { .. }
+        | Request::Change(_)
         | Request::Cancel { .. }
         | Request::Probe => None,
     }

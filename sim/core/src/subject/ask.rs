@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use peer_ring_core::app::{App, encode};
 use peer_ring_core::coordinator::Ask;
-use peer_ring_core::id::AppId;
+use peer_ring_core::id::{AppId, NamespaceId};
 
 /// Builds the request for a command.
 #[must_use]
@@ -13,6 +13,7 @@ pub fn of<A: App>(app: &A, command: &A::Command, timeout: Duration) -> Ask {
         app: AppId::of(A::NAME),
         key: A::key(command),
         plan: app.plan(command),
+        namespace: A::namespace(command).map(NamespaceId::of),
         command: encode(command),
         timeout,
     }

@@ -50,7 +50,7 @@ impl Activity {
             Body::Request { id, request } => match request {
                 Request::Execute(execute) if execute.stamp.is_some() => Some(Self::Write),
                 Request::Apply { .. } if id.is_background() => Some(Self::Drain),
-                Request::Apply { .. } => Some(Self::Write),
+                Request::Apply { .. } | Request::Change(_) => Some(Self::Write),
                 Request::Forward { .. } => Some(Self::Forward),
                 Request::Fetch { .. } => Some(Self::Repair),
                 Request::Copy { .. } => Some(Self::of_copy(is_moving())),
@@ -66,7 +66,7 @@ impl Activity {
                 Response::Copied { .. } => Some(Self::of_copy(is_moving())),
                 Response::Compared { .. } | Response::Lacking { .. } => Some(Self::Drain),
                 Response::Applied if id.is_background() => Some(Self::Drain),
-                Response::Applied => Some(Self::Write),
+                Response::Applied | Response::Voted(_) => Some(Self::Write),
                 Response::Executed { .. }
                 | Response::Superseded { .. }
                 | Response::Summarized(_)

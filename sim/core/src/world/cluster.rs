@@ -26,6 +26,8 @@ pub struct Cluster {
     pub shards: u8,
     /// Ring settings.
     pub ring: reconfigurator::Settings,
+    /// The namespaces that are agreed when the cluster is founded.
+    pub agreed: BTreeSet<String>,
     /// Failure detection settings.
     pub membership: membership::Settings,
     /// Coordinator limits.
@@ -91,6 +93,7 @@ impl Cluster {
                 replicas,
                 ..reconfigurator::Settings::default()
             },
+            agreed: BTreeSet::new(),
             membership: membership::Settings::default(),
             coordinator: coordinator::Settings::default(),
             policy: policy::Settings::default(),

@@ -152,7 +152,7 @@ impl World {
             name: machine.name.clone(),
             node: life.id,
             incarnation: life.start.into(),
-            protocols: life.wire,
+            protocols: ring.map_or(life.wire, |ring| life.wire.under(ring)),
             capabilities: BTreeSet::new(),
             ring_epoch: ring.map(|ring| ring.epoch()).unwrap_or_default(),
             ring_fingerprint: ring.map(|ring| ring.fingerprint()).unwrap_or_default(),

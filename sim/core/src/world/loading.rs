@@ -1,5 +1,6 @@
 //! Evicted values: shards read them from the disk, and checkers look them up there.
 
+use peer_ring_core::change::Registers;
 use peer_ring_core::id::PartitionId;
 use peer_ring_core::record::Record;
 use peer_ring_core::storage::{Load, Loaded};
@@ -24,6 +25,13 @@ impl World {
         key: &[u8],
     ) -> Option<&Record> {
         self.nodes[node.at()].disk.as_ref()?.persisted(partition, key)
+    }
+
+    /// The registers that `node` is sure to find if its process is killed now.
+    #[must_use]
+    pub fn persisted_registers(&self, node: NodeIndex, partition: PartitionId) -> Registers {
+        let value = self.persisted(node, partition, b"").and_then(|record| record.value.as_ref());
+        value.map(|value| Registers::decode(value)).unwrap_or_default()
     }
 
     /// How many bytes of values `node` has in memory.

@@ -242,6 +242,7 @@ impl Node {
             founding: ClusterId(self.fresh_id().0),
             membership: cluster.membership.clone(),
             ring: cluster.ring.clone(),
+            agreed: cluster.agreed.clone(),
             policy: policy::Settings {
                 bootstrap_expect,
                 alone_for,

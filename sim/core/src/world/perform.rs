@@ -199,6 +199,7 @@ impl World {
         if let Body::Response { response: Response::Refused(_), .. } = message.body {
             self.refusals += 1;
         }
+        self.look_at_change(node, &message.body);
         if let Body::Paxos(word) = &message.body {
             let machine = &self.nodes[node.at()];
             let kept = machine.disk.as_ref().map(Disk::state);

@@ -4,12 +4,14 @@
 
 use std::sync::Arc;
 
+use peer_ring_core::change::{Slot, Snapshot, Vote, Voted};
 use peer_ring_core::id::{Epoch, PartitionId};
-use peer_ring_core::peer::{Body, Message, Request};
+use peer_ring_core::peer::{Body, Message, Request, Response};
 use peer_ring_core::storage::{Change, Order};
 use peer_ring_core::view::PeerState;
 
 use crate::check::{Violation, links, proposals, recovering, sealed};
+use crate::world::time::Moment;
 use crate::world::{Hop, NodeIndex, World};
 
 impl World {
@@ -57,6 +59,70 @@ impl World {
             let unaware: Vec<_> = nodes.filter(|it| self.nodes[it.at()].knew < *epoch).collect();
             self.judge(sealed::check(node, write.partition, *epoch, owners.len(), &unaware));
         }
+    }
+
+    /// Checks a message that `node` sends, if it is about changes.
+    pub(super) fn look_at_change(&mut self, node: NodeIndex, body: &Body) {
+        let verdict = match body {
+            Body::Request { request: Request::Change(request), .. } => {
+                self.proposed.see(self.now, node, request)
+            }
+            Body::Response { response: Response::Voted(voted), .. } => {
+                let Voted { partition, n, vote: Vote::Promise(snapshot) } = &**voted else {
+                    return;
+                };
+                let on_disk = self
+                    .keeps_records()
+                    .then(|| self.persisted_registers(node, *partition).promised(*n));
+                // A target may vote before it has copied anything, since the owners' majority is needed too.
+                let is_owner = self.first_owners(*partition, *n).any(|owner| owner == node);
+                let blank_at = if is_owner { self.blank_at(node) } else { Moment::default() };
+                self.proposed.check_promise((node, blank_at), (*partition, *n), snapshot, on_disk)
+            }
+            _ => return,
+        };
+        self.judge(verdict);
+    }
+
+    /// The undecided slots that a page brings, in each partition where `node` has not applied them.
+    pub(super) fn undecided_in(
+        &self,
+        node: NodeIndex,
+        message: &Message,
+    ) -> Vec<((PartitionId, u8), Slot)> {
+        let Body::Response { response: Response::Copied { marks: Some(marks), .. }, .. } =
+            &message.body
+        else {
+            return Vec::new();
+        };
+        let undecided = marks.registers.iter().filter(|(_, it)| it.undecided.is_some());
+        // A page does not name its partition.
+        let everywhere = |(n, it): &(u8, Snapshot)| {
+            let (n, slot) = (*n, it.slot);
+            self.cluster.ring.partitions.iter().map(move |partition| ((partition, n), slot))
+        };
+        undecided
+            .flat_map(everywhere)
+            .filter(|(register, slot)| !self.has_applied(node, *register, *slot))
+            .collect()
+    }
+
+    /// Checks those of the slots of a page that `node` has now applied.
+    pub(super) fn look_at_copied(
+        &mut self,
+        node: NodeIndex,
+        copied: Vec<((PartitionId, u8), Slot)>,
+    ) {
+        for (register, slot) in copied {
+            if self.has_applied(node, register, slot) {
+                self.judge(self.proposed.check_copied(node, register, slot));
+            }
+        }
+    }
+
+    fn has_applied(&self, node: NodeIndex, (partition, n): (PartitionId, u8), slot: Slot) -> bool {
+        self.replica(node, partition)
+            .is_some_and(|replica| replica.registers().decided(n) == Some(slot))
     }
 
     /// The partition that `message` is about, if `node` is recovering it and must refuse at once.

@@ -11,6 +11,7 @@
 
 use bytes::Bytes;
 use peer_ring_core::app::{App, table_key};
+use peer_ring_core::change::Registers;
 use peer_ring_core::id::{AppId, PartitionId};
 use peer_ring_core::key::Key;
 use peer_ring_core::record::Version;
@@ -108,17 +109,28 @@ impl Place {
             return Some(in_memory);
         }
         let record = world.persisted(node, self.partition, &self.stored);
+        let stored =
+            record.map_or_else(|| self.collected(world), |record| record.freshness.version);
         Some(
-            in_memory.min(
-                record.map_or_else(|| self.collected(world), |record| record.freshness.version),
-            ),
+            in_memory
+                .min(stored.max(self.accepted(&world.persisted_registers(node, self.partition)))),
         )
+    }
+
+    /// The version in a batch that is accepted, and not yet known to be decided.
+    fn accepted(&self, registers: &Registers) -> Version {
+        let writes = registers.undecided().flat_map(|(_, batch)| &batch.writes);
+        let own = writes.filter(|entry| entry.key == self.stored);
+        own.map(|entry| entry.record.freshness.version).max().unwrap_or_default()
     }
 
     /// The version that `node` holds there, whether or not it counts.
     fn stored(&self, world: &World, node: NodeIndex) -> Option<Version> {
-        let record = world.replica(node, self.partition)?.table().get(&self.stored);
-        Some(record.map_or_else(|| self.collected(world), |record| record.freshness.version))
+        let replica = world.replica(node, self.partition)?;
+        let record = replica.table().get(&self.stored);
+        let stored =
+            record.map_or_else(|| self.collected(world), |record| record.freshness.version);
+        Some(stored.max(self.accepted(replica.registers())))
     }
 }
 
@@ -146,6 +158,7 @@ mod tests {
             invoked: Moment::default(),
             outcome: Outcome::Unknown,
             given_up: None,
+            replaces: None,
         };
         assert_eq!(verdict(2, 2, &write), Ok(()));
         let text = verdict(1, 2, &write).unwrap_err();

@@ -69,8 +69,11 @@ impl<'a> Life<'a> {
     fn end(&self, read: &Operation) -> Option<(Wall, &'a Operation)> {
         let write = self.write?;
         let shown = read.done()?.version;
-        let is_of_it =
-            |it: &&Operation| matches!(it.call, Call::Touch { version, .. } if version == shown);
+        // A touch that runs as a change may give the value a new version.
+        let is_renewed = write.done().is_none_or(|done| done.version != shown);
+        let is_of_it = |it: &&Operation| {
+            is_renewed || matches!(it.call, Call::Touch { version, .. } if version == shown)
+        };
         let said = || std::iter::once(write).chain(self.touches.iter().copied().filter(is_of_it));
         let is_before = |it: &&Operation| returned(it).is_some_and(|at| at < read.invoked.event);
         // If the write was still in flight, it is unknown which of its versions was touched.
@@ -78,7 +81,10 @@ impl<'a> Life<'a> {
             .touches
             .iter()
             .all(|touch| returned(write).is_some_and(|written| written < touch.invoked.event));
-        let last = said().filter(is_before).filter(|_| is_settled).max_by_key(|it| it.invoked);
+        let last = said()
+            .filter(is_before)
+            .filter(|_| is_settled && !is_renewed)
+            .max_by_key(|it| it.invoked);
         let since = last.map_or(0, |last| last.invoked.event);
         let counts = said().filter(|it| returned(it).is_none_or(|returned| returned >= since));
         let ends = counts.map(|it| Some((it.call.expires()?, it)));

@@ -148,7 +148,7 @@ mod tests {
 
     #[test]
     fn an_owner_that_was_not_given_what_it_missed_is_reported() {
-        let mut simulation = Simulation::new(1).app(Kv::default()).start();
+        let mut simulation = Simulation::new(1).app(crate::quorum_store()).start();
         simulation.partition(&["n1", "n2"], &["n3"]);
         let action = Action::Put { key: key_name(0), value: "1".into(), expires: None };
         let (namespace, quorum) = Default::default();

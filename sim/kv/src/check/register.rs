@@ -1,19 +1,24 @@
 //! Converts the store's history to register operations for the linearizability checker.
 
-use crate::history::{Call, History, Operation, Outcome};
+use std::collections::BTreeSet;
+
+use crate::history::{Call, History, Operation, Outcome, Replaced};
 use peer_ring_sim_core::check::Violation;
 use peer_ring_sim_core::check::linearizable::{self, Action, Limit, Verdict};
 
 /// The name of this checker.
 pub const NAME: &str = "linearizable";
 
-/// Whether every key behaved like one register.
+/// Whether every key without an expiry behaved like one register.
 ///
 /// # Errors
 /// The shortest prefix of a key's history that is not linearizable.
 pub fn check(history: &History) -> Result<(), Violation> {
-    let registers: linearizable::History<u32> =
-        history.operations().iter().filter_map(on_register).collect();
+    // A clock that is set back may bring an expired value back.
+    let expiring = history.operations().iter().filter(|it| it.call.expires().is_some());
+    let expiring: BTreeSet<_> = expiring.map(|operation| operation.key).collect();
+    let lasting = history.operations().iter().filter(|it| !expiring.contains(&it.key));
+    let registers: linearizable::History<u32> = lasting.filter_map(on_register).collect();
     match linearizable::check(&registers, Limit::default()) {
         // A search that hits its limit is not a violation.
         Verdict::Linearizable | Verdict::Unknown { .. } => Ok(()),
@@ -40,9 +45,14 @@ fn on_register(operation: &Operation) -> Option<(u32, linearizable::Operation)> 
     };
     let action = match operation.call {
         Call::Get => Action::Read { value: operation.done()?.found },
-        Call::Put { value, .. } => Action::Write { value },
+        Call::Put { value, .. } => match operation.replaces {
+            None => Action::Write { value },
+            Some(Replaced::Nothing) => Action::Swap { from: None, to: Some(value) },
+            Some(Replaced::Value(from)) => Action::Swap { from: Some(from), to: Some(value) },
+            Some(Replaced::Unseen) => return None,
+        },
         Call::Delete => Action::Delete,
-        // Linearizable runs never make these calls.
+        // Neither changes a value. A listing is not one instant.
         Call::Touch { .. } | Call::Miss => return None,
     };
     let (process, invoked) = (operation.client, operation.invoked.event);

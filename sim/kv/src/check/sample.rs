@@ -63,7 +63,7 @@ pub fn verdict(
 fn asked(invoked: u64, call: Call, outcome: Outcome) -> Operation {
     let invoked = moment(invoked);
     let (id, client, node, key) = (0, 0, NodeIndex(0), 0);
-    Operation { id, client, node, key, call, invoked, outcome, given_up: None }
+    Operation { id, client, node, key, call, invoked, outcome, given_up: None, replaces: None }
 }
 
 fn moment(event: u64) -> Moment {

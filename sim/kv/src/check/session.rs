@@ -57,7 +57,8 @@ fn check_session(operations: &[&Operation], emptying: &[&Operation]) -> Result<(
         let is_kept = match (operation.call, done.found) {
             (Call::Get, Some(_)) => done.version >= known,
             (Call::Get, None) => emptying.iter().any(|other| excuses(other, done, known)),
-            (_, _) => done.version > known,
+            // A change does not show the version of a value that has expired at once.
+            (_, _) => version(operation).is_none_or(|version| version > known),
         };
         if is_kept {
             return Ok(());

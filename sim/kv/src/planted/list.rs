@@ -18,7 +18,6 @@ const fn waiting(
 }
 
 const SIBLINGS: &str = "siblings";
-const REGISTERS: &str = "linearizable registers";
 
 /// The checkers that detect a missing write.
 const LOST: &[&str] = &[
@@ -32,6 +31,23 @@ const LOST: &[&str] = &[
     "convergence",
     "counted",
     "dropped",
+];
+/// The checkers that detect a change that is lost, or that happens twice or out of order.
+const CHANGE: &[&str] = &[
+    "appended",
+    "collected",
+    "convergence",
+    "counted",
+    "dropped",
+    "durable",
+    "kept",
+    "linearizable",
+    "lost write",
+    "registers",
+    "recovering",
+    "replaced",
+    "resurrection",
+    "session",
 ];
 /// The checkers that detect a lost hint.
 const HINT_LOST: &[&str] = &["dropped", "hinted"];
@@ -156,56 +172,70 @@ pub const BUGS: &[Bug] = &[
         "a request with an older epoch is accepted by an ex-owner",
         LEFT_BEHIND,
     ),
-    waiting(
-        "lower-ballot-accepted",
-        "an acceptor accepts a ballot equal to or lower than promised",
-        LOST,
-        REGISTERS,
-    ),
-    waiting("promise-before-disk", "a promise is answered before it is on disk", LOST, REGISTERS),
-    waiting(
-        "ballot-survives-time-out",
-        "the one-round-trip cache survives a time-out",
-        LOST,
-        REGISTERS,
-    ),
-    waiting(
+    bug("lower-ballot-accepted", "an acceptor accepts a ballot below its promise", CHANGE),
+    bug("promise-before-disk", "a promise is answered before it is on disk", CHANGE),
+    bug("ballot-survives-time-out", "the slot of a proposal that failed is used again", CHANGE),
+    bug(
         "decided-dropped-by-next",
-        "a piggy-backed promise for the next ballot is not recorded",
-        LOST,
-        REGISTERS,
+        "the next proposal replaces a batch that is not applied",
+        CHANGE,
     ),
-    waiting(
+    bug(
         "acceptor-counts-before-it-has-state",
-        "a new acceptor counts before it has the old ones' state",
-        LOST,
-        REGISTERS,
+        "a new acceptor votes before it has the old ones' state",
+        CHANGE,
     ),
-    waiting(
+    bug(
         "acceptors-replaced-by-empty-ones",
-        "acceptors are replaced one by one with empty ones",
-        LOST,
-        REGISTERS,
+        "a new acceptor copies records, and no registers",
+        CHANGE,
     ),
-    waiting(
-        "register-deleted-before-all-know",
-        "the deletion of a register does not wait for every acceptor",
-        LOST,
-        REGISTERS,
-    ),
-    waiting(
+    bug("register-deleted-before-all-know", "a decided delete leaves no tombstone", CHANGE),
+    bug(
         "failed-compare-skips-accept",
-        "a compare that fails, or a read, skips the accept phase",
-        LOST,
-        REGISTERS,
+        "a change that writes nothing is answered without a vote",
+        CHANGE,
     ),
-    waiting(
-        "repair-copies-value-not-ballot",
-        "anti-entropy repairs a register's value but not its ballot",
-        LOST,
-        REGISTERS,
-    ),
+    bug("repair-copies-value-not-ballot", "a register's batch is copied without its slot", CHANGE),
     bug("dead-cannot-refute", "a node declared dead cannot refute it", STUCK),
+    // Changes.
+    bug("read-returns-accepted", "a read returns what is accepted, not decided", CHANGE),
+    bug("copied-acceptance-counts", "a batch that is copied counts as decided", CHANGE),
+    bug("retried-change-counts-twice", "a change that is sent again runs again", CHANGE),
+    bug("lock-expires-by-a-fast-clock", "the proposer's clock alone ends a lock", CHANGE),
+    bug("read-ignores-undecided", "a read passes over an accepted batch", CHANGE),
+    bug("ended-change-runs", "a late copy of a change runs after its receipt is dropped", CHANGE),
+    bug(
+        "proposer-trusts-old-copy",
+        "a proposer with a new ballot takes its records for current",
+        CHANGE,
+    ),
+    bug(
+        "previous-is-not-applied",
+        "an acceptor that is behind skips the last decided batch",
+        CHANGE,
+    ),
+    bug("proposer-skips-the-check", "a new proposer runs commands on what it has", CHANGE),
+    bug(
+        "mixed-change-takes-a-version",
+        "a change jumps over a plain write that it has not read",
+        CHANGE,
+    ),
+    bug(
+        "receipts-are-not-reported",
+        "a new proposer does not learn which commands have run",
+        CHANGE,
+    ),
+    bug(
+        "undecided-is-not-finished",
+        "a new proposer drops the batch that was accepted last",
+        CHANGE,
+    ),
+    bug(
+        "slots-without-their-ballot",
+        "a new proposer compares slots by their numbers alone",
+        CHANGE,
+    ),
     // Coordinators.
     bug("twice", "a second answer of one replica is counted as another one's", LOST),
     bug(

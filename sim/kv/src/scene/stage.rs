@@ -93,7 +93,8 @@ impl Held {
 #[must_use]
 pub fn apps() -> peer_ring_core::app::Apps {
     let mut apps = peer_ring_core::app::Apps::new();
-    apps.add(peer_ring_kv::Kv::default()).expect("there is no other app");
+    // Scenes are about quorums.
+    apps.add(crate::quorum_store()).expect("there is no other app");
     apps.add(super::tally::Tally).expect("its name is another");
     apps
 }

@@ -34,6 +34,10 @@ impl App for Tally {
         Plan::primary(command.n, command.w)
     }
 
+    fn agreed_namespaces(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     fn handle(&mut self, records: &mut Records<'_>, Add { key, by, .. }: Add) -> u64 {
         let sum = records.get_as::<u64>(&key).unwrap_or(0).saturating_add(by);
         records.put_as(&key, &sum);

@@ -36,7 +36,9 @@ fn done(reply: Reply, is_delete: bool, names: &mut Names) -> String {
             format!("ok, {}, {was}", names.version(version))
         }
         Reply::Done { version, .. } => format!("ok, {}", names.version(version)),
-        Reply::Keys(_) | Reply::Count(_) => "a reply to another request".to_owned(),
+        Reply::Keys(_) | Reply::Count(_) | Reply::Changed(_) | Reply::Redis(_) => {
+            "a reply to another request".to_owned()
+        }
     }
 }
 
@@ -55,6 +57,7 @@ fn refusal(failure: &Failure) -> String {
         | Failure::UnreadableRecord
         | Failure::OutOfMemory { .. }
         | Failure::Panicked
+        | Failure::OldWire
         | Failure::TooLarge { .. }
         | Failure::WrongEpoch { .. }
         | Failure::Stopping { .. } => String::new(),

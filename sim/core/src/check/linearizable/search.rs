@@ -21,7 +21,9 @@
 //!    they stood before, nobody saw them either. By themselves they are lifted only if one of them
 //!    holds up the first return of the list: otherwise the next visible write is a candidate too.
 //!
-//! Lowe's memo needs the set alone. Once rule 1 has done its work, the operation of the first
+//! A swap counts as a read of the value that it finds. It is a choice whenever that is the current one.
+//!
+//! Without swaps, Lowe's memo needs the set alone. Once rule 1 has done its work, the operation of the first
 //! return is a write, or a read that waits for another value: either way the value in the register
 //! gives way to another before anybody new can look at it, and so does not matter.
 //!
@@ -77,6 +79,10 @@ fn take_the_next_choice(state: &mut SearchState, forks: &mut Vec<Fork>) -> bool 
     while let Some(fork) = forks.last_mut() {
         state.back_up_to(fork);
         if let Some(choice) = fork.choices.pop() {
+            if let Choice::Swap { swap } = choice {
+                state.lift(swap);
+                return true;
+            }
             for &write in &fork.hidden {
                 state.lift(write);
             }
@@ -93,6 +99,7 @@ fn take_the_next_choice(state: &mut SearchState, forks: &mut Vec<Fork>) -> bool 
 /// A state in which some write has to go next.
 struct Fork {
     lifted: usize,
+    value: u32,
     hidden: SmallVec<[u32; 6]>,
     /// Still to be tried, the best last.
     choices: SmallVec<[Choice; 6]>,
@@ -104,12 +111,16 @@ enum Choice {
     Overwrite { write: u32 },
     /// Lift only the writes that nobody will see.
     HiddenOnly,
+    /// Lift only `swap`.
+    Swap { swap: u32 },
 }
 
 /// The set of lifted operations, exactly: see [`SearchState::folded`].
 #[derive(PartialEq, Eq, Hash)]
 struct Fingerprint {
     first_return: u32,
+    /// The value, if a swap or a read may still find it.
+    value: Option<u32>,
     folded: SmallVec<[u64; 2]>,
 }
 
@@ -129,6 +140,10 @@ enum StepKind {
         returned: u64,
     },
     OpenWrite,
+    /// Finds the step's value, and leaves `to`.
+    Swap {
+        to: u32,
+    },
 }
 
 /// How far the search has come: what is lifted, and what the register holds after it.
@@ -138,6 +153,7 @@ struct SearchState {
     timeline: Timeline,
     lifted: Vec<u32>,
     value: u32,
+    has_swaps: bool,
     /// By value: how many reads of it are still in the list.
     reads_left: Vec<u32>,
     /// The bitset of lifted operations, folded to the width of the maximum number of concurrent
@@ -156,6 +172,7 @@ impl SearchState {
             operation.reads().or(operation.writes()).expect("an operation reads or writes")
         };
         let mut values: Vec<Option<u64>> = operations.iter().map(value_of).collect();
+        values.extend(operations.iter().filter_map(Operation::writes));
         values.push(None);
         values.sort_unstable();
         values.dedup();
@@ -166,6 +183,10 @@ impl SearchState {
         for (operation, slot) in operations.iter().zip(slots) {
             let value = number(value_of(operation));
             let kind = match (operation.reads(), operation.returned) {
+                (Some(_), _) if operation.is_swap() => {
+                    reads_left[value] += 1;
+                    StepKind::Swap { to: number(operation.writes().flatten()) as u32 }
+                }
                 (Some(_), returned) => {
                     assert!(returned.is_some(), "reads without an answer were dropped");
                     reads_left[value] += 1;
@@ -181,6 +202,7 @@ impl SearchState {
             timeline,
             lifted: Vec::new(),
             value: number(None) as u32,
+            has_swaps: operations.iter().any(Operation::is_swap),
             reads_left,
             folded: smallvec![0; width.div_ceil(64)],
         }
@@ -207,7 +229,7 @@ impl SearchState {
         let step = self.steps[operation as usize];
         match step.kind {
             StepKind::Read => step.value == self.value,
-            StepKind::Write { .. } | StepKind::OpenWrite => false,
+            StepKind::Write { .. } | StepKind::OpenWrite | StepKind::Swap { .. } => false,
         }
     }
 
@@ -216,11 +238,18 @@ impl SearchState {
         let mut hidden: SmallVec<[u32; 6]> = SmallVec::new();
         let mut awaited: SmallVec<[u32; 6]> = SmallVec::new();
         let mut writes: SmallVec<[u32; 6]> = SmallVec::new();
+        let mut choices: SmallVec<[Choice; 6]> = SmallVec::new();
         let mut position = self.timeline.after(HEAD);
         while let TimelineEvent::Call { operation } = self.timeline.event(position) {
             let step = self.steps[operation as usize];
             match step.kind {
                 StepKind::Read => awaited.push(step.value),
+                StepKind::Swap { .. } => {
+                    awaited.push(step.value);
+                    choices.extend(
+                        (step.value == self.value).then_some(Choice::Swap { swap: operation }),
+                    );
+                }
                 StepKind::Write { .. } if self.has_no_reads_left(step.value) => {
                     hidden.push(operation)
                 }
@@ -235,10 +264,9 @@ impl SearchState {
 
         writes.retain(|&mut write| match self.step(write).kind {
             StepKind::OpenWrite => awaited.contains(&self.step(write).value),
-            StepKind::Read | StepKind::Write { .. } => true,
+            StepKind::Read | StepKind::Write { .. } | StepKind::Swap { .. } => true,
         });
         writes.sort_by_key(|&write| self.step(write).returns_at());
-        let mut choices: SmallVec<[Choice; 6]> = SmallVec::new();
         let mut values: SmallVec<[u32; 6]> = SmallVec::new();
         for write in writes {
             let value = self.step(write).value;
@@ -251,7 +279,7 @@ impl SearchState {
             choices.push(Choice::HiddenOnly);
         }
         choices.reverse();
-        Fork { lifted: self.lifted.len(), hidden, choices }
+        Fork { lifted: self.lifted.len(), value: self.value, hidden, choices }
     }
 
     fn step(&self, operation: u32) -> SearchStep {
@@ -263,7 +291,8 @@ impl SearchState {
     }
 
     fn fingerprint(&self, first_return: u32) -> Fingerprint {
-        Fingerprint { first_return, folded: self.folded.clone() }
+        let value = Some(self.value).filter(|it| self.has_swaps && !self.has_no_reads_left(*it));
+        Fingerprint { first_return, value, folded: self.folded.clone() }
     }
 
     fn lift(&mut self, operation: u32) {
@@ -271,20 +300,24 @@ impl SearchState {
         match step.kind {
             StepKind::Read => self.reads_left[step.value as usize] -= 1,
             StepKind::Write { .. } | StepKind::OpenWrite => self.value = step.value,
+            StepKind::Swap { to } => {
+                self.reads_left[step.value as usize] -= 1;
+                self.value = to;
+            }
         }
         self.timeline.lift(operation);
         self.flip(step.slot);
         self.lifted.push(operation);
     }
 
-    /// Puts back what was lifted since the fork. The value in the register is not restored: a write
-    /// goes next.
+    /// Puts back what was lifted since the fork.
     fn back_up_to(&mut self, fork: &Fork) {
+        self.value = fork.value;
         while self.lifted.len() > fork.lifted {
             let operation = self.lifted.pop().expect("more is lifted than at the fork");
             let step = self.step(operation);
             match step.kind {
-                StepKind::Read => self.reads_left[step.value as usize] += 1,
+                StepKind::Read | StepKind::Swap { .. } => self.reads_left[step.value as usize] += 1,
                 StepKind::Write { .. } | StepKind::OpenWrite => {}
             }
             self.timeline.restore(operation);
@@ -301,7 +334,7 @@ impl SearchStep {
     fn returns_at(&self) -> u64 {
         match self.kind {
             StepKind::Write { returned } => returned,
-            StepKind::Read | StepKind::OpenWrite => u64::MAX,
+            StepKind::Read | StepKind::OpenWrite | StepKind::Swap { .. } => u64::MAX,
         }
     }
 }

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use peer_ring_core::change::Step;
 use peer_ring_core::id::{AppId, CallerId, RequestId, Seat};
 use peer_ring_core::key::Key;
 use peer_ring_core::peer::{Body, Entry, Message, Request, Response};
@@ -120,6 +121,11 @@ impl<'a> Follow<'a> {
             Request::Apply { records, .. } => self.holds(records),
             Request::Fetch { keys, .. } => keys.iter().any(|key| self.is_under(key)),
             Request::Forward { app, command, .. } => self.names(*app, command),
+            Request::Change(change) => match &change.step {
+                Step::Propose { batch, .. } => self.holds(&batch.writes),
+                Step::Check(check) => check.reads.iter().any(|(key, _)| self.is_under(key)),
+                Step::Prepare(_) | Step::Decide(_) => false,
+            },
             Request::Cancel { key } => *key == Key::new(&self.key),
             Request::Offer { held, .. } => held.iter().any(|(key, _)| self.is_under(key)),
             Request::Copy { .. }
@@ -138,6 +144,7 @@ impl<'a> Follow<'a> {
             | Response::Compared { .. }
             | Response::Superseded { .. }
             | Response::Applied
+            | Response::Voted(_)
             | Response::Forwarded(_)
             | Response::Alive { .. }
             | Response::Refused(_) => false,

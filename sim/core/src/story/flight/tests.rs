@@ -141,6 +141,7 @@ impl Recorded {
             plan: app.plan(command),
             command: encode(command),
             timeout: Duration::from_secs(1),
+            namespace: None,
         };
         let caller = CallerId(self.now.tick.0);
         self.tell_shard(Some(ShardIn::Ask { caller, ask }));

@@ -16,7 +16,7 @@ fn moment(event: u64) -> Moment {
 fn operation(invoked: u64, call: Call, outcome: Outcome) -> Operation {
     let invoked = moment(invoked);
     let (id, client, node, key) = (0, 0, NodeIndex(0), 0);
-    Operation { id, client, node, key, call, invoked, outcome, given_up: None }
+    Operation { id, client, node, key, call, invoked, outcome, given_up: None, replaces: None }
 }
 
 fn done(invoked: u64, returned: u64, call: Call, found: Option<u64>) -> Operation {

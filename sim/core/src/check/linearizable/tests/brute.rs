@@ -46,7 +46,8 @@ fn keeps_real_time(order: &[Operation]) -> bool {
 fn explains_the_reads(order: &[Operation]) -> bool {
     let mut register = None;
     order.iter().all(|operation| {
+        let fits = operation.reads().is_none_or(|seen| seen == register);
         register = operation.writes().unwrap_or(register);
-        operation.reads().is_none_or(|seen| seen == register)
+        fits
     })
 }

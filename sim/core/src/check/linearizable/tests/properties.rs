@@ -26,6 +26,19 @@ proptest! {
     }
 
     #[test]
+    fn it_does_so_where_some_writes_are_swaps(
+        mut operations in any_history(6),
+        found in prop::collection::vec(prop::option::of(prop::option::of(0..3_u64)), 6),
+    ) {
+        for (operation, from) in operations.iter_mut().zip(found) {
+            if let (Some(from), Some(to)) = (from, operation.writes()) {
+                operation.action = Action::Swap { from, to };
+            }
+        }
+        prop_assert_eq!(check_register(&operations, NO_LIMIT), expected(&operations));
+    }
+
+    #[test]
     fn the_zones_find_what_brute_force_finds(operations in any_history(6)) {
         let operations = with_unique_values(operations);
         prop_assert_eq!(check_by_zones(&operations), Some(expected(&operations)));

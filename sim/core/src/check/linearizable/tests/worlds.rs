@@ -138,6 +138,7 @@ pub(super) fn atomic_register(turns: &[Turn], values: Values) -> Vec<Operation> 
         match &mut operations[index].action {
             Action::Write { value } => register = Some(*value),
             Action::Delete => register = None,
+            Action::Swap { from, to } => (*from, register) = (register, *to),
             Action::Read { value } => *value = register,
         }
     }
