@@ -14,3 +14,11 @@ fn the_app_of_the_readme_runs_as_it_is_shown() {
     assert_eq!(String::from_utf8_lossy(&example.stdout), "1\n2\n3\n");
     assert!(readme.contains("prints 1, 2 and 3"));
 }
+
+#[test]
+fn each_leader_of_the_election_has_a_higher_token() {
+    let example = Command::new(env!("CARGO_BIN_EXE_locks")).output().unwrap();
+    let said = String::from_utf8_lossy(&example.stdout);
+    let tokens: Vec<_> = said.lines().filter_map(|line| line.rsplit(' ').next()).collect();
+    assert_eq!(tokens, ["1", "2", "3"], "{said}{}", String::from_utf8_lossy(&example.stderr));
+}

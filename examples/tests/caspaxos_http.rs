@@ -1,0 +1,218 @@
+//! The CASPaxos example, as processes.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by it")]
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::{scope, sleep};
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+
+struct Acceptors {
+    /// Below the ports that the system hands out, and different in each test.
+    base: u16,
+    folder: tempfile::TempDir,
+    running: Vec<(u16, Child)>,
+}
+
+impl Acceptors {
+    fn three(base: u16) -> Self {
+        let mut acceptors =
+            Self { base, folder: tempfile::tempdir().unwrap(), running: Vec::new() };
+        acceptors.found();
+        acceptors
+    }
+
+    fn found(&mut self) {
+        (1..=3).for_each(|number| self.start(number));
+        (1..=3).for_each(|number| {
+            until(|| ask(self.base + number, "GET /v1/replicated", &Value::Null).0 == 200)
+        });
+    }
+
+    fn start(&mut self, number: u16) {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_caspaxos_http"));
+        command.arg(number.to_string()).arg(self.folder.path().join(number.to_string()));
+        command.arg(self.base.to_string()).stdout(Stdio::null()).stderr(Stdio::null());
+        self.running.push((number, command.spawn().unwrap()));
+    }
+
+    fn signal(&self, number: u16, signal: &str) {
+        let (_, child) = self.running.iter().find(|(it, _)| *it == number).unwrap();
+        let kill = format!("kill -{signal} {}", child.id());
+        assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());
+    }
+
+    fn kill_all(&mut self) {
+        for (_, mut child) in self.running.drain(..) {
+            child.kill().and_then(|()| child.wait()).unwrap();
+        }
+    }
+
+    fn post(&self, number: u16, path: &str, body: &Value) -> (u16, Value) {
+        ask(self.base + number, &format!("POST {path}"), body)
+    }
+
+    fn get(&self, number: u16, path: &str) -> Value {
+        ask(self.base + number, &format!("GET {path}"), &Value::Null).1
+    }
+
+    fn change(&self, number: u16, name: &str, key: &str, params: Value) -> (u16, Value) {
+        change(self.base + number, name, key, params)
+    }
+
+    /// The sum of a metric over the first three nodes.
+    fn metric(&self, name: &str) -> u64 {
+        let of = |number| {
+            let (text, prefix) = (self.get(number, "/metrics"), format!("peer_ring_{name} "));
+            text.as_str()
+                .unwrap()
+                .lines()
+                .find_map(|it| it.strip_prefix(&prefix)?.parse::<u64>().ok())
+                .unwrap()
+        };
+        (1..=3).map(of).sum()
+    }
+}
+
+impl Drop for Acceptors {
+    fn drop(&mut self) {
+        self.kill_all();
+    }
+}
+
+/// The status, and the value or the error's code.
+fn change(port: u16, name: &str, key: &str, params: Value) -> (u16, Value) {
+    let (status, body) =
+        ask(port, "POST /change", &json!({"name": name, "key": key, "params": params}));
+    (status, body[if status == 200 { "value" } else { "code" }].clone())
+}
+
+/// The status, which is zero without a connection, and the body.
+fn ask(port: u16, request: &str, body: &Value) -> (u16, Value) {
+    let Ok(mut stream) = TcpStream::connect(("127.0.0.1", port)) else {
+        return (0, Value::Null);
+    };
+    let (body, mut response) = (body.to_string(), String::new());
+    let head = format!("content-type: application/json\r\ncontent-length: {}", body.len());
+    stream.write_all(format!("{request} HTTP/1.0\r\n{head}\r\n\r\n{body}").as_bytes()).unwrap();
+    stream.read_to_string(&mut response).unwrap();
+    let (_, body) = response.split_once("\r\n\r\n").unwrap();
+    (response[9..12].parse().unwrap(), serde_json::from_str(body).unwrap_or_else(|_| body.into()))
+}
+
+fn until(holds: impl Fn() -> bool) {
+    let start = Instant::now();
+    while !holds() {
+        assert!(start.elapsed() < Duration::from_secs(90), "it does not come to hold");
+        sleep(Duration::from_millis(50));
+    }
+}
+
+#[test]
+fn changes_have_their_shapes_and_errors() {
+    let acceptors = Acceptors::three(7920);
+    let first = || json!({"ver": 0, "val": "a"});
+    assert_eq!(acceptors.change(1, "cas", "k", first()), (200, json!({"ver": 1, "val": "a"})));
+    assert_eq!(acceptors.change(2, "cas", "k", first()), (400, json!("UpdateError")));
+    let greater = json!(["if", ["<", ["or", ["state"], 0], ["params"]], ["params"], ["state"]]);
+    let register =
+        |body| acceptors.post(1, "/register-change", &json!({"name": "max", "body": body}));
+    assert_eq!(register(json!(["eval", "1"])).1["code"], "CantEvalBody");
+    assert_eq!(register(greater), (200, json!("OK")));
+    assert_eq!([5, 3].map(|it| acceptors.change(1, "max", "m", it.into()).1), [5, 5]);
+    assert_eq!(acceptors.change(2, "max", "m", json!(1)), (404, json!("UnknownChangeFunction")));
+    scope(|threads| {
+        for client in 0..6 {
+            let port = acceptors.base + 1 + client % 3;
+            threads.spawn(move || {
+                (0..10).for_each(|_| assert_eq!(change(port, "inc", "n", json!(1)).0, 200))
+            });
+        }
+    });
+    assert_eq!(
+        acceptors.get(3, "/control/dump"),
+        json!({"k": {"ver": 1, "val": "a"}, "m": 5, "n": 60})
+    );
+}
+
+#[test]
+fn a_change_takes_one_round_and_a_delete_leaves_nothing() {
+    let acceptors = Acceptors::three(7940);
+    (1..=50).for_each(|sum| assert_eq!(acceptors.change(1, "inc", "n", json!(1)).1, sum));
+    // A busy machine may make a node give up on the proposer for a moment.
+    assert!(acceptors.metric("change_ballots_total") < 10);
+    assert_eq!(acceptors.change(2, "delete", "n", Value::Null), (200, Value::Null));
+    until(|| acceptors.metric("records") + acceptors.metric("tombstones") == 0);
+    assert_eq!(acceptors.change(3, "inc", "n", json!(1)).1, 1);
+}
+
+#[test]
+fn one_acceptor_may_hang_and_all_may_die() {
+    let mut acceptors = Acceptors::three(7960);
+    let keys: Vec<_> = (0..6).map(|it| format!("key{it}")).collect();
+    let all_at = |acceptors: &Acceptors, node, sum: u64| {
+        keys.iter().for_each(|key| {
+            assert_eq!(acceptors.change(node, "inc", key, json!(1)), (200, sum.into()))
+        });
+    };
+    all_at(&acceptors, 1, 1);
+    acceptors.signal(1, "STOP");
+    all_at(&acceptors, 2, 2);
+    all_at(&acceptors, 3, 3);
+    acceptors.signal(2, "STOP");
+    let hurried = json!({"name": "read", "key": "other", "failFast": true});
+    let mut codes = scope(|threads| {
+        let code = || acceptors.post(3, "/change", &hurried).1["code"].to_string();
+        [threads.spawn(code), threads.spawn(code)].map(|thread| thread.join().unwrap())
+    });
+    codes.sort_by_key(|code| !code.contains("Concurrent"));
+    assert_eq!(codes[0], "\"ConcurrentRequestError\"");
+    assert!(["\"PrepareError\"", "\"CommitError\""].contains(&&codes[1][..]), "{codes:?}");
+    acceptors.kill_all();
+    acceptors.found();
+    all_at(&acceptors, 1, 4);
+}
+
+#[test]
+fn acceptors_come_and_go_under_load() {
+    let mut acceptors = Acceptors::three(7980);
+    acceptors.start(4);
+    let (acceptors, is_over) = (&acceptors, AtomicBool::new(false));
+    let verb = |path: &str| acceptors.post(2, &format!("/control/{path}"), &Value::Null).0;
+    let prepare = || acceptors.get(2, "/control/ls")["prepare"]["nodes"].as_array().unwrap().len();
+    let load = || {
+        let (start, mut sums) = (Instant::now(), [0; 8]);
+        while !is_over.load(Ordering::Relaxed) && start.elapsed() < Duration::from_secs(120) {
+            for (key, sum) in sums.iter_mut().enumerate() {
+                *sum += 1;
+                assert_eq!(
+                    acceptors.change(3, "inc", &key.to_string(), json!(1)),
+                    (200, json!(sum))
+                );
+                sleep(Duration::from_millis(10));
+            }
+        }
+    };
+    let mut stale = acceptors.get(2, "/configuration");
+    assert_eq!(acceptors.post(2, "/configuration", &stale).0, 200);
+    stale["accept"]["quorum"] = 1.into();
+    assert_eq!(acceptors.post(2, "/configuration", &stale).1["code"], "ConfigWriteProblem");
+    scope(|threads| {
+        threads.spawn(load);
+        assert_eq!([verb("add-prepare/a4"), verb("rm-accept/a1"), verb("wipe")], [400; 3]);
+        until(|| verb("add-accept/a4") == 200);
+        assert_eq!(["add-accept/a4", "rescan", "add-prepare/a4"].map(verb), [200; 3]);
+        assert_eq!(prepare(), 4);
+        assert_eq!(
+            ["rm-prepare/a1", "rm-prepare/a1", "rm-accept/a1", "rm-accept/a1"].map(verb),
+            [200; 4]
+        );
+        assert_eq!((prepare(), acceptors.post(1, "/control/wipe", &Value::Null).0), (3, 200));
+        is_over.store(true, Ordering::Relaxed);
+    });
+    assert_eq!(acceptors.post(2, "/configuration", &stale).1["code"], "ConfigVersionMismatch");
+}
