@@ -22,6 +22,7 @@ async function main() {
   }
   assert.equal(found.size, numbers.length);
   await assert.rejects(second.call("GET"), /wrong number of arguments/);
+  console.log("writing");
   const end = Date.now() + 4_000;
   let written = 0;
   while (Date.now() < end) {

@@ -44,7 +44,21 @@ with second.pipeline(transaction=False) as pipeline:
         pipeline.get(key)
     assert pipeline.execute() == [value.encode() for value in keys.values()]
 
+with second.pipeline() as transaction:
+    assert transaction.set("stock", 3).incr("stock").expire("stock", 100).get("other").execute() == [True, 4, True, None]
+
+
+def sell(pipeline):
+    left = int(pipeline.get("stock"))
+    pipeline.multi()
+    pipeline.set("stock", left - 1)
+
+
+third.transaction(sell, "stock")
+assert second.getdel("stock") == b"3"
+
 # For longer than the first node lives.
+print("writing", flush=True)
 end, number = time.monotonic() + 4, 0
 while time.monotonic() < end:
     number += 1
