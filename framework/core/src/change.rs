@@ -73,6 +73,7 @@ mod task;
 
 pub use ballot::{Ballot, Slot};
 pub use batch::Batch;
+pub(crate) use batch::{BULKY_BYTES, transfer_time};
 pub use message::{
     ChangeRequest, Check, Checked, Previous, ReadVote, Relayed, Snapshot, Step, Vote, Voted,
 };

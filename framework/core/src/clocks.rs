@@ -125,9 +125,8 @@ impl ClockBounds {
     /// Returns `now` with its wall time clamped to these bounds.
     #[must_use]
     pub fn agree(self, now: Now) -> Now {
-        if crate::planted!("one-clock-is-believed")
-            || crate::planted!("lock-expires-by-a-fast-clock")
-        {
+        let trusts_one_clock = crate::planted!("one-clock-is-believed");
+        if trusts_one_clock || crate::planted!("lock-expires-by-a-fast-clock") {
             return now;
         }
         let tick_ms = signed(now.tick.0 / 1_000_000);

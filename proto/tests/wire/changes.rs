@@ -20,7 +20,7 @@ use peer_ring_proto::{WireLimits, WireVersion, decode, encode};
 use crate::rings;
 use crate::samples::{self, Sample, entries, request, response};
 
-const SLOT: Slot = Slot { ballot: Ballot(0x0700_0000_22), number: 9 };
+const SLOT: Slot = Slot { ballot: Ballot(0x0007_0000_0022), number: 9 };
 const TICKET: Ticket = Ticket { origin: NodeId(0x1122), number: 12, floor: 11 };
 
 fn batch() -> Batch {
@@ -33,7 +33,7 @@ fn batch() -> Batch {
 
 fn snapshot() -> Snapshot {
     Snapshot {
-        promised: Ballot(0x0700_0000_41),
+        promised: Ballot(0x0007_0000_0041),
         slot: SLOT,
         undecided: Some(batch().into()),
         decided: batch(),

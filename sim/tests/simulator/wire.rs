@@ -6,6 +6,8 @@ use std::time::Duration;
 use peer_ring_core::app::{Apps, decode};
 use peer_ring_core::id::CallerId;
 use peer_ring_core::peer::Lane;
+use peer_ring_core::storage::Durability;
+use peer_ring_kv::change::{Change, Edit};
 use peer_ring_kv::{Action, Command, Kv, Reply};
 use peer_ring_proto::WireVersion;
 use peer_ring_proto::hello::Protocols;
@@ -44,10 +46,13 @@ fn key(key: u64) -> String {
 
 impl Load {
     fn new(seed: u64, wire: &[Protocols]) -> Self {
+        let nodes = u8::try_from(wire.len()).unwrap();
+        Self::on(seed, Cluster { wire: wire.to_vec(), ..Cluster::new(nodes, 3) })
+    }
+
+    fn on(seed: u64, cluster: Cluster) -> Self {
         let mut apps = Apps::new();
         apps.add(Kv::default()).unwrap();
-        let nodes = u8::try_from(wire.len()).unwrap();
-        let cluster = Cluster { wire: wire.to_vec(), ..Cluster::new(nodes, 3) };
         let mut world = World::new(seed, cluster, apps, Trace::default());
         world.nodes().for_each(|node| world.start(node));
         let (waiting, acknowledged) = (BTreeMap::new(), BTreeMap::new());
@@ -170,6 +175,48 @@ fn nodes_without_a_version_in_common_are_not_linked() {
     assert_eq!(spoken(first, old), Some(WireVersion::V1));
     assert_eq!(spoken(first, new), Some(WireVersion::NEWEST));
     assert_eq!((spoken(old, new), spoken(new, old)), (None, None));
+}
+
+#[test]
+fn a_rollback_amid_changes_leaves_every_key_readable() {
+    // At the node that is never rolled back.
+    let undecided = |world: &World| {
+        let partitions = world.cluster().ring.partitions.iter();
+        let replicas = partitions.filter_map(|it| world.replica(NodeIndex(2), it));
+        replicas.flat_map(|it| it.registers().undecided()).count()
+    };
+    for rolled_back in 1..=2 {
+        let (disk, records) =
+            (Some(Duration::ZERO..=Duration::from_micros(100)), Some(Durability::Written));
+        let mut load = Load::on(1, Cluster { disk, records, ..Cluster::new(3, 3) });
+        load.until_whole();
+        for round in 0..2 {
+            for at in 0..KEYS {
+                let change = Change::new(Edit::Increment { by: 1, expires: None }).into();
+                let add = command(Action::Change { key: key(at).into(), change });
+                let (caller, add) =
+                    (CallerId(u64::MAX - 1 - at), ask::of(&Kv::default(), &add, TIMEOUT));
+                load.world.ask(NodeIndex(2), caller, add).unwrap();
+            }
+            if round == 0 {
+                load.pass(TIMEOUT);
+            }
+        }
+        let is_amid = (0..1_000).any(|_| {
+            load.pass(Duration::from_micros(50));
+            undecided(&load.world) >= 3
+        });
+        assert!(is_amid);
+        for node in (0..rolled_back).map(NodeIndex) {
+            load.world.crash(node);
+            load.world.set_wire(node, Protocols::OURS.at_most(3));
+            load.world.start(node);
+        }
+        load.pass(Duration::from_secs(5));
+        load.check();
+        // A majority that has changes finishes what is left.
+        assert_eq!(undecided(&load.world) == 0, rolled_back == 1);
+    }
 }
 
 #[test]

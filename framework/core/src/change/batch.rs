@@ -1,11 +1,23 @@
 //! A batch: what is decided at once.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
 use crate::change::Receipt;
 use crate::hlc::Stamp;
 use crate::peer::Entry;
 use crate::replica::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX, bytes_in};
+
+/// From this size on, a message takes so long that the usual waits do not apply to it.
+pub(crate) const BULKY_BYTES: u64 = 1 << 20;
+/// The lowest transfer rate assumed, in bytes per second.
+const BYTES_A_SECOND: u64 = 4 << 20;
+
+/// How long `bytes` may take to arrive.
+pub(crate) fn transfer_time(bytes: u64) -> Duration {
+    Duration::from_millis(bytes * 1_000 / BYTES_A_SECOND)
+}
 
 /// The effects of some commands, which ran one after the other.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +31,12 @@ pub struct Batch {
 }
 
 impl Batch {
+    /// How much longer than usual it may take to get here and to go on.
+    pub(crate) fn delay(&self) -> Duration {
+        let bytes = bytes_in(&self.writes);
+        if bytes >= BULKY_BYTES { transfer_time(2 * bytes) } else { Duration::ZERO }
+    }
+
     /// Whether it has more records than a page. Two such batches may not fit in one message.
     #[must_use]
     pub fn is_large(&self) -> bool {

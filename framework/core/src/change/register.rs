@@ -31,9 +31,9 @@ pub(crate) struct Register {
     /// The request that got the promise. A duplicate of it gets the promise again.
     #[serde(skip)]
     promised_to: Option<RequestId>,
-    /// The last step of another owner that has not yet decided commands under its ballot.
+    /// When the next step is due of another owner that has not yet decided commands under its ballot.
     #[serde(skip)]
-    pub rival_stepped_at: Option<Instant>,
+    pub rival_due_at: Option<Instant>,
     /// A decided slot whose proposal has not arrived. Small messages overtake a large one.
     #[serde(skip)]
     pub decided_early: Slot,

@@ -200,6 +200,9 @@ impl Proposer {
                 self.agree(index, cx);
             }
             (Vote::Checked(checked), Some(Phase::Check(checking))) => {
+                if checking.passes_over(index, &checked) {
+                    return self.ask_again_soon(index, cx);
+                }
                 checking.add(checked);
                 self.agree(index, cx);
             }

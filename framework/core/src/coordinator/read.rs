@@ -171,7 +171,8 @@ impl Coordinator {
         if !read.tally.is_met() && !crate::planted!("first-answer-read") {
             return Verdict::Wait;
         }
-        if ReadVote::are_in_doubt(read.votes.iter().copied()) {
+        // After a rollback there may be too few acceptors to decide anything. No namespace is agreed then.
+        if ReadVote::are_in_doubt(read.votes.iter().copied()) && !self.view.health.has_old_wire() {
             self.counters.settled_reads += 1;
             return Self::settle_for_read(op);
         }

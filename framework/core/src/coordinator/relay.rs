@@ -14,24 +14,17 @@ use std::time::Duration;
 use ahash::AHashMap;
 
 use crate::actor::{Instant, Now, Outbox};
-use crate::change::Relayed;
+use crate::change::{BULKY_BYTES, Relayed, transfer_time};
 use crate::coordinator::op::{Again, Op, Relay, Stage, is_about_the_ring};
 use crate::coordinator::{Coordinator, Out, Verdict};
 use crate::failure::Failure;
-use crate::id::{RequestId, Seat};
+use crate::id::{PartitionId, RequestId, Seat};
 use crate::peer::{Refusal, Response};
 use crate::rare::{Mark, reached};
 use crate::view::PeerState;
 
 /// How long a silent owner is avoided, unless it answers. By then the probes have judged it.
 const AVOIDED_FOR: Duration = Duration::from_secs(2);
-/// The lowest transfer rate assumed, in bytes per second.
-const BYTES_A_SECOND: u64 = 4 << 20;
-
-/// How long `bytes` may take to arrive.
-pub(super) fn transfer_time(bytes: u64) -> Duration {
-    Duration::from_millis(bytes * 1_000 / BYTES_A_SECOND)
-}
 
 /// When the owners that changes were handed to last answered anything.
 pub(super) struct Contacts(AHashMap<Seat, Contact>);
@@ -40,6 +33,8 @@ pub(super) struct Contacts(AHashMap<Seat, Contact>);
 struct Contact {
     heard_at: Instant,
     avoided_until: Instant,
+    /// The partition of the last bulky change handed to it, and until when that may hold up others.
+    bulky: Option<(PartitionId, Instant)>,
 }
 
 impl Contacts {
@@ -50,7 +45,7 @@ impl Contacts {
     #[inline]
     pub fn hear(&mut self, now: Now, seat: Seat) {
         if let Some(contact) = self.0.get_mut(&seat) {
-            *contact = Contact { heard_at: now.tick, ..Contact::default() };
+            (contact.heard_at, contact.avoided_until) = (now.tick, Instant::default());
         }
     }
 
@@ -97,11 +92,13 @@ impl Coordinator {
         let change = op.change.expect("only changes are routed");
         let detours = change.relayed.detours;
         let is_own = |index: &u8| op.seat(*index) == self.seat;
+        // A moment's silence is not worth a change of proposer that moves bulky values.
+        let is_bulky = op.command.len() as u64 >= BULKY_BYTES;
         let is_usable = |index: &u8| {
             let seat = op.seat(*index);
             !change.tried.contains(*index)
                 && (seat == self.seat
-                    || self.is_alive(seat) && !self.contacts.is_avoided(now, seat))
+                    || self.is_alive(seat) && (is_bulky || !self.contacts.is_avoided(now, seat)))
         };
         let mut usable = op.quorums.of_owners().iter().filter(is_usable);
         if detours >= Relayed::DETOURS_MAX {
@@ -126,7 +123,10 @@ impl Coordinator {
     fn relay(&mut self, now: Now, mut op: Box<Op>, (to, detours): (u8, u8), out: &mut Outbox<Out>) {
         let id = self.id_for(&op);
         self.counters.forwarded += 1;
-        self.contacts.of(op.seat(to));
+        let (contact, bytes) = (self.contacts.of(op.seat(to)), op.command.len() as u64);
+        if bytes >= BULKY_BYTES {
+            contact.bulky = Some((op.partition, now.tick + transfer_time(bytes)));
+        }
         let request = self.forward_request(
             now,
             &op,
@@ -141,7 +141,7 @@ impl Coordinator {
         let is_witness = is_owner && op.index_of(self.seat).is_some_and(|own| own < to);
         let waits = if detours == Relayed::DETOURS_MAX || is_witness { 1 } else { 2 };
         let patience = self.settings.hedge_after_max / 2 * waits;
-        let patience = patience + transfer_time(2 * op.command.len() as u64);
+        let patience = patience + transfer_time(2 * bytes);
         op.enter(Stage::Relay(Relay { to, patience }));
         op.goes_on_at = Some(now.tick + patience);
         self.keep(id, op);
@@ -181,7 +181,9 @@ impl Coordinator {
     ) -> Verdict {
         let contact = self.contacts.of(op.seat(relay.to));
         // An owner that answers other requests is busy, and a rival would not help it.
-        let silent_at = contact.heard_at + relay.patience;
+        let held_up = contact.bulky.filter(|(partition, _)| *partition == op.partition);
+        let silent_at =
+            (contact.heard_at + relay.patience).max(held_up.map_or(now.tick, |(_, until)| until));
         if silent_at > now.tick {
             op.goes_on_at = Some(silent_at);
             return Verdict::Wait;
@@ -246,6 +248,8 @@ impl Coordinator {
         op.is_maybe_written |= failure.may_have_happened();
         match failure {
             Failure::TimedOut { .. } if self.awaits_late_reply(now, op) => Verdict::Wait,
+            // An older wire version carries a change as a command of no app.
+            Failure::UnknownApp { app: 0 } => Verdict::Pass(index, Some(Failure::OldWire)),
             Failure::WrongEpoch { .. } if !op.is_relayed() => Verdict::Park(Again::Start, failure),
             Failure::QuorumNotMet { .. }
             | Failure::OwnersDown { .. }

@@ -42,8 +42,9 @@ impl Acceptor {
     /// Watches the oldest undecided batch, unless one is watched already.
     pub fn watch(&mut self, now: Now) {
         if self.watched.is_none() {
-            let oldest = self.registers.undecided().map(|(slot, _)| slot).min();
-            self.watched = oldest.map(|slot| (slot, now.tick + SETTLE_AFTER));
+            let oldest = self.registers.undecided().min_by_key(|(slot, _)| *slot);
+            self.watched =
+                oldest.map(|(slot, batch)| (slot, now.tick + SETTLE_AFTER + batch.delay()));
         }
     }
 
@@ -70,16 +71,25 @@ impl Acceptor {
         ReadVote { slot: *slot, horizon: *horizon, is_undecided }
     }
 
-    /// Whether another owner has a new ballot, and is on its way to its first commands.
+    /// Whether another owner is on its way to its first commands under a new ballot, or to a bulky batch.
     pub fn has_starting_rival(&self, now: Now, n: u8) -> bool {
-        let stepped_at = self.registers.get(n).and_then(|register| register.rival_stepped_at);
-        stepped_at.is_some_and(|at| now.tick < at + START_STEP_MAX)
+        self.registers.get(n).and_then(|it| it.rival_due_at).is_some_and(|at| now.tick < at)
     }
 
     /// Notes a step that was granted to a proposer. The second slot of a ballot has its first commands.
     fn note_step(&mut self, now: Now, n: u8, from: Origin, decided_slots: u64) {
         let is_starting = from != Origin::Here && decided_slots < 2;
-        self.registers.entry(n).rival_stepped_at = is_starting.then_some(now.tick);
+        let due_at = &mut self.registers.entry(n).rival_due_at;
+        *due_at = (*due_at).max(Some(now.tick + START_STEP_MAX)).filter(|_| is_starting);
+    }
+
+    /// Gives a rival the time to move a bulky `batch`. Otherwise each small command that waits behind it
+    /// would have it outbid.
+    fn allow_for(&mut self, now: Now, n: u8, from: Origin, batch: &Batch) {
+        if from != Origin::Here && !batch.delay().is_zero() {
+            let due_at = &mut self.registers.entry(n).rival_due_at;
+            *due_at = (*due_at).max(Some(now.tick + batch.delay()));
+        }
     }
 
     fn change(&mut self, n: u8) -> &mut Register {
@@ -123,7 +133,12 @@ impl ReplicaStore {
             Step::Prepare(ballot) => match self.acceptor.change(n).promise(*ballot, id) {
                 Ok(()) => {
                     self.acceptor.note_step(now, n, from, 0);
-                    Vote::Promise(self.snapshot(n)?)
+                    let snapshot = self.snapshot(n)?;
+                    let undecided = snapshot.undecided.as_deref();
+                    for batch in undecided.into_iter().chain([&snapshot.decided]) {
+                        self.acceptor.allow_for(now, n, from, batch);
+                    }
+                    Vote::Promise(snapshot)
                 }
                 Err(promised) => Vote::Outbid(promised),
             },
@@ -137,11 +152,15 @@ impl ReplicaStore {
                         }
                         self.accept(now, n, (*slot, batch), previous, out)?;
                         self.acceptor.note_step(now, n, from, slot.number.saturating_sub(1));
+                        self.acceptor.allow_for(now, n, from, batch);
                         return Ok(Response::Applied);
                     }
                     Accepting::Again => return Ok(Response::Applied),
                     Accepting::Late => return Err(Refusal::NotReady.into()),
-                    Accepting::Outbid(promised) => Vote::Outbid(promised),
+                    Accepting::Outbid(promised) => {
+                        self.acceptor.allow_for(now, n, from, batch);
+                        Vote::Outbid(promised)
+                    }
                     Accepting::Behind => Vote::Behind,
                 }
             }

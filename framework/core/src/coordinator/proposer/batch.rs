@@ -32,9 +32,22 @@ pub(super) struct Checking {
     latest: Stamp,
     /// The answers so far, as one: all newer records, and the earliest clock.
     found: Checked,
+    /// The time that a majority's clocks must have reached.
+    expired: Wall,
+    /// The acceptors whose clocks had not reached it.
+    slow: Replicas,
 }
 
 impl Checking {
+    /// Whether to set an answer aside, once, because the clocks of the other acceptors may suffice.
+    pub fn passes_over(&mut self, index: u8, checked: &Checked) -> bool {
+        let is_first = checked.wall < self.expired && !self.slow.contains(index);
+        if is_first {
+            self.slow.insert(index);
+        }
+        is_first
+    }
+
     pub fn add(&mut self, Checked { newer, has_more, wall }: Checked) {
         self.found.newer.extend(newer);
         self.found.has_more |= has_more;
@@ -126,19 +139,21 @@ impl Proposer {
         left_over.retain(|waiting| waiting.change.is_some());
         left_over.into_iter().rev().for_each(|waiting| self.queue.push_front(waiting));
         check.reads.retain(|(key, _)| !self.checked.contains(key));
-        let relies_on_clock = self.taken.iter().any(|taken| taken.expired != Wall(0))
-            && !crate::planted!("lock-expires-by-a-fast-clock");
+        let expired = self.taken.iter().map(|taken| taken.expired).max().unwrap_or(Wall(0));
+        let relies_on_clock =
+            expired != Wall(0) && !crate::planted!("lock-expires-by-a-fast-clock");
         if check.reads.is_empty() && check.bases.is_empty() && !relies_on_clock {
             return self.propose_taken(writes, latest, cx);
         }
         let found = Checked { newer: Vec::new(), has_more: false, wall: Wall(u64::MAX) };
-        let checking = Checking { check: Arc::new(check), writes, latest, found };
+        let (check, slow) = (Arc::new(check), Replicas::default());
+        let checking = Checking { check, writes, latest, found, expired, slow };
         self.begin_round(Phase::Check(checking.into()), cx);
     }
 
     /// Proposes a batch that a majority has checked, or runs its commands again.
     pub(super) fn checked(&mut self, checking: Checking, cx: &mut Context<'_>) {
-        let Checking { check, writes, latest, found } = checking;
+        let Checking { check, writes, latest, found, .. } = checking;
         // A later plain write is concurrent with the commands, so they need not run again for it.
         if !found.has_more {
             self.checked.extend(check.reads.iter().map(|(key, _)| key.clone()));

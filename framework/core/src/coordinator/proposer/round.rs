@@ -4,11 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::actor::Instant;
-use crate::change::{ChangeRequest, Step, Task};
+use crate::change::{BULKY_BYTES, ChangeRequest, Step, Task, transfer_time};
 use crate::coordinator::op::is_about_the_ring;
 use crate::coordinator::proposer::{Context, Phase, Proposer};
 use crate::coordinator::proposers::{Out, Outcome};
-use crate::coordinator::relay::transfer_time;
 use crate::id::{RequestId, Seat};
 use crate::peer::{Refusal, Request};
 use crate::quorum::{Replicas, Tally};
@@ -20,6 +19,9 @@ const PAUSE_MIN: Duration = Duration::from_millis(5);
 const PAUSE_MAX: Duration = Duration::from_millis(100);
 /// A silent acceptor is asked again after this time. A full link may have dropped its answer.
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
+/// A bulky request is sent again only each so many times. It may wait behind others like it, and a copy
+/// would add to that queue.
+const BULKY_AGAIN_EVERY: u32 = 8;
 
 pub(super) struct Round {
     pub id: RequestId,
@@ -28,6 +30,8 @@ pub(super) struct Round {
     pub due_at: Instant,
     /// When the silent acceptors are asked again.
     again_at: Instant,
+    /// How often that time has come.
+    times_late: u32,
     /// The acceptors that may answer otherwise in a moment. They stay open in the tally.
     not_ready: Replicas,
     pause: Duration,
@@ -42,13 +46,12 @@ impl Round {
         tally
     }
 
-    fn patience(&self) -> Duration {
-        let bytes = match &self.phase {
+    fn bytes(&self) -> u64 {
+        match &self.phase {
             Phase::Propose(_, batch) => bytes_in(&batch.writes),
             Phase::Check(checking) => bytes_in(&checking.check.bases),
             Phase::Volunteer | Phase::Prepare(..) | Phase::Compute => 0,
-        };
-        ASK_AGAIN_AFTER + transfer_time(bytes)
+        }
     }
 }
 
@@ -71,6 +74,7 @@ impl Proposer {
             tally: Tally::new(self.quorums),
             due_at: cx.now.tick,
             again_at: cx.now.tick,
+            times_late: 0,
             not_ready: Replicas::default(),
             pause: Duration::ZERO,
             is_out_of_memory: false,
@@ -81,7 +85,7 @@ impl Proposer {
 
     pub(super) fn wait_longer(&mut self, cx: &Context<'_>) {
         if let Some(round) = &mut self.round {
-            round.again_at = cx.now.tick + round.patience();
+            round.again_at = cx.now.tick + ASK_AGAIN_AFTER + transfer_time(round.bytes());
             if round.not_ready == Replicas::default() {
                 round.due_at = round.again_at;
             }
@@ -143,7 +147,7 @@ impl Proposer {
         }
     }
 
-    fn ask_again_soon(&mut self, index: u8, cx: &Context<'_>) {
+    pub(super) fn ask_again_soon(&mut self, index: u8, cx: &Context<'_>) {
         if let Some(round) = self.round.as_mut().filter(|round| round.tally.is_open(index)) {
             round.not_ready.insert(index);
             round.due_at = round.due_at.min(cx.now.tick + round.pause.max(PAUSE_MIN));
@@ -180,6 +184,14 @@ impl Proposer {
         if round.again_at > now {
             return self.send(again, cx);
         }
+        round.times_late += 1;
+        let is_queued =
+            round.bytes() >= BULKY_BYTES && !round.times_late.is_multiple_of(BULKY_AGAIN_EVERY);
+        let queued =
+            if is_queued { round.tally.open().without(again) } else { Replicas::default() };
+        // An acceptor that has failed may be back by now.
+        let agreed = std::mem::replace(&mut round.tally, Tally::new(self.quorums)).agreed();
+        agreed.iter().for_each(|index| _ = round.tally.agree(index));
         // The local acceptor's answer is never lost.
         again = again.and(round.tally.open().without(Replicas::only(self.own)));
         let id = round.id;
@@ -193,6 +205,7 @@ impl Proposer {
             let is_down = cx.health.of(seat).is_some_and(|it| it.state == PeerState::Down);
             match self.round.as_ref().map(|round| round.id) {
                 Some(open) if open == id && is_down => self.lose(seat, cx),
+                Some(open) if open == id && queued.contains(index) => {}
                 Some(open) if open == id => self.send(Replicas::only(index), cx),
                 Some(_) | None => return,
             }
