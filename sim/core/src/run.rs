@@ -169,6 +169,8 @@ struct SoFar {
     rings: usize,
     /// How many writes to all replicas had been older than the grace period, and ended in doubt.
     fenced: u64,
+    /// How often a change had waited for a majority's clocks to reach an expiry time.
+    expiry_waits: u64,
 }
 
 impl<'a, S: Subject> Runner<'a, S> {
@@ -328,16 +330,22 @@ impl<'a, S: Subject> Runner<'a, S> {
     }
 
     fn so_far(&self) -> SoFar {
-        let calls = self.clients.journal().entries().len();
-        SoFar { calls, rings: self.world.rings().count(), fenced: rare::times(Mark::FencedInPart) }
+        SoFar {
+            calls: self.clients.journal().entries().len(),
+            rings: self.world.rings().count(),
+            fenced: rare::times(Mark::FencedInPart),
+            expiry_waits: rare::times(Mark::ExpiryWaits),
+        }
     }
 
     /// Checks that every call after `since` succeeded, if there are nodes to serve it. A call in
     /// flight during a ring change may have an unknown outcome, for example because a link broke
-    /// briefly.
+    /// briefly. A change may time out while it waits for clocks that stay far apart.
     fn check_done(&self, since: SoFar) -> Result<(), ViolationWithCause> {
         let now = self.so_far();
-        if self.world.is_stunted() || now.rings > since.rings || now.fenced > since.fenced {
+        let has_waited = now.expiry_waits > since.expiry_waits && self.world.clocks_differ();
+        let is_excused = now.rings > since.rings || now.fenced > since.fenced || has_waited;
+        if self.world.is_stunted() || is_excused {
             return Ok(());
         }
         let entries = &self.clients.journal().entries()[since.calls..];

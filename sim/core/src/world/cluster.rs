@@ -108,6 +108,19 @@ impl Cluster {
         }
     }
 
+    /// The settings of the coordinators. Where there are changes, `hedge_after_max` is at least five
+    /// round trips with a write to disk, as the framework's page asks of an operator.
+    pub(super) fn coordinator_settings(&self) -> coordinator::Settings {
+        let mut settings = self.coordinator.clone();
+        if !self.agreed.is_empty() {
+            let disk = self.disk.as_ref().filter(|_| self.records.is_some());
+            let round_trip = *self.latency.usual.end() * 2;
+            let round_trip = disk.map_or(round_trip, |sync| round_trip + *sync.end());
+            settings.hedge_after_max = settings.hedge_after_max.max(round_trip * 5);
+        }
+        settings
+    }
+
     /// The founding nodes, in order.
     pub fn founders(&self) -> impl Iterator<Item = NodeIndex> {
         (0..self.nodes).map(NodeIndex).filter(|node| !self.spares.contains(node))

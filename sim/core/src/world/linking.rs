@@ -147,12 +147,13 @@ impl World {
         let machine = &self.nodes[node.at()];
         let life = machine.life.as_ref()?;
         let ring = life.control.view().ring.as_ref();
+        let agreeing = ring.filter(|ring| !ring.agreed().is_empty());
         Some(PeerIdentity {
             cluster: "simulated".to_owned(),
             name: machine.name.clone(),
             node: life.id,
             incarnation: life.start.into(),
-            protocols: ring.map_or(life.wire, |ring| life.wire.under(ring)),
+            protocols: agreeing.map_or(life.wire, |ring| life.wire.under(ring)),
             capabilities: BTreeSet::new(),
             ring_epoch: ring.map(|ring| ring.epoch()).unwrap_or_default(),
             ring_fingerprint: ring.map(|ring| ring.fingerprint()).unwrap_or_default(),

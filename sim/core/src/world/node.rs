@@ -173,7 +173,7 @@ impl Node {
             index,
             shards: cluster.shards,
             partitions: cluster.ring.partitions,
-            coordinator: cluster.coordinator.clone(),
+            coordinator: cluster.coordinator_settings(),
             durability,
             cache_bytes_max: cluster.cache_bytes_max,
             transfers: cluster.transfers.clone(),

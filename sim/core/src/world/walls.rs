@@ -40,6 +40,13 @@ impl World {
         shown[shown.len() - majority].after(CLOCKS_DIFFER_BY).min(self.latest_wall())
     }
 
+    /// Whether the wall clocks are further apart now than is tolerated.
+    #[must_use]
+    pub fn clocks_differ(&self) -> bool {
+        let tolerated = self.earliest_wall(self.now.at).after(CLOCKS_DIFFER_BY);
+        self.nodes.iter().any(|node| node.clock.earliest_wall(self.now.at) > tolerated)
+    }
+
     /// The latest possible stamp of a write that was requested at `since` and times out now: the
     /// latest time that any clock has shown. `None` if a node has meanwhile forwarded commands
     /// without a start deadline.
