@@ -42,7 +42,7 @@ impl Consistency {
 /// `GET /v1/namespaces`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct NamespaceList {
-    /// Those that the node is configured with.
+    /// Those that the node is configured with, and any other that is agreed.
     pub namespaces: Vec<NamespaceReport>,
 }
 
@@ -241,9 +241,9 @@ impl Namespaces {
                 cache,
             }
         };
-        NamespaceList {
-            namespaces: self.names().filter_map(|name| self.find(name)).map(report).collect(),
-        }
+        let others = ring.agreed().iter().map(String::as_str).filter(|it| self.find(it).is_none());
+        let all = self.names().chain(others).filter_map(|name| Namespace::new(name).ok());
+        NamespaceList { namespaces: all.map(report).collect() }
     }
 
     /// Whether the namespace reads or writes with less than a majority of its owners.

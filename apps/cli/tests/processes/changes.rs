@@ -71,7 +71,7 @@ fn the_consistency_changes_while_clients_count() {
                 clients.rotate_left(1);
             }
         });
-        for consistency in ["agreed", "quorum", "agreed"] {
+        for consistency in ["agreed", "quorum", "agreed", "agreed"] {
             let (code, said) =
                 namespace(cluster, &format!("set default --consistency {consistency}"));
             assert_eq!(code, Some(0), "{said}");
@@ -105,4 +105,18 @@ fn a_node_on_an_older_wire_holds_changes_back_and_is_named() {
         namespace(&cluster, "set default --consistency agreed").0 == Some(0)
     });
     count_to(&mut cluster.client(1), 1);
+}
+
+#[test]
+fn a_configuration_that_contradicts_the_ring_is_logged_and_listed() {
+    let mut cluster = three("namespaces: {extra: {}}\n");
+    cluster.kill(2);
+    cluster.launch_with(2, &[("PEER_RING_NAMESPACES", "{default: {r: 1}, late: {}}")]);
+    for line in [
+        "default is agreed, but this node does not serve it so",
+        "the consistency of late is quorum, whatever the configuration says",
+    ] {
+        until(line, PATIENCE, || cluster.said(2).contains(line));
+    }
+    assert!(cluster.client(2).get("/v1/namespaces").unwrap().body.contains("extra"));
 }

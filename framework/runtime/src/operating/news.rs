@@ -5,6 +5,7 @@ use std::convert::Infallible;
 use std::future::pending;
 use std::time::Duration;
 
+use peer_ring_core::app::App;
 use peer_ring_core::id::{Epoch, Seat};
 use peer_ring_core::ring::{Member, Reason};
 use peer_ring_core::view::{PeerState, View};
@@ -20,6 +21,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 #[derive(Debug, Default)]
 struct ChangeLogger {
     epoch: Epoch,
+    agreed: Option<BTreeSet<String>>,
     /// Members logged as down.
     down: BTreeSet<Seat>,
     /// Members that were down at the last check.
@@ -28,7 +30,7 @@ struct ChangeLogger {
 
 impl HandleState {
     /// Logs new rings and members that go down or return, for as long as the future is polled.
-    pub(crate) async fn say_what_is_new(&self) -> Infallible {
+    pub(crate) async fn say_what_is_new(&self, app: impl App) -> Infallible {
         let (mut view, mut news) = (self.view.clone(), ChangeLogger::default());
         let mut looks = interval(LOOK_EVERY);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -45,6 +47,9 @@ impl HandleState {
             let view = view.borrow_and_update().clone();
             if let Some(line) = news.ring(&view) {
                 tracing::info!("{line}");
+            }
+            for note in news.consistencies(&view, &app) {
+                note.map_or_else(|it| tracing::warn!("{it}"), |it| tracing::info!("{it}"));
             }
             if is_look {
                 for line in news.members(self.name.seat(), &view) {
@@ -65,6 +70,34 @@ impl ChangeLogger {
         let moves = if still_moves { "; partitions move" } else { "" };
         let (epoch, reason) = (ring.epoch(), ring.reason().in_words());
         Some(format!("ring {epoch}: {reason}; members: {}{moves}", names.join(", ")))
+    }
+
+    /// A log line for each namespace whose consistency has changed, or at first differs from the one that
+    /// `app` would found it with. An error is a warning.
+    fn consistencies(&mut self, view: &View, app: &impl App) -> Vec<Result<String, String>> {
+        let agreed = view.ring.as_ref().map(|ring| ring.agreed());
+        let Some(agreed) = agreed.filter(|agreed| Some(*agreed) != self.agreed.as_ref()) else {
+            return Vec::new();
+        };
+        let (before, why) = match self.agreed.replace(agreed.clone()) {
+            Some(before) => (before, ""),
+            None => (
+                app.agreed_namespaces().into_iter().collect(),
+                ", whatever the configuration says; `peer-ring namespace set` changes it",
+            ),
+        };
+        let changed = before.symmetric_difference(agreed).map(|name| {
+            let consistency = if agreed.contains(name) { "agreed" } else { "quorum" };
+            Ok(format!("the consistency of {name} is {consistency}{why}"))
+        });
+        let unfit = agreed.iter().filter_map(|name| {
+            let why = app.check_agreed(name).err()?;
+            Some(Err(format!(
+                "{name} is agreed, but this node does not serve it so: {why}. Mend the \
+                 configuration, or run `peer-ring namespace set {name} --consistency quorum`"
+            )))
+        });
+        changed.chain(unfit).collect()
     }
 
     /// A log line for each member that has gone down or returned.

@@ -22,6 +22,9 @@ use crate::handle::Handle;
 use crate::operating::orders::OrderError;
 
 /// The routes.
+/// How often an order is submitted while other changes of the ring come first.
+const ATTEMPTS_MAX: u8 = 5;
+
 pub(super) fn router<A: App + Sync>() -> axum::Router<Handle<A>> {
     axum::Router::new()
         .route("/v1/ring/plan", get(plan))
@@ -103,7 +106,27 @@ async fn set_consistency<A: App + Sync>(State(handle): State<Handle<A>>, body: B
         Err(why) if is_agreed || !is_listed => {
             refuse(StatusCode::CONFLICT, "cannot_be_agreed", &why)
         }
-        Ok(()) | Err(_) => ordered(&handle, Order::SetAgreed { namespace, is_agreed }).await,
+        Ok(()) | Err(_) => ensure(&handle, Order::SetAgreed { namespace, is_agreed }).await,
+    }
+}
+
+/// Submits an order that names a state. It may hold already, and it needs no particular ring.
+async fn ensure<A: App + Sync>(handle: &Handle<A>, order: Order) -> Response {
+    let mut attempts = 1..ATTEMPTS_MAX;
+    loop {
+        let epoch = match handle.order(order.clone()).await {
+            Ok(epoch) => epoch,
+            Err(OrderError::Refused(OrderRefused::Nothing)) => {
+                handle.view().ring.as_ref().map_or(Epoch::NONE, |ring| ring.epoch())
+            }
+            Err(OrderError::Refused(OrderRefused::Outdated { .. }))
+                if attempts.next().is_some() =>
+            {
+                continue;
+            }
+            Err(error) => return refused(&error),
+        };
+        return Json(OrderDecided { epoch: epoch.0, warnings: Vec::new() }).into_response();
     }
 }
 
