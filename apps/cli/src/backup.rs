@@ -16,6 +16,7 @@ use futures::stream::{self, TryStreamExt};
 use peer_ring::admin::api::RingReport;
 use peer_ring_kv::backup::Page;
 use peer_ring_kv::backup::file::{BackupBlock, BackupHeader, BackupWriter};
+use peer_ring_kv::namespace::configured_name;
 use tokio::sync::mpsc;
 
 use crate::exit::{CommandFailure, Exit, OrExit, complain, say};
@@ -56,6 +57,11 @@ pub struct BackupArgs {
 
 /// The number of keys in each namespace.
 type KeysByNamespace = BTreeMap<String, u64>;
+
+/// Whether `names` has this namespace, or the one that it is a database of.
+pub fn is_among(namespace: &str, names: &[String]) -> bool {
+    names.iter().any(|name| name == namespace || name == configured_name(namespace))
+}
 
 /// Makes a backup.
 ///
@@ -103,7 +109,7 @@ async fn run(
     say(format_args!("backed up {total} from {part} to {} ({size}) in {time:.1?}", file.display()));
     for (name, count) in counts {
         say(format_args!("  {name}: {}", keys(count)));
-        if !settings.namespaces.contains(&name) {
+        if !is_among(&name, &settings.namespaces) {
             complain(format_args!(
                 "namespace {name} is not configured, so it was read with the n and w of default"
             ));
@@ -134,7 +140,7 @@ async fn read(
     let progress = BackupProgress::new(partitions.len() as u64, "partitions");
     let each = async |partition: &usize| {
         for namespace in remote.namespaces(*partition).await? {
-            let mut from = (!skipped.contains(&namespace)).then_some(0);
+            let mut from = (!is_among(&namespace, skipped)).then_some(0);
             while let Some(slot) = from {
                 let Page { entries, next } = remote.page(*partition, &namespace, slot).await?;
                 if !entries.is_empty() {

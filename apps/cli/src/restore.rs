@@ -16,6 +16,7 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 use peer_ring_kv::backup::file::{BackupBlock, BackupReader};
 use peer_ring_kv::backup::{Restored, batches};
 
+use crate::backup::is_among;
 use crate::backup::progress::{BackupProgress, keys};
 use crate::backup::remote::{REQUESTS_MAX, RemoteNode};
 use crate::exit::{CommandFailure, Exit, OrExit, say};
@@ -105,7 +106,7 @@ async fn send(
     BackupBlock { namespace, entries }: BackupBlock,
 ) -> Result<Restored, CommandFailure> {
     let mut restored = Restored::default();
-    if !options.skip_namespace.contains(&namespace) {
+    if !is_among(&namespace, &options.skip_namespace) {
         for batch in batches(&entries) {
             restored += options.remote.restore(&namespace, &batch, options.only_missing).await?;
         }

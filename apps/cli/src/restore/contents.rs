@@ -9,7 +9,9 @@ use anyhow::ensure;
 use peer_ring::Wall;
 use peer_ring_kv::backup::StoreSettings;
 use peer_ring_kv::backup::file::{BackupHeader, BackupReader, FileError};
+use peer_ring_kv::namespace::configured_name;
 
+use crate::backup::is_among;
 use crate::backup::progress::keys;
 use crate::utc::Utc;
 
@@ -53,17 +55,18 @@ impl BackupSummary {
     pub fn skip(&mut self, names: &[String]) -> anyhow::Result<()> {
         for name in names {
             ensure!(
-                self.namespaces.contains_key(name),
+                self.namespaces.keys().any(|it| is_among(it, std::slice::from_ref(name))),
                 "the backup has no namespace {name} to skip"
             );
         }
-        self.namespaces.retain(|name, _| !names.contains(name));
+        self.namespaces.retain(|name, _| !is_among(name, names));
         Ok(())
     }
 
     /// Checks that a node with these settings accepts every entry.
     pub fn check_fit(&self, node: &StoreSettings) -> anyhow::Result<()> {
         for (name, sizes) in &self.namespaces {
+            let name = &configured_name(name).to_owned();
             ensure!(
                 node.namespaces.contains(name),
                 "the cluster has no namespace {name}; add it to `namespaces` on every node, or use \

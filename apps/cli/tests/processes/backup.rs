@@ -204,6 +204,20 @@ fn a_namespace_that_is_no_longer_configured_is_backed_up() {
 }
 
 #[test]
+fn a_database_is_backed_up_restored_and_skipped_with_its_namespace() {
+    let (source, target) = (cluster_of(1, "namespaces: {other: {}}"), cluster_of(1, ""));
+    for path in ["default/k", "default:3/k", "other:1/k"] {
+        put(&mut source.client(0), path, path);
+    }
+    let backup = Backup::new();
+    backup.expect("backup --skip-namespace default", source.http(0), 0, "1 key ");
+    backup.expect("backup --overwrite", source.http(0), 0, "default:3: 1 key");
+    backup.expect("restore", target.http(0), 1, "no namespace other;");
+    backup.expect("restore --skip-namespace other", target.http(0), 0, "restored 2 keys");
+    assert_eq!(target.client(0).get("/v1/kv/default:3/k").unwrap().body, "default:3/k");
+}
+
+#[test]
 fn the_backup_of_a_node_holds_the_keys_that_it_owns() {
     let cluster = cluster_of(2, "ring: {partitions: 8, replicas: 1}");
     let (backup, mut entries) = (Backup::new(), numbered(100));
