@@ -25,6 +25,8 @@ use crate::redis::times::integer;
 
 /// How long a [request id](Change::with_id) is remembered.
 pub const ID_KEPT_FOR: Duration = Duration::from_secs(600);
+/// A longer new value is not remembered with a request id.
+const ID_VALUE_BYTES_MAX: usize = 1 << 10;
 /// The start of the record keys of request ids. No namespace has such a name: it is not UTF-8.
 const ID_PREFIX: [u8; 2] = [0xff; 2];
 
@@ -139,7 +141,8 @@ pub enum Unmet {
     IdReused,
 }
 
-/// Names one value of a key. It changes with the value, and may change with the expiry.
+/// Names one value of a key. It changes with the value, and may change with the expiry. Where a
+/// namespace is not agreed, a value that changes have replaced and put back has its tag again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tag {
     stamp: u64,
@@ -170,7 +173,7 @@ impl Change {
     }
 
     /// Makes it safe to try again after an unknown outcome. For [`ID_KEPT_FOR`], a change of the same
-    /// key with the same id does nothing, and gets the first reply.
+    /// key with the same id does nothing, and gets the first reply. That lacks a new value of over 1 KiB.
     #[must_use]
     pub fn with_id(self, id: impl Into<Bytes>) -> Self {
         Self { id: Some(id.into()), ..self }
@@ -194,9 +197,13 @@ impl Change {
             Some((first, changed)) if first == digest => changed,
             Some((_, changed)) => Changed { unmet: Some(Unmet::IdReused), found: None, ..changed },
             None => {
-                let (changed, until) =
-                    (self.decide(keys, key), keys.records.wall().after(ID_KEPT_FOR));
-                keys.records.put_as_until(name, &(digest, &changed), Some(until));
+                // An old value is kept whole, since nothing else has it any more.
+                let is_old = self.shows == Shown::Before;
+                let changed = self.decide(keys, key);
+                let mut kept = changed.clone();
+                kept.found.take_if(|found| !is_old && found.value.len() > ID_VALUE_BYTES_MAX);
+                let until = keys.records.wall().after(ID_KEPT_FOR);
+                keys.records.put_as_until(name, &(digest, kept), Some(until));
                 changed
             }
         }
@@ -210,7 +217,7 @@ impl Change {
         | Edit::Append { expires, .. }
         | Edit::Expire(expires) = &mut edit
         {
-            *expires = None;
+            *expires = expires.map(|_| Expiry(0));
         }
         xxh3_64(&encode(&(edit, &self.conditions, self.shows)))
     }

@@ -23,8 +23,8 @@ pub(super) const BY: &str = "by";
 const ID: &str = "idempotency-key";
 const ID_BYTES_MAX: usize = 256;
 
-const FUNCTIONS: &str =
-    "set, set-if-absent, swap, increment, append, expire, expire-if-equal, take, delete-if-equal";
+const FUNCTIONS: &str = "set, set-if-absent, swap, increment, append, expire, expire-if-equal, \
+    persist, take, delete-if-equal";
 
 /// The change that the query names. `expires` is from its `ttl`.
 pub(super) fn named(uri: &Uri, body: Bytes, expires: Option<Expiry>) -> Result<Change, Problem> {
@@ -34,8 +34,15 @@ pub(super) fn named(uri: &Uri, body: Bytes, expires: Option<Expiry>) -> Result<C
     if by.is_some() && function != "increment" {
         return Err(Problem::bad_parameter(BY, "only increment takes it"));
     }
-    if !body.is_empty() && matches!(function, "increment" | "expire" | "take") {
+    if !body.is_empty() && matches!(function, "increment" | "expire" | "persist" | "take") {
         return Err(Problem::bad_parameter(FUNCTION, &format!("{function} takes no body")));
+    }
+    let has_ttl = parameter(uri, "ttl").is_some();
+    if has_ttl && matches!(function, "persist" | "take" | "delete-if-equal") {
+        return Err(Problem::bad_parameter("ttl", &format!("{function} does not take it")));
+    }
+    if !has_ttl && function.starts_with("expire") {
+        return Err(Problem::bad_parameter("ttl", &format!("{function} needs it")));
     }
     Ok(match function {
         "set" => put(body),
@@ -49,6 +56,7 @@ pub(super) fn named(uri: &Uri, body: Bytes, expires: Option<Expiry>) -> Result<C
         "append" => Change::new(Edit::Append { suffix: body, expires }),
         "expire" => Change::new(Edit::Expire(expires)).only_if(Condition::Present),
         "expire-if-equal" => Change::new(Edit::Expire(expires)).only_if(Condition::Equals(body)),
+        "persist" => Change::new(Edit::Expire(None)).only_if(Condition::Present),
         "take" => Change::new(Edit::Delete).showing(Shown::Before),
         "delete-if-equal" => Change::new(Edit::Delete).only_if(Condition::Equals(body)),
         _ => {

@@ -20,6 +20,12 @@ pub(super) fn of_write(method: &Method, headers: &HeaderMap) -> Result<Vec<Condi
     if method != Method::DELETE && headers.contains_key(header::CONTENT_RANGE) {
         return Err(Problem::PartialWrite);
     }
+    for list in [header::IF_MATCH, header::IF_NONE_MATCH] {
+        let is_quoted = |text: &str| text.trim_start_matches("W/").starts_with('"');
+        if listed(headers, &list).next().is_some_and(|first| first != "*" && !is_quoted(first)) {
+            return Err(Problem::bad_parameter(list.as_str(), "not `*`, or an etag in its quotes"));
+        }
+    }
     let tag = |text: &str| text.strip_prefix('"')?.strip_suffix('"')?.parse::<Tag>().ok();
     let is_any = |list| listed(headers, list).any(|text| text == "*");
     let must = headers.contains_key(header::IF_MATCH).then(|| match is_any(&header::IF_MATCH) {

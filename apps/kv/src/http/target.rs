@@ -50,10 +50,11 @@ impl Target {
     }
 }
 
-/// `uri` without the last part of its path, if that is `suffix`.
+/// `uri` without the last part of its path, if that is `suffix`. What is left must name a key.
 pub(super) fn without_suffix(uri: &Uri, suffix: &str) -> Option<Uri> {
     let path = uri.path().strip_suffix(suffix)?;
-    format!("{path}?{}", uri.query().unwrap_or_default()).parse().ok()
+    let has_key = path.strip_prefix(PREFIX)?.contains('/') || names_key(uri);
+    format!("{path}?{}", uri.query().unwrap_or_default()).parse().ok().filter(|_| has_key)
 }
 
 /// Whether a path belongs to the key-value store.

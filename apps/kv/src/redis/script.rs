@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use mlua::{Function, HookTriggers, Lua, LuaOptions, MultiValue, StdLib, Table, VmState};
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::redis::command::Name;
 use crate::redis::run::Runner;
@@ -56,14 +57,43 @@ pub(crate) fn digest(source: &[u8]) -> String {
 
 /// Checks that `source` is a script. The error is the reply that says why not.
 pub(crate) fn check(source: &[u8]) -> Result<(), Value> {
+    may_write(source)?;
     with_engine(|engine| engine.compile(source).map(drop))
+}
+
+/// Whether a script may write, by the flags in a first line such as `#!lua flags=no-writes`.
+fn may_write(source: &[u8]) -> Result<bool, Value> {
+    let Some(rest) = source.strip_prefix(b"#!") else {
+        return Ok(true);
+    };
+    let line = String::from_utf8_lossy(rest.split(|byte| *byte == b'\n').next().unwrap_or(rest));
+    let (mut words, mut may_write) = (line.split_whitespace(), true);
+    let engine = words.next().unwrap_or_default();
+    if engine != "lua" {
+        return Err(error(format_args!("ERR Unexpected engine in script shebang: #!{engine}")));
+    }
+    for word in words {
+        let unknown = || error(format_args!("ERR Unknown lua shebang option: {word}"));
+        for flag in word.strip_prefix("flags=").ok_or_else(unknown)?.split_terminator(',') {
+            match flag {
+                "no-writes" => may_write = false,
+                "allow-oom" | "allow-stale" | "no-cluster" | "allow-cross-slot-keys" => {}
+                _ => {
+                    return Err(error(format_args!(
+                        "ERR Unexpected flag in script shebang: {flag}"
+                    )));
+                }
+            }
+        }
+    }
+    Ok(may_write)
 }
 
 /// Runs a script. As in Redis, what it has written before an error stays.
 pub(crate) fn run(runner: &mut Runner<'_, '_, '_>, call: &Call) -> Value {
     let result = with_engine(|engine| {
         let script = engine.compile(&call.source)?;
-        let result = engine.call(script, runner, call);
+        let result = engine.call(script, runner, call, call.may_write && may_write(&call.source)?);
         match engine.budget.is_spent() {
             true => Err(error(format_args!(
                 "ERR the script was stopped: it may take {STEPS_MAX} steps, and {TIME_MAX:?}"
@@ -98,6 +128,8 @@ impl Engine {
             "sha1hex",
             lua.create_function(|_, text: mlua::String| Ok(digest(&text.as_bytes())))?,
         )?;
+        host.set("scramble", lua.create_function(|_, seed: f64| Ok(scramble(seed.to_bits())))?)?;
+        host.set("steps_max", STEPS_MAX)?;
         host.set("encode", lua.create_function(json::encode)?)?;
         host.set("decode", lua.create_function(json::decode)?)?;
         host.set("null", mlua::Value::NULL)?;
@@ -130,19 +162,21 @@ impl Engine {
         script: Function,
         runner: &mut Runner<'_, '_, '_>,
         call: &Call,
+        may_write: bool,
     ) -> mlua::Result<Value> {
         let list = |words: &[Bytes]| -> mlua::Result<Table> {
             let words: mlua::Result<Vec<_>> =
                 words.iter().map(|it| self.lua.create_string(it)).collect();
             self.lua.create_sequence_from(words?)
         };
-        let (seed, room) =
-            (runner.keys.records.wall().0, runner.keys.sizes.value_bytes_max as usize);
+        let room = runner.keys.sizes.value_bytes_max as usize;
+        let stamp = runner.keys.records.version().map_or(0, |version| version.stamp.0);
+        let seed = scramble(stamp ^ runner.position);
         let (is_done, result): (bool, mlua::Value) = self.lua.scope(|scope| {
             let command = scope.create_function_mut(|lua, words: MultiValue| {
                 self.budget.spend(STEPS_A_LOOK.into())?;
                 let reply =
-                    values::words(words).and_then(|words| command(runner, &words, call.may_write));
+                    values::words(words).and_then(|words| command(runner, &words, may_write));
                 values::to_lua(lua, reply.unwrap_or_else(|error| error))
             })?;
             self.run.call((script, list(&call.keys)?, list(&call.arguments)?, command, seed))
@@ -202,6 +236,11 @@ fn command(
         return Err(CommandError::ForeignKey.into());
     }
     Ok(runner.run(op, 2 * runner.keys.sizes.value_bytes_max as usize)?)
+}
+
+/// A state of the sandbox's generator, from 1 to 2^31 - 2. Similar seeds give unlike states.
+fn scramble(seed: u64) -> u64 {
+    xxh3_64(&seed.to_le_bytes()) % ((1 << 31) - 2) + 1
 }
 
 fn failure(cause: &mlua::Error) -> Value {

@@ -70,7 +70,7 @@ impl<N: SessionNode> RequestContext<N> {
     /// Sends later commands to another database.
     pub(super) fn select(&mut self, database: Namespace) {
         if self.command.namespace != database {
-            self.watches.leave_database();
+            self.watches.select(&self.command.namespace, &database);
             self.command.namespace = database;
         }
     }

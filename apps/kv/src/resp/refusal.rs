@@ -94,6 +94,8 @@ pub(super) enum RequestRefusal {
     TransactionTooLarge { bytes_max: u32 },
     #[error("a connection watches at most {keys_max} keys")]
     TooManyWatched { keys_max: usize },
+    #[error("a watched key is in another database than the transaction")]
+    WatchedElsewhere,
     #[error("Transaction discarded because of previous errors.")]
     TransactionAborted,
     #[error("Transaction discarded because of: wrong number of arguments for 'exec' command")]
@@ -124,6 +126,7 @@ impl RequestRefusal {
             | Self::TransactionTooLarge { .. }
             | Self::TooManyWatched { .. } => "TOOLARGE",
             Self::TransactionAborted | Self::ExecArity => "EXECABORT",
+            Self::WatchedElsewhere => "CROSSSLOT",
             Self::WrongPassword => "WRONGPASS",
             Self::NotLoggedIn | Self::HelloWithoutLogin => "NOAUTH",
             Self::NoRight { .. } => "NOPERM",

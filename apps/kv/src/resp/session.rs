@@ -178,6 +178,7 @@ impl<N: SessionNode> Session<N> {
             if name == Name::Exec {
                 // The client assumes that its transaction has ended.
                 self.transaction = None;
+                self.asking.watches.take();
                 self.refuse(name as usize, &RequestRefusal::ExecArity);
             } else {
                 self.refuse(

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use super::refusal::RequestRefusal;
 use super::request::Request;
 use crate::app::Found;
+use crate::namespace::Namespace;
 use crate::redis::Watched;
 use crate::redis::command::Name;
 
@@ -30,6 +31,10 @@ pub(super) struct Watches {
     bytes: usize,
     /// Whether the state of some key is unknown, so that it must count as changed.
     is_spoilt: bool,
+    /// The database of the first keys, while another one is selected.
+    left: Option<Namespace>,
+    /// Whether keys of several databases are watched.
+    is_scattered: bool,
 }
 
 impl Transaction {
@@ -90,6 +95,7 @@ impl Watches {
     }
 
     pub(super) fn add(&mut self, key: &[u8], found: Option<&Found>) {
+        self.is_scattered |= self.left.is_some();
         self.bytes += key.len();
         self.watched.push(Watched::new(Bytes::copy_from_slice(key), found));
     }
@@ -98,9 +104,16 @@ impl Watches {
         self.is_spoilt = true;
     }
 
-    /// A change cannot look at the keys of another database.
-    pub(super) fn leave_database(&mut self) {
-        self.is_spoilt |= !self.watched.is_empty();
+    /// Notes that the client goes `from` one database `to` another.
+    pub(super) fn select(&mut self, from: &Namespace, to: &Namespace) {
+        let first = self.left.take().or_else(|| (!self.watched.is_empty()).then(|| from.clone()));
+        self.left = first.filter(|first| first != to);
+    }
+
+    /// Checks that all keys are in the selected database. A change cannot look at another.
+    pub(super) fn check_database(&self) -> Result<(), RequestRefusal> {
+        let is_elsewhere = self.left.is_some() || self.is_scattered;
+        if is_elsewhere { Err(RequestRefusal::WatchedElsewhere) } else { Ok(()) }
     }
 
     pub(super) fn bytes(&self) -> usize {

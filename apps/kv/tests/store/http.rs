@@ -132,7 +132,9 @@ fn namespaces_are_apart_and_have_their_own_settings() {
     let settings = Settings { ttl_ms: Some(60_000), ..Settings::default() };
     let sessions = Namespace::new("sessions").unwrap();
     let namespaces = Namespaces::new(BTreeMap::from([(sessions, settings)]));
-    let world = World::with(1, Kv::new(namespaces), fronts());
+    let mut fronts = fronts();
+    fronts.redis.as_mut().unwrap().namespace = "sessions".to_owned();
+    let world = World::with(1, Kv::new(namespaces), fronts);
     let http = world.http[0];
     let put = ask(http, "PUT", "/v1/kv/sessions/k", b"v");
     assert!(put.header("peer-ring-expires").is_some());
@@ -140,6 +142,17 @@ fn namespaces_are_apart_and_have_their_own_settings() {
     assert_eq!(get(http, "/v1/kv/sessions/k").body, b"v");
     assert_eq!(get(http, "/v1/kv/sessions").json()["keys"][0], "k");
     assert!(get(http, "/v1/kv/default").json()["keys"].as_array().unwrap().is_empty());
+    for path in ["/v1/kv/default/once", "/v1/kv/sessions/once"] {
+        let head = format!("PUT {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n");
+        send(http, format!("{head}idempotency-key: a\r\ncontent-length: 1\r\n\r\nv").as_bytes());
+        assert_eq!(get(http, path).body, b"v", "{path}");
+    }
+    let mut redis = Redis::to(world.redis[0]);
+    for line in ["INCR new", "SET new v NX", "SETNX new v", "APPEND new v", "MSETNX new v"] {
+        redis.ask(line);
+        assert_ne!(redis.ask("TTL new"), ":-1", "{line}");
+        assert_eq!(redis.ask("DEL new"), ":1", "{line}");
+    }
 }
 
 #[test]

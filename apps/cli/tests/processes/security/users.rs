@@ -110,6 +110,9 @@ fn over_http_each_user_has_its_own_rights_and_no_others() {
     for stranger in [node.cluster.client(0), node.http("wrong")] {
         assert_eq!(statuses(stranger), [401, 401, 401, 401, 401, 401, 401, 401, 200]);
     }
+    let take = |user: &String| node.http(user).post("/v1/kv/default/k/change?fn=take", "");
+    let users = [&node.writer, &node.reader, &node.tenant];
+    assert_eq!(users.map(|user| take(user).unwrap().status), [403, 403, 200]);
     for order in ORDERS {
         assert_eq!(node.cluster.client(0).post(order, "{}").unwrap().status, 401, "{order}");
         assert_eq!(node.http(&node.tenant).post(order, "{}").unwrap().status, 403, "{order}");
@@ -153,6 +156,14 @@ fn over_the_redis_protocol_each_user_has_its_own_rights_and_no_others() {
         commands.into_iter().filter(|it| !redis.ask(it).starts_with(refusal)).collect()
     };
     assert_eq!(allowed(node.redis(), "-NOAUTH"), [""; 0]);
+    for line in ["INCR n", "SET k v GET", "GETSET k v", "GETEX k", "RENAME k k", "EVAL return 0"] {
+        for (user, password) in [("writer", &node.writer), ("reader", &node.reader)] {
+            assert!(
+                node.redis_as(user, password).ask(line).starts_with("-NOPERM"),
+                "{user}: {line}"
+            );
+        }
+    }
     let as_user = |user, password| allowed(node.redis_as(user, password), "-NOPERM");
     assert_eq!(as_user("writer", &node.writer), [&commands[..3], &["PING"]].concat());
     assert_eq!(as_user("reader", &node.reader), [&commands[3..7], &["PING"]].concat());
@@ -211,8 +222,10 @@ fn open_connections_follow_the_file() {
         (node.redis_as("writer", &node.writer), node.redis_as("reader", &node.reader));
     let mut anybody = node.redis();
     let kept: Vec<_> = before.lines().filter(|line| !line.starts_with("writer")).collect();
+    assert_eq!(["MULTI", "SET k w"].map(|line| writer.ask(line)), ["+OK", "+QUEUED"]);
     fs::write(&file, kept.join("\n") + "\nreader write:*\ndefault nopass read:*").unwrap();
     until("the reader may write", PATIENCE, || reader.ask("SET k v") == "+OK");
+    assert!(writer.ask("EXEC").starts_with("-NOPERM"));
     assert!(writer.ask("SET k w").starts_with("-NOPERM User default"));
     assert_eq!(anybody.ask("GET k"), "v");
 

@@ -11,7 +11,7 @@ const BYTES_MAX: usize = 4 << 20;
 
 pub(super) fn encode(lua: &Lua, value: Value) -> mlua::Result<mlua::String> {
     let mut text = Vec::new();
-    write(&value, 0, &mut text)?;
+    write(lua, &value, 0, &mut text)?;
     lua.create_string(text)
 }
 
@@ -25,7 +25,9 @@ fn check_size(bytes: usize, depth: usize) -> mlua::Result<()> {
     if bytes <= BYTES_MAX && depth <= DEPTH_MAX {
         return Ok(());
     }
-    Err(Error::runtime(format_args!("cjson takes {BYTES_MAX} bytes, nested {DEPTH_MAX} deep")))
+    Err(Error::runtime(format_args!(
+        "cjson takes at most {BYTES_MAX} bytes, nested at most {DEPTH_MAX} deep"
+    )))
 }
 
 fn to_lua(lua: &Lua, json: &serde_json::Value) -> mlua::Result<Value> {
@@ -48,31 +50,38 @@ fn to_lua(lua: &Lua, json: &serde_json::Value) -> mlua::Result<Value> {
     })
 }
 
-fn write(value: &Value, depth: usize, text: &mut Vec<u8>) -> mlua::Result<()> {
+fn write(lua: &Lua, value: &Value, depth: usize, text: &mut Vec<u8>) -> mlua::Result<()> {
     check_size(text.len(), depth)?;
     match value {
         Value::Nil | Value::LightUserData(_) => text.extend(b"null"),
         Value::Boolean(it) => write!(text, "{it}")?,
-        Value::Integer(it) => write!(text, "{it}")?,
-        Value::Number(it) if it.is_finite() => text.extend(value.to_string()?.bytes()),
+        // Fourteen digits, as Lua prints a number.
+        Value::Integer(_) | Value::Number(_) if value.as_f64().is_none_or(f64::is_finite) => {
+            let digits = lua.coerce_string(value.clone())?;
+            digits.iter().for_each(|it| text.extend(it.as_bytes().iter()));
+        }
         Value::String(it) => write_string(&it.as_bytes(), text)?,
-        Value::Table(table) => write_table(table, depth + 1, text)?,
+        Value::Table(table) => write_table(lua, table, depth + 1, text)?,
         _ => return Err(Error::runtime(format_args!("Cannot serialise {}", value.type_name()))),
     }
     Ok(())
 }
 
 /// A table whose keys are positive integers is an array, unless it is empty.
-fn write_table(table: &Table, depth: usize, text: &mut Vec<u8>) -> mlua::Result<()> {
-    let mut last = Some(0);
+fn write_table(lua: &Lua, table: &Table, depth: usize, text: &mut Vec<u8>) -> mlua::Result<()> {
+    let (mut last, mut count) = (Some(0), 0);
     table.for_each(|key: Value, _: Value| {
+        count += 1;
         last = last.zip(key.as_integer().filter(|it| *it > 0)).map(|(last, it)| last.max(it));
         Ok(())
     })?;
     if let Some(last @ 1..) = last {
+        if last > 10 && last > 2 * count {
+            return Err(Error::runtime("Cannot serialise table: excessively sparse array"));
+        }
         for index in 1..=last {
             text.push(if index == 1 { b'[' } else { b',' });
-            write(&table.raw_get(index)?, depth, text)?;
+            write(lua, &table.raw_get(index)?, depth, text)?;
         }
         text.push(b']');
         return Ok(());
@@ -81,7 +90,7 @@ fn write_table(table: &Table, depth: usize, text: &mut Vec<u8>) -> mlua::Result<
     table.for_each(|key: mlua::String, value: Value| {
         write_string(&key.as_bytes(), text)?;
         text.push(b':');
-        write(&value, depth, text).map(|()| text.push(b','))
+        write(lua, &value, depth, text).map(|()| text.push(b','))
     })?;
     text.pop_if(|last| *last == b',');
     text.push(b'}');

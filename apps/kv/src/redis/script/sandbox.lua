@@ -26,6 +26,22 @@ local function class_end(pattern, at)
   return at
 end
 
+-- Whether the items from `at` on match any text, so that the matcher never goes back before them.
+local function always_matches(pattern, at)
+  local takes_all = false
+  while at <= #pattern do
+    local last = class_end(pattern, at)
+    local class = pattern:sub(at, last)
+    if class == '$' and at == #pattern then return takes_all end
+    if class ~= '(' and class ~= ')' then
+      if find(class, '^%%[bf%d]') or not find(pattern, '^[*?-]', last + 1) then return false end
+      takes_all, last = takes_all or find(pattern, '^%.[*-]', at), last + 1
+    end
+    at = last + 1
+  end
+  return true
+end
+
 -- An upper bound on the comparisons that `pattern` takes on a text of `length` bytes.
 local function comparisons(pattern, length)
   local loops, ways, scans = pattern:sub(1, 1) == '^' and 0 or 1, 1, 0
@@ -43,8 +59,8 @@ local function comparisons(pattern, length)
     else
       -- A repetition can end in one place only, if the character after it is not of its class.
       local is_plain = find(after, '^[^%%%[.][^*?-]?$') and not find(after, '^.[*?-]')
-      if after == '' then
-        -- It ends the match.
+      if always_matches(pattern, last + 2) then
+        -- It is tried in one way only.
       elseif after == '$' or is_plain and not find(after:sub(1, 1), '^' .. class) then
         scans = 1
       else
@@ -67,7 +83,11 @@ for _, name in ipairs { 'find', 'gmatch', 'gsub', 'match' } do
     elseif bytes > PATTERN_BYTES_MAX then
       error('a pattern has at most ' .. PATTERN_BYTES_MAX .. ' bytes', 2)
     else
-      spend(comparisons(tostring(pattern), length) / COMPARISONS_A_STEP)
+      local steps = comparisons(tostring(pattern), length) / COMPARISONS_A_STEP
+      if steps > host.steps_max then
+        error("the pattern '" .. pattern .. "' may take too long on " .. length .. ' bytes', 2)
+      end
+      spend(steps)
     end
     return search(text, pattern, ...)
   end
@@ -116,7 +136,7 @@ end
 -- Random numbers do not depend on other scripts.
 
 function math.randomseed(number)
-  seed = math.floor(number) % 2147483646 + 1
+  seed = host.scramble(number)
 end
 
 function math.random(low, high)
@@ -162,6 +182,7 @@ local globals = {
     sha1hex = host.sha1hex,
     replicate_commands = function() return true end,
     log = function() end,
+    REDIS_VERSION = '7.0.0', REDIS_VERSION_NUM = 0x070000,
     LOG_DEBUG = 0, LOG_VERBOSE = 1, LOG_NOTICE = 2, LOG_WARNING = 3,
   },
 }
@@ -186,9 +207,8 @@ local function compile(source)
   return script, why
 end
 
-local function run(script, keys, arguments, on_command, now)
-  command = on_command
-  math.randomseed(now)
+local function run(script, keys, arguments, on_command, first_seed)
+  command, seed = on_command, first_seed
   local own = { KEYS = keys, ARGV = arguments }
   own._G = own
   return pcall(setfenv(script, setmetatable(own, of_globals)))

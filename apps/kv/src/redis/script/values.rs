@@ -1,7 +1,7 @@
 //! Converts between Redis's replies and Lua's values, by Redis's rules.
 
 use bytes::Bytes;
-use mlua::{Lua, MultiValue};
+use mlua::{Lua, MultiValue, Table};
 
 use super::error;
 use crate::redis::Value;
@@ -70,10 +70,29 @@ fn convert(value: &mlua::Value, depth: usize, room: &mut usize) -> mlua::Result<
             (_, mlua::Value::String(text)) => Value::Status(take(&text.as_bytes())?),
             _ => {
                 let depth = depth.checked_sub(1).ok_or_else(too_large)?;
-                let elements = table.sequence_values().map(|it| convert(&it?, depth, room));
-                Value::Array(elements.collect::<mlua::Result<_>>()?)
+                convert_table(table, depth, room)?
             }
         },
         _ => Value::Null,
     })
+}
+
+/// A table is an array, unless it names a type of RESP3. That is sent in its form of RESP2.
+fn convert_table(table: &Table, depth: usize, room: &mut usize) -> mlua::Result<Value> {
+    let field = |name| table.raw_get::<mlua::Value>(name);
+    let double = field("double")?;
+    if let Some(number) = double.as_f64().or(double.as_integer().map(|it| it as f64)) {
+        return Ok(Value::Bulk(number.to_string().into()));
+    }
+    if let text @ mlua::Value::String(_) = field("big_number")? {
+        return convert(&text, depth, room);
+    }
+    let mut elements = Vec::new();
+    let mut add = |value| convert(&value, depth, room).map(|it| elements.push(it));
+    match (field("map")?, field("set")?) {
+        (mlua::Value::Table(map), _) => map.for_each(|key, it| add(key).and_then(|()| add(it)))?,
+        (_, mlua::Value::Table(set)) => set.for_each(|key, _: mlua::Value| add(key))?,
+        _ => table.sequence_values().try_for_each(|it| add(it?))?,
+    }
+    Ok(Value::Array(elements))
 }

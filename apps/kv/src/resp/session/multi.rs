@@ -68,8 +68,10 @@ impl<N: SessionNode> Session<N> {
     }
 
     fn exec(&mut self, transaction: Transaction) -> Result<(), RequestRefusal> {
+        let in_one_database = self.asking.watches.check_database();
         let (watched, bytes) = (self.asking.watches.take(), transaction.bytes());
         let (commands, terms) = (transaction.into_commands()?, self.terms());
+        in_one_database?;
         let mut ops = Vec::with_capacity(commands.len());
         for (name, request) in &commands {
             // The user may have lost a right meanwhile.

@@ -17,6 +17,7 @@ fn a_write_whose_condition_fails_writes_nothing() {
         for (header, wanted) in [
             ("if-match: \"a\"", (412, "condition_failed")),
             ("If-None-Match: *", (412, "condition_failed")),
+            ("if-none-match: unquoted", (400, "bad_parameter")),
             ("if-unmodified-since: Wed, 21 Oct 2015 07:28:00 GMT", (501, "conditional_write")),
         ] {
             let told = with(&world, method, header);
@@ -74,6 +75,9 @@ fn named_functions_change_a_value() {
         ("set", "me", 200, "me"),
         ("expire-if-equal&ttl=1h", "you", 412, "condition_failed"),
         ("expire-if-equal&ttl=1h", "me", 200, "me"),
+        ("expire-if-equal", "me", 400, "bad_parameter"),
+        ("persist&ttl=1h", "", 400, "bad_parameter"),
+        ("persist", "", 200, "me"),
         ("delete-if-equal", "you", 412, "condition_failed"),
         ("delete-if-equal", "me", 204, ""),
         ("expire&ttl=1h", "", 412, "condition_failed"),
@@ -89,6 +93,9 @@ fn named_functions_change_a_value() {
             if told.status < 300 { told.body.escape_ascii().to_string() } else { told.code() };
         assert_eq!((told.status, &said[..]), (status, wanted), "{query}");
     }
+    let without_key = |query| ask(world.http[0], "POST", query, b"v").status;
+    assert_eq!(without_key("/v1/kv/default/change?fn=set"), 405);
+    assert_eq!(without_key("/v1/kv/default/change?fn=set&key=k"), 200);
 }
 
 #[test]
@@ -105,4 +112,11 @@ fn a_change_with_a_request_id_happens_once_at_whichever_node() {
     assert_eq!(add(0, 2, "a").code(), "id_reused");
     assert_eq!(get(world.http[0], "/v1/kv/default/n").body, b"2");
     assert_eq!(get(world.http[0], "/v1/kv/default").json()["keys"], serde_json::json!(["n"]));
+    // A long value is not kept with the id.
+    ask(world.http[0], "PUT", "/v1/kv/default/n", &[b'x'; 10_000]);
+    let head = "POST /v1/kv/default/n/change?fn=append HTTP/1.1\r\nhost: x\r\nconnection: close";
+    let append = format!("{head}\r\nidempotency-key: c\r\ncontent-length: 1\r\n\r\nx");
+    let [first, again] = [0, 1].map(|node| send(world.http[node], append.as_bytes()));
+    assert_eq!((first.body.len(), again.status), (10_001, 204));
+    assert_eq!(first.header("etag"), again.header("etag"));
 }

@@ -1,5 +1,6 @@
 //! Lua scripts: compared with Redis, and kept in their sandbox.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use crate::world::World;
@@ -33,6 +34,13 @@ fn scripts_get_the_replies_of_redis() {
         "return {string.match('user:17:x', '^(%a+):(%d+):(.*)$')}",
         "return {('a,b,c'):gsub('[^,]+', string.upper), ('x'):rep(3), string.format('%5.1f', 2.25)}",
         "local t = {3, 1} table.insert(t, 1, 2) table.sort(t) return table.concat(t, '-') .. math.max(1, 2)",
+        "return {{double = 1.5}, {double = 2}, {map = {a = 1}}, {set = {b = true}}, {big_number = '12'}}",
+        "return {cjson.encode({0.1 + 0.2, 2 ^ 60, [5] = 1}), (pcall(cjson.encode, {[1001] = 1}))}",
+        "return #string.match(' ' .. ('a'):rep(5000) .. ' ', '^%s*(.-)%s*$')",
+        "#!lua flags=no-writes,allow-oom\nreturn {type(redis.pcall('DEL', KEYS[1]).err), redis.call('GET', KEYS[1])}",
+        "#!python\nreturn 1",
+        "#!lua flags=other\nreturn 1",
+        "#!lua other\nreturn 1",
         "return {xpcall(function() error('x', 0) end, function(it) return it .. '!' end)}",
     ];
     let (world, real) = (World::alone(), RealRedis::start());
@@ -55,6 +63,17 @@ fn scripts_get_the_replies_of_redis() {
 }
 
 #[test]
+fn the_first_random_number_differs_between_runs_and_between_seeds() {
+    let world = World::alone();
+    let mut client = Redis::to(world.redis[0]);
+    for script in ["", "math.randomseed(redis.call('INCR', KEYS[1]))"] {
+        let script = format!("{script} return math.random(4)");
+        let drawn: BTreeSet<_> = (0..100).map(|_| eval(&mut client, "EVAL", &script)).collect();
+        assert_eq!(Vec::from_iter(drawn), [":1", ":2", ":3", ":4"], "{script}");
+    }
+}
+
+#[test]
 fn a_script_that_goes_too_far_gets_an_error_and_the_node_serves_on() {
     let (steps, missing) = ("5000000 steps", "nonexistent global variable");
     let scripts = [
@@ -62,8 +81,10 @@ fn a_script_that_goes_too_far_gets_an_error_and_the_node_serves_on() {
         ("while true do pcall(function() while true do end end) end", steps),
         ("xpcall(function() while true do end end, function() while true do end end)", steps),
         ("while true do redis.pcall('PING') end", steps),
-        ("return ('a'):rep(10000):find('.-.-.-.-.-x')", steps),
-        ("return ('a'):rep(40):match(('a?'):rep(40) .. ('a'):rep(40))", steps),
+        ("return ('a'):rep(10000):find('.-.-.-.-.-x')", "may take too long"),
+        ("return ('a'):rep(40):match(('a?'):rep(40) .. ('a'):rep(40))", "may take too long"),
+        ("return ('a'):rep(10000):find('^a*a*a*a*$')", "may take too long"),
+        ("while true do (' '):rep(2000):find('%s*x') end", steps),
         ("table.insert({}, -2 ^ 31, 1)", "out of bounds"),
         ("return ('x'):rep(2 ^ 30)", "stopped"),
         ("local it = 'x' while true do it = it .. it end", "stopped"),
@@ -93,9 +114,10 @@ fn a_script_that_goes_too_far_gets_an_error_and_the_node_serves_on() {
         assert!(start.elapsed() < Duration::from_secs(5), "{script}");
         assert_eq!(eval(&mut client, "EVAL", "return ARGV[1]"), "7", "after {script}");
     }
-    assert!(
-        eval(&mut client, "EVAL_RO", "return redis.call('DEL', KEYS[1])").contains("read-only")
-    );
+    for words in ["'DEL', k", "'GETDEL', k", "'GETEX', k, 'EX', 1", "'PERSIST', k", "'INCR', k"] {
+        let script = format!("local k = KEYS[1] return redis.call({words})");
+        assert!(eval(&mut client, "EVAL_RO", &script).contains("read-only"), "{words}");
+    }
     assert_eq!(eval(&mut client, "EVAL", "rawset(_G, 'left', 1) return left"), ":1");
     assert!(eval(&mut client, "EVAL", "return left").contains(missing));
 }

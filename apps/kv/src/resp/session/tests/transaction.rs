@@ -90,7 +90,9 @@ fn no_transaction_runs_unless_its_watched_keys_can_be_checked() {
         world.told()
     };
     assert_eq!(after(Err(not_met()), &["MULTI", "INCR a"]), "+OK +QUEUED *-1 ");
-    assert_eq!(after(nothing(), &["SELECT 1", "MULTI", "INCR a"]), "+OK +OK +QUEUED *-1 ");
+    for lines in [&["SELECT 1", "MULTI"][..], &["SELECT 1", "SELECT 2", "MULTI"]] {
+        assert!(after(nothing(), lines).contains("-CROSSSLOT a watched key"), "{lines:?}");
+    }
     assert!(after(nothing(), &["MULTI", "INCR b"]).contains("-CROSSSLOT"));
     assert_eq!(after(nothing(), &["UNWATCH", "MULTI"]), "+OK +OK *0 ");
 }
