@@ -140,6 +140,18 @@ mod tests {
     }
 
     #[test]
+    fn one_slow_clock_delays_no_successor() {
+        for slow in ["n1", "n2", "n3"] {
+            let mut sim = Simulation::new(1).app(Locks).start();
+            sim.jump_clock(slow, -900);
+            assert_eq!(sim.ask("n1", command(1, Some(LEASE))), Ok(Some(1)));
+            sim.run_for(LEASE * 11 / 10);
+            let token = sim.ask_within("n1", command(2, Some(LEASE)), LEASE / 10);
+            assert_eq!(token, Ok(Some(2)), "{slow}");
+        }
+    }
+
+    #[test]
     fn one_fast_clock_ends_no_lease() {
         for fast in ["n1", "n2", "n3"] {
             let mut sim = Simulation::new(1).app(Locks).start();

@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use axum::extract::State;
+use axum::extract::rejection::JsonRejection;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
@@ -58,9 +59,13 @@ pub fn router(registers: Handle<Registers>) -> Router {
 
 async fn register(
     State(proposer): State<Arc<Proposer>>,
-    Json(Registration { name, body }): Json<Registration>,
+    request: Result<Json<Registration>, JsonRejection>,
 ) -> Result<&'static str, Problem> {
+    let Json(Registration { name, body }) = request?;
     proposer.registers.healthy().map_err(Problem::off)?;
+    if function::built_in(&name).is_some() {
+        return Err(Problem::bad("CantEvalBody", format!("{name} is built in")));
+    }
     if !function::is_valid(&body) {
         return Err(Problem::bad(
             "CantEvalBody",
@@ -80,8 +85,9 @@ async fn register(
 
 async fn change(
     State(proposer): State<Arc<Proposer>>,
-    Json(Change { name, key, params, fail_fast }): Json<Change>,
+    request: Result<Json<Change>, JsonRejection>,
 ) -> Result<Json<Value>, Problem> {
+    let Json(Change { name, key, params, fail_fast }) = request?;
     let function =
         lock(&proposer.functions).get(&name).cloned().or_else(|| function::built_in(&name));
     let function = function.ok_or(Problem(StatusCode::NOT_FOUND, "UnknownChangeFunction", name))?;
@@ -121,6 +127,12 @@ impl From<Failure> for Problem {
             Failure::BadCommand | Failure::Panicked => Self::bad("UnknownError", failure),
             _ => Self::bad("PrepareError", failure),
         }
+    }
+}
+
+impl From<JsonRejection> for Problem {
+    fn from(rejection: JsonRejection) -> Self {
+        Self::bad("UnknownError", rejection.body_text())
     }
 }
 

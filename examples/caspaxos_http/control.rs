@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use axum::extract::rejection::JsonRejection;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::{get, post};
@@ -84,9 +85,9 @@ async fn ls(State(node): State<Node>) -> Result<Json<Configuration>, Problem> {
 /// Adds the nodes that are new in the accept set, and removes those that one of the sets has lost.
 async fn configure(
     State(node): State<Node>,
-    Json(wanted): Json<Configuration>,
+    request: Result<Json<Configuration>, JsonRejection>,
 ) -> Result<Json<Configuration>, Problem> {
-    let Json(now) = ls(State(node.clone())).await?;
+    let (Json(wanted), Json(now)) = (request?, ls(State(node.clone())).await?);
     if wanted.config_version != now.config_version {
         return Err(Problem::bad("ConfigVersionMismatch", format!("it is {}", now.config_version)));
     }
@@ -193,10 +194,10 @@ async fn apply(
             names.join(", ")
         )));
     }
-    node.order(Order::Apply { epoch, change })
-        .await
-        .map(drop)
-        .map_err(|why| refused(why.to_string()))
+    let decided = node.order(Order::Apply { epoch, change }).await;
+    let decided = decided.map_err(|why| refused(why.to_string()))?;
+    // The next verb must see the new ring.
+    until(|| async { node.view().ring.as_ref().is_some_and(|ring| ring.epoch() >= decided) }).await
 }
 
 async fn until<F: Future<Output = bool>>(is_done: impl Fn() -> F) -> Result<(), Problem> {

@@ -24,6 +24,10 @@ const USAGE: &str =
 async fn main() -> anyhow::Result<()> {
     tracing_subscriber::fmt().with_writer(std::io::stderr).init();
     let argument = |at| std::env::args().nth(at);
+    if matches!(argument(1).as_deref(), Some("-h" | "--help")) {
+        println!("{USAGE}");
+        return Ok(());
+    }
     let number =
         argument(1).and_then(|it| it.parse::<u16>().ok()).filter(|it| (1..10).contains(it));
     let number = number.context(USAGE)?;

@@ -122,6 +122,9 @@ fn changes_have_their_shapes_and_errors() {
     let register =
         |body| acceptors.post(1, "/register-change", &json!({"name": "max", "body": body}));
     assert_eq!(register(json!(["eval", "1"])).1["code"], "CantEvalBody");
+    let built_in = acceptors.post(1, "/register-change", &json!({"name": "read", "body": 7}));
+    assert_eq!(built_in.1["code"], "CantEvalBody");
+    assert_eq!(acceptors.post(1, "/change", &json!({})).1["code"], "UnknownError");
     assert_eq!(register(greater), (200, json!("OK")));
     assert_eq!([5, 3].map(|it| acceptors.change(1, "max", "m", it.into()).1), [5, 5]);
     assert_eq!(acceptors.change(2, "max", "m", json!(1)), (404, json!("UnknownChangeFunction")));
