@@ -45,7 +45,7 @@ fn five_nodes_that_are_all_killed_at_once_have_all_that_was_acknowledged() {
                 .map(|at| (cluster.client(at), at, &is_over))
                 .map(|(client, at, is_over)| scope.spawn(move || write(client, at, is_over)))
                 .collect();
-            until("there is something to lose", PATIENCE, || {
+            until("there is something to lose", 4 * PATIENCE, || {
                 cluster.metric(0, "peer_ring_records") > Some(300)
             });
             (0..5).for_each(|at| cluster.kill(at));

@@ -31,6 +31,9 @@ const LOST: &[&str] = &[
     "convergence",
     "counted",
     "dropped",
+    "registers",
+    "appended",
+    "replaced",
 ];
 /// The checkers that detect a change that is lost, or that happens twice or out of order.
 const CHANGE: &[&str] = &[
@@ -119,7 +122,7 @@ pub const BUGS: &[Bug] = &[
         "a hint is deleted when it is sent, not when it is acknowledged",
         HINT_LOST,
     ),
-    bug("hint-counted-as-strict", "a hint counts towards a strict quorum", LOST),
+    bug("hint-counted-as-strict", "a hint counts towards a strict quorum", &["durable", "sealed"]),
     bug(
         "tombstone-goes-when-reachable-have-it",
         "a tombstone goes when the reachable owners have it",
@@ -410,7 +413,7 @@ pub const BUGS: &[Bug] = &[
     bug(
         "old-copies-count",
         "what was copied under an earlier layout counts under the next",
-        LEFT_BEHIND,
+        &["liveness", "idle"],
     ),
     bug("leads-at-once", "a primary leads before it has what the one before acknowledged", LOST),
     bug(
