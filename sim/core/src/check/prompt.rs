@@ -149,13 +149,17 @@ fn has_quorum(world: &World, ended: &EndedCommand<'_>) -> bool {
     if owners.len() < wanted {
         return false;
     }
+    // Only the first owner knows whether a superseded write had been applied.
+    let is_with_one = plan.kind == Kind::Write
+        && (world.was_superseded(*node, *invoked) || world.handed_on_untimed(*node, *invoked));
     if has_changes(world) {
         let is_near =
             |it: &&NodeIndex| world.was_there(**it, since) && world.were_linked(*node, **it, since);
         let near: Vec<_> = owners.iter().filter(is_near).collect();
         let are_linked =
             |one: &&NodeIndex| near.iter().all(|other| world.were_linked(**one, **other, since));
-        let absent_max = if owners.contains(node) { owners.len() } else { 1 };
+        let absent_max =
+            if owners.contains(node) { owners.len() } else { usize::from(!is_with_one) };
         let wanted = wanted.max(owners.len() / 2 + 1).max(owners.len() - absent_max);
         return near.len() >= wanted && near.iter().all(are_linked);
     }
@@ -177,10 +181,7 @@ fn has_quorum(world: &World, ended: &EndedCommand<'_>) -> bool {
         let near: Vec<_> = owners.iter().filter(is_near).collect();
         let are_linked =
             |one: &&NodeIndex| near.iter().all(|other| world.were_linked(**one, **other, since));
-        // A primary has no substitute, and a node of an older release chooses its own stamps. Only
-        // the first owner knows whether a superseded write had been applied.
-        let is_with_one = plan.writes()
-            && (world.was_superseded(*node, *invoked) || world.handed_on_untimed(*node, *invoked));
+        // A primary has no substitute, and a node of an older release chooses its own stamps.
         let absent_max = usize::from(plan.kind != Kind::Primary && !are_former && !is_with_one);
         return near.len() >= wanted.max(owners.len() - absent_max) && near.iter().all(are_linked);
     }
