@@ -2,6 +2,7 @@
 import collections
 import contextlib
 import http.client
+import itertools
 import json
 import os
 import pathlib
@@ -16,6 +17,9 @@ WRITERS = 4
 START_TIMEOUT_S = 120
 REQUEST_TIMEOUT_S = 10
 
+# Below the ephemeral range, where any connection could take the port of a node that is down.
+PORTS = (12_000 + at % 18_000 for at in itertools.count(os.getpid() * 97))
+
 
 def say(*words):
     print(time.strftime("%H:%M:%S"), *words, flush=True)
@@ -28,13 +32,17 @@ def build(source, target):
     return target / "debug" / "peer-ring"
 
 
+def is_free(port):
+    try:
+        socket.create_server(("127.0.0.1", port)).close()
+    except OSError:
+        return False
+    return True
+
+
 def free_ports(count):
-    """Ports that nobody listens on."""
-    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
-    ports = [each.getsockname()[1] for each in sockets]
-    for each in sockets:
-        each.close()
-    return ports
+    """Ports that nobody listens on, and that no earlier call has returned."""
+    return list(itertools.islice(filter(is_free, PORTS), count))
 
 
 def secured(folder, mode):

@@ -3,6 +3,7 @@
 use std::net::TcpListener;
 use std::path::PathBuf;
 use std::process::{Child, Command};
+use std::sync::atomic::{AtomicU32, Ordering};
 
 /// Whether a program is installed. A test that needs one is skipped without it and says so; with
 /// PEER_RING_NO_SKIP or PEER_RING_REQUIRE_SERVERS=1 it fails instead.
@@ -23,9 +24,14 @@ pub fn may_go_on(found: bool, what: &str) -> bool {
     found
 }
 
-/// A port of this machine that nobody uses.
+/// An unused port, which no other test of this process gets. It is below the ephemeral range,
+/// where any connection could take it before the program listens. The harness of the binary's tests
+/// takes the ports below these.
 pub fn free_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
+    static NEXT: AtomicU32 = AtomicU32::new(0);
+    let port = || 30_000 + (std::process::id() * 97 + NEXT.fetch_add(1, Ordering::Relaxed)) % 2_700;
+    let mut ports = std::iter::repeat_with(|| u16::try_from(port()).unwrap()).take(1_000);
+    ports.find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok()).unwrap()
 }
 
 /// A new folder, deleted when the returned guard is dropped.

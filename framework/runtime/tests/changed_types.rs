@@ -2,13 +2,16 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
-use std::net::{Ipv4Addr, TcpListener};
+mod ports;
+
 use std::time::Duration;
 
 use futures::future::join;
 use peer_ring::core::app::{decode, encode};
 use peer_ring::{App, Config, Failure, Key, Node, NodeName, Plan, Records, Sighting};
 use serde::{Deserialize, Serialize};
+
+use ports::free_address;
 
 /// The first release: seats are sold.
 mod first {
@@ -167,8 +170,7 @@ mod fares {
 }
 
 fn configs() -> [Config; 2] {
-    let listeners = [(); 2].map(|()| TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap());
-    let addresses = listeners.map(|listener| listener.local_addr().unwrap());
+    let addresses = [free_address(), free_address()];
     let names = ["n1", "n2"];
     let sighting =
         |at: usize| Sighting::new(NodeName::new(names[at]).unwrap(), addresses[at].to_string());

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
+mod ports;
+
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::{Arc, Mutex};
@@ -10,6 +12,8 @@ use std::time::Duration;
 use futures::future::join_all;
 use peer_ring::{App, Config, Failure, Key, Node, NodeName, Plan, Records, Sighting, WireVersion};
 use serde::{Deserialize, Serialize};
+
+use ports::free_address;
 
 #[derive(Clone)]
 struct Notes;
@@ -64,11 +68,6 @@ impl App for Notes {
             Note::Explode | Note::Keyless | Note::Planless => panic!("on purpose"),
         }
     }
-}
-
-fn free_address() -> SocketAddr {
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-    listener.local_addr().unwrap()
 }
 
 fn configs(count: usize) -> Vec<Config> {

@@ -2,8 +2,10 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
+mod ports;
+
 use std::io::Write;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
@@ -19,6 +21,8 @@ use peer_ring_proto::hello::{
 use peer_ring_proto::{Frame, RawFrame, WireLimits, WireVersion};
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
+
+use ports::free_address;
 
 #[derive(Clone)]
 struct Echo;
@@ -44,10 +48,6 @@ impl App for Echo {
     fn handle(&mut self, _: &mut Records<'_>, command: u64) -> u64 {
         command
     }
-}
-
-fn free_address() -> SocketAddr {
-    TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap().local_addr().unwrap()
 }
 
 /// Configurations for a two-node cluster with a short reconnect backoff.

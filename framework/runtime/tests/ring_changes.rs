@@ -2,7 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+mod ports;
+
 use std::path::Path;
 use std::time::Duration;
 
@@ -15,6 +16,8 @@ use peer_ring::{
     StartError,
 };
 use serde::{Deserialize, Serialize};
+
+use ports::free_address;
 
 #[derive(Clone)]
 struct Notes;
@@ -52,10 +55,6 @@ impl App for Notes {
             Note::Get(number) => records.get_as(number.to_string()),
         }
     }
-}
-
-fn free_address() -> SocketAddr {
-    TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap().local_addr().unwrap()
 }
 
 fn name(name: &str) -> NodeName {

@@ -2,7 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+mod ports;
+
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -12,6 +14,8 @@ use peer_ring::discovery::{Facts, NoName, Source, SourceError};
 use peer_ring::{App, Config, Fact, Key, Node, NodeName, Plan, Records};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::timeout;
+
+use ports::free_address;
 
 #[derive(Clone)]
 struct Echo;
@@ -76,7 +80,7 @@ impl Asking {
 /// The configuration of a node that needs a second node to found a ring.
 fn config(name: &str) -> Config {
     let mut config = Config::new(name).unwrap();
-    config.listen = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap().local_addr().unwrap();
+    config.listen = free_address();
     config.changes.bootstrap_expect = Some(2);
     config
 }

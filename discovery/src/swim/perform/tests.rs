@@ -1,4 +1,5 @@
 use std::net::UdpSocket as StdSocket;
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use peer_ring_core::id::NodeName;
 use tokio::task::JoinHandle;
@@ -37,10 +38,13 @@ fn own(name: &str) -> Sighting {
     Sighting::new(NodeName::new(name).unwrap(), "localhost:7601")
 }
 
-/// Ports that were free a moment ago.
+/// Unused ports below the ephemeral range, where another test's socket could take them.
 fn ports(count: usize) -> Vec<u16> {
-    let sockets: Vec<_> = (0..count).map(|_| StdSocket::bind("127.0.0.1:0").unwrap()).collect();
-    sockets.iter().map(|socket| socket.local_addr().unwrap().port()).collect()
+    static NEXT: AtomicU32 = AtomicU32::new(0);
+    let port =
+        || 12_000 + (std::process::id() * 97 + NEXT.fetch_add(1, Ordering::Relaxed)) % 18_000;
+    let ports = std::iter::repeat_with(|| u16::try_from(port()).unwrap());
+    ports.filter(|port| StdSocket::bind(("127.0.0.1", *port)).is_ok()).take(count).collect()
 }
 
 fn settings(port: u16, seeds: &[u16]) -> Settings {
