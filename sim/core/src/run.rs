@@ -13,6 +13,7 @@ pub(crate) mod panics;
 pub mod swarm;
 
 use std::collections::BTreeMap;
+use std::slice;
 use std::time::Duration;
 
 use peer_ring_core::failure::Failure;
@@ -344,17 +345,16 @@ impl<'a, S: Subject> Runner<'a, S> {
     fn check_done(&self, since: SoFar) -> Result<(), ViolationWithCause> {
         let now = self.so_far();
         let has_waited = now.expiry_waits > since.expiry_waits && self.world.clocks_differ();
-        let is_excused = now.rings > since.rings || now.fenced > since.fenced || has_waited;
-        if self.world.is_stunted() || is_excused {
+        if self.world.is_stunted() || now.rings > since.rings || now.fenced > since.fenced {
             return Ok(());
         }
-        let entries = &self.clients.journal().entries()[since.calls..];
-        let Err(violation) = liveness::check_done(entries, |entry| in_words(self.subject, entry))
-        else {
-            return Ok(());
-        };
-        let cause = liveness::undone(entries).map(|entry| code_of(&entry.outcome).to_owned());
-        Err(ViolationWithCause { violation, cause })
+        let calls = (since.calls..now.calls).map(|place| self.clients.over(place));
+        for call in calls.filter(|call| !(has_waited && call.is_timed_out_write())) {
+            let cause = || Some(code_of(&call.entry.outcome).to_owned());
+            liveness::check_done(slice::from_ref(call.entry), |it| in_words(self.subject, it))
+                .map_err(|violation| ViolationWithCause { violation, cause: cause() })?;
+        }
+        Ok(())
     }
 
     /// Runs for the given time, or until `is_reached`, which is polled every few milliseconds.

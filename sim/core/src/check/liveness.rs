@@ -56,18 +56,13 @@ pub fn check_done<C, R>(
     entries: &[Entry<C, R>],
     in_words: impl Fn(&Entry<C, R>) -> String,
 ) -> Result<(), Violation> {
-    match undone(entries) {
+    match entries.iter().find(|entry| entry.reply().is_none()) {
         None => Ok(()),
         Some(entry) => {
             let text = format!("on a healthy cluster {}", in_words(entry));
             Err(Violation::of_liveness(NAME, text))
         }
     }
-}
-
-/// The first of these calls that did not succeed.
-pub(crate) fn undone<C, R>(entries: &[Entry<C, R>]) -> Option<&Entry<C, R>> {
-    entries.iter().find(|entry| entry.reply().is_none())
 }
 
 #[cfg(test)]

@@ -63,6 +63,17 @@ pub struct FinishedCall<'a, S: Subject> {
     pub plan: app::Plan,
 }
 
+impl<S: Subject> FinishedCall<'_, S> {
+    /// Whether it is a write that got no reply in time.
+    pub(super) fn is_timed_out_write(&self) -> bool {
+        let is_timed_out = matches!(
+            self.entry.outcome,
+            Outcome::Unknown | Outcome::Failed { failure: Some(Failure::TimedOut { .. }), .. }
+        );
+        self.plan.writes() && is_timed_out
+    }
+}
+
 /// One client.
 #[derive(Default)]
 struct SimClient {
@@ -215,7 +226,7 @@ impl<'a, S: Subject> Clients<'a, S> {
         Some(self.over(place))
     }
 
-    fn over(&self, place: usize) -> FinishedCall<'_, S> {
+    pub(super) fn over(&self, place: usize) -> FinishedCall<'_, S> {
         let (key, plan) = self.asked[place];
         FinishedCall { entry: self.journal.get(place), key, plan }
     }
