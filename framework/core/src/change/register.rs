@@ -34,6 +34,9 @@ pub(crate) struct Register {
     /// When the next step is due of another owner that has not yet decided commands under its ballot.
     #[serde(skip)]
     pub rival_due_at: Option<Instant>,
+    /// How many bulky proposals were outbid since a bulky batch was last decided.
+    #[serde(skip)]
+    pub bulky_outbid: u32,
     /// A decided slot whose proposal has not arrived. Small messages overtake a large one.
     #[serde(skip)]
     pub decided_early: Slot,
