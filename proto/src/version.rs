@@ -5,7 +5,7 @@
 //! | 1 | all of `peer.proto` but what is named below |
 //! | 2 | every frame ends with a checksum (`checksum.rs`) of the rest of it, which is verified before anything else is read; a request for pages says which node is recovering |
 //! | 3 | a probe response carries the responder's time; the node that forwards a write chooses its stamp; a quorum may follow the number of owners; refusals and failures describe errors within an app, and lack of memory; a requester is notified while a large response is in flight; comparisons and pages carry hash trees and watermarks |
-//! | 4 | changes: their messages, the registers in reads and pages, and the agreed namespaces of a ring |
+//! | 4 | changes: their messages, the registers in reads and pages, and the agreed namespaces of a ring; led and clocked writes |
 //!
 //! Versions 1 to 3 are released, so their fields and field numbers are fixed.
 //!
@@ -28,6 +28,8 @@
 //! [`Protocols::OURS`]: crate::hello::Protocols::OURS
 
 use std::fmt;
+
+use peer_ring_core::hlc::Stamp;
 
 use crate::wire::forwarded::Outcome;
 use crate::wire::message::Body;
@@ -111,7 +113,8 @@ impl WireVersion {
 }
 
 /// A node begins no change while it knows of a member with an older wire. Until it knows, a change
-/// becomes a command of an app that does not exist, which the peer refuses.
+/// becomes a command of an app that does not exist, which the peer refuses. So does a led or a clocked
+/// write.
 fn leave_out_version_4(body: &mut Body) {
     match body {
         Body::Change(change) => {
@@ -121,12 +124,19 @@ fn leave_out_version_4(body: &mut Body) {
         Body::Voted(_) => {
             *body = Body::Refused(wire::Refused { refusal: Refusal::BadCommand.into() })
         }
-        Body::Execute(execute) => execute.register = 0,
+        Body::Execute(execute) => {
+            execute.register = 0;
+            if execute.stamp == Some(Stamp::PROBE.0) {
+                execute.app = 0;
+            }
+        }
         Body::Executed(executed) => executed.vote = None,
         Body::Copied(copied) => copied.registers.clear(),
         Body::Forward(forward) => {
             forward.namespace = None;
-            if forward.change.take().is_some() {
+            let is_new =
+                |it: &wire::Plan| matches!(it.kind(), wire::Kind::Led | wire::Kind::Clocked);
+            if forward.change.take().is_some() || forward.plan.iter().any(is_new) {
                 forward.app = 0;
                 forward.plan.iter_mut().for_each(|plan| plan.set_kind(wire::Kind::Read));
             }

@@ -45,6 +45,7 @@ pub use erased::{
     encode,
 };
 pub use plan::{Kind, Plan, Reconcile};
+pub use records::siblings::{Context, Sibling, Siblings, SiblingsUnchanged, key_of_sibling};
 pub use records::{Effects, Grant, Records, table_key};
 
 use crate::key::Key;

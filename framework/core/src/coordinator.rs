@@ -20,6 +20,7 @@ mod proposers;
 mod read;
 mod relay;
 mod repair;
+mod retire;
 mod seal;
 mod silent;
 mod sloppy;
@@ -158,6 +159,7 @@ pub struct Coordinator {
     latencies: AHashMap<Seat, Latency>,
     counters: Counters,
     unconfirmed: Unconfirmed,
+    retiring: retire::Retiring,
     sealed: Sealed,
     proposers: Proposers,
     from_proposers: Outbox<proposers::Out>,
@@ -200,6 +202,7 @@ impl Coordinator {
             latencies: AHashMap::with_hasher(hasher()),
             counters: Counters::default(),
             unconfirmed: Unconfirmed::new(seat),
+            retiring: retire::Retiring::default(),
             sealed: Sealed::default(),
             proposers: Proposers::new(seat, node, actor),
             from_proposers: Outbox::new(),

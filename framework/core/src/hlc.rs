@@ -21,6 +21,8 @@ pub struct Stamp(pub u64);
 impl Stamp {
     /// The stamp that comes before all others.
     pub const ZERO: Self = Self(0);
+    /// The stamp of a write that only asks for the replicas' versions. No replica stores it.
+    pub const PROBE: Self = Self(1);
     /// The lowest stamp that replicas reject. It is in the year 6429, so no correct clock gives it.
     ///
     /// A record with such a stamp would win forever, and clocks that observed it would overflow.

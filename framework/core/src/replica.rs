@@ -38,7 +38,9 @@ use bytes::Bytes;
 pub use counts::ReplicaCounts;
 pub use digest::digest;
 pub use memory::MemoryTable;
-pub use message::{ExecutedAndReplicated, In, Origin, Out, PageSource, TransferRequest, Wants};
+pub use message::{
+    ExecutedAndReplicated, In, Leader, Origin, Out, PageSource, TransferRequest, Wants,
+};
 pub use page::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX, bytes_in};
 pub use pull::PullState;
 pub use room::{Pressure, Room};
@@ -369,11 +371,12 @@ impl Actor for ReplicaStore {
                     Err(NotDone::Missed(miss)) => out.push(Out::CacheMiss(input.into(), miss)),
                 }
             }
-            In::ExecuteAndReplicate { id, app, ref command, stamp, n, as_primary } => {
+            In::ExecuteAndReplicate { id, app, ref command, stamp, n, leader } => {
+                let as_primary = leader == Leader::Primary;
                 let begins = |wants| out.push(Out::Wants(wants));
                 let is_fit = self.place.check_lead(n, as_primary, begins).map_err(NotDone::from);
                 let answer = |outcome| Out::ExecutedAndReplicated { id, outcome };
-                match is_fit.and_then(|()| self.lead(now, app, command, stamp, as_primary, out)) {
+                match is_fit.and_then(|()| self.lead(now, app, command, stamp, leader, out)) {
                     Ok(led) => out.push(answer(Ok(led))),
                     Err(NotDone::Refused(refusal)) => out.push(answer(Err(refusal))),
                     Err(NotDone::Missed(miss)) => out.push(Out::CacheMiss(input.into(), miss)),

@@ -78,7 +78,7 @@ pub use operating::stats::{LATENCY_BOUNDS_US, Latencies, LinkStats, NodeStats, S
 
 pub use peer_ring_core as core;
 pub use peer_ring_core::actor::Wall;
-pub use peer_ring_core::app::{Answers, App, Plan, Records};
+pub use peer_ring_core::app::{Answers, App, Context, Plan, Records, Sibling, Siblings};
 pub use peer_ring_core::failure::Failure;
 pub use peer_ring_core::id::{NodeId, NodeName, Seat};
 pub use peer_ring_core::key::Key;

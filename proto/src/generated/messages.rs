@@ -1250,6 +1250,10 @@ pub enum Kind {
     Owner = 3,
     /// From protocol 4 on.
     Change = 4,
+    /// From protocol 4 on.
+    Led = 5,
+    /// From protocol 4 on.
+    Clocked = 6,
 }
 impl Kind {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -1263,6 +1267,8 @@ impl Kind {
             Self::Write => "KIND_WRITE",
             Self::Owner => "KIND_OWNER",
             Self::Change => "KIND_CHANGE",
+            Self::Led => "KIND_LED",
+            Self::Clocked => "KIND_CLOCKED",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -1273,6 +1279,8 @@ impl Kind {
             "KIND_WRITE" => Some(Self::Write),
             "KIND_OWNER" => Some(Self::Owner),
             "KIND_CHANGE" => Some(Self::Change),
+            "KIND_LED" => Some(Self::Led),
+            "KIND_CLOCKED" => Some(Self::Clocked),
             _ => None,
         }
     }

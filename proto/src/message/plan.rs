@@ -15,6 +15,8 @@ impl From<Plan> for wire::Plan {
             Kind::Write => wire::Kind::Write,
             Kind::Primary => wire::Kind::Owner,
             Kind::Change => wire::Kind::Change,
+            Kind::Led => wire::Kind::Led,
+            Kind::Clocked => wire::Kind::Clocked,
         };
         let (need, need_count) = match plan.need {
             Need::Majority => (wire::Need::Majority, 0),
@@ -55,6 +57,8 @@ fn kind(value: i32) -> Result<Kind, WireError> {
         Ok(wire::Kind::Write) => Ok(Kind::Write),
         Ok(wire::Kind::Owner) => Ok(Kind::Primary),
         Ok(wire::Kind::Change) => Ok(Kind::Change),
+        Ok(wire::Kind::Led) => Ok(Kind::Led),
+        Ok(wire::Kind::Clocked) => Ok(Kind::Clocked),
         Ok(wire::Kind::Unspecified) | Err(_) => {
             Err(WireError::NoSuchValue { what: "a plan's kind", value })
         }

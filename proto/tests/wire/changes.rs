@@ -13,6 +13,7 @@ use peer_ring_core::failure::Failure;
 use peer_ring_core::hlc::Stamp;
 use peer_ring_core::id::{AppId, Epoch, NamespaceId, NodeId, PartitionId};
 use peer_ring_core::peer::{Body, Message, PageMarks, Request, Response};
+use peer_ring_core::record::Version;
 use peer_ring_core::replica::{Watermark, Watermarks};
 use peer_ring_core::ring::{Parts, Ring};
 use peer_ring_proto::{WireLimits, WireVersion, decode, encode};
@@ -62,6 +63,7 @@ pub fn since_version_4() -> Vec<Sample> {
     if let Body::Request { request: Request::Execute(execute), .. } = &mut read.body {
         execute.register = Some(3);
     }
+    let probe = Version { stamp: Stamp::PROBE, ..Version::NONE };
     let read_vote = ReadVote { slot: SLOT.next(), horizon: SLOT, is_undecided: true };
     let marks =
         PageMarks { registers: vec![(3, snapshot())], marks: Watermarks::NONE, is_same: false };
@@ -76,6 +78,9 @@ pub fn since_version_4() -> Vec<Sample> {
         ..rings::parts(rings::three())
     });
     vec![
+        ("led", samples::forward(Plan::led(3, 1))),
+        ("clocked", samples::forward(Plan::clocked(3))),
+        ("probe", samples::execute(Some(probe), true, "put".into())),
         ("prepare", step(Step::Prepare(SLOT.ballot))),
         (
             "check",

@@ -164,6 +164,8 @@ struct Runner<'a, S: Subject> {
 /// A snapshot of a run's progress.
 #[derive(Clone, Copy)]
 struct SoFar {
+    /// When it was taken.
+    at: Time,
     /// How many calls had been made.
     calls: usize,
     /// How many rings there had been.
@@ -332,6 +334,7 @@ impl<'a, S: Subject> Runner<'a, S> {
 
     fn so_far(&self) -> SoFar {
         SoFar {
+            at: self.world.now().at,
             calls: self.clients.journal().entries().len(),
             rings: self.world.rings().count(),
             fenced: rare::times(Mark::FencedInPart),
@@ -349,7 +352,12 @@ impl<'a, S: Subject> Runner<'a, S> {
             return Ok(());
         }
         let calls = (since.calls..now.calls).map(|place| self.clients.over(place));
-        for call in calls.filter(|call| !(has_waited && call.is_timed_out_write())) {
+        // A shard hears a moment later than its node that an owner is back.
+        let known_at = since.at + self.plan.cluster.threads_apart;
+        let is_excused = |call: &FinishedCall<'_, S>| {
+            has_waited && call.is_timed_out_write() || call.is_led_write_refused_before(known_at)
+        };
+        for call in calls.filter(|call| !is_excused(call)) {
             let cause = || Some(code_of(&call.entry.outcome).to_owned());
             liveness::check_done(slice::from_ref(call.entry), |it| in_words(self.subject, it))
                 .map_err(|violation| ViolationWithCause { violation, cause: cause() })?;

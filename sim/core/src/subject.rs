@@ -105,6 +105,11 @@ pub trait Subject: Sync + Sized {
     /// Decodes the reply to a call.
     fn read_reply(&self, call: &Self::Call, reply: &[u8]) -> Self::Reply;
 
+    /// Whether the calls have plans that earlier releases lack, although no namespace is agreed.
+    fn needs_newest_wire(&self, _: &Self::Settings) -> bool {
+        false
+    }
+
     /// Whether the guarantees under these settings exclude a kind of fault.
     fn rules_out(&self, _: &Self::Settings, _: Kind) -> bool {
         false

@@ -29,6 +29,10 @@ pub enum Kind {
     Primary,
     /// At one owner, one command at a time; a majority of the owners agree on its result.
     Change,
+    /// At any one owner; the other replicas get its records.
+    Led,
+    /// As [`Kind::Led`], above the versions that a quorum of replicas has reported.
+    Clocked,
 }
 
 /// How the replicas' replies are merged into one.
@@ -87,6 +91,25 @@ impl Plan {
         Self::new(Kind::Primary, n, Need::up_to(w))
     }
 
+    /// Runs at one of `n` owners, sends its writes to the others, and replies when `w` hold them.
+    ///
+    /// The owner is the node that was asked, or else any that is up, so two owners may run commands on
+    /// one key at once. [Siblings](crate::app::Records::put_sibling) keep both values. If the owner
+    /// knows that fewer than `w` can be reached, the command fails without any effect.
+    #[must_use]
+    pub fn led(n: u8, w: u8) -> Self {
+        Self::new(Kind::Led, n, Need::up_to(w))
+    }
+
+    /// Asks a majority of `n` owners for their versions, and then writes above them, to a majority.
+    ///
+    /// Unlike a [`Plan::write`], it always takes two round trips, and takes effect only once. With reads
+    /// of a majority, commands that write without reading are therefore linearizable.
+    #[must_use]
+    pub fn clocked(n: u8) -> Self {
+        Self::new(Kind::Clocked, n, Need::Majority)
+    }
+
     /// The old name of [`Plan::write`].
     #[deprecated(note = "it is called `write`")]
     #[must_use]
@@ -119,7 +142,7 @@ impl Plan {
     pub fn writes(&self) -> bool {
         match self.kind {
             Kind::Read => false,
-            Kind::Write | Kind::Primary | Kind::Change => true,
+            Kind::Write | Kind::Primary | Kind::Change | Kind::Led | Kind::Clocked => true,
         }
     }
 }

@@ -6,7 +6,9 @@
 //! A handler that reads an evicted value is abandoned: its stack is unwound, and the command runs
 //! again when the value is loaded. Eviction is therefore invisible to handlers.
 
+mod progress;
 mod scan;
+pub(super) mod siblings;
 
 use std::cell::{Cell, RefCell};
 use std::panic::resume_unwind;
@@ -22,7 +24,7 @@ use crate::id::{AppId, Epoch};
 use crate::peer::Entry;
 use crate::rare::{Mark, reached};
 use crate::record::{Freshness, Record, RecordRef, Version};
-use crate::replica::{CacheMiss, HeldRecord, Table, Watermarks};
+use crate::replica::{CacheMiss, HeldRecord, Table, Watermark, Watermarks};
 
 /// What a command is allowed to do to records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +50,10 @@ pub struct Effects {
     pub seen: RefCell<BytesMut>,
     /// The writes: one record per key, in key order.
     pub writes: Vec<Entry>,
+    /// The tombstones to write once all replicas have the writes.
+    pub(crate) retired: Vec<Entry>,
+    /// How complete the command would like the replica to be.
+    pub(crate) wanted: Watermark,
     /// The newest stored version that supersedes the command's writes.
     pub superseded: Option<Version>,
     /// The latest stamp encountered.
@@ -76,6 +82,8 @@ impl Effects {
     pub fn clear(&mut self) {
         self.seen.get_mut().clear();
         self.writes.clear();
+        self.retired.clear();
+        self.wanted = Watermark::NONE;
         self.superseded = None;
         self.latest = Stamp::ZERO;
         self.has_overstepped = false;
@@ -103,6 +111,7 @@ pub struct Records<'a> {
     pub(crate) notes_scans: bool,
     pub(crate) wall: Wall,
     pub(crate) epoch: Epoch,
+    pub(crate) ring_epoch: Epoch,
     pub(crate) marks: &'a Watermarks,
     /// Writes that are not in the table yet, in key order. A change sees those of the commands before
     /// it in its batch. A read only notes that it has met one of an undecided batch.

@@ -26,12 +26,15 @@ impl Coordinator {
         out: &mut Outbox<Out>,
     ) {
         let is_sloppy = self.is_sloppy(client, &ask);
+        let is_clocked = ask.plan.kind == Kind::Clocked;
+        // An older replica would store a probe, and an older owner cannot lead.
+        let is_new = is_clocked || ask.plan.kind == Kind::Led;
         let op = Box::new(Op {
             client,
             app: ask.app,
             key: ask.key,
             partition: ring.partition(ask.key),
-            plan: ask.plan,
+            plan: if is_clocked { Plan { kind: Kind::Write, ..ask.plan } } else { ask.plan },
             namespace: ask.namespace,
             command: ask.command,
             change: change.map(Change::from),
@@ -53,9 +56,13 @@ impl Coordinator {
             pause: Duration::ZERO,
             goes_on_at: None,
             is_sloppy,
+            is_clocked,
             late: Replicas::default(),
             stage: Stage::ExecuteAndReplicate,
         });
+        if is_new && self.view.health.has_old_wire() {
+            return self.end(&op, Err(Failure::OldWire), out);
+        }
         self.begin(now, op, ring, out);
     }
 
@@ -78,11 +85,15 @@ impl Coordinator {
             // Only the node that the client asked gives a ticket.
             _ if is_change => false,
             Kind::Change => false,
-            Kind::Read | Kind::Write => op.owners().contains(&self.seat),
+            Kind::Read | Kind::Write | Kind::Led | Kind::Clocked => {
+                op.owners().contains(&self.seat)
+            }
             Kind::Primary => op.seat(op.primary) == self.seat,
         };
         if op.is_sloppy && !op.owners().iter().any(|owner| self.is_alive(*owner)) {
             self.take_over(now, op, out);
+        } else if is_here && op.plan.kind == Kind::Led && !self.may_reach_quorum(&op) {
+            self.end(&op, Err(op.not_met(false)), out);
         } else if is_here {
             let id = self.next_id();
             match op.plan.kind {
@@ -91,8 +102,8 @@ impl Coordinator {
                 Kind::Write if op.given.is_some_and(|stamp| stamp.is_second) => {
                     self.begin_lead(now, id, &mut op, out);
                 }
-                Kind::Write => return self.send_write(now, id, op, None, out),
-                Kind::Primary | Kind::Change => self.begin_lead(now, id, &mut op, out),
+                Kind::Write | Kind::Clocked => return self.send_write(now, id, op, None, out),
+                Kind::Primary | Kind::Change | Kind::Led => self.begin_lead(now, id, &mut op, out),
             }
             self.keep(id, op);
         } else if op.is_maybe_written && matches!(op.client, Client::Peer(..)) {

@@ -76,9 +76,9 @@ impl Coordinator {
     pub(super) fn is_change(&self, op: &Op, ring: &Ring) -> bool {
         let own_name = || Some(NamespaceId::of(self.apps.get(op.app)?.name()));
         let namespace = match op.plan.kind {
-            Kind::Read => return false,
+            Kind::Read | Kind::Led => return false,
             Kind::Change => return true,
-            Kind::Write => op.namespace,
+            Kind::Write | Kind::Clocked => op.namespace,
             Kind::Primary => op.namespace.or_else(own_name),
         };
         namespace.is_some_and(|namespace| ring.is_agreed(namespace))

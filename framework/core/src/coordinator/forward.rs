@@ -15,7 +15,7 @@
 //! When no owner is left, the command is parked and later restarts.
 
 use crate::actor::{Now, Outbox};
-use crate::app::Kind;
+use crate::app::{Kind, Plan};
 use crate::change::Relayed;
 use crate::coordinator::op::{Again, Forward, Op, Stage, is_about_the_ring};
 use crate::coordinator::{Coordinator, Out, Verdict};
@@ -63,11 +63,12 @@ impl Coordinator {
             Kind::Primary | Kind::Change => {
                 Some(op.primary).filter(|primary| !tried.contains(*primary))
             }
-            Kind::Read | Kind::Write => {
+            Kind::Read | Kind::Write | Kind::Led | Kind::Clocked => {
                 let count = op.quorums.of_owners().count();
                 let first = self.first_choice(count);
                 let turns = (0..count).map(|turn| (first + turn) % count);
-                let untried = turns.filter(|index| !tried.contains(*index));
+                // An owner forwards a command if its own replica cannot lead it.
+                let untried = turns.filter(|it| !tried.contains(*it) && op.seat(*it) != self.seat);
                 untried.min_by_key(|index| state(*index))
             }
         };
@@ -84,7 +85,7 @@ impl Coordinator {
     /// The stamp that any owner must use for a write. A write that must take effect only once gets
     /// none, and runs at a single owner.
     fn stamp_to_give(&mut self, now: Now, op: &Op, is_second: bool) -> Option<GivenStamp> {
-        (op.plan.kind == Kind::Write && op.plan.need != Need::All)
+        (op.plan.kind == Kind::Write && op.plan.need != Need::All && !op.is_clocked)
             .then(|| GivenStamp { version: self.stamp(now, op.partition), is_second })
     }
 
@@ -282,10 +283,19 @@ impl Coordinator {
         change: Option<Relayed>,
     ) -> Request {
         let left = op.deadline.since(now.tick).as_millis();
+        let plan = match op.plan {
+            plan if op.is_clocked => Plan { kind: Kind::Clocked, ..plan },
+            plan @ Plan { kind: Kind::Read, need: Need::Majority, .. }
+                if change.is_none() && crate::planted!("forwarded-read-ignores-its-token") =>
+            {
+                Plan { need: Need::up_to(1), ..plan }
+            }
+            plan => plan,
+        };
         Request::Forward {
             app: op.app,
             key: op.key,
-            plan: op.plan,
+            plan,
             command: op.command.clone(),
             timeout_ms: u32::try_from(left).unwrap_or(u32::MAX),
             until: self.view.health.tick_there(op.seat(to), op.deadline),
@@ -303,6 +313,8 @@ fn nobody_left(op: &Op) -> Failure {
     match (op.refusal, op.plan.kind) {
         (Some(refusal), _) => op.refused(refusal),
         (None, Kind::Primary) => Failure::PrimaryDown { partition },
-        (None, Kind::Read | Kind::Write | Kind::Change) => Failure::OwnersDown { partition },
+        (None, Kind::Read | Kind::Write | Kind::Change | Kind::Led | Kind::Clocked) => {
+            Failure::OwnersDown { partition }
+        }
     }
 }

@@ -143,8 +143,8 @@ pub enum Out {
         stamp: Version,
         /// The number of owners to replicate to.
         n: u8,
-        /// Whether the replica must be the partition's primary. If not, any owner may lead.
-        as_primary: bool,
+        /// In which role the replica runs it.
+        leader: replica::Leader,
     },
     /// Give the local replica a proposer's task.
     Task {

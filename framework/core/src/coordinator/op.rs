@@ -85,6 +85,9 @@ pub struct Op {
     pub goes_on_at: Option<Instant>,
     /// Whether fallbacks may acknowledge the write. See `sloppy.rs`.
     pub is_sloppy: bool,
+    /// Whether it was planned as [`Kind::Clocked`](crate::app::Kind::Clocked). It runs as a write whose
+    /// first attempt only asks for versions.
+    pub is_clocked: bool,
     /// The replicas that this attempt of a sloppy write no longer relies on.
     pub late: Replicas,
     pub stage: Stage,

@@ -4,7 +4,7 @@
 //! The other replicas accept a
 //! primary's records only from the current primary. Serial execution is free, since the replica
 //! store handles one message at a time. A write that found a newer version also runs this way, at
-//! any owner.
+//! any owner, and so does every [`Kind::Led`] command.
 //!
 //! A primary command that wrote nothing is **confirmed**: the node sends the records it read to the
 //! other replicas, as the primary, and a write quorum must accept them. This is needed because a
@@ -26,13 +26,14 @@ use bytes::Bytes;
 
 use crate::actor::{Now, Outbox};
 use crate::app::Kind;
-use crate::coordinator::op::{Again, Op, Replicate, Stage, is_about_the_ring};
+use crate::coordinator::op::{Again, Client, Op, Replicate, Stage, is_about_the_ring};
 use crate::coordinator::{Coordinator, Out, Verdict};
 use crate::id::{RequestId, Seat};
 use crate::peer::{Entry, Refusal, Request, Response};
 use crate::quorum::{Replicas, Tally};
 use crate::rare::{Mark, reached};
-use crate::replica::ExecutedAndReplicated;
+use crate::replica::{ExecutedAndReplicated, Leader};
+use crate::view::PeerState;
 
 impl Coordinator {
     pub(super) fn begin_lead(
@@ -44,13 +45,27 @@ impl Coordinator {
     ) {
         let stamp = self.stamp_of(now, op);
         let (app, command) = (op.app, op.command.clone());
-        let as_primary = op.plan.kind == Kind::Primary;
+        let leader = match op.plan.kind {
+            Kind::Primary => Leader::Primary,
+            Kind::Led => Leader::Owner,
+            Kind::Read | Kind::Write | Kind::Change | Kind::Clocked => Leader::Writer,
+        };
         let (partition, n) = (op.partition, op.plan.n);
-        out.push(Out::ExecuteAndReplicate { id, partition, app, command, stamp, n, as_primary });
+        out.push(Out::ExecuteAndReplicate { id, partition, app, command, stamp, n, leader });
         op.turned_away = Replicas::default();
         op.kept = Replicas::default();
         op.is_interrupted = false;
         op.enter(Stage::ExecuteAndReplicate);
+    }
+
+    /// Whether enough replicas are not known to be down.
+    pub(super) fn may_reach_quorum(&self, op: &Op) -> bool {
+        let mut tally = Tally::new(op.quorums);
+        let is_down = |seat| seat != self.seat && self.view.health.state(seat) == PeerState::Down;
+        for index in op.quorums.all().iter().filter(|index| is_down(op.seat(*index))) {
+            tally.fail(index);
+        }
+        !tally.is_out_of_reach()
     }
 
     pub(super) fn led(
@@ -68,7 +83,7 @@ impl Coordinator {
             Err(refusal) => return self.lead_refused(now, op, refusal, out),
         };
         self.clock.observe(led.latest);
-        let ExecutedAndReplicated { reply, mut records, read, .. } = led;
+        let ExecutedAndReplicated { reply, mut records, read, retired, .. } = led;
         let has_written = !records.is_empty();
         if self.is_outdated(&op) {
             op.is_maybe_written |= has_written;
@@ -92,6 +107,9 @@ impl Coordinator {
         if has_written || is_confirmed {
             self.replicate(&op, id, &records, Some(self.seat), out);
         }
+        if !retired.is_empty() {
+            self.retire(now, id, &op, retired, out);
+        }
         if tally.is_met() && has_written {
             self.unconfirmed.written(
                 now,
@@ -113,7 +131,7 @@ impl Coordinator {
     }
 
     fn lead_refused(&mut self, now: Now, mut op: Box<Op>, refusal: Refusal, out: &mut Outbox<Out>) {
-        match (op.plan.kind, refusal) {
+        match (if op.is_clocked { Kind::Clocked } else { op.plan.kind }, refusal) {
             (Kind::Write, refusal)
                 if matches!(refusal, Refusal::Recovering | Refusal::OutOfMemory)
                     || is_about_the_ring(refusal) =>
@@ -132,7 +150,18 @@ impl Coordinator {
                 let failure = op.refused(refusal);
                 self.park(now, op, Again::Start, failure, out);
             }
-            (Kind::Primary | Kind::Read | Kind::Change, _) => {
+            (Kind::Led | Kind::Clocked, refusal)
+                if matches!(refusal, Refusal::Recovering | Refusal::Overloaded)
+                    || is_about_the_ring(refusal) =>
+            {
+                op.refusal = Some(refusal);
+                let Client::Peer(to, id) = op.client else {
+                    return self.begin_forward(now, op, out);
+                };
+                self.clients.remove(&op.client);
+                out.push(Out::Respond { to, id, response: Response::Refused(refusal) });
+            }
+            (Kind::Primary | Kind::Read | Kind::Change | Kind::Led | Kind::Clocked, _) => {
                 self.end(&op, Err(op.refused(refusal)), out);
             }
         }

@@ -204,7 +204,7 @@ impl Coordinator {
         if let Err(failure) = self.lay_out_anew(&mut op) {
             return self.end(&op, Err(failure), out);
         }
-        if !self.is_sealed(&op) || self.has_become_change(&op) {
+        if !self.is_sealed(&op) || self.has_become_change(&op) || op.is_clocked {
             return self.retry(now, op, Again::Start, out);
         }
         let id = self.next_id();

@@ -43,6 +43,9 @@ impl Coordinator {
             return self.link_lost(now, from, out);
         }
         self.contacts.hear(now, from);
+        if let Response::Applied = response {
+            self.successor_applied(now, id, from, out);
+        }
         let is_awaited = self.proposers.awaits(id);
         if is_awaited || matches!(response, Response::Voted(_)) {
             if !is_awaited {

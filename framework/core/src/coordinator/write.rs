@@ -10,7 +10,9 @@
 //! ordered after it. A replica that keeps a newer version therefore counts, and no third stamp is
 //! needed, however many clients write at once. These are the two phases of Lynch and Shvartsman,
 //! *Robust Emulation of Shared Memory Using Dynamic Quorum-Acknowledged Broadcasts* (1997). The
-//! first phase is skipped as long as no replica objects.
+//! first phase is skipped as long as no replica objects. So a reader may see the first attempt, and the
+//! write may take effect twice. A **clocked** write never skips it: its first attempt is a probe, to which
+//! every replica objects.
 //!
 //! A write that replicas reject because of the ring is resent with the same stamp. To replicas that
 //! already have it, this is just a duplicate message. By then the replicas may have changed, and
@@ -22,6 +24,7 @@ use crate::actor::{Now, Outbox};
 use crate::coordinator::op::{Again, Op, ReplicaAnswer, Stage, Write};
 use crate::coordinator::{Coordinator, Out, Verdict};
 use crate::failure::Failure;
+use crate::hlc::Stamp;
 use crate::id::{RequestId, Seat};
 use crate::peer::{Execute, Refusal, Request, Response};
 use crate::quorum::{Need, Replicas, Tally, WriteState};
@@ -39,7 +42,9 @@ impl Coordinator {
         stamp: Option<Version>,
         out: &mut Outbox<Out>,
     ) {
-        let stamp = stamp.unwrap_or_else(|| self.stamp_of(now, &op));
+        let probe = (op.is_clocked && !crate::planted!("clocks-are-not-asked"))
+            .then_some(Version { epoch: op.layout_epoch, stamp: Stamp::PROBE, node: self.node });
+        let stamp = stamp.or(probe).unwrap_or_else(|| self.stamp_of(now, &op));
         if op.quorums.are_two() {
             reached(Mark::JointWrite);
         }

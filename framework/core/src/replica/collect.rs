@@ -63,7 +63,7 @@ pub(super) struct Collector {
     is_in_doubt: bool,
     /// The grace period; `None` if this replica starts no collection.
     grace: Option<Duration>,
-    /// Covers every tombstone that the table has held.
+    /// Covers every tombstone that the table has held, and what handlers have asked about.
     wanted: Watermark,
     /// The next fence, and the end of its grace period.
     next_fence: Option<(Watermark, Instant)>,
@@ -81,8 +81,13 @@ impl Collector {
     /// Notes a record that is put into the table.
     pub fn see(&mut self, record: RecordRef<'_>) {
         if record.value.is_none() {
-            self.wanted = self.wanted.join(Watermark::past(record.freshness));
+            self.want(Watermark::past(record.freshness));
         }
+    }
+
+    /// Has the watermarks raised to `mark`, if this replica starts collections.
+    pub fn want(&mut self, mark: Watermark) {
+        self.wanted = self.wanted.join(mark);
     }
 
     /// Whether the table still has tombstones that other owners have removed.

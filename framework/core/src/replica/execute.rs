@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use crate::actor::{Now, Outbox};
 use crate::app::{AppPanic, Effects, Grant, Records, seen};
+use crate::hlc::Stamp;
 use crate::id::AppId;
 use crate::panic::text_of;
 use crate::peer::{Entry, Execute, Refusal, Response};
@@ -13,7 +14,7 @@ use crate::rare::{Mark, reached};
 use crate::record::Version;
 use crate::replica::page::Page;
 use crate::replica::{
-    CacheMiss, ExecutedAndReplicated, NotDone, Out, ReplicaStore, Room, Watermark,
+    CacheMiss, ExecutedAndReplicated, Leader, NotDone, Out, ReplicaStore, Room, Watermark,
 };
 
 /// A command to run, and its terms.
@@ -56,7 +57,8 @@ impl ReplicaStore {
             Some(stamp) if !self.effects.has_looked.get() => self.place.counts_for(stamp.epoch),
             Some(_) | None => self.place.counts(),
         };
-        if let Some(by) = self.effects.superseded {
+        let probe = execute.stamp.filter(|it| it.stamp == Stamp::PROBE);
+        if let Some(by) = self.effects.superseded.max(probe) {
             reached(Mark::Superseded);
             return Ok(self.answer_if(counts, Response::Superseded { by }));
         }
@@ -81,18 +83,17 @@ impl ReplicaStore {
         app: AppId,
         command: &Bytes,
         stamp: Version,
-        as_primary: bool,
+        leader: Leader,
         out: &mut Outbox<Out>,
     ) -> Result<ExecutedAndReplicated, NotDone> {
         let past_fence =
             Version { stamp: stamp.stamp.max(self.collector.marks.fence.stamp), ..stamp };
-        let grant = if as_primary {
-            Grant::ExecuteAndReplicate(past_fence)
-        } else {
-            Grant::WriteBehind(stamp)
+        let grant = match leader {
+            Leader::Primary | Leader::Owner => Grant::ExecuteAndReplicate(past_fence),
+            Leader::Writer => Grant::WriteBehind(stamp),
         };
-        let reply =
-            self.run(now, Run { app, command, grant, wants_seen: as_primary, pending: &[] }, out)?;
+        let wants_seen = leader == Leader::Primary;
+        let reply = self.run(now, Run { app, command, grant, wants_seen, pending: &[] }, out)?;
         // The write is below the fence. The coordinator learns that when it sends it to all owners.
         if self.effects.superseded.is_some() {
             return Err(Refusal::NotReady.into());
@@ -104,7 +105,8 @@ impl ReplicaStore {
         let read = Page::of(self.table.as_ref(), read).into_records();
         let read = read.map_err(|miss| self.abandon(app, miss))?;
         self.merge(&records, Watermark::NONE)?;
-        Ok(ExecutedAndReplicated { reply, records, read, latest: self.effects.latest })
+        let retired = std::mem::take(&mut self.effects.retired);
+        Ok(ExecutedAndReplicated { reply, records, read, retired, latest: self.effects.latest })
     }
 
     pub(super) fn run(
@@ -127,6 +129,7 @@ impl ReplicaStore {
             notes_scans: false,
             wall: now.wall,
             epoch,
+            ring_epoch: self.place.ring_epoch(),
             marks,
             pending,
         };
@@ -134,6 +137,7 @@ impl ReplicaStore {
         if let Some(miss) = self.effects.miss.get_mut().take() {
             return Err(self.abandon(app, miss));
         }
+        self.collector.want(self.effects.wanted);
         let reply = match outcome {
             Ok(reply) => reply.map_err(|_| Refusal::BadCommand)?,
             Err(panic) => {

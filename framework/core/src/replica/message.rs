@@ -50,9 +50,8 @@ pub enum In {
         stamp: Version,
         /// The number of owners to replicate to.
         n: u8,
-        /// Whether only the primary may run it, once it holds the writes that its predecessors
-        /// acknowledged. If not, any owner may.
-        as_primary: bool,
+        /// In which role the replica runs it.
+        leader: Leader,
     },
     /// The local proposer has a task for this replica.
     Task {
@@ -250,6 +249,17 @@ pub enum Out {
     Orphaned(bool),
 }
 
+/// The role in which a replica leads a command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Leader {
+    /// The primary, once it holds the writes that its predecessors acknowledged.
+    Primary,
+    /// Any owner. The writes replace what it holds.
+    Owner,
+    /// Any owner, for the second attempt of a plain write. A newer record stays.
+    Writer,
+}
+
 /// The result of a command at the replica that led it.
 #[derive(Debug)]
 pub struct ExecutedAndReplicated {
@@ -260,6 +270,8 @@ pub struct ExecutedAndReplicated {
     /// The records read but not written, for a primary command. The reply may expose them, and the
     /// other replicas may lack them.
     pub read: Vec<Entry>,
+    /// The tombstones to write once all replicas have the records.
+    pub retired: Vec<Entry>,
     /// The latest stamp among the records. A write with an earlier stamp would need restamping.
     pub latest: Stamp,
 }

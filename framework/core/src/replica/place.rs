@@ -208,6 +208,11 @@ impl ReplicaPlace {
         self.ring.as_ref().map_or(Epoch::NONE, |ring| ring.layout_epoch(self.partition))
     }
 
+    /// The epoch of its ring.
+    pub fn ring_epoch(&self) -> Epoch {
+        self.ring.as_ref().map_or(Epoch::NONE, |ring| ring.epoch())
+    }
+
     /// Whether this replica counts towards quorums. An outsider is not asked.
     pub fn counts(&self) -> bool {
         match self.role {

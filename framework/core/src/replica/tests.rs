@@ -117,7 +117,8 @@ impl World {
     fn lead(&mut self, note: &Note, stamp: u64) -> Result<ExecutedAndReplicated, Refusal> {
         let (app, command) = (AppId::of(sample::APP), encode(note));
         let stamp = version(stamp);
-        let input = In::ExecuteAndReplicate { id: ID, app, command, stamp, n: 3, as_primary: true };
+        let input =
+            In::ExecuteAndReplicate { id: ID, app, command, stamp, n: 3, leader: Leader::Primary };
         match self.tell(input).pop() {
             Some(Out::ExecutedAndReplicated { outcome, .. }) => outcome,
             other => panic!("{other:?} is no outcome"),

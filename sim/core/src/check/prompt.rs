@@ -152,6 +152,8 @@ fn has_quorum(world: &World, ended: &EndedCommand<'_>) -> bool {
     // Only the first owner knows whether a superseded write had been applied.
     let is_with_one = plan.kind == Kind::Write
         && (world.was_superseded(*node, *invoked) || world.handed_on_untimed(*node, *invoked));
+    // A write that takes effect only once goes to one owner.
+    let is_with_one = is_with_one || matches!(plan.kind, Kind::Led | Kind::Clocked);
     if has_changes(world) {
         let is_near =
             |it: &&NodeIndex| world.was_there(**it, since) && world.were_linked(*node, **it, since);
@@ -167,7 +169,7 @@ fn has_quorum(world: &World, ended: &EndedCommand<'_>) -> bool {
     // A primary requests a lost page again after this timeout.
     let asks_again_after = match plan.kind {
         Kind::Primary => world.cluster().transfers.timeout,
-        Kind::Read | Kind::Write | Kind::Change => Duration::ZERO,
+        Kind::Read | Kind::Write | Kind::Change | Kind::Led | Kind::Clocked => Duration::ZERO,
     };
     let linked_since = invoked.before(KNOWN_AFTER.max(asks_again_after));
     // The node that sends the requests to the others.

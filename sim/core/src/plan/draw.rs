@@ -32,7 +32,8 @@ pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S>
     let mut agreed = apps.agreed_namespaces();
     agreed.retain(|_| subject.former_apps(&settings).is_none());
     // Earlier releases have no exchange and no changes.
-    let needs_newest = apps.need_exchange() || !agreed.is_empty();
+    let needs_newest =
+        apps.need_exchange() || !agreed.is_empty() || subject.needs_newest_wire(&settings);
     let is_ruled_out =
         |kind| subject.rules_out(&settings, kind) || kind == Kind::Upgrade && needs_newest;
     let mut last = Stream::new(seed, "lasting", &[]);

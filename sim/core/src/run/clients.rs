@@ -72,6 +72,15 @@ impl<S: Subject> FinishedCall<'_, S> {
         );
         self.plan.writes() && is_timed_out
     }
+
+    /// Whether it is a led write that began before `time`, and whose owner took too many others for down.
+    pub(super) fn is_led_write_refused_before(&self, time: Time) -> bool {
+        let is_refused = matches!(
+            self.entry.outcome,
+            Outcome::Failed { failure: Some(Failure::QuorumNotMet { .. }), .. }
+        );
+        self.plan.kind == app::Kind::Led && is_refused && self.entry.invoked.at < time
+    }
 }
 
 /// One client.

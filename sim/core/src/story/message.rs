@@ -349,6 +349,8 @@ pub fn plan_of(plan: &Plan) -> String {
         Kind::Write => "written at",
         Kind::Primary => "led, at",
         Kind::Change => "agreed by",
+        Kind::Led => "led by an owner, at",
+        Kind::Clocked => "clocked and written at",
     };
     format!("{kind} {} of {}", plan.need.of(plan.n), plan.n)
 }

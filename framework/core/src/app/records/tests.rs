@@ -40,6 +40,7 @@ impl World {
             notes_scans: false,
             wall: Wall(1_000),
             epoch: Epoch(1),
+            ring_epoch: Epoch(1),
             pending: &[],
         }
     }

@@ -14,7 +14,13 @@ impl World {
         let (id, _) = self.led.expect("was asked to");
         let latest = records.iter().map(|entry| entry.record.freshness.version.stamp).max();
         let latest = latest.unwrap_or_default();
-        let led = ExecutedAndReplicated { reply: encode(&Some(1_u64)), records, read, latest };
+        let led = ExecutedAndReplicated {
+            retired: Vec::new(),
+            reply: encode(&Some(1_u64)),
+            records,
+            read,
+            latest,
+        };
         self.tell(In::ExecutedAndReplicated { id, outcome: Ok(led) });
     }
 }

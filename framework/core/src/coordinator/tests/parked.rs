@@ -323,6 +323,7 @@ fn written_in_vain(client: impl FnOnce(&mut World)) -> World {
     world.begin_without(1);
     world.finish_move();
     let led = ExecutedAndReplicated {
+        retired: Vec::new(),
         reply: encode(&None::<u64>),
         records: vec![],
         read: vec![],

@@ -230,7 +230,7 @@ fn a_new_primary_asks_for_what_its_predecessor_had_once_and_leads_when_it_is_the
             command,
             stamp,
             n: 3,
-            as_primary: true,
+            leader: Leader::Primary,
         });
         assert!(matches!(
             said.last(),
@@ -318,7 +318,7 @@ fn any_owner_that_counts_runs_a_write_that_is_no_command_of_the_owner() {
             command,
             stamp,
             n: 3,
-            as_primary: false,
+            leader: Leader::Writer,
         });
         said.into_iter().find_map(|out| match out {
             Out::ExecutedAndReplicated { outcome, .. } => Some(outcome.map(|led| led.records)),

@@ -12,7 +12,7 @@ use crate::actor::{Now, Outbox};
 use crate::id::{Epoch, PartitionId};
 use crate::peer::{Refusal, Request, Response};
 use crate::rare::{Mark, reached};
-use crate::replica::{self, CacheMiss, Origin, TransferRequest};
+use crate::replica::{self, CacheMiss, Leader, Origin, TransferRequest};
 use crate::storage::{Load, Loaded};
 use crate::wiring::ShardOut;
 use crate::wiring::shard::Shard;
@@ -47,7 +47,8 @@ impl Shard {
         out: &mut Outbox<ShardOut>,
     ) {
         // The other owners can execute such a write, so it need not wait for this disk.
-        let is_write = matches!(input, replica::In::ExecuteAndReplicate { as_primary: false, .. });
+        let is_write =
+            matches!(input, replica::In::ExecuteAndReplicate { leader: Leader::Writer, .. });
         if is_write || self.loads.waiting.len() >= WAITING_MAX {
             return self.refuse(partition, &input, Refusal::Overloaded, out);
         }
@@ -132,9 +133,10 @@ impl Shard {
             replica::In::Request { from, id, .. } => {
                 replica::Out::Answer { to: from, id, response: Response::Refused(refusal) }
             }
-            replica::In::ExecuteAndReplicate { id, as_primary, .. } => {
+            replica::In::ExecuteAndReplicate { id, leader, .. } => {
                 // Upon this refusal the coordinator sends a write to all owners.
-                let outcome = Err(if as_primary { refusal } else { Refusal::NotReady });
+                let outcome =
+                    Err(if leader == Leader::Writer { Refusal::NotReady } else { refusal });
                 replica::Out::ExecutedAndReplicated { id, outcome }
             }
             replica::In::Task { id, .. } => replica::Out::TaskDone { id, result: Err(refusal) },

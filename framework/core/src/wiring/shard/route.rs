@@ -123,10 +123,10 @@ impl Shard {
                     command,
                     stamp,
                     n,
-                    as_primary,
+                    leader,
                 } => {
                     let input =
-                        replica::In::ExecuteAndReplicate { id, app, command, stamp, n, as_primary };
+                        replica::In::ExecuteAndReplicate { id, app, command, stamp, n, leader };
                     self.steps.push_back(Step::Replica(partition, input));
                 }
                 coordinator::Out::Task { id, partition, n, task } => {
