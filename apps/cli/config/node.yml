@@ -323,7 +323,13 @@ namespaces:
     # agreed: the owners agree on every write, so all commands on a key are linearizable. quorum: plain
     # writes go to all owners at once, and the last one wins. null means agreed, unless r, w or sloppy is
     # set. It is read only when the cluster is founded; `peer-ring namespace set` changes it later.
+    # The other choices are read at each start, and must be the same on all nodes. quorum-clock: a write
+    # first asks a majority for its versions. causal: sessions see causes before effects, even at one
+    # owner. siblings: concurrent writes are all kept.
     consistency: null
+    # How siblings become one value when they are read: set (JSON arrays), map (JSON objects) or
+    # counter. null leaves that to the client.
+    merge: null
     # Whether other nodes acknowledge a write or a delete when fewer than w owners answer. They keep it
     # as a hint until the owners have it. Reads may miss it until then.
     sloppy: false

@@ -26,7 +26,7 @@ enum NamespaceCommand {
     /// Changes the consistency of a namespace in the whole cluster, while it serves.
     #[command(after_help = "\
 In an agreed namespace all commands on a key are linearizable. In a quorum namespace plain writes are
-cheaper, and the last one wins.
+cheaper, and the last one wins. The nodes' configuration chooses quorum-clock, causal and siblings.
 
 Before a namespace becomes agreed, every member must be up and speak wire version 4. While one is
 agreed, no node of an older release can join. So set all to quorum before a rollback.")]
@@ -79,9 +79,13 @@ fn table(list: &NamespaceList) -> TextTable<7> {
         ("TTL", right),
         ("ALSO", left),
     ]);
-    for NamespaceReport { name, consistency, n, r, w, ttl_ms, sloppy, cache } in &list.namespaces {
+    for NamespaceReport { name, consistency, n, r, w, ttl_ms, sloppy, cache, merge } in
+        &list.namespaces
+    {
         let ttl = ttl_ms.map_or("-".to_owned(), |ms| format!("{ms}ms"));
-        let also = [sloppy.then_some("sloppy"), cache.then_some("cache")].into_iter().flatten();
+        let also =
+            [sloppy.then_some("sloppy"), cache.then_some("cache"), merge.map(|it| it.as_str())];
+        let also = also.into_iter().flatten();
         let ([n, r, w], also) = ([n, r, w].map(u8::to_string), Vec::from_iter(also).join(", "));
         table.row([name.clone(), consistency.as_str().to_owned(), n, r, w, ttl, also]);
     }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use peer_ring_core::actor::Wall;
-use peer_ring_core::app::{Answers, App, Kind, Plan, Records};
+use peer_ring_core::app::{Answers, App, Kind, Plan, Records, Siblings};
 use peer_ring_core::key::Key;
 use peer_ring_core::quorum::Need;
 use peer_ring_core::record::Version;
@@ -19,9 +19,11 @@ use smallvec::SmallVec;
 
 use crate::change::{Change, Changed};
 use crate::keyspace::Keyspace;
-use crate::namespace::{self, Namespace, Namespaces};
+use crate::level::Level;
+use crate::namespace::{self, Consistency, Namespace, Namespaces};
 use crate::redis::{Program, Value};
-use crate::{long_key, page};
+use crate::rejection::Rejection;
+use crate::{causal, long_key, page, siblings};
 
 /// The maximum number of keys that one [`Action::Clear`] deletes.
 pub(crate) const CLEAR_KEYS_MAX: usize = 1_000;
@@ -121,6 +123,15 @@ pub enum Action {
     },
     /// Runs Redis commands as one change.
     Redis(Box<Program>),
+    /// Runs a command of a causal session. It has a quorum of its own.
+    Causal(Box<causal::Call>),
+    /// Reads or replaces siblings.
+    Siblings {
+        /// Their key.
+        key: Bytes,
+        /// What is done.
+        step: Box<siblings::Step>,
+    },
 }
 
 impl Action {
@@ -131,6 +142,11 @@ impl Action {
             Self::Put { value, .. } | Self::Touch { value, .. } => value.len(),
             Self::Change { change, .. } => change.value_bytes(),
             Self::Redis(program) => program.value_bytes(),
+            Self::Causal(call) => call.step.value_bytes(),
+            Self::Siblings { step, .. } => match &**step {
+                siblings::Step::Replace { value: Some(value), .. } => value.len(),
+                _ => 0,
+            },
             Self::Get { .. }
             | Self::ClearAll { .. }
             | Self::Delete { .. }
@@ -166,6 +182,14 @@ pub enum Reply {
     Changed(Box<Changed>),
     /// To [`Action::Redis`]: the reply to each command; `None` if a watched key has changed.
     Redis(Option<Vec<Value>>),
+    /// To [`Action::Causal`].
+    Causal(Box<causal::Answer>),
+    /// To [`Action::Siblings`].
+    Siblings(Box<siblings::Answer>),
+    /// One replica's part of a read of siblings. No client gets it.
+    Unmerged(Box<Siblings>),
+    /// To an action that the namespace's consistency does not allow.
+    Rejected(Rejection),
 }
 
 /// A value that was found.
@@ -206,6 +230,8 @@ impl Action {
             | Self::ClearAll { .. }
             | Self::Change { .. }
             | Self::Redis(_) => true,
+            Self::Causal(call) => call.step != causal::Step::Get,
+            Self::Siblings { step, .. } => **step != siblings::Step::Get,
         }
     }
 }
@@ -220,7 +246,9 @@ impl App for Kv {
             Action::Get { key }
             | Action::Put { key, .. }
             | Action::Delete { key }
-            | Action::Touch { key, .. } => Key::new(key),
+            | Action::Touch { key, .. }
+            | Action::Siblings { key, .. } => Key::new(key),
+            Action::Causal(call) => Key::new(&call.key),
             Action::Keys { at, .. }
             | Action::Count { at }
             | Action::Clear { at }
@@ -241,6 +269,9 @@ impl App for Kv {
     fn check_agreed(&self, name: &str) -> Result<(), String> {
         match self.namespaces.find(name).filter(|it| it.configured_name() == name) {
             None => Err(format!("there is no namespace {name:?}")),
+            Some(it) if self.namespaces.level(&it).is_some() => {
+                Err(format!("the namespace {name:?} is configured as causal, or with siblings"))
+            }
             Some(it) if self.namespaces.is_weak(&it) => Err(format!(
                 "the namespace {name:?} is sloppy, or has an r or a w below a majority"
             )),
@@ -255,16 +286,30 @@ impl App for Kv {
         let (kind, q) = if writes { (Kind::Write, settings.w) } else { (Kind::Read, settings.r) };
         let need = command.quorum.q.or(q).map_or(Need::Majority, Need::Exactly);
         let plan = Plan::new(kind, n, need);
-        match command.action {
+        match &command.action {
             Action::Keys { .. }
             | Action::Count { .. }
             | Action::Clear { .. }
             | Action::ClearAll { .. } => plan.reconciled_by_app(),
             Action::Change { .. } | Action::Redis(_) => Plan::new(Kind::Change, n, need),
-            Action::Get { .. }
-            | Action::Put { .. }
-            | Action::Delete { .. }
-            | Action::Touch { .. } => plan,
+            Action::Causal(call) => call.plan(n),
+            Action::Siblings { .. } if writes => Plan::new(Kind::Led, n, need),
+            Action::Put { .. } | Action::Delete { .. } => {
+                match self.namespaces.chosen(&command.namespace) {
+                    None | Some(Consistency::Agreed | Consistency::Quorum) => plan,
+                    Some(Consistency::QuorumClock) => Plan::new(Kind::Clocked, n, need),
+                    Some(Consistency::Causal | Consistency::Siblings) => {
+                        Plan::new(Kind::Led, n, need)
+                    }
+                }
+            }
+            Action::Get { .. } | Action::Siblings { .. } => {
+                match self.namespaces.level(&command.namespace) {
+                    Some(Level::Siblings(_)) => plan.reconciled_by_app(),
+                    Some(Level::Causal) | None => plan,
+                }
+            }
+            Action::Touch { .. } => plan,
         }
     }
 
@@ -288,7 +333,15 @@ impl App for Kv {
 
     fn handle(&mut self, records: &mut Records<'_>, command: Command) -> Reply {
         let namespace = &command.namespace;
+        if let Some(level) = self.namespaces.level(namespace) {
+            let n = self.namespaces.settings(namespace).n.get();
+            return level
+                .run(records, (namespace, n), command.action)
+                .unwrap_or_else(Reply::Rejected);
+        }
         match command.action {
+            Action::Causal(_) => Reply::Rejected(Rejection::NotCausal),
+            Action::Siblings { .. } => Reply::Rejected(Rejection::NoSiblings),
             Action::Get { key } => get(records, &record_key(namespace, &key)),
             Action::Put { key, value, expires } => {
                 let expires = expires.map(|at| Wall(at.0));
@@ -323,6 +376,15 @@ impl App for Kv {
     }
 
     fn reconcile(&self, command: &Command, answers: Answers<Reply>) -> Reply {
+        if let Some(Level::Siblings(merge)) = self.namespaces.level(&command.namespace)
+            && matches!(answers.freshest, Reply::Unmerged(_))
+        {
+            return match (siblings::reconcile(answers, merge), &command.action) {
+                (Ok(mut answer), Action::Get { .. }) => Reply::Value(answer.values.pop()),
+                (Ok(answer), _) => Reply::Siblings(answer.into()),
+                (Err(other), _) => other,
+            };
+        }
         let limit = match command.action {
             Action::Keys { limit, .. } => limit,
             _ => 0,
@@ -378,7 +440,10 @@ fn namespace_names(records: &Records<'_>, from: u64, limit: u32) -> page::Page {
     lowest.into_page()
 }
 
-fn clear(records: &mut Records<'_>, namespaces: impl IntoIterator<Item = Namespace>) -> u64 {
+pub(crate) fn clear(
+    records: &mut Records<'_>,
+    namespaces: impl IntoIterator<Item = Namespace>,
+) -> u64 {
     let mut found = Vec::new();
     for namespace in namespaces {
         // A scan in slot order does not have to revisit keys that are already deleted.

@@ -13,21 +13,28 @@
 //! # }
 //! ```
 
+mod session;
+mod siblings;
+
 use std::num::NonZeroU8;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use peer_ring::Handle;
+use peer_ring_core::actor::Wall;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::id::NamespaceId;
 use peer_ring_core::key::Partitions;
 use peer_ring_core::record::Version;
 use thiserror::Error;
 
+pub use session::Session;
+
 use crate::app::{Action, Command, Expiry, Found, Kv, Quorum, Reply};
 use crate::change::{Change, Changed, Condition, Edit, Shown, Unmet};
 use crate::cursor::Cursor;
+use crate::level::Level;
 use crate::listing::{Listed, Listing};
 use crate::long_key;
 use crate::namespace::{Namespace, Settings};
@@ -89,8 +96,8 @@ impl KvClient {
         }
     }
 
-    /// Overrides the namespace's replica count: records are stored on `n` nodes. An agreed namespace
-    /// keeps its own.
+    /// Overrides the namespace's replica count: records are stored on `n` nodes. A namespace that is
+    /// agreed or causal, or has siblings, keeps its own.
     #[must_use]
     pub fn replicas(self, n: Option<NonZeroU8>) -> Self {
         Self { quorum: Quorum { n, ..self.quorum }, ..self }
@@ -113,6 +120,28 @@ impl KvClient {
     #[must_use]
     pub fn settings(&self) -> &Settings {
         self.handle.app().namespaces().settings(&self.namespace)
+    }
+
+    /// Its namespace.
+    #[must_use]
+    pub fn current_namespace(&self) -> &Namespace {
+        &self.namespace
+    }
+
+    /// Switches the client to a database of a namespace that is known to exist.
+    pub(crate) fn in_database(self, namespace: Namespace) -> Self {
+        Self { namespace, ..self }
+    }
+
+    /// The level of its namespace, if that is causal or has siblings. Changes fail there with
+    /// [`Failure::BadCommand`], and [`KvClient::get`] finds the latest sibling.
+    #[must_use]
+    pub fn level(&self) -> Option<Level> {
+        self.handle.app().namespaces().level(&self.namespace)
+    }
+
+    pub(crate) fn wall(&self) -> Wall {
+        self.handle.wall()
     }
 
     /// The maximum number of replicas per record in the current ring; `None` while there is no
@@ -365,7 +394,10 @@ impl KvClient {
             let namespace = NamespaceId::of(self.namespace.configured_name());
             self.handle.view().ring.as_ref().is_some_and(|ring| ring.is_agreed(namespace))
         };
-        let quorum = Quorum { n: self.quorum.n.filter(|_| !is_agreed()), ..self.quorum };
+        let quorum = Quorum {
+            n: self.quorum.n.filter(|_| !is_agreed() && self.level().is_none()),
+            ..self.quorum
+        };
         Command { namespace: self.namespace.clone(), quorum, action }
     }
 

@@ -32,6 +32,7 @@ mod backup;
 mod change;
 mod conditions;
 mod guard;
+mod levels;
 mod problem;
 mod query;
 mod routes;

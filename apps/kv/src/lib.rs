@@ -7,21 +7,26 @@
 #![deny(missing_docs)]
 
 pub mod app;
+pub mod causal;
 pub mod change;
 #[cfg_attr(not(feature = "server"), allow(dead_code, reason = "only the fronts count commands"))]
 mod class;
 pub mod cursor;
 mod keyspace;
+pub mod level;
 pub mod listing;
 #[cfg_attr(not(feature = "server"), allow(dead_code, reason = "only the fronts take keys apart"))]
 pub mod long_key;
 pub mod namespace;
+mod opaque;
 pub mod page;
 #[cfg_attr(
     not(feature = "server"),
     allow(dead_code, unused_imports, reason = "only a front parses")
 )]
 pub mod redis;
+pub mod rejection;
+pub mod siblings;
 pub mod ttl;
 
 #[cfg(feature = "server")]
@@ -39,4 +44,5 @@ pub mod time;
 
 pub use app::{Action, Command, Expiry, Found, Kv, Quorum, Reply, split_record_key};
 pub use namespace::{Consistency, Namespace, Namespaces};
+pub use rejection::{Rejection, Unserved};
 pub use ttl::Ttl;

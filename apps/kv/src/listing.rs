@@ -92,7 +92,14 @@ impl Listing {
                     self.keys.push(key);
                 }
             }
-            Reply::Done { .. } | Reply::Count(_) | Reply::Changed(_) | Reply::Redis(_) => {
+            Reply::Done { .. }
+            | Reply::Count(_)
+            | Reply::Changed(_)
+            | Reply::Redis(_)
+            | Reply::Causal(_)
+            | Reply::Siblings(_)
+            | Reply::Unmerged(_)
+            | Reply::Rejected(_) => {
                 return None;
             }
         }

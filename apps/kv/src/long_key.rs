@@ -44,6 +44,8 @@ pub(crate) fn is_long(action: &Action) -> bool {
         | Action::Touch { key, .. } => key.len() > PLAIN_BYTES_MAX,
         // A change converts its keys where it runs.
         Action::Change { .. } | Action::Redis(_) => false,
+        // These take no long keys.
+        Action::Causal(_) | Action::Siblings { .. } => false,
         Action::Keys { .. }
         | Action::Count { .. }
         | Action::Clear { .. }
@@ -69,6 +71,8 @@ pub(crate) fn kept(action: Action) -> Action {
         | Action::Clear { .. }
         | Action::ClearAll { .. }
         | Action::Change { .. }
+        | Action::Causal(_)
+        | Action::Siblings { .. }
         | Action::Redis(_) => action,
     }
 }
@@ -88,6 +92,10 @@ pub(crate) fn opened(reply: Reply) -> Result<Reply, Failure> {
         | Reply::Keys(_)
         | Reply::Count(_)
         | Reply::Changed(_)
+        | Reply::Causal(_)
+        | Reply::Siblings(_)
+        | Reply::Unmerged(_)
+        | Reply::Rejected(_)
         | Reply::Redis(_) => Ok(reply),
     }
 }

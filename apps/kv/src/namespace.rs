@@ -9,6 +9,9 @@ use peer_ring_core::id::{BadName, NAME_BYTES_MAX, NamespaceId, check_name};
 use peer_ring_core::ring::Ring;
 use serde::{Deserialize, Serialize};
 
+use crate::level::Level;
+use crate::siblings::Merge;
+
 /// The namespace that always exists. It is used when a client names none.
 pub const DEFAULT: &str = "default";
 
@@ -26,6 +29,14 @@ pub enum Consistency {
     Agreed,
     /// Writes go to all owners at once, and the last one wins.
     Quorum,
+    /// As [`Consistency::Quorum`], and a write first asks a quorum for its versions. So it takes effect
+    /// once, and plain reads and writes are linearizable.
+    #[serde(rename = "quorum-clock")]
+    QuorumClock,
+    /// [Sessions](crate::causal) see causes before their effects, even at a single owner.
+    Causal,
+    /// Concurrent writes are [all kept](crate::siblings).
+    Siblings,
 }
 
 impl Consistency {
@@ -35,6 +46,9 @@ impl Consistency {
         match self {
             Self::Agreed => "agreed",
             Self::Quorum => "quorum",
+            Self::QuorumClock => "quorum-clock",
+            Self::Causal => "causal",
+            Self::Siblings => "siblings",
         }
     }
 }
@@ -58,6 +72,8 @@ pub struct NamespaceReport {
     pub ttl_ms: Option<u64>,
     pub sloppy: bool,
     pub cache: bool,
+    #[serde(default)]
+    pub merge: Option<Merge>,
 }
 
 /// The name of a namespace, or of one of its databases.
@@ -175,6 +191,7 @@ pub struct Namespaces {
     sloppy: BTreeSet<Namespace>,
     caches: BTreeSet<Namespace>,
     consistencies: BTreeMap<Namespace, Consistency>,
+    merges: BTreeMap<Namespace, Merge>,
 }
 
 impl Namespaces {
@@ -199,14 +216,44 @@ impl Namespaces {
         Self { caches: caches.into_iter().collect(), ..self }
     }
 
-    /// Chooses the consistency that these namespaces have when a cluster is founded. Any other is agreed,
-    /// unless it is sloppy or has an `r` or a `w`.
+    /// Chooses the consistency of these namespaces. Any other is agreed, unless it is sloppy or has an `r`
+    /// or a `w`. Whether a namespace is agreed is only read when a cluster is founded. All nodes must
+    /// make the same choices.
     #[must_use]
     pub fn with_consistencies(
         self,
         chosen: impl IntoIterator<Item = (Namespace, Consistency)>,
     ) -> Self {
         Self { consistencies: chosen.into_iter().collect(), ..self }
+    }
+
+    /// Has the siblings of these namespaces merged when they are read.
+    #[must_use]
+    pub fn with_merges(self, merges: impl IntoIterator<Item = (Namespace, Merge)>) -> Self {
+        Self { merges: merges.into_iter().collect(), ..self }
+    }
+
+    /// The consistency that was chosen for a namespace, if any.
+    #[must_use]
+    #[inline]
+    pub fn chosen(&self, namespace: &Namespace) -> Option<Consistency> {
+        if self.consistencies.is_empty() {
+            return None;
+        }
+        self.consistencies.get(namespace.configured()).copied()
+    }
+
+    /// The level of a namespace, unless its records are plain values.
+    #[must_use]
+    #[inline]
+    pub fn level(&self, namespace: &Namespace) -> Option<Level> {
+        match self.chosen(namespace)? {
+            Consistency::Causal => Some(Level::Causal),
+            Consistency::Siblings => {
+                Some(Level::Siblings(self.merges.get(namespace.configured()).copied()))
+            }
+            Consistency::Agreed | Consistency::Quorum | Consistency::QuorumClock => None,
+        }
     }
 
     /// The names of the namespaces that are agreed when a cluster is founded.
@@ -227,7 +274,11 @@ impl Namespaces {
             let n = n.get().min(ring.replicas());
             let [r, w] = [r, w].map(|quorum| quorum.map_or(n / 2 + 1, NonZeroU8::get));
             let is_agreed = ring.is_agreed(NamespaceId::of(namespace.name()));
-            let consistency = if is_agreed { Consistency::Agreed } else { Consistency::Quorum };
+            let consistency = match self.chosen(&namespace) {
+                _ if is_agreed && self.level(&namespace).is_none() => Consistency::Agreed,
+                None | Some(Consistency::Agreed) => Consistency::Quorum,
+                Some(chosen) => chosen,
+            };
             let (sloppy, cache) =
                 (self.sloppy.contains(&namespace), self.caches.contains(&namespace));
             NamespaceReport {
@@ -239,6 +290,7 @@ impl Namespaces {
                 ttl_ms,
                 sloppy,
                 cache,
+                merge: self.merges.get(&namespace).copied(),
             }
         };
         let others = ring.agreed().iter().map(String::as_str).filter(|it| self.find(it).is_none());

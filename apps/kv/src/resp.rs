@@ -10,7 +10,8 @@
 //! task reads the available bytes, starts every request in them, submits the commands as a batch,
 //! and writes all ready replies with one call. `parse.rs` interprets requests. Requests that need
 //! several commands are in `gather.rs` (many keys), `chain.rs` (a read, then a write), `exec.rs` (a
-//! transaction), `sweep.rs` and `keys.rs` (every partition). Other fronts can reuse the codec, [`request`] and [`reply`].
+//! transaction), `sweep.rs` and `keys.rs` (every partition). `levels.rs` serves namespaces that are causal
+//! or have siblings. Other fronts can reuse the codec, [`request`] and [`reply`].
 //!
 //! **Differences from Redis.** A command returns after a quorum of replicas has responded, or with
 //! an error that reports whether it may have happened. A multi-key command runs as separate
@@ -36,6 +37,7 @@ mod job;
 mod key_order;
 mod keys;
 mod kill;
+mod levels;
 mod node;
 mod pace;
 mod parse;
@@ -68,6 +70,7 @@ use crate::fronts::budget::Budget;
 use crate::fronts::config::{Limits, RedisConfig};
 use crate::fronts::listener::Arrival;
 use crate::fronts::metrics::{Class, Metrics};
+use crate::level::Level;
 use crate::namespace::{Namespace, Namespaces, Settings};
 use crate::redis::command::ALL;
 use clients::Clients;
@@ -82,6 +85,7 @@ pub(crate) struct Front {
     settings: Settings,
     /// Whether the namespace does without a majority.
     is_weak: bool,
+    level: Option<Level>,
     /// Redis's name for what happens to the namespace when memory is short.
     eviction_policy: &'static str,
     limits: Limits,
@@ -126,6 +130,7 @@ impl Front {
         Self {
             settings: *namespaces.settings(&namespace),
             is_weak: namespaces.is_weak(&namespace),
+            level: namespaces.level(&namespace),
             eviction_policy: match namespaces.caches().contains(&namespace) {
                 true => "allkeys-lru",
                 false => "noeviction",

@@ -7,6 +7,8 @@ use std::time::Duration;
 use peer_ring_sim_core::plan::Planned;
 use peer_ring_sim_core::schedule::span::Span;
 
+use crate::levels::LevelCall;
+
 /// One request. A write stores its call number, so a read identifies the write it saw.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Call {
@@ -64,6 +66,13 @@ pub enum Call {
         /// The key.
         key: u32,
     },
+    /// Reads, writes or deletes a key of a namespace that is causal or has siblings.
+    Level {
+        /// The key.
+        key: u32,
+        /// What is done, and how.
+        call: LevelCall,
+    },
     /// Increments a counter.
     Hit {
         /// The counter.
@@ -99,12 +108,19 @@ impl Call {
             | Self::Swap { key, .. }
             | Self::Append { key }
             | Self::List { key }
+            | Self::Level { key, .. }
             | Self::Clear { key } => *key,
             Self::Hit { counter }
             | Self::Look { counter }
             | Self::Survey { counter }
             | Self::AuditCounts { counter } => *counter,
         }
+    }
+
+    /// What it does, if it is a [`Call::Level`].
+    #[must_use]
+    pub fn level(&self) -> Option<LevelCall> {
+        if let Self::Level { call, .. } = self { Some(*call) } else { None }
     }
 
     /// Whether it is about counters.
@@ -123,6 +139,7 @@ impl Call {
             | Self::Swap { .. }
             | Self::Append { .. }
             | Self::List { .. }
+            | Self::Level { .. }
             | Self::Clear { .. } => false,
         }
     }
@@ -141,6 +158,7 @@ impl Call {
             Self::Append { .. } => Self::Append { key },
             Self::List { .. } => Self::List { key },
             Self::Clear { .. } => Self::Clear { key },
+            Self::Level { call, .. } => Self::Level { key, call },
             Self::Hit { .. } => Self::Hit { counter },
             Self::Look { .. } => Self::Look { counter },
             Self::Survey { .. } => Self::Survey { counter },
@@ -174,6 +192,7 @@ impl fmt::Display for Call {
             Self::Append { key } => write!(f, "append key-{key}"),
             Self::List { key } => write!(f, "list key-{key}"),
             Self::Clear { key } => write!(f, "clear key-{key}"),
+            Self::Level { key, call } => call.fmt(*key, f),
             Self::Hit { counter } => write!(f, "hit counter-{counter}"),
             Self::Look { counter } => write!(f, "look counter-{counter}"),
             Self::Survey { counter } => write!(f, "survey counter-{counter}"),

@@ -11,6 +11,9 @@
 //! | [`counted`] | every hit of a counter is counted once, and no count falls |
 //! | [`appended`] | every append stands once, in one place |
 //! | [`replaced`] | no two changes replace the value of one change |
+//! | [`once`] | a clocked write takes effect once |
+//! | [`causal`] | a causal session has its four guarantees, and a majority serves it |
+//! | [`siblings`] | siblings go only when they are replaced, do not come back, and do not pile up |
 //! | [`register`] | every key behaves like one register, where that is promised |
 //!
 //! | the claim | of the nodes |
@@ -18,11 +21,9 @@
 //! | [`durable`] | what is acknowledged or shown is held by as many replicas as had to answer |
 //! | [`kept`] | what was acknowledged stays where every quorum meets it |
 //! | [`hinted`] | a sloppy write has `w` copies, and reaches the owners if one of them lasts |
-//!
-//! A `causal` checker (a write is seen after everything its writer had seen) is pending version
-//! vectors.
 
 pub mod appended;
+pub mod causal;
 pub mod counted;
 pub mod durable;
 pub mod expired;
@@ -31,6 +32,7 @@ pub mod kept;
 pub mod late;
 pub mod lost_write;
 mod newest;
+pub mod once;
 pub mod register;
 pub mod replaced;
 pub mod resurrection;
@@ -38,6 +40,7 @@ pub mod revived;
 #[cfg(test)]
 mod sample;
 pub mod session;
+pub mod siblings;
 #[cfg(test)]
 mod speed;
 
@@ -58,9 +61,15 @@ pub fn history(history: &History, settings: &Settings) -> Result<(), Violation> 
             lost_write::check(history).and_then(|()| expired::check(history))?;
             replaced::check(history)
         }
+        Promise::Clocked => {
+            last_write_wins(history, settings)?;
+            once::check(history).and_then(|()| register::check(history))
+        }
         Promise::Linearizable | Promise::Agreed => {
             last_write_wins(history, settings).and_then(|()| register::check(history))
         }
+        // Their checkers read the calls themselves.
+        Promise::Causal | Promise::Siblings => Ok(()),
         Promise::Sloppy => late::check(history).and_then(|()| expired::check(history)),
         Promise::Cache => last_write_wins(&history.without_misses(), settings),
     }

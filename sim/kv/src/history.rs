@@ -11,6 +11,7 @@ use peer_ring_core::actor::Wall;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::key::Key;
 use peer_ring_core::record::Version;
+use peer_ring_kv::causal::Served;
 use peer_ring_sim_core::story::{self, Names};
 use peer_ring_sim_core::subject::EntryOf;
 use peer_ring_sim_core::subject::journal::{self, Entry};
@@ -18,6 +19,7 @@ use peer_ring_sim_core::world::time::Moment;
 use peer_ring_sim_core::world::{NodeIndex, cluster};
 
 use crate::check::appended;
+use crate::levels::Verb;
 use crate::{self as store, Reply, Store, key_name, number};
 
 /// The operations of a run, in invocation order.
@@ -272,6 +274,16 @@ pub fn of_one_key(entry: &EntryOf<Store>) -> Option<Operation> {
         }
         store::Call::Append { .. } => Call::Put { value: entry.id.into(), expires: None },
         store::Call::Expire { .. } if entry.reply().is_some_and(is_read) => Call::Get,
+        // A token relies on a majority having what such a call has written or found.
+        store::Call::Level { call, .. }
+            if call.has_majority() && entry.reply()?.causal()?.result.is_ok() =>
+        {
+            match call.verb {
+                Verb::Read => Call::Get,
+                Verb::Write => Call::Put { value: entry.id.into(), expires: None },
+                Verb::Remove => Call::Delete,
+            }
+        }
         _ => return None,
     };
     operation(entry, entry.call.key(), call)
@@ -293,6 +305,10 @@ fn operation(entry: &EntryOf<Store>, key: u32, call: Call) -> Option<Operation> 
             let (found, version) = match reply {
                 Said::Value(Some(found)) => (Some(number(&found.value)), found.version),
                 Said::Done { version, .. } if call.writes() => (None, *version),
+                Said::Causal(answer) => {
+                    let Served { found, version, .. } = answer.result.as_ref().ok()?;
+                    (found.as_ref().map(|it| number(&it.value)), *version)
+                }
                 Said::Changed(changed) => {
                     changed.found.as_ref().map_or((None, Version::NONE), |it| {
                         ((call == Call::Get).then(|| number(&it.value)), it.version)
@@ -302,6 +318,9 @@ fn operation(entry: &EntryOf<Store>, key: u32, call: Call) -> Option<Operation> 
                 | Said::Done { .. }
                 | Said::Keys(_)
                 | Said::Count(_)
+                | Said::Siblings(_)
+                | Said::Unmerged(_)
+                | Said::Rejected(_)
                 | Said::Redis(_) => (None, Version::NONE),
             };
             Outcome::Done(Done { returned, latest_wall, earliest_wall, found, version })

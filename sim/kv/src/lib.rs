@@ -10,6 +10,7 @@ mod call;
 pub mod check;
 pub mod counters;
 pub mod history;
+pub mod levels;
 mod lexicon;
 mod mix;
 pub mod planted;
@@ -33,7 +34,7 @@ use peer_ring_core::key::Key;
 use peer_ring_core::quorum::Need;
 use peer_ring_kv::change::{Change, Condition, Edit};
 use peer_ring_kv::namespace::Consistency;
-use peer_ring_kv::{Action, Command, Expiry, Found, Kv, Namespace, Namespaces, Quorum};
+use peer_ring_kv::{Action, Command, Expiry, Found, Kv, Namespace, Namespaces, Quorum, Rejection};
 use peer_ring_sim_core::check::Violation;
 use peer_ring_sim_core::faults::Kind;
 use peer_ring_sim_core::plan::Planned;
@@ -55,6 +56,7 @@ use crate::check::kept::Kept;
 use crate::check::{appended, counted, durable};
 use crate::counters::Counters;
 use crate::history::History;
+use crate::levels::{LevelCall, Verb};
 
 /// The key-value store.
 #[derive(Clone, Debug, Default)]
@@ -90,7 +92,8 @@ impl Subject for Store {
         let counters_on = (may_differ && stream.below(2) == 0).then_some(replicas);
         let may_be_loose = self.profile == Profile::Default && promise == Promise::LastWriteWins;
         let may_change =
-            matches!(self.profile, Profile::Default | Profile::Changes) && [r, w] == [n / 2 + 1; 2];
+            matches!(self.profile, Profile::Default | Profile::Changes | Profile::Levels)
+                && [r, w] == [n / 2 + 1; 2];
         let promise = match stream.below(16) {
             0..3 if may_be_loose && nodes > replicas => Promise::Sloppy,
             3 if may_be_loose => Promise::Cache,
@@ -99,11 +102,24 @@ impl Subject for Store {
             _ if may_change && self.profile == Profile::Changes => Promise::Agreed,
             _ => promise,
         };
+        let is_usual = !matches!(promise, Promise::Sloppy | Promise::Cache);
+        // The draw leaves the stream as it is, so a seed has the same faults with either promise.
+        let level = stream.clone().below(if self.profile == Profile::Levels { 5 } else { 32 });
+        let promise = match level {
+            _ if !may_change || !is_usual || self.profile == Profile::Changes => promise,
+            0 | 1 => Promise::Causal,
+            2 | 3 => Promise::Siblings,
+            4 => Promise::Clocked,
+            _ => promise,
+        };
         let settings = Settings { n, r, w, promise, counters_on };
         (Sizes { nodes, founders, replicas, shards }, settings)
     }
 
     fn caller<'a>(&'a self, settings: &'a Settings, stream: &mut Stream) -> Caller<'a, Call> {
+        if settings.promise.has_levels() {
+            return Box::new(levels::caller(settings.promise, stream));
+        }
         let mix = self.mix.draw(settings.promise, stream);
         let mut before = None;
         Box::new(move |stream| {
@@ -118,6 +134,25 @@ impl Subject for Store {
         apps.add(store(settings)).expect("there is no other app yet");
         apps.add(counters(settings)).expect("its name is another");
         apps
+    }
+
+    fn choose(&self, _: &Settings, planned: &Call, told: Option<&EntryOf<Self>>) -> Call {
+        let is_behind = |told: &&EntryOf<Self>| {
+            told.reply()
+                .and_then(Reply::causal)
+                .is_some_and(|it| it.result == Err(Rejection::Behind))
+        };
+        // A client that was told that the owners are behind asks for that key again.
+        match (*planned, told.filter(is_behind)) {
+            (Call::Level { call, .. }, Some(told)) => {
+                Call::Level { key: told.call.key(), call: LevelCall { verb: Verb::Read, ..call } }
+            }
+            (Call::Level { key, call }, None) if call.verb == Verb::Read && key % 2 == 1 => {
+                // Half of the reads are of the key that their client has just used.
+                Call::Level { key: told.map_or(key, |told| told.call.key()), call }
+            }
+            (planned, _) => planned,
+        }
     }
 
     fn ask(&self, settings: &Settings, call: &Call, asking: Asking<'_, Reply>) -> Ask {
@@ -153,17 +188,22 @@ impl Subject for Store {
                 let edit = Edit::Append { suffix: value(id, 8), expires: None };
                 Action::Change { key, change: Change::new(edit).into() }
             }
+            Call::Level { key, call } => call.action(settings.promise, (id, key), told),
             Call::List { .. } => Action::Keys { at, from: 0, limit: u32::MAX },
             Call::Clear { .. } => Action::Clear { at },
             _ => Action::Get { key },
         };
         let is_audit = matches!(call, Call::Audit { .. });
         let q = NonZeroU8::new(settings.n).filter(|_| is_audit);
+        let q = call.level().map_or(q, |call| NonZeroU8::new(call.reach.of(settings.n)));
         let command =
             Command { namespace: Namespace::default(), quorum: Quorum { n: None, q }, action };
         let mut ask = ask::of(&store(settings), &command, timeout);
         if settings.promise == Promise::Linearizable && settings.w == settings.n {
             ask.plan.need = Need::All;
+        }
+        if call.level().is_some_and(|call| call.is_unsent) {
+            ask.plan.n = 1;
         }
         ask
     }
@@ -194,6 +234,10 @@ impl Subject for Store {
         [n, counters_on.unwrap_or(n)].map(|n| n.min(replicas)).into()
     }
 
+    fn needs_newest_wire(&self, settings: &Settings) -> bool {
+        settings.promise.has_levels() || settings.promise == Promise::Clocked
+    }
+
     fn rules_out(&self, settings: &Settings, kind: Kind) -> bool {
         let loses_memory = matches!(
             kind,
@@ -210,14 +254,18 @@ impl Subject for Store {
     }
 
     fn writes_alike(&self, calls: &[Planned<Call>]) -> bool {
-        !calls.iter().any(|planned| matches!(planned.call, Call::Clear { .. }))
+        let is_uneven = |call: Call| {
+            matches!(call, Call::Clear { .. }) || call.level().is_some_and(|it| it.is_unsent)
+        };
+        !calls.iter().any(|planned| is_uneven(planned.call))
     }
 
-    fn last_calls(&self, _: &Settings, calls: &[Planned<Call>]) -> Vec<Call> {
+    fn last_calls(&self, settings: &Settings, calls: &[Planned<Call>]) -> Vec<Call> {
         let touched: BTreeSet<_> =
             calls.iter().map(|planned| (planned.call.counts(), planned.call.key())).collect();
         let audits = touched.into_iter().map(|(counts, key)| match counts {
             true => Call::AuditCounts { counter: key },
+            false if settings.promise.has_levels() => Call::Level { key, call: LevelCall::AUDIT },
             false => Call::Audit { key },
         });
         audits.collect()
@@ -235,6 +283,10 @@ impl Subject for Store {
         };
         if settings.promise == Promise::Sloppy && operation.call.writes() {
             return hinted.see(world, &operation, settings.w);
+        }
+        if settings.promise == Promise::Causal {
+            // Its majorities follow the number of owners, which may be less than `n`.
+            return durable::check(world, &operation, settings.w.min(2));
         }
         kept.see(world.now(), &operation);
         let wanted = if operation.call.writes() { settings.w } else { settings.r };
@@ -259,6 +311,11 @@ impl Subject for Store {
 
     fn judge(&self, settings: &Settings, journal: &JournalOf<Self>) -> Result<(), Violation> {
         counted::check(journal.entries())?;
+        match settings.promise {
+            Promise::Causal => check::causal::check(journal.entries())?,
+            Promise::Siblings => check::siblings::check(journal.entries())?,
+            _ => {}
+        }
         appended::check(journal.entries())?;
         check::history(&History::of(journal.entries()), settings)
     }
@@ -328,7 +385,14 @@ fn store(settings: &Settings) -> Kv {
     let count = |count| NonZeroU8::new(count).expect("settings have no zeros");
     let default_if = |promise| (settings.promise == promise).then(Namespace::default);
     let (sloppy, cache) = (default_if(Promise::Sloppy), default_if(Promise::Cache));
-    let agreed = default_if(Promise::Agreed).map(|it| (it, Consistency::Agreed));
+    let consistency = match settings.promise {
+        Promise::Agreed => Some(Consistency::Agreed),
+        Promise::Clocked => Some(Consistency::QuorumClock),
+        Promise::Causal => Some(Consistency::Causal),
+        Promise::Siblings => Some(Consistency::Siblings),
+        _ => None,
+    };
+    let chosen = consistency.map(|it| (Namespace::default(), it));
     let settings = peer_ring_kv::namespace::Settings {
         n: count(settings.n),
         r: Some(count(settings.r)),
@@ -336,7 +400,7 @@ fn store(settings: &Settings) -> Kv {
         ttl_ms: None,
     };
     let namespaces = Namespaces::new([(Namespace::default(), settings)].into());
-    Kv::new(namespaces.with_sloppy(sloppy).with_caches(cache).with_consistencies(agreed))
+    Kv::new(namespaces.with_sloppy(sloppy).with_caches(cache).with_consistencies(chosen))
 }
 
 /// The store with its default settings, but not agreed.

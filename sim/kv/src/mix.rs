@@ -84,7 +84,7 @@ impl Mix {
         let keys = *stream.pick(&[1, 1, 2, 2, 3, 3, 5, 12, 12, 100]);
         let gets = *stream.pick(&[20, 50, 80]);
         let deletes = *stream.pick(&[0, 10, 40]);
-        let may_expire = promise != Promise::Linearizable;
+        let may_expire = !matches!(promise, Promise::Linearizable | Promise::Clocked);
         let expiring = if stream.below(4) == 0 { 30 } else { 0 };
         let bytes = match stream.below(40) {
             0 => 8..=200_000,

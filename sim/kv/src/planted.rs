@@ -1,8 +1,7 @@
 //! The planted bugs, and the checkers that may detect each.
 //!
 //! The bugs are in the actors themselves, behind [`peer_ring_core::planted!`]. They test the
-//! simulator: the default swarm must find each enabled bug without any hint. Some belong to
-//! features that do not exist yet, and become available with their feature.
+//! simulator: the default swarm must find each enabled bug without any hint.
 
 mod list;
 
@@ -91,9 +90,8 @@ mod tests {
     }
 
     #[test]
-    fn a_bug_whose_feature_does_not_exist_is_refused_with_its_reason() {
-        let refused = find("siblings-by-clock").unwrap_err().to_string();
-        assert!(refused.contains("waits for siblings"), "{refused}");
+    fn a_bug_is_found_by_its_name_or_its_former_id() {
+        assert_eq!(find("m01").unwrap().name, "siblings-by-clock");
         assert_eq!(find("m99"), Err(NotPlanted::Unknown { name: "m99" }));
         assert_eq!(find("ties-by-arrival").unwrap().name, "ties-by-arrival");
     }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use peer_ring_kv::Found;
+use peer_ring_kv::{Found, causal, siblings};
 
 use crate::number;
 
@@ -34,6 +34,48 @@ impl Reply {
             Self::Store { .. } | Self::Counts(_) => None,
         }
     }
+
+    /// The answer to a command of a causal session, if it is one.
+    #[must_use]
+    pub fn causal(&self) -> Option<&causal::Answer> {
+        match self {
+            Self::Store { reply: peer_ring_kv::Reply::Causal(answer), .. } => Some(answer),
+            Self::Store { .. } | Self::Counts(_) => None,
+        }
+    }
+
+    /// The answer about the siblings of the key `wanted`, if it is one.
+    #[must_use]
+    pub fn siblings(&self, wanted: u32) -> Option<&siblings::Answer> {
+        match self {
+            Self::Store { key, reply: peer_ring_kv::Reply::Siblings(it) } if *key == wanted => {
+                Some(it)
+            }
+            Self::Store { .. } | Self::Counts(_) => None,
+        }
+    }
+}
+
+/// A reply of a namespace that is causal or has siblings, in words. `say` describes a value.
+pub(crate) fn of_level(reply: &peer_ring_kv::Reply, say: impl Fn(&[u8]) -> String) -> String {
+    use peer_ring_kv::Reply as Said;
+    let found = |values: &[Found]| match values {
+        [] => "ok, no value".to_owned(),
+        _ => format!(
+            "found {}",
+            Vec::from_iter(values.iter().map(|it| say(&it.value))).join(" and ")
+        ),
+    };
+    match reply {
+        Said::Causal(answer) => match &answer.result {
+            Ok(served) => found(served.found.as_slice()),
+            Err(rejection) => format!("refused: {rejection}"),
+        },
+        Said::Siblings(answer) => found(&answer.values),
+        Said::Unmerged(siblings) => format!("{} siblings", siblings.values.len()),
+        Said::Rejected(rejection) => format!("refused: {rejection}"),
+        other => format!("{other:?}"),
+    }
 }
 
 impl fmt::Display for Reply {
@@ -53,6 +95,7 @@ impl fmt::Display for Reply {
                 None => write!(f, "unchanged, found nothing"),
             },
             Self::Store { reply: Said::Redis(_), .. } => write!(f, "ran"),
+            Self::Store { reply, .. } => f.write_str(&of_level(reply, |it| number(it).to_string())),
             Self::Counts(counts) => {
                 let counts: Vec<_> = counts.iter().map(|(_, count)| count.to_string()).collect();
                 write!(f, "counted {}", counts.join(", "))

@@ -1,19 +1,22 @@
 //! Formats the commands, replies and records of the store and the counters.
 
 use bytes::Bytes;
-use peer_ring_core::app::{App, decode};
+use peer_ring_core::app::{App, decode, key_of_sibling};
 use peer_ring_core::id::AppId;
+use peer_ring_kv::causal::Step;
 use peer_ring_kv::change::Edit;
+use peer_ring_kv::siblings::Step as SiblingsStep;
 use peer_ring_kv::{Action, Command, Namespace, Reply, split_record_key};
 use peer_ring_sim_core::story::Claims;
 use peer_ring_sim_core::story::words::{Words, plain, quoted};
 
 use crate::check::{
-    appended, counted, durable, expired, hinted, kept, late, lost_write, register, replaced,
-    resurrection, revived, session,
+    appended, causal, counted, durable, expired, hinted, kept, late, lost_write, once, register,
+    replaced, resurrection, revived, session, siblings,
 };
 use crate::counters::{self, Counters, Counts};
 use crate::number;
+use crate::reply::of_level;
 
 /// The maximum number of counters listed per reply.
 const NAMED_MAX: usize = 3;
@@ -37,6 +40,15 @@ const CLAIMS: Claims = &[
     (register::NAME, "every key behaves as if there were one copy of it"),
     (resurrection::NAME, "no read shows what an acknowledged delete has removed"),
     (session::NAME, "a client misses nothing that it has read or written itself"),
+    (once::NAME, "a clocked write takes effect once"),
+    (causal::READ_YOUR_WRITES, "a causal session sees what it has written"),
+    (causal::MONOTONIC_READS, "a causal session sees what it has read before"),
+    (causal::MONOTONIC_WRITES, "a write comes after the earlier writes of its session"),
+    (causal::WRITES_FOLLOW_READS, "a write comes after what its session had read"),
+    (causal::SERVED, "a majority serves a session that has only used majorities"),
+    (siblings::KEPT, "a read shows each acknowledged write, or something that has replaced it"),
+    (siblings::REPLACED, "a read shows no sibling that an acknowledged write has replaced"),
+    (siblings::FEW, "a write without a context replaces the earlier ones of its owner"),
 ];
 
 /// The key-value store's formatter. Keys in the default namespace have no prefix.
@@ -66,12 +78,13 @@ impl Words for KvWords {
             },
             Ok(Reply::Redis(Some(replies))) => format!("{} replies", replies.len()),
             Ok(Reply::Redis(None)) => "a watched key has changed".to_owned(),
+            Ok(reply) => of_level(&reply, |value| self.value(app, value)),
             Err(_) => plain(bytes),
         }
     }
 
     fn key(&self, app: AppId, bytes: &[u8]) -> String {
-        match split_record_key(bytes) {
+        match split_record_key(key_of_sibling(bytes)) {
             Some((namespace, key)) if !is_counters(app) => named(namespace, key),
             Some(_) | None => plain(bytes),
         }
@@ -101,7 +114,9 @@ impl Words for KvWords {
             | Action::Put { key, .. }
             | Action::Delete { key }
             | Action::Touch { key, .. }
+            | Action::Siblings { key, .. }
             | Action::Change { key, .. } => Some(key),
+            Action::Causal(call) => Some(call.key),
             Action::Keys { .. }
             | Action::Count { .. }
             | Action::Clear { .. }
@@ -111,7 +126,7 @@ impl Words for KvWords {
     }
 
     fn key_of_record(&self, app: AppId, bytes: &[u8]) -> Option<Bytes> {
-        let key = if is_counters(app) { bytes } else { split_record_key(bytes)?.1 };
+        let key = if is_counters(app) { bytes } else { split_record_key(key_of_sibling(bytes))?.1 };
         Some(Bytes::copy_from_slice(key))
     }
 }
@@ -137,6 +152,21 @@ impl KvWords {
                 let verb = if expires.is_some() { "expire" } else { "persist" };
                 format!("{verb} {} = {}", of(&key), self.value(app, &value))
             }
+            Action::Causal(call) => match &call.step {
+                Step::Get => format!("read {}", of(&call.key)),
+                Step::Put(value, _) => {
+                    format!("write {} = {}", of(&call.key), self.value(app, value))
+                }
+                Step::Delete => format!("remove {}", of(&call.key)),
+            },
+            Action::Siblings { key, step } => match *step {
+                SiblingsStep::Get => format!("read {}", of(&key)),
+                SiblingsStep::Replace { value: Some(value), .. } => {
+                    format!("write {} = {}", of(&key), self.value(app, &value))
+                }
+                SiblingsStep::Replace { value: None, .. } => format!("remove {}", of(&key)),
+                SiblingsStep::Add(by) => format!("add {by} to {}", of(&key)),
+            },
             Action::Keys { .. } => "list keys".to_owned(),
             Action::Count { .. } => "count keys".to_owned(),
             Action::Clear { .. } | Action::ClearAll { .. } => "clear".to_owned(),

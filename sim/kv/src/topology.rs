@@ -41,6 +41,12 @@ pub enum Promise {
     Agreed,
     /// As [`Promise::LastWriteWins`], with changes among the writes. No change overlooks another.
     Mixed,
+    /// Writes ask a quorum for its clocks. Single keys are linearizable, under every fault.
+    Clocked,
+    /// The namespace is causal. Each call has a quorum of its own, which may be one.
+    Causal,
+    /// The namespace has siblings. Each call has a quorum of its own, which may be one.
+    Siblings,
 }
 
 /// Which topologies a swarm draws from.
@@ -53,6 +59,8 @@ pub enum Profile {
     Linearizable,
     /// The default topologies with majority quorums, always with changes.
     Changes,
+    /// The same topologies, always causal, with siblings or with a quorum clock.
+    Levels,
     /// Three nodes that claim linearizability with quorums of one. This control shows that the
     /// checkers detect violations.
     Weak,
@@ -137,7 +145,7 @@ impl Topology {
     /// Draws a topology that the profile allows.
     pub(crate) fn draw(profile: Profile, stream: &mut Stream) -> Self {
         let topology = match profile {
-            Profile::Default | Profile::Changes => match stream.below(20) {
+            Profile::Default | Profile::Changes | Profile::Levels => match stream.below(20) {
                 0..10 => Self::growing(stream),
                 10..13 => Self::majority_of_three(3),
                 13..15 => Self::five_or_more(stream),
@@ -158,13 +166,16 @@ impl Topology {
 
 impl Promise {
     /// All guarantees.
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 9] = [
         Self::LastWriteWins,
         Self::Linearizable,
         Self::Sloppy,
         Self::Cache,
         Self::Agreed,
         Self::Mixed,
+        Self::Clocked,
+        Self::Causal,
+        Self::Siblings,
     ];
 
     /// Its name.
@@ -177,7 +188,16 @@ impl Promise {
             Self::Cache => "cache",
             Self::Agreed => "agreed",
             Self::Mixed => "mixed",
+            Self::Clocked => "quorum-clock",
+            Self::Causal => "causal",
+            Self::Siblings => "siblings",
         }
+    }
+
+    /// Whether the calls are [`Call::Level`](crate::Call::Level).
+    #[must_use]
+    pub fn has_levels(self) -> bool {
+        matches!(self, Self::Causal | Self::Siblings)
     }
 
     /// Whether clients make changes.

@@ -1,5 +1,6 @@
 //! Parses the store's calls and settings in a schedule.
 
+use crate::levels::{KEEPS_ALL, LevelCall, REACHES, Verb};
 use crate::{Call, Promise, Settings};
 use peer_ring_sim_core::schedule::words::{Words, Wrong};
 
@@ -29,10 +30,11 @@ pub(super) fn call(line: &str) -> Result<Call, Wrong> {
         "hit" => Call::Hit { counter: counter(&mut words)? },
         "look" => Call::Look { counter: counter(&mut words)? },
         "survey" => Call::Survey { counter: counter(&mut words)? },
+        other if Verb::ALL.iter().any(|verb| verb.as_str() == other) => level(other, &mut words)?,
         other => {
             return Err(Wrong(format!(
                 "'{other}' is not get, put, delete, expire, persist, swap, append, list, clear or \
-                 audit, nor hit, look or survey"
+                 audit, nor read, write or remove, nor hit, look or survey"
             )));
         }
     };
@@ -49,6 +51,20 @@ fn put(words: &mut Words<'_>) -> Result<Call, Wrong> {
     }
     let lives = if words.is_next("for") { Some(words.span()?) } else { None };
     Ok(Call::Put { key, bytes, lives })
+}
+
+fn level(verb: &str, words: &mut Words<'_>) -> Result<Call, Wrong> {
+    let verb = Verb::ALL.into_iter().find(|it| it.as_str() == verb).expect("it was matched");
+    let key = key(words)?;
+    words.the("at")?;
+    let word = words.word("one, majority or all")?;
+    let reach = REACHES.iter().find(|(_, name)| *name == word);
+    let (reach, _) =
+        *reach.ok_or_else(|| Wrong(format!("'{word}' is not one, majority or all")))?;
+    let is_unsent = words.is_next("unsent");
+    let keeps =
+        if words.is_next("keeping") { words.number("a number of writes")? } else { KEEPS_ALL };
+    Ok(Call::Level { key, call: LevelCall { verb, reach, keeps, is_unsent } })
 }
 
 fn key(words: &mut Words<'_>) -> Result<u32, Wrong> {
@@ -81,7 +97,8 @@ pub(super) fn settings(line: &str) -> Result<Settings, Wrong> {
     let word = words.word("what is promised")?;
     let promise = Promise::ALL.into_iter().find(|promise| promise.as_str() == word);
     let promise = promise.ok_or_else(|| {
-        Wrong(format!("'{word}' is not a promise: last-write-wins, linearizable, sloppy, cache, agreed or mixed"))
+        let all = Promise::ALL.map(Promise::as_str).join(", ");
+        Wrong(format!("'{word}' is not a promise: {all}"))
     })?;
     let mut counters_on = None;
     if words.is_next("counters") {

@@ -54,6 +54,19 @@ macro_rules! each_is_found {
 }
 
 each_is_found! {
+    siblings_by_clock_is_found: "siblings-by-clock",
+    version_vector_starts_again_is_found: "version-vector-starts-again",
+    forwarded_read_ignores_its_token_is_found: "forwarded-read-ignores-its-token",
+    token_of_a_lost_disk_is_believed_is_found: "token-of-a-lost-disk-is-believed",
+    read_passes_on_nothing_is_found: "read-passes-on-nothing",
+    delete_passes_on_nothing_is_found: "delete-passes-on-nothing",
+    written_before_its_session_is_found: "written-before-its-session",
+    trimmed_is_forgotten_is_found: "trimmed-is-forgotten",
+    one_owner_counts_as_a_majority_is_found: "one-owner-counts-as-a-majority",
+    own_sibling_is_overwritten_is_found: "own-sibling-is-overwritten",
+    unheld_is_forgotten_is_found: "unheld-is-forgotten",
+    retired_too_early_is_found: "retired-too-early",
+    clocks_are_not_asked_is_found: "clocks-are-not-asked",
     a_hello_taken_though_it_was_meant_for_another_is_found: "hello-for-another",
     equal_timestamps_decided_by_arrival_order_are_found: "ties-by-arrival",
     a_node_that_lost_its_records_and_claims_them_is_found: "lost-disk-keeps-its-id",
@@ -237,9 +250,9 @@ fn a_garden_with_no_bug_in_it_is_silent() {
 
 #[test]
 #[ignore = "it builds the simulator anew; .ci/long runs it"]
-fn a_bug_whose_feature_does_not_exist_is_refused() {
-    let refused = garden().run(Some("siblings-by-clock"), 0, 1, None).unwrap_err();
-    assert!(refused.contains("waits for siblings"), "{refused}");
+fn a_bug_that_does_not_exist_is_refused() {
+    let refused = garden().run(Some("no-such-bug"), 0, 1, None).unwrap_err();
+    assert!(refused.contains("there is no planted bug"), "{refused}");
 }
 
 #[test]

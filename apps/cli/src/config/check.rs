@@ -15,7 +15,7 @@ use peer_ring_core::millis;
 use peer_ring_core::quorum::REPLICAS_MAX;
 use peer_ring_core::ring::Strategy;
 use peer_ring_kv::fronts::BadLimit;
-use peer_ring_kv::{Consistency, long_key};
+use peer_ring_kv::long_key;
 
 use super::address::AddressReach;
 use super::discovery::DiscoverySection;
@@ -373,9 +373,8 @@ impl ProblemCollector {
         }
         let is_weak =
             namespace.sloppy || [namespace.r, namespace.w].iter().flatten().any(|it| *it <= n / 2);
-        if is_weak && namespace.consistency == Some(Consistency::Agreed) {
-            let problem = "agreed needs a majority of the owners: it cannot go with sloppy, or a lower r or w";
-            self.add(format!("{field}.consistency"), problem);
+        if let Some((name, problem)) = namespace.contradiction(is_weak) {
+            self.add(format!("{field}.{name}"), problem);
         }
         if namespace.ttl_ms == Some(0) {
             self.add(format!("{field}.ttl_ms"), "0 is not above 0; use null for no limit");

@@ -136,18 +136,20 @@ impl NodeConfig {
 
     fn store(&self) -> anyhow::Result<Namespaces> {
         let (mut named, mut sloppy, mut caches) = (BTreeMap::new(), Vec::new(), Vec::new());
-        let mut consistencies = Vec::new();
+        let (mut consistencies, mut merges) = (Vec::new(), Vec::new());
         for (name, namespace) in &self.namespaces {
             let settings = namespace.settings(self.replicas()).context("a count is zero")?;
             let name = Namespace::new(name)?;
             sloppy.extend(namespace.sloppy.then(|| name.clone()));
             caches.extend(namespace.cache.then(|| name.clone()));
             consistencies.extend(namespace.consistency.map(|it| (name.clone(), it)));
+            merges.extend(namespace.merge.map(|it| (name.clone(), it)));
             named.insert(name, settings);
         }
         Ok(Namespaces::new(named)
             .with_sloppy(sloppy)
             .with_caches(caches)
+            .with_merges(merges)
             .with_consistencies(consistencies))
     }
 }

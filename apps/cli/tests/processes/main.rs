@@ -12,6 +12,7 @@ mod failures;
 mod flight;
 #[path = "../harness/mod.rs"]
 mod harness;
+mod levels;
 mod namespaces;
 mod outputs;
 mod readme;

@@ -177,8 +177,12 @@ fn what_earlier_releases_stored_opens_whole() {
         let folder = tempfile::tempdir().unwrap();
         copy(&release, &data(&folder, 0)).unwrap();
         let mut cluster = Cluster::stopped();
-        cluster
-            .write_config(0, &format!("data: {{directory: '{}'}}\n", data(&folder, 0).display()));
+        let levels = "namespaces: {feed: {consistency: causal}, carts: {consistency: siblings}}";
+        let directory = data(&folder, 0);
+        cluster.write_config(
+            0,
+            &format!("data: {{directory: '{}'}}\n{levels}\n", directory.display()),
+        );
         cluster.launch(0);
         cluster.wait_ready(0);
         let mut client = cluster.http(0);
@@ -198,6 +202,13 @@ fn what_earlier_releases_stored_opens_whole() {
         // Later directories say how many records they have, since no URL can name their longest key.
         if let Some(records) = value("records") {
             assert_eq!(cluster.records(0), records.parse().ok(), "{}", release.display());
+        }
+        if value("levels").is_some() {
+            assert_eq!(client.get("/v1/kv/feed/post").unwrap().body, "hello");
+            assert_eq!(
+                client.get("/v1/kv/carts/ada").unwrap().body,
+                r#"{"siblings":["dGVh","amFt"]}"#
+            );
         }
     }
 }

@@ -66,7 +66,11 @@ pub fn batches(mut entries: &[Entry]) -> impl Iterator<Item = Vec<u8>> {
             bytes += entry.bytes();
             bytes <= BATCH_BYTES_MAX
         });
-        let count = fitting.count().max(1);
+        let count = fitting.count();
+        // The siblings of a key stay together.
+        let is_cut = |at: &usize| entries.get(*at).is_some_and(|it| it.key == entries[at - 1].key);
+        let ends = (1..=count).rev().chain(count + 1..);
+        let count = ends.into_iter().find(|at| !is_cut(at))?;
         let mut batch = Vec::new();
         encode(entries.split_off(..count)?, &mut batch);
         Some(batch)

@@ -49,7 +49,7 @@ pub(crate) async fn page(
     while !unread.is_empty() {
         for found in latest.wave(unread).await? {
             let key = unread.split_off_first().expect("each value has a key");
-            if let Some(found) = found {
+            for found in found {
                 let entry = entry(key.clone(), found).ok_or(Failure::UnreadableRecord)?;
                 bytes += entry.bytes();
                 entries.push(entry);

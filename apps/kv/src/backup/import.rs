@@ -6,9 +6,12 @@ use peer_ring::{Failure, Handle};
 
 use super::latest::Latest;
 use super::{Entry, Restored};
-use crate::app::{Action, Command, Kv, Quorum};
+use crate::app::{Action, Command, Kv, Quorum, Reply};
+use crate::client::KvClient;
+use crate::level::Level;
 use crate::long_key;
 use crate::namespace::Namespace;
+use crate::rejection::Unserved;
 
 /// The maximum number of writes in flight for one batch.
 const WRITES_MAX: usize = 128;
@@ -22,11 +25,36 @@ pub(crate) async fn all(
     let now = handle.wall();
     let is_live = |entry: &&Entry| entry.expires.is_none_or(|at| at.0 > now.0);
     let live: Vec<_> = entries.iter().filter(is_live).collect();
+    let written = live.len() as u64;
+    let restored = Restored { written, expired: entries.len() as u64 - written, present: 0 };
+    if handle.app().namespaces().level(namespace) == Some(Level::Siblings(None)) {
+        let client = KvClient::new(handle.clone()).in_database(namespace.clone());
+        let keys: Vec<_> = live.chunk_by(|one, next| one.key == next.key).collect();
+        for wave in keys.chunks(WRITES_MAX) {
+            try_join_all(wave.iter().map(|siblings| put_siblings(&client, siblings))).await?;
+        }
+        return Ok(restored);
+    }
     for wave in live.chunks(WRITES_MAX) {
         try_join_all(wave.iter().map(|entry| put(handle, namespace, entry))).await?;
     }
-    let written = live.len() as u64;
-    Ok(Restored { written, expired: entries.len() as u64 - written, present: 0 })
+    Ok(restored)
+}
+
+/// Replaces the values of a key by `siblings`.
+async fn put_siblings(client: &KvClient, siblings: &[&Entry]) -> Result<(), Failure> {
+    let write = async {
+        let mut context = client.siblings(siblings[0].key.clone()).await?.context;
+        for Entry { key, value, .. } in siblings {
+            let replaced = Some(std::mem::take(&mut context));
+            client.resolve(key.clone(), replaced, Some(value.clone())).await?;
+        }
+        Ok(())
+    };
+    write.await.map_err(|unserved| match unserved {
+        Unserved::Failed(failure) => failure,
+        Unserved::Rejected(_) => Failure::BadCommand,
+    })
 }
 
 /// Like [`all`], but skips keys that have a value. A key is read and then written, so a write
@@ -36,15 +64,16 @@ pub(crate) async fn missing(
     namespace: &Namespace,
     entries: &[Entry],
 ) -> Result<Restored, Failure> {
-    let keys: Vec<_> = entries.iter().map(stored_key).collect();
+    let of_keys: Vec<_> = entries.chunk_by(|one, next| one.key == next.key).collect();
+    let keys: Vec<_> = of_keys.iter().map(|siblings| stored_key(&siblings[0])).collect();
     let mut latest = Latest::new(handle, namespace);
     let (mut restored, mut done) = (Restored::default(), 0);
-    while done < entries.len() {
+    while done < keys.len() {
         let mut missing = Vec::new();
         for found in latest.wave(&keys[done..]).await? {
-            match found {
-                Some(_) => restored.present += 1,
-                None => missing.push(entries[done].clone()),
+            match found[..] {
+                [] => missing.extend_from_slice(of_keys[done]),
+                _ => restored.present += of_keys[done].len() as u64,
             }
             done += 1;
         }
@@ -58,7 +87,10 @@ async fn put(handle: &Handle<Kv>, namespace: &Namespace, entry: &Entry) -> Resul
     let action = Action::Put { key, value, expires };
     let action = if long_key::is_long(&action) { long_key::kept(action) } else { action };
     let command = Command { namespace: namespace.clone(), quorum: Quorum::default(), action };
-    handle.ask_within(command, handle.timeout_for(entry.bytes())).await.map(drop)
+    match handle.ask_within(command, handle.timeout_for(entry.bytes())).await? {
+        Reply::Done { .. } => Ok(()),
+        _ => Err(Failure::BadCommand),
+    }
 }
 
 fn stored_key(Entry { key, .. }: &Entry) -> Bytes {

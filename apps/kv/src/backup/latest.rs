@@ -8,8 +8,10 @@ use peer_ring::{App, Failure, Handle, Key};
 use peer_ring_core::quorum::Need;
 
 use crate::app::{Action, Command, Found, Kv, Quorum, Reply};
+use crate::level::Level;
 use crate::namespace::Namespace;
 use crate::page::Page;
+use crate::siblings::Step;
 
 /// The maximum number of values that are read at once.
 const WAVE_KEYS_MAX: usize = 128;
@@ -39,11 +41,12 @@ impl<'a> Latest<'a> {
         }
     }
 
-    /// Reads the values of the first few `keys` at once: at least one, unless there are no keys.
+    /// Reads the values of the first few `keys` at once: at least one, unless there are no keys. A key has
+    /// several values if they are siblings.
     ///
     /// A value's size is unknown until it arrives. So waves start with one key, and grow only while
     /// the values are small.
-    pub(super) async fn wave(&mut self, keys: &[Bytes]) -> Result<Vec<Option<Found>>, Failure> {
+    pub(super) async fn wave(&mut self, keys: &[Bytes]) -> Result<Vec<Vec<Found>>, Failure> {
         let reads = keys.iter().take(self.wave_keys).map(|key| self.get(key.clone()));
         let values = try_join_all(reads).await?;
         let sizes = values.iter().flatten().map(|found| found.value.len());
@@ -53,9 +56,14 @@ impl<'a> Latest<'a> {
         Ok(values)
     }
 
-    async fn get(&self, key: Bytes) -> Result<Option<Found>, Failure> {
-        match self.ask(Action::Get { key }).await? {
-            Reply::Value(found) => Ok(found),
+    async fn get(&self, key: Bytes) -> Result<Vec<Found>, Failure> {
+        let action = match self.handle.app().namespaces().level(self.namespace) {
+            Some(Level::Siblings(_)) => Action::Siblings { key, step: Step::Get.into() },
+            Some(Level::Causal) | None => Action::Get { key },
+        };
+        match self.ask(action).await? {
+            Reply::Value(found) => Ok(found.into_iter().collect()),
+            Reply::Siblings(answer) => Ok(answer.values),
             _ => Err(Failure::BadCommand),
         }
     }

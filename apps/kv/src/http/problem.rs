@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use crate::change::Unmet;
 use crate::client::UnknownNamespace;
+use crate::rejection::{Rejection, Unserved};
 
 /// Why a request failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,6 +40,8 @@ pub(super) enum Problem {
     ConditionFailed,
     /// A change was not made.
     Unmet(Unmet),
+    /// A namespace that is causal or has siblings did nothing.
+    Rejected(Rejection),
     /// The request id is empty or too long.
     BadRequestId {
         /// The limit.
@@ -113,6 +116,7 @@ impl Problem {
             | Self::AnotherNode
             | Self::NoBody { .. }
             | Self::Failed(Failure::TooLarge { .. }) => true,
+            Self::Rejected(rejection) => *rejection != Rejection::Behind,
             Self::TooManyConnections | Self::BatchFailed(_) | Self::Failed(_) => false,
         }
     }
@@ -154,6 +158,7 @@ impl Problem {
             Self::Unmet(Unmet::NotAnInteger | Unmet::Overflow) => StatusCode::CONFLICT,
             Self::Unmet(Unmet::TooLarge(_)) => StatusCode::PAYLOAD_TOO_LARGE,
             Self::Unmet(Unmet::IdReused) => StatusCode::UNPROCESSABLE_ENTITY,
+            Self::Rejected(rejection) => rejected(*rejection).0,
             Self::ConditionalWrite { .. } => StatusCode::NOT_IMPLEMENTED,
             Self::NoBody { .. } => StatusCode::REQUEST_TIMEOUT,
             Self::TooManyConnections => StatusCode::SERVICE_UNAVAILABLE,
@@ -177,6 +182,7 @@ impl Problem {
             Self::Unmet(Unmet::Overflow) => "overflow",
             Self::Unmet(Unmet::TooLarge(_)) => "too_large",
             Self::Unmet(Unmet::IdReused) => "id_reused",
+            Self::Rejected(rejection) => rejected(*rejection).1,
             Self::BadRequestId { .. } => "bad_request_id",
             Self::ConditionalWrite { .. } => "conditional_write",
             Self::PartialWrite => "partial_write",
@@ -213,6 +219,7 @@ impl Problem {
                 format!("nothing was written: values have no date for {header}; use If-Match")
             }
             Self::Unmet(unmet) => format!("nothing was written: {unmet}"),
+            Self::Rejected(rejection) => rejection.to_string(),
             Self::BadRequestId { bytes_max } => {
                 format!("nothing was written: Idempotency-Key has 1 to {bytes_max} bytes")
             }
@@ -242,6 +249,7 @@ impl Problem {
             Self::BatchFailed(_) => true,
             Self::Failed(failure) => failure.may_have_happened(),
             Self::NoSuchKey
+            | Self::Rejected(_)
             | Self::NoSuchNamespace(_)
             | Self::NoSuchRoute
             | Self::NoSuchMethod
@@ -266,6 +274,25 @@ impl Problem {
     }
 }
 
+/// The status and the code of a rejection.
+fn rejected(rejection: Rejection) -> (StatusCode, &'static str) {
+    match rejection {
+        Rejection::Behind => (StatusCode::SERVICE_UNAVAILABLE, "behind"),
+        Rejection::Lost => (StatusCode::GONE, "write_lost"),
+        Rejection::BadToken => (StatusCode::BAD_REQUEST, "bad_token"),
+        Rejection::BadContext => (StatusCode::BAD_REQUEST, "bad_context"),
+        Rejection::NotCausal
+        | Rejection::NoSiblings
+        | Rejection::NoChanges
+        | Rejection::NoExpiry => (StatusCode::BAD_REQUEST, "wrong_consistency"),
+        Rejection::LongKey => (StatusCode::PAYLOAD_TOO_LARGE, "too_large"),
+        Rejection::TooManySiblings | Rejection::Conflict(_) => {
+            (StatusCode::CONFLICT, "too_many_siblings")
+        }
+        Rejection::Unmergeable(_) => (StatusCode::BAD_REQUEST, "unmergeable"),
+    }
+}
+
 fn status(failure: &Failure) -> StatusCode {
     match failure {
         Failure::TimedOut { .. } => StatusCode::GATEWAY_TIMEOUT,
@@ -284,6 +311,15 @@ fn status(failure: &Failure) -> StatusCode {
         | Failure::PrimaryBlank { .. }
         | Failure::WrongEpoch { .. }
         | Failure::Stopping { .. } => StatusCode::SERVICE_UNAVAILABLE,
+    }
+}
+
+impl From<Unserved> for Problem {
+    fn from(unserved: Unserved) -> Self {
+        match unserved {
+            Unserved::Failed(failure) => Self::Failed(failure),
+            Unserved::Rejected(rejection) => Self::Rejected(rejection),
+        }
     }
 }
 

@@ -7,6 +7,7 @@ use peer_ring::admin::percent_decoded;
 use peer_ring_core::quorum::REPLICAS_MAX;
 
 use super::change;
+use super::levels::BEHIND;
 use super::problem::Problem;
 use super::target::{KEY, KEY_IN};
 use crate::cursor::Cursor;
@@ -31,6 +32,8 @@ pub(super) struct Query {
     pub after: Option<Cursor>,
     /// The number of keys to list.
     pub limit: Option<u32>,
+    /// Whether a session does not wait for owners that are behind.
+    pub is_impatient: bool,
 }
 
 impl Query {
@@ -55,6 +58,8 @@ impl Query {
                 "n" => found.n = Some(replicas(name, value)?),
                 "r" | "w" => found.q = Some(replicas(name, value)?),
                 "ttl" => found.ttl = ttl(value)?,
+                BEHIND if matches!(value, "wait" | "fail") => found.is_impatient = value == "fail",
+                BEHIND => return Err(Problem::bad_parameter(name, "not wait or fail")),
                 // These are parsed with the request's target.
                 KEY | KEY_IN => {}
                 // And these with its body.

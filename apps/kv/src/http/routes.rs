@@ -21,6 +21,7 @@ use serde_json::json;
 
 use super::change::{self, Guards};
 use super::guard::Requester;
+use super::levels::{self, BEHIND, Verb};
 use super::problem::Problem;
 use super::query::{KEYS, Query};
 use super::target::{KEY, KEY_IN, Target, in_url, names_key, without_suffix};
@@ -33,6 +34,7 @@ use crate::fronts::budget::{Budget, NoRoom, Share};
 use crate::fronts::config::Limits;
 use crate::fronts::metrics::{Class, Metrics, Named, Outcome};
 use crate::namespace::NamespaceList;
+use crate::rejection::Rejection;
 
 /// The state that the handlers share.
 pub(super) struct Api {
@@ -114,8 +116,11 @@ fn only_to_be_read() -> Response {
 async fn read(State(api): State<Arc<Api>>, by: By, uri: Uri, asked: HeaderMap) -> Response {
     api.answer(Route::Get, 0, async {
         let (target, query) =
-            api.asked((&by, Rights::READ), &uri, &asked, &["n", "r", KEY, KEY_IN])?;
+            api.asked((&by, Rights::READ), &uri, &asked, &["n", "r", BEHIND, KEY, KEY_IN])?;
         let client = api.client_of(&target, query, "r")?;
+        if levels::applies(&client, query, &asked)? {
+            return levels::serve(&client, (target.key, query), &asked, Verb::Get).await;
+        }
         let found = client.get(target.key).await?.ok_or(Problem::NoSuchKey)?;
         let etag = etag(found.tag());
         let instead = conditions::check_read(etag.to_str().expect("digits and dashes"), &asked)?;
@@ -132,13 +137,17 @@ async fn write(State(api): State<Arc<Api>>, by: By, request: Request) -> Respons
     let (parts, body) = request.into_parts();
     let declared = declared_bytes(&parts.headers);
     api.answer(Route::Put, declared.unwrap_or(0), async {
-        let known = ["n", "w", "ttl", KEY, KEY_IN];
+        let known = ["n", "w", "ttl", BEHIND, KEY, KEY_IN];
         let (target, query) =
             api.asked((&by, Rights::WRITE), &parts.uri, &parts.headers, &known)?;
         let client = api.client_of(&target, query, "w")?;
         check_origin(&parts.headers)?;
         let guards = Guards::read(&parts.method, &parts.headers)?;
         let (value, _share) = api.body(declared, body, api.limits.value_bytes_max.into()).await?;
+        if levels::applies(&client, query, &parts.headers)? {
+            let verb = unguarded(&guards, Verb::Put(value))?;
+            return levels::serve(&client, (target.key, query), &parts.headers, verb).await;
+        }
         if !guards.are_none() {
             let put = Change::new(Edit::Put { value, expires: client.expiry(query.ttl) });
             return api
@@ -168,6 +177,10 @@ async fn post(State(api): State<Arc<Api>>, by: By, request: Request) -> Response
         let guards = Guards::read(&parts.method, &parts.headers)?;
         let (value, _share) = api.body(declared, body, api.limits.value_bytes_max.into()).await?;
         let named = change::named(&uri, value, client.expiry(query.ttl))?;
+        if levels::applies(&client, query, &parts.headers)? {
+            let verb = unguarded(&guards, Verb::Change(named.into()))?;
+            return levels::serve(&client, (target.key, query), &parts.headers, verb).await;
+        }
         api.change(&client, target.key, guards.around(named)).await
     })
     .await
@@ -176,19 +189,19 @@ async fn post(State(api): State<Arc<Api>>, by: By, request: Request) -> Response
 async fn delete(State(api): State<Arc<Api>>, by: By, uri: Uri, headers: HeaderMap) -> Response {
     api.answer(Route::Delete, 0, async {
         let (target, query) =
-            api.asked((&by, Rights::WRITE), &uri, &headers, &["n", "w", KEY, KEY_IN])?;
+            api.asked((&by, Rights::WRITE), &uri, &headers, &["n", "w", BEHIND, KEY, KEY_IN])?;
         let client = api.client_of(&target, query, "w")?;
         check_origin(&headers)?;
         let guards = Guards::read(&Method::DELETE, &headers)?;
+        if levels::applies(&client, query, &headers)? {
+            let verb = unguarded(&guards, Verb::Delete)?;
+            return levels::serve(&client, (target.key, query), &headers, verb).await;
+        }
         if !guards.are_none() {
             let delete = Change::new(Edit::Delete).showing(Shown::Nothing);
             return api.change(&client, target.key, guards.around(delete)).await;
         }
-        let deleted = client.delete(target.key).await?;
-        let mut response = acknowledge(deleted);
-        let existed = if deleted.existed { "true" } else { "false" };
-        response.headers_mut().insert("peer-ring-existed", HeaderValue::from_static(existed));
-        Ok(response)
+        Ok(deleted(client.delete(target.key).await?))
     })
     .await
 }
@@ -320,8 +333,21 @@ fn version_text(version: Version) -> String {
     format!("{:016x}-{}", version.stamp.0, version.node)
 }
 
-/// The response to a write or a delete.
-fn acknowledge(written: Written) -> Response {
+/// Conditions and request ids would make a request a change.
+fn unguarded(guards: &Guards, verb: Verb) -> Result<Verb, Problem> {
+    if guards.are_none() { Ok(verb) } else { Err(Problem::Rejected(Rejection::NoChanges)) }
+}
+
+/// The response to a delete.
+pub(super) fn deleted(written: Written) -> Response {
+    let mut response = acknowledge(written);
+    let existed = if written.existed { "true" } else { "false" };
+    response.headers_mut().insert("peer-ring-existed", HeaderValue::from_static(existed));
+    response
+}
+
+/// The response to a write.
+pub(super) fn acknowledge(written: Written) -> Response {
     let mut response = StatusCode::NO_CONTENT.into_response();
     describe(response.headers_mut(), written.version, written.expires);
     if written.hints > 0 {
@@ -331,7 +357,7 @@ fn acknowledge(written: Written) -> Response {
 }
 
 /// Sets the version and expiry headers.
-fn describe(headers: &mut HeaderMap, version: Version, expires: Option<Expiry>) {
+pub(super) fn describe(headers: &mut HeaderMap, version: Version, expires: Option<Expiry>) {
     let version = HeaderValue::try_from(version_text(version)).expect("digits and a dash");
     headers.insert("peer-ring-version", version);
     if let Some(Expiry(millis)) = expires {

@@ -189,14 +189,17 @@ commands! {
     Rename b"RENAME" "rename" 3 Write Two "1.0.0" Generic "Moves a value to a key with the same hash tag.";
     Renamenx b"RENAMENX" "renamenx" 3 Write Two "1.0.0" Generic "Moves a value to a new key with the same hash tag.";
     Reset b"RESET" "reset" 1 Local None "6.2.0" Connection "Resets the connection.";
+    Resolve b"RESOLVE" "resolve" -3 Write First "7.0.0" String "Replaces the siblings in a context by a value, or deletes them.";
     Scan b"SCAN" "scan" -2 Sweep None "2.8.0" Generic "Lists keys of the whole cluster, page by page.";
     Script b"SCRIPT" "script" -2 Local None "2.6.0" Scripting "Manages the scripts that this node has seen.";
     Select b"SELECT" "select" 2 Local None "1.0.0" Connection "Chooses a database, from 0 to 15.";
+    Session b"SESSION" "session" -2 Local None "7.0.0" Connection "Shows or joins the token of a causal session.";
     Set b"SET" "set" -3 Write First "1.0.0" String "Writes a value.";
     Setbit b"SETBIT" "setbit" 4 Write First "2.2.0" Bitmap "Sets or clears a bit of a value.";
     Setex b"SETEX" "setex" 4 Write First "2.0.0" String "Writes a value with a time to live in seconds.";
     Setnx b"SETNX" "setnx" 3 Write First "1.0.0" String "Writes a value if the key has none.";
     Setrange b"SETRANGE" "setrange" 4 Write First "2.2.0" String "Overwrites a part of a value.";
+    Siblings b"SIBLINGS" "siblings" 2 Read First "7.0.0" String "Reads the concurrent values of a key, with their context.";
     Strlen b"STRLEN" "strlen" 2 Read First "2.2.0" String "Returns the length of a value.";
     Time b"TIME" "time" 1 Local None "2.6.0" Server "Returns this node's time.";
     Touch b"TOUCH" "touch" -2 Read All "3.2.1" Generic "Counts those of the keys that exist, as a use of them.";

@@ -21,6 +21,7 @@ use super::request::{self, Request, RequestParser};
 use super::session::{NextAction, Session};
 use super::tag::{PARTS_MAX, Tag};
 use crate::app::Kv;
+use crate::client::KvClient;
 use crate::fronts::budget::Share;
 use crate::fronts::closing;
 use crate::fronts::listener::Arrival;
@@ -109,6 +110,9 @@ struct RespConnection {
     bytes_in: usize,
     bytes_out: usize,
 }
+
+/// After a request that took this long, the replies so far are sent before the next one starts.
+const SLOW_REQUEST: Duration = Duration::from_millis(5);
 
 /// An event that a connection waits for.
 enum ConnectionEvent {
@@ -236,6 +240,14 @@ impl RespConnection {
                     return Ok(InputState::Used);
                 }
                 NextAction::Info(request) => self.say_info(&request).await,
+                NextAction::Serve(name, request) => {
+                    let client = KvClient::new(self.session.node().handle.clone());
+                    let since = Instant::now();
+                    Box::pin(self.session.serve(client, name, *request)).await;
+                    if since.elapsed() >= SLOW_REQUEST {
+                        return Ok(InputState::Left);
+                    }
+                }
                 NextAction::Close => self.phase = ConnectionPhase::Closing,
                 NextAction::HangUp => return Err(CloseReason::Dropped("it speaks HTTP")),
             }

@@ -67,6 +67,11 @@ impl<N: SessionNode> RequestContext<N> {
         }
     }
 
+    /// The selected database.
+    pub(super) fn database(&self) -> &Namespace {
+        &self.command.namespace
+    }
+
     /// Sends later commands to another database.
     pub(super) fn select(&mut self, database: Namespace) {
         if self.command.namespace != database {
@@ -119,6 +124,7 @@ impl NodeRequests<'_> {
             | Action::ClearAll { .. }
             | Action::Redis(_) => (ReadKind::NoValue, None),
             Action::Change { .. } => unreachable!("Redis commands are sent as programs"),
+            Action::Causal(_) | Action::Siblings { .. } => unreachable!("a client sends these"),
         };
         let tag = Tag::new(self.sequence, part, reads);
         if let Some((key, access)) = key {

@@ -176,6 +176,7 @@ pub(super) fn check_sizes(name: Name, request: &Request, limits: &Limits) -> Res
             limits.check_value(request.word(2))
         }
         Name::Setex | Name::Psetex | Name::Setrange => limits.check_value(request.word(3)),
+        Name::Resolve => limits.check_value(request.get(3).unwrap_or_default()),
         _ if keys == KeyPositions::Pairs => {
             request.iter().skip(2).step_by(2).try_for_each(|value| limits.check_value(value))
         }

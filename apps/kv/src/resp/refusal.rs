@@ -7,6 +7,7 @@ use thiserror::Error;
 
 use super::request::Request;
 use crate::redis::CommandError;
+use crate::rejection::Rejection;
 
 /// Bytes of an unknown command's name, and of its arguments, that are repeated in the error.
 const REPEATED_BYTES_MAX: usize = 128;
@@ -22,6 +23,8 @@ pub(super) enum RequestRefusal {
     Syntax,
     #[error(transparent)]
     Command(#[from] CommandError),
+    #[error(transparent)]
+    Rejected(#[from] Rejection),
     #[error("{command} is not supported")]
     Unsupported { command: &'static str },
     #[error("timeout is not an integer or out of range")]
@@ -122,7 +125,11 @@ impl RequestRefusal {
         match self {
             Self::NoSuchProtocol => "NOPROTO",
             Self::Command(error) => error.code(),
-            Self::ReplyTooLarge { .. }
+            Self::Rejected(Rejection::Behind) => "BEHIND",
+            Self::Rejected(Rejection::Lost) => "WRITELOST",
+            Self::Rejected(Rejection::Conflict(_) | Rejection::TooManySiblings) => "CONFLICT",
+            Self::Rejected(Rejection::LongKey)
+            | Self::ReplyTooLarge { .. }
             | Self::TransactionTooLarge { .. }
             | Self::TooManyWatched { .. } => "TOOLARGE",
             Self::TransactionAborted | Self::ExecArity => "EXECABORT",
@@ -131,6 +138,7 @@ impl RequestRefusal {
             Self::NotLoggedIn | Self::HelloWithoutLogin => "NOAUTH",
             Self::NoRight { .. } => "NOPERM",
             Self::UnknownSubcommand { .. }
+            | Self::Rejected(_)
             | Self::WrongArity { .. }
             | Self::Syntax
             | Self::Unsupported { .. }

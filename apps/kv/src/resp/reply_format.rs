@@ -75,7 +75,6 @@ pub(super) fn answer_bytes(answer: &StoreResult) -> usize {
         Ok(Reply::Value(Some(found))) => found.value.len(),
         Ok(Reply::Keys(page)) => page.keys.iter().map(bytes::Bytes::len).sum(),
         Ok(Reply::Redis(replies)) => replies.iter().flatten().map(Value::bytes).sum(),
-        Ok(Reply::Value(None) | Reply::Done { .. } | Reply::Count(_) | Reply::Changed(_))
-        | Err(_) => 0,
+        Ok(_) | Err(_) => 0,
     }
 }

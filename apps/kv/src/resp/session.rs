@@ -8,6 +8,7 @@
 //! blocks later requests until it has sent its last command. Commands on the same key wait for each
 //! other unless they only read. A pipeline therefore gets the same replies as sequential requests.
 
+mod levels;
 mod multi;
 mod own;
 #[cfg(test)]
@@ -26,6 +27,7 @@ use super::access::Access;
 use super::clients::RegisteredClient;
 use super::job::{Job, RequestPlan};
 use super::key_order::KeyAccess;
+use super::levels::LevelRequest;
 use super::node::{RequestContext, SessionNode};
 use super::parse::{Obstacle, ParseContext, parse};
 use super::refusal::RequestRefusal;
@@ -50,6 +52,7 @@ pub(super) struct Session<N> {
     asking: RequestContext<N>,
     protocol: Protocol,
     transaction: Option<Transaction>,
+    causal: crate::client::Session,
     queue: VecDeque<QueuedRequest>,
     /// The number of the request at the front of the queue, counted from the connection's start.
     first: u64,
@@ -78,6 +81,8 @@ pub(super) enum NextAction {
     Wait(Request),
     /// Collect the node's information and pass it to [`Session::say_info`].
     Info(Request),
+    /// Pass this request to [`Session::serve`].
+    Serve(Name, Box<LevelRequest>),
     /// Close the connection after all output has been sent.
     Close,
     /// Close the connection immediately: the client speaks HTTP.
@@ -95,6 +100,7 @@ impl<N: SessionNode> Session<N> {
             client,
             protocol: Protocol::default(),
             transaction: None,
+            causal: crate::client::Session::default(),
             queue: VecDeque::new(),
             first: 0,
             is_held_back: false,
@@ -202,6 +208,9 @@ impl<N: SessionNode> Session<N> {
                 return NextAction::Go;
             }
         };
+        if self.is_on_level(name) {
+            return self.start_on_level(name, request);
+        }
         if name == Name::Watch && !self.may_watch(&request) {
             return NextAction::Go;
         }

@@ -5,5 +5,6 @@
 mod client;
 mod cluster;
 mod http;
+mod levels;
 mod redis;
 mod world;

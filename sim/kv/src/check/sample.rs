@@ -69,3 +69,30 @@ fn asked(invoked: u64, call: Call, outcome: Outcome) -> Operation {
 fn moment(event: u64) -> Moment {
     Moment { event, at: Time(event) }
 }
+
+/// The version of the write of call `id`, in the samples of causal namespaces and of siblings.
+pub(crate) fn level_version(id: u32) -> Version {
+    Version { stamp: Stamp(id.into()), ..Version::NONE }
+}
+
+/// The value of call `id`, in the same samples.
+pub(crate) fn level_found(id: u32) -> peer_ring_kv::Found {
+    peer_ring_kv::Found { value: crate::value(id, 8), version: level_version(id), expires: None }
+}
+
+/// Calls that follow each other, numbered from one: each with its client, its words and its reply.
+pub(crate) fn level_entries(
+    calls: impl Iterator<Item = (u32, &'static str, peer_ring_kv::Reply)>,
+) -> Vec<peer_ring_sim_core::subject::EntryOf<crate::Store>> {
+    use peer_ring_sim_core::subject::journal::{Entry, Outcome};
+    let at = |event: u32| Moment { event: event.into(), ..Moment::default() };
+    let entry = |(id, (client, words, reply))| {
+        let call = crate::words::call(words).unwrap();
+        let reply = crate::Reply::Store { key: call.key(), reply };
+        let (wall, earliest_wall, latest_wall) = Default::default();
+        let outcome = Outcome::Done { returned: at(2 * id + 1), earliest_wall, latest_wall, reply };
+        let node = NodeIndex(0);
+        Entry { id, client, node, call, wall, invoked: at(2 * id), outcome, given_up: None }
+    };
+    (1..).zip(calls).map(entry).collect()
+}

@@ -7,18 +7,6 @@ const fn bug(name: &'static str, what: &'static str, checkers: &'static [&'stati
     Bug { name, what, checkers, waits_for: None }
 }
 
-/// A bug in a feature that does not exist yet.
-const fn waiting(
-    name: &'static str,
-    what: &'static str,
-    checkers: &'static [&'static str],
-    feature: &'static str,
-) -> Bug {
-    Bug { name, what, checkers, waits_for: Some(feature) }
-}
-
-const SIBLINGS: &str = "siblings";
-
 /// The checkers that detect a missing write.
 const LOST: &[&str] = &[
     "durable",
@@ -52,6 +40,11 @@ const CHANGE: &[&str] = &[
     "resurrection",
     "session",
 ];
+/// The checkers of causal sessions.
+const CAUSAL: &[&str] =
+    &["read your writes", "monotonic reads", "monotonic writes", "writes follow reads", "durable"];
+/// The checkers of siblings.
+const SIBLINGS: &[&str] = &["sibling kept", "sibling replaced", "few siblings"];
 /// The checkers that detect a lost hint.
 const HINT_LOST: &[&str] = &["dropped", "hinted"];
 /// The checkers that detect a misplaced or unreadable write: either it is missing from its owners,
@@ -105,10 +98,9 @@ const KEPT: &[&str] = &["resources"];
 
 /// Every planted bug.
 pub const BUGS: &[Bug] = &[
-    waiting(
+    bug(
         "siblings-by-clock",
         "siblings are merged by wall-clock time, and the losers dropped",
-        LOST,
         SIBLINGS,
     ),
     bug("ties-by-arrival", "equal timestamps are decided by the order of arrival", LOST),
@@ -128,10 +120,9 @@ pub const BUGS: &[Bug] = &[
         "a tombstone goes when the reachable owners have it",
         LOST,
     ),
-    waiting(
+    bug(
         "version-vector-starts-again",
         "a deleted key comes back with a version vector that starts again",
-        LOST,
         SIBLINGS,
     ),
     bug(
@@ -490,6 +481,41 @@ pub const BUGS: &[Bug] = &[
     bug("clients-are-kept", "who was answered is remembered for ever", KEPT),
     bug("touch-undoes-a-write", "a new expiry brings back the value that it was read with", LOST),
     bug("swept-too-early", "an expiring record is swept two seconds too early", LOST),
+    bug(
+        "forwarded-read-ignores-its-token",
+        "a forwarded read asks one owner, whatever its token needs",
+        CAUSAL,
+    ),
+    bug(
+        "token-of-a-lost-disk-is-believed",
+        "a write from an earlier layout is taken to have arrived",
+        CAUSAL,
+    ),
+    bug("read-passes-on-nothing", "a reader does not get the past of the writer", CAUSAL),
+    bug("delete-passes-on-nothing", "a delete is stored without the past of its writer", CAUSAL),
+    bug("written-before-its-session", "a write is stamped without regard to its token", CAUSAL),
+    bug("trimmed-is-forgotten", "a token forgets the writes that it no longer names", CAUSAL),
+    bug(
+        "one-owner-counts-as-a-majority",
+        "what one owner has is taken to be on a majority",
+        CAUSAL,
+    ),
+    bug(
+        "own-sibling-is-overwritten",
+        "an owner overwrites a sibling that it wrote before",
+        SIBLINGS,
+    ),
+    bug("unheld-is-forgotten", "a write replaces only the siblings that its owner holds", SIBLINGS),
+    bug(
+        "retired-too-early",
+        "a sibling is deleted before all replicas have its successor",
+        SIBLINGS,
+    ),
+    bug(
+        "clocks-are-not-asked",
+        "a clocked write begins with a stamp of its own",
+        &["once", "linearizable"],
+    ),
 ];
 
 /// The former ids of the bugs from the original design.

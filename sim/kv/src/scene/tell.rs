@@ -36,9 +36,14 @@ fn done(reply: Reply, is_delete: bool, names: &mut Names) -> String {
             format!("ok, {}, {was}", names.version(version))
         }
         Reply::Done { version, .. } => format!("ok, {}", names.version(version)),
-        Reply::Keys(_) | Reply::Count(_) | Reply::Changed(_) | Reply::Redis(_) => {
-            "a reply to another request".to_owned()
-        }
+        Reply::Keys(_)
+        | Reply::Count(_)
+        | Reply::Changed(_)
+        | Reply::Redis(_)
+        | Reply::Causal(_)
+        | Reply::Siblings(_)
+        | Reply::Unmerged(_)
+        | Reply::Rejected(_) => "a reply to another request".to_owned(),
     }
 }
 

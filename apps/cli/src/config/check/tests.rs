@@ -262,3 +262,19 @@ fn all_problems_are_said_at_once() {
     });
     assert!(both.contains("cluster: ") && both.contains("; ring.partitions: "), "{both}");
 }
+
+#[test]
+fn a_consistency_is_refused_with_what_it_cannot_keep() {
+    for (section, field) in [
+        ("{consistency: agreed, w: 1}", "consistency"),
+        ("{consistency: quorum-clock, r: 1}", "consistency"),
+        ("{consistency: causal, sloppy: true}", "sloppy"),
+        ("{consistency: siblings, cache: true}", "cache"),
+        ("{consistency: siblings, ttl_ms: 5}", "ttl_ms"),
+        ("{consistency: causal, merge: set}", "merge"),
+    ] {
+        let section: NamespaceSection = serde_saphyr::from_str(section).unwrap();
+        let said = said(|config| _ = config.namespaces.insert("a".to_owned(), section.clone()));
+        assert!(said.starts_with(&format!("namespaces.a.{field}: ")), "{said}");
+    }
+}

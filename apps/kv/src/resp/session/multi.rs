@@ -58,7 +58,8 @@ impl<N: SessionNode> Session<N> {
     fn try_queue(&mut self, name: Name, request: Request) -> Result<(), Obstacle> {
         let (row, limits) = (name.row(), &self.front.limits);
         self.access.check(name, &request)?;
-        let is_on_keys = row.keys != KeyPositions::None && row.class != Class::Local;
+        let is_on_keys =
+            row.keys != KeyPositions::None && row.class != Class::Local && !self.is_on_level(name);
         if !is_on_keys && !matches!(name, Name::Ping | Name::Echo | Name::Time | Name::Unwatch) {
             return Err(RequestRefusal::InTransaction { command: row.name }.into());
         }

@@ -45,6 +45,7 @@ impl<N: SessionNode> Session<N> {
                 self.transaction = None;
                 self.asking.watches.take();
                 self.asking.select(self.front.namespace.clone());
+                self.causal = crate::client::Session::default();
                 self.client.reset();
                 self.access.log_out();
                 self.say_status(name, "RESET");

@@ -101,6 +101,7 @@ impl World {
                     return;
                 }
                 NextAction::Info(_) => self.session.say_info("# Server"),
+                NextAction::Serve(..) => unreachable!("the namespace is plain"),
                 NextAction::Go | NextAction::Close | NextAction::HangUp => {}
             }
         }

@@ -147,6 +147,7 @@ fn play(action: &Action) -> StoreResult {
         Action::Count { .. } => Ok(Reply::Count(1)),
         Action::Clear { .. } | Action::ClearAll { .. } => Ok(Reply::Count(0)),
         Action::Change { .. } | Action::Redis(_) => unreachable!("no line makes a change"),
+        Action::Causal(_) | Action::Siblings { .. } => unreachable!("the namespace is plain"),
     }
 }
 

@@ -1,0 +1,113 @@
+//! The store's commands in a namespace that is causal or has siblings.
+//!
+//! Its records are not plain values. A plain read or write runs there as one without a token or a context.
+
+use std::collections::BTreeSet;
+use std::ops::{Bound, ControlFlow};
+
+use bytes::Bytes;
+use peer_ring_core::app::{Records, key_of_sibling};
+
+use crate::app::{Action, Reply, clear, record_key};
+use crate::causal::{self, Reach, Served, Step, Token};
+use crate::namespace::Namespace;
+use crate::page::Lowest;
+use crate::rejection::{Rejection, check_key};
+use crate::siblings::{self, Merge};
+
+/// A consistency whose records are not plain values.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Level {
+    /// See [`causal`].
+    Causal,
+    /// See [`siblings`].
+    Siblings(Option<Merge>),
+}
+
+impl Level {
+    /// Runs an action in `namespace`, which `n` owners keep.
+    pub(crate) fn run(
+        self,
+        records: &mut Records<'_>,
+        (namespace, n): (&Namespace, u8),
+        action: Action,
+    ) -> Result<Reply, Rejection> {
+        let of = |key: &[u8]| check_key(key).map(|()| record_key(namespace, key));
+        Ok(match (self, action) {
+            (Self::Causal, Action::Causal(call)) => {
+                let key = of(&call.key)?;
+                Reply::Causal(call.run(records, &key, n).into())
+            }
+            (Self::Siblings(merge), Action::Siblings { key, step }) => {
+                step.run(records, &of(&key)?, merge)?
+            }
+            (_, Action::Get { key }) => self.plain(records, &of(&key)?, Step::Get)?,
+            (_, Action::Put { key, value, expires }) => {
+                self.plain(records, &of(&key)?, Step::Put(value, expires))?
+            }
+            (_, Action::Delete { key }) => self.plain(records, &of(&key)?, Step::Delete)?,
+            (_, Action::Keys { from, limit, .. }) => {
+                let mut lowest = Lowest::new(from, limit);
+                self.each_key(records, namespace, |key| lowest.offer(key));
+                Reply::Keys(lowest.into_page())
+            }
+            (_, Action::Count { .. }) => {
+                let mut keys = BTreeSet::new();
+                self.each_key(records, namespace, |key| _ = keys.insert(key.to_vec()));
+                Reply::Count(keys.len() as u64)
+            }
+            (_, Action::Clear { .. }) => Reply::Count(clear(records, [namespace.clone()])),
+            (_, Action::ClearAll { .. }) => Reply::Count(clear(records, namespace.databases())),
+            (_, Action::Causal(_)) => return Err(Rejection::NotCausal),
+            (_, Action::Siblings { .. }) => return Err(Rejection::NoSiblings),
+            (_, Action::Touch { .. } | Action::Change { .. } | Action::Redis(_)) => {
+                return Err(Rejection::NoChanges);
+            }
+        })
+    }
+
+    fn plain(self, records: &mut Records<'_>, key: &[u8], step: Step) -> Result<Reply, Rejection> {
+        let (is_read, is_delete) = (step == Step::Get, step == Step::Delete);
+        let Self::Siblings(merge) = self else {
+            let (reach, token) = (Reach::All, Token::default());
+            let call = causal::Call { key: Bytes::new(), step, reach, token };
+            let Served { found, version, existed } = call.run(records, key, 1).result?;
+            return Ok(if is_read {
+                Reply::Value(found)
+            } else {
+                Reply::Done { version, existed }
+            });
+        };
+        let step = match step {
+            Step::Get => siblings::Step::Get,
+            Step::Put(value, None) => siblings::Step::Replace { context: None, value: Some(value) },
+            Step::Put(_, Some(_)) => return Err(Rejection::NoExpiry),
+            Step::Delete => siblings::Step::Replace { context: None, value: None },
+        };
+        Ok(match step.run(records, key, merge)? {
+            Reply::Siblings(it) => {
+                Reply::Done { version: it.version, existed: it.existed && is_delete }
+            }
+            unmerged => unmerged,
+        })
+    }
+
+    /// Visits the keys that have a value, some of them several times.
+    fn each_key(self, records: &Records<'_>, namespace: &Namespace, mut visit: impl FnMut(&[u8])) {
+        let prefix = record_key(namespace, b"");
+        let mut pass = |key: &[u8], is_live: bool| match key.strip_prefix(&prefix[..]) {
+            Some(key) => {
+                if is_live {
+                    visit(key);
+                }
+                ControlFlow::Continue(())
+            }
+            None => ControlFlow::Break(()),
+        };
+        let (from, wall) = (Bound::Included(&prefix[..]), records.wall());
+        match self {
+            Self::Causal => records.scan(from, |key, it| pass(key, causal::is_live(it, wall))),
+            Self::Siblings(_) => records.scan_keys(from, |key| pass(key_of_sibling(key), true)),
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! Starts and ends the requests that [`levels`] serves.
+
+use std::time::Instant;
+
+use super::{NextAction, Session};
+use crate::client::KvClient;
+use crate::fronts::metrics::Outcome;
+use crate::level::Level;
+use crate::redis::Value;
+use crate::redis::command::{KeyPositions, Name};
+use crate::rejection::{Rejection, Unserved};
+use crate::resp::levels::{self, Caller, LevelRequest, Trouble};
+use crate::resp::node::SessionNode;
+use crate::resp::parse::{Obstacle, check_sizes};
+use crate::resp::refusal::RequestRefusal;
+use crate::resp::reply::Writer;
+use crate::resp::reply_format::{fail, say_reply};
+use crate::resp::request::Request;
+
+impl<N: SessionNode> Session<N> {
+    /// Whether [`Session::start_on_level`] is to start this command.
+    #[inline]
+    pub(super) fn is_on_level(&self, name: Name) -> bool {
+        matches!(name, Name::Session | Name::Siblings | Name::Resolve)
+            || self.front.level.is_some()
+                && (name.row().keys != KeyPositions::None || name == Name::Multi)
+    }
+
+    pub(super) fn start_on_level(&mut self, name: Name, request: Request) -> NextAction {
+        if !self.queue.is_empty() {
+            return NextAction::Wait(request);
+        }
+        match self.parse_on_level(name, &request) {
+            Ok(parsed) => return NextAction::Serve(name, parsed.into()),
+            Err(obstacle) => self.say_obstacle(name, obstacle),
+        }
+        NextAction::Go
+    }
+
+    fn parse_on_level(&mut self, name: Name, request: &Request) -> Result<LevelRequest, Obstacle> {
+        let refused = |rejection| Obstacle::from(RequestRefusal::Rejected(rejection));
+        check_sizes(name, request, &self.front.limits)?;
+        if name == Name::Session {
+            if self.front.level != Some(Level::Causal) {
+                return Err(refused(Rejection::NotCausal));
+            }
+            return Ok(LevelRequest::Op(crate::redis::Op::Say(levels::session(
+                &mut self.causal,
+                request,
+            )?)));
+        }
+        match levels::parse(name, request)? {
+            Some(parsed) => Ok(parsed),
+            None => self
+                .terms()
+                .op(name, request)?
+                .map(LevelRequest::Op)
+                .ok_or(refused(Rejection::NoChanges)),
+        }
+    }
+
+    /// Serves a request through `client`, and writes its reply.
+    pub(in crate::resp) async fn serve(
+        &mut self,
+        client: KvClient,
+        name: Name,
+        request: LevelRequest,
+    ) {
+        let since = Instant::now();
+        let client = client.in_database(self.asking.database().clone());
+        let values_bytes_max = self.asking.flow.values_bytes_max();
+        let result =
+            Caller { client, session: &mut self.causal, values_bytes_max }.serve(request).await;
+        let start = self.output.len();
+        let outcome = say(&result, &mut Writer::new(&mut self.output, self.protocol));
+        if outcome != Outcome::Done {
+            self.front.errors.count(&self.output[start..]);
+        }
+        if self.client.keeps() && super::is_read(name as usize) {
+            crate::resp::tracking::say_changed(&mut Writer::new(&mut self.output, self.protocol));
+        }
+        self.tally.add(&self.front.metrics, name as usize, outcome, since.elapsed());
+        self.begin_turn();
+    }
+}
+
+fn say(result: &Result<Value, Trouble>, writer: &mut Writer<'_>) -> Outcome {
+    let refusal = match result {
+        Ok(reply) => return say_reply(reply, writer),
+        Err(Trouble::Unserved(Unserved::Failed(failure))) => return fail(failure, writer),
+        Err(Trouble::Unserved(Unserved::Rejected(rejection))) => {
+            &RequestRefusal::Rejected(*rejection)
+        }
+        Err(Trouble::Refused(refusal)) => refusal,
+    };
+    writer.error(refusal.code(), refusal);
+    if *refusal == Rejection::Behind.into() { Outcome::Failed } else { Outcome::Refused }
+}
