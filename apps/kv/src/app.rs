@@ -4,26 +4,25 @@
 //! clear) are routed by a position inside the partition, and [`App::reconcile`] merges the
 //! replicas' replies.
 
-use std::num::NonZeroU8;
+mod command;
+
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use peer_ring_core::actor::Wall;
-use peer_ring_core::app::{Answers, App, Kind, Plan, Records, Siblings};
+use peer_ring_core::app::{Answers, App, Kind, Plan, Records};
 use peer_ring_core::key::Key;
 use peer_ring_core::quorum::Need;
-use peer_ring_core::record::Version;
-use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
-use crate::change::{Change, Changed};
+pub use command::{Action, Command, Expiry, Found, Quorum, Reply};
+
 use crate::keyspace::Keyspace;
 use crate::level::Level;
 use crate::namespace::{self, Consistency, Namespace, Namespaces};
-use crate::redis::{Program, Value};
 use crate::rejection::Rejection;
-use crate::{causal, long_key, page, siblings};
+use crate::{long_key, page, siblings};
 
 /// The maximum number of keys that one [`Action::Clear`] deletes.
 pub(crate) const CLEAR_KEYS_MAX: usize = 1_000;
@@ -37,172 +36,6 @@ pub struct Kv {
     namespaces: Arc<Namespaces>,
 }
 
-/// A command to the store.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Command {
-    /// The target namespace.
-    pub namespace: Namespace,
-    /// Overrides the namespace's replica count and quorum.
-    pub quorum: Quorum,
-    /// The operation.
-    pub action: Action,
-}
-
-/// Per-command overrides of the namespace's replica count and quorum.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Quorum {
-    /// The number of replicas. Commands on a key are linearizable only if all use the same number.
-    pub n: Option<NonZeroU8>,
-    /// The number of replicas that must respond.
-    pub q: Option<NonZeroU8>,
-}
-
-/// An operation on the store.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Action {
-    /// Reads a value.
-    Get {
-        /// Its key.
-        key: Bytes,
-    },
-    /// Writes a value.
-    Put {
-        /// Its key.
-        key: Bytes,
-        /// The value.
-        value: Bytes,
-        /// The expiry time, if any.
-        expires: Option<Expiry>,
-    },
-    /// Deletes a value.
-    Delete {
-        /// Its key.
-        key: Bytes,
-    },
-    /// Changes when a value expires, unless it has been written since it was read.
-    Touch {
-        /// Its key.
-        key: Bytes,
-        /// The version that was read.
-        version: Version,
-        /// The value that was read.
-        value: Bytes,
-        /// The new expiry time, if any.
-        expires: Option<Expiry>,
-    },
-    /// Lists keys of a partition, in the order of their [`page::slot`].
-    Keys {
-        /// The partition's first position.
-        at: u64,
-        /// The lowest slot to list.
-        from: u64,
-        /// The approximate number of keys to return.
-        limit: u32,
-    },
-    /// Counts the keys of a partition.
-    Count {
-        /// The partition's first position.
-        at: u64,
-    },
-    /// Deletes keys of a partition, a bounded number at a time.
-    Clear {
-        /// The partition's first position.
-        at: u64,
-    },
-    /// As [`Action::Clear`], for the namespace and all its [databases](Namespace::database).
-    ClearAll {
-        /// The partition's first position.
-        at: u64,
-    },
-    /// Edits a value, depending on what it is.
-    Change {
-        /// Its key.
-        key: Bytes,
-        /// The edit and its conditions.
-        change: Box<Change>,
-    },
-    /// Runs Redis commands as one change.
-    Redis(Box<Program>),
-    /// Runs a command of a causal session. It has a quorum of its own.
-    Causal(Box<causal::Call>),
-    /// Reads or replaces siblings.
-    Siblings {
-        /// Their key.
-        key: Bytes,
-        /// What is done.
-        step: Box<siblings::Step>,
-    },
-}
-
-impl Action {
-    /// The size in bytes of the value in this action.
-    #[must_use]
-    pub fn value_bytes(&self) -> usize {
-        match self {
-            Self::Put { value, .. } | Self::Touch { value, .. } => value.len(),
-            Self::Change { change, .. } => change.value_bytes(),
-            Self::Redis(program) => program.value_bytes(),
-            Self::Causal(call) => call.step.value_bytes(),
-            Self::Siblings { step, .. } => match &**step {
-                siblings::Step::Replace { value: Some(value), .. } => value.len(),
-                _ => 0,
-            },
-            Self::Get { .. }
-            | Self::ClearAll { .. }
-            | Self::Delete { .. }
-            | Self::Keys { .. }
-            | Self::Count { .. }
-            | Self::Clear { .. } => 0,
-        }
-    }
-}
-
-/// An instant on the wall clock, in milliseconds since the Unix epoch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Expiry(pub u64);
-
-/// A reply from the store.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Reply {
-    /// To [`Action::Get`].
-    Value(Option<Found>),
-    /// To [`Action::Put`], [`Action::Delete`] and [`Action::Touch`].
-    Done {
-        /// The version that was written.
-        version: Version,
-        /// Whether the key had a value. Only deletes set this; it is false for other writes.
-        existed: bool,
-    },
-    /// To [`Action::Keys`].
-    Keys(page::Page),
-    /// To [`Action::Count`]: the number of keys. To [`Action::Clear`]: the number of keys deleted;
-    /// if it is not zero, more keys may remain.
-    Count(u64),
-    /// To [`Action::Change`].
-    Changed(Box<Changed>),
-    /// To [`Action::Redis`]: the reply to each command; `None` if a watched key has changed.
-    Redis(Option<Vec<Value>>),
-    /// To [`Action::Causal`].
-    Causal(Box<causal::Answer>),
-    /// To [`Action::Siblings`].
-    Siblings(Box<siblings::Answer>),
-    /// One replica's part of a read of siblings. No client gets it.
-    Unmerged(Box<Siblings>),
-    /// To an action that the namespace's consistency does not allow.
-    Rejected(Rejection),
-}
-
-/// A value that was found.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Found {
-    /// The value.
-    pub value: Bytes,
-    /// Its version.
-    pub version: Version,
-    /// The expiry time, if any.
-    pub expires: Option<Expiry>,
-}
-
 impl Kv {
     /// A store with these namespaces.
     #[must_use]
@@ -214,25 +47,6 @@ impl Kv {
     #[must_use]
     pub fn namespaces(&self) -> &Namespaces {
         &self.namespaces
-    }
-}
-
-impl Action {
-    /// Whether this is a write.
-    #[must_use]
-    pub fn writes(&self) -> bool {
-        match self {
-            Self::Get { .. } | Self::Keys { .. } | Self::Count { .. } => false,
-            Self::Put { .. }
-            | Self::Delete { .. }
-            | Self::Touch { .. }
-            | Self::Clear { .. }
-            | Self::ClearAll { .. }
-            | Self::Change { .. }
-            | Self::Redis(_) => true,
-            Self::Causal(call) => call.step != causal::Step::Get,
-            Self::Siblings { step, .. } => **step != siblings::Step::Get,
-        }
     }
 }
 

@@ -3,6 +3,7 @@
 //! The bugs are in the actors themselves, behind [`peer_ring_core::planted!`]. They test the
 //! simulator: the default swarm must find each enabled bug without any hint.
 
+mod checkers;
 mod list;
 
 pub use list::BUGS;

@@ -1,100 +1,14 @@
 //! All planted bugs: first those from the original design, then the rest by component.
 
 use super::Bug;
+use super::checkers::{
+    CAUSAL, CHANGE, DAMAGED, HINT_LOST, KEPT, LEFT_BEHIND, LOST, READ, SIBLINGS, SPLIT, STUCK,
+};
 
 /// An available bug.
 const fn bug(name: &'static str, what: &'static str, checkers: &'static [&'static str]) -> Bug {
     Bug { name, what, checkers, waits_for: None }
 }
-
-/// The checkers that detect a missing write.
-const LOST: &[&str] = &[
-    "durable",
-    "hinted",
-    "kept",
-    "lost write",
-    "linearizable",
-    "session",
-    "resurrection",
-    "convergence",
-    "counted",
-    "dropped",
-    "registers",
-    "appended",
-    "replaced",
-];
-/// The checkers that detect a change that is lost, or that happens twice or out of order.
-const CHANGE: &[&str] = &[
-    "appended",
-    "collected",
-    "convergence",
-    "counted",
-    "dropped",
-    "durable",
-    "kept",
-    "linearizable",
-    "lost write",
-    "registers",
-    "recovering",
-    "replaced",
-    "resurrection",
-    "session",
-];
-/// The checkers of causal sessions.
-const CAUSAL: &[&str] =
-    &["read your writes", "monotonic reads", "monotonic writes", "writes follow reads", "durable"];
-/// The checkers of siblings.
-const SIBLINGS: &[&str] = &["sibling kept", "sibling replaced", "few siblings"];
-/// The checkers that detect a lost hint.
-const HINT_LOST: &[&str] = &["dropped", "hinted"];
-/// The checkers that detect a misplaced or unreadable write: either it is missing from its owners,
-/// or the cluster never settles.
-const LEFT_BEHIND: &[&str] = &[
-    "durable",
-    "kept",
-    "lost write",
-    "linearizable",
-    "session",
-    "resurrection",
-    "convergence",
-    "counted",
-    "dropped",
-    "strays",
-    "liveness",
-];
-/// The checkers that detect a read that returns too little or too much.
-const READ: &[&str] = &[
-    "durable",
-    "lost write",
-    "linearizable",
-    "session",
-    "resurrection",
-    "convergence",
-    "expired",
-    "counted",
-];
-/// The checkers that detect a cluster that does not recover.
-const STUCK: &[&str] = &["liveness", "prompt"];
-
-/// The checkers that detect a corrupted frame.
-const DAMAGED: &[&str] = &[
-    "panic",
-    "durable",
-    "lost write",
-    "linearizable",
-    "session",
-    "resurrection",
-    "convergence",
-    "expired",
-    "counted",
-    "prompt",
-    "liveness",
-];
-
-/// The checkers that detect a cluster that decided, or could have decided, two rings.
-const SPLIT: &[&str] = &["votes", "ring", "liveness"];
-/// The checkers that detect leaked state.
-const KEPT: &[&str] = &["resources"];
 
 /// Every planted bug.
 pub const BUGS: &[Bug] = &[
