@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand};
 use peer_ring::admin::api::{ConsistencyOrder, OrderDecided};
-use peer_ring_kv::namespace::{NamespaceList, NamespaceReport};
+use peer_ring_kv::namespace::{Consistency, NamespaceList, NamespaceReport};
 
 use crate::exit::{CommandFailure, Exit, say};
 use crate::table::{Alignment, TextTable};
@@ -58,6 +58,15 @@ pub fn namespace(NamespaceArgs { command }: &NamespaceArgs) -> Result<Exit, Comm
             let order = serde_json::json!(order).to_string();
             let body = runtime()?.block_on(whom.post("/v1/ring/consistency", &order))?;
             let OrderDecided { epoch, .. } = read(&body)?;
+            // A namespace that is not agreed has the consistency that its configuration chooses.
+            let NamespaceList { namespaces } =
+                read(&runtime()?.block_on(whom.get("/v1/namespaces"))?)?;
+            let listed = namespaces.iter().find(|it| it.name == *name).map(|it| it.consistency);
+            let chosen =
+                listed.filter(|it| !matches!(it, Consistency::Agreed | Consistency::Quorum));
+            let consistency = chosen
+                .filter(|_| consistency == "quorum")
+                .map_or(&consistency[..], |it| it.as_str());
             say(if *json {
                 body
             } else {

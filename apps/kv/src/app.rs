@@ -111,6 +111,8 @@ impl App for Kv {
             Action::Put { .. } | Action::Delete { .. } => {
                 match self.namespaces.chosen(&command.namespace) {
                     None | Some(Consistency::Agreed | Consistency::Quorum) => plan,
+                    // A smaller quorum could miss a version.
+                    Some(Consistency::QuorumClock) if need.of(n) <= n / 2 => Plan::clocked(n),
                     Some(Consistency::QuorumClock) => Plan::new(Kind::Clocked, n, need),
                     Some(Consistency::Causal | Consistency::Siblings) => {
                         Plan::new(Kind::Led, n, need)

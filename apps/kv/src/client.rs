@@ -37,7 +37,7 @@ use crate::cursor::Cursor;
 use crate::level::Level;
 use crate::listing::{Listed, Listing};
 use crate::long_key;
-use crate::namespace::{Namespace, Settings};
+use crate::namespace::{Consistency, Namespace, Settings};
 use crate::redis::times::integer;
 use crate::ttl::{PAST, Ttl};
 
@@ -96,8 +96,8 @@ impl KvClient {
         }
     }
 
-    /// Overrides the namespace's replica count: records are stored on `n` nodes. A namespace that is
-    /// agreed or causal, or has siblings, keeps its own.
+    /// Overrides the namespace's replica count: records are stored on `n` nodes. Only a `quorum` namespace
+    /// allows that.
     #[must_use]
     pub fn replicas(self, n: Option<NonZeroU8>) -> Self {
         Self { quorum: Quorum { n, ..self.quorum }, ..self }
@@ -394,10 +394,12 @@ impl KvClient {
             let namespace = NamespaceId::of(self.namespace.configured_name());
             self.handle.view().ring.as_ref().is_some_and(|ring| ring.is_agreed(namespace))
         };
-        let quorum = Quorum {
-            n: self.quorum.n.filter(|_| !is_agreed() && self.level().is_none()),
-            ..self.quorum
+        let is_plain = || {
+            let chosen = self.handle.app().namespaces().chosen(&self.namespace);
+            matches!(chosen, None | Some(Consistency::Agreed | Consistency::Quorum))
         };
+        let quorum =
+            Quorum { n: self.quorum.n.filter(|_| !is_agreed() && is_plain()), ..self.quorum };
         Command { namespace: self.namespace.clone(), quorum, action }
     }
 

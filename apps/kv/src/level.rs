@@ -12,7 +12,7 @@ use crate::app::{Action, Reply, clear, record_key};
 use crate::causal::{self, Reach, Served, Step, Token};
 use crate::namespace::Namespace;
 use crate::page::Lowest;
-use crate::rejection::{Rejection, check_key};
+use crate::rejection::Rejection;
 use crate::siblings::{self, Merge};
 
 /// A consistency whose records are not plain values.
@@ -32,20 +32,20 @@ impl Level {
         (namespace, n): (&Namespace, u8),
         action: Action,
     ) -> Result<Reply, Rejection> {
-        let of = |key: &[u8]| check_key(key).map(|()| record_key(namespace, key));
+        let of = |key: &[u8]| record_key(namespace, key);
         Ok(match (self, action) {
             (Self::Causal, Action::Causal(call)) => {
-                let key = of(&call.key)?;
+                let key = of(&call.key);
                 Reply::Causal(call.run(records, &key, n).into())
             }
             (Self::Siblings(merge), Action::Siblings { key, step }) => {
-                step.run(records, &of(&key)?, merge)?
+                step.run(records, &of(&key), merge)?
             }
-            (_, Action::Get { key }) => self.plain(records, &of(&key)?, Step::Get)?,
+            (_, Action::Get { key }) => self.plain(records, &of(&key), Step::Get)?,
             (_, Action::Put { key, value, expires }) => {
-                self.plain(records, &of(&key)?, Step::Put(value, expires))?
+                self.plain(records, &of(&key), Step::Put(value, expires))?
             }
-            (_, Action::Delete { key }) => self.plain(records, &of(&key)?, Step::Delete)?,
+            (_, Action::Delete { key }) => self.plain(records, &of(&key), Step::Delete)?,
             (_, Action::Keys { from, limit, .. }) => {
                 let mut lowest = Lowest::new(from, limit);
                 self.each_key(records, namespace, |key| lowest.offer(key));

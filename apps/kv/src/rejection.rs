@@ -8,19 +8,21 @@ use thiserror::Error;
 use crate::siblings::{Merge, SIBLINGS_BYTES_MAX, SIBLINGS_MAX};
 
 /// The longest key of such a namespace.
-pub const KEY_BYTES_MAX: usize = 32 * 1024;
+pub const KEY_BYTES_MAX: usize = crate::long_key::PLAIN_BYTES_MAX;
 
 /// The store's reason to do nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error, Serialize, Deserialize)]
 pub enum Rejection {
     /// Try again later, or at another node.
-    #[error("the owners that answer have not seen all that this client has seen")]
+    #[error(
+        "the owners that answer have not seen all that this client has: try again, or begin anew"
+    )]
     Behind,
     /// The session's new token no longer names that write, so the next read succeeds.
     #[error("a write that this session has seen was lost with the only owner that had it")]
     Lost,
     /// The text is not a token.
-    #[error("the session token is damaged, or is none")]
+    #[error("this is not a session token, or not a whole one")]
     BadToken,
     /// The text is not a context of this key.
     #[error("the context is damaged, or is of another key")]
@@ -33,7 +35,8 @@ pub enum Rejection {
     NoSiblings,
     /// The command is a change.
     #[error(
-        "a namespace that is causal or has siblings takes only reads, plain writes and deletes"
+        "a namespace that is causal or has siblings takes only reads, plain writes and deletes: no \
+         changes, conditions or Idempotency-Key"
     )]
     NoChanges,
     /// The write has a time to live.
@@ -44,6 +47,12 @@ pub enum Rejection {
         "a key of a namespace that is causal or has siblings has at most {KEY_BYTES_MAX} bytes"
     )]
     LongKey,
+    /// The value is too large.
+    #[error("a value of a namespace with siblings has at most {SIBLINGS_BYTES_MAX} bytes")]
+    LargeValue,
+    /// The counter would leave the range of 64 bits.
+    #[error("increment or decrement would overflow")]
+    Overflow,
     /// A write with the context of a read makes room.
     #[error("a key has at most {SIBLINGS_MAX} siblings, with {SIBLINGS_BYTES_MAX} bytes in all")]
     TooManySiblings,

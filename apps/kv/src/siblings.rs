@@ -37,6 +37,8 @@ pub enum Step {
     },
     /// Adds to a [counter](Merge::Counter).
     Add(i64),
+    /// Replaces the values in a context by one from a backup, whether or not it keeps the namespace's rules.
+    Restore(Context, Bytes),
 }
 
 /// The reply to a [`Step`].
@@ -44,7 +46,7 @@ pub enum Step {
 pub struct Answer {
     /// The values that a read found, oldest first, or one if they were merged. The sum after an addition.
     pub values: Vec<Found>,
-    /// A write with this context replaces the values that were read, or the one that was written.
+    /// A write with this context replaces the values that were read or summed, or the one that was written.
     pub context: Context,
     /// The version that was written.
     pub version: Version,
@@ -95,7 +97,11 @@ impl Step {
                 let version = records.version().unwrap_or_default();
                 Ok(Answer { values: Vec::new(), context, version, existed: !replaced.is_empty() })
             }
-            Self::Add(by) if merge == Some(Merge::Counter) => add(records, key, &held.values, by),
+            Self::Restore(context, value) => Ok(Answer {
+                context: records.put_sibling(key, &context, &value)?,
+                ..Answer::default()
+            }),
+            Self::Add(by) if merge == Some(Merge::Counter) => add(records, key, held, by),
             Self::Add(_) => Err(Rejection::NoChanges),
         };
         Ok(Reply::Siblings(answer?.into()))
@@ -124,6 +130,9 @@ fn read(Siblings { values, context }: Siblings, merge: Option<Merge>) -> Answer 
 
 /// Checks that `value` may stand beside the siblings `kept`.
 fn check(kept: &[&Sibling], value: &[u8], merge: Option<Merge>) -> Result<(), Rejection> {
+    if value.len() > SIBLINGS_BYTES_MAX {
+        return Err(Rejection::LargeValue);
+    }
     let bytes = kept.iter().map(|it| it.value.len()).sum::<usize>() + value.len();
     if kept.len() >= SIBLINGS_MAX || bytes > SIBLINGS_BYTES_MAX {
         return Err(Rejection::TooManySiblings);
@@ -135,16 +144,19 @@ fn check(kept: &[&Sibling], value: &[u8], merge: Option<Merge>) -> Result<(), Re
 fn add(
     records: &mut Records<'_>,
     key: &[u8],
-    shares: &[Sibling],
+    Siblings { values: shares, mut context }: Siblings,
     by: i64,
 ) -> Result<Answer, Rejection> {
+    if !shares.iter().all(|share| Merge::Counter.fits(&share.value)) {
+        return Err(Rejection::Unmergeable(Merge::Counter));
+    }
     let own = shares.iter().find(|share| share.is_own);
     let plus = |sum: i64, share: &Sibling| sum.checked_add(integer(&share.value).ok()?);
     let sums = own.into_iter().try_fold(by, plus).zip(shares.iter().try_fold(by, plus));
-    let (share, sum) = sums.ok_or(Rejection::Unmergeable(Merge::Counter))?;
-    let context = own.map(Sibling::context).unwrap_or_default();
-    records.put_sibling(key, &context, share.to_string().as_bytes())?;
+    let (share, sum) = sums.ok_or(Rejection::Overflow)?;
+    let before = own.map(Sibling::context).unwrap_or_default();
+    context.join(&records.put_sibling(key, &before, share.to_string().as_bytes())?);
     let version = records.version().unwrap_or_default();
     let sum = Found { value: sum.to_string().into(), version, expires: None };
-    Ok(Answer { values: vec![sum], version, ..Answer::default() })
+    Ok(Answer { values: vec![sum], context, version, existed: !shares.is_empty() })
 }

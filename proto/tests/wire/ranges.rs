@@ -26,7 +26,7 @@ fn numbers_outside_their_range_are_refused() {
         (forward(wire::Plan { need_count: 256, ..plan }), "a plan's need is 256"),
         (forward(wire::Plan { need: 0, ..plan }), "a plan's need has the unknown value 0"),
         (forward(wire::Plan { kind: 0, ..plan }), "a plan's kind has the unknown value 0"),
-        (forward(wire::Plan { kind: 5, ..plan }), "a plan's kind has the unknown value 5"),
+        (forward(wire::Plan { kind: 7, ..plan }), "a plan's kind has the unknown value 7"),
         (
             forward(wire::Plan { reconcile: 0, ..plan }),
             "a plan's reconcile has the unknown value 0",

@@ -161,7 +161,8 @@ impl KvWords {
             },
             Action::Siblings { key, step } => match *step {
                 SiblingsStep::Get => format!("read {}", of(&key)),
-                SiblingsStep::Replace { value: Some(value), .. } => {
+                SiblingsStep::Replace { value: Some(value), .. }
+                | SiblingsStep::Restore(_, value) => {
                     format!("write {} = {}", of(&key), self.value(app, &value))
                 }
                 SiblingsStep::Replace { value: None, .. } => format!("remove {}", of(&key)),

@@ -59,22 +59,42 @@ fn a_node_that_is_alone_serves_sessions_and_the_others_do_not_pretend_to_have_it
 }
 
 #[test]
+fn an_owner_that_is_back_without_data_stops_no_session() {
+    let mut cluster = cluster(3, NAMESPACES);
+    [0, 2].into_iter().for_each(|at| cluster.kill(at));
+    cluster.launch(0);
+    let members = || cluster.client(1).get("/v1/ring").unwrap().body;
+    until("n2 has n1 back", PATIENCE, || members().matches("\"down\"").count() == 1);
+    for turn in 0..10 {
+        let path = format!("/v1/kv/feed/{turn}");
+        let written = cluster.client(1).put(&path, "v").unwrap();
+        assert_eq!(written.status, 204, "{}", written.body);
+        assert_eq!(after(cluster.client(1), "session", &written).get(&path).unwrap().body, "v");
+    }
+}
+
+#[test]
 fn a_namespace_keeps_its_values_when_it_becomes_causal_or_gets_siblings() {
     let data = "data: {directory: '{folder}/n{at}'}\n";
     let mut cluster = cluster(1, &format!("{data}namespaces: {{feed: {{}}, carts: {{}}}}\n"));
     let paths = ["/v1/kv/feed/k", "/v1/kv/carts/k"];
     paths.iter().for_each(|path| drop(cluster.client(0).put(path, "plain")));
     cluster.kill(0);
-    cluster.configure(&format!("ring: {{partitions: 4}}\n{data}{NAMESPACES}"));
+    let with_merge = NAMESPACES.replace("r: 1", "merge: set");
+    cluster.configure(&format!("ring: {{partitions: 4}}\n{data}{with_merge}"));
     cluster.launch(0);
     cluster.wait_replicated();
+    let folder = tempfile::tempdir().unwrap();
+    for verb in ["backup", "restore"] {
+        command(&cluster, &format!("{verb} {}", folder.path().join("backup").display()));
+    }
     let listed = command(&cluster, "namespace list");
     assert!(listed.contains("causal") && listed.contains("siblings"), "{listed}");
     let mut client = cluster.client(0);
     for path in paths {
         assert_eq!(client.get(path).unwrap().body, "plain");
-        client.put(path, "new");
-        assert_eq!(client.get(path).unwrap().body, "new");
+        client.put(path, "[]");
+        assert_eq!(client.get(path).unwrap().body, "[]");
         client.delete(path);
         assert_eq!(client.get(path).unwrap().status, 404);
     }

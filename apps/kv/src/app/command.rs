@@ -120,7 +120,8 @@ impl Action {
             Self::Redis(program) => program.value_bytes(),
             Self::Causal(call) => call.step.value_bytes(),
             Self::Siblings { step, .. } => match &**step {
-                siblings::Step::Replace { value: Some(value), .. } => value.len(),
+                siblings::Step::Replace { value: Some(value), .. }
+                | siblings::Step::Restore(_, value) => value.len(),
                 _ => 0,
             },
             Self::Get { .. }

@@ -126,9 +126,14 @@ mod tests {
     }
 
     #[test]
-    fn a_large_entry_is_a_batch_by_itself() {
-        let entries = [1, 2, BATCH_BYTES_MAX, 3].map(entry);
-        let counts = batches(&entries).map(|batch| decode(batch.into()).unwrap().len());
-        assert_eq!(counts.collect::<Vec<_>>(), [2, 1, 1]);
+    fn a_large_entry_is_a_batch_by_itself_or_with_its_siblings() {
+        let counts = |keys: [&'static str; 4]| {
+            let entries = [1, 2, BATCH_BYTES_MAX, 3].map(entry).into_iter().zip(keys);
+            let entries: Vec<_> =
+                entries.map(|(it, key)| Entry { key: key.into(), ..it }).collect();
+            batches(&entries).map(|batch| decode(batch.into()).unwrap().len()).collect::<Vec<_>>()
+        };
+        assert_eq!(counts(["a", "b", "c", "d"]), [2, 1, 1]);
+        assert_eq!(counts(["a", "b", "b", "d"]), [1, 2, 1]);
     }
 }

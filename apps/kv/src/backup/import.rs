@@ -7,11 +7,10 @@ use peer_ring::{Failure, Handle};
 use super::latest::Latest;
 use super::{Entry, Restored};
 use crate::app::{Action, Command, Kv, Quorum, Reply};
-use crate::client::KvClient;
 use crate::level::Level;
 use crate::long_key;
 use crate::namespace::Namespace;
-use crate::rejection::Unserved;
+use crate::siblings::Step;
 
 /// The maximum number of writes in flight for one batch.
 const WRITES_MAX: usize = 128;
@@ -27,11 +26,11 @@ pub(crate) async fn all(
     let live: Vec<_> = entries.iter().filter(is_live).collect();
     let written = live.len() as u64;
     let restored = Restored { written, expired: entries.len() as u64 - written, present: 0 };
-    if handle.app().namespaces().level(namespace) == Some(Level::Siblings(None)) {
-        let client = KvClient::new(handle.clone()).in_database(namespace.clone());
+    if let Some(Level::Siblings(_)) = handle.app().namespaces().level(namespace) {
         let keys: Vec<_> = live.chunk_by(|one, next| one.key == next.key).collect();
         for wave in keys.chunks(WRITES_MAX) {
-            try_join_all(wave.iter().map(|siblings| put_siblings(&client, siblings))).await?;
+            try_join_all(wave.iter().map(|siblings| put_siblings(handle, namespace, siblings)))
+                .await?;
         }
         return Ok(restored);
     }
@@ -41,20 +40,27 @@ pub(crate) async fn all(
     Ok(restored)
 }
 
-/// Replaces the values of a key by `siblings`.
-async fn put_siblings(client: &KvClient, siblings: &[&Entry]) -> Result<(), Failure> {
-    let write = async {
-        let mut context = client.siblings(siblings[0].key.clone()).await?.context;
-        for Entry { key, value, .. } in siblings {
-            let replaced = Some(std::mem::take(&mut context));
-            client.resolve(key.clone(), replaced, Some(value.clone())).await?;
+/// Replaces the values of a key by `siblings`, which do not expire.
+async fn put_siblings(
+    handle: &Handle<Kv>,
+    namespace: &Namespace,
+    siblings: &[&Entry],
+) -> Result<(), Failure> {
+    let ask = async |step: Step| {
+        let action = Action::Siblings { key: stored_key(siblings[0]), step: step.into() };
+        let timeout = handle.timeout_for(action.value_bytes());
+        let command = Command { namespace: namespace.clone(), quorum: Quorum::default(), action };
+        match handle.ask_within(command, timeout).await? {
+            Reply::Siblings(answer) => Ok(answer.context),
+            _ => Err(Failure::BadCommand),
         }
-        Ok(())
     };
-    write.await.map_err(|unserved| match unserved {
-        Unserved::Failed(failure) => failure,
-        Unserved::Rejected(_) => Failure::BadCommand,
-    })
+    let mut context = ask(Step::Get).await?;
+    for Entry { key, value, .. } in siblings {
+        let value = long_key::stored_value(key, value.clone());
+        ask(Step::Restore(std::mem::take(&mut context), value)).await?;
+    }
+    Ok(())
 }
 
 /// Like [`all`], but skips keys that have a value. A key is read and then written, so a write

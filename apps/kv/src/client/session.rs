@@ -6,7 +6,7 @@
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use peer_ring_core::failure::Failure;
+use peer_ring::{Failure, Key, PeerState, Seat};
 
 use super::{KvClient, Written, time_left, unexpected};
 use crate::app::{Action, Found, Reply};
@@ -113,13 +113,24 @@ impl KvClient {
                 reply => Err(Unserved::from(unexpected(&reply))),
             }
         };
-        let mut reach = given.map_or(Reach::Majority, Reach::Exactly);
-        let mut result = ask(reach, given.is_none()).await;
-        if given.is_none() && lacks_owners(&result) {
-            return ask(Reach::ONE, false).await;
+        let (owners, up) = self.owners_of(key);
+        let is_possible = |reach: Reach| reach.of(owners) <= up;
+        let usual = if is_possible(Reach::Majority) { Reach::Majority } else { Reach::ONE };
+        let mut reach = given.map_or(usual, Reach::Exactly);
+        let may_ask_fewer = given.is_none() && reach == Reach::Majority;
+        let mut result = ask(reach, may_ask_fewer).await;
+        if may_ask_fewer && lacks_owners(&result) {
+            let alone = ask(Reach::ONE, false).await;
+            // The first attempt of a write may have happened, whatever became of the second.
+            let is_open = matches!(&result, Err(Unserved::Failed(it)) if it.may_have_happened());
+            return if is_open && alone.is_err() { result } else { alone };
         }
         for wider in [Reach::Majority, Reach::All] {
-            if is_read && result == Err(Rejection::Behind.into()) && wider.of(n) > reach.of(n) {
+            if is_read
+                && result == Err(Rejection::Behind.into())
+                && wider.of(n) > reach.of(n)
+                && is_possible(wider)
+            {
                 match ask(wider, true).await {
                     failed if lacks_owners(&failed) => break,
                     other => (reach, result) = (wider, other),
@@ -128,15 +139,26 @@ impl KvClient {
         }
         result
     }
+
+    /// How many owners `key` has, and how many of them answer this node's probes.
+    fn owners_of(&self, key: &[u8]) -> (u8, u8) {
+        let (view, n) = (self.handle.view(), self.settings().n.get());
+        let Some(ring) = &view.ring else { return (n, n) };
+        let owners = ring.owners(ring.partition(Key::new(key)), n.min(ring.replicas()));
+        let is_up = |seat: &&Seat| {
+            **seat == self.handle.name().seat() || view.health.state(**seat) == PeerState::Alive
+        };
+        let count = |count: usize| u8::try_from(count).expect("at most n");
+        (count(owners.len()), count(owners.iter().filter(is_up).count()))
+    }
 }
 
-/// Whether too few owners answered, and nothing has happened.
+/// Whether too few owners answered, and there is time to ask fewer.
 fn lacks_owners(result: &Result<Served, Unserved>) -> bool {
     matches!(
         result,
         Err(Unserved::Failed(
-            Failure::QuorumNotMet { may_have_happened: false, .. }
-                | Failure::TimedOut { may_have_happened: false, .. }
+            Failure::QuorumNotMet { .. } | Failure::TimedOut { may_have_happened: false, .. }
         ))
     )
 }

@@ -285,7 +285,8 @@ fn rejected(rejection: Rejection) -> (StatusCode, &'static str) {
         | Rejection::NoSiblings
         | Rejection::NoChanges
         | Rejection::NoExpiry => (StatusCode::BAD_REQUEST, "wrong_consistency"),
-        Rejection::LongKey => (StatusCode::PAYLOAD_TOO_LARGE, "too_large"),
+        Rejection::Overflow => (StatusCode::CONFLICT, "overflow"),
+        Rejection::LongKey | Rejection::LargeValue => (StatusCode::PAYLOAD_TOO_LARGE, "too_large"),
         Rejection::TooManySiblings | Rejection::Conflict(_) => {
             (StatusCode::CONFLICT, "too_many_siblings")
         }

@@ -119,6 +119,9 @@ async fn read(State(api): State<Arc<Api>>, by: By, uri: Uri, asked: HeaderMap) -
             api.asked((&by, Rights::READ), &uri, &asked, &["n", "r", BEHIND, KEY, KEY_IN])?;
         let client = api.client_of(&target, query, "r")?;
         if levels::applies(&client, query, &asked)? {
+            if asked.contains_key(header::IF_MATCH) || asked.contains_key(header::IF_NONE_MATCH) {
+                return Err(Problem::Rejected(Rejection::NoChanges));
+            }
             return levels::serve(&client, (target.key, query), &asked, Verb::Get).await;
         }
         let found = client.get(target.key).await?.ok_or(Problem::NoSuchKey)?;

@@ -14,7 +14,7 @@ use crate::level::Level;
 use crate::redis::command::Name;
 use crate::redis::parse::Arguments;
 use crate::redis::times::integer;
-use crate::redis::{KeyOp, Op, SetOp, Value};
+use crate::redis::{KeyOp, Op, Query, SetOp, Value};
 use crate::rejection::{Rejection, Unserved};
 use crate::siblings::{Answer, Merge, context_of, context_text};
 use crate::ttl::Ttl;
@@ -119,6 +119,10 @@ impl Caller<'_> {
         let is_counter = self.client.level() == Some(Level::Siblings(Some(Merge::Counter)));
         let mut count = 0;
         match op {
+            // All siblings give the same answer.
+            Op::Key(key, KeyOp::Read(query @ (Query::Exists | Query::Type | Query::Expiry(_)))) => {
+                return Ok(query.answer(self.values(key).await?.last(), self.client.wall()));
+            }
             Op::Key(key, KeyOp::Read(query)) => {
                 return Ok(query.answer(self.get(key).await?.as_ref(), self.client.wall()));
             }

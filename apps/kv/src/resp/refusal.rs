@@ -128,7 +128,7 @@ impl RequestRefusal {
             Self::Rejected(Rejection::Behind) => "BEHIND",
             Self::Rejected(Rejection::Lost) => "WRITELOST",
             Self::Rejected(Rejection::Conflict(_) | Rejection::TooManySiblings) => "CONFLICT",
-            Self::Rejected(Rejection::LongKey)
+            Self::Rejected(Rejection::LongKey | Rejection::LargeValue)
             | Self::ReplyTooLarge { .. }
             | Self::TransactionTooLarge { .. }
             | Self::TooManyWatched { .. } => "TOOLARGE",

@@ -1,9 +1,12 @@
 //! The merge functions that a namespace can name.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use bytes::Bytes;
 use peer_ring_core::app::Sibling;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use serde_json::value::RawValue;
 
 use crate::redis::times::integer;
 
@@ -57,30 +60,70 @@ impl Merge {
         }
         let mut merged = self.parse(values.next()?)?;
         for later in values {
-            join(&mut merged, self.parse(later)?);
+            merged.join(self.parse(later)?);
         }
-        Some(merged.to_string())
+        Some(merged.text())
     }
 
-    fn parse(self, value: &[u8]) -> Option<Value> {
+    fn parse(self, value: &[u8]) -> Option<Json> {
+        // This also bounds how deep it is nested.
         let fits = if self == Self::Set { Value::is_array } else { Value::is_object };
-        serde_json::from_slice(value).ok().filter(fits)
+        serde_json::from_slice(value).ok().filter(fits)?;
+        Json::of(serde_json::from_slice(value).ok()?)
     }
 }
 
-fn join(earlier: &mut Value, later: Value) {
-    match (earlier, later) {
-        (Value::Array(all), Value::Array(more)) => {
-            let mut known: std::collections::BTreeSet<_> =
-                all.iter().map(Value::to_string).collect();
-            all.extend(more.into_iter().filter(|it| known.insert(it.to_string())));
-        }
-        (Value::Object(all), Value::Object(more)) => {
-            for (name, value) in more {
-                join(all.entry(name).or_insert(Value::Null), value);
+/// JSON whose numbers and strings stay as they were written. A number may not fit any type.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Json {
+    Array(Vec<Json>),
+    Object(BTreeMap<String, Json>),
+    Other(String),
+}
+
+impl Json {
+    fn of(raw: &RawValue) -> Option<Self> {
+        let text = raw.get();
+        Some(if text.starts_with('[') {
+            let elements: Vec<&RawValue> = serde_json::from_str(text).ok()?;
+            Self::Array(elements.into_iter().map(Self::of).collect::<Option<_>>()?)
+        } else if text.starts_with('{') {
+            let fields: BTreeMap<String, &RawValue> = serde_json::from_str(text).ok()?;
+            let field = |(name, raw)| Some((name, Self::of(raw)?));
+            Self::Object(fields.into_iter().map(field).collect::<Option<_>>()?)
+        } else {
+            Self::Other(text.to_owned())
+        })
+    }
+
+    fn join(&mut self, later: Self) {
+        match (self, later) {
+            (Self::Array(all), Self::Array(more)) => {
+                let mut known: BTreeSet<_> = all.iter().cloned().collect();
+                all.extend(more.into_iter().filter(|it| known.insert(it.clone())));
             }
+            (Self::Object(all), Self::Object(more)) => {
+                for (name, value) in more {
+                    all.entry(name).or_insert(Self::Other(String::new())).join(value);
+                }
+            }
+            (earlier, later) => *earlier = later,
         }
-        (earlier, later) => *earlier = later,
+    }
+
+    fn text(&self) -> String {
+        match self {
+            Self::Array(all) => {
+                format!("[{}]", Vec::from_iter(all.iter().map(Self::text)).join(","))
+            }
+            Self::Object(all) => {
+                let field = |(name, it): (&String, &Self)| {
+                    format!("{}:{}", Value::from(&name[..]), it.text())
+                };
+                format!("{{{}}}", Vec::from_iter(all.iter().map(field)).join(","))
+            }
+            Self::Other(text) => text.clone(),
+        }
     }
 }
 
@@ -90,7 +133,12 @@ mod tests {
 
     #[test]
     fn each_function_keeps_what_any_sibling_has() {
-        let cases: [(Merge, &[&str], Option<&str>); 7] = [
+        let cases: [(Merge, &[&str], Option<&str>); 8] = [
+            (
+                Merge::Set,
+                &[" [ 12345678901234567890123 ]", "[0.10]"],
+                Some("[12345678901234567890123,0.10]"),
+            ),
             (Merge::Set, &[r#"["a",1]"#, r#"[1,"b"]"#, "[]"], Some(r#"["a",1,"b"]"#)),
             (Merge::Counter, &["7", "-2", "10"], Some("15")),
             (Merge::Counter, &["9223372036854775807", "1"], Some("9223372036854775808")),

@@ -71,15 +71,18 @@ fn a_causal_namespace_takes_plain_commands_and_refuses_changes() {
             ("KEYS [a-d]", "[a]"),
             ("INCR a", refused),
             ("SET a 2 NX", refused),
-            ("MULTI", refused),
+            ("MULTI", "+OK"),
+            ("SET a 2", "-ERR 'set' cannot be part"),
+            ("EXEC", "-EXECABORT"),
+            ("GET a", "1"),
             ("WATCH a", refused),
             ("SIBLINGS a", "-ERR contexts need"),
-            ("SESSION JOIN nonsense", "-ERR the session token is damaged"),
+            ("SESSION JOIN nonsense", "-ERR this is not a session token"),
             ("SELECT 1", "+OK"),
             ("GET a", "nil"),
         ],
     );
-    let long = vec![b'k'; 40_000];
+    let long = vec![b'k'; 70_000];
     assert!(redis.ask_bytes(&[b"SET", &long, b"v"]).starts_with("-TOOLARGE"));
     assert_eq!(with(world.http[0], "PUT a", ("if-match", "*"), "2").code(), "wrong_consistency");
     assert_eq!(with(world.http[0], "GET a", (SESSION, "nonsense"), "").code(), "bad_token");
@@ -157,6 +160,7 @@ fn concurrent_values_come_back_together_until_a_context_replaces_them() {
         ("GET k", "-CONFLICT"),
         ("DBSIZE", ":1"),
         ("KEYS *", "[k]"),
+        ("EXISTS k", ":1"),
         ("SET k v EX 5", "-ERR siblings do not"),
     ];
     assert_told(&mut redis, &exchanges);
@@ -205,7 +209,7 @@ fn a_key_has_a_bounded_number_of_siblings() {
 fn a_merge_function_makes_one_value_and_takes_only_its_own() {
     for (merge, values, merged) in [
         (Merge::Set, ["[1]", "[2,1]"], "[1,2]"),
-        (Merge::Map, [r#"{"a":1}"#, r#"{"b":2}"#], r#"{"a":1,"b":2}"#),
+        (Merge::Map, [r#"{"a":1}"#, r#"{"b":2}"#], r#"{\"a\":1,\"b\":2}"#),
     ] {
         let world = world(1, Consistency::Siblings, Some(merge));
         let mut redis = Redis::to(world.redis[0]);
@@ -237,7 +241,13 @@ fn a_counter_counts_what_is_added_at_every_owner_at_once() {
         with(world.http[0], "POST n/change?fn=increment&by=-1", ("accept", "*/*"), "").body,
         b"4"
     );
-    assert_told(&mut redis, &[("INCRBY n 9223372036854775807", "-ERR"), ("GET n", "4")]);
+    assert_told(
+        &mut redis,
+        &[("INCRBY n 9223372036854775807", "-ERR increment or"), ("GET n", "4")],
+    );
+    let sum = with(world.http[1], "POST new/change?fn=increment", ("accept", "*/*"), "");
+    with(world.http[2], "PUT new", (CONTEXT, sum.header(CONTEXT).unwrap()), "0");
+    assert_eq!(redis.ask("GET new"), "0");
 }
 
 #[test]
@@ -274,6 +284,8 @@ fn a_quorum_clock_orders_writes_that_any_node_takes() {
         &mut clients[0],
         &[("INCR k", ":20"), ("DEL k", ":1"), ("DEL k", ":0"), ("GET k", "nil")],
     );
+    (1..4).for_each(|node| world.stop(node));
+    assert_ne!(with(world.http[0], "PUT k?w=1", ("accept", "*/*"), "v").status, 204);
     let listed = get(world.http[0], "/v1/namespaces").json();
     assert_eq!(listed["namespaces"][0]["consistency"], "quorum-clock");
 }

@@ -119,7 +119,7 @@ pub fn check(entries: &[EntryOf<Store>]) -> Result<(), Violation> {
         match writer.or_else(deleter).and_then(|id| at_begin.get(&id)) {
             Some(writer) if way == Way::Read => past.inherit(writer),
             // The past of a delete that was not acknowledged is unknown.
-            None if served.version != Version::NONE => past.is_from_one = true,
+            None if way == Way::Read && served.version != Version::NONE => past.is_from_one = true,
             Some(_) | None => {}
         }
     }

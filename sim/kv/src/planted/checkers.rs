@@ -15,6 +15,7 @@ pub(super) const LOST: &[&str] = &[
     "registers",
     "appended",
     "replaced",
+    "sibling kept",
 ];
 /// The checkers that detect a change that is lost, or that happens twice or out of order.
 pub(super) const CHANGE: &[&str] = &[

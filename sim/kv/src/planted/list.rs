@@ -339,7 +339,11 @@ pub const BUGS: &[Bug] = &[
         "a page that never comes is waited for for ever",
         &["liveness", "resources", "prompt"],
     ),
-    bug("arrival-unsaid", "a node does not say that what it was to have has come", STUCK),
+    bug(
+        "arrival-unsaid",
+        "a node does not say that what it was to have has come",
+        &["liveness", "prompt", "orders"],
+    ),
     bug(
         "goes-only-at-a-bare-majority",
         "a node that is out goes only while a bare majority knows it",

@@ -22,8 +22,7 @@ impl<N: SessionNode> Session<N> {
     #[inline]
     pub(super) fn is_on_level(&self, name: Name) -> bool {
         matches!(name, Name::Session | Name::Siblings | Name::Resolve)
-            || self.front.level.is_some()
-                && (name.row().keys != KeyPositions::None || name == Name::Multi)
+            || self.front.level.is_some() && name.row().keys != KeyPositions::None
     }
 
     pub(super) fn start_on_level(&mut self, name: Name, request: Request) -> NextAction {

@@ -148,7 +148,8 @@ impl Context {
         }
     }
 
-    fn join(&mut self, other: &Self) {
+    /// Adds the writes of another context of the same key.
+    pub fn join(&mut self, other: &Self) {
         other.0.iter().for_each(|dot| self.add(*dot));
     }
 }
@@ -276,15 +277,20 @@ impl Records<'_> {
     fn held(&mut self, key: &[u8]) -> Vec<Held> {
         let prefix = table_key(self.app, &[key, &hash(key)].concat());
         let mut keys = vec![(key.to_vec(), PLAIN)];
-        self.table.scan(Bound::Included(&prefix), &mut |whole, _| {
+        let mut evicted = Vec::new();
+        self.table.scan(Bound::Included(&prefix), &mut |whole, record| {
             let Some(place) = whole.strip_prefix(&prefix[..]) else {
                 return ControlFlow::Break(());
             };
             if place.len() == PLACE_BYTES {
                 keys.push((whole[size_of::<AppId>()..].to_vec(), place[PLACE_BYTES - 1]));
+                evicted.extend(record.cached().is_none().then(|| Bytes::copy_from_slice(whole)));
             }
             ControlFlow::Continue(())
         });
+        if !evicted.is_empty() {
+            self.abandon(evicted);
+        }
         keys.into_iter().filter_map(|(key, index)| self.held_under(&key, index)).collect()
     }
 
