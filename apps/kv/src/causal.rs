@@ -1,8 +1,8 @@
 //! Causal namespaces: a session never sees an effect without its cause, however few owners answer.
 //!
 //! A client carries a [`Token`], which names the writes in its past. A value is stored with its writer's
-//! token, and a read adds that to the reader's. A write gets a later version than all that its token
-//! names. A read is served only by owners that have what the token names for its key. Together these
+//! token, and a read adds that to the reader's. A write gets a later version than any of its key in
+//! that past. A read is served only by owners that have what the token names for its key. Together these
 //! give the four guarantees of Terry and others, *Session Guarantees for Weakly Consistent Replicated
 //! Data* (1994): read your writes, monotonic reads, monotonic writes, and writes follow reads.
 //!
@@ -35,9 +35,6 @@ use token::Seen;
 /// How long a record lasts at least, even if it is deleted or expires. That long it passes on its
 /// writer's token, and cannot be mistaken for a write that was lost.
 pub const LASTS_AT_LEAST: Duration = Duration::from_secs(10 * 60);
-
-/// How many writes the token in a record names one by one.
-const STORED_WRITES_MAX: usize = 8;
 
 /// A command of a session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -187,7 +184,7 @@ impl Turn<'_, '_> {
         if named.epoch > epoch || !self.records.is_complete_to(named.stamp) {
             return Err(Rejection::Behind);
         }
-        self.token.forget(self.id);
+        self.token.give_up(self.id);
         let may_be_gone =
             named.stamp.wall().after(LASTS_AT_LEAST) <= self.records.collected_to().wall();
         if held == Version::NONE && may_be_gone { Ok(()) } else { Err(Rejection::Lost) }
@@ -230,9 +227,8 @@ impl Turn<'_, '_> {
         let wall = self.records.wall();
         let existed =
             value.is_none() && self.records.record(self.key).is_some_and(|it| is_live(it, wall));
-        let mut head = Head { after: self.token.clone(), expires, is_deleted: value.is_none() };
-        head.after.forget(self.id);
-        head.after.trim(STORED_WRITES_MAX);
+        let mut head =
+            Head { after: self.token.stored_with(self.id), expires, is_deleted: value.is_none() };
         if head.is_deleted && planted!("delete-passes-on-nothing") {
             head.after = Token::default();
         }

@@ -39,6 +39,7 @@ use crate::listing::{Listed, Listing};
 use crate::long_key;
 use crate::namespace::{Consistency, Namespace, Settings};
 use crate::redis::times::integer;
+use crate::rejection::{KEY_BYTES_MAX, Rejection};
 use crate::ttl::{PAST, Ttl};
 
 /// The maximum timeout; longer timeouts are clamped to it.
@@ -443,4 +444,9 @@ fn count(reply: Reply) -> Result<u64, Failure> {
 /// of the app.
 fn unexpected(_: &Reply) -> Failure {
     Failure::BadCommand
+}
+
+/// Checks the length of a key of a namespace that is causal or has siblings.
+fn check_key(key: &[u8]) -> Result<(), Rejection> {
+    if key.len() > KEY_BYTES_MAX { Err(Rejection::LongKey) } else { Ok(()) }
 }

@@ -83,8 +83,3 @@ impl From<SiblingsUnchanged> for Rejection {
         }
     }
 }
-
-/// Checks the length of a key.
-pub(crate) fn check_key(key: &[u8]) -> Result<(), Rejection> {
-    if key.len() > KEY_BYTES_MAX { Err(Rejection::LongKey) } else { Ok(()) }
-}

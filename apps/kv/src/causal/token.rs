@@ -14,11 +14,18 @@ use peer_ring_core::hlc::Stamp;
 use peer_ring_core::id::Epoch;
 use peer_ring_core::record::Version;
 use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::opaque;
 use crate::rejection::Rejection;
 
 const PURPOSE: u64 = 0;
+
+/// How many writes the token in a record names one by one.
+const STORED_WRITES_MAX: usize = 8;
+
+/// How many lost writes a token remembers.
+const LOST_MAX: usize = 4;
 
 /// All that a session has written or read, and all that the writers of that had. The default has no
 /// past. Its text is safe in a header, a cookie or a URL.
@@ -27,6 +34,8 @@ pub struct Token {
     floor: Floor,
     /// At most one for each key.
     writes: Vec<Seen>,
+    /// Hashes of the last writes whose loss the session was told of. Stored tokens may still name them.
+    lost: Vec<u32>,
 }
 
 /// A bound on the writes that a token does not name.
@@ -61,6 +70,7 @@ impl Token {
             self.add(*seen);
             self.trim(2 * Self::WRITES_MAX);
         }
+        other.lost.iter().for_each(|hash| self.note_lost(*hash));
     }
 
     /// Shortens it, so that it names at most `writes_max` writes. All guarantees stay, but more reads
@@ -95,6 +105,9 @@ impl Token {
     }
 
     pub(super) fn add(&mut self, new: Seen) {
+        if !self.lost.is_empty() && self.lost.contains(&new.hash()) {
+            return;
+        }
         let rank = |seen: &Seen| (seen.version, seen.is_on_majority);
         match self.writes.iter_mut().find(|seen| seen.key == new.key) {
             Some(seen) => *seen = std::cmp::max_by_key(*seen, new, rank),
@@ -102,8 +115,26 @@ impl Token {
         }
     }
 
-    pub(super) fn forget(&mut self, key: u64) {
-        self.writes.retain(|seen| seen.key != key);
+    /// Goes on without the write of `key`, which is lost.
+    pub(super) fn give_up(&mut self, key: u64) {
+        if let Some(at) = self.writes.iter().position(|seen| seen.key == key) {
+            let hash = self.writes.remove(at).hash();
+            self.note_lost(hash);
+        }
+    }
+
+    fn note_lost(&mut self, hash: u32) {
+        self.lost.retain(|known| *known != hash);
+        self.lost.drain(..self.lost.len().saturating_sub(LOST_MAX - 1));
+        self.lost.push(hash);
+    }
+
+    /// The token that is stored with a write of `key`.
+    pub(super) fn stored_with(&self, key: u64) -> Self {
+        let writes = self.writes.iter().copied().filter(|seen| seen.key != key).collect();
+        let mut stored = Self { floor: self.floor, writes, lost: Vec::new() };
+        stored.trim(STORED_WRITES_MAX);
+        stored
     }
 
     /// Reads a token from its text. The empty text is the default token.
@@ -112,7 +143,17 @@ impl Token {
     /// [`Rejection::BadToken`].
     pub fn from_text(text: &[u8]) -> Result<Self, Rejection> {
         let token = opaque::open::<Self>(text, PURPOSE);
-        token.filter(|it| it.writes.len() <= 2 * Self::WRITES_MAX).ok_or(Rejection::BadToken)
+        token
+            .filter(|it| it.writes.len() <= 2 * Self::WRITES_MAX && it.lost.len() <= LOST_MAX)
+            .ok_or(Rejection::BadToken)
+    }
+}
+
+impl Seen {
+    fn hash(self) -> u32 {
+        let [a, b, c, d, ..] =
+            xxh3_64_with_seed(&self.version.stamp.0.to_le_bytes(), self.key).to_le_bytes();
+        u32::from_le_bytes([a, b, c, d])
     }
 }
 
@@ -187,6 +228,7 @@ mod tests {
                 token.add(Seen { key: mix(!write), version, is_on_majority: write % 2 == 0 });
                 token.trim(Token::WRITES_MAX);
             }
+            (0..9).for_each(|at| token.note_lost(u32::MAX - at));
             let text = token.to_string();
             println!("{nodes} nodes: {} characters", text.len());
             assert!(text.len() <= 750, "{}", text.len());

@@ -8,11 +8,11 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use peer_ring::{Failure, Key, PeerState, Seat};
 
-use super::{KvClient, Written, time_left, unexpected};
+use super::{KvClient, Written, check_key, time_left, unexpected};
 use crate::app::{Action, Found, Reply};
 use crate::causal::{Call, Reach, Served, Step, Token};
 use crate::level::Level;
-use crate::rejection::{Rejection, Unserved, check_key};
+use crate::rejection::{Rejection, Unserved};
 use crate::ttl::Ttl;
 
 /// The first and the longest pause of a command that waits for the owners to catch up.

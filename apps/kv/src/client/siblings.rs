@@ -3,10 +3,10 @@
 use bytes::Bytes;
 use peer_ring_core::app::Context;
 
-use super::{KvClient, unexpected};
+use super::{KvClient, check_key, unexpected};
 use crate::app::{Action, Reply};
 use crate::level::Level;
-use crate::rejection::{Rejection, Unserved, check_key};
+use crate::rejection::{Rejection, Unserved};
 use crate::siblings::{Answer, Step};
 
 impl KvClient {

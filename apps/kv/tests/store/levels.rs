@@ -119,6 +119,37 @@ fn a_token_goes_from_front_to_front_and_through_the_values_of_its_session() {
 }
 
 #[test]
+fn a_session_is_told_once_of_a_write_that_is_lost() {
+    let [here, elsewhere] = [(); 2].map(|()| world(1, Consistency::Causal, None));
+    let cause = with(elsewhere.http[0], "PUT cause", (SESSION, ""), "1");
+    let token = (SESSION, cause.header(SESSION).unwrap());
+    with(here.http[0], "PUT effect", token, "2");
+    with(here.http[0], "PUT expired?ttl=1", token, "3");
+    let mut reads = (0..12).map(|_| with(here.http[0], "GET cause", token, ""));
+    let lost = reads.find(|told| told.status != 503).unwrap();
+    assert_eq!((lost.status, &lost.code()[..]), (410, "write_lost"));
+    assert_eq!(
+        with(here.http[0], "GET cause", (SESSION, lost.header(SESSION).unwrap()), "").status,
+        404
+    );
+    assert_told(
+        &mut Redis::to(here.redis[0]),
+        &[("MGET expired cause", "-WRITELOST"), ("MGET effect cause", "[2 nil]")],
+    );
+}
+
+#[test]
+fn a_share_that_was_replaced_stays_out_of_the_sum_while_it_cannot_be_retired() {
+    let world = world(3, Consistency::Siblings, Some(Merge::Counter));
+    world.stop(2);
+    assert_eq!(Redis::to(world.redis[1]).ask("INCRBY n 10"), ":10");
+    assert_told(
+        &mut Redis::to(world.redis[0]),
+        &[("SET n 5", "+OK"), ("INCR n", ":6"), ("GET n", "6")],
+    );
+}
+
+#[test]
 fn tokens_and_contexts_are_refused_where_they_would_mean_nothing() {
     let world = World::alone();
     for name in [SESSION, CONTEXT] {

@@ -9,7 +9,7 @@
 //! A token that no longer names a write cannot notice its loss. Such a read is excused if no later read
 //! finds that write either.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use peer_ring_core::record::Version;
 use peer_ring_kv::Rejection;
@@ -48,6 +48,8 @@ struct Past {
     latest: BTreeMap<u32, (Version, Way, u32)>,
     /// Whether any of it came with a call that a single owner answered.
     is_from_one: bool,
+    /// The keys of which the client was told that a write is lost. It does not inherit that write again.
+    lost: BTreeSet<u32>,
 }
 
 impl Past {
@@ -64,7 +66,9 @@ impl Past {
                 Way::Written | Way::WrittenBefore => Way::WrittenBefore,
                 Way::Read | Way::ReadBefore => Way::ReadBefore,
             };
-            self.add(*key, (*version, way, *call));
+            if !self.lost.contains(key) {
+                self.add(*key, (*version, way, *call));
+            }
         }
     }
 }
@@ -100,7 +104,10 @@ pub fn check(entries: &[EntryOf<Store>]) -> Result<(), Violation> {
             Ok(served) => served,
             Err(rejection) => {
                 check_rejection(entry, call, past, *rejection)?;
-                past.latest.retain(|other, _| *other != key || *rejection != Rejection::Lost);
+                if *rejection == Rejection::Lost {
+                    past.latest.remove(&key);
+                    past.lost.insert(key);
+                }
                 continue;
             }
         };
