@@ -58,15 +58,10 @@ pub fn namespace(NamespaceArgs { command }: &NamespaceArgs) -> Result<Exit, Comm
             let order = serde_json::json!(order).to_string();
             let body = runtime()?.block_on(whom.post("/v1/ring/consistency", &order))?;
             let OrderDecided { epoch, .. } = read(&body)?;
-            // A namespace that is not agreed has the consistency that its configuration chooses.
-            let NamespaceList { namespaces } =
-                read(&runtime()?.block_on(whom.get("/v1/namespaces"))?)?;
-            let listed = namespaces.iter().find(|it| it.name == *name).map(|it| it.consistency);
-            let chosen =
-                listed.filter(|it| !matches!(it, Consistency::Agreed | Consistency::Quorum));
-            let consistency = chosen
-                .filter(|_| consistency == "quorum")
-                .map_or(&consistency[..], |it| it.as_str());
+            // A node of an app other than the store has no such list.
+            let list = runtime()?.block_on(whom.get("/v1/namespaces")).ok();
+            let configured = list.and_then(|body| configured(&read(&body).ok()?, name));
+            let consistency = configured.filter(|_| consistency == "quorum").unwrap_or(consistency);
             say(if *json {
                 body
             } else {
@@ -75,6 +70,12 @@ pub fn namespace(NamespaceArgs { command }: &NamespaceArgs) -> Result<Exit, Comm
         }
     }
     Ok(Exit::Ok)
+}
+
+/// The consistency that a namespace has from the configuration, and keeps when it is set to `quorum`.
+fn configured<'a>(list: &NamespaceList, name: &str) -> Option<&'a str> {
+    let listed = list.namespaces.iter().find(|it| it.name == name)?.consistency;
+    (!matches!(listed, Consistency::Agreed | Consistency::Quorum)).then(|| listed.as_str())
 }
 
 fn table(list: &NamespaceList) -> TextTable<7> {
