@@ -31,12 +31,12 @@ pub(crate) struct Register {
     /// The request that got the promise. A duplicate of it gets the promise again.
     #[serde(skip)]
     promised_to: Option<RequestId>,
+    /// The request that got a promise with a bulky batch. A copy would hold up all that is behind it.
+    #[serde(skip)]
+    pub bulky_promised_to: Option<RequestId>,
     /// When the next step is due of another owner that has not yet decided commands under its ballot.
     #[serde(skip)]
     pub rival_due_at: Option<Instant>,
-    /// How many bulky proposals were outbid since a bulky batch was last decided.
-    #[serde(skip)]
-    pub bulky_outbid: u32,
     /// A decided slot whose proposal has not arrived. Small messages overtake a large one.
     #[serde(skip)]
     pub decided_early: Slot,

@@ -189,7 +189,7 @@ impl Proposer {
                 cx.out.push(Out::Missed { partition: self.register.0, owner: from });
                 self.term.iter_mut().for_each(|term| term.behind.insert(index));
                 if is_current {
-                    self.send(Replicas::only(index), cx);
+                    self.catch_up(index, cx);
                 }
             }
             (Vote::Promise(snapshot), Some(Phase::Prepare(_, highest, receipts))) => {

@@ -23,8 +23,6 @@ const SETTLE_AFTER: Duration = Duration::from_millis(500);
 
 /// How long a new proposer may take for each of its first steps before this owner outbids it.
 const START_STEP_MAX: Duration = Duration::from_millis(200);
-/// The same for a step with a bulky batch, at first.
-const BULKY_STEP_MIN: Duration = Duration::from_secs(1);
 
 /// One replica's state as an acceptor.
 #[derive(Default)]
@@ -86,12 +84,11 @@ impl Acceptor {
     }
 
     /// Gives a rival the time to move a bulky `batch`. Otherwise each small command that waits behind it
-    /// would have it outbid. The rival may have given up, so the time is short until that proves too short.
+    /// would have it outbid.
     fn allow_for(&mut self, now: Now, n: u8, from: Origin, batch: &Batch) {
         if from != Origin::Here && !batch.delay().is_zero() {
-            let Register { rival_due_at, bulky_outbid, .. } = self.registers.entry(n);
-            let allowed = BULKY_STEP_MIN.saturating_mul(2_u32.saturating_pow(*bulky_outbid));
-            *rival_due_at = (*rival_due_at).max(Some(now.tick + allowed.min(batch.delay())));
+            let due_at = &mut self.registers.entry(n).rival_due_at;
+            *due_at = (*due_at).max(Some(now.tick + batch.delay()));
         }
     }
 
@@ -132,13 +129,20 @@ impl ReplicaStore {
     ) -> Result<Response, NotDone> {
         let ChangeRequest { partition, n, ref step } = *request;
         self.check_vote(self.place.layout_epoch(), n, out)?;
+        let bulky_promised_to = self.acceptor.registers.get(n).and_then(|it| it.bulky_promised_to);
         let vote = match step {
+            Step::Prepare(_) if bulky_promised_to == Some(id) => {
+                return Err(Refusal::NotReady.into());
+            }
             Step::Prepare(ballot) => match self.acceptor.change(n).promise(*ballot, id) {
                 Ok(()) => {
                     self.acceptor.note_step(now, n, from, 0);
                     let snapshot = self.snapshot(n)?;
                     let undecided = snapshot.undecided.as_deref();
                     for batch in undecided.into_iter().chain([&snapshot.decided]) {
+                        if !batch.delay().is_zero() {
+                            self.acceptor.registers.entry(n).bulky_promised_to = Some(id);
+                        }
                         self.acceptor.allow_for(now, n, from, batch);
                     }
                     Vote::Promise(snapshot)
@@ -161,8 +165,6 @@ impl ReplicaStore {
                     Accepting::Again => return Ok(Response::Applied),
                     Accepting::Late => return Err(Refusal::NotReady.into()),
                     Accepting::Outbid(promised) => {
-                        let count = &mut self.acceptor.registers.entry(n).bulky_outbid;
-                        *count = count.saturating_add((!batch.delay().is_zero()).into());
                         self.acceptor.allow_for(now, n, from, batch);
                         Vote::Outbid(promised)
                     }
@@ -239,11 +241,7 @@ impl ReplicaStore {
             let deleted = batch.writes.iter().filter(|entry| entry.record.value.is_none());
             deleted.for_each(|entry| self.remove(entry.key.clone()));
         }
-        let register = self.acceptor.change(n);
-        register.note_applied(now.tick, batch);
-        if !batch.delay().is_zero() {
-            register.bulky_outbid = 0;
-        }
+        self.acceptor.change(n).note_applied(now.tick, batch);
         Ok(())
     }
 

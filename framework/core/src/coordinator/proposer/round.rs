@@ -36,6 +36,8 @@ pub(super) struct Round {
     not_ready: Replicas,
     pause: Duration,
     is_out_of_memory: bool,
+    /// The size of the last decided batch, if that is bulky. A proposal may carry it too.
+    bulky_before: u64,
 }
 
 impl Round {
@@ -48,7 +50,7 @@ impl Round {
 
     fn bytes(&self) -> u64 {
         match &self.phase {
-            Phase::Propose(_, batch) => bytes_in(&batch.writes),
+            Phase::Propose(_, batch) => bytes_in(&batch.writes) + self.bulky_before,
             Phase::Check(checking) => bytes_in(&checking.check.bases),
             Phase::Volunteer | Phase::Prepare(..) | Phase::Compute => 0,
         }
@@ -68,6 +70,7 @@ impl Proposer {
 
     fn open(&mut self, phase: Phase, cx: &mut Context<'_>) -> RequestId {
         let id = cx.ids.draw();
+        let last = self.term.as_ref().map(|term| bytes_in(&term.last.writes));
         self.round = Some(Round {
             id,
             phase,
@@ -78,6 +81,7 @@ impl Proposer {
             not_ready: Replicas::default(),
             pause: Duration::ZERO,
             is_out_of_memory: false,
+            bulky_before: last.filter(|bytes| *bytes >= BULKY_BYTES).unwrap_or(0),
         });
         self.wait_longer(cx);
         id
@@ -144,6 +148,15 @@ impl Proposer {
             Some(index) if cx.health.id(seat).is_none() => self.ask_again_soon(index, cx),
             Some(index) => self.fail(index, cx),
             None => {}
+        }
+    }
+
+    /// Sends the round's proposal again, with the batch before it. If that is bulky, this proposal has
+    /// probably overtaken it, and the acceptor is only asked again if the round lasts.
+    pub(super) fn catch_up(&mut self, index: u8, cx: &mut Context<'_>) {
+        match self.round.as_mut().filter(|round| round.bulky_before > 0) {
+            Some(round) => round.not_ready.insert(index),
+            None => self.send(Replicas::only(index), cx),
         }
     }
 
