@@ -74,7 +74,7 @@ fn a_pipeline_through_a_node_that_owns_nothing_of_it_sees_its_own_writes() {
 #[test]
 fn many_large_values_at_once_wait_for_their_turn_and_small_ones_pass() {
     const BYTES: usize = 15 << 20;
-    let world = World::within(Duration::from_secs(15), 3, Kv::default(), fronts());
+    let world = World::undisturbed(Duration::from_secs(15));
     let has_ended = Arc::new(AtomicBool::new(false));
     let small = std::thread::spawn({
         let (mut redis, has_ended) = (Redis::to(world.redis[0]), Arc::clone(&has_ended));

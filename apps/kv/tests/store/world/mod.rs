@@ -5,9 +5,10 @@ pub mod http;
 pub mod redis;
 pub mod tools;
 
+use std::any::Any;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::mpsc;
+use std::sync::{Arc, LazyLock, mpsc};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -16,6 +17,7 @@ use futures::future::join_all;
 use peer_ring::{Config, Node, NodeName, Sighting};
 use peer_ring_kv::Kv;
 use peer_ring_kv::fronts::{FrontConfig, HttpConfig, RedisConfig, Serving, serve};
+use tokio::sync::RwLock;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 /// The nodes of one cluster. They stop on drop.
@@ -26,7 +28,11 @@ pub struct World {
     pub http: Vec<SocketAddr>,
     orders: UnboundedSender<Order>,
     thread: Option<JoinHandle<()>>,
+    _machine: Box<dyn Any + Send + Sync>,
 }
+
+/// The clusters of this process share the machine, unless one needs all of it.
+static MACHINE: LazyLock<Arc<RwLock<()>>> = LazyLock::new(Arc::default);
 
 enum Order {
     /// Stop this node as an operator would, and signal completion.
@@ -52,6 +58,28 @@ impl World {
 
     /// Like `with`, with a request timeout of `timeout`.
     pub fn within(timeout: Duration, nodes: usize, kv: Kv, fronts: FrontConfig) -> Self {
+        Self::on(
+            Box::new(wait_for(|| MACHINE.clone().try_read_owned().ok())),
+            timeout,
+            nodes,
+            kv,
+            fronts,
+        )
+    }
+
+    /// Three nodes that have the machine to themselves, for a test that bounds how long much work takes.
+    pub fn undisturbed(timeout: Duration) -> Self {
+        let machine = wait_for(|| MACHINE.clone().try_write_owned().ok());
+        Self::on(Box::new(machine), timeout, 3, Kv::default(), fronts())
+    }
+
+    fn on(
+        _machine: Box<dyn Any + Send + Sync>,
+        timeout: Duration,
+        nodes: usize,
+        kv: Kv,
+        fronts: FrontConfig,
+    ) -> Self {
         let (orders, received) = unbounded_channel();
         let (started, ready) = mpsc::channel();
         let thread = std::thread::spawn(move || {
@@ -59,7 +87,7 @@ impl World {
         });
         let patience = Duration::from_secs(30);
         let (redis, http) = ready.recv_timeout(patience).expect("the nodes start");
-        Self { redis, http, orders, thread: Some(thread) }
+        Self { redis, http, orders, thread: Some(thread), _machine }
     }
 
     /// Stops one node.
@@ -72,6 +100,16 @@ impl World {
         let (done, wait) = mpsc::channel();
         self.orders.send(Order::Stop(node, done)).expect("the world still turns");
         wait
+    }
+}
+
+/// Polls for a lock. A queued writer would block a test that has one cluster and starts another.
+fn wait_for<T>(try_lock: impl Fn() -> Option<T>) -> T {
+    loop {
+        match try_lock() {
+            Some(guard) => return guard,
+            None => std::thread::sleep(Duration::from_millis(20)),
+        }
     }
 }
 
