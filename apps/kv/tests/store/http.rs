@@ -284,7 +284,7 @@ fn an_answer_under_way_is_finished_when_the_node_stops() {
 
 fn noisy() -> &'static World {
     static WORLD: OnceLock<World> = OnceLock::new();
-    WORLD.get_or_init(World::alone)
+    WORLD.get_or_init(World::lasting)
 }
 
 proptest! {

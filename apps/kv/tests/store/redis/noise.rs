@@ -9,7 +9,7 @@ use crate::world::redis::{Redis, request};
 
 fn world() -> &'static World {
     static WORLD: OnceLock<World> = OnceLock::new();
-    WORLD.get_or_init(World::alone)
+    WORLD.get_or_init(World::lasting)
 }
 
 /// Requests with names that exist, and arguments that make no sense.

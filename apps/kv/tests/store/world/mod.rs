@@ -50,6 +50,13 @@ impl World {
         Self::start(1, fronts())
     }
 
+    /// As [`World::alone`], for a static. It never stops, so nobody waits for that.
+    pub fn lasting() -> Self {
+        let mut world = Self::alone();
+        world._machine = Box::new(());
+        world
+    }
+
     /// A cluster of `nodes` nodes that run `kv`.
     pub fn with(nodes: usize, kv: Kv, fronts: FrontConfig) -> Self {
         // Redis's benchmark asks for 50,000 records at once, and waits for as long as it takes.
