@@ -37,7 +37,10 @@ impl Process {
         input: Stdio,
         [stdout, stderr]: [Stdio; 2],
     ) -> Self {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_peer-ring"));
+        // A simulation takes every core that it gets, and the nodes of other tests have deadlines.
+        let mut command = Command::new("nice");
+        let niceness = if arguments.first() == Some(&"sim") { "19" } else { "0" };
+        command.args(["-n", niceness, env!("CARGO_BIN_EXE_peer-ring")]);
         for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("PEER_RING_")) {
             command.env_remove(name);
         }

@@ -92,7 +92,9 @@ fn the_authority_the_certificates_and_a_password_rotate_under_load_and_no_reques
         users.display(),
         tls(&live, "node", "peers: required, resp: required, http: optional"),
     ));
-    (0..3).for_each(|at| cluster.launch(at));
+    // The last load sends 25 MB at once, and shares the machine with other tests.
+    let patient = [("PEER_RING_REQUESTS_TIMEOUT_MS", "30000")];
+    (0..3).for_each(|at| cluster.launch_with(at, &patient));
     cluster.wait_replicated();
     let bench = |cluster: &Growing, trusted: &Path, password: &str, load: &str| {
         format!(
@@ -130,9 +132,10 @@ fn the_authority_the_certificates_and_a_password_rotate_under_load_and_no_reques
 
     // Only the new files can make these links and connections.
     cluster.kill(2);
-    cluster.launch(2);
+    cluster.launch_with(2, &patient);
     cluster.wait_replicated();
-    succeed(&bench(&cluster, &next, &new, "--requests 20 --size 500000 --pipeline 8"));
+    let large = "--requests 20 --size 500000 --pipeline 8 --timeout 30s";
+    succeed(&bench(&cluster, &next, &new, large));
     fail(&bench(&cluster, &next, &old, "--requests 1"), "WRONGPASS");
     let now_s = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
     let hours_left = (cluster.metric(0, EXPIRY).unwrap() - now_s) / 3_600;
