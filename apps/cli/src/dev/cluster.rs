@@ -23,6 +23,9 @@ use crate::server::KvServer;
 
 /// How long a node may take to get a ring.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
+/// How often, and how soon, a node that is brought back tries to start again.
+const RETRIES_MAX: u32 = 50;
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// The nodes of a cluster, in the order they were added, and their pending operations.
 pub struct DevCluster {
@@ -153,9 +156,19 @@ impl DevCluster {
 
     fn launch(&mut self, name: NodeName, config: NodeConfig) {
         let (listed, of) = (self.list.subscribe(), config.clone());
-        self.nodes.insert(name.clone(), NodePlace { config, state: NodeState::Starting });
+        let place = NodePlace { config, state: NodeState::Starting };
+        // The threads of a node that was killed take a moment to let go of its ports and its directory.
+        let mut retries = 0..self.nodes.insert(name.clone(), place).map_or(0, |_| RETRIES_MAX);
         let start = async move {
-            let started = tokio::time::timeout(START_TIMEOUT, KvServer::start(&of, listed)).await;
+            let attempts = async {
+                loop {
+                    match KvServer::start(&of, listed.clone()).await {
+                        Err(_) if retries.next().is_some() => tokio::time::sleep(RETRY_PAUSE).await,
+                        started => return started,
+                    }
+                }
+            };
+            let started = tokio::time::timeout(START_TIMEOUT, attempts).await;
             let late = |_| Err(anyhow!("has no ring after {START_TIMEOUT:?}").into());
             CompletedOperation::Started(name, started.unwrap_or_else(late).map(Box::new))
         };
