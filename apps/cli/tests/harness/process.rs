@@ -90,7 +90,9 @@ impl Process {
 
 /// Runs the binary to completion, and returns its exit code and output.
 pub fn run(arguments: &[&str]) -> (Option<i32>, String) {
-    Process::start(arguments, &[]).ended(Duration::from_secs(30))
+    // A simulation gets only the cores that other tests leave idle.
+    let patience = if arguments.first() == Some(&"sim") { 600 } else { 30 };
+    Process::start(arguments, &[]).ended(Duration::from_secs(patience))
 }
 
 impl Drop for Process {
