@@ -12,6 +12,10 @@ use crate::wiring::shard::Shard;
 /// How often the replicas' size is reported while it changes.
 const BYTES_PAUSE: Duration = Duration::from_millis(500);
 
+/// A report looks at every replica. With more partitions than this, it waits for a pause.
+const PARTITIONS_AT_ONCE_MAX: usize = 1_024;
+const PROGRESS_PAUSE: Duration = Duration::from_millis(50);
+
 /// The last report, and when the next may be due.
 #[derive(Default)]
 pub(super) struct Said {
@@ -118,7 +122,12 @@ impl Shard {
             return;
         }
         let is_due = self.said.bytes_at.is_some_and(|at| at <= now.tick);
-        if is_due || self.has_moved {
+        let is_costly = self.replicas.len() > PARTITIONS_AT_ONCE_MAX
+            && self.said.progress.epoch == self.epoch();
+        if self.has_moved && is_costly && !is_due {
+            let soon = now.tick + PROGRESS_PAUSE;
+            self.said.bytes_at = Some(self.said.bytes_at.map_or(soon, |at| at.min(soon)));
+        } else if is_due || self.has_moved {
             self.has_moved = false;
             self.said.bytes_at = None;
             let progress = self.progress();
