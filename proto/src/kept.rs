@@ -43,8 +43,11 @@ use crate::limits::WireLimits;
 use crate::message::{paxos, ring};
 use crate::wire;
 
-/// The version of the format that this build writes, and the newest that it reads.
-pub const VERSION: u8 = 1;
+/// The newest version of the format. It is written when a ring has a shape, and differs in nothing else.
+/// An older build must not start with such a ring: it would look for records in the wrong places.
+pub const VERSION: u8 = 2;
+/// The version that is written otherwise.
+const FIRST_VERSION: u8 = 1;
 
 const MAGIC: &[u8; 14] = b"peer-ring kept";
 /// The size of the header.
@@ -94,7 +97,8 @@ pub fn encode(who: PersistedIdentity, state: &State) -> Bytes {
     let length = content.encoded_len();
     let mut file = Vec::with_capacity(HEAD_BYTES + length + CHECKSUM_BYTES);
     file.extend_from_slice(MAGIC);
-    file.push(VERSION);
+    let mut rings = state.ring.iter().chain(state.accepted.iter().map(|(_, ring)| ring));
+    file.push(if rings.any(|ring| ring.has_shape()) { VERSION } else { FIRST_VERSION });
     let length = u32::try_from(length).expect("two rings are a few megabytes");
     file.extend_from_slice(&length.to_le_bytes());
     content.encode(&mut file).expect("a vector grows as needed");
@@ -109,7 +113,7 @@ pub fn encode(who: PersistedIdentity, state: &State) -> Bytes {
 /// [`KeptError`] when the file is incomplete, corrupt or unreadable.
 pub fn decode(file: Bytes) -> Result<(PersistedIdentity, State), KeptError> {
     let (version, content) = opened(file)?;
-    if version != VERSION {
+    if !(FIRST_VERSION..=VERSION).contains(&version) {
         return Err(KeptError::Version { found: version });
     }
     let content = wire::PersistedIdentity::decode(content)

@@ -16,6 +16,7 @@ mod record;
 mod request;
 mod response;
 pub(crate) mod ring;
+pub(crate) mod shape;
 
 use std::sync::Arc;
 

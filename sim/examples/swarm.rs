@@ -1,12 +1,13 @@
 //! The swarm by itself, without the rest of the binary:
-//! `swarm FIRST COUNT [--weak] [--changes] [--levels] [--nodes N] [--hashes] [--jobs N] [--planted NAME] [--report [--keep
+//! `swarm FIRST COUNT [--weak] [--changes] [--levels] [--reshapes] [--nodes N] [--hashes] [--jobs N] [--planted NAME] [--report [--keep
 //! DIR]]`, or
 //! `swarm --replay FILE [--planted NAME]`, or `swarm --events SEED|FILE`, or
 //! `swarm --explain SEED|FILE [--planted NAME] [--draw FILE.svg]`.
 //!
 //! Prints the failures or each run's hash, and exits with 1 on a violation. With `--nodes`, every
 //! cluster has N nodes, three replicas and majority quorums. With `--changes`, nearly every run
-//! has changes. With `--levels`, most are causal, or have siblings or a quorum clock. `--planted` enables the named bug in a
+//! has changes. With `--levels`, most are causal, or have siblings or a quorum clock. With `--reshapes`,
+//! nearly all change their partitions or their namespace. `--planted` enables the named bug in a
 //! build with `--cfg planted="any"`.
 //!
 //! `--report` prints one machine-readable line: runs, nanoseconds, and for the first failure its
@@ -74,6 +75,7 @@ fn look(arguments: &Arguments) -> Result<bool, String> {
         None if arguments.has("--weak") => Profile::Weak,
         None if arguments.has("--changes") => Profile::Changes,
         None if arguments.has("--levels") => Profile::Levels,
+        None if arguments.has("--reshapes") => Profile::Reshapes,
         None => Profile::Default,
     };
     let store = Store { profile, ..Store::default() };

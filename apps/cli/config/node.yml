@@ -188,7 +188,7 @@ discovery:
   #    max_ms: 5000
 
 # How the key space is divided, and when that changes. The first three fields apply when the cluster
-# is founded. A joining node adopts the existing ring, and must have the same number of partitions.
+# is founded. A joining node adopts the existing ring, whatever they say.
 ring:
   # How partitions are placed on members:
   #   balanced    as even as whole numbers allow, with close to the fewest moves
@@ -197,8 +197,8 @@ ring:
   #   modulo      round-robin, for a fixed set of members
   #   full        every member with a non-zero weight owns everything; 16 members at most
   strategy: balanced
-  # How many partitions there are, fixed when the cluster is created: a power of two up to 32768;
-  # for modulo, any number.
+  # How many partitions there are: a power of two up to 32768; for modulo, any number.
+  # `peer-ring ring apply --partitions` changes it later.
   partitions: 256
   # Number of owners per partition (1 to 16), if there are enough members. full uses the number of
   # members instead.
@@ -309,7 +309,8 @@ links:
   # rollback possible. null means the newest. Changes, such as INCR and SET NX, need version 4 on every member.
   wire_max: null
 
-# Replication and expiry for each namespace. `default` always exists.
+# The namespaces that the cluster is founded with. `default` always exists. Afterwards
+# `peer-ring namespace` changes them, and a node warns where its file differs.
 namespaces:
   default:
     # Number of replicas. Defaults to ring.replicas, or to all owners in a full ring.
@@ -322,10 +323,8 @@ namespaces:
     ttl_ms: null
     # agreed: the owners agree on every write, so all commands on a key are linearizable. quorum: plain
     # writes go to all owners at once, and the last one wins. null means agreed, unless r, w or sloppy is
-    # set. It is read only when the cluster is founded; `peer-ring namespace set` changes it later.
-    # The other choices are read at each start, and must be the same on all nodes. quorum-clock: a write
-    # first asks a majority for its versions. causal: sessions see causes before effects, even at one
-    # owner. siblings: concurrent writes are all kept.
+    # set. quorum-clock: a write first asks a majority for its versions. causal: sessions see causes
+    # before effects, even at one owner. siblings: concurrent writes are all kept.
     consistency: null
     # How siblings become one value when they are read: set (JSON arrays), map (JSON objects) or
     # counter. null leaves that to the client.
@@ -336,6 +335,9 @@ namespaces:
     # Whether keys are evicted when the records of a node take 75 % of data.memory_bytes_max: first
     # those that were not read lately, and of these the ones that expire first.
     cache: false
+    # The most that its records take on one node, such as 512MiB. At the limit a cache evicts keys, and
+    # any other namespace refuses new data. null means no limit of its own.
+    memory_bytes_max: null
 
 fronts:
   # Limits, applied to each front separately.

@@ -97,7 +97,13 @@ async fn run(
     };
     let ((), counts) =
         futures::try_join!(read(remote, &partitions, skip_namespace, sender), writing)?;
-    if remote.ring().await?.cluster_id != ring.cluster_id {
+    let after = remote.ring().await?;
+    if after.generation != ring.generation {
+        let cause =
+            anyhow!("the number of partitions has changed meanwhile; no backup was written");
+        return Err(cause.into());
+    }
+    if after.cluster_id != ring.cluster_id {
         return Err(
             anyhow!("the node now belongs to another cluster; no backup was written").into()
         );

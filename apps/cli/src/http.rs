@@ -94,8 +94,8 @@ impl NodeClient<'_> {
     ///
     /// # Errors
     /// As [`NodeClient::get`].
-    pub async fn post(self, path: &str, body: &str) -> Result<NodeAnswer, AskError> {
-        let request = |headers: &str| self.request("POST", path, headers, body.as_bytes());
+    pub async fn order(self, method: &str, path: &str, body: &str) -> Result<NodeAnswer, AskError> {
+        let request = |headers: &str| self.request(method, path, headers, body.as_bytes());
         let answer = self.ask(self.address, path, &request(JSON), TIMEOUT).await?;
         let Ok(Redirection { operate_port }) = serde_json::from_str(&answer.body) else {
             return Ok(answer);
@@ -162,7 +162,7 @@ impl NodeClient<'_> {
         let connection = connection
             .map_err(|_| AskError::Nobody(anyhow!("{address}: no connection in {limit:.0?}")))??;
         let place = || format!("{address}{path}");
-        let in_doubt = match request.starts_with(b"POST") {
+        let in_doubt = match !request.starts_with(b"GET") {
             true => "; the operation may still take effect",
             false => "",
         };

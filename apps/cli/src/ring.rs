@@ -22,6 +22,7 @@ Examples:
   peer-ring ring owners user:42 --address 127.0.0.1:7501
   peer-ring ring plan --remove n2
   peer-ring ring apply --remove n2
+  peer-ring ring apply --partitions 1024
   peer-ring ring cancel
   peer-ring ring history --json"
 )]
@@ -116,6 +117,11 @@ fn table(ring: &RingReport) -> String {
     );
     if ring.is_moving {
         text.push_str("\nmoving: `peer-ring transfers` shows the progress");
+    }
+    if let Some(goal) = &ring.goal {
+        text.push_str(&format!(
+            "\nchanging to {goal}: this needs all members; `peer-ring ring cancel` gives it up"
+        ));
     }
     if ring.is_held {
         text.push_str("\nheld: it changes only with `peer-ring ring apply`");

@@ -50,17 +50,34 @@ impl NodeAddressArgs {
     /// # Errors
     /// The node does not respond, or rejects the request.
     pub async fn post(&self, path: &str, body: &str) -> Result<String, CommandFailure> {
-        let answer = self.client().post(path, body).await;
+        self.order("POST", path, body).await
+    }
+
+    /// As [`NodeAddressArgs::post`], with any method.
+    ///
+    /// # Errors
+    /// The node does not respond, or rejects the request.
+    pub async fn order(
+        &self,
+        method: &str,
+        path: &str,
+        body: &str,
+    ) -> Result<String, CommandFailure> {
+        let answer = self.client().order(method, path, body).await;
         self.body(path, answer)
     }
 
-    fn body(
+    /// The body of a successful response to a request for `path`.
+    ///
+    /// # Errors
+    /// There is no response, or it is an error.
+    pub fn body(
         &self,
         path: &str,
         answer: Result<NodeAnswer, AskError>,
     ) -> Result<String, CommandFailure> {
         let NodeAnswer { status, body } = answer.map_err(AskError::into_failure)?;
-        if status == 200 {
+        if (200..300).contains(&status) {
             return Ok(body);
         }
         // A node sends a structured error. Any other response is shown verbatim.

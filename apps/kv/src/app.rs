@@ -11,9 +11,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use peer_ring_core::actor::Wall;
-use peer_ring_core::app::{Answers, App, Kind, Plan, Records};
+use peer_ring_core::app::{Answers, App, Kind, Plan, Quota, Records, key_of_sibling};
 use peer_ring_core::key::Key;
 use peer_ring_core::quorum::Need;
+use peer_ring_core::ring::Definitions;
 use smallvec::SmallVec;
 
 pub use command::{Action, Command, Expiry, Found, Quorum, Reply};
@@ -43,7 +44,7 @@ impl Kv {
         Self { namespaces: Arc::new(namespaces) }
     }
 
-    /// The configured namespaces.
+    /// Its namespaces: the configured ones, until it [adopts](App::define) those of a ring.
     #[must_use]
     pub fn namespaces(&self) -> &Namespaces {
         &self.namespaces
@@ -54,6 +55,10 @@ impl App for Kv {
     const NAME: &'static str = "kv";
     type Command = Command;
     type Reply = Reply;
+
+    const POSITION: Option<fn(&[u8]) -> Key> = Some(|stored| {
+        Key::new(split_record_key(key_of_sibling(stored)).map_or(stored, |(_, key)| key))
+    });
 
     fn key(command: &Command) -> Key {
         match &command.action {
@@ -76,6 +81,24 @@ impl App for Kv {
         Some(command.namespace.configured_name())
     }
 
+    fn definitions(&self) -> Definitions {
+        self.namespaces
+            .definitions()
+            .map(|(it, definition)| (it.name().to_owned(), definition.in_ring()))
+            .collect()
+    }
+
+    fn define(&mut self, definitions: &Definitions) {
+        self.namespaces = Arc::new(Namespaces::of_ring(definitions));
+    }
+
+    fn quotas(&self) -> Vec<Quota> {
+        let limits = self.namespaces.memory_limits().iter();
+        limits
+            .map(|(it, max)| Quota { prefixes: prefixes(it).collect(), bytes_max: *max })
+            .collect()
+    }
+
     fn agreed_namespaces(&self) -> Vec<String> {
         self.namespaces.agreed().map(str::to_owned).collect()
     }
@@ -84,7 +107,7 @@ impl App for Kv {
         match self.namespaces.find(name).filter(|it| it.configured_name() == name) {
             None => Err(format!("there is no namespace {name:?}")),
             Some(it) if self.namespaces.level(&it).is_some() => {
-                Err(format!("the namespace {name:?} is configured as causal, or with siblings"))
+                Err(format!("the namespace {name:?} is causal, or has siblings"))
             }
             Some(it) if self.namespaces.is_weak(&it) => Err(format!(
                 "the namespace {name:?} is sloppy, or has an r or a w below a majority"
@@ -134,8 +157,7 @@ impl App for Kv {
     }
 
     fn cache_prefixes(&self) -> Vec<Vec<u8>> {
-        let caches = self.namespaces.caches().iter().flat_map(Namespace::databases);
-        caches.map(|cache| record_key(&cache, b"").to_vec()).collect()
+        self.namespaces.caches().iter().flat_map(prefixes).collect()
     }
 
     fn has_sloppy_writes(&self) -> bool {
@@ -149,6 +171,14 @@ impl App for Kv {
 
     fn handle(&mut self, records: &mut Records<'_>, command: Command) -> Reply {
         let namespace = &command.namespace;
+        if namespace.is_remains() {
+            let is_dropped = self.namespaces.dropped().contains(namespace.configured());
+            let clears = is_dropped && matches!(command.action, Action::ClearAll { .. });
+            return Reply::Count(if clears { clear(records, namespace.databases()) } else { 0 });
+        }
+        if self.namespaces.is_closed(namespace) && command.action.writes() {
+            return Reply::Rejected(Rejection::NoNamespace);
+        }
         if let Some(level) = self.namespaces.level(namespace) {
             let n = self.namespaces.settings(namespace).n.get();
             return level
@@ -211,6 +241,11 @@ impl App for Kv {
             (sum, _) => sum,
         })
     }
+}
+
+/// The prefixes of a namespace's record keys.
+fn prefixes(namespace: &Namespace) -> impl Iterator<Item = Vec<u8>> + use<> {
+    namespace.databases().map(|database| record_key(&database, b"").to_vec())
 }
 
 fn get(records: &mut Records<'_>, key: &[u8]) -> Reply {

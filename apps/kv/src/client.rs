@@ -53,6 +53,8 @@ const PARALLEL_MAX: usize = 64;
 pub struct KvClient {
     handle: Handle<Kv>,
     namespace: Namespace,
+    /// Those of the namespace when it was chosen.
+    settings: Settings,
     quorum: Quorum,
     /// `None` uses the node's configured timeout.
     timeout: Option<Duration>,
@@ -83,7 +85,9 @@ impl KvClient {
     /// A client of the default namespace.
     #[must_use]
     pub fn new(handle: Handle<Kv>) -> Self {
-        Self { handle, namespace: Namespace::default(), quorum: Quorum::default(), timeout: None }
+        let namespace = Namespace::default();
+        let settings = *handle.current_app().namespaces().settings(&namespace);
+        Self { handle, namespace, settings, quorum: Quorum::default(), timeout: None }
     }
 
     /// Switches the client to another namespace.
@@ -91,8 +95,11 @@ impl KvClient {
     /// # Errors
     /// [`UnknownNamespace`] if no namespace has this name.
     pub fn namespace(self, name: &str) -> Result<Self, UnknownNamespace> {
-        match self.handle.app().namespaces().find(name) {
-            Some(namespace) => Ok(Self { namespace, ..self }),
+        let store = self.handle.current_app();
+        match store.namespaces().find(name) {
+            Some(namespace) => {
+                Ok(Self { settings: *store.namespaces().settings(&namespace), namespace, ..self })
+            }
             None => Err(UnknownNamespace { name: name.to_owned() }),
         }
     }
@@ -117,10 +124,14 @@ impl KvClient {
         Self { timeout: Some(timeout), ..self }
     }
 
-    /// The settings of its namespace.
+    /// The settings that its namespace had when it was chosen. Calls follow the current ones.
     #[must_use]
     pub fn settings(&self) -> &Settings {
-        self.handle.app().namespaces().settings(&self.namespace)
+        &self.settings
+    }
+
+    fn current_settings(&self) -> Settings {
+        *self.handle.current_app().namespaces().settings(&self.namespace)
     }
 
     /// Its namespace.
@@ -138,7 +149,7 @@ impl KvClient {
     /// [`Failure::BadCommand`], and [`KvClient::get`] finds the latest sibling.
     #[must_use]
     pub fn level(&self) -> Option<Level> {
-        self.handle.app().namespaces().level(&self.namespace)
+        self.handle.current_app().namespaces().level(&self.namespace)
     }
 
     pub(crate) fn wall(&self) -> Wall {
@@ -270,10 +281,12 @@ impl KvClient {
     /// Lists about `limit` keys, starting at `from`. Keys added or deleted concurrently may or may
     /// not be listed.
     ///
-    /// A page may be short or empty even if it is not the last.
+    /// A page may be short or empty even if it is not the last. If the number of partitions changes, the
+    /// listing begins again.
     pub async fn keys(&self, from: Cursor, limit: u32) -> Result<Listed, Failure> {
         let deadline = self.deadline();
-        let mut listing = Listing::new(self.partitions()?, from, limit);
+        let (partitions, generation) = self.partitions()?;
+        let mut listing = Listing::new(partitions, from.under(generation), limit);
         while let Some(action) = listing.next() {
             match self.ask_as_kept(action, deadline).await {
                 Ok(reply) => drop(listing.answer(reply).ok_or(Failure::BadCommand)?),
@@ -281,14 +294,14 @@ impl KvClient {
                 Err(failure) => return Err(failure),
             }
         }
-        Ok(listing.finish())
+        Ok(listing.finish_under(self.partitions()?.1))
     }
 
     /// Counts the keys of the namespace by scanning all of them.
     pub async fn count(&self) -> Result<u64, Failure> {
         let deadline = self.deadline();
         let count = |at| async move { count(self.ask(Action::Count { at }, deadline).await?) };
-        self.in_each_partition(count).await
+        self.in_each_partition(count, |_, again| again).await
     }
 
     /// Deletes all keys of the namespace and returns their number.
@@ -303,27 +316,37 @@ impl KvClient {
                 }
             }
         };
-        self.in_each_partition(clear).await
+        self.in_each_partition(clear, |before, again| before + again).await
     }
 
-    async fn in_each_partition<F>(&self, run: impl Fn(u64) -> F) -> Result<u64, Failure>
+    /// Sums up `run`. If the partitions change meanwhile, it runs again, and `join` takes both sums.
+    async fn in_each_partition<F>(
+        &self,
+        run: impl Fn(u64) -> F,
+        join: fn(u64, u64) -> u64,
+    ) -> Result<u64, Failure>
     where
         F: Future<Output = Result<u64, Failure>>,
     {
-        let partitions = self.partitions()?;
-        let positions = partitions.iter().map(|p| partitions.start(p).position());
-        let runs = stream::iter(positions.map(run)).buffer_unordered(PARALLEL_MAX);
-        runs.try_fold(0, |sum, more| async move { Ok(sum + more) }).await
+        let mut total = 0;
+        loop {
+            let (partitions, generation) = self.partitions()?;
+            let positions = partitions.iter().map(|p| partitions.start(p).position());
+            let runs = stream::iter(positions.map(&run)).buffer_unordered(PARALLEL_MAX);
+            total = join(total, runs.try_fold(0, |sum, more| async move { Ok(sum + more) }).await?);
+            if self.partitions()?.1 == generation {
+                return Ok(total);
+            }
+        }
     }
 
     /// Whether a change is possible, and asks for no more replicas than a read and a write would.
     fn prefers_changes(&self) -> bool {
         !self.handle.view().health.has_old_wire()
-            && !self.handle.app().namespaces().is_weak(&self.namespace)
-            && self
-                .quorum
-                .q
-                .is_none_or(|q| q.get() > self.quorum.n.unwrap_or(self.settings().n).get() / 2)
+            && !self.handle.current_app().namespaces().is_weak(&self.namespace)
+            && self.quorum.q.is_none_or(|q| {
+                q.get() > self.quorum.n.unwrap_or(self.current_settings().n).get() / 2
+            })
     }
 
     /// Reads a value and sets the expiry that `choose` returns for it, if any. The value is left
@@ -396,7 +419,7 @@ impl KvClient {
             self.handle.view().ring.as_ref().is_some_and(|ring| ring.is_agreed(namespace))
         };
         let is_plain = || {
-            let chosen = self.handle.app().namespaces().chosen(&self.namespace);
+            let chosen = self.handle.current_app().namespaces().chosen(&self.namespace);
             matches!(chosen, None | Some(Consistency::Agreed | Consistency::Quorum))
         };
         let quorum =
@@ -420,12 +443,14 @@ impl KvClient {
     /// The expiry time of a value that is written now with `ttl`.
     #[must_use]
     pub fn expiry(&self, ttl: Ttl) -> Option<Expiry> {
-        ttl.expiry(self.settings(), self.handle.wall())
+        ttl.expiry(&self.current_settings(), self.handle.wall())
     }
 
-    fn partitions(&self) -> Result<Partitions, Failure> {
+    /// The partitions, and their generation.
+    fn partitions(&self) -> Result<(Partitions, u32), Failure> {
         let view = self.handle.view();
-        view.ring.as_ref().map(|ring| ring.partitions()).ok_or(Failure::NotReady)
+        let ring = view.ring.as_ref().ok_or(Failure::NotReady)?;
+        Ok((ring.partitions(), ring.partitioning().generation))
     }
 }
 

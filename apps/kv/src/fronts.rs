@@ -36,6 +36,7 @@ use tokio::sync::{Semaphore, watch};
 pub use config::{BadLimit, FrontConfig, HttpConfig, Limits, RedisConfig};
 pub use security::FrontSecurity;
 
+use crate::admin::NamespaceAdmin;
 use crate::app::Kv;
 use crate::client::UnknownNamespace;
 use crate::namespace::Namespace;
@@ -128,13 +129,21 @@ pub async fn serve_secured(
     }
     let shown = Shown(std::mem::take(&mut serving.metrics));
     handle.register(|registry| registry.register_collector(Box::new(shown)));
+    let (admin, stopping) = (NamespaceAdmin::new(handle.clone()), handle.stopping());
+    handle.spawn(move || async move {
+        tokio::select! {
+            () = stopping => {}
+            never = admin.purge() => match never {},
+        }
+    });
     serving.stop_with(&handle);
     Ok(serving)
 }
 
 fn find(handle: &Handle<Kv>, name: &str) -> Result<Namespace, UnknownNamespace> {
     let unknown = || UnknownNamespace { name: name.to_owned() };
-    handle.app().namespaces().find(name).ok_or_else(unknown)
+    let find = |store: &Kv| store.namespaces().find(name);
+    find(handle.app()).or_else(|| find(&handle.current_app())).ok_or_else(unknown)
 }
 
 /// A listening socket and its address.

@@ -8,6 +8,7 @@
 //! | `POST /v1/kv/{namespace}/{key}/change?fn=&by=&ttl=` | changes a value with a named function |
 //! | `GET /v1/kv/{namespace}?after=&limit=` | lists keys, percent-encoded, with a cursor |
 //! | `GET /v1/namespaces` | the namespaces, with their consistency and settings |
+//! | `GET`, `PUT`, `PATCH`, `DELETE /v1/namespaces/{name}` | shows, creates, alters or drops a namespace |
 //!
 //! Keys are arbitrary bytes, percent-encoded; a slash needs no encoding. Clients strip `.` and `..`
 //! from paths, so these keys are passed as `/v1/kv/{namespace}?key=..` and listed as `?key=..`. A
@@ -33,6 +34,7 @@ mod change;
 mod conditions;
 mod guard;
 mod levels;
+mod namespaces;
 mod problem;
 mod query;
 mod routes;
@@ -56,6 +58,7 @@ use peer_ring::Handle;
 use peer_ring::security::FrontTls;
 use tokio::io::AsyncWriteExt;
 
+use crate::admin::NamespaceAdmin;
 use crate::app::Kv;
 use crate::client::KvClient;
 use crate::fronts::budget::Budget;
@@ -143,6 +146,7 @@ impl Front {
         let http = config.http_or_default();
         let (users, node) = (security.users.clone(), handle.id().to_string());
         let guard = Arc::new(Guard { users, orders_at, node, body_timeout: http.body_timeout() });
+        let routes = routes.merge(namespaces::router(NamespaceAdmin::new(handle.clone())));
         let router = routes::with_fallbacks(routes.merge(peer_ring::admin::router(handle.clone())));
         Self {
             router: router.layer(from_fn_with_state(guard, guard::admit)),

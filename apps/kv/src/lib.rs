@@ -30,6 +30,8 @@ pub mod siblings;
 pub mod ttl;
 
 #[cfg(feature = "server")]
+pub mod admin;
+#[cfg(feature = "server")]
 pub mod backup;
 #[cfg(feature = "server")]
 pub mod client;

@@ -133,6 +133,15 @@ impl Listing {
         self.unnamed.is_empty() && self.cursor.is_none_or(|cursor| cursor.shown() > self.start)
     }
 
+    /// As [`Listing::finish`], when the partitions are now of `generation`. If they have changed, pages
+    /// may lack keys, so the cursor is their start.
+    #[must_use]
+    pub fn finish_under(self, generation: u32) -> Listed {
+        let again = Some(self.start.under(generation)).filter(|it| *it != self.start);
+        let Listed { keys, next } = self.finish();
+        Listed { keys, next: again.or(next) }
+    }
+
     /// The keys collected so far, and the cursor to resume from.
     #[must_use]
     pub fn finish(self) -> Listed {

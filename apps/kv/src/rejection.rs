@@ -1,4 +1,4 @@
-//! Why a command on a causal namespace, or on one with siblings, did nothing.
+//! Why a command did nothing: mostly on a causal namespace, or on one with siblings.
 
 use peer_ring_core::app::SiblingsUnchanged;
 use peer_ring_core::failure::Failure;
@@ -62,6 +62,9 @@ pub enum Rejection {
     /// The namespace's merge function does not take the value.
     #[error("a value of this namespace must be {}", .0.takes())]
     Unmergeable(Merge),
+    /// The write has met the drop of its namespace.
+    #[error("the namespace does not exist, or is being dropped")]
+    NoNamespace,
 }
 
 /// Why a command was not served.

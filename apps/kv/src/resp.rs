@@ -53,6 +53,7 @@ mod settings;
 mod stranger;
 mod sweep;
 mod tag;
+mod terms;
 mod tracking;
 mod transaction;
 
@@ -70,24 +71,20 @@ use crate::fronts::budget::Budget;
 use crate::fronts::config::{Limits, RedisConfig};
 use crate::fronts::listener::Arrival;
 use crate::fronts::metrics::{Class, Metrics};
-use crate::level::Level;
-use crate::namespace::{Namespace, Namespaces, Settings};
+use crate::namespace::{Namespace, Namespaces};
 use crate::redis::command::ALL;
 use clients::Clients;
 use errors::Errors;
 use events::Events;
 use pace::Pace;
 use scripts::Scripts;
+use terms::NamespaceTerms;
 
 /// The state that all connections of the Redis front share.
 pub(crate) struct Front {
     namespace: Namespace,
-    settings: Settings,
-    /// Whether the namespace does without a majority.
-    is_weak: bool,
-    level: Option<Level>,
-    /// Redis's name for what happens to the namespace when memory is short.
-    eviction_policy: &'static str,
+    /// As the node is configured.
+    terms: NamespaceTerms,
     limits: Limits,
     tls: Option<FrontTls>,
     users: Watched<Users>,
@@ -128,13 +125,7 @@ impl Front {
         metrics: Arc<Metrics>,
     ) -> Self {
         Self {
-            settings: *namespaces.settings(&namespace),
-            is_weak: namespaces.is_weak(&namespace),
-            level: namespaces.level(&namespace),
-            eviction_policy: match namespaces.caches().contains(&namespace) {
-                true => "allkeys-lru",
-                false => "noeviction",
-            },
+            terms: NamespaceTerms::of(&namespace, namespaces),
             namespace,
             limits,
             tls: None,

@@ -49,6 +49,7 @@ pub use records::siblings::{Context, Sibling, Siblings, SiblingsUnchanged, key_o
 pub use records::{Effects, Grant, Records, table_key};
 
 use crate::key::Key;
+use crate::ring::Definitions;
 
 /// The application logic of a replicated system: typed commands on a partition's records.
 ///
@@ -62,6 +63,12 @@ pub trait App: Clone + Send + 'static {
     type Command: Serialize + DeserializeOwned + Send + 'static;
     /// The reply to a command.
     type Reply: Serialize + DeserializeOwned + Send + 'static;
+
+    /// The position of a record, by the key that it is stored under: the [`App::key`] of the commands
+    /// that use it. The number of partitions can change only if all apps have such a function.
+    ///
+    /// If records are stored under their command's key, it is `Some(Key::new)`.
+    const POSITION: Option<fn(&[u8]) -> Key> = None;
 
     /// The command's key, which determines its partition.
     fn key(command: &Self::Command) -> Key;
@@ -132,6 +139,24 @@ pub trait App: Clone + Send + 'static {
         if is_known { Ok(()) } else { Err(format!("there is no namespace {namespace:?}")) }
     }
 
+    /// The [namespaces](App::namespace) that the app is configured with, if operators may change them.
+    /// They found those of the ring.
+    fn definitions(&self) -> Definitions {
+        Definitions::new()
+    }
+
+    /// Adopts the ring's namespaces, in place of its own. Those of other apps are among them.
+    ///
+    /// From then on each plan in a namespace must follow that namespace's `n`, `r` and `w`.
+    fn define(&mut self, definitions: &Definitions) {
+        let _ = definitions;
+    }
+
+    /// Limits on the size of groups of records, on each node.
+    fn quotas(&self) -> Vec<Quota> {
+        Vec::new()
+    }
+
     /// The prefixes of the keys whose records are a **cache**. A node that is short of memory evicts
     /// such records, on all owners: first those that were not read lately, and of these the ones that
     /// expire first. An evicted key has no value, like an expired one.
@@ -155,6 +180,16 @@ pub trait App: Clone + Send + 'static {
         let _ = command;
         true
     }
+}
+
+/// A limit on the size of a group of records, on each node. At the limit, commands that would add data
+/// to the group are refused. If it is a [cache](App::cache_prefixes), its keys are evicted instead.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Quota {
+    /// The prefixes of the group's keys. None may begin with another, of any group.
+    pub prefixes: Vec<Vec<u8>>,
+    /// The limit on the bytes of keys and values, with 80 more for each record.
+    pub bytes_max: u64,
 }
 
 /// The replicas' replies to one command.

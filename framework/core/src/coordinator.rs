@@ -20,6 +20,7 @@ mod proposers;
 mod read;
 mod relay;
 mod repair;
+mod reshape;
 mod retire;
 mod seal;
 mod silent;
@@ -140,6 +141,8 @@ pub struct UnderWay {
 pub struct Coordinator {
     seat: Seat,
     node: NodeId,
+    actor: ActorId,
+    shards: u8,
     settings: Settings,
     apps: Apps,
     has_sloppy_writes: bool,
@@ -186,6 +189,8 @@ impl Coordinator {
         Self {
             seat,
             node,
+            actor,
+            shards: 1,
             settings,
             has_sloppy_writes: apps.have_sloppy_writes(),
             cache_prefixes: apps.cache_prefixes(),

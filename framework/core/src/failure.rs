@@ -105,7 +105,7 @@ pub enum Failure {
         may_have_happened: bool,
     },
     /// The command would add data, and an owner of its key has reached its memory limit.
-    #[error("out of memory: an owner of the key has reached its memory limit{}",
+    #[error("out of memory: an owner of the key has reached its memory limit, or that of the namespace{}",
         if *.may_have_happened { "; the write may have happened" } else { "" }
     )]
     OutOfMemory {

@@ -50,7 +50,7 @@ impl From<&String> for Key {
     }
 }
 
-/// How many partitions a cluster has: 1 to 32,768, fixed when it is created.
+/// How many partitions a cluster has: 1 to 32,768.
 ///
 /// Each is an equal slice of the positions, to within one position. Most placement strategies
 /// require a power of two; [`Strategy::Modulo`](crate::ring::Strategy::Modulo) accepts any count.
@@ -117,6 +117,22 @@ impl Partitions {
     fn after(self, halves: u32) -> Key {
         let position = (u128::from(halves) << 64).div_ceil(u128::from(2 * self.count));
         Key(u64::try_from(position).expect("the partition is one of these"))
+    }
+
+    /// The least count whose partitions each lie within one of these and within one of `other`; `None`
+    /// if it exceeds [`Partitions::MAX`].
+    #[must_use]
+    pub fn common(self, other: Self) -> Option<Self> {
+        let mut multiples = (self.count..=Self::MAX).step_by(self.count as usize);
+        multiples.find(|count| count.is_multiple_of(other.count)).and_then(Self::any)
+    }
+
+    /// Those of these partitions that share positions with `partition` of `other`.
+    pub fn across(self, other: Self, partition: PartitionId) -> impl Iterator<Item = PartitionId> {
+        let next = PartitionId(partition.0 + 1);
+        let is_last = u32::from(next.0) == other.count;
+        let last = Key(if is_last { u64::MAX } else { other.start(next).0 - 1 });
+        (self.of(other.start(partition)).0..=self.of(last).0).map(PartitionId)
     }
 
     /// All partitions in order.

@@ -10,12 +10,15 @@
 
 mod accept;
 mod changes;
+mod close;
 mod collect;
 mod compute;
 mod counts;
 mod digest;
 mod eviction;
 mod execute;
+mod groups;
+mod heritage;
 mod hints;
 mod memory;
 mod message;
@@ -37,7 +40,9 @@ use bytes::Bytes;
 
 pub use counts::ReplicaCounts;
 pub use digest::digest;
-pub use memory::MemoryTable;
+pub use groups::Groups;
+pub use heritage::Heritage;
+pub use memory::{MemoryTable, Packed};
 pub use message::{
     ExecutedAndReplicated, In, Leader, Origin, Out, PageSource, TransferRequest, Wants,
 };
@@ -90,7 +95,11 @@ pub struct ReplicaStore {
     /// The changes to persist, if persistence is on, and the last persisted place.
     changes: Option<Vec<Change>>,
     persisted: PersistedPlace,
+    /// Whether the disk keeps its records by other partitions than the ring's.
+    is_shelved: bool,
     pressure: Pressure,
+    /// The groups of records that are at their quota, if any.
+    full: Option<Arc<Groups>>,
     hints: Hints,
     collector: Collector,
     acceptor: Acceptor,
@@ -142,7 +151,9 @@ impl ReplicaStore {
             listings_end_at: None,
             changes: None,
             persisted: PersistedPlace::default(),
+            is_shelved: false,
             pressure: Pressure::NONE,
+            full: None,
             hints: Hints::default(),
             collector: Collector::default(),
             acceptor: Acceptor::default(),
@@ -178,16 +189,21 @@ impl ReplicaStore {
         self.place.has_caught_up()
     }
 
-    /// Whether the replica still lacks data that this ring assigns to it.
+    /// Whether the replica still lacks data that this ring assigns to it, or has a register to close.
     #[must_use]
     pub fn is_pending(&self) -> bool {
-        self.place.is_pending()
+        self.place.is_pending() || self.open_registers().next().is_some()
     }
 
     /// Whether the replica holds records that this ring assigns only to other nodes.
     #[must_use]
     pub fn is_orphaned(&self) -> bool {
         self.place.is_outsider() && !self.table.stats().is_empty()
+    }
+
+    /// Replaces its apps, whose namespaces have changed.
+    pub fn set_apps(&mut self, apps: &Apps) {
+        (self.apps, self.spare_apps) = (apps.clone(), apps.clone());
     }
 
     /// Its records, for inspection.
@@ -323,6 +339,7 @@ impl ReplicaStore {
             self.hints.since.take_if(|_| !self.place.is_outsider());
             self.pulls.clear();
             self.restart_acceptor();
+            self.close_registers(now, out);
             self.restart_collector(now, out);
             if was_orphaned && !self.is_orphaned() {
                 reached(Mark::DrainStopped);
@@ -441,6 +458,9 @@ impl Actor for ReplicaStore {
             self.listings_end_at = self.next_end_of_listings(now);
         }
         self.acceptor.wake(now, out);
+        if self.acceptor.close_at.is_some_and(|at| at <= now.tick) {
+            self.close_registers(now, out);
+        }
         self.wake_collector(now, out);
         self.plan_fence(now);
     }

@@ -10,6 +10,8 @@
 //! second list for each partition: the targets, which are its future owners. Commands then need a
 //! quorum of the owners and a quorum of the targets. When all targets hold the owners' data, the
 //! ring settles with the new lists. A cancelled move settles with the old ones.
+//!
+//! A ring also has a [`Shape`]: its namespaces and its number of partitions. `reshape.rs` changes that.
 
 pub mod balanced;
 mod blueprint;
@@ -28,6 +30,8 @@ pub mod modulo;
 mod parts;
 pub mod rendezvous;
 pub mod report;
+mod reshape;
+mod shape;
 #[cfg(test)]
 mod story;
 pub mod strategy;
@@ -49,6 +53,9 @@ pub use error::RingError;
 pub use layout::Layout;
 pub use member::{Member, Tenure};
 pub use parts::Parts;
+pub use shape::{
+    DEFINITIONS_MAX, Definition, Definitions, Goal, Partitioning, SHAPE_WIRE_MIN, Shape,
+};
 pub use strategy::Strategy;
 
 /// The assignment of partitions to members at one epoch.
@@ -189,7 +196,7 @@ impl Ring {
     pub fn targets(&self, partition: PartitionId, n: u8) -> Option<&[Seat]> {
         let target = self.parts.target.as_ref()?;
         let is_same = target.owners(partition) == self.parts.layout.owners(partition);
-        (!is_same).then(|| target.first(partition, n))
+        (!is_same || self.is_altering()).then(|| target.first(partition, n))
     }
 
     /// The primary among the first `n` owners of `partition`: the first that is not deposed, or the

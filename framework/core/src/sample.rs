@@ -180,6 +180,7 @@ pub fn ask(plan: Plan, note: &Note) -> Ask {
     Ask {
         app: AppId::of(APP),
         key: Notes::key(note),
+        defined_at: Default::default(),
         plan,
         command: encode(note),
         timeout: Duration::from_secs(1),

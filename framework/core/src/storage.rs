@@ -4,10 +4,14 @@
 //! A [shard](crate::wiring::Shard) outputs its changes in order, and holds back its replicas'
 //! messages until those changes are persisted. So other nodes never learn of state that was not
 //! persisted.
+//!
+//! A disk keeps to the number of partitions that its cluster was founded with
+//! (`wiring/shard/shelves.rs`).
 
 use bytes::Bytes;
 
 use crate::id::PartitionId;
+use crate::key::Partitions;
 use crate::peer::Entry;
 use crate::record::Record;
 use crate::replica::ReplicaCounts;
@@ -44,6 +48,8 @@ pub enum Change {
     Cleared(PartitionId),
     /// The replica's role in the ring.
     Place(PartitionId, PersistedPlace),
+    /// The partitions in all later changes and loads are of this number. Nothing was persisted before.
+    Partitions(Partitions),
 }
 
 /// A batch of changes that are persisted together.

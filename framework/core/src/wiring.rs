@@ -10,7 +10,7 @@ mod control;
 mod shard;
 
 pub use control::{Control, ControlIn, ControlOut, ControlSettings};
-pub use shard::{Owned, Shard, ShardIn, ShardOut, ShardSettings};
+pub use shard::{Owned, Parcel, Shard, ShardIn, ShardOut, ShardSettings, ShelfKey};
 
 use crate::id::{ActorId, PartitionId};
 use crate::key::Partitions;

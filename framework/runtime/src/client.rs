@@ -5,9 +5,10 @@ use std::vec;
 
 use peer_ring_core::app::{App, decode};
 use peer_ring_core::failure::Failure;
-use peer_ring_core::id::CallerId;
+use peer_ring_core::id::{CallerId, Epoch};
 use tokio::sync::mpsc;
 
+use crate::defined::Defined;
 use crate::handle::{Handle, hand_in};
 use crate::host::replies::{self, Answers};
 use crate::host::shard_port::{CallerCommand, CommandResult, ReplyTo, ShardCall};
@@ -19,6 +20,7 @@ use crate::host::shard_port::{CallerCommand, CommandResult, ReplyTo, ShardCall};
 /// commands in flight: the node forgets them, and they may have taken effect.
 pub struct Client<A: App> {
     handle: Handle<A>,
+    defined: Defined<A>,
     queued: Vec<Vec<ShardCall>>,
     under_way: UnderWay,
     sender: replies::Sender,
@@ -32,12 +34,15 @@ impl<A: App> Client<A> {
         let (sender, receiver) = mpsc::unbounded_channel();
         let queued = handle.shared.shards.iter().map(|_| Vec::new()).collect();
         let (under_way, arrived) = (UnderWay::default(), Vec::new().into_iter());
-        Self { handle, queued, under_way, sender, receiver, arrived }
+        let defined = handle.defined().clone();
+        Self { handle, defined, queued, under_way, sender, receiver, arrived }
     }
 
     /// Queues a command. Its reply comes under `tag`, within `timeout`.
     pub fn queue(&mut self, tag: u64, command: &A::Command, timeout: Duration) {
-        let prepared = self.handle.prepare(command, Some(timeout));
+        self.follow_ring();
+        let Defined { at, app } = &self.defined;
+        let prepared = self.handle.prepare_with((app, *at), command, Some(timeout));
         let caller = self.handle.shared.next_caller();
         let shard = prepared.as_ref().map_or(0, |(shard, _)| *shard);
         let place = self.under_way.enter(PendingCommand { tag, shard, caller });
@@ -47,6 +52,20 @@ impl<A: App> Client<A> {
                 self.queued[shard].push(ShardCall::Ask(CallerCommand { caller, ask, reply }));
             }
             Err(failure) => reply.send(Err(failure)),
+        }
+    }
+
+    /// As [`Handle::current_app`], with the epoch of its namespaces. It takes no lock unless they change.
+    #[inline]
+    pub fn current_app(&mut self) -> (&A, Epoch) {
+        self.follow_ring();
+        (&self.defined.app, self.defined.at)
+    }
+
+    #[inline]
+    fn follow_ring(&mut self) {
+        if self.handle.is_behind(&self.defined) {
+            self.defined = self.handle.defined().clone();
         }
     }
 

@@ -245,7 +245,7 @@ mod tests {
         let mut damaged = whole.clone();
         damaged[20] ^= 1;
         let mut newer = whole[..whole.len() - 8].to_vec();
-        newer[14] += 1;
+        newer[14] = peer_ring_proto::kept::VERSION + 1;
         newer.extend(xxhash_rust::xxh3::xxh3_64(&newer).to_le_bytes());
         for broken in [&whole[..whole.len() / 2], &[], &damaged, &newer] {
             fs::write(&file, broken).unwrap();

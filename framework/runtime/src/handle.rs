@@ -15,7 +15,8 @@ use peer_ring_core::app::AppPanic;
 use peer_ring_core::app::{App, encode};
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::failure::Failure;
-use peer_ring_core::id::{AppId, CallerId, NamespaceId, NodeId, NodeName};
+use peer_ring_core::handoff::transfer;
+use peer_ring_core::id::{AppId, CallerId, Epoch, NamespaceId, NodeId, NodeName};
 use peer_ring_core::key::{Key, Partitions};
 use peer_ring_core::panic::text_of;
 use peer_ring_core::peer::Lane;
@@ -28,6 +29,7 @@ use crate::client::{Client, decode_reply};
 use crate::clock::NodeClock;
 use crate::data::Slot;
 use crate::data::loss::PreviousRun;
+use crate::defined::Defined;
 use crate::host::actor_host::{Calls, Inspect};
 use crate::host::app_panics::AppPanics;
 use crate::host::control_port::ControlHost;
@@ -47,6 +49,7 @@ const PARTITIONS_AT_ONCE: usize = 64;
 /// A running node, for one of its apps. Cheap to clone; all clones are equal.
 pub struct Handle<A> {
     pub(crate) app: A,
+    pub(crate) defined: Arc<Mutex<Defined<A>>>,
     pub(crate) shared: Arc<HandleState>,
 }
 
@@ -55,7 +58,9 @@ pub(crate) struct HandleState {
     pub id: NodeId,
     pub cluster: String,
     pub timeout: Duration,
-    pub partitions: Partitions,
+    pub transfers: transfer::Settings,
+    /// An app that does not tell the positions of its records.
+    pub without_positions: Option<&'static str>,
     pub memory_bytes_max: Option<u64>,
     pub shards: Vec<Addr<ShardHost>>,
     pub arbiters: Vec<ArbiterHandle>,
@@ -83,11 +88,17 @@ pub(crate) struct HandleState {
 
 impl<A: Clone> Clone for Handle<A> {
     fn clone(&self) -> Self {
-        Self { app: self.app.clone(), shared: Arc::clone(&self.shared) }
+        let (defined, shared) = (Arc::clone(&self.defined), Arc::clone(&self.shared));
+        Self { app: self.app.clone(), defined, shared }
     }
 }
 
 impl<A: App> Handle<A> {
+    pub(crate) fn new(app: A, shared: Arc<HandleState>) -> Self {
+        let defined = Arc::new(Mutex::new(Defined { at: Epoch::NONE, app: app.clone() }));
+        Self { app, defined, shared }
+    }
+
     /// Runs a command and waits for its reply until the configured timeout. Large commands get more
     /// time (see [`Handle::timeout_for`]).
     ///
@@ -99,8 +110,11 @@ impl<A: App> Handle<A> {
 
     /// Runs a command in every partition, many at a time, and returns all replies in partition
     /// order. Use it to count, list or clean up. The command's own key is ignored.
+    ///
+    /// If the number of partitions changes meanwhile, all fail with [`Failure::WrongEpoch`].
     pub async fn ask_each(&self, command: A::Command) -> Vec<Result<A::Reply, Failure>> {
-        let partitions = self.shared.partitions;
+        let generation = || self.view().ring.as_ref().map(|ring| ring.partitioning().generation);
+        let (began_in, partitions) = (generation(), self.partitions());
         let ask = match self.prepare(&command, None) {
             Ok((_, ask)) => ask,
             Err(failure) => return partitions.iter().map(|_| Err(failure.clone())).collect(),
@@ -109,7 +123,12 @@ impl<A: App> Handle<A> {
             let ask = Ask { key: partitions.start(partition), ..ask.clone() };
             self.run_at(self.shard_for(ask.key), ask).map_ok(|(reply, _)| reply)
         };
-        stream::iter(partitions.iter().map(run)).buffered(PARTITIONS_AT_ONCE).collect().await
+        let mut replies: Vec<_> =
+            stream::iter(partitions.iter().map(run)).buffered(PARTITIONS_AT_ONCE).collect().await;
+        if began_in.is_some() && began_in != generation() {
+            replies.fill_with(|| Err(Failure::WrongEpoch { may_have_happened: ask.plan.writes() }));
+        }
+        replies
     }
 
     /// Runs a command and waits up to `timeout` for its reply. The wait is extended only while a
@@ -188,9 +207,9 @@ impl<A: App> Handle<A> {
     /// used.
     #[must_use]
     pub fn is_primary_of(&self, key: impl Into<Key>) -> bool {
-        let (partition, view) = (self.shared.partitions.of(key.into()), self.view());
+        let (key, view) = (key.into(), self.view());
         let ring = view.ring.as_ref();
-        let primary = ring.map(|ring| ring.primary(partition, ring.replicas()));
+        let primary = ring.map(|ring| ring.primary(ring.partition(key), ring.replicas()));
         primary.is_some_and(|seat| seat == self.shared.name.seat())
     }
 
@@ -285,12 +304,27 @@ impl<A: App> Handle<A> {
         command: &A::Command,
         timeout: Option<Duration>,
     ) -> Result<(usize, Ask), Failure> {
+        if self.shared.links.routing().defined_at() == Epoch::NONE {
+            return self.prepare_with((&self.app, Epoch::NONE), command, timeout);
+        }
+        let defined = self.defined();
+        self.prepare_with((&defined.app, defined.at), command, timeout)
+    }
+
+    /// As [`Handle::prepare`], with the caller's copy of the app.
+    #[inline]
+    pub(crate) fn prepare_with(
+        &self,
+        (app, defined_at): (&A, Epoch),
+        command: &A::Command,
+        timeout: Option<Duration>,
+    ) -> Result<(usize, Ask), Failure> {
         if self.shared.stopper.phase() != ShutdownPhase::Running {
             return Err(Failure::Stopping { may_have_happened: false });
         }
         // As in a handler, a panic here fails only this command.
         let namespace = || A::namespace(command).map(NamespaceId::of);
-        let planned = || (A::key(command), self.app.plan(command), namespace());
+        let planned = || (A::key(command), app.plan(command), namespace());
         let planned = catch_unwind(AssertUnwindSafe(planned));
         let command = encode(command);
         let (key, plan, namespace) = match planned {
@@ -302,14 +336,20 @@ impl<A: App> Handle<A> {
             }
         };
         let timeout = timeout.unwrap_or_else(|| self.timeout_for(command.len()));
-        let ask = Ask { app: AppId::of(A::NAME), key, plan, namespace, command, timeout };
+        let ask =
+            Ask { app: AppId::of(A::NAME), key, plan, namespace, defined_at, command, timeout };
         Ok((self.shard_for(key), ask))
     }
 
     /// The shard that has the partition of `key`.
     fn shard_for(&self, key: Key) -> usize {
         let shards = u8::try_from(self.shared.shards.len()).expect("at most 254 shards");
-        usize::from(shard_of(self.shared.partitions.of(key), shards))
+        usize::from(shard_of(self.partitions().of(key), shards))
+    }
+
+    #[inline]
+    fn partitions(&self) -> Partitions {
+        self.shared.links.routing().partitions()
     }
 }
 

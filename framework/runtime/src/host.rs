@@ -6,5 +6,6 @@ pub mod app_panics;
 pub mod control_port;
 pub(crate) mod late;
 pub mod replies;
+pub(crate) mod routing;
 pub mod shard_port;
 pub mod shard_progress;

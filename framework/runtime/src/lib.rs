@@ -54,6 +54,7 @@ mod client;
 mod clock;
 mod config;
 mod data;
+mod defined;
 pub mod flight;
 mod handle;
 mod host;

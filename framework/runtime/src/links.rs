@@ -37,6 +37,7 @@ use tokio::sync::Semaphore;
 use crate::config::{Config, LinkSettings};
 use crate::host::actor_host::Adjust;
 use crate::host::control_port::{ControlHost, ControlPort};
+use crate::host::routing::Routing;
 use crate::host::shard_port::{ShardHost, ShardPort};
 use crate::node::stop::Stopper;
 use crate::operating::stats::LinkStats;
@@ -60,7 +61,7 @@ struct LinksState {
     settings: LinkSettings,
     tls: Option<PeerTls>,
     limits: WireLimits,
-    partitions: peer_ring_core::key::Partitions,
+    routing: Routing,
     identity: Mutex<PeerIdentity>,
     table: Mutex<LinkTable>,
     refusals: Mutex<Refusals>,
@@ -108,7 +109,7 @@ impl Links {
             settings: config.links,
             tls: config.tls.clone(),
             limits: config.limits,
-            partitions: config.ring.partitions,
+            routing: Routing::new(config.ring.partitions),
             identity: Mutex::new(identity),
             table: Mutex::default(),
             refusals: Mutex::default(),
@@ -120,6 +121,12 @@ impl Links {
             carrier,
             turns_to_ask: Semaphore::new(who::ASKED_AT_ONCE_MAX),
         }))
+    }
+
+    /// How requests find their shard.
+    #[inline]
+    pub(crate) fn routing(&self) -> &Routing {
+        &self.0.routing
     }
 
     /// Statistics for each established link.

@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 
 use actix_rt::{Arbiter, ArbiterHandle};
 use peer_ring_core::app::{App, Apps, DuplicateApp};
+use peer_ring_core::key::Partitions;
 use peer_ring_core::membership::Fact;
 use peer_ring_core::wiring::{ControlIn, ShardIn};
 use peer_ring_discovery::{Facts, Source, Static};
@@ -198,7 +199,7 @@ impl<A: App + Sync> Builder<A> {
         let mut node = parts.into_node(&config, self.app, self.others, listens_at);
         node.handle.shared.limit_memory();
         node.discover(source);
-        node.watch();
+        node.watch(config.ring.partitions);
         Ok(node)
     }
 }
@@ -216,7 +217,8 @@ impl NodeParts {
             id: self.id,
             cluster: config.cluster.clone(),
             timeout: config.timeout,
-            partitions: config.ring.partitions,
+            transfers: config.transfers.clone(),
+            without_positions: self.without_positions,
             memory_bytes_max: config.memory_bytes_max,
             shards: self.shards,
             arbiters: self.arbiters.iter().map(Arbiter::handle).collect::<Vec<ArbiterHandle>>(),
@@ -238,7 +240,7 @@ impl NodeParts {
             records: self.records,
         };
         Node {
-            handle: Handle { app, shared: Arc::new(shared) },
+            handle: Handle::new(app, Arc::new(shared)),
             others,
             listens_at,
             expected: config.policy().bootstrap_expect,
@@ -277,7 +279,7 @@ impl<A: App> Node<A> {
         let first: &dyn Any = &self.handle.app;
         let others = self.others.iter().find_map(|app| app.downcast_ref::<B>());
         let app = first.downcast_ref::<B>().or(others)?;
-        Some(Handle { app: app.clone(), shared: Arc::clone(&self.handle.shared) })
+        Some(Handle::new(app.clone(), Arc::clone(&self.handle.shared)))
     }
 
     /// Where the node listens for its peers.
@@ -390,7 +392,7 @@ impl<A: App> Node<A> {
 
     /// Starts logging ring and membership changes, stalled ring decisions, the reasons why the node
     /// is not ready, and any data loss found once it is ready.
-    fn watch(&self) {
+    fn watch(&self, partitions: Partitions) {
         let shared = Arc::clone(&self.handle.shared);
         let stopping = self.stopper().reached(ShutdownPhase::Stopping);
         let app = self.handle.app().clone();
@@ -398,7 +400,7 @@ impl<A: App> Node<A> {
             tokio::select! {
                 biased;
                 () = stopping => {}
-                never = shared.say_what_is_new(app) => match never {},
+                never = shared.say_what_is_new(app, partitions) => match never {},
                 never = shared.say_what_is_stuck() => match never {},
                 never = shared.say_why_it_is_not_ready() => match never {},
                 never = shared.watch_memory() => match never {},

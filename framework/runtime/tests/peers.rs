@@ -325,15 +325,15 @@ async fn a_node_that_asks_why_nobody_dials_it_gets_no_link() {
 }
 
 #[actix_rt::test]
-async fn a_node_with_another_number_of_partitions_cannot_join_and_says_so() {
+async fn a_node_with_another_number_of_partitions_takes_the_clusters() {
     let [first, mut second] = pair();
     let config = Config { members: vec![first.members[0].clone()], ..first };
     let _one = start(&config).await;
     second.ring.partitions = Partitions::new(64).unwrap();
     let builder = Node::builder().config(second).app(Echo);
     let end = tokio::time::timeout(Duration::from_secs(10), builder.start()).await.unwrap();
-    let text = end.err().unwrap().to_string();
-    assert!(text.contains("256") && text.contains("64"), "{text}");
+    let ring = end.unwrap().handle().view().ring.clone().unwrap();
+    assert_eq!(ring.partitions().count(), 256);
 }
 
 #[actix_rt::test]

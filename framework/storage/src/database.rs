@@ -24,7 +24,6 @@ const RESERVE_BYTES: usize = 1024 * 1024;
 /// Records on a disk, in a directory of their own that one node uses at a time.
 pub struct Database {
     directory: PathBuf,
-    partitions: Partitions,
     tables: SharedTables,
     /// Started when the first log file needs merging.
     merger: Option<Merger>,
@@ -60,7 +59,6 @@ impl Database {
         }
         Ok(Self {
             directory: directory.to_owned(),
-            partitions,
             about,
             written: tables.written()?,
             tables: shared,
@@ -182,7 +180,7 @@ impl Database {
     /// # Errors
     /// [`StorageError`] if the tables cannot be read.
     pub fn places(&self) -> Result<Vec<(PartitionId, PersistedPlace)>, StorageError> {
-        self.tables.open()?.places(self.partitions)
+        self.tables.open()?.places(self.log.partitions())
     }
 
     /// Passes each record of `partition` to `take`. Returns the number of damaged records skipped.
@@ -194,7 +192,7 @@ impl Database {
         partition: PartitionId,
         take: impl FnMut(&[u8], RecordRef<'_>),
     ) -> Result<u64, StorageError> {
-        self.tables.open()?.read(self.partitions, partition, take)
+        self.tables.open()?.read(self.log.partitions(), partition, take)
     }
 
     /// Starts indexing the records written to the log. Returns the tables, which hold all other
@@ -211,7 +209,7 @@ impl Database {
 
     /// Locates the latest record for this table key.
     pub(crate) fn locate(&self, partition: PartitionId, key: &[u8]) -> RecordLocation {
-        let key = [&format::position(self.partitions, partition)[..], key].concat();
+        let key = [&format::position(self.log.partitions(), partition)[..], key].concat();
         let extent = self.log.index.as_ref().and_then(|index| index.find(&key));
         RecordLocation { key: key.into(), extent }
     }

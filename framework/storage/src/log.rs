@@ -101,6 +101,11 @@ impl ActiveLog {
         self.length
     }
 
+    /// The number of partitions that changes are numbered by.
+    pub fn partitions(&self) -> Partitions {
+        self.partitions
+    }
+
     /// Writes `changes` atomically as frame `number`. The call can be retried after an error.
     pub fn append(&mut self, number: u64, changes: &[Change]) -> io::Result<()> {
         if self.file.is_none() {
@@ -117,7 +122,7 @@ impl ActiveLog {
         self.frame.clear();
         self.frame.put_bytes(0, HEADER_BYTES);
         for change in changes {
-            put(&mut self.frame, self.partitions, change);
+            put(&mut self.frame, &mut self.partitions, change);
         }
         let (header, content) = self.frame.split_at_mut(HEADER_BYTES);
         let mut header = &mut header[..];
@@ -193,7 +198,8 @@ pub(crate) fn files(directory: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
     Ok(files)
 }
 
-fn put(out: &mut Vec<u8>, partitions: Partitions, change: &Change) {
+fn put(out: &mut Vec<u8>, count: &mut Partitions, change: &Change) {
+    let partitions = *count;
     let begin = |partition: PartitionId| format::position(partitions, partition);
     let (kind, lengths) = (out.len(), out.len() + 1);
     out.put_bytes(0, 9);
@@ -222,6 +228,11 @@ fn put(out: &mut Vec<u8>, partitions: Partitions, change: &Change) {
             let value = out.len();
             out.extend(format::end(partitions, *partition).into_iter().flatten());
             (LogEntryKind::Cleared, value)
+        }
+        // Entries name positions, so the log needs no entry for this.
+        Change::Partitions(partitions) => {
+            *count = *partitions;
+            return out.truncate(kind);
         }
     };
     let length = |from: usize, to: usize| u32::try_from(to - from).unwrap_or(u32::MAX);

@@ -43,6 +43,7 @@ impl PendingBatch {
             }
             Change::Place(partition, _) => places.insert(*partition),
             Change::Cleared(partition) => cleared.insert(*partition),
+            Change::Partitions(_) => true,
         });
         self.changes.reverse();
         self.left = self.changes.len();

@@ -76,6 +76,7 @@ impl Digested for ShardOut {
                 into.push(8);
                 put_shown(into, format_args!("{load:?}"));
             }
+            Self::Parcel { to, .. } => into.extend([9, *to]),
             Self::Persist(order) => {
                 into.push(7);
                 put_shown(into, format_args!("{order:?}"));

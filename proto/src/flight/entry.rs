@@ -34,6 +34,13 @@ pub enum TurnInput {
     Shard(u8, ShardIn),
     /// The shard with this index received the next view that the control actor published.
     NextView(u8),
+    /// A shard received the next parcel that another one has sent it.
+    NextParcel {
+        /// The index of the sender.
+        from: u8,
+        /// The index of the receiver.
+        to: u8,
+    },
     /// The actor's deadline expired.
     Wake(ActorId),
 }
@@ -44,7 +51,9 @@ impl TurnInput {
     pub fn actor(&self) -> ActorId {
         match self {
             Self::Control(_) => ActorId::Control,
-            Self::Shard(index, _) | Self::NextView(index) => ActorId::Shard(*index),
+            Self::Shard(index, _) | Self::NextView(index) | Self::NextParcel { to: index, .. } => {
+                ActorId::Shard(*index)
+            }
             Self::Wake(actor) => *actor,
         }
     }

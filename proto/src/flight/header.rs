@@ -22,7 +22,7 @@ use crate::version::WireVersion;
 ///
 /// Actors of another build may decide differently, so a replay by another build is of little use
 /// anyway.
-pub const VERSION: u32 = 10;
+pub const VERSION: u32 = 11;
 
 const MAGIC: &[u8; 16] = b"peer-ring flight";
 const WHAT: &str = "the header";
@@ -58,6 +58,7 @@ impl RecordingHeader {
     pub fn new(cluster: &str, name: NodeName, node: NodeId) -> Self {
         let control = ControlSettings {
             agreed: Default::default(),
+            definitions: Default::default(),
             me: Member { id: node, vote: node, ..Member::new(name) },
             founding: ClusterId(node.0),
             membership: membership::Settings::default(),

@@ -50,6 +50,7 @@ mod kind {
     pub(super) const LOADED: u8 = 20;
     pub(super) const REPAIR: u8 = 21;
     pub(super) const MEMORY_LIMIT: u8 = 22;
+    pub(super) const PARCEL: u8 = 23;
 }
 
 /// An input that can be recorded.
@@ -149,6 +150,7 @@ impl Recorded for ShardIn {
                 put_u64(into, *bytes);
             }
             Self::Stopping => into.push(kind::STOPPING),
+            Self::Parcel(parcel) => into.extend([kind::PARCEL, parcel.from]),
             Self::Persisted(number) => {
                 into.push(kind::KEPT);
                 put_u64(into, *number);
@@ -244,11 +246,12 @@ fn take_progress(cursor: &mut Cursor) -> Result<Progress, FlightError> {
 }
 
 fn put_ask(into: &mut Vec<u8>, ask: &Ask) {
-    let Ask { app, key, plan, namespace, command, timeout } = ask;
+    let Ask { app, key, plan, namespace, defined_at, command, timeout } = ask;
     into.extend_from_slice(&app.0.to_le_bytes());
     put_u64(into, key.position());
     put_bytes(into, &wire::Plan::from(*plan).encode_to_vec());
     put_u64(into, namespace.map_or(0, |namespace| namespace.0));
+    put_u64(into, defined_at.0);
     put_span(into, *timeout);
     put_bytes(into, command);
 }
@@ -258,8 +261,9 @@ fn take_ask(cursor: &mut Cursor) -> Result<Ask, FlightError> {
     let key = Key::at(cursor.u64("key")?);
     let plan = take_plan(cursor.bytes("plan")?)?;
     let namespace = Some(NamespaceId(cursor.u64("namespace")?)).filter(|it| it.0 != 0);
+    let defined_at = Epoch(cursor.u64("definitions")?);
     let timeout = cursor.span("timeout")?;
-    Ok(Ask { app, key, plan, namespace, command: cursor.bytes("command")?, timeout })
+    Ok(Ask { app, key, plan, namespace, defined_at, command: cursor.bytes("command")?, timeout })
 }
 
 fn take_plan(bytes: Bytes) -> Result<Plan, WireError> {
@@ -276,6 +280,9 @@ pub(super) fn take(cursor: &mut Cursor, actor: ActorId) -> Result<TurnInput, Fli
     match actor {
         ActorId::Control => Ok(TurnInput::Control(take_control(cursor, kind)?)),
         ActorId::Shard(index) if kind == kind::VIEW => Ok(TurnInput::NextView(index)),
+        ActorId::Shard(to) if kind == kind::PARCEL => {
+            Ok(TurnInput::NextParcel { from: cursor.u8("shard")?, to })
+        }
         ActorId::Shard(index) => Ok(TurnInput::Shard(index, take_shard(cursor, kind)?)),
     }
 }

@@ -1,16 +1,20 @@
 //! Encodes and decodes an operator's orders.
 
 use peer_ring_core::id::{Epoch, NodeName};
-use peer_ring_core::reconfiguration::policy::{Change, Order};
+use peer_ring_core::reconfiguration::policy::{Change, Define, Order};
 
 use crate::flight::FlightError;
 use crate::flight::cursor::{Cursor, put_bytes, put_u32, put_u64};
+use crate::flight::settings::{put_definitions, take_definitions};
+use crate::message::shape::to_partitions;
 
 const APPLY: u8 = 1;
 const CANCEL: u8 = 2;
 const LEAVE: u8 = 3;
 const RECOVER: u8 = 4;
 const SET_AGREED: u8 = 5;
+const DEFINE: u8 = 6;
+const REPARTITION: u8 = 7;
 
 /// Encodes an order.
 pub(super) fn put(into: &mut Vec<u8>, order: &Order) {
@@ -36,6 +40,21 @@ pub(super) fn put(into: &mut Vec<u8>, order: &Order) {
             into.extend([SET_AGREED, (*is_agreed).into()]);
             put_bytes(into, namespace.as_bytes());
         }
+        Order::Define(order) => {
+            let Define { defined_at, name, definition, is_agreed, waits } = &**order;
+            into.extend([DEFINE, (*is_agreed).into(), (*waits).into()]);
+            put_u64(into, defined_at.0);
+            put_bytes(into, name.as_bytes());
+            put_definitions(
+                into,
+                &definition.iter().map(|it| (name.clone(), it.clone())).collect(),
+            );
+        }
+        Order::Repartition { epoch, partitions } => {
+            into.push(REPARTITION);
+            put_u64(into, epoch.unwrap_or_default().0);
+            put_u32(into, partitions.count());
+        }
     }
 }
 
@@ -58,6 +77,16 @@ pub(super) fn take(cursor: &mut Cursor) -> Result<Order, FlightError> {
         SET_AGREED => {
             let is_agreed = cursor.flag("order")?;
             Order::SetAgreed { is_agreed, namespace: cursor.text("order")? }
+        }
+        DEFINE => {
+            let (is_agreed, waits) = (cursor.flag("order")?, cursor.flag("order")?);
+            let (defined_at, name) = (Epoch(cursor.u64("order")?), cursor.text("order")?);
+            let definition = take_definitions(cursor)?.remove(&name);
+            Order::Define(Define { defined_at, name, definition, is_agreed, waits }.into())
+        }
+        REPARTITION => {
+            let epoch = Some(Epoch(cursor.u64("order")?)).filter(|it| *it != Epoch::NONE);
+            Order::Repartition { epoch, partitions: to_partitions(cursor.u32("order")?)? }
         }
         _ => return cursor.wrong("order"),
     })

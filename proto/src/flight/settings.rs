@@ -11,7 +11,7 @@ use peer_ring_core::key::Partitions;
 use peer_ring_core::reconfiguration::paxos::State;
 use peer_ring_core::reconfiguration::policy::ChangeMode;
 use peer_ring_core::reconfiguration::{policy, reconfigurator};
-use peer_ring_core::ring::Member;
+use peer_ring_core::ring::{Definitions, Member};
 use peer_ring_core::wiring::ControlSettings;
 use peer_ring_core::{coordinator, membership};
 use prost::Message as _;
@@ -20,18 +20,20 @@ use crate::error::WireError;
 use crate::flight::FlightError;
 use crate::flight::cursor::{Cursor, put_bytes, put_span, put_u32, put_u64};
 use crate::kept;
+use crate::message::shape::{from_definition, to_definition};
 use crate::wire;
 
 /// Encodes the control actor's settings.
 pub(super) fn put_control(into: &mut Vec<u8>, settings: &ControlSettings) {
-    let ControlSettings { me, founding, membership, ring, agreed, policy, wire, shards, kept } =
-        settings;
+    let ControlSettings { me, founding, membership, ring, agreed, definitions, .. } = settings;
+    let ControlSettings { policy, wire, shards, kept, .. } = settings;
     put_bytes(into, &wire::Member::from(me.clone()).encode_to_vec());
     put_u64(into, founding.0);
     put_membership(into, membership);
     put_ring(into, ring);
     put_u64(into, agreed.len() as u64);
     agreed.iter().for_each(|name| put_bytes(into, name.as_bytes()));
+    put_definitions(into, definitions);
     put_policy(into, policy);
     put_u32(into, *wire);
     into.push(*shards);
@@ -49,6 +51,7 @@ pub(super) fn take_control(cursor: &mut Cursor) -> Result<ControlSettings, Fligh
     for _ in 0..cursor.u64("namespaces")? {
         agreed.insert(cursor.text("namespaces")?);
     }
+    let definitions = take_definitions(cursor)?;
     let policy = take_policy(cursor)?;
     let wire = cursor.u32("newest wire")?;
     let shards = cursor.u8("shards")?;
@@ -56,7 +59,35 @@ pub(super) fn take_control(cursor: &mut Cursor) -> Result<ControlSettings, Fligh
         return cursor.wrong("shards");
     }
     let kept = take_kept(cursor.bytes("kept")?)?;
-    Ok(ControlSettings { me, founding, membership, ring, agreed, policy, wire, shards, kept })
+    Ok(ControlSettings {
+        me,
+        founding,
+        membership,
+        ring,
+        agreed,
+        definitions,
+        policy,
+        wire,
+        shards,
+        kept,
+    })
+}
+
+pub(super) fn put_definitions(into: &mut Vec<u8>, definitions: &Definitions) {
+    put_u64(into, definitions.len() as u64);
+    for (name, definition) in definitions {
+        put_bytes(into, &from_definition(name, definition).encode_to_vec());
+    }
+}
+
+pub(super) fn take_definitions(cursor: &mut Cursor) -> Result<Definitions, FlightError> {
+    let mut definitions = Definitions::new();
+    for _ in 0..cursor.u64("namespaces")? {
+        let decoded = wire::Definition::decode(cursor.bytes("namespaces")?);
+        let decoded = decoded.map_err(|error| WireError::malformed("a namespace", &error))?;
+        definitions.extend([to_definition(decoded)?]);
+    }
+    Ok(definitions)
 }
 
 fn take_member(bytes: Bytes) -> Result<Member, WireError> {

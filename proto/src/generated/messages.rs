@@ -854,6 +854,93 @@ pub struct Ring {
     /// one is sent on no older protocol.
     #[prost(string, repeated, tag = "15")]
     pub agreed: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// From protocol 5 on. A ring that has one is sent on no older protocol.
+    #[prost(message, optional, tag = "16")]
+    pub shape: ::core::option::Option<Shape>,
+}
+/// The namespaces of a ring, and how far a change of them or of its partitions is.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Shape {
+    /// The epoch at which the definitions last changed; zero while nodes take them from their configuration.
+    #[prost(uint64, tag = "1")]
+    pub defined_at: u64,
+    /// In the order of their names.
+    #[prost(message, repeated, tag = "2")]
+    pub definitions: ::prost::alloc::vec::Vec<Definition>,
+    /// The number of owners that the cluster was founded with; zero until that first changes.
+    #[prost(uint32, tag = "3")]
+    pub replicas_min: u32,
+    #[prost(bool, tag = "4")]
+    pub fills_all_owners: bool,
+    /// Absent while the cluster has had one number of partitions.
+    #[prost(message, optional, tag = "5")]
+    pub partitioning: ::core::option::Option<Partitioning>,
+    #[prost(bool, tag = "9")]
+    pub is_altering: bool,
+    #[prost(bool, tag = "10")]
+    pub is_paused: bool,
+    #[prost(uint32, tag = "11")]
+    pub late_pauses: u32,
+    #[prost(oneof = "shape::Goal", tags = "6, 7, 8")]
+    pub goal: ::core::option::Option<shape::Goal>,
+}
+/// Nested message and enum types in `Shape`.
+pub mod shape {
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Goal {
+        #[prost(message, tag = "6")]
+        Partitions(super::PartitionsGoal),
+        #[prost(message, tag = "7")]
+        Namespace(super::NamespaceGoal),
+        #[prost(bool, tag = "8")]
+        Balance(bool),
+    }
+}
+/// The settings of a namespace.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Definition {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(fixed32, tag = "2")]
+    pub app: u32,
+    #[prost(uint32, tag = "3")]
+    pub n: u32,
+    /// Zero for a majority.
+    #[prost(uint32, tag = "4")]
+    pub r: u32,
+    #[prost(uint32, tag = "5")]
+    pub w: u32,
+    /// In the app's own encoding.
+    #[prost(bytes = "bytes", tag = "6")]
+    pub settings: ::prost::bytes::Bytes,
+}
+/// How the number of partitions has changed.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Partitioning {
+    /// The number that the cluster was founded with.
+    #[prost(uint32, tag = "1")]
+    pub founded: u32,
+    /// The number of changes so far, and the epoch of the last one.
+    #[prost(uint32, tag = "2")]
+    pub generation: u32,
+    #[prost(uint64, tag = "3")]
+    pub since: u64,
+}
+/// The number of partitions is to change.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PartitionsGoal {
+    #[prost(uint32, tag = "1")]
+    pub from: u32,
+    #[prost(uint32, tag = "2")]
+    pub to: u32,
+}
+/// A namespace is to get another definition.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct NamespaceGoal {
+    #[prost(message, optional, tag = "1")]
+    pub definition: ::core::option::Option<Definition>,
+    #[prost(bool, tag = "2")]
+    pub is_agreed: bool,
 }
 /// Who is in a ring.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1203,6 +1290,12 @@ pub enum Reason {
     Recovered = 8,
     /// From protocol 4 on, in a ring with an agreed namespace.
     Consistency = 9,
+    /// From protocol 5 on, in a ring with a shape.
+    Defined = 10,
+    Reshaping = 11,
+    Paused = 12,
+    Resumed = 13,
+    Reshaped = 14,
 }
 impl Reason {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -1221,6 +1314,11 @@ impl Reason {
             Self::Held => "REASON_HELD",
             Self::Recovered => "REASON_RECOVERED",
             Self::Consistency => "REASON_CONSISTENCY",
+            Self::Defined => "REASON_DEFINED",
+            Self::Reshaping => "REASON_RESHAPING",
+            Self::Paused => "REASON_PAUSED",
+            Self::Resumed => "REASON_RESUMED",
+            Self::Reshaped => "REASON_RESHAPED",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -1236,6 +1334,11 @@ impl Reason {
             "REASON_HELD" => Some(Self::Held),
             "REASON_RECOVERED" => Some(Self::Recovered),
             "REASON_CONSISTENCY" => Some(Self::Consistency),
+            "REASON_DEFINED" => Some(Self::Defined),
+            "REASON_RESHAPING" => Some(Self::Reshaping),
+            "REASON_PAUSED" => Some(Self::Paused),
+            "REASON_RESUMED" => Some(Self::Resumed),
+            "REASON_RESHAPED" => Some(Self::Reshaped),
             _ => None,
         }
     }

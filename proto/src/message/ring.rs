@@ -12,12 +12,13 @@ use peer_ring_core::actor::Wall;
 use peer_ring_core::id::{ClusterId, Epoch, Seat};
 use peer_ring_core::key::Partitions;
 use peer_ring_core::quorum::REPLICAS_MAX;
-use peer_ring_core::ring::{Layout, Member, Parts, Reason, Ring, Strategy};
+use peer_ring_core::ring::{Layout, Member, Parts, Reason, Ring, Shape, Strategy};
 use prost::Message as _;
 use prost::encoding::{decode_varint, encode_varint};
 
 use crate::error::{WireError, check_count, in_range};
 use crate::limits::WireLimits;
+use crate::message::shape::{count_definitions, to_partitions, to_shape};
 use crate::walk::fields;
 use crate::wire;
 
@@ -48,9 +49,16 @@ fn count_members(bytes: &Bytes, limits: &WireLimits) -> Result<(), WireError> {
     /// The repeated fields of [`wire::Ring`]. The others are each encoded in one piece.
     const MEMBERS: u32 = 6;
     const AGREED: u32 = 15;
-    let (mut count, mut agreed) = (0, 0);
+    const SHAPE: u32 = 16;
+    let (mut count, mut agreed, mut shapes) = (0, 0, 0);
     for field in fields("a ring", bytes) {
-        let number = field?.number;
+        let field = field?;
+        let number = field.number;
+        if number == SHAPE {
+            shapes += 1;
+            check_count("shapes of a ring", shapes, 1)?;
+            count_definitions(&bytes[field.payload("a ring")?])?;
+        }
         count += usize::from(number == MEMBERS);
         agreed += usize::from(number == AGREED);
         check_count("agreed namespaces of a ring", agreed, AGREED_MAX)?;
@@ -76,6 +84,7 @@ impl From<Parts> for wire::Ring {
             since: from_since(parts.epoch, &parts.layout_epochs),
             is_held: parts.is_held,
             agreed: parts.agreed.into_iter().collect(),
+            shape: (parts.shape != Shape::default()).then(|| parts.shape.into()),
             reason: wire::Reason::from(parts.reason).into(),
             decided_at: parts.decided_at.0,
             members: parts.members.into_iter().map(Into::into).collect(),
@@ -87,9 +96,7 @@ impl TryFrom<wire::Ring> for Parts {
     type Error = WireError;
 
     fn try_from(ring: wire::Ring) -> Result<Self, WireError> {
-        let count =
-            in_range("the number of partitions", ring.partitions, 1, Partitions::MAX.into())?;
-        let partitions = Partitions::any(count).expect("it is in its range");
+        let partitions = to_partitions(ring.partitions)?;
         // The epoch must fit in a record's version.
         let epoch = in_range("a ring's epoch", ring.epoch, 1, u32::MAX.into()).map(Epoch)?;
         let members: Vec<_> =
@@ -110,6 +117,7 @@ impl TryFrom<wire::Ring> for Parts {
             layout_epochs: to_since(epoch, partitions, ring.since)?,
             is_held: ring.is_held,
             agreed: ring.agreed.into_iter().collect(),
+            shape: ring.shape.map(|shape| to_shape(shape, epoch)).transpose()?.unwrap_or_default(),
             reason: reason(ring.reason)?,
             decided_at: Wall(ring.decided_at),
             members,
@@ -230,6 +238,11 @@ impl From<Reason> for wire::Reason {
             Reason::Held => Self::Held,
             Reason::Recovered => Self::Recovered,
             Reason::Consistency => Self::Consistency,
+            Reason::Defined => Self::Defined,
+            Reason::Reshaping => Self::Reshaping,
+            Reason::Paused => Self::Paused,
+            Reason::Resumed => Self::Resumed,
+            Reason::Reshaped => Self::Reshaped,
         }
     }
 }
@@ -245,6 +258,11 @@ fn reason(value: i32) -> Result<Reason, WireError> {
         Ok(wire::Reason::Held) => Ok(Reason::Held),
         Ok(wire::Reason::Recovered) => Ok(Reason::Recovered),
         Ok(wire::Reason::Consistency) => Ok(Reason::Consistency),
+        Ok(wire::Reason::Defined) => Ok(Reason::Defined),
+        Ok(wire::Reason::Reshaping) => Ok(Reason::Reshaping),
+        Ok(wire::Reason::Paused) => Ok(Reason::Paused),
+        Ok(wire::Reason::Resumed) => Ok(Reason::Resumed),
+        Ok(wire::Reason::Reshaped) => Ok(Reason::Reshaped),
         Ok(wire::Reason::Unspecified) | Err(_) => {
             Err(WireError::NoSuchValue { what: "a ring's reason", value })
         }

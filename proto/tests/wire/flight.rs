@@ -71,10 +71,18 @@ fn control_input() -> impl Strategy<Value = ControlIn> {
 }
 
 fn ask() -> impl Strategy<Value = Ask> {
-    (any::<(u32, u64, u64)>(), plan(), bytes(600)).prop_map(
-        |((app, at, timeout), plan, command)| {
+    (any::<(u32, u64, u64, u64)>(), plan(), bytes(600)).prop_map(
+        |((app, at, timeout, defined_at), plan, command)| {
             let timeout = Duration::from_nanos(timeout);
-            Ask { app: AppId(app), key: Key::at(at), plan, command, timeout, namespace: None }
+            Ask {
+                app: AppId(app),
+                key: Key::at(at),
+                plan,
+                command,
+                timeout,
+                namespace: None,
+                defined_at: Epoch(defined_at),
+            }
         },
     )
 }
@@ -154,6 +162,7 @@ fn control_settings() -> impl Strategy<Value = ControlSettings> {
                 me,
                 founding,
                 membership,
+                definitions: crate::shapes::definitions(),
                 ring,
                 policy,
                 wire,
@@ -327,7 +336,7 @@ fn a_recording_of_another_version_is_refused_by_its_number() {
     file[16] = 99;
     let error = Recording::read(file.into()).unwrap_err();
     assert_eq!(error, FlightError::Version { found: 99 });
-    let said = "this recording is of version 99, and this build reads version 10";
+    let said = "this recording is of version 99, and this build reads version 11";
     assert_eq!(error.to_string(), said);
 }
 

@@ -13,8 +13,8 @@ use std::{env, fs};
 use bytes::Bytes;
 use peer_ring_proto::{Frame, RawFrame, WireLimits, WireVersion, decode, encode, encoded_len};
 
-use crate::changes;
 use crate::samples::{self, Sample};
+use crate::{changes, shapes};
 
 /// Samples of one kind, each a label and its bytes.
 type Samples = Vec<(String, Bytes)>;
@@ -27,6 +27,7 @@ fn directory(version: WireVersion) -> PathBuf {
         WireVersion::V2 => golden.join("v2"),
         WireVersion::V3 => golden.join("v3"),
         WireVersion::V4 => golden.join("v4"),
+        WireVersion::V5 => golden.join("v5"),
     }
 }
 
@@ -36,6 +37,7 @@ fn messages(version: WireVersion) -> Vec<Sample> {
         WireVersion::V2 => samples::since_version_2(),
         WireVersion::V3 => samples::since_version_3(),
         WireVersion::V4 => changes::since_version_4(),
+        WireVersion::V5 => shapes::since_version_5(),
     }
 }
 

@@ -13,5 +13,6 @@ mod properties;
 mod ranges;
 mod rings;
 mod samples;
+mod shapes;
 mod sizes;
 mod speed;

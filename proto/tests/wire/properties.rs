@@ -71,6 +71,14 @@ fn in_words_of(version: WireVersion, mut message: Message) -> Message {
         Body::Request { request: Request::Copy { node, .. }, .. } => {
             *node = node.filter(|_| version >= WireVersion::V2);
         }
+        Body::Request { request: Request::Execute(execute), .. }
+            if version < WireVersion::V4
+                && execute
+                    .stamp
+                    .is_some_and(|it| it.stamp == peer_ring_core::hlc::Stamp::PROBE) =>
+        {
+            execute.app = peer_ring_core::id::AppId(0);
+        }
         _ if version >= WireVersion::V3 => {}
         Body::Request { request: Request::Forward { plan, until, stamp, .. }, .. } => {
             (*until, *stamp) = (None, None);

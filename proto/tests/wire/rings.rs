@@ -51,6 +51,7 @@ pub fn parts(members: Vec<Member>) -> Parts {
         decided_at: Wall(1_700_000_000_000),
         members,
         agreed: Default::default(),
+        shape: Default::default(),
     }
 }
 

@@ -23,6 +23,7 @@
 //! | [`prompt`] | a command ends soon while a quorum is available, even if other nodes are silent |
 //! | [`idle`] | a cluster without faults or requests is idle |
 //! | [`moves`] | a change copies no more than it must, and evicts no more members than may be lost |
+//! | [`shape`] | a switch follows a pause that all members knew, and moves no record; each record lies in its partition |
 //! | [`resources`] | nothing leaks, and nothing grows without bound |
 //! | [`linearizable`] | registers behave as if there were one copy of each |
 //!
@@ -51,6 +52,7 @@ pub mod registers;
 pub mod resources;
 pub mod ring;
 pub mod sealed;
+pub mod shape;
 pub mod strays;
 pub mod votes;
 

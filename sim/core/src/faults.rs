@@ -9,6 +9,7 @@
 //! message in flight and may change its [`Passage`]. A node fault changes the world when it begins,
 //! and reverts the change when it ends.
 
+pub mod alter;
 pub mod bit_rot;
 pub mod blackout;
 pub mod budget;
@@ -38,6 +39,7 @@ pub mod probe_loss;
 pub mod readdress;
 pub mod recover;
 pub mod reorder;
+pub mod repartition;
 pub mod replace;
 pub mod scope;
 pub mod sever;
@@ -53,6 +55,7 @@ pub mod upgrade;
 use std::fmt;
 use std::time::Duration;
 
+pub use alter::{Alter, Alteration};
 pub use bit_rot::BitRot;
 pub use blackout::Blackout;
 pub use burst::Burst;
@@ -80,6 +83,7 @@ pub use probe_loss::ProbeLoss;
 pub use readdress::Readdress;
 pub use recover::Recover;
 pub use reorder::Reorder;
+pub use repartition::Repartition;
 pub use replace::Replace;
 pub use scope::Scope;
 pub use sever::Sever;

@@ -14,6 +14,7 @@ mod faults;
 mod founding;
 mod gone;
 mod lasting;
+mod reshaping;
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -20,7 +20,8 @@ use peer_ring_core::failure::Failure;
 use peer_ring_core::rare::{self, Chances, Mark};
 
 use crate::check::{
-    Class, Violation, collected, convergence, idle, links, liveness, prompt, resources, strays,
+    Class, Violation, collected, convergence, idle, links, liveness, prompt, resources, shape,
+    strays,
 };
 use crate::faults::Kind;
 use crate::faults::timetable::Timetable;
@@ -181,6 +182,11 @@ impl<'a, S: Subject> Runner<'a, S> {
         let apps = subject.apps(&plan.settings);
         let mut world = World::new(plan.seed, plan.cluster.clone(), apps, trace);
         world.set_former_apps(subject.former_apps(&plan.settings));
+        if let Some(alter) =
+            S::ALTER.filter(|_| plan.faults.iter().any(|it| it.fault.kind() == Kind::Alter))
+        {
+            world.define_namespaces(alter);
+        }
         Self {
             subject,
             plan,
@@ -211,10 +217,12 @@ impl<'a, S: Subject> Runner<'a, S> {
         self.timetable.set_alarms(TIMETABLE_ALARMS, &mut self.world);
         // Only these rare branches are reachable before a ring exists.
         self.switch_on(|mark| mark == Mark::ProposedOutOfTurn);
+        self.world.hold_wishes(true);
         self.world.found();
         let within = self.founded_within();
         self.drive_until(within, |run| run.world.is_whole())?;
         liveness::check_whole(&self.world, within)?;
+        self.world.hold_wishes(false);
         Ok(())
     }
 
@@ -290,7 +298,9 @@ impl<'a, S: Subject> Runner<'a, S> {
         self.world.talk().check()?;
         // A value that expires gives the exchange work to do.
         if expired == Some(self.world.expired()) {
-            self.world.talk().check_pulls(self.plan.cluster.transfers.exchange_every)?;
+            self.world
+                .talk()
+                .check_pulls(self.plan.cluster.transfers.exchange_every, self.world.partitions())?;
         }
         self.world.hush();
         Ok(())
@@ -328,6 +338,7 @@ impl<'a, S: Subject> Runner<'a, S> {
             }
         }
         strays::check(&self.world)?;
+        shape::check_positions(&self.world)?;
         resources::check(&self.world)?;
         Ok(())
     }

@@ -14,14 +14,16 @@ use std::time::Duration;
 use peer_ring_core::actor::Wall;
 use peer_ring_core::app::Apps;
 use peer_ring_core::coordinator::Ask;
+use peer_ring_core::ring::Ring;
 
 use crate::check::Violation;
-use crate::faults::Kind;
+use crate::faults::{Alteration, Kind};
 use crate::plan::Planned;
 use crate::story::Words;
 use crate::subject::journal::{Entry, Journal};
 use crate::world::World;
-use crate::world::random::Stream;
+use crate::world::random::{Chance, Stream};
+use crate::world::reshape::Alterer;
 
 /// The system under test.
 pub trait Subject: Sync + Sized {
@@ -34,6 +36,9 @@ pub trait Subject: Sync + Sized {
 
     /// State that the checks keep during a run.
     type Memory: Default;
+
+    /// How an order changes the first namespace of the apps. `None` if they have none to alter.
+    const ALTER: Option<Alterer> = None;
 
     /// Its name, one word.
     fn name(&self) -> &str;
@@ -112,6 +117,22 @@ pub trait Subject: Sync + Sized {
 
     /// Whether the guarantees under these settings exclude a kind of fault.
     fn rules_out(&self, _: &Self::Settings, _: Kind) -> bool {
+        false
+    }
+
+    /// The share of the runs in which the number of partitions or a namespace changes.
+    fn reshapes(&self) -> Chance {
+        Chance::percent(16)
+    }
+
+    /// The alterations under which the guarantees of these settings hold.
+    fn alterations(&self, _: &Self::Settings) -> Vec<Alteration> {
+        Vec::new()
+    }
+
+    /// Whether the checks of a call rely on which keys share a partition. It is left out of the runs in
+    /// which that changes.
+    fn depends_on_partitions(&self, _: &Self::Call) -> bool {
         false
     }
 
@@ -222,4 +243,6 @@ pub struct Asking<'a, R> {
     pub told: Option<&'a R>,
     /// Whether the receiving node runs the previous release.
     pub is_former: bool,
+    /// The ring of the receiving node, if it has one.
+    pub ring: Option<&'a Ring>,
 }

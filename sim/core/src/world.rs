@@ -38,6 +38,7 @@ mod operator;
 mod perform;
 pub mod random;
 mod recording;
+pub mod reshape;
 pub mod source;
 pub mod time;
 pub mod trace;
@@ -51,7 +52,8 @@ use peer_ring_core::actor::{Actor, Now, Outbox};
 use peer_ring_core::app::Apps;
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::failure::Failure;
-use peer_ring_core::id::{ActorId, CallerId, PartitionId, Seat};
+use peer_ring_core::id::{ActorId, CallerId, Epoch, PartitionId, Seat};
+use peer_ring_core::key::Partitions;
 use peer_ring_core::peer::{Body, Lane};
 use peer_ring_core::replica::Watermark;
 use peer_ring_core::wiring::{ControlIn, ControlOut, ShardIn, ShardOut, actor_of, shard_of};
@@ -78,6 +80,7 @@ use discovery::DiscoveryState;
 use event::{Agenda, Event, NodeEvent};
 use network::Network;
 use node::Node;
+use reshape::Reshaping;
 
 /// The first caller id reserved for the world itself. Drivers use only lower ids.
 const NOBODY: u64 = 1 << 62;
@@ -114,10 +117,15 @@ pub struct World {
     rings: Rings,
     /// When a node last learned of a new ring.
     ring_seen_at: Time,
-    /// The highest watermarks that nodes had before a crash or a ring change.
-    collected: BTreeMap<PartitionId, Watermark>,
+    /// The highest watermarks that nodes had before a crash or a ring change, by the number of partitions and
+    /// the partition.
+    collected: BTreeMap<(u32, PartitionId), Watermark>,
     votes: Votes,
-    proposed: Proposed,
+    /// By the last switch of shape.
+    proposed: BTreeMap<Epoch, Proposed>,
+    reshaping: Reshaping,
+    /// The inputs that a shard has for the shards of its own node.
+    local: VecDeque<(u8, ShardIn)>,
     dropped: Dropped,
     has_sloppy_writes: bool,
     happened: VecDeque<Happening>,
@@ -199,7 +207,9 @@ impl World {
             rings: Rings::default(),
             ring_seen_at: Time::ZERO,
             votes: Votes::default(),
-            proposed: Proposed::default(),
+            proposed: BTreeMap::new(),
+            reshaping: Reshaping::default(),
+            local: VecDeque::new(),
             dropped: Dropped::default(),
             happened: VecDeque::new(),
             awaited: BTreeSet::new(),
@@ -324,7 +334,8 @@ impl World {
         self.tell_recorder(|recorder, now| recorder.end(now, SpanKind::Down(node)));
         let former = self.former_apps.as_ref().filter(|_| self.nodes[node.at()].is_former());
         let apps = former.unwrap_or(&self.apps);
-        self.nodes[node.at()].start(&self.cluster, apps);
+        let definitions = self.reshaping.founding.clone();
+        self.nodes[node.at()].start(&self.cluster, apps, definitions);
         self.discover(node);
     }
 
@@ -360,6 +371,7 @@ impl World {
             }
             Event::Discovery(word) => self.discover_at_backend(word),
             Event::Recover(order) => self.order_recovery(order),
+            Event::Reshape => self.order_shape(),
             Event::Node(node, event) => {
                 if let Some(waiting) = &mut self.nodes[node.at()].paused {
                     return waiting.push(event);
@@ -381,7 +393,7 @@ impl World {
             }
             NodeEvent::Wake { start, actor } => self.wake(node, start, actor),
             NodeEvent::Ask { caller, ask } => {
-                let partition = self.cluster.ring.partitions.of(ask.key);
+                let partition = self.routing(node).of(ask.key);
                 let shard = shard_of(partition, self.cluster.shards);
                 self.tell_shard(node, shard, ShardIn::Ask { caller, ask });
             }
@@ -440,8 +452,7 @@ impl World {
         if let Body::Paxos(word) = &message.body {
             self.votes.hear(self.now.at, node, word);
         }
-        let Cluster { ring, shards, .. } = &self.cluster;
-        match actor_of(&message, ring.partitions, *shards) {
+        match actor_of(&message, self.routing(node), self.cluster.shards) {
             ActorId::Control => self.tell_control(node, ControlIn::Peer { from, message }),
             ActorId::Shard(index) => {
                 let until = overdue::until(&message);
@@ -459,6 +470,12 @@ impl World {
                 }
             }
         }
+    }
+
+    /// The partitions by which `node` finds the shard of a request.
+    fn routing(&self, node: NodeIndex) -> Partitions {
+        let ring = self.view(node).and_then(|view| view.ring.as_ref());
+        ring.map_or(self.cluster.ring.partitions, |ring| ring.partitions())
     }
 
     fn wake(&mut self, node: NodeIndex, start: u32, actor: ActorId) {

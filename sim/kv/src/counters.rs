@@ -56,6 +56,8 @@ impl App for Counters {
     type Command = Command;
     type Reply = Counts;
 
+    const POSITION: Option<fn(&[u8]) -> Key> = Some(Key::new);
+
     fn key(command: &Command) -> Key {
         Key::new(command.counter.as_bytes())
     }

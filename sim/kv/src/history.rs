@@ -297,6 +297,12 @@ fn operation(entry: &EntryOf<Store>, key: u32, call: Call) -> Option<Operation> 
         journal::Outcome::Failed { returned, failure } => {
             Outcome::Failed { returned: *returned, failure: failure.clone() }
         }
+        // A namespace that has become causal takes no changes.
+        journal::Outcome::Done {
+            returned,
+            reply: Reply::Store { reply: Said::Rejected(_), .. },
+            ..
+        } => Outcome::Failed { returned: *returned, failure: None },
         journal::Outcome::Done { returned, earliest_wall, latest_wall, reply } => {
             let (returned, earliest_wall, latest_wall) = (*returned, *earliest_wall, *latest_wall);
             let Reply::Store { reply, .. } = reply else {

@@ -6,6 +6,7 @@
 
 #![deny(missing_docs)]
 
+mod alter;
 mod call;
 pub mod check;
 pub mod counters;
@@ -25,10 +26,11 @@ mod words;
 
 use std::collections::BTreeSet;
 use std::num::NonZeroU8;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use peer_ring_core::app::{Apps, decode};
+use peer_ring_core::app::{App, Apps, decode};
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::key::Key;
 use peer_ring_core::quorum::Need;
@@ -36,12 +38,13 @@ use peer_ring_kv::change::{Change, Condition, Edit};
 use peer_ring_kv::namespace::Consistency;
 use peer_ring_kv::{Action, Command, Expiry, Found, Kv, Namespace, Namespaces, Quorum, Rejection};
 use peer_ring_sim_core::check::Violation;
-use peer_ring_sim_core::faults::Kind;
+use peer_ring_sim_core::faults::{Alteration, Kind};
 use peer_ring_sim_core::plan::Planned;
 use peer_ring_sim_core::story::Words;
 use peer_ring_sim_core::subject::{Asking, Caller, EntryOf, JournalOf, Sizes, Subject, ask};
 use peer_ring_sim_core::world::World;
-use peer_ring_sim_core::world::random::Stream;
+use peer_ring_sim_core::world::random::{Chance, Stream};
+use peer_ring_sim_core::world::reshape::Alterer;
 
 pub use call::Call;
 pub use lexicon::KvLexicon;
@@ -79,6 +82,8 @@ impl Subject for Store {
     type Settings = Settings;
     type Memory = (Kept, Hinted);
 
+    const ALTER: Option<Alterer> = Some(alter::alter);
+
     fn name(&self) -> &'static str {
         "kv"
     }
@@ -90,10 +95,12 @@ impl Subject for Store {
         // must exist from the start, because older nodes cannot work with fewer.
         let may_differ = replicas > n && founders > replicas / 2;
         let counters_on = (may_differ && stream.below(2) == 0).then_some(replicas);
-        let may_be_loose = self.profile == Profile::Default && promise == Promise::LastWriteWins;
-        let may_change =
-            matches!(self.profile, Profile::Default | Profile::Changes | Profile::Levels)
-                && [r, w] == [n / 2 + 1; 2];
+        let may_be_loose = matches!(self.profile, Profile::Default | Profile::Reshapes)
+            && promise == Promise::LastWriteWins;
+        let may_change = matches!(
+            self.profile,
+            Profile::Default | Profile::Changes | Profile::Levels | Profile::Reshapes
+        ) && [r, w] == [n / 2 + 1; 2];
         let promise = match stream.below(16) {
             0..3 if may_be_loose && nodes > replicas => Promise::Sloppy,
             3 if may_be_loose => Promise::Cache,
@@ -156,12 +163,15 @@ impl Subject for Store {
     }
 
     fn ask(&self, settings: &Settings, call: &Call, asking: Asking<'_, Reply>) -> Ask {
-        let Asking { id, wall, timeout, told, .. } = asking;
+        let Asking { id, wall, timeout, told, ring, .. } = asking;
         if call.counts() {
             let command =
                 counters::Command { counter: counter_name(call.key()), action: action(call) };
             return ask::of(&counters(settings), &command, timeout);
         }
+        let mut store = store(settings);
+        ring.and_then(|ring| ring.definitions()).into_iter().for_each(|all| store.define(all));
+        let settings = &settings.under(ring);
         let key = key_name(call.key());
         let at = Key::new(&key).position();
         let expires = |lives: Option<Duration>| lives.map(|lives| Expiry(wall.after(lives).0));
@@ -198,7 +208,8 @@ impl Subject for Store {
         let q = call.level().map_or(q, |call| NonZeroU8::new(call.reach.of(settings.n)));
         let command =
             Command { namespace: Namespace::default(), quorum: Quorum { n: None, q }, action };
-        let mut ask = ask::of(&store(settings), &command, timeout);
+        let defined_at = ring.map(|ring| ring.defined_at()).unwrap_or_default();
+        let mut ask = Ask { defined_at, ..ask::of(&store, &command, timeout) };
         if settings.promise == Promise::Linearizable && settings.w == settings.n {
             ask.plan.need = Need::All;
         }
@@ -249,8 +260,20 @@ impl Subject for Store {
                 | Kind::Readdress
                 | Kind::Recover
         );
-        let is_churn = Kind::CHURN.contains(&kind);
+        let is_churn = Kind::CHURN.contains(&kind) || Kind::SHAPE.contains(&kind);
         (loses_memory || is_churn) && settings.promise == Promise::Linearizable
+    }
+
+    fn reshapes(&self) -> Chance {
+        Chance::percent(if self.profile == Profile::Reshapes { 100 } else { 16 })
+    }
+
+    fn alterations(&self, settings: &Settings) -> Vec<Alteration> {
+        alter::allowed(settings)
+    }
+
+    fn depends_on_partitions(&self, call: &Call) -> bool {
+        matches!(call, Call::List { .. } | Call::Clear { .. })
     }
 
     fn writes_alike(&self, calls: &[Planned<Call>]) -> bool {
@@ -281,6 +304,7 @@ impl Subject for Store {
         let Some(operation) = history::of_one_key(entry) else {
             return Ok(());
         };
+        let settings = settings.under(world.ring().map(Arc::as_ref));
         if settings.promise == Promise::Sloppy && operation.call.writes() {
             return hinted.see(world, &operation, settings.w);
         }
@@ -292,7 +316,7 @@ impl Subject for Store {
         let wanted = if operation.call.writes() { settings.w } else { settings.r };
         // A change that finds another value reads a decided one, and need not copy it.
         let is_unmet = matches!(entry.call, Call::Swap { .. }) && !operation.call.writes();
-        if !(is_unmet && settings.promise == Promise::Agreed) {
+        if !(is_unmet && (settings.promise == Promise::Agreed || world.was_reshaped())) {
             durable::check(world, &operation, wanted)?;
         }
         kept.check(world, operation.key, settings.w)
@@ -304,6 +328,7 @@ impl Subject for Store {
         (kept, hinted): &Self::Memory,
         world: &World,
     ) -> Result<(), Violation> {
+        let settings = settings.under(world.ring().map(Arc::as_ref));
         hinted.check(world)?;
         kept.check_all(world, settings.w)?;
         kept.check_repaired(world)

@@ -61,6 +61,8 @@ pub enum Profile {
     Changes,
     /// The same topologies, always causal, with siblings or with a quorum clock.
     Levels,
+    /// The default topologies, nearly always with a change of partitions or of the namespace.
+    Reshapes,
     /// Three nodes that claim linearizability with quorums of one. This control shows that the
     /// checkers detect violations.
     Weak,
@@ -145,16 +147,18 @@ impl Topology {
     /// Draws a topology that the profile allows.
     pub(crate) fn draw(profile: Profile, stream: &mut Stream) -> Self {
         let topology = match profile {
-            Profile::Default | Profile::Changes | Profile::Levels => match stream.below(20) {
-                0..10 => Self::growing(stream),
-                10..13 => Self::majority_of_three(3),
-                13..15 => Self::five_or_more(stream),
-                15 => Self::majority_of_five(),
-                16 => Self::three_of_five(),
-                17 if stream.below(2) == 0 => Self::one_reads(),
-                17 => Self::all_of_three(),
-                _ => Self::linearizable(),
-            },
+            Profile::Default | Profile::Changes | Profile::Levels | Profile::Reshapes => {
+                match stream.below(20) {
+                    0..10 => Self::growing(stream),
+                    10..13 => Self::majority_of_three(3),
+                    13..15 => Self::five_or_more(stream),
+                    15 => Self::majority_of_five(),
+                    16 => Self::three_of_five(),
+                    17 if stream.below(2) == 0 => Self::one_reads(),
+                    17 => Self::all_of_three(),
+                    _ => Self::linearizable(),
+                }
+            }
             Profile::Linearizable => Self::linearizable(),
             Profile::Weak => Self::weak(),
             Profile::Only(topology) => return topology,

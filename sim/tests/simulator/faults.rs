@@ -373,6 +373,18 @@ fn a_clock_that_drifts_is_fast() {
 }
 
 #[test]
+fn other_partitions_regroup_the_records_of_every_node() {
+    let watched = suffer("fault #1 at 2s for 1s repartition n2 to 32");
+    assert_eq!(watched.outcomes.marks[&Mark::Regrouped], 3);
+}
+
+#[test]
+fn a_namespace_that_is_made_agreed_writes_by_changes() {
+    let (usual, altered) = (suffer(""), suffer("fault #1 at 1s for 1s alter n2 to agreed"));
+    assert!(says(&altered, "Propose {") && !says(&usual, "Propose {"));
+}
+
+#[test]
 fn every_kind_of_fault_is_shown_here() {
     let source = include_str!("faults.rs");
     let words: BTreeSet<_> = source.split_whitespace().collect();

@@ -22,6 +22,7 @@ mod purity;
 mod rare;
 mod readme_apps;
 mod regressions;
+mod reshaping;
 mod scenes;
 mod story;
 mod town;

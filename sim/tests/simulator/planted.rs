@@ -54,6 +54,17 @@ macro_rules! each_is_found {
 }
 
 each_is_found! {
+    altered_at_once_is_found: "altered-at-once",
+    switched_without_a_pause_is_found: "switched-without-a-pause",
+    merged_where_they_lie_is_found: "merged-where-they-lie",
+    switched_before_all_are_ready_is_found: "switched-before-all-are-ready",
+    registers_stay_open_is_found: "registers-stay-open",
+    receipts_stay_behind_is_found: "receipts-stay-behind",
+    altered_with_the_old_quorum_is_found: "altered-with-the-old-quorum",
+    old_plan_is_kept_is_found: "old-plan-is-kept",
+    tickets_of_one_origin_is_found: "tickets-of-one-origin",
+    split_by_the_table_key_is_found: "split-by-the-table-key",
+    shelved_with_its_partition_is_found: "shelved-with-its-partition",
     siblings_by_clock_is_found: "siblings-by-clock",
     version_vector_starts_again_is_found: "version-vector-starts-again",
     forwarded_read_ignores_its_token_is_found: "forwarded-read-ignores-its-token",

@@ -326,7 +326,7 @@ impl ProblemCollector {
     fn fronts(&mut self, config: &NodeConfig) {
         let FrontsSection { limits, resp, http } = &config.fronts;
         if !config.namespaces.contains_key(&resp.namespace) {
-            let problem = format!("there is no namespace {}", resp.namespace);
+            let problem = format!("there is no namespace {} in this file", resp.namespace);
             self.add("fronts.resp.namespace", problem);
         }
         if resp.idle_timeout_ms == Some(0) {
@@ -368,16 +368,15 @@ impl ProblemCollector {
             self.add(format!("{field}.n"), format!("{n} is not 1 to ring.replicas, {replicas}"));
         }
         for (quorum, count) in [("r", namespace.r), ("w", namespace.w)] {
-            let Some(count) = count.filter(|count| *count == 0 || *count > n) else { continue };
-            self.add(format!("{field}.{quorum}"), format!("{count} is not 1 to n, {n}"));
+            if count == Some(0) {
+                self.add(format!("{field}.{quorum}"), format!("0 is not 1 to n, {n}"));
+            }
         }
-        let is_weak =
-            namespace.sloppy || [namespace.r, namespace.w].iter().flatten().any(|it| *it <= n / 2);
-        if let Some((name, problem)) = namespace.contradiction(is_weak) {
-            self.add(format!("{field}.{name}"), problem);
-        }
-        if namespace.ttl_ms == Some(0) {
-            self.add(format!("{field}.ttl_ms"), "0 is not above 0; use null for no limit");
+        let counted = |count: Option<u8>| count.filter(|it| *it > 0);
+        let [n, r, w] = [namespace.n, namespace.r, namespace.w].map(counted);
+        let definition = NamespaceSection { n, r, w, ..namespace.clone() }.definition(replicas);
+        for flaw in definition.iter().flat_map(|it| it.flaws()).filter(|it| it.field != "n") {
+            self.add(format!("{field}.{}", flaw.field), flaw.problem);
         }
         let counts = config.namespaces.values().filter_map(|it| it.n).collect();
         for (choice, is_chosen) in [("sloppy", namespace.sloppy), ("cache", namespace.cache)] {

@@ -1,9 +1,9 @@
-//! A namespace's settings as they appear in the file.
+//! A namespace's settings as they appear in the file. They are read when a cluster is founded.
 
 use std::num::NonZeroU8;
 
 use peer_ring_kv::namespace;
-use peer_ring_kv::namespace::Consistency;
+use peer_ring_kv::namespace::Definition;
 use peer_ring_kv::siblings::Merge;
 use serde::{Deserialize, Serialize};
 
@@ -22,8 +22,7 @@ pub struct NamespaceSection {
     pub w: Option<u8>,
     /// The time to live of records written without one. If unset, they never expire.
     pub ttl_ms: Option<u64>,
-    /// Defaults to `agreed`, unless `r`, `w` or `sloppy` is set. Whether it is agreed is only read when
-    /// the cluster is founded.
+    /// Defaults to `agreed`, unless `r`, `w` or `sloppy` is set.
     pub consistency: Option<namespace::Consistency>,
     /// How siblings become one value when they are read.
     pub merge: Option<Merge>,
@@ -31,32 +30,24 @@ pub struct NamespaceSection {
     pub sloppy: bool,
     /// Whether keys are evicted when a node is short of memory.
     pub cache: bool,
+    /// The most bytes that its records take on one node.
+    pub memory_bytes_max: Option<u64>,
 }
 
 impl NamespaceSection {
-    /// The field that cannot go with its consistency, if any, and why.
+    /// Its definition for a ring with `replicas` replicas, or `None` if a count is zero.
     #[must_use]
-    pub fn contradiction(&self, is_weak: bool) -> Option<(&'static str, &'static str)> {
-        let has_siblings = self.consistency == Some(Consistency::Siblings);
-        let is_led = has_siblings || self.consistency == Some(Consistency::Causal);
-        Some(match self.consistency {
-            Some(Consistency::Agreed) if is_weak => (
-                "consistency",
-                "agreed needs a majority of the owners: it cannot go with sloppy, or a lower r or w",
-            ),
-            Some(Consistency::QuorumClock) if is_weak => (
-                "consistency",
-                "quorum-clock needs a majority of the owners: it cannot go with sloppy, or a lower r or w",
-            ),
-            _ if is_led && self.sloppy => {
-                ("sloppy", "with causal or siblings an owner takes each write: use w: 1 instead")
-            }
-            _ if is_led && self.cache => ("cache", "it cannot go with causal or siblings"),
-            _ if has_siblings && self.ttl_ms.is_some() => ("ttl_ms", "siblings do not expire"),
-            _ if !has_siblings && self.merge.is_some() => {
-                ("merge", "it needs consistency: siblings")
-            }
-            _ => return None,
+    pub fn definition(&self, replicas: u8) -> Option<Definition> {
+        let Self { consistency, merge, sloppy, cache, memory_bytes_max, .. } = *self;
+        let settings = self.settings(replicas)?;
+        Some(Definition {
+            settings,
+            consistency,
+            merge,
+            sloppy,
+            cache,
+            memory_bytes_max,
+            is_dropped: false,
         })
     }
 

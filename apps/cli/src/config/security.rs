@@ -149,8 +149,10 @@ impl LoadedSecurity {
         let exists = |name: &str| name == EVERY_NAMESPACE || config.namespaces.contains_key(name);
         for user in self.fronts.users.current().iter() {
             for grant in user.grants().iter().filter(|it| !exists(&it.namespace)) {
-                let problem =
-                    format!("{} has {grant}, but there is no such namespace", user.name());
+                let problem = format!(
+                    "{} has {grant}, but there is no such namespace in this file",
+                    user.name()
+                );
                 found.push(doubt("users.file", problem));
             }
         }

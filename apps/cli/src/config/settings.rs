@@ -1,6 +1,5 @@
 //! Converts a validated configuration into the settings of the library crates.
 
-use std::collections::BTreeMap;
 use std::num::NonZero;
 use std::thread::available_parallelism;
 use std::time::Duration;
@@ -135,22 +134,12 @@ impl NodeConfig {
     }
 
     fn store(&self) -> anyhow::Result<Namespaces> {
-        let (mut named, mut sloppy, mut caches) = (BTreeMap::new(), Vec::new(), Vec::new());
-        let (mut consistencies, mut merges) = (Vec::new(), Vec::new());
+        let mut namespaces = Namespaces::default();
         for (name, namespace) in &self.namespaces {
-            let settings = namespace.settings(self.replicas()).context("a count is zero")?;
-            let name = Namespace::new(name)?;
-            sloppy.extend(namespace.sloppy.then(|| name.clone()));
-            caches.extend(namespace.cache.then(|| name.clone()));
-            consistencies.extend(namespace.consistency.map(|it| (name.clone(), it)));
-            merges.extend(namespace.merge.map(|it| (name.clone(), it)));
-            named.insert(name, settings);
+            let definition = namespace.definition(self.replicas()).context("a count is zero")?;
+            namespaces.insert(Namespace::new(name)?, definition);
         }
-        Ok(Namespaces::new(named)
-            .with_sloppy(sloppy)
-            .with_caches(caches)
-            .with_merges(merges)
-            .with_consistencies(consistencies))
+        Ok(namespaces)
     }
 }
 

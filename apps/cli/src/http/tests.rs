@@ -60,7 +60,7 @@ async fn who_does_not_answer_is_nobody() {
     });
     let answer = at(&address).get("/healthz").await;
     assert!(matches!(answer, Err(AskError::Nobody(_))), "{answer:?}");
-    let answer = at(&address).post("/v1/leave", "").await;
+    let answer = at(&address).order("POST", "/v1/leave", "").await;
     let Err(AskError::Nobody(error)) = answer else { panic!("{answer:?}") };
     assert!(error.to_string().ends_with("may still take effect"), "{error}");
     closing.join().unwrap();

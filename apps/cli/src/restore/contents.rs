@@ -1,6 +1,6 @@
 //! What a backup file contains, and whether a cluster can accept it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::fs::File;
 use std::io::BufReader;
@@ -65,13 +65,17 @@ impl BackupSummary {
 
     /// Checks that a node with these settings accepts every entry.
     pub fn check_fit(&self, node: &StoreSettings) -> anyhow::Result<()> {
+        let names = self.namespaces.keys().map(|name| configured_name(name));
+        let missing =
+            BTreeSet::from_iter(names.filter(|name| !node.namespaces.iter().any(|it| it == name)));
+        ensure!(
+            missing.is_empty(),
+            "the cluster has no namespace {}; use `peer-ring namespace create` with the former settings, \
+             which a backup does not hold, or --skip-namespace",
+            Vec::from_iter(missing).join(", ")
+        );
         for (name, sizes) in &self.namespaces {
             let name = &configured_name(name).to_owned();
-            ensure!(
-                node.namespaces.contains(name),
-                "the cluster has no namespace {name}; add it to `namespaces` on every node, or use \
-                 --skip-namespace {name}"
-            );
             ensure!(
                 !node.read_only.contains(name),
                 "this user lacks the right write:{name}; use another, or --skip-namespace {name}"

@@ -4,7 +4,7 @@ use std::io::{BufRead, IsTerminal, Write};
 
 use anyhow::anyhow;
 use clap::Args;
-use peer_ring::admin::api::{ApplyOrder, OrderDecided, RecoverOrder};
+use peer_ring::admin::api::{ApplyOrder, OrderDecided, RecoverOrder, RingReport};
 use serde_json::json;
 
 use crate::exit::{CommandFailure, Exit, OrExit, say};
@@ -20,7 +20,8 @@ that epoch. `peer-ring transfers` shows progress. `peer-ring wait --replicated` 
 Examples:
   peer-ring ring apply
   peer-ring ring apply --remove n2 --epoch 7
-  peer-ring ring apply --weight n1=2 n3=0")]
+  peer-ring ring apply --weight n1=2 n3=0
+  peer-ring ring apply --partitions 1024")]
 pub struct ApplyArgs {
     #[command(flatten)]
     change: RingChangeArgs,
@@ -32,6 +33,8 @@ pub struct ApplyArgs {
 }
 
 /// Cancels the change in progress. All data stays where it was until the next `apply`.
+///
+/// A change of partitions or of a namespace is given up, and the steps that are done are undone.
 #[derive(Clone, Debug, Args)]
 pub struct CancelArgs {
     #[command(flatten)]
@@ -87,13 +90,12 @@ pub async fn apply(options: &ApplyArgs) -> Result<Exit, CommandFailure> {
 /// # Errors
 /// The node does not respond, or rejects the request.
 pub async fn cancel(CancelArgs { whom }: &CancelArgs) -> Result<Exit, CommandFailure> {
-    order(
-        whom,
-        "/v1/ring/cancel",
-        "",
-        "cancelled; automatic changes are paused until `peer-ring ring apply`",
-    )
-    .await
+    let ring = whom.whom.get("/v1/ring").await.ok().and_then(|it| read::<RingReport>(&it).ok());
+    let done = match ring.and_then(|ring| ring.goal) {
+        Some(goal) => format!("the change to {goal} is given up"),
+        None => "cancelled; automatic changes are paused until `peer-ring ring apply`".to_owned(),
+    };
+    order(whom, "/v1/ring/cancel", "", &done).await
 }
 
 /// Continues without the lost voters.
@@ -124,7 +126,8 @@ impl ApplyArgs {
     fn body(&self) -> String {
         let (remove, weights) =
             (self.change.remove.clone(), self.change.weight.iter().cloned().collect());
-        json!(ApplyOrder { epoch: self.epoch, remove, weights }).to_string()
+        json!(ApplyOrder { epoch: self.epoch, remove, weights, partitions: self.change.partitions })
+            .to_string()
     }
 }
 

@@ -16,7 +16,8 @@ If no change is given, shows the pending changes: nodes waiting to join, leave o
 
 Examples:
   peer-ring ring plan
-  peer-ring ring plan --remove n2 n3 --weight n1=2")]
+  peer-ring ring plan --remove n2 n3 --weight n1=2
+  peer-ring ring plan --partitions 64")]
 pub struct PlanArgs {
     #[command(flatten)]
     pub change: RingChangeArgs,
@@ -33,6 +34,9 @@ pub struct RingChangeArgs {
     /// A new weight for a member. A member of weight 0 owns nothing.
     #[arg(long, value_name = "NAME=W", value_parser = weight, num_args = 1..)]
     pub weight: Vec<(String, u32)>,
+    /// Another number of partitions: a power of two, or any number with the strategy modulo.
+    #[arg(long, value_name = "N", conflicts_with_all = ["remove", "weight"])]
+    pub partitions: Option<u32>,
 }
 
 /// Shows a plan.
@@ -60,7 +64,8 @@ impl RingChangeArgs {
         let removed = self.remove.iter().map(|name| format!("remove={}", http::segment(name)));
         let weights = self.weight.iter();
         let weights = weights.map(|(of, weight)| format!("weight={}={weight}", http::segment(of)));
-        let query: Vec<_> = removed.chain(weights).collect();
+        let partitions = self.partitions.map(|count| format!("partitions={count}"));
+        let query: Vec<_> = removed.chain(weights).chain(partitions).collect();
         match query.is_empty() {
             true => "/v1/ring/plan".to_owned(),
             false => format!("/v1/ring/plan?{}", query.join("&")),
@@ -175,7 +180,8 @@ not applied automatically: the ring is held";
     #[test]
     fn a_change_becomes_a_query() {
         let remove = vec!["n2".to_owned(), "a&b".to_owned()];
-        let change = RingChangeArgs { remove, weight: vec![("n1".to_owned(), 2)] };
+        let change =
+            RingChangeArgs { remove, weight: vec![("n1".to_owned(), 2)], partitions: None };
         assert_eq!(change.path(), "/v1/ring/plan?remove=n2&remove=a%26b&weight=n1=2");
         assert_eq!(RingChangeArgs::default().path(), "/v1/ring/plan");
         assert_eq!(weight("n1=2"), Ok(("n1".to_owned(), 2)));

@@ -143,7 +143,9 @@ impl Cluster {
             DOWN_AFTER.as_millis()
         )
         .unwrap();
-        text += "links: {backoff_max_ms: 200, conflict_timeout_ms: 500}\n";
+        if !more.contains("links:") {
+            text += "links: {backoff_max_ms: 200, conflict_timeout_ms: 500}\n";
+        }
         std::fs::write(self.config(at), text + more).unwrap();
     }
 

@@ -188,7 +188,8 @@ fn a_write_quorum_of_one_makes_the_backup_wait_for_every_owner() {
 #[test]
 fn a_namespace_that_is_no_longer_configured_is_backed_up() {
     let (mut cluster, data) = (Cluster::stopped(), tempfile::tempdir().unwrap());
-    restart(&mut cluster, &data, "namespaces: {old: {}, new: {}}");
+    // A cluster of this wire version takes its namespaces from the files.
+    restart(&mut cluster, &data, "links: {wire_max: 4}\nnamespaces: {old: {}, new: {}}");
     for path in ["default/k", "new/k", "old/k"] {
         put(&mut cluster.http(0), path, path);
     }

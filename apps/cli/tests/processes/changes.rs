@@ -109,7 +109,11 @@ fn a_node_on_an_older_wire_holds_changes_back_and_is_named() {
 
 #[test]
 fn a_configuration_that_contradicts_the_ring_is_logged_and_listed() {
-    let mut cluster = three("namespaces: {extra: {}}\n");
+    let mut cluster =
+        Growing::new("ring: {bootstrap_expect: 3, partitions: 16}\nnamespaces: {extra: {}}\n");
+    // A cluster of this wire version takes its namespaces from the files.
+    (0..3).for_each(|at| cluster.launch_with(at, &[("PEER_RING_LINKS_WIRE_MAX", "4")]));
+    cluster.wait_replicated();
     cluster.kill(2);
     cluster.launch_with(2, &[("PEER_RING_NAMESPACES", "{default: {r: 1}, late: {}}")]);
     for line in [

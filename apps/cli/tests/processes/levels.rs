@@ -79,9 +79,9 @@ fn a_namespace_keeps_its_values_when_it_becomes_causal_or_gets_siblings() {
     let mut cluster = cluster(1, &format!("{data}namespaces: {{feed: {{}}, carts: {{}}}}\n"));
     let paths = ["/v1/kv/feed/k", "/v1/kv/carts/k"];
     paths.iter().for_each(|path| drop(cluster.client(0).put(path, "plain")));
+    command(&cluster, "namespace set feed --consistency causal");
+    command(&cluster, "namespace set carts --consistency siblings --merge set -w 1");
     cluster.kill(0);
-    let with_merge = NAMESPACES.replace("r: 1", "merge: set");
-    cluster.configure(&format!("ring: {{partitions: 4}}\n{data}{with_merge}"));
     cluster.launch(0);
     cluster.wait_replicated();
     let folder = tempfile::tempdir().unwrap();

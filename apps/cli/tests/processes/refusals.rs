@@ -66,17 +66,6 @@ fn who_is_refused_is_told_so_and_not_to_go_on_without_the_others() {
 }
 
 #[test]
-fn a_node_with_another_number_of_partitions_ends_with_both_and_hurts_nobody() {
-    let cluster = last_two();
-    let (code, said) = intruder(&cluster, 0, &[("PEER_RING_RING_PARTITIONS", "64")]);
-    assert_eq!(code, Some(78), "{said}");
-    let last = complaint(&said);
-    assert!(last.starts_with("peer-ring: ") && last.contains("64"), "{said}");
-    assert!(last.contains("256"), "{said}");
-    (1..3).for_each(|at| works(&cluster, at));
-}
-
-#[test]
 fn a_node_of_another_strategy_joins_and_takes_the_ring_as_it_is() {
     let cluster = last_two();
     let config = cluster.config(0);
@@ -150,7 +139,7 @@ fn a_command_line_that_is_wrong_has_its_own_exit_code() {
 }
 
 #[test]
-fn a_data_directory_of_another_ring_or_another_node_is_refused_with_what_to_do() {
+fn a_data_directory_of_another_node_is_refused_with_what_to_do() {
     let mut cluster = Growing::new("data: {directory: '{folder}/d{at}'}\n");
     (0..2).for_each(|at| cluster.launch(at));
     cluster.wait_replicated();
@@ -158,12 +147,6 @@ fn a_data_directory_of_another_ring_or_another_node_is_refused_with_what_to_do()
     let arguments = ["node", "--config", config.to_str().unwrap()];
     let folder = config.parent().unwrap();
     cluster.kill(1);
-    let (code, said) =
-        Process::start(&arguments, &[("PEER_RING_RING_PARTITIONS", "512")]).ended(PATIENCE);
-    assert_eq!(code, Some(78), "{said}");
-    let last = complaint(&said);
-    assert!(last.ends_with("set ring.partitions to 256"), "{said}");
-    assert!(!said.contains("panicked"), "{said}");
 
     // A copy of another node's directory.
     let (copy, copied) = (folder.join("copy"), folder.join("d1/node.kept"));

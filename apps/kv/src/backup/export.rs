@@ -10,7 +10,7 @@ use super::entry::{Entry, Page};
 use super::latest::Latest;
 use crate::app::{Found, Kv};
 use crate::long_key;
-use crate::namespace::Namespace;
+use crate::namespace::{Namespace, Settings, configured_name};
 use crate::page::slot;
 
 /// The number of keys after which a page ends.
@@ -19,10 +19,18 @@ const PAGE_KEYS_MAX: u32 = 2_048;
 /// Bytes of entries after which a page ends.
 const PAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// The namespaces to read in the partition that starts at `start`: the configured ones, and all
-/// others that have keys there.
+/// The namespaces to read in the partition that starts at `start`: those that have keys there, or may.
 pub(crate) async fn namespaces(handle: &Handle<Kv>, start: Key) -> Result<Vec<String>, Failure> {
-    let mut names: Vec<_> = handle.app().namespaces().names().map(str::to_owned).collect();
+    let store = handle.current_app();
+    // The index is read with the quorum of the default namespace, and older nodes list it as empty.
+    let has_index = handle.view().ring.as_ref().is_some_and(|ring| ring.has_shape());
+    let copies = |settings: &Settings| (settings.n, settings.w);
+    let usual = copies(store.namespaces().settings(&Namespace::default()));
+    let unlisted = store
+        .namespaces()
+        .definitions()
+        .filter(|(_, it)| !has_index || copies(&it.settings) != usual);
+    let mut names: Vec<_> = unlisted.map(|(it, _)| it.name().to_owned()).collect();
     let index = Namespace::index();
     let mut next = Some(0);
     while let Some(from) = next {
@@ -30,6 +38,8 @@ pub(crate) async fn namespaces(handle: &Handle<Kv>, start: Key) -> Result<Vec<St
         names.extend(listed.keys.iter().map(|name| String::from_utf8_lossy(name).into_owned()));
         next = listed.next;
     }
+    let dropped = store.namespaces().dropped();
+    names.retain(|name| !dropped.contains(configured_name(name)));
     names.sort_unstable();
     names.dedup();
     Ok(names)

@@ -26,7 +26,7 @@ pub(crate) async fn all(
     let live: Vec<_> = entries.iter().filter(is_live).collect();
     let written = live.len() as u64;
     let restored = Restored { written, expired: entries.len() as u64 - written, present: 0 };
-    if let Some(Level::Siblings(_)) = handle.app().namespaces().level(namespace) {
+    if let Some(Level::Siblings(_)) = handle.current_app().namespaces().level(namespace) {
         let keys: Vec<_> = live.chunk_by(|one, next| one.key == next.key).collect();
         for wave in keys.chunks(WRITES_MAX) {
             try_join_all(wave.iter().map(|siblings| put_siblings(handle, namespace, siblings)))

@@ -57,7 +57,7 @@ impl<'a> Latest<'a> {
     }
 
     async fn get(&self, key: Bytes) -> Result<Vec<Found>, Failure> {
-        let action = match self.handle.app().namespaces().level(self.namespace) {
+        let action = match self.handle.current_app().namespaces().level(self.namespace) {
             Some(Level::Siblings(_)) => Action::Siblings { key, step: Step::Get.into() },
             Some(Level::Causal) | None => Action::Get { key },
         };
@@ -83,7 +83,7 @@ impl<'a> Latest<'a> {
     }
 
     fn quorum(&self, key: Key) -> Result<u8, Failure> {
-        let settings = self.handle.app().namespaces().settings(self.namespace);
+        let settings = *self.handle.current_app().namespaces().settings(self.namespace);
         let view = self.handle.view();
         let ring = view.ring.as_ref().ok_or(Failure::NotReady)?;
         let owners = ring.owners(ring.partition(key), settings.n.get()).len();

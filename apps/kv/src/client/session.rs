@@ -95,7 +95,7 @@ impl KvClient {
         (key, step): (&Bytes, &Step),
         deadline: Instant,
     ) -> Result<Served, Unserved> {
-        let (settings, is_read) = (self.settings(), *step == Step::Get);
+        let (settings, is_read) = (self.current_settings(), *step == Step::Get);
         let (n, given) =
             (settings.n.get(), self.quorum.q.or(if is_read { settings.r } else { settings.w }));
         let mut ask = async |reach, may_be_followed: bool| {
@@ -142,7 +142,7 @@ impl KvClient {
 
     /// How many owners `key` has, and how many of them answer this node's probes.
     fn owners_of(&self, key: &[u8]) -> (u8, u8) {
-        let (view, n) = (self.handle.view(), self.settings().n.get());
+        let (view, n) = (self.handle.view(), self.current_settings().n.get());
         let Some(ring) = &view.ring else { return (n, n) };
         let owners = ring.owners(ring.partition(Key::new(key)), n.min(ring.replicas()));
         let is_up = |seat: &&Seat| {

@@ -46,7 +46,8 @@ pub(super) fn router() -> Router<Arc<Api>> {
 }
 
 async fn settings(State(api): State<Arc<Api>>, by: By) -> Json<StoreSettings> {
-    let names = || api.handle.app().namespaces().names().map(str::to_owned);
+    let store = api.handle.current_app();
+    let names = || store.namespaces().names().map(str::to_owned);
     Json(StoreSettings {
         namespaces: names().collect(),
         read_only: names().filter(|name| !by.has(Rights::WRITE, name)).collect(),
@@ -84,7 +85,8 @@ async fn restore(
     let Api { handle, limits, .. } = &*api;
     let Path((name, keys)) = path.or(Err(Problem::NoSuchRoute))?;
     by.require(Rights::WRITE, &name)?;
-    let namespace = handle.app().namespaces().find(&name).ok_or(UnknownNamespace { name })?;
+    let namespace =
+        handle.current_app().namespaces().find(&name).ok_or(UnknownNamespace { name })?;
     check_origin(&headers)?;
     let entry_bytes_max = u64::from(limits.key_bytes_max) + u64::from(limits.value_bytes_max);
     let bytes_max = BATCH_BYTES_MAX as u64 + entry_bytes_max;

@@ -285,6 +285,7 @@ fn rejected(rejection: Rejection) -> (StatusCode, &'static str) {
         | Rejection::NoSiblings
         | Rejection::NoChanges
         | Rejection::NoExpiry => (StatusCode::BAD_REQUEST, "wrong_consistency"),
+        Rejection::NoNamespace => (StatusCode::NOT_FOUND, "unknown_namespace"),
         Rejection::Overflow => (StatusCode::CONFLICT, "overflow"),
         Rejection::LongKey | Rejection::LargeValue => (StatusCode::PAYLOAD_TOO_LARGE, "too_large"),
         Rejection::TooManySiblings | Rejection::Conflict(_) => {

@@ -33,7 +33,6 @@ use crate::cursor::Cursor;
 use crate::fronts::budget::{Budget, NoRoom, Share};
 use crate::fronts::config::Limits;
 use crate::fronts::metrics::{Class, Metrics, Named, Outcome};
-use crate::namespace::NamespaceList;
 use crate::rejection::Rejection;
 
 /// The state that the handlers share.
@@ -77,7 +76,6 @@ pub(super) fn router(api: Api) -> Router {
         .route("/v1/kv/{namespace}", get(list_or_read).put(write_named).delete(delete_named))
         .route("/v1/kv/{namespace}/", of_a_key.clone())
         .route("/v1/kv/{namespace}/{*key}", of_a_key.post(post))
-        .route("/v1/namespaces", get(namespaces))
         .merge(backup::router())
         .with_state(Arc::new(api))
 }
@@ -87,11 +85,6 @@ pub(super) fn with_fallbacks(router: Router) -> Router {
     router
         .fallback(|| async { Problem::NoSuchRoute })
         .method_not_allowed_fallback(|| async { Problem::NoSuchMethod })
-}
-
-async fn namespaces(State(api): State<Arc<Api>>) -> Result<Json<NamespaceList>, Problem> {
-    let view = api.handle.view();
-    Ok(Json(api.handle.app().namespaces().report(view.ring.as_ref().ok_or(Failure::NotReady)?)))
 }
 
 /// Handles a path that ends with the namespace: lists the keys, unless the query names a key to

@@ -388,7 +388,7 @@ impl RespConnection {
             commands_per_second: self.front.pace.per_second(self.session.now(), commands),
             metrics: &self.front.metrics,
             errors: &self.front.errors,
-            eviction_policy: self.front.eviction_policy,
+            eviction_policy: self.session.namespace().eviction_policy,
             view: &view,
             stats: &stats,
         };

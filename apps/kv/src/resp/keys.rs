@@ -25,6 +25,7 @@ const KEY_OVERHEAD_BYTES: usize = size_of::<Bytes>();
 pub(super) struct KeySearch {
     wanted: Wanted,
     partitions: Partitions,
+    generation: u32,
     /// `None` when the search has ended.
     listing: Option<Listing>,
     keys: Vec<Bytes>,
@@ -46,27 +47,28 @@ enum Problem {
 }
 
 impl KeySearch {
-    pub(super) fn matching(partitions: Partitions, pattern: Bytes) -> Self {
+    pub(super) fn matching(partitions: (Partitions, u32), pattern: Bytes) -> Self {
         Self::new(
             Wanted::Matching(pattern),
             partitions,
-            Listing::new(partitions, Cursor::START, ALL_AT_ONCE),
+            Listing::new(partitions.0, Cursor::START, ALL_AT_ONCE),
         )
     }
 
-    pub(super) fn any(partitions: Partitions) -> Self {
-        let from = Cursor::anywhere(partitions, RandomState::new().hash_one(()));
+    pub(super) fn any(partitions: (Partitions, u32)) -> Self {
+        let from = Cursor::anywhere(partitions.0, RandomState::new().hash_one(()));
         Self::new(
             Wanted::Any { has_wrapped: false },
             partitions,
-            Listing::new(partitions, from, ANY_AT_ONCE),
+            Listing::new(partitions.0, from, ANY_AT_ONCE),
         )
     }
 
-    fn new(wanted: Wanted, partitions: Partitions, listing: Listing) -> Self {
+    fn new(wanted: Wanted, (partitions, generation): (Partitions, u32), listing: Listing) -> Self {
         Self {
             wanted,
             partitions,
+            generation,
             listing: Some(listing),
             keys: Vec::new(),
             held_bytes: 0,
@@ -99,6 +101,12 @@ impl KeySearch {
         Listed { keys, next }: Listed,
         requests: &mut NodeRequests<'_>,
     ) -> Option<Listing> {
+        if let Some(others) = requests.other_partitions(self.generation) {
+            (self.partitions, self.generation) = others;
+            requests.flow.release(std::mem::take(&mut self.held_bytes));
+            self.keys.clear();
+            return Some(Listing::new(self.partitions, Cursor::START, ANY_AT_ONCE));
+        }
         let pattern = match &mut self.wanted {
             Wanted::Matching(pattern) => pattern,
             Wanted::Any { has_wrapped } => {

@@ -7,6 +7,7 @@ use super::flow::FlowControl;
 use super::key_order::{KeyAccess, KeyOrder};
 use super::reply_format::{StoreResult, answer_bytes};
 use super::tag::{ReadKind, Tag};
+use super::terms::NamespaceTerms;
 use super::transaction::Watches;
 use crate::app::{Action, Command, Quorum};
 use crate::fronts::config::Limits;
@@ -23,6 +24,16 @@ pub(super) trait SessionNode {
 
     /// The cluster's partitions; `None` while there is no ring.
     fn partitions(&self) -> Option<Partitions>;
+
+    /// How often their number has changed. Read it before them.
+    fn generation(&self) -> u32 {
+        0
+    }
+
+    /// The terms of `namespace`, if the ring has changed any since the last call.
+    fn new_terms(&mut self, _namespace: &Namespace) -> Option<NamespaceTerms> {
+        None
+    }
 
     /// Whether some member is of a release without changes.
     fn has_old_wire(&self) -> bool;
@@ -142,6 +153,17 @@ impl NodeRequests<'_> {
     /// Whether `action` writes a key that has a write in flight. A request may name a key twice.
     pub(super) fn writes_again(&self, action: &Action) -> bool {
         matches!(action, Action::Put { key, .. } | Action::Delete { key } if self.order.must_wait(key, KeyAccess::Write))
+    }
+
+    /// How often the number of partitions has changed.
+    pub(super) fn generation(&self) -> u32 {
+        self.node.generation()
+    }
+
+    /// The partitions and their generation, if that is no longer `known`.
+    pub(super) fn other_partitions(&self, known: u32) -> Option<(Partitions, u32)> {
+        let generation = Some(self.generation()).filter(|it| *it != known)?;
+        Some((self.node.partitions()?, generation))
     }
 
     /// Whether there is room for another part after the first.

@@ -14,6 +14,7 @@ use super::refusal::RequestRefusal;
 use super::reply_format::ReplyFormat;
 use super::request::Request;
 use super::sweep::{Scan, Sweep, SweepOperation};
+use super::terms::NamespaceTerms;
 use crate::app::{Action, Expiry};
 use crate::cursor::Cursor;
 use crate::fronts::config::Limits;
@@ -31,6 +32,7 @@ const SCAN_KEYS: u32 = 512;
 /// The context for parsing a request.
 pub(super) struct ParseContext<'a> {
     pub front: &'a Front,
+    pub namespace: &'a NamespaceTerms,
     pub wall: Wall,
     pub node: &'a dyn SessionNode,
 }
@@ -136,7 +138,7 @@ impl ParseContext<'_> {
             }
             Op::Say(reply) => RequestPlan::Known(reply),
             op => match Chain::of(&op, self.fresh(), self.wall)
-                .filter(|_| self.front.is_weak || self.node.has_old_wire())
+                .filter(|_| self.namespace.is_weak || self.node.has_old_wire())
             {
                 Some(chain) => many(MultiCommandRequest::Chain(chain)),
                 None => {
@@ -155,7 +157,7 @@ impl ParseContext<'_> {
         watched: Vec<Watched>,
     ) -> Result<Program, CommandError> {
         let position = position.unwrap_or_else(|| Key::new(&self.wall.0.to_be_bytes()).position());
-        let (sizes, ttl_ms) = (self.front.limits.sizes(), self.front.settings.ttl_ms);
+        let (sizes, ttl_ms) = (self.front.limits.sizes(), self.namespace.settings.ttl_ms);
         let program = Program { position, watched, ops, sizes, ttl_ms };
         program.check_size()?;
         Ok(program)
@@ -163,7 +165,7 @@ impl ParseContext<'_> {
 
     /// The expiry time of a value for which a command names none.
     fn fresh(&self) -> Option<Expiry> {
-        Ttl::Namespace.expiry(&self.front.settings, self.wall)
+        Ttl::Namespace.expiry(&self.namespace.settings, self.wall)
     }
 }
 
@@ -188,8 +190,10 @@ fn many(many: MultiCommandRequest) -> RequestPlan {
     RequestPlan::Many(Box::new(many))
 }
 
-fn partitions(terms: &ParseContext<'_>) -> Result<Partitions, Failure> {
-    terms.node.partitions().ok_or(Failure::NotReady)
+/// The partitions, and their generation.
+fn partitions(terms: &ParseContext<'_>) -> Result<(Partitions, u32), Failure> {
+    let generation = terms.node.generation();
+    Ok((terms.node.partitions().ok_or(Failure::NotReady)?, generation))
 }
 
 fn scan(request: &Request, terms: &ParseContext<'_>) -> Result<RequestPlan, Obstacle> {

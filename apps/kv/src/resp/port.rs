@@ -2,11 +2,14 @@
 
 use peer_ring::{Client, Handle};
 use peer_ring_core::actor::Wall;
+use peer_ring_core::id::Epoch;
 use peer_ring_core::key::Partitions;
 
 use super::node::SessionNode;
 use super::tag::Tag;
+use super::terms::NamespaceTerms;
 use crate::app::{Command, Kv};
+use crate::namespace::Namespace;
 
 /// A running node, and one session's commands in flight to it.
 pub(super) struct SessionPort {
@@ -14,12 +17,14 @@ pub(super) struct SessionPort {
     pub handle: Handle<Kv>,
     /// The commands in flight. `flush` submits the queued commands.
     pub client: Client<Kv>,
+    /// The epoch of the namespaces that the session knows.
+    defined_at: Epoch,
 }
 
 impl SessionPort {
     /// A port for one session.
     pub(super) fn new(handle: Handle<Kv>) -> Self {
-        Self { client: handle.client(), handle }
+        Self { client: handle.client(), handle, defined_at: Epoch::NONE }
     }
 }
 
@@ -36,6 +41,17 @@ impl SessionNode for SessionPort {
 
     fn partitions(&self) -> Option<Partitions> {
         self.handle.view().ring.as_ref().map(|ring| ring.partitions())
+    }
+
+    fn generation(&self) -> u32 {
+        self.handle.view().ring.as_ref().map_or(0, |ring| ring.partitioning().generation)
+    }
+
+    #[inline]
+    fn new_terms(&mut self, namespace: &Namespace) -> Option<NamespaceTerms> {
+        let (store, at) = self.client.current_app();
+        let is_new = std::mem::replace(&mut self.defined_at, at) != at;
+        is_new.then(|| NamespaceTerms::of(namespace, store.namespaces()))
     }
 
     fn has_old_wire(&self) -> bool {

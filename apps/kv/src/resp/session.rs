@@ -36,6 +36,7 @@ use super::reply_format::{StoreResult, fail, say_reply};
 use super::request::Request;
 use super::stranger::is_http;
 use super::tag::{ReadKind, Tag};
+use super::terms::NamespaceTerms;
 use super::tracking::say_changed;
 use super::transaction::Transaction;
 use crate::app::Reply;
@@ -43,12 +44,14 @@ use crate::fronts::metrics::{Class, Outcome, TurnTally};
 use crate::long_key;
 use crate::redis::command::{ALL, CommandSpec, KeyPositions, Name};
 use crate::redis::parse::Arguments;
+use crate::rejection::Rejection;
 
 /// A client's session.
 pub(super) struct Session<N> {
     front: Arc<Front>,
     client: Arc<RegisteredClient>,
     access: Access,
+    namespace: NamespaceTerms,
     asking: RequestContext<N>,
     protocol: Protocol,
     transaction: Option<Transaction>,
@@ -96,6 +99,7 @@ impl<N: SessionNode> Session<N> {
         Self {
             access: Access::new(front.users.clone(), front.namespace.clone(), Arc::clone(&client)),
             asking: RequestContext::new(node, front.namespace.clone(), front.limits),
+            namespace: front.terms,
             front,
             client,
             protocol: Protocol::default(),
@@ -116,11 +120,19 @@ impl<N: SessionNode> Session<N> {
         self.access.is_logged_in()
     }
 
-    /// Reads the clocks and the client's rights once for the whole turn.
+    /// Reads the clocks, the client's rights and the namespace's settings once for the whole turn.
     pub(super) fn begin_turn(&mut self) {
         self.access.follow_users();
+        if let Some(terms) = self.asking.node.new_terms(&self.front.namespace) {
+            self.namespace = terms;
+        }
         self.now = Instant::now();
         self.wall = self.asking.node.wall();
+    }
+
+    /// The settings of its namespace.
+    pub(super) fn namespace(&self) -> &NamespaceTerms {
+        &self.namespace
     }
 
     /// When this turn began.
@@ -208,6 +220,10 @@ impl<N: SessionNode> Session<N> {
                 return NextAction::Go;
             }
         };
+        if self.namespace.is_closed && name.row().class != Class::Local {
+            self.refuse(name as usize, &RequestRefusal::Rejected(Rejection::NoNamespace));
+            return NextAction::Go;
+        }
         if self.is_on_level(name) {
             return self.start_on_level(name, request);
         }
@@ -227,7 +243,12 @@ impl<N: SessionNode> Session<N> {
     }
 
     fn terms(&self) -> ParseContext<'_> {
-        ParseContext { front: &self.front, wall: self.wall, node: &self.asking.node }
+        ParseContext {
+            front: &self.front,
+            namespace: &self.namespace,
+            wall: self.wall,
+            node: &self.asking.node,
+        }
     }
 
     fn say_obstacle(&mut self, name: Name, obstacle: Obstacle) {

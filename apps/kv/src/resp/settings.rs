@@ -12,6 +12,7 @@ use super::help::{Usage, say_help};
 use super::refusal::{RequestRefusal, text};
 use super::reply::Writer;
 use super::request::Request;
+use super::terms::NamespaceTerms;
 
 /// The maximum length of client input quoted in an error.
 const REPEATED_BYTES_MAX: usize = 128;
@@ -25,7 +26,7 @@ const HELP: [Usage; 2] =
 /// [`RequestRefusal`] if the request is rejected. No reply has been written.
 pub(super) fn say_config(
     request: &Request,
-    front: &Front,
+    (front, namespace): (&Front, &NamespaceTerms),
     writer: &mut Writer<'_>,
 ) -> Result<(), RequestRefusal> {
     let given = request.get(1).unwrap_or_default();
@@ -52,7 +53,7 @@ pub(super) fn say_config(
     if request.count() < 3 {
         return Err(RequestRefusal::WrongArity { command: "config|get" });
     }
-    let asked = settings(front).into_iter().filter_map(|(name, value)| {
+    let asked = settings(front, namespace).into_iter().filter_map(|(name, value)| {
         let mut patterns = request.iter().skip(2);
         patterns.find_map(|pattern| named(name, pattern)).map(|name| (name, value))
     });
@@ -78,7 +79,7 @@ fn named<'a>(name: &'static str, pattern: &'a [u8]) -> Option<&'a [u8]> {
 }
 
 /// The Redis settings that apply here, by name.
-fn settings(front: &Front) -> [(&'static str, Cow<'static, str>); 16] {
+fn settings(front: &Front, namespace: &NamespaceTerms) -> [(&'static str, Cow<'static, str>); 16] {
     let limits = &front.limits;
     let idle_s = front.idle_timeout.map_or(0, |timeout| timeout.as_secs().max(1));
     let keepalive_s = crate::fronts::listener::KEEPALIVE_AFTER.as_secs();
@@ -89,7 +90,7 @@ fn settings(front: &Front) -> [(&'static str, Cow<'static, str>); 16] {
         ("databases", crate::namespace::DATABASES.to_string().into()),
         ("maxclients", limits.connections_max.to_string().into()),
         ("maxmemory", "0".into()),
-        ("maxmemory-policy", front.eviction_policy.into()),
+        ("maxmemory-policy", namespace.eviction_policy.into()),
         (events::NAME, front.events.text().into()),
         ("port", front.address.port().to_string().into()),
         ("proto-max-bulk-len", limits.value_bytes_max.to_string().into()),

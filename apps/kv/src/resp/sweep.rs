@@ -22,13 +22,15 @@ pub(super) struct Scan {
     listing: Listing,
     pattern: Option<Bytes>,
     failure: Option<Failure>,
-    is_done: bool,
+    /// The generation of the partitions when it ended; `None` until then.
+    ended_under: Option<u32>,
     held_bytes: usize,
 }
 
 /// `DBSIZE` or `FLUSHALL`: every partition, several at once.
 pub(super) struct Sweep {
     partitions: Partitions,
+    generation: u32,
     what: SweepOperation,
     next: u32,
     under_way: u32,
@@ -50,20 +52,20 @@ pub(super) enum SweepOperation {
 impl Scan {
     /// Scans about `keys` keys from `cursor`. The reply contains those that match `pattern`.
     pub(super) fn new(
-        partitions: Partitions,
+        (partitions, generation): (Partitions, u32),
         cursor: Cursor,
         keys: u32,
         pattern: Option<Bytes>,
     ) -> Self {
-        let listing = Listing::new(partitions, cursor, keys);
-        Self { listing, pattern, failure: None, is_done: false, held_bytes: 0 }
+        let listing = Listing::new(partitions, cursor.under(generation), keys);
+        Self { listing, pattern, failure: None, ended_under: None, held_bytes: 0 }
     }
 
     /// Requests the next page, if one is needed.
     pub(super) fn ask(&mut self, requests: &mut NodeRequests<'_>) {
         match self.listing.next() {
             Some(action) => requests.ask_as_kept(0, action),
-            None => self.is_done = true,
+            None => self.ended_under = Some(requests.generation()),
         }
     }
 
@@ -82,12 +84,12 @@ impl Scan {
             Err(_) if self.listing.has_moved() => {}
             Err(failure) => self.failure = Some(failure),
         }
-        self.is_done = true;
+        self.ended_under = Some(requests.generation());
     }
 
     /// Whether the reply is ready.
     pub(super) fn is_done(&self) -> bool {
-        self.is_done
+        self.ended_under.is_some()
     }
 
     /// The bytes of the keys that it holds.
@@ -100,7 +102,7 @@ impl Scan {
         if let Some(failure) = &self.failure {
             return fail(failure, writer);
         }
-        let mut listed = self.listing.finish();
+        let mut listed = self.listing.finish_under(self.ended_under.unwrap_or_default());
         if let Some(pattern) = &self.pattern {
             listed.keys.retain(|key| glob::matches(pattern, key));
         }
@@ -121,8 +123,8 @@ pub(super) fn say_page(next: Option<Cursor>, keys: &[Bytes], writer: &mut Writer
 
 impl Sweep {
     /// Every partition, from the first one on.
-    pub(super) fn new(partitions: Partitions, what: SweepOperation) -> Self {
-        Self { partitions, what, next: 0, under_way: 0, sum: 0, failure: None }
+    pub(super) fn new((partitions, generation): (Partitions, u32), what: SweepOperation) -> Self {
+        Self { partitions, generation, what, next: 0, under_way: 0, sum: 0, failure: None }
     }
 
     /// Sends commands to as many partitions as may be in flight.
@@ -156,6 +158,12 @@ impl Sweep {
             }
             Ok(_) => self.fail(Failure::BadCommand),
             Err(failure) => self.fail(failure),
+        }
+        if self.is_done()
+            && self.failure.is_none()
+            && let Some(others) = requests.other_partitions(self.generation)
+        {
+            *self = Self::new(others, self.what);
         }
         self.ask(requests);
     }

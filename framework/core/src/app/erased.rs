@@ -9,10 +9,12 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use thiserror::Error;
 
-use crate::app::{Answers, App, Grant, Plan, Reconcile, Records, table_key};
+use crate::app::{Answers, App, Grant, Plan, Quota, Reconcile, Records, table_key};
 use crate::id::{AppId, NamespaceId};
+use crate::key::Key;
 use crate::panic::text_of;
 use crate::peer::Refusal;
+use crate::ring::Definitions;
 
 /// An app whose commands and replies are bytes in [`encode`]'s format.
 pub trait ErasedApp: Send {
@@ -30,6 +32,18 @@ pub trait ErasedApp: Send {
 
     /// See [`App::agreed_namespaces`].
     fn agreed_namespaces(&self) -> Vec<String>;
+
+    /// See [`App::POSITION`].
+    fn position(&self) -> Option<fn(&[u8]) -> Key>;
+
+    /// See [`App::definitions`].
+    fn definitions(&self) -> Definitions;
+
+    /// See [`App::define`].
+    fn define(&mut self, definitions: &Definitions);
+
+    /// See [`App::quotas`].
+    fn quotas(&self) -> Vec<Quota>;
 
     /// See [`App::cache_prefixes`].
     fn cache_prefixes(&self) -> Vec<Vec<u8>>;
@@ -133,6 +147,22 @@ impl<A: App> ErasedApp for A {
         App::agreed_namespaces(self)
     }
 
+    fn position(&self) -> Option<fn(&[u8]) -> Key> {
+        A::POSITION
+    }
+
+    fn definitions(&self) -> Definitions {
+        App::definitions(self)
+    }
+
+    fn define(&mut self, definitions: &Definitions) {
+        App::define(self, definitions);
+    }
+
+    fn quotas(&self) -> Vec<Quota> {
+        App::quotas(self)
+    }
+
     fn cache_prefixes(&self) -> Vec<Vec<u8>> {
         App::cache_prefixes(self)
     }
@@ -195,6 +225,45 @@ impl Apps {
     #[must_use]
     pub fn agreed_namespaces(&self) -> BTreeSet<String> {
         self.0.iter().flat_map(|(_, app)| app.agreed_namespaces()).collect()
+    }
+
+    /// The union of all apps' [`App::definitions`].
+    #[must_use]
+    pub fn definitions(&self) -> Definitions {
+        self.0.iter().flat_map(|(_, app)| app.definitions()).collect()
+    }
+
+    /// See [`App::define`].
+    pub fn define(&mut self, definitions: &Definitions) {
+        self.0.iter_mut().for_each(|(_, app)| app.define(definitions));
+    }
+
+    /// All apps' [`App::quotas`], with prefixes of table keys.
+    #[must_use]
+    pub fn quotas(&self) -> Vec<Quota> {
+        let mut all = Vec::new();
+        for (id, app) in &self.0 {
+            for mut quota in app.quotas() {
+                quota.prefixes.iter_mut().for_each(|it| *it = table_key(*id, it).into());
+                all.push(quota);
+            }
+        }
+        all
+    }
+
+    /// The name of an app that has no [`App::POSITION`], if there is one.
+    #[must_use]
+    pub fn without_positions(&self) -> Option<&'static str> {
+        self.0.iter().find(|(_, app)| app.position().is_none()).map(|(_, app)| app.name())
+    }
+
+    /// The position of the record under a table key. If its app does not tell, it is that of the key.
+    #[must_use]
+    pub fn position(&self, table_key: &[u8]) -> Key {
+        let (app, key) = table_key.split_first_chunk().unwrap_or((&[0; 4], table_key));
+        let position = self.get(AppId(u32::from_be_bytes(*app))).and_then(ErasedApp::position);
+        let told = position.and_then(|position| catch_unwind(|| position(key)).ok());
+        told.unwrap_or_else(|| Key::new(key))
     }
 
     /// All apps' [`App::cache_prefixes`] as prefixes of table keys, in order.

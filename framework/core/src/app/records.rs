@@ -70,6 +70,10 @@ pub struct Effects {
     pub(crate) expired: Cell<Wall>,
     /// Whether the command decoded a record as the wrong type.
     pub has_misread: bool,
+    /// Whether the replica's partition may be merged from parts that had collected more than others.
+    pub(crate) may_be_merged: bool,
+    /// Whether the command must wait until the merged partition has collected as much.
+    pub(crate) is_early: bool,
     /// Whether the command runs as a hint, on a node without the partition's records.
     pub(crate) is_hint: bool,
     /// The evicted values that caused the handler to be abandoned.
@@ -92,6 +96,7 @@ impl Effects {
         self.has_met_pending.set(false);
         self.expired.take();
         self.has_misread = false;
+        self.is_early = false;
     }
 
     /// Removes and returns the read set.
@@ -221,10 +226,15 @@ impl Records<'_> {
         let is_touched_since =
             |stamp| held.version == version && (held.touched, held.expires) > (stamp, until);
         let is_obsolete = held == Freshness::NONE && self.marks.collected.is_above(version);
+        let is_in_doubt = held == Freshness::NONE && self.marks.fence.is_above(version);
         let fence = self.marks.fence.version();
         let touched = match self.grant {
             Grant::Read => return self.overstep(),
             _ if is_obsolete && !crate::planted!("touch-revives") => return,
+            _ if is_in_doubt && self.effects.may_be_merged => {
+                self.effects.is_early = true;
+                return;
+            }
             _ if held.version > version && !crate::planted!("touch-undoes-a-write") => return,
             Grant::Write(by) if is_touched_since(by.stamp) => {
                 return self.meet(Version { stamp: held.touched, ..by });

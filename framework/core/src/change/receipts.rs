@@ -20,11 +20,11 @@ const MARGIN: Duration = Duration::from_secs(5);
 /// The identity of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ticket {
-    /// The run of the node that the client asked.
+    /// Stands for the run of the node that the client asked, and for the partition at that time.
     pub origin: NodeId,
     /// The command's number at that node.
     pub number: u64,
-    /// All lower numbers of that node in this partition have ended, and must not run any more.
+    /// All lower numbers of that origin have ended, and must not run any more.
     pub floor: u64,
 }
 

@@ -112,6 +112,17 @@ impl Register {
         self.latest = self.latest.max(batch.latest);
     }
 
+    /// What a register that takes over from this closed one needs of it.
+    pub fn bequest(&self) -> Self {
+        Self { n: self.n, receipts: self.receipts.clone(), latest: self.latest, ..Self::default() }
+    }
+
+    /// Takes over from a closed register.
+    pub fn inherit(&mut self, now: Instant, closed: &Self) {
+        self.receipts.add(now, &closed.receipts.all());
+        self.latest = self.latest.max(closed.latest);
+    }
+
     /// Whether `slot` is decided and applied, and its ballot is not outbid.
     pub fn rests_at(&self, slot: Slot) -> bool {
         self.slot == slot && self.undecided.is_none() && self.promised == slot.ballot

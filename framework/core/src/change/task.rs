@@ -54,6 +54,9 @@ pub struct Command {
     pub bytes: Bytes,
     /// Whether its records may also get plain writes.
     pub is_mixed: bool,
+    /// Whether it is a plain write. It gets a version of its own, even if its namespace has ceased to be
+    /// agreed since it got its ticket.
+    pub is_plain: bool,
 }
 
 /// The effects of a [`Job`].

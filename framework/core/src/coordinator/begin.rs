@@ -25,17 +25,18 @@ impl Coordinator {
         ring: &Ring,
         out: &mut Outbox<Out>,
     ) {
-        let is_sloppy = self.is_sloppy(client, &ask);
+        let is_sloppy = self.is_sloppy(client, ask.plan, (ask.app, &ask.command));
         let is_clocked = ask.plan.kind == Kind::Clocked;
         // An older replica would store a probe, and an older owner cannot lead.
         let is_new = is_clocked || ask.plan.kind == Kind::Led;
-        let op = Box::new(Op {
+        let mut op = Box::new(Op {
             client,
             app: ask.app,
             key: ask.key,
             partition: ring.partition(ask.key),
             plan: if is_clocked { Plan { kind: Kind::Write, ..ask.plan } } else { ask.plan },
             namespace: ask.namespace,
+            defined_at: ask.defined_at,
             command: ask.command,
             change: change.map(Change::from),
             is_settled: false,
@@ -63,6 +64,7 @@ impl Coordinator {
         if is_new && self.view.health.has_old_wire() {
             return self.end(&op, Err(Failure::OldWire), out);
         }
+        self.plan_anew(&mut op, ring);
         self.begin(now, op, ring, out);
     }
 
@@ -82,6 +84,7 @@ impl Coordinator {
             return self.begin_change(now, op, out);
         }
         let is_here = match op.plan.kind {
+            _ if !self.hosts(op.partition) => false,
             // Only the node that the client asked gives a ticket.
             _ if is_change => false,
             Kind::Change => false,
@@ -136,7 +139,15 @@ pub(super) fn lay_out(op: &mut Op, ring: &Ring) -> Result<(), Failure> {
     let is_joint = op.plan.writes() || !crate::planted!("read-in-one-layout");
     let Plan { n, need, .. } = op.plan;
     op.layout_epoch = ring.layout_epoch(op.partition);
-    op.quorums = replicas_of(ring, op.partition, (n, need), is_joint, &mut op.replicas);
+    let altered = op.namespace.filter(|_| ring.is_altering()).and_then(|it| ring.altered(it));
+    let altered = altered.filter(|_| !crate::planted!("altered-with-the-old-quorum"));
+    let then = altered.map_or((n, need), |future| {
+        // A command that asks for more than its namespace does so among the targets too.
+        let count = future.n.min(u8::try_from(ring.preference(op.partition).len()).unwrap_or(n));
+        (future.n, Need::up_to(need.of(count).max(future.need(op.plan.writes()).of(count))))
+    });
+    let then = Some(then).filter(|_| is_joint);
+    op.quorums = replicas_of(ring, op.partition, (n, need), then, &mut op.replicas);
     if !op.quorums.are_possible() {
         return Err(op.not_met(false));
     }
@@ -145,21 +156,24 @@ pub(super) fn lay_out(op: &mut Op, ring: &Ring) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Fills `replicas` with the first `n` owners of `partition` and, if `is_joint`, the first `n` targets.
-/// Returns the quorums that `need` means among them.
+/// Fills `replicas` with the first `n` owners of `partition`, and with as many targets as `then` says.
+/// Returns the quorums that are needed among them.
 pub(super) fn replicas_of(
     ring: &Ring,
     partition: PartitionId,
     (n, need): (u8, Need),
-    is_joint: bool,
+    then: Option<(u8, Need)>,
     replicas: &mut SmallVec<[Seat; 4]>,
 ) -> Quorums {
     let owners = ring.owners(partition, n.min(ring.replicas()));
     replicas.clear();
     replicas.extend_from_slice(owners);
     let count = u8::try_from(owners.len()).expect("at most 16 owners");
-    let targets = ring.targets(partition, n.min(ring.target_replicas()));
-    let Some(targets) = targets.filter(|_| is_joint && !crate::planted!("old-layout-only")) else {
+    let targets = |(n, need): (u8, Need)| {
+        Some((ring.targets(partition, n.min(ring.target_replicas()))?, need))
+    };
+    let then = then.and_then(targets).filter(|_| !crate::planted!("old-layout-only"));
+    let Some((targets, target_need)) = then else {
         return Quorums::among(count, need);
     };
     let index = |target: &Seat| {
@@ -169,5 +183,5 @@ pub(super) fn replicas_of(
         });
         u8::try_from(at).expect("at most 32 replicas")
     };
-    Quorums::joint(count, targets.iter().map(index).collect(), need)
+    Quorums::among(count, need).and(targets.iter().map(index).collect(), target_need)
 }

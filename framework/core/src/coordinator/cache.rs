@@ -21,8 +21,9 @@ impl Coordinator {
         };
         let mut held = seen::entries(first.seen.clone()).unwrap_or_default();
         held.retain(|(key, freshness)| {
+            let before = self.cache_prefixes.partition_point(|it| it <= key).checked_sub(1);
             *freshness != Freshness::NONE
-                && self.cache_prefixes.iter().any(|it| key.starts_with(it))
+                && before.is_some_and(|at| key.starts_with(&self.cache_prefixes[at]))
         });
         let has_answered = |index: &u8| answers.iter().any(|answer| answer.replica == *index);
         for index in op.quorums.all().iter().filter(|it| !held.is_empty() && !has_answered(it)) {

@@ -13,7 +13,7 @@ use crate::coordinator::op::{Again, Client, Op, Stage};
 use crate::coordinator::proposers::{self, Outcome, RegisterId, Waiting};
 use crate::coordinator::{Ask, Coordinator, Handed, Out, Verdict};
 use crate::failure::Failure;
-use crate::id::{AppId, CallerId, NamespaceId, NodeId, PartitionId, RequestId, Seat};
+use crate::id::{ActorId, AppId, CallerId, NamespaceId, NodeId, PartitionId, RequestId, Seat};
 use crate::quorum::{Need, Replicas, Tally};
 use crate::rare::{Mark, reached};
 use crate::ring::Ring;
@@ -52,21 +52,21 @@ impl From<Relayed> for Change {
 #[derive(Default)]
 pub(super) struct Tickets {
     last: u64,
-    open: BTreeSet<(PartitionId, u64)>,
+    open: BTreeSet<(NodeId, u64)>,
 }
 
 impl Tickets {
-    fn draw(&mut self, origin: NodeId, partition: PartitionId) -> Ticket {
+    fn draw(&mut self, origin: NodeId) -> Ticket {
         self.last += 1;
-        self.open.insert((partition, self.last));
-        let (_, floor) = self.open.range((partition, 0)..).next().expect("one was just added");
+        self.open.insert((origin, self.last));
+        let (_, floor) = self.open.range((origin, 0)..).next().expect("one was just added");
         Ticket { origin, number: self.last, floor: *floor }
     }
 
     /// Notes that `op` has ended.
     pub fn end(&mut self, op: &Op) {
         if let (Client::Caller(_), Some(ticket)) = (op.client, op.ticket()) {
-            self.open.remove(&(op.partition, ticket.number));
+            self.open.remove(&(ticket.origin, ticket.number));
         }
     }
 }
@@ -95,12 +95,26 @@ impl Coordinator {
             if self.view.health.has_old_wire() {
                 return self.end(&op, Err(Failure::OldWire), out);
             }
-            let ticket = Some(self.tickets.draw(self.node, op.partition));
+            let ticket = Some(self.tickets.draw(self.origin_in(op.partition)));
             op.change = Some(Relayed { ticket, detours: 0 }.into());
             op.is_sloppy = false;
         }
+        if op.plan.writes() && self.view.ring.as_ref().is_some_and(|ring| ring.is_paused()) {
+            reached(Mark::ChangePaused);
+            let failure = Failure::WrongEpoch { may_have_happened: false };
+            return self.park(now, op, Again::Start, failure, out);
+        }
         op.change.iter_mut().for_each(|change| change.tried = Replicas::default());
         self.route(now, op, None, out);
+    }
+
+    /// The origin of this shard's tickets in `partition`. The receipts of several partitions and shards
+    /// meet when partitions merge, and each has numbers and floors of its own.
+    fn origin_in(&self, partition: PartitionId) -> NodeId {
+        let generation = self.view.ring.as_ref().map_or(0, |ring| ring.partitioning().generation);
+        let shard = if let ActorId::Shard(index) = self.actor { index } else { 0 };
+        let place = u64::from(generation) << 24 | u64::from(shard) << 16 | u64::from(partition.0);
+        NodeId(self.node.0 ^ if crate::planted!("tickets-of-one-origin") { 0 } else { place })
     }
 
     /// Has an empty batch decided for a read that may have missed a change. The read then starts again.
@@ -126,6 +140,7 @@ impl Coordinator {
             key: ring.partitions().start(register.0),
             plan: Plan::new(Kind::Read, register.1, Need::Majority),
             namespace: None,
+            defined_at: ring.defined_at(),
             command: Bytes::new(),
             timeout: SETTLE_TIMEOUT,
         };
@@ -142,8 +157,10 @@ impl Coordinator {
     pub(super) fn submit(&mut self, now: Now, mut op: Box<Op>) {
         let is_agreed = |it| self.view.ring.as_ref().is_some_and(|ring| ring.is_agreed(it));
         let is_mixed = op.namespace.is_some_and(|namespace| !is_agreed(namespace));
-        let command =
-            |ticket| (ticket, Command { app: op.app, bytes: op.command.clone(), is_mixed });
+        let is_plain = matches!(op.plan.kind, Kind::Write | Kind::Led);
+        let command = |ticket| {
+            (ticket, Command { app: op.app, bytes: op.command.clone(), is_mixed, is_plain })
+        };
         let change = op.ticket().map(command);
         let waiting = Waiting { id: self.id_for(&op), deadline: op.deadline, change };
         let register = self.register_of(&op);

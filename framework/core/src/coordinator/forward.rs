@@ -53,7 +53,11 @@ impl Coordinator {
     /// another owner rejected the command because of the ring, since that owner will soon accept
     /// it.
     pub(super) fn next_owner(&self, op: &Op, tried: Replicas) -> Option<u8> {
-        let state = |index: u8| self.view.health.state(op.seat(index));
+        let is_other_shard = |index: u8| op.seat(index) == self.seat && !self.hosts(op.partition);
+        let state = |index: u8| match is_other_shard(index) {
+            true => PeerState::Alive,
+            false => self.view.health.state(op.seat(index)),
+        };
         let may_be_asked = |index: &u8| match state(*index) {
             PeerState::Alive => true,
             PeerState::Suspect => op.turned_away == Replicas::default(),
@@ -68,7 +72,8 @@ impl Coordinator {
                 let first = self.first_choice(count);
                 let turns = (0..count).map(|turn| (first + turn) % count);
                 // An owner forwards a command if its own replica cannot lead it.
-                let untried = turns.filter(|it| !tried.contains(*it) && op.seat(*it) != self.seat);
+                let is_other = |index: u8| op.seat(index) != self.seat || is_other_shard(index);
+                let untried = turns.filter(|it| !tried.contains(*it) && is_other(*it));
                 untried.min_by_key(|index| state(*index))
             }
         };
@@ -79,7 +84,7 @@ impl Coordinator {
 
     /// Whether the node on `seat` accepts given stamps. Every node that reports its clock does.
     fn takes_stamps(&self, seat: Seat) -> bool {
-        self.view.health.clock(seat).is_some()
+        seat == self.seat || self.view.health.clock(seat).is_some()
     }
 
     /// The stamp that any owner must use for a write. A write that must take effect only once gets
@@ -128,6 +133,14 @@ impl Coordinator {
             }
             Response::Forwarded(Err(failure @ Failure::QuorumNotMet { .. })) => {
                 self.forward_past(now, op, id, failure, out)
+            }
+            // The owner cannot finish the write under its new ring. Its stamp makes another attempt safe.
+            Response::Forwarded(Err(failure @ Failure::WrongEpoch { may_have_happened: true }))
+                if matches!(op.stage, Stage::Forward(Forward { stamp: Some(_), .. })) =>
+            {
+                op.keep_stamp();
+                op.is_maybe_written = true;
+                Verdict::Park(Again::Start, failure)
             }
             Response::Forwarded(result) => Verdict::End(result),
             Response::Refused(_) => self.forward_failed(now, op, index, id, false, out),
@@ -298,7 +311,10 @@ impl Coordinator {
             plan,
             command: op.command.clone(),
             timeout_ms: u32::try_from(left).unwrap_or(u32::MAX),
-            until: self.view.health.tick_there(op.seat(to), op.deadline),
+            until: match op.seat(to) {
+                own if own == self.seat => Some(op.deadline),
+                peer => self.view.health.tick_there(peer, op.deadline),
+            },
             stamp,
             namespace: op.namespace,
             change: change.map(Box::new),

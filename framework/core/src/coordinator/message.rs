@@ -7,7 +7,7 @@ use bytes::Bytes;
 use crate::app::{AppPanic, Plan};
 use crate::change::{Relayed, Task, TaskResult};
 use crate::failure::Failure;
-use crate::id::{AppId, CallerId, NamespaceId, PartitionId, RequestId, Seat};
+use crate::id::{AppId, CallerId, Epoch, NamespaceId, PartitionId, RequestId, Seat};
 use crate::key::Key;
 use crate::peer::{Entry, GivenStamp, Refusal, Request, Response};
 use crate::record::Version;
@@ -25,6 +25,8 @@ pub struct Ask {
     pub plan: Plan,
     /// Its namespace, if it has one.
     pub namespace: Option<NamespaceId>,
+    /// The [`Ring::defined_at`](crate::ring::Ring::defined_at) of the definitions that the plan follows.
+    pub defined_at: Epoch,
     /// The command, in the app's encoding.
     pub command: Bytes,
     /// How long the caller waits.

@@ -44,6 +44,8 @@ pub struct Op {
     pub partition: PartitionId,
     pub plan: Plan,
     pub namespace: Option<NamespaceId>,
+    /// See [`Ask::defined_at`](crate::coordinator::Ask::defined_at).
+    pub defined_at: Epoch,
     pub command: Bytes,
     /// Present while the command runs as a change. See `change.rs`.
     pub change: Option<Change>,

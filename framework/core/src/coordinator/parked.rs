@@ -35,7 +35,12 @@ const PAUSE_MAX: Duration = Duration::from_millis(100);
 impl Coordinator {
     /// Handles a change of the ring or of peer health.
     pub(super) fn see(&mut self, now: Now, view: View, out: &mut Outbox<Out>) {
-        let before = std::mem::replace(&mut self.view, view);
+        let mut before = std::mem::replace(&mut self.view, view);
+        if let Some(ring) = self.view.ring.clone()
+            && before.ring.take_if(|it| it.partitioning() != ring.partitioning()).is_some()
+        {
+            self.regroup(&ring);
+        }
         self.unconfirmed.see(&self.view.health, out);
         self.contacts.retain(|seat| self.view.health.knows(seat));
         self.tell_proposers(now, proposers::In::View(self.view.clone()));
@@ -133,9 +138,12 @@ impl Coordinator {
             return self.time_out(&op, out);
         }
         let ring = self.view.ring.clone().expect("what was begun was begun under a ring");
-        // A write may take effect again as a change. A primary's command must not.
+        // A write may take effect again in another way. A primary's command must not.
         let is_write = op.plan.kind == Kind::Write;
-        if matches!(again, Again::Start) || is_write && self.has_become_change(&op) {
+        let runs_otherwise = self.plan_anew(&mut op, &ring);
+        if matches!(again, Again::Start)
+            || is_write && (runs_otherwise || self.has_become_change(&op))
+        {
             return self.begin(now, op, &ring, out);
         }
         if let Err(failure) = lay_out(&mut op, &ring) {
@@ -185,6 +193,9 @@ impl Coordinator {
             let response = Response::Superseded { by: write.newest };
             return out.push(Out::Respond { to, id, response });
         }
+        if self.has_old_plan(&op) {
+            return self.retry(now, op, Again::Start, out);
+        }
         if let Err(failure) = self.lay_out_anew(&mut op) {
             return self.end(&op, Err(failure), out);
         }
@@ -201,6 +212,9 @@ impl Coordinator {
 
     /// Sends a write to all replicas with a new stamp.
     pub(super) fn write_again(&mut self, now: Now, mut op: Box<Op>, out: &mut Outbox<Out>) {
+        if self.has_old_plan(&op) {
+            return self.retry(now, op, Again::Start, out);
+        }
         if let Err(failure) = self.lay_out_anew(&mut op) {
             return self.end(&op, Err(failure), out);
         }

@@ -93,7 +93,8 @@ impl Proposer {
     /// The proposer on `seat`, which must be one of the register's owners.
     pub fn new(seat: Seat, register @ (partition, n): RegisterId, ring: &Ring) -> Self {
         let mut replicas = SmallVec::new();
-        let quorums = replicas_of(ring, partition, (n, Need::Majority), true, &mut replicas);
+        let then = Some((ring.next_register(n), Need::Majority));
+        let quorums = replicas_of(ring, partition, (n, Need::Majority), then, &mut replicas);
         let own = (0..).zip(&replicas).find(|(_, replica)| **replica == seat);
         Self {
             register,
@@ -113,7 +114,8 @@ impl Proposer {
 
     /// Whether its layout is that of `ring`.
     pub fn is_of(&self, ring: &Ring) -> bool {
-        ring.layout_epoch(self.register.0) == self.layout_epoch
+        ring.partitioning().since <= self.layout_epoch
+            && ring.layout_epoch(self.register.0) == self.layout_epoch
     }
 
     /// Whether it has a ballot, or is getting one.

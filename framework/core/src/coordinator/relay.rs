@@ -73,13 +73,27 @@ impl Coordinator {
         out: &mut Outbox<Out>,
     ) {
         match self.next_proposer(now, &op) {
-            Some((to, _)) if op.seat(to) == self.seat => self.submit(now, op),
+            Some((to, _)) if op.seat(to) == self.seat && self.hosts(op.partition) => {
+                self.submit(now, op)
+            }
             Some((to, detours)) => self.relay(now, op, (to, detours), out),
             None => {
                 let failure = failure.unwrap_or(Failure::OwnersDown { partition: op.partition.0 });
                 let is_final =
                     matches!(failure, Failure::QuorumNotMet { .. } | Failure::Overloaded);
                 match is_final || op.is_relayed() {
+                    // A time-out would tell the client that the change no longer begins. A late owner
+                    // may still run it.
+                    true if matches!(
+                        op.failed_at_last(failure.clone()),
+                        Failure::TimedOut { .. }
+                    ) =>
+                    {
+                        let (acked, wanted) = op.progress();
+                        let failure =
+                            Failure::QuorumNotMet { acked, wanted, may_have_happened: true };
+                        self.end(&op, Err(failure), out)
+                    }
                     true => self.end(&op, Err(failure), out),
                     false => self.park(now, op, Again::Start, failure, out),
                 }

@@ -14,12 +14,14 @@
 
 use std::iter;
 
+use bytes::Bytes;
+
 use crate::actor::{Now, Outbox};
-use crate::app::Kind;
+use crate::app::{Kind, Plan};
 use crate::coordinator::op::{Client, Op, Stage};
-use crate::coordinator::{Ask, Coordinator, Out, Verdict};
+use crate::coordinator::{Coordinator, Out, Verdict};
 use crate::failure::Failure;
-use crate::id::{RequestId, Seat};
+use crate::id::{AppId, RequestId, Seat};
 use crate::quorum::{Need, REPLICAS_MAX, Replicas, Tally, WriteState};
 use crate::rare::{Mark, reached};
 use crate::ring::Member;
@@ -27,10 +29,15 @@ use crate::view::PeerState;
 
 impl Coordinator {
     /// Whether fallbacks may acknowledge this command.
-    pub(super) fn is_sloppy(&self, client: Client, ask: &Ask) -> bool {
-        let is_allowed = || self.has_sloppy_writes && self.apps.is_sloppy(ask.app, &ask.command);
-        ask.plan.kind == Kind::Write
-            && ask.plan.need != Need::All
+    pub(super) fn is_sloppy(
+        &self,
+        client: Client,
+        plan: Plan,
+        (app, command): (AppId, &Bytes),
+    ) -> bool {
+        let is_allowed = || self.has_sloppy_writes && self.apps.is_sloppy(app, command);
+        plan.kind == Kind::Write
+            && plan.need != Need::All
             && matches!(client, Client::Caller(_))
             && (is_allowed() || crate::planted!("hint-counted-as-strict"))
     }

@@ -78,6 +78,12 @@ impl Unconfirmed {
         self.tidy();
     }
 
+    /// Stops waiting for any confirmation.
+    pub fn forget(&mut self) {
+        self.writes.clear();
+        self.due.clear();
+    }
+
     /// The number of unconfirmed writes.
     pub fn len(&self) -> usize {
         self.writes.len()

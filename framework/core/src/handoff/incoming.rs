@@ -30,6 +30,9 @@
 //! ([`crate::app::App::replica_counts`]). A later command with another N waits until its replica is
 //! complete for that N too.
 //!
+//! While the ring is [altering](Ring::is_altering), a target copies every owner. The next quorums must
+//! meet writes that fewer than a majority of the new replica count hold.
+//!
 //! # How it is copied
 //!
 //! Owners are copied one at a time, so later owners need not resend what the first one sent. The
@@ -115,6 +118,11 @@ impl IncomingHandoff {
             outdated: BTreeMap::new(),
             counters: Counters::default(),
         }
+    }
+
+    /// Replaces the replica counts that are known to be in use, from the next layout on.
+    pub fn know(&mut self, known: impl IntoIterator<Item = u8>) {
+        self.known = known.into_iter().chain([REPLICAS_MAX]).collect();
     }
 
     /// The number of page requests in flight.

@@ -114,7 +114,7 @@ impl OutgoingHandoff {
 
     /// The ring, while it is settled.
     fn settled(&self) -> Option<&Arc<Ring>> {
-        self.ring.as_ref().filter(|ring| !ring.is_moving())
+        self.ring.as_ref().filter(|ring| !ring.is_moving() || ring.is_altering())
     }
 
     fn set_ring(&mut self, now: Now, ring: Arc<Ring>, out: &mut Outbox<Out>) {
@@ -151,8 +151,7 @@ impl OutgoingHandoff {
         }
         if let Some(ring) = self.ring.as_ref().filter(|_| is_orphaned) {
             self.deliveries.entry(partition).or_insert_with(|| Delivery::new(partition, ring));
-            self.pages.turns.push_back(partition);
-            self.go(now, out);
+            self.begin(now, partition, out);
         }
     }
 
@@ -161,8 +160,7 @@ impl OutgoingHandoff {
             return self.set_orphaned(now, partition, true, out);
         };
         if !crate::planted!("hint-during-handoff") && delivery.miss_all() {
-            self.pages.turns.push_back(partition);
-            self.go(now, out);
+            self.begin(now, partition, out);
         }
     }
 
@@ -182,8 +180,18 @@ impl OutgoingHandoff {
         // While the owner is down, every write causes this report.
         if self.deliveries.entry(partition).or_insert_with(own).miss(owner, asks_back) {
             reached(Mark::OwnerMissed);
-            self.pages.turns.push_back(partition);
-            self.go(now, out);
+            self.begin(now, partition, out);
+        }
+    }
+
+    /// Queues one partition. It looks at no other, since thousands may be begun in one turn.
+    fn begin(&mut self, now: Now, partition: PartitionId, out: &mut Outbox<Out>) {
+        self.pages.turns.push_back(partition);
+        self.ask(now, out);
+        let may_go_on =
+            self.deliveries.get(&partition).is_some_and(|it| it.may_go_on(&self.health));
+        if may_go_on && self.settled().is_some() {
+            self.pages.retry_while(now.tick, true);
         }
     }
 
@@ -195,10 +203,6 @@ impl OutgoingHandoff {
                 self.pages.turns.push_back(partition);
             }
         }
-        self.go(now, out);
-    }
-
-    fn go(&mut self, now: Now, out: &mut Outbox<Out>) {
         self.ask(now, out);
         let may_go_on = |delivery: &Delivery| delivery.may_go_on(&self.health);
         let is_wanted = self.settled().is_some() && self.deliveries.values().any(may_go_on);

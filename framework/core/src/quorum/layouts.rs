@@ -46,8 +46,14 @@ impl Quorums {
     /// A quorum among `owners` owners, and another among `targets`.
     #[must_use]
     pub fn joint(owners: u8, targets: Replicas, need: Need) -> Self {
-        let joint = Self { targets: Quorum::new(targets, need), ..Self::among(owners, need) };
-        if joint.targets == joint.owners { Self::among(owners, need) } else { joint }
+        Self::among(owners, need).and(targets, need)
+    }
+
+    /// This quorum among the owners, and one of `need` among `targets`.
+    #[must_use]
+    pub fn and(self, targets: Replicas, need: Need) -> Self {
+        let targets = Quorum::new(targets, need);
+        if targets == self.owners { self } else { Self { targets, ..self } }
     }
 
     /// Whether there are two layouts.

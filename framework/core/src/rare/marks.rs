@@ -153,6 +153,10 @@ marks! {
         PeerBack "peer-back" "A peer that was suspect or down answers again.";
         AnswerOverDeadLink "answer-over-dead-link" "An answer is heard of a peer whose link broke.";
         Overslept "overslept" "The node itself has not listened for longer than makes suspect.";
+        ChangePaused "change-paused" "A change waits for a switch of shape.";
+        SwitchPutOff "switch-put-off" "A pause ends without its switch.";
+        Regrouped "regrouped" "A shard gives its records to other partitions.";
+        PlannedAnew "planned-anew" "A command gets another plan, since its namespace has changed.";
     }
     switched {
         RefuseAsIfFull "refuse-as-if-full" "A command is refused as if there were no room.";

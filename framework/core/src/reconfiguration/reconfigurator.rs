@@ -11,6 +11,7 @@
 mod founding;
 mod message;
 mod orders;
+mod reshaping;
 mod say;
 mod steer;
 mod strangers;
@@ -33,7 +34,7 @@ use crate::reconfiguration::paxos::{self, Progress as Proposed, Proposer, Voter}
 use crate::reconfiguration::policy::{
     self, Change, History, OrderRefused, Past, PeerStatuses, Plan,
 };
-use crate::ring::{Member, Ring};
+use crate::ring::{Definitions, Member, Ring};
 use crate::wiring::ControlSettings;
 use orders::Waiting;
 use say::SentStatuses;
@@ -50,6 +51,8 @@ pub struct Reconfigurator {
     ring: Settings,
     /// The namespaces that are agreed if this node founds the cluster.
     agreed: BTreeSet<String>,
+    /// The namespaces that this node is configured with, for a ring that has none.
+    definitions: Definitions,
     settings: policy::Settings,
     voter: Voter,
     proposer: Proposer,
@@ -90,8 +93,8 @@ impl Reconfigurator {
     /// Creates the reconfigurator of the node that `settings` describes.
     #[must_use]
     pub fn new(settings: ControlSettings) -> Self {
-        let ControlSettings { me, founding, ring, agreed, policy, wire, shards, kept, .. } =
-            settings;
+        let ControlSettings { me, founding, ring, agreed, definitions, policy, .. } = settings;
+        let ControlSettings { wire, shards, kept, .. } = settings;
         let seat = me.seat();
         let known = PeerStatuses::new(NodeStatus::new(me.clone(), wire));
         Self {
@@ -99,6 +102,7 @@ impl Reconfigurator {
             founding,
             ring,
             agreed,
+            definitions,
             settings: policy,
             voter: Voter::new(seat, me.vote, kept),
             proposer: Proposer::new(seat, start_of(founding, me.id)),
@@ -196,13 +200,7 @@ impl Reconfigurator {
     fn learn(&mut self, now: Now, ring: &Arc<Ring>, out: &mut Outbox<Out>) {
         let before = self.ring().cloned();
         let is_foreign = before.as_ref().is_some_and(|it| it.cluster() != ring.cluster());
-        if is_foreign {
-            return;
-        }
-        if let Err(why) = self.check(ring) {
-            return out.push(Out::Impossible(why));
-        }
-        if !self.voter.learn(Arc::clone(ring)) {
+        if is_foreign || !self.voter.learn(Arc::clone(ring)) {
             return;
         }
         if before.as_ref().is_some_and(|before| before.epoch().next() < ring.epoch()) {
@@ -213,24 +211,12 @@ impl Reconfigurator {
         self.enter(now, ring, before.as_deref(), out);
     }
 
-    /// Checks that `ring` is compatible with this node's configuration.
-    fn check(&self, ring: &Ring) -> Result<(), NoRing> {
-        let (ours, theirs) = (self.ring.partitions.count(), ring.partitions().count());
-        if ours == theirs { Ok(()) } else { Err(NoRing::Partitions { ours, theirs }) }
-    }
-
     /// Resumes with the ring persisted before a restart, regardless of discovery.
     fn enter_kept(&mut self, now: Now, out: &mut Outbox<Out>) {
         if !self.is_entered
             && let Some(ring) = self.ring().cloned()
         {
-            match self.check(&ring) {
-                Ok(()) => self.enter(now, &ring, None, out),
-                Err(why) => {
-                    self.is_entered = true;
-                    out.push(Out::Impossible(why));
-                }
-            }
+            self.enter(now, &ring, None, out);
         }
     }
 

@@ -32,11 +32,13 @@ pub(super) struct Acceptor {
     pub is_dirty: bool,
     /// An undecided slot, and when to look whether it still is.
     watched: Option<(Slot, Instant)>,
+    /// When to look for open registers again, while the ring is paused.
+    pub close_at: Option<Instant>,
 }
 
 impl Acceptor {
     pub fn deadline(&self) -> Option<Instant> {
-        self.watched.map(|(_, at)| at)
+        self.watched.map(|(_, at)| at).into_iter().chain(self.close_at).min()
     }
 
     /// Watches the oldest undecided batch, unless one is watched already.
@@ -191,7 +193,8 @@ impl ReplicaStore {
             self.acceptor.registers.entry(n).decided_early = slot;
         }
         // All that earlier ballots decided is now in the tables of a majority, to be copied from there.
-        if from == Origin::Here && slot.is_first() && !crate::planted!("proposer-trusts-old-copy") {
+        let leads_anew = from == Origin::Here && slot.is_first() && !self.place.is_paused();
+        if leads_anew && !crate::planted!("proposer-trusts-old-copy") {
             self.place.lead_anew(n);
             out.push(Out::CopyAnew);
             out.push(Out::Wants(self.place.wants()));
@@ -242,6 +245,7 @@ impl ReplicaStore {
             deleted.for_each(|entry| self.remove(entry.key.clone()));
         }
         self.acceptor.change(n).note_applied(now.tick, batch);
+        self.pass_receipts_on(now, n);
         Ok(())
     }
 
@@ -317,7 +321,7 @@ impl ReplicaStore {
         let Acceptor { registers, is_dirty, .. } = &mut self.acceptor;
         if !registers.0.is_empty() {
             self.place.stop_leading();
-            registers.0.retain(|register| self.place.is_among(register.n));
+            registers.0.retain(|register| self.place.has_register(register.n));
             *is_dirty = true;
         }
     }

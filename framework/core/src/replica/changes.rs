@@ -91,8 +91,19 @@ impl ReplicaStore {
         self.collector.marks = Watermarks::NONE;
         self.hints.since = None;
         self.acceptor = Acceptor::default();
-        self.table.clear();
-        self.changes.iter_mut().for_each(|it| it.push(Change::Cleared(self.partition)));
+        let partition = self.partition;
+        match &mut self.changes {
+            Some(changes) if self.is_shelved => {
+                let keys =
+                    self.table.drain().into_iter().map(|it| Bytes::copy_from_slice(it.key()));
+                changes.extend(keys.map(|key| Change::Removed { partition, key }));
+                self.note_marks_and_registers();
+            }
+            changes => {
+                self.table.clear();
+                changes.iter_mut().for_each(|it| it.push(Change::Cleared(partition)));
+            }
+        }
     }
 
     /// Stores the `records` that are fresher than the table's, and returns their number. Stores

@@ -85,13 +85,13 @@ impl ReplicaStore {
         &mut self,
         now: Now,
         n: u8,
-        Command { app, bytes: command, is_mixed }: &Command,
+        Command { app, bytes: command, is_mixed, is_plain }: &Command,
         version: Version,
         computed: &mut Computed,
         out: &mut Outbox<Out>,
     ) -> Result<(Bytes, u64), Skipped> {
         let is_complete = self.place.leads(n) || crate::planted!("proposer-skips-the-check");
-        let grant = match is_mixed {
+        let grant = match *is_mixed && !is_plain {
             true if !crate::planted!("mixed-change-takes-a-version") => Grant::Amend(version),
             true | false => Grant::ExecuteAndReplicate(version),
         };

@@ -117,6 +117,7 @@ impl ReplicaStore {
     ) -> Result<Bytes, NotDone> {
         self.effects.clear();
         self.effects.is_hint = self.place.is_outsider();
+        self.effects.may_be_merged = self.is_shelved;
         let marks = if self.effects.is_hint { &self.hints.marks } else { &self.collector.marks };
         let handler = self.apps.get_mut(app).ok_or(Refusal::UnknownApp)?;
         let epoch = self.place.layout_epoch();
@@ -151,6 +152,7 @@ impl ReplicaStore {
         };
         match self.effects {
             Effects { has_misread: true, .. } => Err(Refusal::UnreadableRecord.into()),
+            Effects { is_early: true, .. } => Err(Refusal::NotReady.into()),
             Effects { has_overstepped: true, .. } => Err(Refusal::BadCommand.into()),
             Effects { .. } => {
                 self.check_room(&self.effects.writes, Room::Free)?;

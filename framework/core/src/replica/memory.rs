@@ -14,9 +14,13 @@ mod block;
 mod packed;
 
 use std::cell::RefCell;
-use std::ops::Bound;
+use std::ops::{Bound, ControlFlow};
+use std::sync::Arc;
+
+pub use packed::Packed;
 
 use crate::record::RecordRef;
+use crate::replica::groups::{Groups, Meter};
 use crate::replica::memory::block::{Block, Tag};
 use crate::replica::table::{HeldRecord, Replaces, SlotIndex, Table, TableStats, Visit};
 use crate::replica::tree::{Branch, HashTree, path_of};
@@ -38,6 +42,7 @@ pub struct MemoryTable {
     hand: usize,
     /// The slot indexes of listings in progress. A listing is read-only but leaves an index.
     indexes: RefCell<Vec<Index>>,
+    meter: Meter,
 }
 
 /// A slot index, and whether it was used recently.
@@ -52,7 +57,46 @@ impl MemoryTable {
     pub fn new() -> Self {
         let blocks = vec![Block::default()];
         let (stats, indexes) = (TableStats::default(), RefCell::default());
-        Self { blocks, bounds: Vec::new(), stats, tree: HashTree::EMPTY, hand: 0, indexes }
+        let (tree, meter) = (HashTree::EMPTY, Meter::default());
+        Self { blocks, bounds: Vec::new(), stats, tree, hand: 0, indexes, meter }
+    }
+
+    /// The table of `records`, which are fastest to take as a few sorted runs. No value is copied. Of two
+    /// records under one key, the fresher one stays.
+    #[must_use]
+    pub fn of(mut records: Vec<Packed>) -> Self {
+        let fresher =
+            |one: &Packed, other: &Packed| other.record().freshness.cmp(&one.record().freshness);
+        records.sort_by(|one, other| one.key().cmp(other.key()).then_with(|| fresher(one, other)));
+        records.dedup_by(|later, earlier| later.key() == earlier.key());
+        let mut table = Self::new();
+        for packed in records {
+            let (key, record) = (packed.key(), packed.record());
+            let path = path_of(key);
+            count(&mut table.stats, key, record, 1);
+            table.tree.toggle(path, record.freshness);
+            if table.blocks[table.bounds.len()].is_full() {
+                table.bounds.push(key.into());
+                table.blocks.push(Block::default());
+            }
+            table.blocks[table.bounds.len()].push(Tag::of_path(path), packed);
+        }
+        table
+    }
+
+    /// Counts all records of the meter's groups `by` times.
+    fn meter_all(&mut self, by: i64) {
+        let mut meter = std::mem::take(&mut self.meter);
+        for prefix in meter.groups.clone().iter().flat_map(|groups| groups.prefixes()) {
+            self.scan(Bound::Included(prefix), &mut |key, record| {
+                if !key.starts_with(prefix) {
+                    return ControlFlow::Break(());
+                }
+                meter.count(key, record, by);
+                ControlFlow::Continue(())
+            });
+        }
+        self.meter = meter;
     }
 
     /// The index of the block that would hold `key`.
@@ -145,6 +189,7 @@ impl Table for MemoryTable {
                 return false;
             }
             had_value = held.value.is_some();
+            self.meter.count(key, held, -1);
             count(&mut self.stats, key, held, -1);
             self.tree.toggle(path, held.freshness);
             self.blocks[at].replace(index, key, record);
@@ -152,6 +197,7 @@ impl Table for MemoryTable {
             self.insert(at, tag, key, record);
         }
         count(&mut self.stats, key, record.into(), 1);
+        self.meter.count(key, record.into(), 1);
         self.tree.toggle(path, record.freshness);
         let has_value = record.value.is_some();
         if has_value != had_value {
@@ -166,6 +212,7 @@ impl Table for MemoryTable {
             return;
         };
         let held = self.blocks[at].get(index);
+        self.meter.count(key, held, -1);
         count(&mut self.stats, key, held, -1);
         self.tree.toggle(path, held.freshness);
         if held.value.is_some() {
@@ -223,8 +270,24 @@ impl Table for MemoryTable {
         self.indexes.get_mut().retain_mut(|index| std::mem::take(&mut index.is_in_use));
     }
 
+    fn drain(&mut self) -> Vec<Packed> {
+        self.meter_all(-1);
+        let emptied = Self { meter: std::mem::take(&mut self.meter), ..Self::new() };
+        std::mem::replace(self, emptied).blocks.into_iter().flat_map(Block::into_records).collect()
+    }
+
+    fn meter(&mut self, groups: &Arc<Groups>) {
+        let groups = groups.prefixes().next().is_some().then(|| Arc::clone(groups));
+        self.meter = Meter { groups, growth: Vec::new() };
+        self.meter_all(1);
+    }
+
+    fn take_growth(&mut self, add: &mut dyn FnMut(usize, i64)) {
+        self.meter.growth.drain(..).for_each(|(group, bytes)| add(group, bytes));
+    }
+
     fn clear(&mut self) {
-        *self = Self::new();
+        self.drain();
     }
 
     fn stats(&self) -> TableStats {

@@ -24,7 +24,7 @@ use crate::id::{Epoch, NodeId, PartitionId, Seat};
 use crate::peer::Refusal;
 use crate::rare::{Mark, reached};
 use crate::replica::{ReplicaCounts, Wants};
-use crate::ring::Ring;
+use crate::ring::{Reason, Ring};
 use crate::storage::PersistedPlace;
 
 /// A replica's role.
@@ -81,8 +81,12 @@ impl ReplicaPlace {
     /// Restores the state from before a restart with records. The replica resumes as if after a
     /// pause, except that other nodes may have led meanwhile.
     pub fn restore(&mut self, place: PersistedPlace) {
-        let PersistedPlace { is_owner, caught_up, joined } = place;
         self.is_restored = true;
+        self.inherit(place);
+    }
+
+    /// Takes over the state of other replicas, before the first ring.
+    pub fn inherit(&mut self, PersistedPlace { is_owner, caught_up, joined }: PersistedPlace) {
         self.role = match (is_owner, joined.is_none()) {
             (true, _) => Role::Owner { is_target: !joined.is_none() },
             (false, false) => Role::Target,
@@ -107,6 +111,7 @@ impl ReplicaPlace {
     pub fn set_ring(&mut self, ring: Arc<Ring>, may_hold_obsolete: bool) -> bool {
         let layout_epoch = ring.layout_epoch(self.partition);
         let not_its = self.not_its();
+        let has_same_targets = matches!(ring.reason(), Reason::Paused | Reason::Resumed);
         let before =
             self.ring.replace(ring).map(|ring| (ring.epoch(), ring.layout_epoch(self.partition)));
         if before.is_some_and(|(_, known)| known == layout_epoch) {
@@ -135,7 +140,9 @@ impl ReplicaPlace {
         } else {
             ReplicaCounts::NONE
         };
-        self.joined = ReplicaCounts::NONE;
+        if !(has_same_targets && before.is_some_and(|(known, _)| known.next() == layout_epoch)) {
+            self.joined = ReplicaCounts::NONE;
+        }
         let led = match before {
             None if is_first => ReplicaCounts::ALL,
             Some((known, _)) if known.next() == layout_epoch => self.leads.without(not_its),
@@ -201,6 +208,16 @@ impl ReplicaPlace {
         let is_primary =
             |ring: &Arc<Ring>| ring.primary(self.partition, ring.replicas()) == self.seat;
         self.ring.as_ref().is_some_and(is_primary)
+    }
+
+    /// Its ring.
+    pub fn ring(&self) -> Option<&Ring> {
+        self.ring.as_deref()
+    }
+
+    /// Whether its ring is paused.
+    pub fn is_paused(&self) -> bool {
+        self.ring().is_some_and(Ring::is_paused)
     }
 
     /// The partition's layout epoch.
@@ -357,10 +374,16 @@ impl ReplicaPlace {
         self.leads = ReplicaCounts::NONE;
     }
 
-    /// Whether it is among the first `n` owners or targets.
+    /// Whether it votes in the register `n`, or will when the ring has settled.
+    pub fn has_register(&self, n: u8) -> bool {
+        self.ring().is_some_and(|it| it.register(n) == n || it.is_altering()) && self.is_among(n)
+    }
+
+    /// Whether it is among the owners or targets of the register `n`.
     pub fn is_among(&self, n: u8) -> bool {
         self.ring.as_ref().is_some_and(|ring| {
-            let targets = ring.targets(self.partition, n.min(ring.target_replicas()));
+            let targets = ring.next_register(n).min(ring.target_replicas());
+            let targets = ring.targets(self.partition, targets);
             let owners = ring.owners(self.partition, n.min(ring.replicas()));
             owners.iter().chain(targets.unwrap_or_default()).any(|seat| *seat == self.seat)
         })

@@ -1,8 +1,10 @@
 //! What a replica accepts when its node is short of memory.
 
+use std::sync::Arc;
+
 use crate::peer::{Entry, Refusal};
 use crate::rare::{Mark, reached};
-use crate::replica::ReplicaStore;
+use crate::replica::{Groups, ReplicaStore};
 
 /// How much memory a node has left for records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,6 +40,24 @@ impl ReplicaStore {
         self.pressure = pressure;
     }
 
+    /// Sets the groups of records that are at their quota.
+    #[inline]
+    pub fn set_full(&mut self, full: Option<&Arc<Groups>>) {
+        if self.full.as_ref().map(Arc::as_ptr) != full.map(Arc::as_ptr) {
+            self.full = full.cloned();
+        }
+    }
+
+    /// See [`Table::meter`](crate::replica::Table::meter).
+    pub fn meter(&mut self, groups: &Arc<Groups>) {
+        self.table.meter(groups);
+    }
+
+    /// See [`Table::take_growth`](crate::replica::Table::take_growth).
+    pub fn take_growth(&mut self, add: &mut dyn FnMut(usize, i64)) {
+        self.table.take_growth(add);
+    }
+
     /// Whether storing `records` would add data.
     #[must_use]
     pub fn would_grow(&self, records: &[Entry]) -> bool {
@@ -51,9 +71,13 @@ impl ReplicaStore {
         })
     }
 
-    /// Refuses `records` that add data, if there is less room than `needed`.
+    /// Refuses `records` that add data, if there is less room than `needed`. A quota leaves a reserve.
     pub(super) fn check_room(&self, records: &[Entry], needed: Room) -> Result<(), Refusal> {
-        if self.pressure.room < needed && self.would_grow(records) {
+        let is_over_quota = |full: &Arc<Groups>| {
+            records.chunks(1).any(|one| full.find(&one[0].key).is_some() && self.would_grow(one))
+        };
+        let is_over_quota = needed == Room::Free && self.full.as_ref().is_some_and(is_over_quota);
+        if is_over_quota || self.pressure.room < needed && self.would_grow(records) {
             reached(Mark::MemoryFull);
             return Err(Refusal::OutOfMemory);
         }

@@ -4,13 +4,14 @@ mod held;
 mod slots;
 
 use std::ops::{Bound, ControlFlow};
+use std::sync::Arc;
 
 pub use held::{CacheMiss, HeldRecord, HeldValue};
 pub(super) use slots::SlotIndex;
 pub use slots::{SLOTS, slot};
 
 use crate::record::RecordRef;
-use crate::replica::{Branch, HashTree};
+use crate::replica::{Branch, Groups, HashTree, Packed};
 
 /// Called with each key and record of a scan. Returns whether to continue.
 pub type Visit<'a> = dyn FnMut(&[u8], HeldRecord<'_>) -> ControlFlow<()> + 'a;
@@ -74,6 +75,15 @@ pub trait Table: Send {
     /// Drops the slot indexes not used since the last call.
     fn drop_idle_slots(&mut self) {}
 
+    /// Takes all records out, in the order of their keys.
+    fn drain(&mut self) -> Vec<Packed>;
+
+    /// Starts counting the bytes of the records in these groups, with those that it has.
+    fn meter(&mut self, groups: &Arc<Groups>);
+
+    /// Passes on by how many bytes each group has grown since the last call.
+    fn take_growth(&mut self, add: &mut dyn FnMut(usize, i64));
+
     /// Drops all records.
     fn clear(&mut self);
 
@@ -114,7 +124,7 @@ pub struct TableStats {
 
 /// The memory that a record takes besides its key and value: its head, its place in a block that is
 /// partly filled, and the allocator's rounding.
-const RECORD_OVERHEAD_BYTES: u64 = 80;
+pub(super) const RECORD_OVERHEAD_BYTES: u64 = 80;
 
 impl TableStats {
     /// An estimate of the memory that the records take.

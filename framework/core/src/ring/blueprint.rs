@@ -7,7 +7,7 @@ use crate::id::Epoch;
 use crate::key::Partitions;
 use crate::quorum::REPLICAS_MAX;
 use crate::ring::terms::Terms;
-use crate::ring::{Layout, Member, Parts, Reason, Ring, RingError, Strategy};
+use crate::ring::{Layout, Member, Parts, Reason, Ring, RingError, Shape, Strategy};
 use crate::ring::{balanced, change, full, modulo, rendezvous, tokens};
 
 /// What a ring is made from.
@@ -51,6 +51,7 @@ impl Ring {
             layout_epochs: vec![epoch; partitions.count() as usize],
             is_held: false,
             agreed: BTreeSet::new(),
+            shape: Shape::default(),
             reason: Reason::Founded,
             decided_at: Wall::default(),
         };

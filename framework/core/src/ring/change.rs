@@ -44,6 +44,16 @@ pub enum Reason {
     Recovered,
     /// An operator changed the consistency of a namespace.
     Consistency,
+    /// A namespace was created, changed or removed.
+    Defined,
+    /// An operator ordered another number of partitions, or a namespace that needs a move.
+    Reshaping,
+    /// Changes wait for a switch of shape.
+    Paused,
+    /// That switch is put off.
+    Resumed,
+    /// The partitions, the number of owners or a namespace have switched.
+    Reshaped,
 }
 
 impl Reason {
@@ -60,6 +70,11 @@ impl Reason {
             Self::Held => "held",
             Self::Recovered => "recovered",
             Self::Consistency => "consistency",
+            Self::Defined => "defined",
+            Self::Reshaping => "reshaping",
+            Self::Paused => "paused",
+            Self::Resumed => "resumed",
+            Self::Reshaped => "reshaped",
         }
     }
 
@@ -76,6 +91,11 @@ impl Reason {
             Self::Held => "changes are held, or not",
             Self::Recovered => "goes on without the lost",
             Self::Consistency => "a namespace has another consistency",
+            Self::Defined => "other namespaces",
+            Self::Reshaping => "a change of partitions or of a namespace is ordered",
+            Self::Paused => "changes pause for a switch",
+            Self::Resumed => "the switch is put off",
+            Self::Reshaped => "switched",
         }
     }
 }
@@ -117,13 +137,14 @@ impl Ring {
         members.extend(leaving.map(|member| Member { tenure: Tenure::Leaving, ..member }));
         members.sort_by(|a, b| a.name.cmp(&b.name));
         check_seats(&members)?;
-        let moving = Parts {
+        let mut moving = Parts {
             members,
             target: Some(target),
             is_held: false,
             reason: Reason::Moving,
             ..self.to_parts()
         };
+        moving.shape.is_altering = false;
         let moving = self.succeed(now, moving);
         let mut partitions = self.parts.partitions.iter();
         let moves = partitions.any(|p| moving.targets(p, moving.target_replicas()).is_some());
@@ -146,11 +167,15 @@ impl Ring {
     #[must_use]
     pub fn cancel(&self, now: Wall) -> Self {
         assert!(self.is_moving(), "only what moves is cancelled");
+        self.succeed(now, self.cancelled_parts())
+    }
+
+    pub(super) fn cancelled_parts(&self) -> Parts {
         let mut parts =
             Parts { target: None, is_held: true, reason: Reason::Cancelled, ..self.to_parts() };
         parts.members.retain(|member| member.tenure != Tenure::Joining);
         parts.become_members();
-        self.succeed(now, parts)
+        parts
     }
 
     /// The ring in which the members in `back` have their new data identities, vote identities and
@@ -204,7 +229,8 @@ impl Ring {
     #[must_use]
     pub fn agree_on(&self, now: Wall, agreed: BTreeSet<String>) -> Self {
         // Without an agreed namespace, older nodes may read the ring. They know no such reason.
-        let reason = if agreed.is_empty() { Reason::Held } else { Reason::Consistency };
+        let reason =
+            if agreed.is_empty() && !self.has_shape() { Reason::Held } else { Reason::Consistency };
         self.succeed(now, Parts { agreed, reason, ..self.to_parts() })
     }
 
@@ -255,6 +281,7 @@ impl Ring {
         parts.epoch = Epoch(self.parts.epoch.0 + ahead);
         // The lost voters' rings may have changed any partition.
         parts.layout_epochs = vec![parts.epoch; parts.layout_epochs.len()];
+        parts.shape.is_paused = false;
         parts.decided_at = now;
         Self::of(parts)
     }
@@ -277,11 +304,17 @@ impl Ring {
     }
 
     /// Builds the next ring from `parts`, and updates the derived fields.
-    fn succeed(&self, now: Wall, mut parts: Parts) -> Self {
+    pub(super) fn succeed(&self, now: Wall, mut parts: Parts) -> Self {
         parts.epoch = self.parts.epoch.next();
         parts.decided_at = now;
         let is_member = |seat: &Seat| parts.members.iter().any(|member| member.seat() == *seat);
         parts.deposed.retain(is_member);
+        parts.shape.is_paused &= parts.reason == Reason::Paused;
+        parts.shape.is_altering &= parts.target.is_some();
+        if self.concerns_all(&parts) {
+            parts.layout_epochs.fill(parts.epoch);
+            return Self::of(parts);
+        }
         let mut next = Self::of(parts);
         let changed = next.parts.members.iter().filter(|member| self.is_news(member));
         let changed: Vec<_> = changed.map(Member::seat).collect();
@@ -291,6 +324,15 @@ impl Ring {
             }
         }
         Self::of(next.parts)
+    }
+
+    /// Whether no command of this ring may be acknowledged under `next`, in any partition.
+    fn concerns_all(&self, next: &Parts) -> bool {
+        let terms = |it: &Parts| {
+            let shape = &it.shape;
+            (shape.defined_at, shape.partitioning, shape.is_altering, shape.is_paused)
+        };
+        self.parts.agreed != next.agreed || terms(&self.parts) != terms(next)
     }
 
     /// Whether `member` has a different data identity than this ring records for its seat.
@@ -304,7 +346,6 @@ impl Ring {
         let targets = next.targets(partition, next.target_replicas());
         let is_primary_same = |n| self.primary(partition, n) == next.primary(partition, n);
         self.owners(partition, self.replicas()) != owners
-            || self.parts.agreed != next.parts.agreed
             || self.targets(partition, self.target_replicas()) != targets
             || !(1..=n).all(is_primary_same)
             || !crate::planted!("same-layout-for-another-node")

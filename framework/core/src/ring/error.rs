@@ -3,6 +3,7 @@
 use thiserror::Error;
 
 use crate::id::NodeName;
+use crate::key::Partitions;
 use crate::quorum::REPLICAS_MAX;
 use crate::ring::Strategy;
 
@@ -43,6 +44,18 @@ pub enum RingError {
     Malformed {
         /// What is wrong with it.
         what: &'static str,
+    },
+    /// No split is fine enough for both numbers of partitions.
+    #[error(
+        "{from} partitions cannot become {to} in one change, since their least common multiple is \
+         over {}: go by way of a smaller number",
+        Partitions::MAX
+    )]
+    NoCommonMultiple {
+        /// The present number.
+        from: u32,
+        /// The wanted number.
+        to: u32,
     },
     /// The strategy does not support this partition count.
     #[error("{partitions} partitions: the strategy {strategy} takes powers of two only")]

@@ -3,6 +3,7 @@
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::id::{PartitionId, Seat};
+use crate::key::Partitions;
 
 /// Preference lists of one length, one for each partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,6 +62,12 @@ impl Layout {
     #[must_use]
     pub fn owners(&self, partition: PartitionId) -> &[Seat] {
         self.first(partition, self.replicas)
+    }
+
+    /// This layout of `own` partitions for `other` ones. Each gets the list of its first position.
+    pub(super) fn regrouped(&self, own: Partitions, other: Partitions) -> Self {
+        let list = |partition| self.preference(own.of(other.start(partition)));
+        Self { lists: other.iter().flat_map(list).copied().collect(), ..*self }
     }
 
     /// A hash of the whole layout, for comparing layouts.

@@ -8,7 +8,7 @@ use crate::actor::Wall;
 use crate::id::{ClusterId, Epoch, NamespaceId, Seat, check_name};
 use crate::key::Partitions;
 use crate::ring::blueprint::check_seats;
-use crate::ring::{Layout, Member, Reason, Ring, RingError, Strategy};
+use crate::ring::{Layout, Member, Reason, Ring, RingError, Shape, Strategy};
 
 /// All fields of a ring, as sent to peers and persisted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,6 +39,8 @@ pub struct Parts {
     pub is_held: bool,
     /// The names of the agreed namespaces.
     pub agreed: BTreeSet<String>,
+    /// Its namespaces, and any change of them or of its number of partitions.
+    pub shape: Shape,
     /// Why this ring was created.
     pub reason: Reason,
     /// When it was proposed, on its proposer's clock.
@@ -89,6 +91,9 @@ impl Parts {
         }
         if self.agreed.iter().any(|name| check_name(name).is_err()) {
             return malformed("an agreed namespace has an invalid name");
+        }
+        if let Some(flaw) = self.shape.flaw(self.partitions, self.target.is_some()) {
+            return malformed(flaw);
         }
         if self.epoch == Epoch::NONE {
             return malformed("it has no epoch");
@@ -151,6 +156,7 @@ impl Parts {
             }
         }
         self.agreed.iter().for_each(|name| say(name.as_bytes()));
+        self.shape.describe(&mut say);
         hash.digest()
     }
 }

@@ -87,16 +87,14 @@ impl Ring {
         crowding
     }
 
-    /// The moves from `earlier` to this ring. Both must have the same partition count.
-    ///
-    /// # Panics
-    /// When the numbers of partitions differ.
+    /// The moves from `earlier` to this ring. If that had other partitions, each of this ring's is
+    /// compared with the one in which it begins.
     #[must_use]
     pub fn moves(&self, earlier: &Self) -> Moves {
-        assert_eq!(self.parts.partitions, earlier.parts.partitions, "rings of one chain");
         let mut moves = Moves::default();
         for partition in self.parts.partitions.iter() {
-            let before = earlier.owners(partition, earlier.replicas());
+            let then = earlier.partition(self.parts.partitions.start(partition));
+            let before = earlier.owners(then, earlier.replicas());
             let now = self.owners(partition, self.replicas());
             moves.gained += now.iter().filter(|owner| !before.contains(owner)).count();
             moves.led_anew += usize::from(now.first() != before.first());

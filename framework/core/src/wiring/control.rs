@@ -6,13 +6,14 @@ use std::sync::Arc;
 use crate::actor::{Actor, Instant, Now, Outbox};
 use crate::clocks::ClockBounds;
 use crate::id::{CallerId, ClusterId, Epoch, NodeId, NodeName, RequestId, Seat};
+use crate::key::Partitions;
 use crate::membership::{self, Fact, Membership};
 use crate::peer::{Body, Message, Refusal, Request, Response};
 use crate::reconfiguration::node_status::Report;
 use crate::reconfiguration::paxos;
 use crate::reconfiguration::policy::{self, Change, Order, OrderRefused, Plan};
 use crate::reconfiguration::reconfigurator::{self, NoRing, Reconfigurator};
-use crate::ring::{Member, Ring};
+use crate::ring::{Definitions, Member, Ring};
 use crate::view::{Health, View};
 
 /// The inputs of a node's control actor.
@@ -121,6 +122,8 @@ pub struct ControlSettings {
     pub ring: reconfigurator::Settings,
     /// The namespaces that are agreed in a new cluster, if every founder speaks a wire with changes.
     pub agreed: BTreeSet<String>,
+    /// The namespaces that a ring without any gets: a new one, or an old one at its first order.
+    pub definitions: Definitions,
     /// When the ring changes.
     pub policy: policy::Settings,
     /// The newest wire protocol version that this node supports.
@@ -129,6 +132,14 @@ pub struct ControlSettings {
     pub shards: u8,
     /// The state persisted before a restart.
     pub kept: paxos::State,
+}
+
+impl ControlSettings {
+    /// The [`partitions`](crate::wiring::ShardSettings::partitions) that the node's shards start with.
+    #[must_use]
+    pub fn shelves(&self) -> Partitions {
+        self.kept.shelves().unwrap_or(self.ring.partitions)
+    }
 }
 
 /// Membership and ring view.

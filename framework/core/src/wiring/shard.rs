@@ -1,6 +1,7 @@
 //! A coordinator, its replica stores and their handoffs, as one actor.
 
 mod cache;
+mod define;
 mod doubt;
 mod eviction;
 mod kept;
@@ -10,7 +11,10 @@ mod message;
 mod peer;
 mod progress;
 mod pulls;
+mod quotas;
+mod regroup;
 mod route;
+mod shelves;
 mod ticks;
 mod valve;
 
@@ -20,15 +24,18 @@ use std::sync::Arc;
 
 pub use message::{ShardIn, ShardOut, ShardSettings};
 pub use progress::Owned;
+pub use regroup::Parcel;
+pub use shelves::ShelfKey;
 
 use crate::actor::{Actor, Instant, Now, Outbox};
+use crate::app::Apps;
 use crate::coordinator::{self, Abandon, Coordinator};
 use crate::handoff::exchange::{self, Exchange};
 use crate::handoff::incoming::{self, IncomingHandoff};
 use crate::handoff::outgoing::{self, OutgoingHandoff};
 use crate::handoff::poll::{self, HintPoll};
 use crate::handoff::transfer::{self, Counters, TransferWindow};
-use crate::id::{ActorId, CallerId, PartitionId, RequestId, Seat};
+use crate::id::{ActorId, CallerId, Epoch, NodeId, PartitionId, RequestId, Seat};
 use crate::key::Partitions;
 use crate::peer::Lane;
 use crate::replica::{self, MemoryTable, PullState, ReplicaStore, TableStats};
@@ -40,13 +47,28 @@ use eviction::Eviction;
 use loads::Loads;
 use memory::MemoryUse;
 use progress::Said;
+use quotas::Quotas;
+use regroup::Regrouping;
+use shelves::Shelves;
 use ticks::Ticks;
 use valve::Valve;
 
 /// One thread's share of a node.
 pub struct Shard {
     seat: Seat,
+    node: NodeId,
+    run: NodeId,
+    index: u8,
+    shards: u8,
+    apps: Apps,
+    /// The epoch of the definitions that the apps follow.
+    defined_at: Epoch,
     partitions: Partitions,
+    regrouping: Regrouping,
+    shelves: Shelves,
+    quotas: Quotas,
+    /// The counts of the replicas that it had under other partitions.
+    past: TableStats,
     ring: Option<Arc<Ring>>,
     coordinator: Coordinator,
     incoming: IncomingHandoff,
@@ -113,42 +135,41 @@ impl Shard {
         let ShardSettings { seat, node, run, index, shards, partitions, .. } = settings;
         let ShardSettings { coordinator, durability, transfers, apps, .. } = settings;
         let actor = ActorId::Shard(index);
-        let is_mine = |partition: &PartitionId| shard_of(*partition, shards) == index;
-        let store = |partition| {
-            is_mine(&partition).then(|| {
-                let table = Box::new(MemoryTable::new());
-                let mut store = ReplicaStore::new(partition, seat, node, table, apps.clone());
-                store.take_hints_for(apps.have_sloppy_writes().then_some(transfers.hint_window));
-                if durability.is_some() {
-                    store.note_changes();
-                }
-                store
-            })
-        };
-        let replicas: Vec<_> = partitions.iter().map(store).collect();
+        let count = partitions.count() as usize;
         let cache_bytes_max = durability.and(settings.cache_bytes_max);
-        let cache = cache_bytes_max.map(|max| Cache::new(max / u64::from(shards), replicas.len()));
+        let cache = cache_bytes_max.map(|max| Cache::new(max / u64::from(shards), count));
         let counts = apps.replica_counts();
         let ticks = Ticks::new(seat, apps.ticks());
-        Self {
+        let mut shard = Self {
             seat,
+            node,
+            run,
+            index,
+            shards,
+            apps: apps.clone(),
+            defined_at: Epoch::NONE,
             partitions,
+            regrouping: Regrouping::default(),
+            shelves: Shelves::new(partitions),
+            quotas: Quotas::new(&apps, shards),
+            past: TableStats::default(),
             ring: None,
             eviction: Eviction::new(apps.cache_prefixes()),
             coordinator: Coordinator::new(seat, run, actor, coordinator, apps)
+                .among(shards)
                 .hearing_of_own(durability.is_some())
                 .doubting_own(cache.is_some()),
             outgoing: OutgoingHandoff::new(run, actor, &transfers),
             incoming: IncomingHandoff::new(seat, run, actor, &transfers, counts.clone()),
             exchange: Exchange::new(seat, run, actor, &transfers),
             poll: HintPoll::new(run, actor),
-            memory: MemoryUse::new(replicas.len(), transfers.hint_bytes_max),
+            memory: MemoryUse::new(count, transfers.hint_bytes_max),
             transfers,
             replica_counts: counts,
             ticks,
             own_misses: BTreeSet::new(),
-            armed: vec![None; replicas.len()],
-            replicas,
+            armed: vec![None; count],
+            replicas: Vec::new(),
             timers: BinaryHeap::new(),
             steps: VecDeque::new(),
             from_coordinator: Outbox::new(),
@@ -169,13 +190,43 @@ impl Shard {
             touched: Vec::new(),
             is_restored: false,
             from_turn: Outbox::new(),
+        };
+        let store = |it| shard.hosts(it).then(|| shard.new_store(it, MemoryTable::new()));
+        shard.replicas = partitions.iter().map(store).collect();
+        shard
+    }
+
+    fn hosts(&self, partition: PartitionId) -> bool {
+        shard_of(partition, self.shards) == self.index
+    }
+
+    fn new_store(&self, partition: PartitionId, table: MemoryTable) -> ReplicaStore {
+        let (table, apps) = (Box::new(table), self.apps.clone());
+        let mut store = ReplicaStore::new(partition, self.seat, self.node, table, apps);
+        store.take_hints_for(self.hint_window());
+        store.meter(self.quotas.groups());
+        if self.valve.is_some() {
+            store.note_changes();
         }
+        store
+    }
+
+    /// The number of partitions that its replicas are of.
+    #[must_use]
+    pub fn partitions(&self) -> Partitions {
+        self.partitions
+    }
+
+    /// The ring that its replicas follow.
+    #[must_use]
+    pub fn ring(&self) -> Option<&Arc<Ring>> {
+        self.ring.as_ref()
     }
 
     /// The combined statistics of its replicas.
     #[must_use]
     pub fn stats(&self) -> TableStats {
-        let mut sum = TableStats::default();
+        let mut sum = self.past;
         for replica in self.replicas.iter().flatten() {
             sum.add(replica.stats());
         }
@@ -220,7 +271,9 @@ impl Shard {
         if let Some(ring) = &view.ring
             && ring.epoch() > self.epoch()
         {
-            assert_eq!(ring.partitions(), self.partitions, "fixed when the cluster was created");
+            // What the disk has told is of use only for the first ring.
+            self.shelves.take_found();
+            self.define(ring);
             let before = self.ring.replace(ring.clone());
             // Replicas first, so that the other actors can rely on them having the new layout.
             for (partition, store) in self.partitions.iter().zip(&self.replicas) {
@@ -237,6 +290,9 @@ impl Shard {
             let has = |partition: &PartitionId| replicas[usize::from(partition.0)].is_some();
             self.ticks.set_ring(now, ring, self.partitions.iter().filter(has));
             match before {
+                Some(before) if before.partitioning() != ring.partitioning() => {
+                    self.doubt_all(ring)
+                }
                 Some(before) => self.doubt_who_may_have_missed(&before, ring),
                 None if self.is_restored => self.doubt_all(ring),
                 None => {}
@@ -246,6 +302,7 @@ impl Shard {
         self.steps.push_back(Step::Exchange(exchange::In::Health(Arc::clone(&view.health))));
         self.steps.push_back(Step::HintPoll(poll::In::Health(Arc::clone(&view.health))));
         self.steps.push_back(Step::Coordinator(coordinator::In::View(view)));
+        self.steps.extend(self.regrouping.refused.drain(..));
     }
 
     fn has(&self, partition: PartitionId) -> bool {
@@ -276,6 +333,7 @@ impl Shard {
             if let Some(store) = &mut self.replicas[slot] {
                 store.wake(now, &mut self.from_replica);
                 self.memory.count(partition, store, self.cache.is_some());
+                self.quotas.count(store);
                 self.touch(partition);
                 self.arm(partition);
                 self.route_replica(partition, out);
@@ -294,11 +352,22 @@ impl Shard {
         });
     }
 
+    fn take_input(&mut self, now: Now, input: ShardIn, out: &mut Outbox<ShardOut>) {
+        if self.valve.is_none() {
+            return self.take_turn(now, input, out);
+        }
+        if let ShardIn::Persisted(number) = input {
+            self.persisted(number, out);
+        }
+        let mut said = std::mem::take(&mut self.from_turn);
+        self.take_turn(now, input, &mut said);
+        self.end_turn(now, said, out);
+    }
+
     fn take_turn(&mut self, now: Now, input: ShardIn, out: &mut Outbox<ShardOut>) {
         match input {
             ShardIn::View(view) => self.set_view(now, view),
             ShardIn::Ask { caller, ask } => {
-                assert!(self.has(self.partitions.of(ask.key)), "asked of the key's own shard");
                 self.steps.push_back(Step::Coordinator(coordinator::In::Ask { caller, ask }));
             }
             ShardIn::Abandon(caller) => {
@@ -327,6 +396,7 @@ impl Shard {
             // The responses that waited for this are already in `steps`.
             ShardIn::Persisted(_) => {}
             ShardIn::Loaded(loaded) => self.end_load(now, &loaded, out),
+            ShardIn::Parcel(_) => unreachable!("a parcel is taken before a turn"),
         }
         self.run(now, out);
         self.look_at_bytes_later(now);
@@ -361,18 +431,16 @@ impl Actor for Shard {
     type Out = ShardOut;
 
     fn handle(&mut self, now: Now, input: ShardIn, out: &mut Outbox<ShardOut>) {
-        if self.valve.is_none() {
-            return self.take_turn(now, input, out);
+        match self.is_about_regrouping(&input) {
+            true => self.regroup(now, input, out),
+            false => self.take_input(now, input, out),
         }
-        if let ShardIn::Persisted(number) = input {
-            self.persisted(number, out);
-        }
-        let mut said = std::mem::take(&mut self.from_turn);
-        self.take_turn(now, input, &mut said);
-        self.end_turn(now, said, out);
     }
 
     fn deadline(&self) -> Option<Instant> {
+        if self.regrouping.is_waiting() {
+            return None;
+        }
         let replicas = self.timers.peek().map(|Reverse((at, _))| *at);
         let movers = [
             self.incoming.deadline(),
@@ -386,6 +454,9 @@ impl Actor for Shard {
     }
 
     fn wake(&mut self, now: Now, out: &mut Outbox<ShardOut>) {
+        if self.regrouping.is_waiting() {
+            return;
+        }
         if self.valve.is_none() {
             return self.wake_up(now, out);
         }

@@ -44,8 +44,9 @@ impl OpenedDatabase {
             (None, None) => Reliance::BestEffort,
         };
         let durability = config.durability.unwrap_or(Durability::Interval);
+        let shelves = kept.and_then(|(_, state)| state.shelves()).unwrap_or(config.ring.partitions);
         let open = || {
-            let mut database = Database::open(&directory, config.ring.partitions)?;
+            let mut database = Database::open(&directory, shelves)?;
             // Without the ring in which they were written, records could belong to any cluster.
             let was = kept.filter(|(_, state)| state.ring.is_some());
             let found = was.map_or(DiskFindings::Nothing, |(who, _)| database.found(who.id));
@@ -56,7 +57,7 @@ impl OpenedDatabase {
                     "records are set aside: there is no `node.kept` beside them to identify \
                      their node"
                 );
-                database = Database::open(&directory, config.ring.partitions)?;
+                database = Database::open(&directory, shelves)?;
             }
             Ok::<_, StorageError>(Self { database, found, durability, reliance })
         };
@@ -148,7 +149,10 @@ fn read(
                 flight = flight.filter(|flight| flight.hold(index, partition, key, record));
                 shard.load(partition, key, record);
             })?;
-            damaged.extend((lost > 0).then_some((partition, lost)));
+            if lost > 0 {
+                shard.note_damage(partition);
+                damaged.push((partition, lost));
+            }
         }
         Ok((records, damaged))
     };

@@ -110,10 +110,14 @@ impl ControlPort {
             }
             self.links.set_ring(ring);
         }
-        for shard in &self.shards {
-            shard.do_send(Inputs(vec![ShardIn::View(view.clone())]));
-        }
-        self.shown.view.send_replace(Arc::new(view));
+        // Under the lock, so that no caller sees a view before the shards, or a reply before its view.
+        self.shown.view.send_modify(|shown| {
+            for shard in &self.shards {
+                shard.do_send(Inputs(vec![ShardIn::View(view.clone())]));
+            }
+            view.ring.iter().for_each(|ring| self.links.routing().follow(ring));
+            *shown = Arc::new(view);
+        });
     }
 }
 

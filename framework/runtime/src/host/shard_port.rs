@@ -10,11 +10,11 @@ use futures::channel::oneshot;
 use peer_ring_core::actor::{Instant, Now, Outbox};
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::failure::Failure;
-use peer_ring_core::id::{CallerId, Seat};
+use peer_ring_core::id::{ActorId, CallerId, Seat};
 use peer_ring_core::peer::{Body, Lane, Message};
 use peer_ring_core::reconfiguration::node_status::{Progress, Report};
 use peer_ring_core::storage::{Load, Order};
-use peer_ring_core::wiring::{ControlIn, Shard, ShardIn, ShardOut};
+use peer_ring_core::wiring::{ControlIn, Shard, ShardIn, ShardOut, actor_of};
 use peer_ring_storage::WriteQueue;
 
 use crate::host::actor_host::{ActorHost, Inputs, NodePort};
@@ -22,7 +22,7 @@ use crate::host::app_panics::AppPanics;
 use crate::host::control_port::ControlHost;
 use crate::host::replies::{self, Replies};
 use crate::host::shard_progress::ShardProgress;
-use crate::links::Outbound;
+use crate::links::{Links, Outbound};
 use crate::operating::stats::ShardStats;
 
 /// A running shard.
@@ -95,6 +95,17 @@ pub struct ShardPort {
     /// The changes to persist, collected until the end of the turn.
     order: Option<Order>,
     loads: Vec<Load>,
+    /// The other end of messages within this node.
+    home: Option<Home>,
+    /// The inputs for shards of this node, collected until the end of the turn.
+    local: Vec<(u8, ShardIn)>,
+}
+
+/// The node that a shard belongs to.
+pub(crate) struct Home {
+    pub seat: Seat,
+    pub shards: Vec<Addr<ShardHost>>,
+    pub links: Links,
 }
 
 impl ShardPort {
@@ -121,7 +132,14 @@ impl ShardPort {
             desk,
             order: None,
             loads: Vec::new(),
+            home: None,
+            local: Vec::new(),
         }
+    }
+
+    /// Lets it reach the shards of its own node.
+    pub(crate) fn at(self, home: Home) -> Self {
+        Self { home: Some(home), ..self }
     }
 
     /// Sends over this link from now on. Messages in flight on the previous link are lost.
@@ -146,6 +164,12 @@ impl ShardPort {
     }
 
     fn send(&mut self, to: Seat, message: Message, echo: &mut Outbox<ShardIn>) {
+        if let Some(Home { shards, links, .. }) = self.home.as_ref().filter(|it| it.seat == to) {
+            let count = u8::try_from(shards.len()).expect("at most 254 shards");
+            if let ActorId::Shard(index) = actor_of(&message, links.routing().partitions(), count) {
+                return self.local.push((index, ShardIn::Peer { from: to, message }));
+            }
+        }
         let request = match &message.body {
             Body::Request { id, .. } => Some(*id),
             Body::Response { .. }
@@ -224,6 +248,7 @@ impl NodePort<Shard> for ShardPort {
             ShardOut::AppPanicked(panic) => self.panics.tell(now, &panic),
             ShardOut::Persist(order) => self.keep(order),
             ShardOut::Load(load) => self.loads.push(load),
+            ShardOut::Parcel { to, parcel } => self.local.push((to, ShardIn::Parcel(parcel))),
             ShardOut::Reply { caller, result, hints } => {
                 let Some((asked_at, reply)) = self.callers.remove(&caller) else {
                     return;
@@ -252,6 +277,12 @@ impl NodePort<Shard> for ShardPort {
             self.order.take().into_iter().for_each(|order| desk.put(self.index, order));
             // Loads follow the order, which may contain the requested values.
             self.loads.drain(..).for_each(|load| desk.load(self.index, load));
+        }
+        // Parcels follow the order too: their receivers write the same keys.
+        for (to, input) in self.local.drain(..) {
+            if let Some(home) = &self.home {
+                home.shards[usize::from(to)].do_send(Inputs(vec![input]));
+            }
         }
         if let Some(progress) = self.progress.take() {
             self.all_shards.show(self.index, progress, shard.owned());
@@ -284,6 +315,7 @@ impl NodePort<Shard> for ShardPort {
             ShardIn::Stopping => "the node's end",
             ShardIn::Persisted(_) => "a persistence report",
             ShardIn::Loaded(_) => "values from the disk",
+            ShardIn::Parcel(_) => "records of another shard",
         }
     }
 }
@@ -348,6 +380,7 @@ mod tests {
             key: Key::at(1),
             plan,
             namespace: None,
+            defined_at: Default::default(),
             command: Bytes::new(),
             timeout,
         };
@@ -374,6 +407,7 @@ mod tests {
                 key: Key::at(1),
                 plan,
                 namespace: None,
+                defined_at: Default::default(),
                 command: Bytes::new(),
                 timeout,
             };
@@ -399,6 +433,7 @@ mod tests {
             key: Key::at(1),
             plan,
             namespace: None,
+            defined_at: Default::default(),
             command: Bytes::new(),
             timeout,
         };

@@ -93,8 +93,9 @@ async fn hand_over(links: &Links, from: Seat, messages: Vec<Message>) -> Result<
     let shards = &links.0.shards;
     let count = u8::try_from(shards.len()).expect("at most 254 shards");
     let mut inputs: Vec<Vec<ShardIn>> = shards.iter().map(|_| Vec::new()).collect();
+    let partitions = links.routing().partitions();
     for message in messages {
-        match actor_of(&message, links.0.partitions, count) {
+        match actor_of(&message, partitions, count) {
             ActorId::Shard(index) => {
                 inputs[usize::from(index)].push(ShardIn::Peer { from, message });
             }

@@ -7,6 +7,7 @@ use peer_ring_core::actor::Wall;
 use peer_ring_core::app::Apps;
 use peer_ring_core::id::{ClusterId, Epoch};
 use peer_ring_core::identity::Identity;
+use peer_ring_core::key::Partitions;
 use peer_ring_core::reconfiguration::paxos;
 use peer_ring_core::ring::Member;
 use peer_ring_core::storage::Durability;
@@ -35,7 +36,7 @@ impl Config {
     pub(crate) fn shard(
         &self,
         who: Identity,
-        durability: Option<Durability>,
+        (durability, partitions): (Option<Durability>, Partitions),
         index: u8,
         apps: Apps,
     ) -> Shard {
@@ -45,7 +46,7 @@ impl Config {
             run: who.run,
             index,
             shards: self.threads,
-            partitions: self.ring.partitions,
+            partitions,
             coordinator: self.coordinator.clone(),
             durability,
             cache_bytes_max: self.cache_bytes_max,
@@ -78,6 +79,7 @@ impl Config {
             membership: self.membership.clone(),
             ring: self.ring.clone(),
             agreed: apps.agreed_namespaces(),
+            definitions: apps.definitions(),
             policy: self.policy(),
             wire: self.links.wire_max.number(),
             shards: self.threads,

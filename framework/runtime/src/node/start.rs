@@ -23,7 +23,7 @@ use crate::flight::Flight;
 use crate::host::actor_host::{ActorHost, Inputs};
 use crate::host::control_port::{ControlHost, ControlPort, PublishedState};
 use crate::host::late::start_late;
-use crate::host::shard_port::{ShardHost, ShardPort};
+use crate::host::shard_port::{Home, ShardHost, ShardPort};
 use crate::host::shard_progress::ShardProgress;
 use crate::links::{self, Links};
 use crate::node::StartError;
@@ -133,6 +133,8 @@ pub(crate) struct NodeParts {
     pub records: Option<Arc<StorageStatus>>,
     /// Whether the actors have started. They wait until the records are loaded.
     pub has_begun: watch::Receiver<bool>,
+    /// An app that does not tell the positions of its records.
+    pub without_positions: Option<&'static str>,
     pub past: PreviousRun,
     /// The slot for persisting votes. `None` without a data directory.
     pub votes: Option<Arc<Slot>>,
@@ -153,6 +155,7 @@ impl NodeParts {
         let (who, past) = (memory.who, std::mem::take(&mut memory.past));
         let founding = ClusterId(rand::rng().random_range(1..=u64::MAX));
         let settings = config.control(who, founding, memory.state.clone(), listens_at, &apps);
+        let shelves = settings.shelves();
         let (stored, given_up) = match memory.stored.take() {
             Some(Ok(stored)) => (Some(stored), None),
             Some(Err(why)) => (None, Some(why)),
@@ -186,11 +189,13 @@ impl NodeParts {
         let (begun, has_begun) = watch::channel(false);
         let shard_clock = agreed.clone();
         let (ends, progress) = (stopper.clone(), Arc::clone(&all_shards));
+        let (seat, homes, routes) = (config.name.seat(), shards.clone(), links.clone());
         let begin = move |actors: Vec<Shard>, desk: Option<WriteQueue>| {
             let with = witnesses.into_iter().zip(places);
             for ((index, shard), (witness, place)) in (0..).zip(actors).zip(with) {
                 let (progress, control) = (Arc::clone(&progress), Arc::clone(&known));
-                let port = ShardPort::new(index, progress, control, desk.clone());
+                let home = Home { seat, shards: homes.clone(), links: routes.clone() };
+                let port = ShardPort::new(index, progress, control, desk.clone()).at(home);
                 let clock = shard_clock.clone();
                 let host = ActorHost::new(shard, port, clock, ends.clone(), SHARD_MAILBOX);
                 // This fails if the node has stopped meanwhile.
@@ -200,7 +205,7 @@ impl NodeParts {
             let _ = control_place.send(host);
             begun.send_replace(true);
         };
-        let shard = |index| config.shard(who, durability, index, apps.clone());
+        let shard = |index| config.shard(who, (durability, shelves), index, apps.clone());
         let actors: Vec<_> = (0..config.threads).map(shard).collect();
         let keeper = match stored {
             Some(stored) => {
@@ -246,6 +251,7 @@ impl NodeParts {
             keeper,
             has_begun,
             past,
+            without_positions: apps.without_positions(),
             votes,
         })
     }

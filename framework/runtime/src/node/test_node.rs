@@ -66,7 +66,7 @@ impl TestNode {
         let stopper = Stopper::new();
         let (all_shards, place) = (Arc::new(ShardProgress::new(1)), Arc::new(OnceLock::new()));
         let id = who.id;
-        let shard = config.shard(who, None, 0, apps.clone());
+        let shard = config.shard(who, (None, config.ring.partitions), 0, apps.clone());
         let port = ShardPort::new(0, Arc::clone(&all_shards), Arc::clone(&place), None);
         let clocks = SharedBounds::default();
         let shard =

@@ -10,7 +10,8 @@
 //! | `GET /v1/ring/owners/{key}` | the owners of a percent-encoded key |
 //! | `GET /v1/ring/owners?key={key}` | the same, also for `.` and `..`, which clients leave out of a path |
 //! | `GET /v1/ring/plan?remove=n2&weight=n1=2` | the effect that a change would have |
-//! | `POST /v1/ring/apply` | applies a change: `{"remove": ["n2"], "weights": {"n1": 2}, "epoch": 7}`, all of it optional |
+//! | `GET /v1/ring/plan?partitions=32` | the same for another number of partitions |
+//! | `POST /v1/ring/apply` | applies a change: `{"remove": ["n2"], "weights": {"n1": 2}, "epoch": 7}`, all of it optional; or `{"partitions": 32}` |
 //! | `POST /v1/ring/cancel` | cancels the change in progress and suspends further changes |
 //! | `POST /v1/ring/recover` | continues without permanently lost voters: `{"lost": ["n2"]}` |
 //! | `GET /v1/ring/history` | earlier rings |
@@ -43,6 +44,7 @@ use peer_ring_core::ring::{Member, Ring};
 use peer_ring_core::view::{PeerState, View};
 
 use self::api::{ErrorBody, ErrorDetail, KeyOwners, MemberReport, RingReport};
+pub use self::operate::refused;
 pub use self::origin::is_cross_origin;
 use crate::handle::Handle;
 
@@ -171,6 +173,8 @@ fn ring_report(cluster: &str, here: Seat, ring: &Ring, view: &View) -> RingRepor
         stuck: None,
         cluster_id: ring.cluster().to_string(),
         is_moving: ring.is_moving(),
+        goal: ring.goal().map(ToString::to_string),
+        generation: ring.partitioning().generation,
         is_held: ring.is_held(),
         agreed: ring.agreed().iter().map(ToString::to_string).collect(),
         reason: ring.reason().as_str().to_owned(),

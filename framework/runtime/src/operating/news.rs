@@ -3,11 +3,13 @@
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::future::pending;
+use std::sync::Arc;
 use std::time::Duration;
 
 use peer_ring_core::app::App;
 use peer_ring_core::id::{Epoch, Seat};
-use peer_ring_core::ring::{Member, Reason};
+use peer_ring_core::key::Partitions;
+use peer_ring_core::ring::{Definitions, Member, Reason, Ring};
 use peer_ring_core::view::{PeerState, View};
 use tokio::time::{MissedTickBehavior, interval};
 
@@ -22,6 +24,11 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 struct ChangeLogger {
     epoch: Epoch,
     agreed: Option<BTreeSet<String>>,
+    /// Whether the ring that the configuration was compared with had namespaces.
+    compared: Option<bool>,
+    defined_at: Epoch,
+    /// The configured namespaces that the cluster has with the same definition.
+    alike: BTreeSet<String>,
     /// Members logged as down.
     down: BTreeSet<Seat>,
     /// Members that were down at the last check.
@@ -30,8 +37,13 @@ struct ChangeLogger {
 
 impl HandleState {
     /// Logs new rings and members that go down or return, for as long as the future is polled.
-    pub(crate) async fn say_what_is_new(&self, app: impl App) -> Infallible {
+    pub(crate) async fn say_what_is_new(
+        &self,
+        mut app: impl App,
+        partitions: Partitions,
+    ) -> Infallible {
         let (mut view, mut news) = (self.view.clone(), ChangeLogger::default());
+        let configured = app.definitions();
         let mut looks = interval(LOOK_EVERY);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -48,6 +60,10 @@ impl HandleState {
             if let Some(line) = news.ring(&view) {
                 tracing::info!("{line}");
             }
+            for line in news.ignored(&view, partitions, &configured) {
+                tracing::warn!("{line}");
+            }
+            news.define(&view, &mut app);
             for note in news.consistencies(&view, &app) {
                 note.map_or_else(|it| tracing::warn!("{it}"), |it| tracing::info!("{it}"));
             }
@@ -72,6 +88,46 @@ impl ChangeLogger {
         Some(format!("ring {epoch}: {reason}; members: {}{moves}", names.join(", ")))
     }
 
+    /// At the first ring, and the first with namespaces, a warning for each part of the configuration that the cluster overrules.
+    fn ignored(
+        &mut self,
+        view: &View,
+        partitions: Partitions,
+        configured: &Definitions,
+    ) -> Vec<String> {
+        let is_new = |ring: &&Arc<Ring>| self.compared != Some(ring.definitions().is_some());
+        let Some(ring) = view.ring.as_ref().filter(is_new) else {
+            return Vec::new();
+        };
+        let is_first = self.compared.replace(ring.definitions().is_some()).is_none();
+        let (ours, theirs) = (partitions.count(), ring.partitions().count());
+        let mut lines = Vec::from_iter((is_first && ours != theirs).then(|| format!(
+            "ring.partitions is {ours}, and is ignored: the cluster has {theirs}; `peer-ring ring apply --partitions` changes that"
+        )));
+        let Some(defined) = ring.definitions() else { return lines };
+        for (name, ours) in ring.adopted(configured) {
+            let (how, command) = match defined.get(&name) {
+                Some(theirs) if *theirs == ours => {
+                    self.alike.insert(name);
+                    continue;
+                }
+                Some(_) => ("has other settings for it", "set"),
+                None => ("has no such namespace", "create"),
+            };
+            lines.push(format!(
+                "namespaces.{name} is ignored: the cluster {how}; see `peer-ring namespace {command}`"
+            ));
+        }
+        lines
+    }
+
+    fn define(&mut self, view: &View, app: &mut impl App) {
+        if let Some(ring) = view.ring.as_ref().filter(|it| it.defined_at() != self.defined_at) {
+            self.defined_at = ring.defined_at();
+            ring.definitions().into_iter().for_each(|all| app.define(all));
+        }
+    }
+
     /// A log line for each namespace whose consistency has changed, or at first differs from the one that
     /// `app` would found it with. An error is a warning.
     fn consistencies(&mut self, view: &View, app: &impl App) -> Vec<Result<String, String>> {
@@ -86,7 +142,15 @@ impl ChangeLogger {
                 ", whatever the configuration says; `peer-ring namespace set` changes it",
             ),
         };
-        let changed = before.symmetric_difference(agreed).map(|name| {
+        // A namespace that is new, gone, or changed in other ways has its line in the ring's.
+        let is_told = |name: &&String| {
+            let ring = view.ring.as_ref().filter(|ring| ring.definitions().is_some());
+            ring.is_none_or(|ring| match why.is_empty() {
+                true => ring.reason() == Reason::Consistency,
+                false => self.alike.contains(*name),
+            })
+        };
+        let changed = before.symmetric_difference(agreed).filter(is_told).map(|name| {
             let consistency = if agreed.contains(name) { "agreed" } else { "quorum" };
             Ok(format!("the consistency of {name} is {consistency}{why}"))
         });
@@ -122,11 +186,8 @@ impl ChangeLogger {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use peer_ring_core::actor::Wall;
     use peer_ring_core::id::NodeName;
-    use peer_ring_core::key::Partitions;
     use peer_ring_core::ring::{Blueprint, Ring, Strategy};
     use peer_ring_core::view::{Health, PeerHealth};
 

@@ -8,6 +8,7 @@ use futures::channel::oneshot;
 use peer_ring_core::actor::Actor;
 use peer_ring_core::handoff::transfer::Transfer;
 use peer_ring_core::id::{Epoch, PartitionId, Seat};
+use peer_ring_core::key::Partitions;
 use peer_ring_core::reconfiguration::node_status::NodeStatus;
 use peer_ring_core::reconfiguration::policy::{Change, Order, OrderRefused, Past, Plan, Stuck};
 use peer_ring_core::wiring::{Control, Shard, ShardIn};
@@ -58,6 +59,16 @@ impl<A> Handle<A> {
         let plan = move |control: &Control| control.plan(&change);
         let planned = look(&self.shared.control, plan).await.ok_or(OrderError::Stopping)?;
         Ok(planned?)
+    }
+
+    /// Computes what an [`Order::Repartition`] would move, in all its steps.
+    ///
+    /// # Errors
+    /// [`OrderError`] if the change cannot be made.
+    pub async fn plan_partitions(&self, partitions: Partitions) -> Result<Plan, OrderError> {
+        self.shared.check_positions()?;
+        let plan = move |control: &Control| control.reconfigurator().plan_partitions(partitions);
+        Ok(look(&self.shared.control, plan).await.ok_or(OrderError::Stopping)??)
     }
 
     /// The earlier rings that this node remembers, oldest first.
@@ -203,7 +214,14 @@ impl HandleState {
         })
     }
 
+    fn check_positions(&self) -> Result<(), OrderRefused> {
+        self.without_positions.map_or(Ok(()), |app| Err(OrderRefused::NoPositions { app }))
+    }
+
     pub(crate) async fn order(&self, order: Order) -> Result<Epoch, OrderError> {
+        if matches!(order, Order::Repartition { .. }) {
+            self.check_positions()?;
+        }
         let (reply, answer) = oneshot::channel();
         let call = Calls::new(vec![OperatorOrder { order, reply }]);
         self.control.try_send(call).map_err(|_| OrderError::Stopping)?;
@@ -233,7 +251,7 @@ impl HandleState {
         let decrees = look(&self.control, decrees).await.unwrap_or_default();
         RingStats {
             epoch: ring.epoch().0,
-            is_moving: ring.is_moving(),
+            is_moving: ring.is_changing(),
             members: ring.members().len(),
             progress: self.all_shards.at(ring.epoch()),
             decrees_proposed: decrees.proposed,

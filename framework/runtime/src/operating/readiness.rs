@@ -158,11 +158,15 @@ impl ReadinessSnapshot<'_> {
     /// Whether every member has all its data and no partitions are moving.
     pub fn replicated(&self, statuses: &[NodeStatus]) -> Result<(), NotYet> {
         self.caught_up()?;
+        let by_seat = by_seat(statuses);
+        // A change of shape waits for all members, so name the one that holds it up.
+        let ring = self.ring()?;
+        let mut awaited = self.others(ring).filter(|_| ring.goal().is_some());
+        awaited.try_for_each(|member| self.is_whole(ring, member, &by_seat))?;
         let ring = self.settled()?;
         if let Some(own) = ring.member(self.here).filter(|_| self.is_unkept) {
             return Err(NotYet::Unkept { name: own.name.clone() });
         }
-        let by_seat = by_seat(statuses);
         self.others(ring).try_for_each(|member| {
             self.is_whole(ring, member, &by_seat)?;
             let leaves = by_seat[&member.seat()].wants == Wants::Leave;
@@ -228,7 +232,7 @@ impl ReadinessSnapshot<'_> {
 
     fn settled(&self) -> Result<&Ring, NotYet> {
         let ring = self.ring()?;
-        if ring.is_moving() { Err(NotYet::Moving { epoch: ring.epoch().0 }) } else { Ok(ring) }
+        if ring.is_changing() { Err(NotYet::Moving { epoch: ring.epoch().0 }) } else { Ok(ring) }
     }
 
     fn others<'a>(&self, ring: &'a Ring) -> impl Iterator<Item = &'a Member> {

@@ -114,6 +114,7 @@ pub fn ring() -> BoxedStrategy<Ring> {
                     reason,
                     decided_at: Wall(decided_at),
                     agreed: Default::default(),
+                    shape: Default::default(),
                 };
                 Ring::from_parts(parts).unwrap()
             },

@@ -31,11 +31,11 @@ pub fn check(world: &World) -> Result<(), Violation> {
 
 /// The same for the first `count` owners of each partition.
 pub(crate) fn check_first(world: &World, count: u8) -> Result<(), Violation> {
-    world.cluster().ring.partitions.iter().try_for_each(|partition| {
+    world.partitions().iter().try_for_each(|partition| {
         // Each owner removes these in its own time.
-        let collected = world.collected(partition);
-        let is_collected = |it: &Record| {
-            (it.value.is_none() || it.freshness.expires != 0) && collected.covers(it.freshness)
+        let is_collected = |key: &[u8], it: &Record| {
+            (it.value.is_none() || it.freshness.expires != 0)
+                && world.collected_in(partition, key).covers(it.freshness)
         };
         let held = |owner: NodeIndex| {
             let replica = world.replica(owner, partition)?;
@@ -44,7 +44,7 @@ pub(crate) fn check_first(world: &World, count: u8) -> Result<(), Violation> {
                 None => world.on_disk(owner, partition, key).cloned(),
             });
             let whole = whole.into_iter().filter_map(|(key, it)| Some((key, it?)));
-            Some((owner, whole.filter(|(_, record)| !is_collected(record)).collect()))
+            Some((owner, whole.filter(|(key, record)| !is_collected(key, record)).collect()))
         };
         check_partition(partition, world.first_owners(partition, count).filter_map(held), || {
             world.names()

@@ -8,11 +8,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use peer_ring_core::key::Partitions;
 use peer_ring_core::peer::{Body, Request, Response};
 
 use crate::check::Violation;
 use crate::world::Hop;
-use crate::world::cluster::partitions;
 
 /// The name of this checker.
 pub const NAME: &str = "idle";
@@ -77,10 +77,10 @@ impl IdleTraffic {
     ///
     /// # Errors
     /// The first link that carried more.
-    pub fn check_pulls(&self, every: Duration) -> Result<(), Violation> {
+    pub fn check_pulls(&self, every: Duration, partitions: Partitions) -> Result<(), Violation> {
         // Clocks drift, and a round may be under way when listening begins.
         let rounds = LISTENED_FOR.as_nanos() / every.as_nanos() + 2;
-        let most = rounds * u128::from(partitions().count());
+        let most = rounds * u128::from(partitions.count());
         match self.pulls.iter().find(|(_, count)| u128::from(**count) > most) {
             None => Ok(()),
             Some((hop, count)) => Err(Violation::new(

@@ -28,7 +28,7 @@ const COPIES_MAX: u32 = 4;
 #[must_use]
 pub fn whole_within(world: &World) -> Duration {
     let cluster = world.cluster();
-    if cluster.spares.is_empty() {
+    if cluster.spares.is_empty() && !world.was_reshaped() {
         return WHOLE_WITHIN;
     }
     let a_copy = Duration::from_secs(world.bytes() / cluster.transfers.bytes_per_second.max(1));

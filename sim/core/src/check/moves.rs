@@ -17,7 +17,7 @@ use crate::world::NodeIndex;
 /// The name of this checker.
 pub const NAME: &str = "moves";
 
-/// The number of extra copies allowed. A member that needs more partitions may already own all that
+/// The number of extra copies allowed for every eight partitions. A member that needs more partitions may already own all that
 /// are given away. It then gets a different partition from another member, which takes one of those
 /// instead.
 const CHAINS_MAX: usize = 2;
@@ -28,7 +28,7 @@ const CHAINS_MAX: usize = 2;
 /// The actual and the necessary number of copies.
 pub fn check(before: &Ring, next: &Ring) -> Result<(), Violation> {
     let begins = next.is_moving() && !before.is_moving();
-    if !begins || next.strategy() != Strategy::default() {
+    if !begins || before.goal().is_some() || next.strategy() != Strategy::default() {
         return Ok(());
     }
     let (mut had, mut has) = (Placement::new(), Placement::new());
@@ -41,7 +41,7 @@ pub fn check(before: &Ring, next: &Ring) -> Result<(), Violation> {
     let stays = next.members().iter().filter(|member| member.tenure != Tenure::Leaving);
     let members: Vec<_> = stays.map(|member| member.seat()).collect();
     let (copies, fewest) = (has.difference(&had).count(), fewest(&had, has.len(), &members));
-    if copies <= fewest + CHAINS_MAX {
+    if copies <= fewest + CHAINS_MAX * (next.partitions().count() as usize).div_ceil(8) {
         return Ok(());
     }
     let text = format!("ring {} makes {copies} copies, where {fewest} would do", next.epoch());

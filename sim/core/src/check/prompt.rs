@@ -127,8 +127,8 @@ fn is_for_want_of_nodes(failure: &Failure) -> bool {
 fn has_quorum(world: &World, ended: &EndedCommand<'_>) -> bool {
     let EndedCommand { node, key, plan, invoked, .. } = ended;
     let since = invoked.before(KNOWN_AFTER);
-    let is_known =
-        !world.ring().is_none_or(|ring| ring.is_moving()) && world.ring_seen_at() < since;
+    let is_known = !world.ring().is_none_or(|ring| ring.is_moving() || ring.is_paused())
+        && world.ring_seen_at() < since;
     let Some(ring) = world.ring().filter(|_| is_known && world.was_awake(*node, since)) else {
         return false;
     };

@@ -35,6 +35,14 @@ pub fn check<'a>(
         let mut back = ring.deposed().iter().filter(|seat| !next.deposed().contains(seat));
         back.find(|seat| !is_reached(seat))
             .map(|seat| format!("lets {} lead again, whom no majority reaches", name(*seat)))
+    } else if next.reason() == Reason::Reshaped && ring.is_paused() {
+        let is_ready = |seat: &Seat| {
+            heard(*seat).is_some_and(|it| it.epoch == ring.epoch() && it.pending == 0)
+        };
+        let mut seats = ring.members().iter().map(|member| member.seat());
+        seats
+            .find(|seat| !is_ready(seat))
+            .map(|seat| format!("switches, though {} is not ready", name(seat)))
     } else if next.reason() == Reason::Moving && ring.is_moving() {
         (next.members() == ring.members()).then(|| "changes nothing".to_owned())
     } else {
@@ -52,6 +60,7 @@ pub fn check<'a>(
 mod tests {
     use peer_ring_core::actor::Wall;
     use peer_ring_core::id::{ClusterId, Epoch, NodeName};
+    use peer_ring_core::key::Partitions;
     use peer_ring_core::ring::{Blueprint, Member, Strategy};
 
     use super::*;
@@ -70,7 +79,8 @@ mod tests {
 
     /// The verdict when all nodes know the ring of `epoch`, and miss those that are `down`.
     fn verdict(ring: &Ring, next: &Ring, epoch: Epoch, down: Vec<Seat>) -> Result<(), String> {
-        let status = NodeStatus { epoch, down, ..NodeStatus::new(members(1).remove(0), 1) };
+        let status =
+            NodeStatus { epoch, down, pending: 0, ..NodeStatus::new(members(1).remove(0), 1) };
         check(NodeIndex(0), ring, next, |_| Some(&status)).map_err(|it| it.text)
     }
 
@@ -89,6 +99,19 @@ mod tests {
         let next = ring.begin(Wall(3), members(4)).unwrap();
         assert_eq!(verdict(&ring, &next, ring.epoch(), Vec::new()), Ok(()));
         assert!(verdict(&ring, &next, Epoch(1), Vec::new()).unwrap_err().contains("adds n4"));
+    }
+
+    #[test]
+    fn a_switch_on_an_old_status_is_reported() {
+        let ordered = three().repartition(Wall(2), Partitions::new(16).unwrap()).unwrap();
+        let ring = ordered.step(Wall(3)).unwrap();
+        let next = ring.step(Wall(4)).unwrap();
+        assert_eq!(verdict(&ring, &next, ring.epoch(), Vec::new()), Ok(()));
+        assert!(
+            verdict(&ring, &next, ordered.epoch(), Vec::new())
+                .unwrap_err()
+                .contains("n1 is not ready")
+        );
     }
 
     #[test]

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peer_ring_core::id::{Epoch, PartitionId, Seat};
-use peer_ring_core::ring::{Ring, Tenure};
+use peer_ring_core::ring::{Reason, Ring, Tenure};
 
 use crate::check::Violation;
 use crate::story::Names;
@@ -74,6 +74,14 @@ impl Rings {
     #[must_use]
     pub fn newest(&self) -> Option<&Arc<Ring>> {
         self.first.last_key_value().map(|(_, (_, ring))| ring)
+    }
+
+    /// The epoch of the last switch of shape up to `epoch`. Registers may begin anew at each.
+    #[must_use]
+    pub fn switch_before(&self, epoch: Epoch) -> Epoch {
+        let mut rings = self.first.range(..=epoch).rev();
+        let switch = rings.find(|(_, (_, ring))| ring.reason() == Reason::Reshaped);
+        switch.map_or(Epoch::NONE, |(epoch, _)| *epoch)
     }
 
     /// Whether every ring has a member on `seat`.

@@ -6,10 +6,10 @@ use std::fmt;
 use std::ops::RangeInclusive;
 
 use crate::faults::{
-    BitRot, Blackout, Burst, Circle, Corrupt, Crash, Cut, Delay, DiscoveryOutage, Drift, Drop,
-    Duplicate, Evict, FailingDisk, FaultEffect, Flap, FullDisk, FullMemory, Join, Jump, Leave,
-    PartialDiscovery, Partition, Pause, ProbeLoss, Readdress, Recover, Reorder, Replace, Sever,
-    Slow, SlowDisk, StaleDiscovery, Swizzle, Unsynced, Upgrade,
+    Alter, BitRot, Blackout, Burst, Circle, Corrupt, Crash, Cut, Delay, DiscoveryOutage, Drift,
+    Drop, Duplicate, Evict, FailingDisk, FaultEffect, Flap, FullDisk, FullMemory, Join, Jump,
+    Leave, PartialDiscovery, Partition, Pause, ProbeLoss, Readdress, Recover, Reorder, Repartition,
+    Replace, Sever, Slow, SlowDisk, StaleDiscovery, Swizzle, Unsynced, Upgrade,
 };
 use crate::schedule::words::{Words, Wrong};
 use crate::world::random::Stream;
@@ -384,11 +384,29 @@ faults! {
         loses_writes: true,
         lasts_ms: 200..=5_000,
     }
+    /// An operator changes the number of partitions.
+    Repartition {
+        name: "repartition",
+        is_of_node: true,
+        is_healed: true,
+        loses_writes: true,
+        lasts_ms: 20..=3_000,
+    }
+    /// An operator changes the replica count or the consistency of a namespace.
+    Alter {
+        name: "alter",
+        is_of_node: true,
+        is_healed: true,
+        loses_writes: true,
+        lasts_ms: 20..=3_000,
+    }
 }
 
 impl Kind {
     /// The kinds that change a cluster's membership.
     pub const CHURN: [Self; 3] = [Self::Join, Self::Leave, Self::Evict];
+    /// The kinds that change its shape.
+    pub const SHAPE: [Self; 2] = [Self::Repartition, Self::Alter];
 
     /// Its name.
     #[must_use]

@@ -4,6 +4,7 @@
 
 use std::fmt;
 
+use peer_ring_core::ring::SHAPE_WIRE_MIN;
 use peer_ring_proto::WireVersion;
 use peer_ring_proto::hello::Protocols;
 
@@ -44,7 +45,10 @@ impl Upgrade {
 
 impl FaultEffect for Upgrade {
     fn begin(&self, world: &mut World) -> Begun {
-        if !budget::allows_crash(world, self.node) {
+        // Once a ring has a shape, no older node is let in.
+        let has_shape = world.was_reshaped() || world.ring().is_some_and(|ring| ring.has_shape());
+        let is_shut_out = has_shape && self.newest.number() < SHAPE_WIRE_MIN;
+        if is_shut_out || !budget::allows_crash(world, self.node) {
             return Begun::OverBudget;
         }
         world.crash(self.node);

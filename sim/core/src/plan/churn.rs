@@ -87,7 +87,7 @@ pub(super) fn faults(
 /// Something at any time, or just when something is going on.
 fn at_any_time(turmoil: Duration, lasts: Duration, fault: Fault, stream: &mut Stream) -> Scheduled {
     let after = stream.span(&(Duration::ZERO..=turmoil));
-    let activity = *stream.pick(&Activity::ALL);
+    let activity = *stream.pick(&Activity::CHURN);
     let during = (stream.below(4) == 0).then_some(activity);
     scheduled(after, during, lasts, fault)
 }

@@ -12,7 +12,7 @@ use peer_ring_proto::hello::Protocols;
 
 use crate::faults::Kind;
 use crate::plan::{
-    Patience, Plan, Planned, Swarm, churn, evictions, faults, founding, gone, lasting,
+    Patience, Plan, Planned, Swarm, churn, evictions, faults, founding, gone, lasting, reshaping,
 };
 use crate::subject::{Sizes, Subject};
 use crate::world::NodeIndex;
@@ -42,6 +42,7 @@ pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S>
         Some(_) => lasting::TURMOIL,
         None => millis(3_000..=10_000, &mut Stream::new(seed, "turmoil", &[])),
     };
+    let is_lasting = lasting.is_some();
     let heal = Time::ZERO + SETTLED_AFTER + turmoil;
     let mut clients = Stream::new(seed, "clients", &[]);
     let drawn = patience(&mut clients);
@@ -124,7 +125,12 @@ pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S>
     if swarm.has_switches() && !apps.cache_prefixes().is_empty() {
         switches.insert(Mark::EvictedEarly, 50);
     }
-    Plan { seed, settings, cluster, patience, calls, faults, heal, switches, intensity }
+    let mut plan =
+        Plan { seed, settings, cluster, patience, calls, faults, heal, switches, intensity };
+    if !is_lasting {
+        reshaping::add(subject, &mut plan, swarm, turmoil);
+    }
+    plan
 }
 
 fn cluster(sizes: Sizes, stream: &mut Stream) -> Cluster {

@@ -105,11 +105,12 @@ pub(super) fn draw(
     // The activities to wait for, and the chance out of four that a fault waits.
     let (activities, waiting) = match cluster.spares.is_empty() {
         true => (&Activity::USUAL[..], 1),
-        false => (&Activity::ALL[..], 2),
+        false => (&Activity::CHURN[..], 2),
     };
     // Membership changes and address reassignments are drawn elsewhere.
     let is_drawn_here = |kind: &Kind| {
         !Kind::CHURN.contains(kind)
+            && !Kind::SHAPE.contains(kind)
             && ![Kind::Readdress, Kind::Recover].contains(kind)
             && ![Kind::Unsynced, Kind::Blackout, Kind::FailingDisk, Kind::FullMemory].contains(kind)
             && !DISKS.contains(kind)
@@ -274,7 +275,7 @@ fn skew_clocks(nodes: u8, swarm: &Swarm, stream: &mut Stream, faults: &mut Vec<S
     }
 }
 
-fn draw_one(
+pub(super) fn draw_one(
     kind: Kind,
     nodes: u8,
     turmoil: Duration,

@@ -334,7 +334,9 @@ impl<'a, S: Subject> Clients<'a, S> {
         let told = told.map(|place| self.journal.get(place));
         let call = self.subject.choose(settings, call, told);
         let (told, is_former) = (told.and_then(Entry::reply), world.is_former(*node));
-        let asking = Asking { id: *id, wall, timeout: self.patience.timeout, told, is_former };
+        let ring = world.view(*node).and_then(|view| view.ring.as_deref());
+        let asking =
+            Asking { id: *id, wall, timeout: self.patience.timeout, told, is_former, ring };
         let ask = self.subject.ask(settings, &call, asking);
         self.asked.push((ask.key, ask.plan));
         let caller = CallerId(self.journal.entries().len() as u64);

@@ -2,7 +2,7 @@
 
 use crate::check::{
     collected, convergence, dropped, idle, links, liveness, moves, orders, overdue, prompt,
-    proposals, recovering, registers, resources, ring, sealed, strays, votes,
+    proposals, recovering, registers, resources, ring, sealed, shape, strays, votes,
 };
 
 /// The names of checkers, each with its claim.
@@ -37,6 +37,10 @@ pub const OF_ALL: Claims = &[
     (sealed::NAME, "no write is stamped under a layout that most owners have never known"),
     (resources::NAME, "nothing is kept for ever, and nothing grows without bound"),
     (ring::NAME, "all nodes mean the same ring by an epoch, and none goes back to an earlier one"),
+    (
+        shape::NAME,
+        "a switch of partitions or quorums follows a pause that has closed all registers, and moves no record",
+    ),
     (strays::NAME, "in the end records lie on the owners of their key, and nowhere else"),
     (votes::NAME, "a voter never goes back behind a ballot that it nor forgets a vote"),
 ];

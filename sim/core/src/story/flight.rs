@@ -48,7 +48,7 @@ use peer_ring_core::panic::text_of;
 use peer_ring_core::storage::Change;
 use peer_ring_core::view::View;
 use peer_ring_core::wiring::{
-    Control, ControlIn, ControlOut, Shard, ShardIn, ShardOut, ShardSettings, shard_of,
+    Control, ControlIn, ControlOut, Parcel, Shard, ShardIn, ShardOut, ShardSettings, shard_of,
 };
 use peer_ring_proto::flight::{
     Digest, Digested, FlightError, Recording, TurnEntry, TurnInput, TurnOutcome,
@@ -68,6 +68,8 @@ pub struct Replay {
     views: Vec<View>,
     /// The number of views that each shard has received.
     given: Vec<usize>,
+    /// The parcels that shards have sent, each with its receiver.
+    parcels: Vec<(u8, Box<Parcel>)>,
     scratch: Vec<u8>,
 }
 
@@ -170,7 +172,7 @@ impl Replay {
                 run: header.run,
                 index,
                 shards: header.shards(),
-                partitions: header.control.ring.partitions,
+                partitions: header.control.shelves(),
                 coordinator: header.coordinator.clone(),
                 durability: header.durability,
                 cache_bytes_max: header.cache_bytes_max,
@@ -187,7 +189,7 @@ impl Replay {
                     shards[usize::from(index)].load(partition, &key, record.view());
                 }
                 Change::Place(partition, place) => places.push((partition, place)),
-                Change::Removed { .. } | Change::Cleared(_) => {}
+                Change::Removed { .. } | Change::Cleared(_) | Change::Partitions(_) => {}
             }
         }
         if header.has_records {
@@ -200,6 +202,7 @@ impl Replay {
             given: vec![0; shards.len()],
             shards,
             views: Vec::new(),
+            parcels: Vec::new(),
             next: 0,
             recording,
             scratch: Vec::new(),
@@ -270,7 +273,13 @@ impl Replay {
     /// Gives a shard an input, or wakes it.
     fn tell_shard(&mut self, index: u8, now: Now, input: Option<ShardIn>) -> TurnResult<Orders> {
         let shard = &mut self.shards[usize::from(index)];
-        give(shard, now, input, &mut self.scratch).by(Orders::Shard)
+        let mut given = give(shard, now, input, &mut self.scratch);
+        for order in &mut given.orders {
+            if let ShardOut::Parcel { to, parcel } = order {
+                self.parcels.push((*to, parcel.take().into()));
+            }
+        }
+        given.by(Orders::Shard)
     }
 
     /// Gives an actor its recorded input. Returns `None` if the input is unavailable.
@@ -280,6 +289,14 @@ impl Replay {
             TurnInput::Shard(index, input) => self.tell_shard(index, now, Some(input)),
             TurnInput::Wake(ActorId::Control) => self.tell_control(now, None),
             TurnInput::Wake(ActorId::Shard(index)) => self.tell_shard(index, now, None),
+            TurnInput::NextParcel { from, to } => {
+                let at = self
+                    .parcels
+                    .iter()
+                    .position(|(it, parcel)| (parcel.from, *it) == (from, to))?;
+                let (_, parcel) = self.parcels.remove(at);
+                self.tell_shard(to, now, Some(ShardIn::Parcel(parcel)))
+            }
             TurnInput::NextView(index) => {
                 let given = &mut self.given[usize::from(index)];
                 let view = self.views.get(*given)?.clone();

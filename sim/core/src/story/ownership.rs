@@ -81,11 +81,13 @@ impl Story {
     }
 
     /// A partition's owners after each change: the first `replicas` nodes of its preference list.
+    /// It is one of the partitions that the cluster was founded with, and is followed by its start.
     #[must_use]
     pub fn ownership(&self, partition: u16, replicas: u8) -> Vec<Ownership> {
-        let partition = PartitionId(partition);
         let mut all: Vec<Ownership> = Vec::new();
         for Decided { at, ring } in &self.rings {
+            let partition =
+                ring.partition(ring.partitioning().founded.start(PartitionId(partition)));
             let name = |seat: &Seat| ring.member(*seat).map(|member| member.name.to_string());
             let names = |seats: &[Seat]| seats.iter().filter_map(name).collect::<Vec<_>>();
             let mut owners = names(ring.owners(partition, replicas));

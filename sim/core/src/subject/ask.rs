@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use peer_ring_core::app::{App, encode};
 use peer_ring_core::coordinator::Ask;
-use peer_ring_core::id::{AppId, NamespaceId};
+use peer_ring_core::id::{AppId, Epoch, NamespaceId};
 
 /// Builds the request for a command.
 #[must_use]
@@ -14,6 +14,7 @@ pub fn of<A: App>(app: &A, command: &A::Command, timeout: Duration) -> Ask {
         key: A::key(command),
         plan: app.plan(command),
         namespace: A::namespace(command).map(NamespaceId::of),
+        defined_at: Epoch::NONE,
         command: encode(command),
         timeout,
     }

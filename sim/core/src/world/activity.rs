@@ -2,7 +2,7 @@
 
 use peer_ring_core::peer::{Body, Request, Response};
 use peer_ring_core::reconfiguration::paxos::PaxosMessage;
-use peer_ring_core::ring::Ring;
+use peer_ring_core::ring::{Reason, Ring};
 
 /// The purpose of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -25,11 +25,29 @@ pub enum Activity {
     Settle,
     /// A replica that the node no longer owns is compared with those of the new owners.
     Drain,
+    /// Changes are about to pause for a switch of shape, or have paused.
+    Pause,
+    /// The shape is about to switch, or has switched.
+    Switch,
 }
 
 impl Activity {
     /// All activities.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 11] = [
+        Self::Write,
+        Self::Forward,
+        Self::Repair,
+        Self::Fill,
+        Self::Propose,
+        Self::Move,
+        Self::Sync,
+        Self::Settle,
+        Self::Drain,
+        Self::Pause,
+        Self::Switch,
+    ];
+    /// The activities of a cluster whose members change.
+    pub const CHURN: [Self; 9] = [
         Self::Write,
         Self::Forward,
         Self::Repair,
@@ -93,7 +111,12 @@ impl Activity {
     }
 
     fn of_ring(ring: &Ring) -> Self {
-        if ring.is_moving() { Self::Move } else { Self::Settle }
+        match ring.reason() {
+            Reason::Paused => Self::Pause,
+            Reason::Reshaped => Self::Switch,
+            _ if ring.is_moving() => Self::Move,
+            _ => Self::Settle,
+        }
     }
 
     /// Whether the activity is rare.
@@ -108,6 +131,8 @@ impl Activity {
             | Self::Move
             | Self::Sync
             | Self::Settle
+            | Self::Pause
+            | Self::Switch
             | Self::Drain => true,
         }
     }
@@ -125,6 +150,8 @@ impl Activity {
             Self::Sync => "sync",
             Self::Settle => "settle",
             Self::Drain => "drain",
+            Self::Pause => "pause",
+            Self::Switch => "switch",
         }
     }
 }

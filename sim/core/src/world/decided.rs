@@ -4,18 +4,22 @@ use std::sync::Arc;
 
 use peer_ring_core::ring::{Member, Reason, Ring, Tenure};
 
-use crate::check::{Violation, moves, ring};
+use crate::check::{Violation, moves, ring, shape};
 use crate::world::World;
 use crate::world::event::NodeIndex;
 
 impl World {
     /// Checks a ring that no node has followed before: which voters decided it, and what it moves.
     pub(super) fn look_at_decision(&mut self, ring: &Arc<Ring>) {
+        self.follow_shape(ring);
         let Some(before) = self.rings.newest().filter(|it| it.epoch() < ring.epoch()).cloned()
         else {
             return;
         };
-        self.rings.decided(self.now.at, ring.epoch());
+        // The steps to a goal follow each other at once. The checker of liveness sees if they never end.
+        if before.goal().or(ring.goal()).is_none() {
+            self.rings.decided(self.now.at, ring.epoch());
+        }
         // An operator decided this ring, or no node ever followed the rings in between.
         if before.epoch().next() != ring.epoch() {
             return;
@@ -26,10 +30,16 @@ impl World {
             before.voters().iter().filter(|seat| !self.can_vote(member(**seat))).collect();
         let lost: Vec<_> = lost.into_iter().map(|seat| self.index_of(*seat)).collect();
         self.votes.decided((ring.epoch(), ring.fingerprint()), &voters, |it| lost.contains(&it));
+        if ring.reason() == Reason::Reshaped {
+            self.judge(shape::check_closed(self, &before));
+        }
         if ring.reason() != Reason::Recovered {
             self.judge(
                 moves::check(&before, ring).and_then(|()| self.check_evicted(&before, ring)),
             );
+            self.judge(shape::check_step(&before, ring, |seat| {
+                self.nodes[self.index_of(seat).at()].knew
+            }));
         }
     }
 

@@ -79,6 +79,11 @@ impl Disk {
         self.records.damage(&mut self.stream);
     }
 
+    /// Forgets the damage, which its node has repaired.
+    pub fn mend(&mut self) {
+        self.records.mend();
+    }
+
     /// Makes the next crash lose unsynced data. `is_sure` means that no such data was acknowledged.
     pub fn lose_power(&mut self, is_sure: bool) {
         self.power_loss = Some(is_sure);
@@ -87,7 +92,8 @@ impl Disk {
     /// Whether the disk holds everything that its node has ever acknowledged.
     #[must_use]
     pub fn has_records(&self) -> bool {
-        !self.records.content().places.is_empty()
+        let contents = self.records.content();
+        contents.has_estates || !contents.places.is_empty()
     }
 
     /// The disk's contents.

@@ -67,6 +67,8 @@ pub enum Event {
     Discovery(DiscoveryEvent),
     /// An operator orders a node to continue without lost nodes.
     Recover(GoOnWithout),
+    /// An operator looks after the changes of shape that are wanted.
+    Reshape,
     /// An alarm set by the driver.
     Alarm(u64),
 }

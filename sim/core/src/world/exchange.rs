@@ -1,8 +1,8 @@
 //! What checkers need to know of the exchange, and of the collection of tombstones.
 
 use peer_ring_core::id::PartitionId;
+use peer_ring_core::key::{Key, Partitions};
 use peer_ring_core::replica::{TableStats, Watermark};
-use peer_ring_core::wiring::Shard;
 use peer_ring_proto::WireVersion;
 
 use crate::world::{NodeIndex, World};
@@ -16,20 +16,36 @@ impl World {
             && lives.all(|life| life.wire.max >= WireVersion::V3.number())
     }
 
-    /// The highest watermark up to which an owner has ever collected the tombstones of `partition`.
+    /// The highest watermark up to which an owner has ever collected the tombstones at `key`.
     #[must_use]
-    pub fn collected(&self, partition: PartitionId) -> Watermark {
-        let replicas = self.up().filter_map(|node| self.replica(node, partition));
-        let earlier = self.collected.get(&partition).copied().unwrap_or_default();
-        replicas.map(|replica| replica.watermarks().collected).fold(earlier, Watermark::max)
+    pub fn collected(&self, key: Key) -> Watermark {
+        let replicas = self.up().filter_map(|node| self.replica_at(node, key));
+        let has_key =
+            |(count, partition)| Partitions::any(count).is_some_and(|it| it.of(key) == partition);
+        let earlier = self.collected.iter().filter(|(at, _)| has_key(**at)).map(|(_, it)| *it);
+        replicas
+            .map(|replica| replica.watermarks().collected)
+            .chain(earlier)
+            .max()
+            .unwrap_or_default()
+    }
+
+    /// As [`World::collected`], for the record under a table key of `partition`.
+    #[must_use]
+    pub fn collected_in(&self, partition: PartitionId, table_key: &[u8]) -> Watermark {
+        let start = || self.partitions().start(partition);
+        self.collected(if self.generation() == 0 { start() } else { self.position(table_key) })
     }
 
     /// Notes the watermarks of `node`, which may lose them in a crash or with its partitions.
     pub(super) fn note_collected(&mut self, node: NodeIndex) {
         let shards = self.nodes[node.at()].life.iter().flat_map(|life| &life.shards);
-        for (partition, replica) in shards.flat_map(Shard::replicas) {
-            let collected = self.collected.entry(partition).or_default();
-            *collected = replica.watermarks().collected.max(*collected);
+        for shard in shards {
+            for (partition, replica) in shard.replicas() {
+                let collected =
+                    self.collected.entry((shard.partitions().count(), partition)).or_default();
+                *collected = replica.watermarks().collected.max(*collected);
+            }
         }
     }
 

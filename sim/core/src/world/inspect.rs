@@ -6,6 +6,7 @@ use std::sync::Arc;
 use peer_ring_core::actor::Now;
 use peer_ring_core::coordinator::UnderWay;
 use peer_ring_core::id::{NodeId, PartitionId, Seat};
+use peer_ring_core::key::{Key, Partitions};
 use peer_ring_core::peer::Lane;
 use peer_ring_core::replica::ReplicaStore;
 use peer_ring_core::ring::{Member, Ring};
@@ -290,12 +291,47 @@ impl World {
         self.nodes[node.at()].life.as_ref().map(|life| life.control.view())
     }
 
-    /// The replica of `partition` on `node`, while that is up.
+    /// The replica of `partition` on `node`, while that is up and has the partitions of the newest ring.
     #[must_use]
     pub fn replica(&self, node: NodeIndex, partition: PartitionId) -> Option<&ReplicaStore> {
+        let (_, generation) = self.nodes[node.at()].life.as_ref()?.partitions()?;
+        self.own_replica(node, partition).filter(|_| generation == self.generation())
+    }
+
+    /// The replica of `node` that has `key`, among the partitions that the node has now.
+    #[must_use]
+    pub fn replica_at(&self, node: NodeIndex, key: Key) -> Option<&ReplicaStore> {
+        let (partitions, _) = self.nodes[node.at()].life.as_ref()?.partitions()?;
+        self.own_replica(node, partitions.of(key))
+    }
+
+    fn own_replica(&self, node: NodeIndex, partition: PartitionId) -> Option<&ReplicaStore> {
         let life = self.nodes[node.at()].life.as_ref()?;
         let shard = &life.shards[usize::from(shard_of(partition, self.cluster.shards))];
         shard.replicas().find(|(held, _)| *held == partition).map(|(_, replica)| replica)
+    }
+
+    /// Whether records of `node` are on their way between its shards.
+    #[must_use]
+    pub fn is_regrouping(&self, node: NodeIndex) -> bool {
+        self.nodes[node.at()].life.as_ref().is_some_and(|life| life.partitions().is_none())
+    }
+
+    /// The partitions of the newest ring.
+    #[must_use]
+    pub fn partitions(&self) -> Partitions {
+        self.ring().map_or(self.cluster.ring.partitions, |ring| ring.partitions())
+    }
+
+    /// How often their number has changed.
+    pub(super) fn generation(&self) -> u32 {
+        self.ring().map_or(0, |ring| ring.partitioning().generation)
+    }
+
+    /// The position of the record under a table key.
+    #[must_use]
+    pub fn position(&self, table_key: &[u8]) -> Key {
+        self.apps.position(table_key)
     }
 
     /// How many bytes of keys and values all nodes together hold.
@@ -346,7 +382,10 @@ impl World {
         let shard = usize::from(shard_of(partition, self.cluster.shards));
         let life = self.nodes[node.at()].life.as_ref();
         let known = life.and_then(|life| life.rings[shard].as_ref());
-        let since = |ring: &Arc<Ring>| ring.layout_epoch(partition);
+        let since = |ring: &Arc<Ring>| {
+            (ring.partitioning().generation == self.generation())
+                .then(|| ring.layout_epoch(partition))
+        };
         known.is_some() && known.map(since) == self.ring().map(since)
     }
 
@@ -437,6 +476,9 @@ impl World {
         let up: Vec<_> = self.up().filter(|node| !is_mixed || self.is_named(*node)).collect();
         if ring.is_moving() {
             return Some(format!("ring {} is moving", ring.epoch()));
+        }
+        if let Some(goal) = ring.goal() {
+            return Some(format!("ring {} is on its way to {goal}", ring.epoch()));
         }
         if let Some(node) = up.iter().find(|node| !self.is_named(**node)) {
             return Some(format!("ring {} does not name {node} as it is", ring.epoch()));

@@ -4,8 +4,9 @@ use peer_ring_core::id::CallerId;
 use peer_ring_core::reconfiguration::paxos;
 use peer_ring_core::reconfiguration::policy::Order;
 use peer_ring_core::storage::Order as StorageOrder;
-use peer_ring_core::wiring::{ControlIn, ShardIn};
+use peer_ring_core::wiring::{ControlIn, Shard, ShardIn};
 
+use crate::world::disk::Disk;
 use crate::world::event::{Event, NodeEvent, NodeIndex};
 use crate::world::node::Node;
 use crate::world::time::{Moment, Time};
@@ -59,7 +60,10 @@ impl World {
         self.hang_up(node);
         let now = self.now;
         let machine = &mut self.nodes[node.at()];
-        machine.life = None;
+        let has_all = |shard: &Shard| shard.ring().is_some() && shard.recovering() == 0;
+        if machine.life.take().is_some_and(|life| life.shards.iter().all(has_all)) {
+            machine.disk.iter_mut().for_each(Disk::mend);
+        }
         machine.crashed_at = Some(now);
         machine.knew_at_crash = machine.knew;
         self.dropped.forget(node);

@@ -2,18 +2,20 @@
 
 use peer_ring_core::change::Registers;
 use peer_ring_core::id::PartitionId;
+use peer_ring_core::key::Key;
 use peer_ring_core::record::Record;
 use peer_ring_core::storage::{Load, Loaded};
-use peer_ring_core::wiring::ShardIn;
+use peer_ring_core::wiring::{ShardIn, ShelfKey};
 
 use crate::world::World;
 use crate::world::event::{Event, NodeEvent, NodeIndex};
+use crate::world::node::Node;
 
 impl World {
     /// The last record that `node` submitted to its disk under this table key.
     #[must_use]
     pub fn on_disk(&self, node: NodeIndex, partition: PartitionId, key: &[u8]) -> Option<&Record> {
-        self.nodes[node.at()].disk.as_ref()?.record(partition, key)
+        self.nodes[node.at()].disk.as_ref()?.record(self.shelf(partition, key), key)
     }
 
     /// What `node` is sure to find under this table key if its process is killed now.
@@ -24,14 +26,40 @@ impl World {
         partition: PartitionId,
         key: &[u8],
     ) -> Option<&Record> {
-        self.nodes[node.at()].disk.as_ref()?.persisted(partition, key)
+        self.nodes[node.at()].disk.as_ref()?.persisted(self.shelf(partition, key), key)
     }
 
     /// The registers that `node` is sure to find if its process is killed now.
     #[must_use]
     pub fn persisted_registers(&self, node: NodeIndex, partition: PartitionId) -> Registers {
-        let value = self.persisted(node, partition, b"").and_then(|record| record.value.as_ref());
-        value.map(|value| Registers::decode(value)).unwrap_or_default()
+        self.persisted_registers_at(node, self.partitions().start(partition))
+    }
+
+    /// The same for the partition in which `node` has `key`.
+    #[must_use]
+    pub fn persisted_registers_at(&self, node: NodeIndex, key: Key) -> Registers {
+        let Node { disk, life, .. } = &self.nodes[node.at()];
+        let value = |shelf, key: &[u8]| disk.as_ref()?.persisted(shelf, key)?.value.as_ref();
+        let ring = life.as_ref().and_then(|life| life.shards[0].ring());
+        let registers = match ring.filter(|ring| ring.partitioning().generation > 0) {
+            Some(ring) => {
+                let estate = ShelfKey::of_estate(ring, ring.partition(key));
+                value(estate.shelf, &estate.key).and_then(|value| estate.registers(value))
+            }
+            None => {
+                value(self.cluster.ring.partitions.of(key), b"").map(|it| Registers::decode(it))
+            }
+        };
+        registers.unwrap_or_default()
+    }
+
+    /// Where disks have the record under a table key of `partition`.
+    fn shelf(&self, partition: PartitionId, key: &[u8]) -> PartitionId {
+        if self.generation() == 0 {
+            partition
+        } else {
+            self.cluster.ring.partitions.of(self.position(key))
+        }
     }
 
     /// How many bytes of values `node` has in memory.

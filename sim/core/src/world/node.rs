@@ -9,8 +9,9 @@ use peer_ring_core::app::Apps;
 use peer_ring_core::clocks::ClockBounds;
 use peer_ring_core::id::{ActorId, ClusterId, Epoch, NodeId, NodeName, Seat};
 use peer_ring_core::identity::{Identity, PersistedIdentity};
+use peer_ring_core::key::Partitions;
 use peer_ring_core::reconfiguration::{paxos, policy};
-use peer_ring_core::ring::{Member, Ring};
+use peer_ring_core::ring::{Definitions, Member, Ring};
 use peer_ring_core::wiring::{Control, ControlSettings, Shard, ShardSettings};
 use peer_ring_proto::hello::Protocols;
 
@@ -151,7 +152,7 @@ impl Node {
     }
 
     /// Starts the node with nothing in its memory.
-    pub fn start(&mut self, cluster: &Cluster, apps: &Apps) {
+    pub fn start(&mut self, cluster: &Cluster, apps: &Apps, definitions: Definitions) {
         assert!(self.life.is_none(), "{} is up already", self.name);
         self.starts += 1;
         let fresh = PersistedIdentity { id: self.fresh_id(), vote: self.fresh_id() };
@@ -182,7 +183,7 @@ impl Node {
         let mut shards: Vec<_> =
             (0..cluster.shards).map(|index| Shard::new(settings(index))).collect();
         if let (Some(disk), true) = (&self.disk, durability.is_some()) {
-            let DiskContents { records, places } = disk.records();
+            let DiskContents { records, places, damaged, .. } = disk.records();
             for shard in &mut shards {
                 if has_records {
                     shard.restore(places.iter().map(|(partition, place)| (*partition, *place)));
@@ -190,6 +191,7 @@ impl Node {
                 for ((partition, key), record) in records {
                     shard.load(*partition, key, record.view());
                 }
+                damaged.iter().for_each(|partition| shard.note_damage(*partition));
             }
         }
         let armed = vec![None; shards.len() + 1];
@@ -199,8 +201,8 @@ impl Node {
             address: self.name.as_str().into(),
             ..Member::new(self.name.clone())
         };
-        let mut control =
-            Control::new(self.control_settings(cluster, me, state.unwrap_or_default()));
+        let settings = self.control_settings(cluster, me, state.unwrap_or_default());
+        let mut control = Control::new(ControlSettings { definitions, ..settings });
         if durability.is_some() {
             control = control.keeping_records();
         }
@@ -243,6 +245,7 @@ impl Node {
             membership: cluster.membership.clone(),
             ring: cluster.ring.clone(),
             agreed: cluster.agreed.clone(),
+            definitions: Definitions::new(),
             policy: policy::Settings {
                 bootstrap_expect,
                 alone_for,
@@ -310,6 +313,16 @@ impl Node {
 }
 
 impl Life {
+    /// The partitions that all its shards have, and their generation; `None` while they regroup.
+    #[must_use]
+    pub fn partitions(&self) -> Option<(Partitions, u32)> {
+        let generation =
+            |ring: Option<&Arc<Ring>>| ring.map_or(0, |it| it.partitioning().generation);
+        let first = generation(self.rings[0].as_ref());
+        let all = self.shards.iter().map(Shard::ring).chain(self.rings.iter().map(Option::as_ref));
+        all.map(generation).all(|it| it == first).then(|| (self.shards[0].partitions(), first))
+    }
+
     /// Clears the scheduled wake of `actor`. Returns whether the actor is due by its own clock.
     pub fn is_due(&mut self, actor: ActorId, time: Time, now: Now) -> bool {
         let armed = &mut self.armed[slot(actor)];

@@ -8,6 +8,7 @@ use peer_ring_core::wiring::ControlIn;
 
 use crate::story::nodes;
 use crate::world::event::{Event, NodeIndex};
+use crate::world::reshape::RESHAPER;
 use crate::world::{NOBODY, World};
 
 /// The operator's caller id. Leave orders use `NOBODY` instead.
@@ -79,6 +80,9 @@ impl World {
         caller: CallerId,
         result: &Result<Epoch, OrderRefused>,
     ) {
+        if caller == RESHAPER {
+            return;
+        }
         if caller == OPERATOR {
             return self.orders.answer(node, result);
         }

@@ -9,7 +9,7 @@ use peer_ring_core::id::{ActorId, RequestId, Seat};
 use peer_ring_core::peer::{Body, Message, Request, Response};
 use peer_ring_core::ring::Ring;
 use peer_ring_core::view::View;
-use peer_ring_core::wiring::{ControlIn, ControlOut, Shard, ShardIn, ShardOut};
+use peer_ring_core::wiring::{ControlIn, ControlOut, Shard, ShardIn, ShardOut, actor_of};
 
 use crate::world::disk::Disk;
 use crate::world::event::{Event, Hop, NodeEvent, NodeIndex};
@@ -65,6 +65,16 @@ impl World {
     pub(super) fn perform_shard(&mut self, node: NodeIndex, index: u8) {
         while let Some(order) = self.from_shard.pop() {
             match order {
+                ShardOut::Send { to, message } if to == self.nodes[node.at()].seat => {
+                    if let ActorId::Shard(index) =
+                        actor_of(&message, self.routing(node), self.cluster.shards)
+                    {
+                        self.local.push_back((index, ShardIn::Peer { from: to, message }));
+                    }
+                }
+                ShardOut::Parcel { to, parcel } => {
+                    self.local.push_back((to, ShardIn::Parcel(parcel)))
+                }
                 ShardOut::Send { to, message } => {
                     self.look_at_write(node, index, &message);
                     if let Err(Unsent { request: Some(id) }) = self.send(node, to, &message) {
@@ -88,6 +98,9 @@ impl World {
                     self.happened.push_back(Happening::Reply { caller, result });
                 }
             }
+        }
+        while let Some((index, input)) = self.local.pop_front() {
+            self.tell_shard(node, index, input);
         }
     }
 
@@ -135,12 +148,16 @@ impl World {
         let known = &mut life.rings[usize::from(index)];
         let epoch = |ring: &Option<Arc<Ring>>| ring.as_ref().map(|ring| ring.epoch());
         let is_another = epoch(known) != epoch(&view.ring);
+        let since = |ring: &Option<Arc<Ring>>| ring.as_ref().map(|ring| ring.partitioning().since);
+        if since(known).is_some() && since(known) != since(&view.ring) {
+            self.dropped.forget(node);
+        }
         known.clone_from(&view.ring);
         self.note_collected(node);
         self.tell_shard(node, index, ShardIn::View(view));
         if is_another {
             self.ring_seen_at = self.now.at;
-            let life = self.nodes[node.at()].life.as_ref();
+            let life = self.nodes[node.at()].life.as_ref().filter(|it| it.partitions().is_some());
             let shards = life.into_iter().flat_map(|life| &life.shards);
             self.dropped.see(node, shards.flat_map(Shard::replicas));
         }
@@ -157,6 +174,9 @@ impl World {
         if shard.recovering() > 0 {
             machine.recovering_at = self.now.at;
         }
+        let Some(partitions) = life.partitions() else {
+            return;
+        };
         if self.has_sloppy_writes {
             self.dropped.see_hints(node, shard.replicas());
         }
@@ -165,12 +185,14 @@ impl World {
         }
         let gone = self.dropped.take(node, shard.replicas());
         let ring = gone.first().and_then(|_| life.control.view().ring.clone());
+        let ring = ring.filter(|ring| ring.partitioning().generation == partitions.1);
         for (partition, records) in gone {
             let mut hints = self.dropped.take_hints(node, partition);
             hints.retain(|_| self.has_lasted(node));
             let owners = ring.iter().flat_map(|ring| ring.owners(partition, ring.replicas()));
             for owner in owners.map(|seat| self.by_seat[seat]) {
                 let life = self.nodes[owner.at()].life.as_ref();
+                let life = life.filter(|it| it.partitions() == Some(partitions));
                 let shards = life.into_iter().flat_map(|life| &life.shards);
                 let mut replicas = shards.flat_map(Shard::replicas);
                 let replica = replicas.find(|(held, _)| *held == partition);
@@ -199,7 +221,7 @@ impl World {
         if let Body::Response { response: Response::Refused(_), .. } = message.body {
             self.refusals += 1;
         }
-        self.look_at_change(node, &message.body);
+        self.look_at_change(node, message);
         if let Body::Paxos(word) = &message.body {
             let machine = &self.nodes[node.at()];
             let kept = machine.disk.as_ref().map(Disk::state);

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use peer_ring_core::change::{Slot, Snapshot, Vote, Voted};
 use peer_ring_core::id::{Epoch, PartitionId};
 use peer_ring_core::peer::{Body, Message, Request, Response};
+use peer_ring_core::ring::Ring;
 use peer_ring_core::storage::{Change, Order};
 use peer_ring_core::view::PeerState;
 
@@ -45,7 +46,13 @@ impl World {
         }
         let life = self.nodes[node.at()].life.as_ref();
         let ring = life.and_then(|life| life.rings[usize::from(shard)].as_ref());
-        let (Some(ring), Ok(plan)) = (ring, self.apps.plan(write.app, &write.command)) else {
+        let is_alike = |ring: &&Arc<Ring>| {
+            let is_newest = self.ring().is_some_and(|it| it.defined_at() == ring.defined_at());
+            is_newest && ring.partitioning().since.max(ring.defined_at()) <= *epoch
+        };
+        let apps = self.reshaping.apps.as_ref().unwrap_or(&self.apps);
+        let (Some(ring), Ok(plan)) = (ring.filter(is_alike), apps.plan(write.app, &write.command))
+        else {
             return;
         };
         let owners = ring.owners(write.partition, plan.n);
@@ -62,22 +69,35 @@ impl World {
     }
 
     /// Checks a message that `node` sends, if it is about changes.
-    pub(super) fn look_at_change(&mut self, node: NodeIndex, body: &Body) {
-        let verdict = match body {
+    pub(super) fn look_at_change(&mut self, node: NodeIndex, message: &Message) {
+        let verdict = match &message.body {
             Body::Request { request: Request::Change(request), .. } => {
-                self.proposed.see(self.now, node, request)
+                let switch = self.rings.switch_before(message.epoch);
+                self.proposed.entry(switch).or_default().see(self.now, node, request)
             }
             Body::Response { response: Response::Voted(voted), .. } => {
                 let Voted { partition, n, vote: Vote::Promise(snapshot) } = &**voted else {
                     return;
                 };
+                // A vote may leave its node after the next switch.
+                let switch = self.last_switch();
+                if self.replica(node, *partition).is_none()
+                    || self.rings.switch_before(message.epoch) != switch
+                {
+                    return;
+                }
                 let on_disk = self
                     .keeps_records()
                     .then(|| self.persisted_registers(node, *partition).promised(*n));
                 // A target may vote before it has copied anything, since the owners' majority is needed too.
                 let is_owner = self.first_owners(*partition, *n).any(|owner| owner == node);
                 let blank_at = if is_owner { self.blank_at(node) } else { Moment::default() };
-                self.proposed.check_promise((node, blank_at), (*partition, *n), snapshot, on_disk)
+                self.proposed.entry(switch).or_default().check_promise(
+                    (node, blank_at),
+                    (*partition, *n),
+                    snapshot,
+                    on_disk,
+                )
             }
             _ => return,
         };
@@ -99,7 +119,7 @@ impl World {
         // A page does not name its partition.
         let everywhere = |(n, it): &(u8, Snapshot)| {
             let (n, slot) = (*n, it.slot);
-            self.cluster.ring.partitions.iter().map(move |partition| ((partition, n), slot))
+            self.partitions().iter().map(move |partition| ((partition, n), slot))
         };
         undecided
             .flat_map(everywhere)
@@ -115,9 +135,15 @@ impl World {
     ) {
         for (register, slot) in copied {
             if self.has_applied(node, register, slot) {
-                self.judge(self.proposed.check_copied(node, register, slot));
+                let proposed = self.proposed.entry(self.last_switch()).or_default();
+                let verdict = proposed.check_copied(node, register, slot);
+                self.judge(verdict);
             }
         }
+    }
+
+    fn last_switch(&self) -> Epoch {
+        self.rings.switch_before(Epoch(u64::MAX))
     }
 
     fn has_applied(&self, node: NodeIndex, (partition, n): (PartitionId, u8), slot: Slot) -> bool {
@@ -141,6 +167,7 @@ impl World {
         for change in &order.changes {
             if let Change::Place(partition, place) = change
                 && !place.caught_up.is_none()
+                && self.generation() == 0
                 && !self.has_caught_up(node, *partition)
             {
                 self.judge(Err(recovering::marked_complete(node, *partition)));

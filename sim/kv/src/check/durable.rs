@@ -12,10 +12,12 @@
 use bytes::Bytes;
 use peer_ring_core::app::{App, table_key};
 use peer_ring_core::change::Registers;
-use peer_ring_core::id::{AppId, PartitionId};
+use peer_ring_core::id::{AppId, NamespaceId, PartitionId};
 use peer_ring_core::key::Key;
+use peer_ring_core::quorum::Need;
 use peer_ring_core::record::Version;
 use peer_ring_kv::Kv;
+use peer_ring_kv::namespace::DEFAULT;
 
 use peer_ring_sim_core::check::Violation;
 
@@ -36,20 +38,31 @@ pub fn check(world: &World, operation: &Operation, wanted: u8) -> Result<(), Vio
     };
     let place = Place::of(world, operation.key);
     let counts = |node: &NodeIndex| place.may_have_taken(world, *node, operation, version);
-    let is_held = |replicas: Vec<NodeIndex>| {
+    let is_held = |replicas: Vec<NodeIndex>, need: Option<Need>| {
         let all = u8::try_from(replicas.len()).expect("at most sixteen owners");
+        let wanted = need.map_or(wanted, |need| need.of(all));
         let holders = replicas.into_iter().filter(counts).count();
         verdict(holders, wanted.min(all), operation).map_err(|text| {
             let written = world.names().version(version);
             Violation::new(NAME, format!("{text}\n  it was written {written}"))
         })
     };
-    is_held(place.owners(world).collect())?;
+    is_held(place.owners(world).collect(), None)?;
     // The coordinator knew of the move if all members knew before the operation began.
     let mut members = world.up().filter(|node| world.is_named(*node));
     let knew = members.all(|node| place.is_current(world, node));
     if knew && world.ring_seen_at() < operation.invoked.at {
-        is_held(world.targets(place.partition).collect())?;
+        // A majority of the targets may be another number, and they may follow the next definition.
+        let ring = world.ring().expect("a call was answered");
+        let future = ring.altered(NamespaceId::of(DEFAULT));
+        let definition = future.or_else(|| ring.definitions()?.get(DEFAULT));
+        let need = definition
+            .map(|it| it.need(operation.call.writes()))
+            .filter(|it| *it == Need::Majority);
+        is_held(
+            world.first_targets(place.partition, future.map_or(place.n, |it| it.n)).collect(),
+            need,
+        )?;
     }
     Ok(())
 }
@@ -57,6 +70,9 @@ pub fn check(world: &World, operation: &Operation, wanted: u8) -> Result<(), Vio
 /// The location of a key's record.
 pub(super) struct Place {
     pub(super) partition: PartitionId,
+    position: Key,
+    /// The number of its owners.
+    n: u8,
     /// The key in the replica's table.
     stored: Bytes,
 }
@@ -64,7 +80,7 @@ pub(super) struct Place {
 impl Place {
     /// The version at which the key counts as deleted where it has no record.
     pub(super) fn collected(&self, world: &World) -> Version {
-        world.collected(self.partition).version()
+        world.collected(self.position).version()
     }
 
     /// Locates a key of the store.
@@ -72,12 +88,14 @@ impl Place {
         let name = crate::key_name(key);
         // The default namespace has an empty name, so its prefix is just the length, zero.
         let stored = table_key(AppId::of(Kv::NAME), &[&[0], &name[..]].concat());
-        Self { partition: world.cluster().ring.partitions.of(Key::new(&name)), stored }
+        let defined = world.ring().and_then(|ring| ring.definitions()?.get(DEFAULT));
+        let (position, n) = (Key::new(&name), defined.map_or(world.holders(), |it| it.n));
+        Self { partition: world.partitions().of(position), position, n, stored }
     }
 
     /// The nodes that own it.
     pub(super) fn owners(&self, world: &World) -> impl ExactSizeIterator<Item = NodeIndex> {
-        world.owners(self.partition)
+        world.first_owners(self.partition, self.n)
     }
 
     /// Whether `node` can serve the key to a coordinator with the newest ring.
@@ -99,6 +117,7 @@ impl Place {
         version: Version,
     ) -> bool {
         world.crashed_at(node).is_some_and(|crashed_at| crashed_at > operation.invoked)
+            || world.is_regrouping(node)
             || self.persisted(world, node).is_some_and(|held| held >= version)
     }
 
@@ -113,7 +132,7 @@ impl Place {
             record.map_or_else(|| self.collected(world), |record| record.freshness.version);
         Some(
             in_memory
-                .min(stored.max(self.accepted(&world.persisted_registers(node, self.partition)))),
+                .min(stored.max(self.accepted(&world.persisted_registers_at(node, self.position)))),
         )
     }
 
@@ -126,7 +145,7 @@ impl Place {
 
     /// The version that `node` holds there, whether or not it counts.
     fn stored(&self, world: &World, node: NodeIndex) -> Option<Version> {
-        let replica = world.replica(node, self.partition)?;
+        let replica = world.replica_at(node, self.position)?;
         let record = replica.table().get(&self.stored);
         let stored =
             record.map_or_else(|| self.collected(world), |record| record.freshness.version);

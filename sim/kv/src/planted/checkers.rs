@@ -34,6 +34,26 @@ pub(super) const CHANGE: &[&str] = &[
     "resurrection",
     "session",
 ];
+/// The checkers that detect a wrong step in a change of partitions or of a namespace.
+pub(super) const RESHAPED: &[&str] = &[
+    "appended",
+    "collected",
+    "convergence",
+    "counted",
+    "dropped",
+    "durable",
+    "hinted",
+    "kept",
+    "linearizable",
+    "liveness",
+    "lost write",
+    "registers",
+    "replaced",
+    "resurrection",
+    "session",
+    "proposals",
+    "shape",
+];
 /// The checkers of causal sessions.
 pub(super) const CAUSAL: &[&str] =
     &["read your writes", "monotonic reads", "monotonic writes", "writes follow reads", "durable"];

@@ -2,7 +2,8 @@
 
 use super::Bug;
 use super::checkers::{
-    CAUSAL, CHANGE, DAMAGED, HINT_LOST, KEPT, LEFT_BEHIND, LOST, READ, SIBLINGS, SPLIT, STUCK,
+    CAUSAL, CHANGE, DAMAGED, HINT_LOST, KEPT, LEFT_BEHIND, LOST, READ, RESHAPED, SIBLINGS, SPLIT,
+    STUCK,
 };
 
 /// An available bug.
@@ -434,6 +435,41 @@ pub const BUGS: &[Bug] = &[
         "a clocked write begins with a stamp of its own",
         &["once", "linearizable"],
     ),
+    bug(
+        "altered-at-once",
+        "another replica count takes effect before anything is copied",
+        RESHAPED,
+    ),
+    bug("switched-without-a-pause", "the shape switches while changes go on", RESHAPED),
+    bug("merged-where-they-lie", "partitions with different owners are merged", RESHAPED),
+    bug(
+        "switched-before-all-are-ready",
+        "the shape switches while a member still copies",
+        RESHAPED,
+    ),
+    bug("registers-stay-open", "a pause leaves batches undecided", RESHAPED),
+    bug("receipts-stay-behind", "a switch forgets which changes were made", RESHAPED),
+    bug(
+        "altered-with-the-old-quorum",
+        "the targets of a namespace are asked with its old replica count",
+        RESHAPED,
+    ),
+    bug(
+        "old-plan-is-kept",
+        "a command keeps the plan that it had under other definitions",
+        RESHAPED,
+    ),
+    bug(
+        "tickets-of-one-origin",
+        "merged partitions take the tickets of their parts for one sequence",
+        RESHAPED,
+    ),
+    bug(
+        "split-by-the-table-key",
+        "a split places a record by its stored key, not by its position",
+        RESHAPED,
+    ),
+    bug("shelved-with-its-partition", "a record is stored where its partition begins", RESHAPED),
 ];
 
 /// The former ids of the bugs from the original design.

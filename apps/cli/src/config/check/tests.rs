@@ -213,7 +213,7 @@ fn times_are_above_zero_and_in_order() {
 #[test]
 fn fronts_serve_a_namespace_that_exists_within_their_own_bounds() {
     let namespace = said(|config| config.fronts.resp.namespace = "x".to_owned());
-    assert_eq!(namespace, "fronts.resp.namespace: there is no namespace x");
+    assert_eq!(namespace, "fronts.resp.namespace: there is no namespace x in this file");
     let request = said(|config| config.fronts.limits.request_bytes_max = 1_000);
     assert!(request.starts_with("fronts.limits.request_bytes_max: 1000 is too low"), "{request}");
 }

@@ -22,7 +22,7 @@ impl<N: SessionNode> Session<N> {
     #[inline]
     pub(super) fn is_on_level(&self, name: Name) -> bool {
         matches!(name, Name::Session | Name::Siblings | Name::Resolve)
-            || self.front.level.is_some() && name.row().keys != KeyPositions::None
+            || self.namespace.level.is_some() && name.row().keys != KeyPositions::None
     }
 
     pub(super) fn start_on_level(&mut self, name: Name, request: Request) -> NextAction {
@@ -40,7 +40,7 @@ impl<N: SessionNode> Session<N> {
         let refused = |rejection| Obstacle::from(RequestRefusal::Rejected(rejection));
         check_sizes(name, request, &self.front.limits)?;
         if name == Name::Session {
-            if self.front.level != Some(Level::Causal) {
+            if self.namespace.level != Some(Level::Causal) {
                 return Err(refused(Rejection::NotCausal));
             }
             return Ok(LevelRequest::Op(crate::redis::Op::Say(levels::session(

@@ -37,6 +37,8 @@ pub(super) struct Work {
     is_primary: bool,
     /// This replica's position among the targets.
     target_place: Option<usize>,
+    /// Whether a target must copy every owner.
+    needs_all: bool,
     /// The replica counts known to be in use. A complete copy must cover them all.
     known: ReplicaCounts,
     others: Vec<Other>,
@@ -112,6 +114,7 @@ impl Work {
             owners: owners.len(),
             place,
             target_place,
+            needs_all: ring.is_altering(),
             known,
             is_primary: ring.is_a_primary(partition, seat),
             others: others.collect(),
@@ -209,7 +212,11 @@ impl Work {
         }
         // Whether an owner's own data counts is known once it has recovered.
         if self.wants.join && !self.wants.recover {
-            let joined = self.copied(self.target_place);
+            let has_all = || self.others.iter().all(|it| it.source == Source::Copied);
+            let joined = match self.needs_all {
+                true => ReplicaCounts::such_that(|_| has_all()),
+                false => self.copied(self.target_place),
+            };
             if is_enough(joined, self.known) {
                 self.wants.join = false;
                 reached(Mark::Joined);

@@ -89,3 +89,11 @@ pub struct State {
     /// The proposal that it accepted for the next epoch.
     pub accepted: Option<(Ballot, Arc<Ring>)>,
 }
+
+impl State {
+    /// The number of partitions that the node's disk keeps to, if it has a ring.
+    #[must_use]
+    pub fn shelves(&self) -> Option<crate::key::Partitions> {
+        self.ring.as_ref().map(|ring| ring.partitioning().founded)
+    }
+}

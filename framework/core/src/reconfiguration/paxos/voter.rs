@@ -98,7 +98,8 @@ impl Voter {
     fn fits(&self, ring: &Ring) -> bool {
         match self.ring() {
             Some(known) => {
-                known.cluster() == ring.cluster() && known.partitions() == ring.partitions()
+                known.cluster() == ring.cluster()
+                    && known.partitioning().founded == ring.partitioning().founded
             }
             None => ring.member(self.seat).is_some_and(|member| member.vote == self.vote),
         }

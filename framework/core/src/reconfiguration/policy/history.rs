@@ -30,7 +30,11 @@ impl History {
         self.0.push_back(Past {
             epoch: ring.epoch(),
             reason: match before {
-                Some(before) if before.agreed() != ring.agreed() => Reason::Consistency,
+                Some(before)
+                    if ring.reason() == Reason::Held && before.agreed() != ring.agreed() =>
+                {
+                    Reason::Consistency
+                }
                 Some(_) | None => ring.reason(),
             },
             decided_at: ring.decided_at(),

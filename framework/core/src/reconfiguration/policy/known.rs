@@ -243,7 +243,16 @@ impl PeerStatuses {
 
     /// The members of `ring` that have reported a wire version without [changes](crate::change).
     pub fn with_old_wire<'a>(&'a self, ring: &'a Ring) -> impl Iterator<Item = &'a Member> {
-        let is_old = |status: &NodeStatus| status.wire < change::WIRE_MIN;
+        self.with_wire_below(ring, change::WIRE_MIN)
+    }
+
+    /// The members of `ring` that have reported a wire version below `wire`.
+    pub fn with_wire_below<'a>(
+        &'a self,
+        ring: &'a Ring,
+        wire: u32,
+    ) -> impl Iterator<Item = &'a Member> {
+        let is_old = move |status: &NodeStatus| status.wire < wire;
         ring.members().iter().filter(move |it| self.status(it.seat()).is_some_and(is_old))
     }
 
@@ -264,6 +273,28 @@ impl PeerStatuses {
         };
         let targets = ring.members().iter().filter(|member| targets.contains(&member.seat()));
         targets.filter(move |member| !is_whole(member))
+    }
+
+    /// The members of `ring` that hold up its next [step](Ring::step). Besides the laggards, these are
+    /// members that do not answer, hold hints or records of others, or cannot write to their disk.
+    pub fn unready<'a>(&'a self, ring: &'a Ring) -> impl Iterator<Item = &'a Member> {
+        ring.members().iter().filter(move |member| {
+            let has_all = |it: &NodeStatus| {
+                (it.pending == 0 || crate::planted!("switched-before-all-are-ready"))
+                    && it.strays == 0
+            };
+            let is_ready =
+                |it: &NodeStatus| it.epoch == ring.epoch() && has_all(it) && !it.is_unkept;
+            !self.answers(member) || !self.present(member.seat()).is_some_and(is_ready)
+        })
+    }
+
+    /// Whether `member` answers probes, and has the data that its entry names.
+    #[must_use]
+    pub fn answers(&self, member: &Member) -> bool {
+        let seat = member.seat();
+        (seat == self.seat || self.health.state(seat) == PeerState::Alive)
+            && self.present(seat).is_some_and(|it| it.member.id == member.id)
     }
 }
 

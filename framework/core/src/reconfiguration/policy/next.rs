@@ -19,6 +19,13 @@ pub enum Next {
     Settle,
     /// Start moving to this membership.
     Begin(Target),
+    /// Take the next step towards the ring's goal.
+    Step,
+    /// End a pause without its switch.
+    Resume {
+        /// Whether it has taken too long. Otherwise a member is lost.
+        is_late: bool,
+    },
 }
 
 /// The desired membership, and how it differs from the current one.
@@ -61,6 +68,8 @@ impl Next {
             Self::Depose(seats) => Ok(ring.depose(now, seats.clone())),
             Self::Settle => Ok(ring.settle(now)),
             Self::Begin(target) => ring.begin(now, target.members.clone()),
+            Self::Step => ring.step(now),
+            Self::Resume { is_late } => Ok(ring.resume(now, *is_late)),
         }
     }
 }

@@ -4,8 +4,10 @@ use thiserror::Error;
 
 use crate::actor::Wall;
 use crate::id::{BadName, Epoch, NodeName};
+use crate::key::Partitions;
+use crate::quorum::REPLICAS_MAX;
 use crate::ring::report::{Crowding, Load, Moves};
-use crate::ring::{Reason, RingError};
+use crate::ring::{DEFINITIONS_MAX, Definition, Reason, RingError};
 
 /// An operator's order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,6 +35,31 @@ pub enum Order {
         /// Whether it is to be agreed.
         is_agreed: bool,
     },
+    /// Create, alter or remove a namespace.
+    Define(Box<Define>),
+    /// Change the number of partitions.
+    Repartition {
+        /// The epoch that the change was planned for; `None` for any.
+        epoch: Option<Epoch>,
+        /// The new number.
+        partitions: Partitions,
+    },
+}
+
+/// An order about a namespace.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Define {
+    /// The [`Ring::defined_at`](crate::ring::Ring::defined_at) of the definitions that it is based on.
+    pub defined_at: Epoch,
+    /// The namespace's name.
+    pub name: String,
+    /// Its definition; `None` removes it, and leaves its records.
+    pub definition: Option<Definition>,
+    /// Whether it is to be agreed.
+    pub is_agreed: bool,
+    /// Whether the definition must wait until the owners have all that was written under the present one,
+    /// and no change is undecided. Other replica counts and quorums always do.
+    pub waits: bool,
 }
 
 /// An operator's changes, in addition to the automatic ones.
@@ -59,7 +86,9 @@ pub enum OrderRefused {
         found: Epoch,
     },
     /// A change is under way.
-    #[error("a change is under way: wait until it has settled, or cancel it")]
+    #[error(
+        "a change is under way: wait until it has settled, or cancel it; `peer-ring ring` shows it"
+    )]
     Busy,
     /// Nothing is to be changed.
     #[error("nothing to change")]
@@ -94,21 +123,37 @@ pub enum OrderRefused {
          ring apply --remove`. If more nodes are lost, name all of them"
     )]
     NotNeeded,
-    /// A namespace cannot be agreed while these members speak an older wire version.
+    /// These members speak a wire version that is too old for the order.
     #[error(
-        "nothing was done: {} must speak wire version 4 first; upgrade, and raise links.wire_max \
+        "nothing was done: {} must speak wire version {wire} first; upgrade, and raise links.wire_max \
          where it is lower",
         list(.members, 0)
     )]
     OldWire {
         /// Their names.
         members: Vec<NodeName>,
+        /// The version that the order needs.
+        wire: u32,
     },
-    /// A namespace cannot be agreed while the wire versions of these members are unknown.
+    /// The order needs a certain wire version, and those of these members are unknown.
     #[error("nothing was done: {} must be reachable, to tell its wire version", list(.members, 0))]
     Unreachable {
         /// Their names.
         members: Vec<NodeName>,
+    },
+    /// The namespace's replica count or quorums are impossible.
+    #[error("n must be 1 to {REPLICAS_MAX}, and r and w at most n")]
+    BadQuorums,
+    /// The ring has no room for another namespace.
+    #[error("a cluster has at most {DEFINITIONS_MAX} namespaces")]
+    TooManyNamespaces,
+    /// The records of an app could not be given to other partitions.
+    #[error(
+        "nothing was done: the app {app} does not tell the positions of its records (App::POSITION)"
+    )]
+    NoPositions {
+        /// Its name.
+        app: &'static str,
     },
     /// The namespace's name is invalid.
     #[error(transparent)]

@@ -9,6 +9,7 @@ use crate::reconfiguration::policy::next::{Target, target};
 use crate::reconfiguration::policy::{
     Change, ChangeMode, OrderRefused, PeerStatuses, Plan, Settings, Stuck,
 };
+use crate::ring::report::Moves;
 use crate::ring::{Member, Ring};
 
 /// Why a change waits for members that are down.
@@ -30,7 +31,7 @@ pub fn ordered(
     late: &BTreeSet<Seat>,
     change: &Change,
 ) -> Result<Target, OrderRefused> {
-    if ring.is_moving() {
+    if ring.is_moving() || ring.is_paused() {
         return Err(OrderRefused::Busy);
     }
     let mut target = target(ring, known, late);
@@ -69,9 +70,6 @@ pub fn plan(
     let after = if begun.is_moving() { begun.settle(Wall::default()) } else { begun };
     let moves = after.moves(ring);
     let before = ring.balance();
-    let owned: u64 = before.iter().map(|load| load.owned as u64).sum();
-    let members = ring.members().iter().filter_map(|member| known.status(member.seat()));
-    let bytes: u64 = members.map(|status| status.bytes).sum();
     Ok(Plan {
         epoch: ring.epoch(),
         join: names(&target.members, |seat| target.joins.contains(&seat)),
@@ -81,7 +79,7 @@ pub fn plan(
         before,
         after: after.balance(),
         moves,
-        bytes: bytes / owned.max(1) * moves.gained as u64,
+        bytes: bytes_of_a_copy(ring, known) * moves.gained as u64,
         bytes_per_second: settings.bytes_per_second,
         crowding: after.crowding(),
         waits: match Stuck::of_copies(ring, known) {
@@ -89,6 +87,48 @@ pub fn plan(
             None => waits(ring, known, target, settings),
         },
     })
+}
+
+/// Previews all steps from `ring` to the goal of `ordered`.
+///
+/// # Errors
+/// [`OrderRefused::Ring`] when a step does not produce a valid ring.
+pub fn plan_goal(
+    ring: &Ring,
+    known: &PeerStatuses,
+    ordered: Ring,
+    settings: &Settings,
+) -> Result<Plan, OrderRefused> {
+    let (mut after, mut moves, mut bytes) = (ordered, Moves::default(), 0);
+    while after.goal().is_some() {
+        let next = after.step(Wall::default())?;
+        let is_move = next.is_moving() && !next.is_altering();
+        let next = if is_move { next.settle(Wall::default()) } else { next };
+        let Moves { gained, led_anew } = next.moves(&after);
+        (moves.gained, moves.led_anew) = (moves.gained + gained, moves.led_anew + led_anew);
+        bytes += bytes_of_a_copy(&next, known) * gained as u64;
+        after = next;
+    }
+    let is_down = ring.members().iter().any(|member| !known.is_there(member.seat()));
+    Ok(Plan {
+        epoch: ring.epoch(),
+        join: Vec::new(),
+        leave: Vec::new(),
+        before: ring.balance(),
+        after: after.balance(),
+        moves,
+        bytes,
+        bytes_per_second: settings.bytes_per_second,
+        crowding: after.crowding(),
+        waits: is_down.then_some(MEMBER_DOWN),
+    })
+}
+
+/// The mean size of one replica of a partition of `ring`.
+fn bytes_of_a_copy(ring: &Ring, known: &PeerStatuses) -> u64 {
+    let owned: u64 = ring.balance().iter().map(|load| load.owned as u64).sum();
+    let members = ring.members().iter().filter_map(|member| known.status(member.seat()));
+    members.map(|status| status.bytes).sum::<u64>() / owned.max(1)
 }
 
 fn names(members: &[Member], are: impl Fn(Seat) -> bool) -> Vec<NodeName> {

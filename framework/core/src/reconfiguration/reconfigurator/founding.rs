@@ -15,7 +15,7 @@ use crate::id::{ClusterId, Epoch, NodeName};
 use crate::reconfiguration::node_status::Wants;
 use crate::reconfiguration::policy::{OrderRefused, Stuck};
 use crate::reconfiguration::reconfigurator::{Out, Reconfigurator};
-use crate::ring::{Blueprint, Member, Ring, RingError};
+use crate::ring::{Blueprint, Member, Ring, RingError, SHAPE_WIRE_MIN};
 
 /// How long to wait for a minority of discovered nodes that do not respond, before founding a
 /// cluster without them. They may have a ring.
@@ -85,7 +85,10 @@ impl Reconfigurator {
         let wish = self.proposer.attempts().wrapping_mul(0x9e37_79b9_7f4a_7c15);
         let ring = Ring::found(ClusterId(self.founding.0 ^ wish), now.wall, blueprint)?;
         let may_agree = self.known.with_old_wire(&ring).next().is_none();
-        Ok(if may_agree { ring.founded_with(self.agreed.clone()) } else { ring })
+        let may_define = self.known.with_wire_below(&ring, SHAPE_WIRE_MIN).next().is_none();
+        let ring = if may_agree { ring.founded_with(self.agreed.clone()) } else { ring };
+        let defines = may_define && !self.definitions.is_empty();
+        Ok(if defines { ring.founded_as(&self.definitions) } else { ring })
     }
 
     /// Retries or gives up after an attempt times out. Records which members of an adopted first

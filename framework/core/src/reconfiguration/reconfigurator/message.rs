@@ -115,17 +115,6 @@ pub struct Counters {
 /// Why there can be no ring.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum NoRing {
-    /// The cluster's partition count differs from this node's configuration.
-    #[error(
-        "the cluster has {theirs} partitions, but this node is configured with {ours}: the \
-         number is chosen when a cluster is founded, set ring.partitions to {theirs}"
-    )]
-    Partitions {
-        /// The configured count.
-        ours: u32,
-        /// The cluster's count.
-        theirs: u32,
-    },
     /// The nodes that see each other do not form a valid ring.
     #[error(transparent)]
     Ring(#[from] RingError),

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use crate::actor::{Now, Outbox};
+use crate::change;
 use crate::id::{CallerId, Epoch, NodeName, Seat, check_name};
 use crate::reconfiguration::node_status::Wants;
 use crate::reconfiguration::policy::{self, Change, Order, OrderRefused};
 use crate::reconfiguration::reconfigurator::{Out, Reconfigurator};
-use crate::ring::{Ring, RingError};
+use crate::ring::{Goal, Ring, RingError};
 
 /// An operator waiting for a proposal to be decided.
 #[derive(Debug)]
@@ -40,6 +41,10 @@ impl Reconfigurator {
             Order::Cancel => self.cancel(now).map(Arc::new),
             Order::SetAgreed { namespace, is_agreed } => {
                 self.set_agreed(now, namespace, is_agreed).map(Arc::new)
+            }
+            Order::Define(order) => self.define(now, *order).map(Arc::new),
+            Order::Repartition { epoch, partitions } => {
+                self.repartition(now.wall, epoch, partitions).map(Arc::new)
             }
             Order::Leave => {
                 let result = self.leave(now, out);
@@ -88,8 +93,29 @@ impl Reconfigurator {
         }
     }
 
-    fn known_ring(&self) -> Result<&Arc<Ring>, OrderRefused> {
+    pub(super) fn known_ring(&self) -> Result<&Arc<Ring>, OrderRefused> {
         self.ring().ok_or(OrderRefused::NoRing)
+    }
+
+    /// The ring, if it is the one that an order was `planned` for.
+    pub(super) fn planned_ring(&self, planned: Option<Epoch>) -> Result<&Arc<Ring>, OrderRefused> {
+        let ring = self.known_ring()?;
+        match planned.filter(|planned| *planned != ring.epoch()) {
+            Some(planned) => Err(OrderRefused::Outdated { planned, found: ring.epoch() }),
+            None => Ok(ring),
+        }
+    }
+
+    /// Checks that all members are known to speak `wire`.
+    pub(super) fn check_wire(&self, ring: &Ring, wire: u32) -> Result<(), OrderRefused> {
+        let old = self.known.with_wire_below(ring, wire);
+        let members: Vec<_> = old.map(|it| it.name.clone()).collect();
+        if !members.is_empty() {
+            return Err(OrderRefused::OldWire { members, wire });
+        }
+        let away = ring.members().iter().filter(|it| self.known.present(it.seat()).is_none());
+        let members: Vec<_> = away.map(|it| it.name.clone()).collect();
+        if members.is_empty() { Ok(()) } else { Err(OrderRefused::Unreachable { members }) }
     }
 
     fn apply(
@@ -98,11 +124,7 @@ impl Reconfigurator {
         planned: Option<Epoch>,
         change: &Change,
     ) -> Result<Ring, OrderRefused> {
-        let ring = self.known_ring()?;
-        let found = ring.epoch();
-        if let Some(planned) = planned.filter(|planned| *planned != found) {
-            return Err(OrderRefused::Outdated { planned, found });
-        }
+        let ring = self.planned_ring(planned)?;
         let target = policy::ordered(ring, &self.known, &self.late(), change)?;
         let is_nothing_new = target.is_empty() && change.weights.is_empty();
         let next = ring.begin(now.wall, target.members)?;
@@ -116,28 +138,26 @@ impl Reconfigurator {
 
     fn cancel(&self, now: Now) -> Result<Ring, OrderRefused> {
         let ring = self.known_ring()?;
-        if ring.is_moving() { Ok(ring.cancel(now.wall)) } else { Err(OrderRefused::Idle) }
+        match ring.goal() {
+            Some(_) => Ok(ring.give_up(now.wall)),
+            None if ring.is_moving() => Ok(ring.cancel(now.wall)),
+            None => Err(OrderRefused::Idle),
+        }
     }
 
     fn set_agreed(&self, now: Now, name: String, is_agreed: bool) -> Result<Ring, OrderRefused> {
         let ring = self.known_ring()?;
         check_name(&name)?;
+        if matches!(ring.goal(), Some(Goal::Namespace { name: altered, .. }) if *altered == name) {
+            return Err(OrderRefused::Busy);
+        }
         let mut agreed = ring.agreed().clone();
         if !if is_agreed { agreed.insert(name) } else { agreed.remove(&name) } {
             return Err(OrderRefused::Nothing);
         }
         // Once a namespace is agreed, no older node is let in.
-        if ring.agreed().is_empty() {
-            let members: Vec<_> =
-                self.known.with_old_wire(ring).map(|it| it.name.clone()).collect();
-            if !members.is_empty() {
-                return Err(OrderRefused::OldWire { members });
-            }
-            let away = ring.members().iter().filter(|it| self.known.present(it.seat()).is_none());
-            let members: Vec<_> = away.map(|it| it.name.clone()).collect();
-            if !members.is_empty() {
-                return Err(OrderRefused::Unreachable { members });
-            }
+        if ring.agreed().is_empty() && !ring.has_shape() {
+            self.check_wire(ring, change::WIRE_MIN)?;
         }
         Ok(ring.agree_on(now.wall, agreed))
     }

@@ -46,7 +46,10 @@ impl Reconfigurator {
             Some(noticed) if noticed.what == what => noticed.since,
             Some(_) | None => now.tick,
         };
-        let due = since + delay + self.settings.patience * self.turn(&what);
+        // Clients wait for the end of a pause.
+        let is_paused = self.ring().is_some_and(|ring| ring.is_paused());
+        let patience = self.settings.patience / if is_paused { 8 } else { 1 };
+        let due = since + delay + patience * self.turn(&what);
         self.noticed = Some(PendingChange { what, since, due });
         if due <= now.tick && !self.proposer.is_busy() {
             self.propose_noticed(now, out);
@@ -109,6 +112,11 @@ impl Reconfigurator {
         let ring = &*ring;
         let next = |next, delay| Some((What::Next(next), delay));
         let settle_delay = self.settings.settle_delay;
+        if ring.is_paused() {
+            let (end, delay) = self.end_of_pause(ring);
+            return next(end, delay);
+        }
+        let step = self.next_step(ring).and_then(|(step, delay)| next(step, delay));
         let are_content = self.known.are_content(ring);
         let back = if are_content { Vec::new() } else { self.known.back(ring) };
         if !back.is_empty() {
@@ -120,11 +128,14 @@ impl Reconfigurator {
             return next(Next::Depose(seats), Duration::ZERO);
         }
         if ring.is_moving() {
-            if self.known.laggards(ring, &self.targets).next().is_none() {
+            if ring.is_altering() && step.is_some() {
+                return step;
+            }
+            if !ring.is_altering() && self.known.laggards(ring, &self.targets).next().is_none() {
                 return next(Next::Settle, Duration::ZERO);
             }
             let late = self.late_amid_a_move(ring);
-            let is_awaited = |seat: &Seat| self.targets.contains(seat);
+            let is_awaited = |seat: &Seat| self.targets.contains(seat) || ring.is_altering();
             if late.iter().any(is_awaited) {
                 let target = policy::target(ring, &self.known, &late);
                 let changes = late.iter().any(|seat| target.evicted.contains(seat));
@@ -136,12 +147,13 @@ impl Reconfigurator {
             return next(Next::Depose(seats), settle_delay);
         }
         if are_content && self.late().is_empty() {
-            return None;
+            return step;
         }
         let target = self.automatic_target(ring);
         let waits = policy::waits(ring, &self.known, &target, &self.settings);
         (!target.is_empty() && waits.is_none())
             .then_some((What::Next(Next::Begin(target)), settle_delay))
+            .or(step)
     }
 
     /// The down members that block a move indefinitely, if any.
@@ -241,7 +253,12 @@ impl Reconfigurator {
                         reached(Mark::RingRedirected);
                     }
                     Next::Begin(target) if !target.evicted.is_empty() => reached(Mark::Evicted),
-                    Next::Begin(_) | Next::Replace(_) | Next::Depose(_) | Next::Settle => {}
+                    Next::Resume { .. } => reached(Mark::SwitchPutOff),
+                    Next::Begin(_)
+                    | Next::Replace(_)
+                    | Next::Depose(_)
+                    | Next::Settle
+                    | Next::Step => {}
                 }
                 next.of(now.wall, ring)
             }

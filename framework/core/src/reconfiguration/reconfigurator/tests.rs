@@ -142,6 +142,7 @@ impl Nodes {
         let control = Control::new(ControlSettings {
             me: Member { id, vote: id, ..Member::new(name(text)) },
             founding: ClusterId(self.ids),
+            definitions: Default::default(),
             membership: membership::Settings::default(),
             ring,
             policy: policy::Settings { bootstrap_expect: self.expect, ..self.settings.clone() },

@@ -78,6 +78,18 @@ impl Block {
         self.used.update(with_gap);
     }
 
+    /// Adds a record whose key is after all others.
+    pub fn push(&mut self, tag: Tag, record: Packed) {
+        self.cached |= u64::from(record.record().cached_bytes() > 0) << self.records.len();
+        self.tags.push(tag);
+        self.records.push(record);
+    }
+
+    /// Its records, in order.
+    pub fn into_records(self) -> Vec<Packed> {
+        self.records
+    }
+
     /// Removes the record with this index.
     pub fn remove(&mut self, at: usize) {
         self.tags.remove(at);

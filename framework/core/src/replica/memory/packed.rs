@@ -16,11 +16,12 @@ const SHORT_HEAD_BYTES: usize = 25;
 const LONG_HEAD_BYTES: usize = 41;
 
 /// A key and its record, packed.
+#[derive(Debug)]
 pub struct Packed(Box<[u8]>);
 
 impl Packed {
     /// Packs `record` under `key`.
-    pub fn new(key: &[u8], record: RecordRef<'_>) -> Self {
+    pub(super) fn new(key: &[u8], record: RecordRef<'_>) -> Self {
         // Written in one pass: zeroing the buffer first would double the time for a large value.
         let mut packed = Vec::with_capacity(packed_bytes(key, record));
         lay_down(key, record, |bytes| packed.extend_from_slice(bytes));
@@ -28,12 +29,14 @@ impl Packed {
     }
 
     /// The key.
+    #[must_use]
     pub fn key(&self) -> &[u8] {
         let head_bytes = self.head_bytes();
         &self.0[head_bytes..head_bytes + self.key_bytes()]
     }
 
     /// The record.
+    #[must_use]
     pub fn record(&self) -> HeldRecord<'_> {
         let number = |at: usize| {
             let bytes = self.0[at..at + 8].try_into().expect("eight bytes");
@@ -58,7 +61,7 @@ impl Packed {
     }
 
     /// Replaces the record, in place if the length is unchanged.
-    pub fn replace(&mut self, key: &[u8], record: RecordRef<'_>) {
+    pub(super) fn replace(&mut self, key: &[u8], record: RecordRef<'_>) {
         if self.0.len() == packed_bytes(key, record) {
             self.fill(key, record);
         } else {
@@ -67,7 +70,7 @@ impl Packed {
     }
 
     /// Drops the value, which must be in memory. Returns its length.
-    pub fn evict(&mut self) -> u32 {
+    pub(super) fn evict(&mut self) -> u32 {
         assert_eq!(self.0[0] & (IS_TOMBSTONE | IS_EVICTED), 0, "there is a value in memory");
         let (head, value) = self.0.split_at(self.head_bytes() + self.key_bytes());
         let bytes = u32::try_from(value.len()).expect("values are bounded at the door");

@@ -51,6 +51,11 @@ impl Cache {
         Self { bytes_max, bytes: 0, shares, hand: 0, backlog: VecDeque::new(), backlog_bytes: 0 }
     }
 
+    /// Forgets all replicas, for so many new ones.
+    pub fn regroup(&mut self, partitions: usize) {
+        (self.shares, self.bytes, self.hand) = (vec![Share::default(); partitions], 0, 0);
+    }
+
     /// Updates a replica's memory usage.
     pub fn count(&mut self, partition: PartitionId, store: &ReplicaStore) {
         self.count_at(partition.0.into(), store);
@@ -113,7 +118,10 @@ impl Cache {
             Change::Record { key, record, .. } => {
                 key.len() + record.value.as_ref().map_or(0, Bytes::len)
             }
-            Change::Removed { .. } | Change::Cleared(_) | Change::Place(..) => 0,
+            Change::Removed { .. }
+            | Change::Cleared(_)
+            | Change::Place(..)
+            | Change::Partitions(_) => 0,
         };
         let bytes = changes.iter().map(bytes_of).sum::<usize>() as u64;
         if bytes > 0 {

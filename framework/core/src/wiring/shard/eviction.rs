@@ -33,6 +33,11 @@ impl Eviction {
         }
         Self { prefixes, partition: 0, rests_until: Instant::default() }
     }
+
+    /// Goes on at the first partition.
+    pub fn rewind(&mut self) {
+        self.partition = 0;
+    }
 }
 
 impl Shard {
@@ -48,7 +53,7 @@ impl Shard {
             if excess == 0 && !is_forced || now.tick < self.eviction.rests_until {
                 return;
             }
-            if self.evict_sample(excess.max(self.memory.bytes_max / BATCH_DIVISOR).max(1)) {
+            if self.evict_sample(None, excess.max(self.memory.bytes_max / BATCH_DIVISOR).max(1)) {
                 (without_keys, is_forced) = (0, false);
             } else if without_keys < self.replicas.len() {
                 without_keys += 1;
@@ -58,18 +63,37 @@ impl Shard {
         }
     }
 
-    /// Evicts up to `bytes` from the next partition. Returns whether its sample had any key.
-    fn evict_sample(&mut self, bytes: u64) -> bool {
+    /// Evicts keys of the caches that are over their quota.
+    pub(super) fn evict_over_quota(&mut self, now: Now) {
+        let mut without_keys = 0;
+        for _ in 0..SAMPLES_MAX {
+            let excess = self.quotas.excess().filter(|_| self.eviction.rests_until <= now.tick);
+            let Some((group, bytes)) = excess.filter(|_| self.ring.is_some()) else {
+                return;
+            };
+            without_keys = if self.evict_sample(Some(group), bytes) { 0 } else { without_keys + 1 };
+            // The first sample of a partition may only take its hand back to the first key.
+            if without_keys > 2 * self.replicas.len() {
+                self.eviction.rests_until = now.tick + REST;
+            }
+        }
+    }
+
+    /// Evicts up to `bytes` from the next partition: of one quota's `group`, or of all caches. Returns
+    /// whether its sample had any key.
+    fn evict_sample(&mut self, group: Option<usize>, bytes: u64) -> bool {
         let at = self.eviction.partition;
         self.eviction.partition = (at + 1) % self.replicas.len();
         let partition = PartitionId(u16::try_from(at).expect("the index of a partition"));
         let Some(store) = &mut self.replicas[at] else {
             return false;
         };
-        let Some(records) = store.evict_keys(&self.eviction.prefixes, bytes) else {
+        let prefixes = group.map_or(&self.eviction.prefixes[..], |it| self.quotas.prefixes(it));
+        let Some(records) = store.evict_keys(prefixes, bytes) else {
             return false;
         };
         self.memory.count(partition, store, self.cache.is_some());
+        self.quotas.count(store);
         self.cache.iter_mut().for_each(|cache| cache.count(partition, store));
         if !records.is_empty() {
             self.steps

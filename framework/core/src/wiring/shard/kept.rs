@@ -24,12 +24,21 @@ impl Shard {
 
     /// Loads a persisted record into the replica of `partition`, if that belongs to this shard.
     pub fn load(&mut self, partition: PartitionId, key: &[u8], record: RecordRef<'_>) {
-        if let Some(Some(store)) = self.replicas.get_mut(usize::from(partition.0)) {
+        if let Some(Some(store)) = self.replicas.get_mut(usize::from(partition.0))
+            && !self.shelves.load(key, record.value)
+        {
             store.load(key, record);
             if let Some(cache) = &mut self.cache {
                 cache.count(partition, store);
                 cache.evict(&mut self.replicas);
             }
+        }
+    }
+
+    /// Notes that records of `partition` were found damaged. Its place must not be restored either.
+    pub fn note_damage(&mut self, partition: PartitionId) {
+        if self.has(partition) {
+            self.shelves.note_damage(partition);
         }
     }
 
@@ -75,7 +84,8 @@ impl Shard {
         let (mut changes, mut must_sync) = (Vec::new(), false);
         for partition in self.touched.drain(..) {
             if let Some(store) = &mut self.replicas[usize::from(partition.0)] {
-                must_sync |= store.take_changes(&mut changes);
+                let terms = (&self.apps, self.node, self.partitions);
+                must_sync |= self.shelves.take_changes(terms, (partition, store), &mut changes);
                 self.cache.iter_mut().for_each(|cache| cache.count(partition, store));
             }
         }

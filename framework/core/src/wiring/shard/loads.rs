@@ -15,8 +15,8 @@ use crate::rare::{Mark, reached};
 use crate::replica::{self, CacheMiss, Leader, Origin, TransferRequest};
 use crate::storage::{Load, Loaded};
 use crate::wiring::ShardOut;
-use crate::wiring::shard::Shard;
 use crate::wiring::shard::cache::Cache;
+use crate::wiring::shard::{Shard, Step};
 
 /// Maximum number of requests per shard that wait for the disk. Further requests are rejected.
 const WAITING_MAX: usize = 16_384;
@@ -35,6 +35,8 @@ struct Waiting {
     layout_epoch: Epoch,
     input: replica::In,
     pinned: Vec<Bytes>,
+    /// The number of shelves that have still to answer.
+    shelves: usize,
 }
 
 impl Shard {
@@ -58,19 +60,44 @@ impl Shard {
         pinned.extend_from_slice(&keys);
         self.loads.last += 1;
         let (number, layout_epoch) = (self.loads.last, self.layout_epoch(partition));
-        self.loads.waiting.insert(number, Waiting { partition, layout_epoch, input, pinned });
-        out.push(ShardOut::Load(Load { number, partition, keys }));
+        let mut by_shelf = BTreeMap::<_, Vec<_>>::new();
+        for key in keys {
+            by_shelf.entry(self.shelves.of(&self.apps, partition, &key)).or_default().push(key);
+        }
+        let waiting = Waiting { partition, layout_epoch, input, pinned, shelves: by_shelf.len() };
+        self.loads.waiting.insert(number, waiting);
+        for (partition, keys) in by_shelf {
+            out.push(ShardOut::Load(Load { number, partition, keys }));
+        }
+    }
+
+    /// Refuses all requests that wait, since their partitions end. Only the coordinator stays to hear that.
+    pub(super) fn end_loads(&mut self, now: Now, out: &mut Outbox<ShardOut>) {
+        for Waiting { partition, input, .. } in
+            std::mem::take(&mut self.loads.waiting).into_values()
+        {
+            if self.is_awaited(now, &input) {
+                self.refuse(partition, &input, Refusal::WrongEpoch, out);
+            }
+        }
+        let heard = std::mem::take(&mut self.steps).into_iter();
+        self.regrouping.refused = heard.filter(|it| matches!(it, Step::Coordinator(_))).collect();
     }
 
     /// Gives the loaded values to the replica and resumes the waiting request.
     pub(super) fn end_load(&mut self, now: Now, loaded: &Loaded, out: &mut Outbox<ShardOut>) {
-        let Some(waiting) = self.loads.waiting.remove(&loaded.number) else {
+        let Some(mut waiting) = self.loads.waiting.remove(&loaded.number) else {
             return;
         };
-        let Waiting { partition, layout_epoch, input, pinned } = waiting;
-        let store =
-            self.replicas[usize::from(partition.0)].as_mut().expect("it asked for the load");
+        let store = self.replicas[usize::from(waiting.partition.0)].as_mut();
+        let store = store.expect("it asked for the load");
         loaded.records.iter().for_each(|entry| store.reload(&entry.key, entry.record.view()));
+        waiting.shelves -= 1;
+        if waiting.shelves > 0 {
+            self.loads.waiting.insert(loaded.number, waiting);
+            return;
+        }
+        let Waiting { partition, layout_epoch, input, pinned, .. } = waiting;
         let is_evicted =
             |key: &Bytes| store.table().get(key).is_some_and(|it| it.cached().is_none());
         let has_failed = pinned.iter().any(is_evicted);

@@ -47,6 +47,11 @@ impl MemoryUse {
         }
     }
 
+    /// Forgets all replicas, for so many new ones.
+    pub fn regroup(&mut self, partitions: usize) {
+        (self.sum, self.by_partition) = (Share::default(), vec![Share::default(); partitions]);
+    }
+
     /// Updates the use of one replica. Its values are left out if a cache bounds them.
     pub fn count(&mut self, partition: PartitionId, store: &ReplicaStore, has_cache: bool) {
         let stats = store.stats();

@@ -13,6 +13,7 @@ use crate::peer::{Lane, Message};
 use crate::reconfiguration::node_status::Report;
 use crate::storage::{self, Durability};
 use crate::view::View;
+use crate::wiring::Parcel;
 
 /// A shard's settings.
 pub struct ShardSettings {
@@ -26,7 +27,8 @@ pub struct ShardSettings {
     pub index: u8,
     /// How many shards the node has.
     pub shards: u8,
-    /// How many partitions the cluster has.
+    /// How many partitions its disk has: the number that the cluster was founded with, if the node
+    /// knows a ring. Otherwise any number will do.
     pub partitions: Partitions,
     /// The coordinator's bounds.
     pub coordinator: coordinator::Settings,
@@ -88,12 +90,14 @@ pub enum ShardIn {
     Persisted(u64),
     /// The result of a [`ShardOut::Load`].
     Loaded(storage::Loaded),
+    /// Another shard of this node has sent a [`ShardOut::Parcel`].
+    Parcel(Box<Parcel>),
 }
 
 /// A shard's outputs.
 #[derive(Debug)]
 pub enum ShardOut {
-    /// Send a message to a peer.
+    /// Send a message to a peer. If that is this node, deliver it as one of a peer.
     ///
     /// A request that does not get there must come back as [`ShardIn::Undelivered`]; a response
     /// may be lost.
@@ -111,6 +115,14 @@ pub enum ShardOut {
     Persist(storage::Order),
     /// Read evicted values, then send [`ShardIn::Loaded`], even if the read fails.
     Load(storage::Load),
+    /// Give this to another shard of this node, once all earlier orders to persist are queued. Parcels
+    /// must not be lost.
+    Parcel {
+        /// Which shard.
+        to: u8,
+        /// Its share of this shard's records.
+        parcel: Box<Parcel>,
+    },
     /// Answer a caller.
     Reply {
         /// Which caller.

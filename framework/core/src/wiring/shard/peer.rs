@@ -62,8 +62,8 @@ impl Shard {
     ) {
         let partition = request.partition(|key| self.partitions.of(key));
         let Some(partition) = partition.filter(|partition| self.has(*partition)) else {
-            let epoch = self.epoch();
-            return self.respond(from, id, epoch, Response::Refused(Refusal::NotOwner), out);
+            let refusal = Response::Refused(self.refusal_without_replica(partition, epoch));
+            return self.respond(from, id, self.epoch(), refusal, out);
         };
         if begins_a_page(&request) && self.is_too_busy_for(now, partition, from) {
             reached(Mark::SourceBusy);
@@ -103,7 +103,9 @@ impl Shard {
                 }
                 let timeout = Duration::from_millis(timeout_ms.into());
                 let timeout = timeout.min(left).min(FORWARD_TIMEOUT_MAX);
-                let ask = Ask { app, key, plan, namespace, command, timeout };
+                // The sender has this layout, and so the same definitions.
+                let defined_at = self.defined_at;
+                let ask = Ask { app, key, plan, namespace, defined_at, command, timeout };
                 let input = coordinator::In::Forwarded { from, id, ask, stamp, change };
                 self.steps.push_back(Step::Coordinator(input));
             }
@@ -135,6 +137,20 @@ impl Shard {
                 let input = replica::In::Request { from, id, epoch, request };
                 self.steps.push_back(Step::Replica(partition, input));
             }
+        }
+    }
+
+    /// The refusal of a request under the layout of `epoch` for a partition that this shard lacks. Either
+    /// side may have other partitions, or this node routed the request while it got new ones.
+    fn refusal_without_replica(&self, partition: Option<PartitionId>, epoch: Epoch) -> Refusal {
+        let since = self.ring.as_ref().map_or(Epoch::NONE, |ring| ring.partitioning().since);
+        match partition {
+            _ if epoch > self.epoch() => Refusal::Behind,
+            _ if epoch < since => Refusal::WrongEpoch,
+            Some(it) if since != Epoch::NONE && usize::from(it.0) < self.replicas.len() => {
+                Refusal::NotReady
+            }
+            Some(_) | None => Refusal::NotOwner,
         }
     }
 

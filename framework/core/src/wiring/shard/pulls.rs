@@ -24,7 +24,9 @@ impl Shard {
         for (partition, store) in self.partitions.iter().zip(&mut self.replicas) {
             let Some(store) = store else { continue };
             let owners = ring.owners(partition, ring.replicas());
-            let is_on = self.transfers.exchanges(owners.len(), &self.replica_counts);
+            let counts =
+                if ring.fills_all_owners() { &BTreeSet::new() } else { &self.replica_counts };
+            let is_on = self.transfers.exchanges(owners.len(), counts);
             store.collect_after(is_on.then_some(self.transfers.tombstone_grace));
             if is_on && !ring.is_moving() && owners.contains(&self.seat) {
                 partitions.push(partition);

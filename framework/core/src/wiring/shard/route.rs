@@ -19,6 +19,7 @@ impl Shard {
     /// Delivers messages between the inner actors until none are left.
     pub(super) fn run(&mut self, now: Now, out: &mut Outbox<ShardOut>) {
         self.evict_keys(now);
+        self.evict_over_quota(now);
         loop {
             while let Some(step) = self.steps.pop_front() {
                 self.step(now, step, out);
@@ -64,12 +65,16 @@ impl Shard {
         input: replica::In,
         out: &mut Outbox<ShardOut>,
     ) {
+        // Only the coordinator asks for a replica that another shard has got.
+        if !self.has(partition) {
+            return self.refuse(partition, &input, Refusal::NotReady, out);
+        }
         if self.overruns_disk(now, &input) {
             reached(Mark::DiskBehind);
             return self.refuse(partition, &input, Refusal::Overloaded, out);
         }
         let pressure = self.memory.pressure(self.cache.as_ref().map_or(0, Cache::bytes));
-        if pressure.room < Room::Free {
+        if pressure.room < Room::Free || self.quotas.full().is_some() {
             self.coordinator.doubt_own();
         }
         // The copy that makes this node an owner waits until there is room.
@@ -79,8 +84,13 @@ impl Shard {
         self.has_moved |= is_about_moves(&input) && !crate::planted!("arrival-unsaid");
         if let Some(store) = &mut self.replicas[usize::from(partition.0)] {
             store.set_pressure(pressure);
+            store.set_full(self.quotas.full());
+            let is_paused = self.ring.as_ref().is_some_and(|ring| ring.is_paused());
+            let was_pending = is_paused && store.is_pending();
             store.handle(now, input, &mut self.from_replica);
+            self.has_moved |= is_paused && was_pending != store.is_pending();
             self.memory.count(partition, store, self.cache.is_some());
+            self.quotas.count(store);
             self.touch(partition);
             self.arm(partition);
             self.route_replica(partition, out);
@@ -111,6 +121,9 @@ impl Shard {
     pub(super) fn route_coordinator(&mut self, out: &mut Outbox<ShardOut>) {
         while let Some(order) = self.from_coordinator.pop() {
             match order {
+                coordinator::Out::Local { id, partition, request } if !self.has(partition) => {
+                    self.send(self.seat, id, request, out);
+                }
                 coordinator::Out::Local { id, partition, request } => {
                     let (from, epoch) = (Origin::Here, self.layout_epoch(partition));
                     let input = replica::In::Request { from, id, epoch, request };
@@ -139,6 +152,8 @@ impl Shard {
                     self.respond(to, id, epoch, response, out);
                 }
                 coordinator::Out::Missed { .. } if crate::planted!("missed-for-good") => {}
+                // The partition has gone to another shard, and the exchange repairs it.
+                coordinator::Out::Missed { partition, .. } if !self.has(partition) => {}
                 coordinator::Out::Missed { partition, owner } if owner == self.seat => {
                     self.doubt_own(partition)
                 }

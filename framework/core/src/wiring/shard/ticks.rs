@@ -10,7 +10,7 @@ use std::time::Duration;
 use crate::actor::{Instant, Now};
 use crate::app::Tick;
 use crate::coordinator::Ask;
-use crate::id::{AppId, PartitionId, Seat};
+use crate::id::{AppId, Epoch, PartitionId, Seat};
 use crate::ring::Ring;
 
 /// The shortest interval: an app that asks for less gets this.
@@ -54,6 +54,12 @@ impl Ticks {
         }
     }
 
+    /// Forgets the partitions, which have changed.
+    pub fn regroup(&mut self) {
+        self.due.clear();
+        self.planned.clear();
+    }
+
     /// Cancels all ticks.
     pub fn stop(&mut self) {
         self.ticks.clear();
@@ -87,6 +93,7 @@ impl Ticks {
                 key: ring.partitions().start(partition),
                 plan: tick.plan,
                 namespace: tick.namespace,
+                defined_at: Epoch::NONE,
                 command: tick.command.clone(),
                 timeout: tick.every,
             });

@@ -167,6 +167,7 @@ fn waits_for(word: &Word) -> WaitsFor {
             | ShardOut::Report(Report::OtherRing(_))
             | ShardOut::AppPanicked(_)
             | ShardOut::Persist(_)
+            | ShardOut::Parcel { .. }
             | ShardOut::Load(_),
         ) => WaitsFor::Nothing,
     }

@@ -23,6 +23,12 @@ pub struct RingReport {
     pub reason: String,
     #[serde(default)]
     pub is_moving: bool,
+    /// The change of partitions or of a namespace that is in progress, in words.
+    #[serde(default)]
+    pub goal: Option<String>,
+    /// How often the number of partitions has changed.
+    #[serde(default)]
+    pub generation: u32,
     /// Whether an operator has stopped changes.
     #[serde(default)]
     pub is_held: bool,
@@ -155,6 +161,9 @@ pub struct ApplyOrder {
     pub epoch: Option<u64>,
     pub remove: Vec<String>,
     pub weights: BTreeMap<String, u32>,
+    /// Another number of partitions. It goes with no other change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub partitions: Option<u32>,
 }
 
 /// The request of `POST /v1/ring/recover`.

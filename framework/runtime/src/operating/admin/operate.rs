@@ -8,6 +8,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use peer_ring_core::app::App;
 use peer_ring_core::id::{Epoch, NamespaceId, NodeName};
+use peer_ring_core::key::Partitions;
 use peer_ring_core::reconfiguration::policy::{Change, Order, OrderRefused, Past, Plan};
 use peer_ring_core::ring::report::Load;
 use peer_ring_core::view::{PeerState, View};
@@ -21,10 +22,28 @@ use super::{percent_decoded, refuse};
 use crate::handle::Handle;
 use crate::operating::orders::OrderError;
 
-/// The routes.
 /// How often an order is submitted while other changes of the ring come first.
 const ATTEMPTS_MAX: u8 = 5;
 
+/// What an operator plans or applies.
+#[derive(Debug, PartialEq, Eq)]
+enum Wanted {
+    Members(Change),
+    Partitions(Partitions),
+}
+
+impl Wanted {
+    fn new(change: Change, partitions: Option<u32>) -> Result<Self, String> {
+        let Some(count) = partitions else { return Ok(Self::Members(change)) };
+        if change != Change::default() {
+            return Err("change the partitions and the members one after the other".to_owned());
+        }
+        let bad = || format!("partitions: {count} is not 1 to {}", Partitions::MAX);
+        Partitions::any(count).map(Self::Partitions).ok_or_else(bad)
+    }
+}
+
+/// The routes.
 pub(super) fn router<A: App + Sync>() -> axum::Router<Handle<A>> {
     axum::Router::new()
         .route("/v1/ring/plan", get(plan))
@@ -38,12 +57,9 @@ pub(super) fn router<A: App + Sync>() -> axum::Router<Handle<A>> {
 }
 
 async fn plan<A: App + Sync>(State(handle): State<Handle<A>>, uri: Uri) -> Response {
-    match change_of_query(uri.query().unwrap_or_default()) {
-        Ok(change) => match handle.plan(change.clone()).await {
-            Ok(plan) => {
-                let warnings = warnings(handle.name(), &handle.view(), &change, &plan);
-                Json(change_plan(&plan, warnings)).into_response()
-            }
+    match wanted_by_query(uri.query().unwrap_or_default()) {
+        Ok(wanted) => match preview(&handle, &wanted).await {
+            Ok(plan) => Json(plan).into_response(),
             Err(error) => refused(&error),
         },
         Err(problem) => bad_request(&problem),
@@ -52,25 +68,52 @@ async fn plan<A: App + Sync>(State(handle): State<Handle<A>>, uri: Uri) -> Respo
 
 async fn apply<A: App + Sync>(State(handle): State<Handle<A>>, body: Bytes) -> Response {
     let body = if body.is_empty() { &b"{}"[..] } else { &body[..] };
-    let wanted: ApplyOrder = match serde_json::from_slice(body) {
-        Ok(wanted) => wanted,
-        Err(error) => return bad_request(&error.to_string()),
+    let order = serde_json::from_slice::<ApplyOrder>(body).map_err(|error| error.to_string());
+    let (epoch, wanted) = match order.and_then(|it| Ok((it.epoch.map(Epoch), it.wanted()?))) {
+        Ok(order) => order,
+        Err(problem) => return bad_request(&problem),
     };
-    match wanted.change() {
-        Ok(change) => {
-            let plan = handle.plan(change.clone()).await;
-            let warnings = plan.map(|plan| warnings(handle.name(), &handle.view(), &change, &plan));
-            let order = Order::Apply { epoch: wanted.epoch.map(Epoch), change };
-            match handle.order(order).await {
-                Ok(epoch) => {
-                    let warnings = warnings.unwrap_or_default();
-                    Json(OrderDecided { epoch: epoch.0, warnings }).into_response()
-                }
-                Err(error) => refused(&error),
+    let warnings = preview(&handle, &wanted).await.map(|plan| plan.warnings).unwrap_or_default();
+    let order = match wanted {
+        Wanted::Members(change) => Order::Apply { epoch, change },
+        Wanted::Partitions(partitions) => Order::Repartition { epoch, partitions },
+    };
+    // A number of partitions means the same under any ring.
+    let mut retries =
+        1..if matches!(order, Order::Repartition { epoch: None, .. }) { ATTEMPTS_MAX } else { 1 };
+    let mut decided = handle.order(order.clone()).await;
+    while matches!(decided, Err(OrderError::Refused(OrderRefused::Outdated { .. })))
+        && retries.next().is_some()
+    {
+        decided = handle.order(order.clone()).await;
+    }
+    match decided {
+        Ok(epoch) => Json(OrderDecided { epoch: epoch.0, warnings }).into_response(),
+        Err(error) => refused(&error),
+    }
+}
+
+async fn preview<A: App + Sync>(
+    handle: &Handle<A>,
+    wanted: &Wanted,
+) -> Result<ChangePlan, OrderError> {
+    Ok(match wanted {
+        Wanted::Members(change) => {
+            let plan = handle.plan(change.clone()).await?;
+            change_plan(&plan, warnings(handle.name(), &handle.view(), change, &plan))
+        }
+        Wanted::Partitions(partitions) => {
+            let plan = handle.plan_partitions(*partitions).await?;
+            let waits = plan.waits.map(|_| {
+                "a member is down, and the change waits until it is back or evicted".to_owned()
+            });
+            ChangePlan {
+                is_empty: false,
+                waits: None,
+                ..change_plan(&plan, waits.into_iter().collect())
             }
         }
-        Err(problem) => bad_request(&problem),
-    }
+    })
 }
 
 async fn cancel<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
@@ -102,7 +145,7 @@ async fn set_consistency<A: App + Sync>(State(handle): State<Handle<A>>, body: B
     // One that is no longer configured may still be listed.
     let is_listed =
         handle.view().ring.as_ref().is_some_and(|it| it.is_agreed(NamespaceId::of(&namespace)));
-    match handle.app().check_agreed(&namespace) {
+    match handle.current_app().check_agreed(&namespace) {
         Err(why) if is_agreed || !is_listed => {
             refuse(StatusCode::CONFLICT, "cannot_be_agreed", &why)
         }
@@ -155,7 +198,9 @@ fn bad_request(problem: &str) -> Response {
     refuse(StatusCode::BAD_REQUEST, "bad_request", problem)
 }
 
-fn refused(error: &OrderError) -> Response {
+/// The response to an order that has failed.
+#[must_use]
+pub fn refused(error: &OrderError) -> Response {
     use OrderRefused as Refused;
     let (status, code) = match error {
         OrderError::Refused(Refused::NoRing) => (StatusCode::SERVICE_UNAVAILABLE, "not_ready"),
@@ -169,7 +214,11 @@ fn refused(error: &OrderError) -> Response {
         OrderError::Refused(Refused::NotNeeded) => (StatusCode::CONFLICT, "not_needed"),
         OrderError::Refused(Refused::OldWire { .. }) => (StatusCode::CONFLICT, "old_wire"),
         OrderError::Refused(Refused::Unreachable { .. }) => (StatusCode::CONFLICT, "unreachable"),
-        OrderError::Refused(Refused::BadName(_)) => (StatusCode::BAD_REQUEST, "bad_request"),
+        OrderError::Refused(Refused::TooManyNamespaces) => (StatusCode::CONFLICT, "too_many"),
+        OrderError::Refused(Refused::NoPositions { .. }) => (StatusCode::CONFLICT, "no_positions"),
+        OrderError::Refused(Refused::BadName(_) | Refused::BadQuorums) => {
+            (StatusCode::BAD_REQUEST, "bad_request")
+        }
         OrderError::Refused(Refused::Ring(_)) => (StatusCode::UNPROCESSABLE_ENTITY, "no_ring"),
         OrderError::Refused(Refused::NotDecided) | OrderError::Unanswered(_) => {
             (StatusCode::GATEWAY_TIMEOUT, "not_decided")
@@ -180,9 +229,12 @@ fn refused(error: &OrderError) -> Response {
 }
 
 impl ApplyOrder {
-    fn change(&self) -> Result<Change, String> {
+    fn wanted(&self) -> Result<Wanted, String> {
         let weights = names(self.weights.keys())?.into_iter().zip(self.weights.values().copied());
-        Ok(Change { remove: names(self.remove.iter())?, weights: weights.collect() })
+        Wanted::new(
+            Change { remove: names(self.remove.iter())?, weights: weights.collect() },
+            self.partitions,
+        )
     }
 }
 
@@ -191,8 +243,8 @@ fn names<'a>(names: impl Iterator<Item = &'a String>) -> Result<Vec<NodeName>, S
 }
 
 /// Parses a query such as `remove=n2&weight=n1=2`.
-fn change_of_query(query: &str) -> Result<Change, String> {
-    let mut change = Change::default();
+fn wanted_by_query(query: &str) -> Result<Wanted, String> {
+    let (mut change, mut partitions) = (Change::default(), None);
     for part in query.split('&').filter(|part| !part.is_empty()) {
         let (key, value) = part.split_once('=').ok_or(format!("{part:?} says nothing"))?;
         let value = percent_decoded(value).and_then(|value| String::from_utf8(value).ok());
@@ -206,10 +258,16 @@ fn change_of_query(query: &str) -> Result<Change, String> {
                 let (of, weight) = weight.ok_or(format!("{part:?} is not weight=NAME=NUMBER"))?;
                 change.weights.push((name(of)?, weight));
             }
-            _ => return Err(format!("unknown parameter {key:?}: expected remove or weight")),
+            "partitions" => {
+                partitions = Some(value.parse().or(Err(format!("{part:?} is not a number")))?)
+            }
+            _ => {
+                let known = "expected remove or weight, or partitions";
+                return Err(format!("unknown parameter {key:?}: {known}"));
+            }
         }
     }
-    Ok(change)
+    Wanted::new(change, partitions)
 }
 
 /// Warnings about effects of a change that an operator may not expect.
@@ -287,7 +345,6 @@ fn past_ring(past: &Past) -> PastRing {
 mod tests {
     use peer_ring_core::ring::report::{Crowding, Moves};
 
-    use peer_ring_core::key::Partitions;
     use peer_ring_core::ring::{Blueprint, Member, Ring, Strategy};
     use peer_ring_core::view::{Health, PeerHealth};
 
@@ -295,6 +352,27 @@ mod tests {
 
     fn name(name: &str) -> NodeName {
         NodeName::new(name).unwrap()
+    }
+
+    fn change_of_query(query: &str) -> Result<Change, String> {
+        wanted_by_query(query).map(change_in)
+    }
+
+    fn change_in(wanted: Wanted) -> Change {
+        let Wanted::Members(change) = wanted else { panic!("{wanted:?}") };
+        change
+    }
+
+    #[test]
+    fn a_number_of_partitions_goes_with_no_other_change() {
+        assert_eq!(
+            wanted_by_query("partitions=12"),
+            Ok(Wanted::Partitions(Partitions::any(12).unwrap()))
+        );
+        for wrong in ["partitions=0", "partitions=x", "partitions=32769", "partitions=8&remove=n2"]
+        {
+            assert!(wanted_by_query(wrong).is_err(), "{wrong}");
+        }
     }
 
     #[test]
@@ -311,11 +389,14 @@ mod tests {
     #[test]
     fn a_change_is_read_from_a_body_that_says_nothing_else() {
         let wanted: ApplyOrder = serde_json::from_str(r#"{"remove": ["n2"], "epoch": 3}"#).unwrap();
-        assert_eq!((wanted.epoch, wanted.change().unwrap().remove), (Some(3), vec![name("n2")]));
+        assert_eq!(
+            (wanted.epoch, change_in(wanted.wanted().unwrap()).remove),
+            (Some(3), vec![name("n2")])
+        );
         assert!(serde_json::from_str::<ApplyOrder>(r#"{"removed": ["n2"]}"#).is_err());
         assert!(
             ApplyOrder { remove: vec!["a b".to_owned()], ..ApplyOrder::default() }
-                .change()
+                .wanted()
                 .is_err()
         );
     }

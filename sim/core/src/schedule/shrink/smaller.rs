@@ -53,7 +53,8 @@ fn has_quorums<S: Subject>(subject: &S, plan: &Plan<S>) -> bool {
     let Plan { settings, cluster, .. } = plan;
     let has_quorum = |planned: &Planned<S::Call>| {
         let (wall, timeout) = (Wall::default(), Duration::ZERO);
-        let asking = Asking { id: planned.id, wall, timeout, told: None, is_former: false };
+        let asking =
+            Asking { id: planned.id, wall, timeout, told: None, is_former: false, ring: None };
         let app::Plan { n, need, .. } = subject.ask(settings, &planned.call, asking).plan;
         let replicas = n.min(cluster.ring.replicas);
         need.of(replicas) <= replicas

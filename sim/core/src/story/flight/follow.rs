@@ -41,6 +41,7 @@ impl<'a> Follow<'a> {
     pub fn is_about(&mut self, turn: &Turn) -> bool {
         let by_input = match &turn.entry.step {
             TurnInput::Shard(_, input) => self.takes(input),
+            TurnInput::NextParcel { .. } => false,
             TurnInput::Control(ControlIn::Peer { .. } | ControlIn::Fact(_))
             | TurnInput::Control(ControlIn::LinkUp { .. } | ControlIn::LinkDown { .. })
             | TurnInput::Control(ControlIn::Leave | ControlIn::Shard { .. })
@@ -73,6 +74,7 @@ impl<'a> Follow<'a> {
             | ShardIn::Repair(_)
             | ShardIn::MemoryLimit(_)
             | ShardIn::Stopping
+            | ShardIn::Parcel(_)
             | ShardIn::Persisted(_)
             | ShardIn::Loaded(_) => false,
         }
@@ -98,6 +100,7 @@ impl<'a> Follow<'a> {
             ShardOut::Report(_)
             | ShardOut::AppPanicked(_)
             | ShardOut::Persist(_)
+            | ShardOut::Parcel { .. }
             | ShardOut::Load(_) => false,
             ShardOut::Send { to, message } => match &message.body {
                 Body::Request { id, request } => {

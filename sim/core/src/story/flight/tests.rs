@@ -138,6 +138,7 @@ impl Recorded {
         let ask = Ask {
             app: AppId::of(A::NAME),
             key: A::key(command),
+            defined_at: Default::default(),
             plan: app.plan(command),
             command: encode(command),
             timeout: Duration::from_secs(1),
@@ -305,9 +306,11 @@ fn the_panic_of_an_app_is_one_of_the_replay_too_and_both_go_on() {
         ShardOut::Reply { result, .. } => {
             Some(if result.is_ok() { "done" } else { "failed" }.into())
         }
-        ShardOut::Send { .. } | ShardOut::Report(_) | ShardOut::Persist(_) | ShardOut::Load(_) => {
-            None
-        }
+        ShardOut::Send { .. }
+        | ShardOut::Report(_)
+        | ShardOut::Persist(_)
+        | ShardOut::Parcel { .. }
+        | ShardOut::Load(_) => None,
     };
     let orders = turns.iter().flat_map(|turn| match &turn.orders {
         Orders::Shard(orders) => orders.as_slice(),

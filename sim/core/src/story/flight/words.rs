@@ -67,6 +67,7 @@ impl<'a> Words<'a> {
             TurnInput::Control(_)
             | TurnInput::Shard(..)
             | TurnInput::NextView(_)
+            | TurnInput::NextParcel { .. }
             | TurnInput::Wake(_) => {}
         }
         if let Orders::Shard(orders) = &turn.orders {
@@ -104,6 +105,7 @@ impl<'a> Words<'a> {
             TurnInput::Control(input) => self.control_input(input),
             TurnInput::Shard(_, input) => self.shard_input(input),
             TurnInput::NextView(_) => "the next view from control".to_owned(),
+            TurnInput::NextParcel { from, .. } => format!("records from shard {from}"),
             TurnInput::Wake(_) => "its deadline has come".to_owned(),
         }
     }
@@ -145,6 +147,7 @@ impl<'a> Words<'a> {
     fn shard_input(&self, input: &ShardIn) -> String {
         match input {
             ShardIn::View(view) => self.view(view),
+            ShardIn::Parcel(parcel) => format!("records from shard {}", parcel.from),
             ShardIn::Ask { caller, ask } => format!("caller {} asks: {}", caller.0, self.ask(ask)),
             ShardIn::Abandon(caller) => format!("caller {} does not wait any more", caller.0),
             ShardIn::Peer { from, message } => self.heard(*from, message),
@@ -201,6 +204,7 @@ impl<'a> Words<'a> {
             ShardOut::AppPanicked(AppPanic { app, message, .. }) => {
                 format!("say that the app {app} panicked: {message}")
             }
+            ShardOut::Parcel { to, .. } => format!("give records to shard {to}"),
             ShardOut::Report(report) => format!("report {}", self.report(report)),
             ShardOut::Load(load) => {
                 format!("read the disk, as load {}: {} values", load.number, load.keys.len())

@@ -3,13 +3,15 @@
 //! Data written to the operating system survives a process crash. Synced data also survives a power
 //! loss. Of the later changes, only a prefix may survive.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
 use peer_ring_core::id::PartitionId;
 use peer_ring_core::record::Record;
 use peer_ring_core::storage::{Change, Order, PersistedPlace};
+
+use peer_ring_core::wiring::ShelfKey;
 
 use crate::world::random::Stream;
 use crate::world::time::Time;
@@ -36,12 +38,17 @@ pub struct DiskContents {
     pub records: BTreeMap<(PartitionId, Bytes), Record>,
     /// Each replica's place in the ring.
     pub places: BTreeMap<PartitionId, PersistedPlace>,
+    /// Whether the places are in records, as they are after a change of partitions.
+    pub has_estates: bool,
+    /// The partitions in which a record is corrupt.
+    pub damaged: BTreeSet<PartitionId>,
 }
 
 impl DiskContents {
     fn take(&mut self, change: Change) {
         match change {
             Change::Record { partition, key, record } => {
+                self.has_estates |= ShelfKey::is_of_estate(&key);
                 self.records.insert((partition, key), record);
             }
             Change::Removed { partition, key } => {
@@ -51,6 +58,8 @@ impl DiskContents {
             Change::Place(partition, place) => {
                 self.places.insert(partition, place);
             }
+            // All simulated nodes are configured alike.
+            Change::Partitions(_) => {}
         }
     }
 }
@@ -116,6 +125,7 @@ impl DiskRecords {
         let at = usize::try_from(stream.below(count.max(1))).expect("a length in memory");
         if let Some((partition, key)) = self.synced.records.keys().nth(at).cloned() {
             self.synced.places.remove(&partition);
+            self.synced.damaged.insert(partition);
             self.synced.records.remove(&(partition, key));
         }
     }
@@ -153,6 +163,7 @@ impl DiskRecords {
                 Change::Record { .. }
                 | Change::Removed { .. }
                 | Change::Cleared(_)
+                | Change::Partitions(_)
                 | Change::Place(..) => {}
             }
         }
@@ -168,6 +179,12 @@ impl DiskRecords {
     /// same node.
     pub fn forget_places(&mut self) {
         self.synced.places.clear();
+        self.synced.has_estates = false;
+    }
+
+    /// Forgets the damage, which its node has repaired.
+    pub fn mend(&mut self) {
+        self.synced.damaged.clear();
     }
 }
 

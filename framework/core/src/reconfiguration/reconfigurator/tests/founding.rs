@@ -93,14 +93,12 @@ fn a_lone_founder_that_forgot_its_cluster_is_found_by_it_before_it_founds_anothe
 }
 
 #[test]
-fn a_node_that_was_told_another_number_of_partitions_must_stop() {
+fn a_node_that_was_told_another_number_of_partitions_takes_the_clusters() {
     let mut nodes = Nodes::founded(&["a"]);
-    let ring = Arc::new(nodes.ring("a").clone());
     nodes.partitions = 16;
     nodes.expect = 2;
     nodes.start("b");
-    let why = nodes.impossible.expect("it cannot join");
-    assert_eq!(why, NoRing::Partitions { ours: 16, theirs: ring.partitions().count() });
+    assert_eq!((nodes.ring("b").partitions().count(), &nodes.impossible), (8, &None));
 }
 
 #[test]

@@ -47,7 +47,7 @@ fn one_that_was_replaced_is_not_named_again_before_it_knows_that_it_was() {
 }
 
 #[test]
-fn one_that_kept_a_ring_of_another_number_of_partitions_must_stop() {
+fn one_that_kept_a_ring_of_another_number_of_partitions_keeps_to_it() {
     let mut nodes = Nodes::new(1);
     nodes.has_disks = true;
     nodes.start("a");
@@ -56,9 +56,7 @@ fn one_that_kept_a_ring_of_another_number_of_partitions_must_stop() {
     nodes.partitions = 16;
     nodes.start("a");
     nodes.pass(LONG);
-    let why = nodes.impossible.expect("its shards would be of another number");
-    assert_eq!(why, NoRing::Partitions { ours: 16, theirs: 8 });
-    assert!(nodes.nodes[&seat("a")].ring.is_none(), "no shard is told");
+    assert_eq!((nodes.ring("a").partitions().count(), &nodes.impossible), (8, &None));
 }
 
 #[test]

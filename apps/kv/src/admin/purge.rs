@@ -1,0 +1,67 @@
+//! Deletes the keys of dropped namespaces at all owners, and then removes their definitions.
+//!
+//! The primary of the first partition does it. The mark in the ring is its only state, so another node
+//! goes on after a crash.
+
+use std::convert::Infallible;
+use std::num::NonZeroU8;
+use std::time::Duration;
+
+use futures::stream::{self, TryStreamExt};
+use peer_ring::{Failure, Key};
+use peer_ring_core::ring::Ring;
+
+use super::{Found, NamespaceAdmin};
+use crate::app::{Action, Command, Quorum, Reply};
+use crate::keyspace::Sizes;
+use crate::namespace::Namespace;
+use crate::redis::Program;
+
+const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// How many partitions are cleared at once.
+const PARALLEL_MAX: usize = 8;
+
+impl NamespaceAdmin {
+    /// Finishes the drops of namespaces, for as long as the future is polled. The
+    /// [fronts](crate::fronts::serve) run it. A program without them must, on every node.
+    pub async fn purge(self) -> Infallible {
+        loop {
+            tokio::time::sleep(LOOK_EVERY).await;
+            for namespace in self.handle.current_app().namespaces().dropped() {
+                if self.handle.is_primary_of(Key::at(0)) && self.remove(namespace).await.is_some() {
+                    tracing::info!("the namespace {} is dropped", namespace.name());
+                }
+            }
+        }
+    }
+
+    /// One attempt. It fails while an owner is away.
+    async fn remove(&self, namespace: &Namespace) -> Option<()> {
+        let Found { ring, definition, .. } = self.find(namespace.name()).ok()?;
+        definition.filter(|it| it.is_dropped && !ring.is_changing())?;
+        let partitions = ring.partitions();
+        let starts = partitions.iter().map(|it| Ok(partitions.start(it).position()));
+        let clear = |at| self.clear(&ring, namespace, at);
+        stream::iter(starts).try_for_each_concurrent(PARALLEL_MAX, clear).await.ok()?;
+        let found = self.find(namespace.name()).ok()?;
+        let lists = |ring: &Ring| (ring.partitioning(), ring.members().to_vec(), ring.replicas());
+        let is_same =
+            lists(&found.ring) == lists(&ring) && found.definition.is_some_and(|it| it.is_dropped);
+        let order = self.order(namespace.name(), &found, None).ok()?.filter(|_| is_same)?;
+        self.handle.order(order).await.ok().map(drop)
+    }
+
+    async fn clear(&self, ring: &Ring, namespace: &Namespace, at: u64) -> Result<(), Failure> {
+        let ask = |quorum, action| {
+            self.handle.ask(Command { namespace: namespace.remains(), quorum, action })
+        };
+        // A change that does nothing finishes any that is undecided, which could write later.
+        let (watched, ops, sizes) = (Vec::new(), Vec::new(), Sizes::default());
+        let nothing = Program { position: at, watched, ops, sizes, ttl_ms: None };
+        ask(Quorum::default(), Action::Redis(nothing.into())).await?;
+        let owners = ring.owners(ring.partition(Key::at(at)), ring.replicas()).len();
+        let all = u8::try_from(owners).ok().and_then(NonZeroU8::new);
+        while ask(Quorum { n: all, q: all }, Action::ClearAll { at }).await? != Reply::Count(0) {}
+        Ok(())
+    }
+}

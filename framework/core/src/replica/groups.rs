@@ -1,0 +1,61 @@
+//! The groups of records that have a [quota](crate::app::Quota), and how a table counts their bytes.
+
+use std::sync::Arc;
+
+use crate::app::Quota;
+use crate::replica::HeldRecord;
+use crate::replica::table::RECORD_OVERHEAD_BYTES;
+
+/// Prefixes of table keys in order, each with the number of its group.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Groups(Vec<(Box<[u8]>, usize)>);
+
+impl Groups {
+    /// The groups of `quotas`, numbered in their order.
+    #[must_use]
+    pub fn of<'a>(quotas: impl IntoIterator<Item = (usize, &'a Quota)>) -> Self {
+        let mut prefixes = Vec::new();
+        for (group, quota) in quotas {
+            prefixes.extend(quota.prefixes.iter().map(|prefix| (prefix[..].into(), group)));
+        }
+        prefixes.sort_unstable();
+        Self(prefixes)
+    }
+
+    /// The group of `key`, if it has one.
+    #[must_use]
+    #[inline]
+    pub fn find(&self, key: &[u8]) -> Option<usize> {
+        let at = self.0.partition_point(|(prefix, _)| **prefix <= *key).checked_sub(1)?;
+        let (prefix, group) = &self.0[at];
+        key.starts_with(prefix).then_some(*group)
+    }
+
+    pub(super) fn prefixes(&self) -> impl Iterator<Item = &[u8]> {
+        self.0.iter().map(|(prefix, _)| &**prefix)
+    }
+}
+
+/// The growth of a table's groups that its shard has not taken yet.
+#[derive(Default)]
+pub(super) struct Meter {
+    /// `None` if there is no group.
+    pub groups: Option<Arc<Groups>>,
+    pub growth: Vec<(usize, i64)>,
+}
+
+impl Meter {
+    /// Counts a record `by` times. Tombstones do not count, so that a delete makes room at once.
+    #[inline]
+    pub fn count(&mut self, key: &[u8], record: HeldRecord<'_>, by: i64) {
+        let Some(group) = self.groups.as_ref().and_then(|groups| groups.find(key)) else {
+            return;
+        };
+        let bytes = (key.len() + record.value_bytes()) as u64 + RECORD_OVERHEAD_BYTES;
+        let bytes = bytes.cast_signed() * by * i64::from(record.value.is_some());
+        match self.growth.last_mut() {
+            Some((last, sum)) if *last == group => *sum += bytes,
+            Some(_) | None => self.growth.push((group, bytes)),
+        }
+    }
+}

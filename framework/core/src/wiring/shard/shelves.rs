@@ -1,0 +1,243 @@
+//! Shelves: a disk keeps to the partitions that its cluster was founded with.
+//!
+//! A change of partitions therefore rewrites no record. Once there has been one, a shard puts each record
+//! on the **shelf** that its position has among the founding partitions. The other state of a replica, its
+//! **estate**, is one record on the shelf of its first position:
+//!
+//! ```text
+//! key      3    the partition, big-endian; the generation modulo 2. A table key has at least 4 bytes
+//! value    1    the format: 1
+//!          4    the generation of the partitions
+//!          4    their number
+//!          8    the identity of the node's data
+//!          9    the place: whether it is an owner, and the counts caught up and joined
+//!               the watermarks and the registers, as under `Watermarks::KEY`
+//! ```
+//!
+//! Numbers are little-endian. The estates of the generation before stay, so a node that is killed amid a
+//! switch can do it again. A node starts with one replica for each shelf, and regroups when it gets its
+//! ring.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::{Buf, BufMut, Bytes};
+
+use crate::app::Apps;
+use crate::change::Registers;
+use crate::id::{Epoch, NodeId, PartitionId};
+use crate::key::Partitions;
+use crate::record::{Freshness, Record};
+use crate::replica::{Heritage, ReplicaCounts, ReplicaStore, Watermarks};
+use crate::ring::{Partitioning, Ring};
+use crate::storage::{Change, PersistedPlace};
+
+const FORMAT: u8 = 1;
+const KEY_BYTES: usize = 3;
+
+/// The state of one replica apart from its records, and whose it is.
+#[derive(Clone, Debug)]
+pub(super) struct Estate {
+    pub generation: u32,
+    pub partitions: Partitions,
+    pub partition: PartitionId,
+    pub node: NodeId,
+    pub heritage: Heritage,
+}
+
+/// Where a disk has something, for inspection.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ShelfKey {
+    /// The partition, as the disk numbers it.
+    pub shelf: PartitionId,
+    /// The key.
+    pub key: Bytes,
+}
+
+impl ShelfKey {
+    /// Where the estate of `partition` is, under `ring`.
+    #[must_use]
+    pub fn of_estate(ring: &Ring, partition: PartitionId) -> Self {
+        Self::under(ring.partitioning(), ring.partitions(), partition)
+    }
+
+    /// Whether a disk's key is that of an estate.
+    #[must_use]
+    pub fn is_of_estate(key: &[u8]) -> bool {
+        key.len() == KEY_BYTES
+    }
+
+    /// The registers in the value of an estate.
+    #[must_use]
+    pub fn registers(&self, value: &[u8]) -> Option<Registers> {
+        Some(Estate::decode(&self.key, value)?.heritage.registers)
+    }
+
+    fn under(partitioning: Partitioning, partitions: Partitions, partition: PartitionId) -> Self {
+        let [high, low] = partition.0.to_be_bytes();
+        let key = Bytes::copy_from_slice(&[high, low, u8::from(partitioning.generation % 2 == 1)]);
+        Self { shelf: partitioning.founded.of(partitions.start(partition)), key }
+    }
+}
+
+impl Estate {
+    fn encode(&self) -> Bytes {
+        let Heritage { place, marks, registers } = &self.heritage;
+        let mut value = vec![FORMAT];
+        value.put_u32_le(self.generation);
+        value.put_u32_le(self.partitions.count());
+        value.put_u64_le(self.node.0);
+        value.put_u8(place.is_owner.into());
+        value.put_u32_le(place.caught_up.bits());
+        value.put_u32_le(place.joined.bits());
+        value.put(marks.encode());
+        registers.encode(value).into()
+    }
+
+    fn decode(mut key: &[u8], value: &[u8]) -> Option<Self> {
+        let partition = PartitionId(key.try_get_u16().ok()?);
+        let mut rest = value.strip_prefix(&[FORMAT])?;
+        let generation = rest.try_get_u32_le().ok()?;
+        let partitions = Partitions::any(rest.try_get_u32_le().ok()?)?;
+        let (node, is_owner) = (NodeId(rest.try_get_u64_le().ok()?), rest.try_get_u8().ok()? == 1);
+        let mut counts = || rest.try_get_u32_le().ok().map(ReplicaCounts::of_bits);
+        let place = PersistedPlace { is_owner, caught_up: counts()?, joined: counts()? };
+        let (marks, registers) = (Watermarks::decode(rest)?, Registers::decode(rest));
+        let heritage = Heritage { place, marks, registers };
+        Some(Self { generation, partitions, partition, node, heritage })
+    }
+}
+
+/// A shard's view of its disk.
+pub(super) struct Shelves {
+    partitioning: Partitioning,
+    /// Whether the disk has still to be told the number of shelves.
+    is_untold: bool,
+    /// What it has found at its start.
+    found: Vec<Estate>,
+    damaged: Vec<PartitionId>,
+}
+
+impl Shelves {
+    pub fn new(founded: Partitions) -> Self {
+        let partitioning = Partitioning { founded, generation: 0, since: Epoch::NONE };
+        Self { partitioning, is_untold: false, found: Vec::new(), damaged: Vec::new() }
+    }
+
+    pub fn partitioning(&self) -> Partitioning {
+        self.partitioning
+    }
+
+    pub fn follow(&mut self, ring: &Ring) {
+        self.is_untold |= ring.partitioning().founded != self.partitioning.founded;
+        self.partitioning = ring.partitioning();
+    }
+
+    /// Takes a record from the disk if it is an estate. Returns whether it is.
+    pub fn load(&mut self, key: &[u8], value: Option<&[u8]>) -> bool {
+        let is_estate = ShelfKey::is_of_estate(key);
+        self.found.extend(value.filter(|_| is_estate).and_then(|value| Estate::decode(key, value)));
+        is_estate
+    }
+
+    pub fn note_damage(&mut self, shelf: PartitionId) {
+        self.damaged.push(shelf);
+    }
+
+    /// The estates that it has found, and the shelves that are damaged.
+    pub fn take_found(&mut self) -> (Vec<Estate>, Vec<PartitionId>) {
+        (std::mem::take(&mut self.found), std::mem::take(&mut self.damaged))
+    }
+
+    /// The shelf of a record of `partition`.
+    pub fn of(&self, apps: &Apps, partition: PartitionId, key: &[u8]) -> PartitionId {
+        let Partitioning { founded, generation, .. } = self.partitioning;
+        if generation == 0 { partition } else { founded.of(apps.position(key)) }
+    }
+
+    /// Moves the changes of a replica to `into`, as the disk is to get them. Returns whether they must be
+    /// synced.
+    pub fn take_changes(
+        &mut self,
+        (apps, node, partitions): (&Apps, NodeId, Partitions),
+        (partition, store): (PartitionId, &mut ReplicaStore),
+        into: &mut Vec<Change>,
+    ) -> bool {
+        let Partitioning { founded, generation, .. } = self.partitioning;
+        if std::mem::take(&mut self.is_untold) {
+            into.push(Change::Partitions(founded));
+        }
+        let (first, must_sync) = (into.len(), store.take_changes(into));
+        if generation == 0 {
+            return must_sync;
+        }
+        let is_of_estate = |change: &mut Change| match change {
+            Change::Record { key, .. } if key == Watermarks::KEY => true,
+            Change::Record { partition, key, .. } | Change::Removed { partition, key } => {
+                *partition = match crate::planted!("shelved-with-its-partition") {
+                    true => founded.of(partitions.start(*partition)),
+                    false => self.of(apps, *partition, key),
+                };
+                false
+            }
+            Change::Cleared(_) | Change::Place(..) | Change::Partitions(_) => true,
+        };
+        if into.extract_if(first.., is_of_estate).count() > 0 {
+            let estate =
+                Estate { generation, partitions, partition, node, heritage: store.heritage() };
+            let ShelfKey { shelf, key } = ShelfKey::under(self.partitioning, partitions, partition);
+            let record = Record { freshness: Freshness::NONE, value: Some(estate.encode()) };
+            into.push(Change::Record { partition: shelf, key, record });
+        }
+        must_sync
+    }
+}
+
+/// The estates of all of a node's shards that bear on the partitions of a ring.
+pub(super) struct Estates<'a> {
+    ring: &'a Ring,
+    own: BTreeMap<PartitionId, &'a Estate>,
+    /// Those of the generation before.
+    before: BTreeMap<PartitionId, &'a Estate>,
+    damaged: BTreeSet<PartitionId>,
+}
+
+impl<'a> Estates<'a> {
+    pub fn new(
+        ring: &'a Ring,
+        all: impl Iterator<Item = &'a Estate> + Clone,
+        damaged: BTreeSet<PartitionId>,
+    ) -> Self {
+        let generation = ring.partitioning().generation;
+        let of = |generation| {
+            let estates = all.clone().filter(|it| Some(it.generation) == generation);
+            estates.map(|it| (it.partition, it)).collect::<BTreeMap<_, _>>()
+        };
+        let mut own = of(Some(generation));
+        own.retain(|_, it| it.partitions == ring.partitions());
+        Self { ring, own, before: of(generation.checked_sub(1)), damaged }
+    }
+
+    /// The estate that `partition` had before a restart.
+    pub fn own(&self, partition: PartitionId) -> Option<&Estate> {
+        self.own.get(&partition).copied()
+    }
+
+    /// The state of all the partitions that `partition` is made of; none if any is missing.
+    pub fn before(&self, partition: PartitionId) -> Vec<&Heritage> {
+        self.parts(partition).into_iter().map(|it| &it.heritage).collect()
+    }
+
+    /// Whether the place in the estates of `partition` holds for `node`, which has all its records.
+    pub fn are_trusted(&self, partition: PartitionId, node: NodeId) -> bool {
+        let estates = self.own(partition).map_or_else(|| self.parts(partition), |it| vec![it]);
+        let mut shelves =
+            self.ring.partitioning().founded.across(self.ring.partitions(), partition);
+        estates.iter().all(|it| it.node == node) && !shelves.any(|it| self.damaged.contains(&it))
+    }
+
+    fn parts(&self, partition: PartitionId) -> Vec<&Estate> {
+        let parts = self.before.values().next().into_iter();
+        let parts = parts.flat_map(|any| any.partitions.across(self.ring.partitions(), partition));
+        parts.map(|it| self.before.get(&it).copied()).collect::<Option<_>>().unwrap_or_default()
+    }
+}

@@ -1,0 +1,49 @@
+//! An app's copy outside the shards, which follows the namespaces of the ring.
+
+use std::sync::{MutexGuard, PoisonError};
+
+use peer_ring_core::app::App;
+use peer_ring_core::id::Epoch;
+
+use crate::handle::Handle;
+
+/// An app, and the epoch of the definitions that it has.
+#[derive(Clone)]
+pub(crate) struct Defined<A> {
+    pub at: Epoch,
+    pub app: A,
+}
+
+impl<A: App> Handle<A> {
+    /// The app, with the namespaces that the ring has now. See [`App::define`].
+    #[must_use]
+    pub fn current_app(&self) -> A {
+        self.defined().app.clone()
+    }
+
+    /// Whether owners compare their records in the background. Caches and sloppy writes need that.
+    #[must_use]
+    pub fn exchanges(&self) -> bool {
+        let Some(ring) = self.view().ring.clone() else { return false };
+        let mut transfers = self.shared.transfers.clone();
+        transfers.fill_all_owners |= ring.fills_all_owners();
+        let counts = self.defined().app.replica_counts().into_iter().collect();
+        transfers.exchanges(usize::from(ring.replicas()).min(ring.members().len()), &counts)
+    }
+
+    pub(crate) fn defined(&self) -> MutexGuard<'_, Defined<A>> {
+        let mut known = self.defined.lock().unwrap_or_else(PoisonError::into_inner);
+        if self.is_behind(&known)
+            && let Some(ring) = &self.view().ring
+        {
+            known.at = ring.defined_at();
+            ring.definitions().into_iter().for_each(|all| known.app.define(all));
+        }
+        known
+    }
+
+    #[inline]
+    pub(crate) fn is_behind(&self, known: &Defined<A>) -> bool {
+        known.at != self.shared.links.routing().defined_at()
+    }
+}

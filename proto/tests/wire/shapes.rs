@@ -1,0 +1,89 @@
+//! Rings with a shape, which version 5 has brought.
+
+use std::num::NonZeroU8;
+use std::sync::Arc;
+
+use peer_ring_core::id::{AppId, Epoch, NodeId};
+use peer_ring_core::identity::PersistedIdentity;
+use peer_ring_core::key::Partitions;
+use peer_ring_core::peer::{Body, Message};
+use peer_ring_core::reconfiguration::paxos::State;
+use peer_ring_core::ring::{
+    Definition, Definitions, Goal, Partitioning, Parts, Reason, Ring, Shape,
+};
+use peer_ring_proto::hello::Protocols;
+use peer_ring_proto::{WireLimits, WireVersion, decode, encode, kept};
+
+use crate::rings::{parts, three, word};
+use crate::samples::Sample;
+
+fn definition(n: u8) -> Definition {
+    Definition { app: AppId(7), n, r: NonZeroU8::new(1), w: None, settings: "own".into() }
+}
+
+pub fn definitions() -> Definitions {
+    [("carts".to_owned(), definition(2)), ("default".to_owned(), definition(3))].into()
+}
+
+fn shaped(reason: Reason, goal: Option<Goal>) -> Message {
+    let founded = Partitions::new(16).unwrap();
+    let shape = Shape {
+        definitions: Some(Arc::new(definitions())),
+        defined_at: Epoch(200),
+        replicas_min: 1,
+        fills_all_owners: true,
+        partitioning: Some(Partitioning { founded, generation: 2, since: Epoch(1) }),
+        is_altering: matches!(goal, Some(Goal::Namespace { .. })),
+        is_paused: reason == Reason::Paused,
+        late_pauses: 3,
+        goal,
+    };
+    word(Body::Ring(Ring::from_parts(Parts { shape, reason, ..parts(three()) }).unwrap().into()))
+}
+
+pub fn since_version_5() -> Vec<Sample> {
+    let [from, to] = [4, 32].map(|count| Partitions::new(count).unwrap());
+    let altered =
+        || Goal::Namespace { name: "carts".to_owned(), definition: definition(5), is_agreed: true };
+    vec![
+        ("defined", shaped(Reason::Defined, None)),
+        ("reshaping", shaped(Reason::Reshaping, Some(Goal::Partitions { from, to }))),
+        ("paused", shaped(Reason::Paused, Some(altered()))),
+        ("resumed", shaped(Reason::Resumed, Some(altered()))),
+        ("reshaped", shaped(Reason::Reshaped, Some(Goal::Balance))),
+    ]
+}
+
+#[test]
+fn a_ring_with_a_shape_is_read_as_it_was_written_and_shuts_out_older_nodes() {
+    for (word, message) in since_version_5() {
+        let bytes = encode(&message, WireVersion::V5);
+        assert_eq!(decode(bytes, &WireLimits::default()).as_ref(), Ok(&message), "{word}");
+        let Body::Ring(ring) = &message.body else { unreachable!() };
+        assert_eq!(Protocols::OURS.under(ring).min, 5);
+        let who = PersistedIdentity { id: NodeId(1), vote: NodeId(2) };
+        let state = State { ring: Some(Arc::clone(ring)), ..State::default() };
+        let file = kept::encode(who, &state);
+        assert_eq!(
+            (file[14], kept::decode(file)),
+            (2, Ok((who, state))),
+            "older builds read version 1"
+        );
+    }
+}
+
+#[test]
+fn a_damaged_shape_is_refused_or_is_a_valid_ring() {
+    for (_, message) in since_version_5() {
+        let bytes = encode(&message, WireVersion::V5);
+        for (at, bit) in (0..bytes.len()).flat_map(|at| (0..8).map(move |bit| (at, bit))) {
+            let mut damaged = bytes.to_vec();
+            damaged[at] ^= 1 << bit;
+            if let Ok(Message { body: Body::Ring(ring), .. }) =
+                decode(damaged.into(), &WireLimits::default())
+            {
+                assert_eq!(Ring::from_parts(ring.to_parts()).as_ref(), Ok(&*ring));
+            }
+        }
+    }
+}
