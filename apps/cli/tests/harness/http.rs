@@ -67,6 +67,11 @@ impl Client {
         self.ask("POST", path, body)
     }
 
+    /// Sends a PATCH. Returns `None` if there is no response.
+    pub fn patch(&mut self, path: &str, body: &str) -> Option<Answer> {
+        self.ask("PATCH", path, body)
+    }
+
     /// A raw connection, for sending invalid requests.
     pub fn raw(&self) -> TcpStream {
         TcpStream::connect(self.address).unwrap()

@@ -19,6 +19,7 @@ mod readme;
 mod recovery;
 mod refusals;
 mod repair;
+mod reshaping;
 mod ring_changes;
 mod security;
 mod sim;
