@@ -173,6 +173,12 @@ impl Disk {
         done
     }
 
+    /// Whether a vote is on its way to the disk.
+    #[must_use]
+    pub fn has_votes_under_way(&self) -> bool {
+        !self.under_way.is_empty()
+    }
+
     /// Completes write `number` and all earlier writes.
     pub fn kept(&mut self, number: u64) {
         while self.under_way.front().is_some_and(|(other, _)| *other <= number) {

@@ -422,7 +422,10 @@ impl World {
         self.nodes().all(|node| {
             let is_done =
                 |(under_way, pages): (UnderWay, usize)| under_way.unconfirmed == 0 && pages == 0;
-            self.under_replicated(node) == 0 && self.kept(node).all(is_done)
+            // Votes that a slow disk has queued are sent long after it is quick again.
+            let has_votes =
+                self.nodes[node.at()].disk.as_ref().is_some_and(Disk::has_votes_under_way);
+            !has_votes && self.under_replicated(node) == 0 && self.kept(node).all(is_done)
         })
     }
 

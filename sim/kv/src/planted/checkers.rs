@@ -16,6 +16,7 @@ pub(super) const LOST: &[&str] = &[
     "appended",
     "replaced",
     "sibling kept",
+    "sibling replaced",
 ];
 /// The checkers that detect a change that is lost, or that happens twice or out of order.
 pub(super) const CHANGE: &[&str] = &[
@@ -74,6 +75,7 @@ pub(super) const LEFT_BEHIND: &[&str] = &[
     "counted",
     "dropped",
     "strays",
+    "shape",
     "liveness",
 ];
 /// The checkers that detect a read that returns too little or too much.

@@ -117,7 +117,19 @@ pub const BUGS: &[Bug] = &[
     bug(
         "proposer-trusts-old-copy",
         "a proposer with a new ballot takes its records for current",
-        CHANGE,
+        &[
+            "appended",
+            "convergence",
+            "counted",
+            "durable",
+            "kept",
+            "linearizable",
+            "liveness",
+            "lost write",
+            "replaced",
+            "resurrection",
+            "session",
+        ],
     ),
     bug(
         "previous-is-not-applied",
