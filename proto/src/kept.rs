@@ -4,7 +4,7 @@
 //!
 //! ```text
 //! "peer-ring kept"     14 bytes
-//! version              1
+//! version              1    2 if a ring has a shape, else 1
 //! length               4    of the content; numbers are little-endian
 //! content                   `Kept` in peer.proto
 //! checksum             8    XXH3-64 of everything before it

@@ -18,7 +18,7 @@ pub struct RingSection {
     /// How partitions are placed on members: `balanced`, `tokens`, `rendezvous`, `modulo` or
     /// `full`.
     pub strategy: Strategy,
-    /// How many partitions there are, fixed when the cluster is created: a power of two, or any
+    /// How many partitions the cluster is founded with: a power of two, or any
     /// number for `modulo`.
     pub partitions: u32,
     /// The number of owners per partition, if there are enough members. `full` uses the number of

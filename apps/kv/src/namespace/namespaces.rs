@@ -47,8 +47,7 @@ impl Namespaces {
     }
 
     /// Chooses the consistency of these namespaces. Any other is agreed, unless it is sloppy or has an `r`
-    /// or a `w`. Whether a namespace is agreed is only read when a cluster is founded. All nodes must
-    /// make the same choices.
+    /// or a `w`. Like all settings here, it counts only until the ring has namespaces of its own.
     #[must_use]
     pub fn with_consistencies(
         self,
