@@ -2,8 +2,8 @@
 //!
 //! A [`Source`] reports which nodes exist and where ([`Fact`]s) for as long as the node runs. It
 //! does not report whether a node is alive; links and probes detect that. One block of the node's
-//! configuration selects the source. [`Static`] is always available, and each other source is
-//! behind a feature of this crate.
+//! configuration selects the source. [`Static`] and [`Addresses`] are always available, and each
+//! other source is behind a feature of this crate.
 //!
 //! A source backed by a server retries for as long as the node listens. Its facts stay valid during
 //! an outage, and afterwards it reports the differences. This crate performs the I/O. The decision
@@ -13,6 +13,7 @@
 //! | source | feature | reports |
 //! |---|---|---|
 //! | [`Static`] | | the members listed in the configuration |
+//! | [`Addresses`] | | the nodes at some addresses, which are asked for their names |
 //! | `dns` | `dns` | the nodes in a name's records, by name or by address |
 //! | `swim` | `swim` | the nodes found by gossip; needs two addresses |
 //! | `etcd` | `etcd` | the nodes with a key under a prefix |
@@ -37,6 +38,7 @@
 
 #![deny(missing_docs)]
 
+mod addresses;
 #[cfg(feature = "_backend")]
 mod backend;
 #[cfg(feature = "dns")]
@@ -67,6 +69,7 @@ use peer_ring_core::membership::Fact;
 use thiserror::Error;
 use tokio::sync::mpsc;
 
+pub use addresses::Addresses;
 pub use fixed::Static;
 pub use peer_ring_discovery_core::{Backoff, BadSetting};
 use who::Nobody;

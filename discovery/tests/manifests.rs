@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
 use k8s_openapi::api::core::v1::{ConfigMap, Service, ServiceAccount};
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::api::rbac::v1::{Role, RoleBinding};
@@ -85,4 +85,24 @@ fn a_node_may_list_and_watch_endpoint_slices_and_nothing_else() {
     let pod = set.spec.unwrap().template.spec.unwrap();
     assert_eq!(pod.service_account_name, account.metadata.name);
     assert_eq!(pod.security_context.unwrap().run_as_non_root, Some(true));
+}
+
+#[test]
+fn the_manifests_of_the_examples_fit_kubernetes() {
+    let app: Deployment = typed("../sidecar/kubernetes.yml", "Deployment", "app");
+    let sidecar = &app.spec.unwrap().template.spec.unwrap().init_containers.unwrap()[0];
+    assert_eq!(sidecar.restart_policy.as_deref(), Some("Always"));
+
+    let file = "../leaderless_kv/kubernetes.yml";
+    let _: (ConfigMap, Service, Deployment) = (
+        typed(file, "ConfigMap", "leaderless"),
+        typed(file, "Service", "leaderless"),
+        typed(file, "Deployment", "coordinator"),
+    );
+    let (headless, set): (Service, StatefulSet) =
+        (typed(file, "Service", "storage"), typed(file, "StatefulSet", "storage"));
+    assert_eq!(
+        headless.spec.unwrap().selector,
+        set.spec.unwrap().template.metadata.unwrap().labels
+    );
 }

@@ -5,8 +5,8 @@ use clap_complete::Shell;
 
 use crate::exit::{self, CommandFailure, Exit};
 use crate::{
-    backup, bench, certs, dev, flight, leave, namespace, node, repair, restore, ring, sim, status,
-    transfers, user, wait,
+    backup, bench, certs, dev, flight, leave, namespace, node, repair, restore, ring, sidecar, sim,
+    status, transfers, user, wait,
 };
 
 /// A Dynamo-like key-value store: a server, a whole cluster for a laptop, a load generator, and
@@ -22,6 +22,7 @@ pub struct Cli {
 enum CliCommand {
     Dev(dev::DevArgs),
     Node(node::NodeArgs),
+    Sidecar(sidecar::SidecarArgs),
     Status(status::StatusArgs),
     Ring(ring::RingArgs),
     Namespace(namespace::NamespaceArgs),
@@ -57,6 +58,7 @@ impl Cli {
         match self.command {
             CliCommand::Dev(options) => dev::dev(&options),
             CliCommand::Node(options) => node::node(&options),
+            CliCommand::Sidecar(options) => sidecar::sidecar(&options),
             CliCommand::Status(options) => status::status(&options),
             CliCommand::Ring(options) => ring::ring(&options),
             CliCommand::Namespace(options) => namespace::namespace(&options),
@@ -106,6 +108,7 @@ mod tests {
             include_str!("../../../README.md"),
             include_str!("../../kv/README.md"),
             include_str!("../../kv/SECURITY.md"),
+            include_str!("../../../examples/sidecar/README.md"),
             include_str!("../../../examples/kubernetes/README.md"),
         ];
         let blocks = pages.iter().flat_map(|page| page.split("```sh\n").skip(1));

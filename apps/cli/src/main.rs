@@ -1,7 +1,7 @@
 //! The binary `peer-ring`: a server, a whole cluster for a laptop, a load generator and the
 //! simulator.
 //!
-//! Each command has a file: `dev`, `node`, `status`, `ring`, `namespace`, `transfers`, `wait`, `leave`,
+//! Each command has a file: `dev`, `node`, `sidecar`, `status`, `ring`, `namespace`, `transfers`, `wait`, `leave`,
 //! `backup`, `restore`, `certs`, `user`, `bench`, `sim`, `flight`. They share the configuration (`config`), a
 //! node with its fronts (`server`), requests to a running node (`whom`, `http`, `access`), and exit
 //! codes (`exit`).
@@ -27,6 +27,7 @@ mod repair;
 mod restore;
 mod ring;
 mod server;
+mod sidecar;
 mod signals;
 mod sim;
 mod status;

@@ -57,21 +57,13 @@ pub struct NodeArgs {
     pub with_secrets: bool,
 }
 
-impl NodeArgs {
-    /// The configuration file. An empty variable counts as unset.
-    fn file(&self) -> Option<PathBuf> {
-        let named = || std::env::var_os("PEER_RING_CONFIG").filter(|name| !name.is_empty());
-        self.config.clone().or_else(|| named().map(PathBuf::from))
-    }
-}
-
 /// Runs a node until it is told to stop.
 ///
 /// # Errors
 /// The configuration is invalid, or the node cannot start or stops unexpectedly.
 pub fn node(options: &NodeArgs) -> Result<Exit, CommandFailure> {
     let surroundings = ProcessEnvironment::of_this_process().or_exit(Exit::Config)?;
-    let file = options.file();
+    let file = load::file(options.config.as_deref());
     let mut config = load::load(file.as_deref(), &surroundings).or_exit(Exit::Config)?;
     if options.print_config {
         let print = if options.with_secrets { yaml::print_whole } else { yaml::print };
@@ -112,7 +104,7 @@ async fn run(options: &NodeArgs, config: &NodeConfig) -> Result<Exit, CommandFai
     let again = reread_when_told(options, &list, Hangups::new()?);
     tokio::select! {
         biased;
-        server = serve(config, listed, &mut signals) => {
+        server = async { serve(KvServer::launch(config, listed).await?, &mut signals).await } => {
             let grace = Duration::from_millis(config.stop.grace_ms);
             let leave = config.ring.leave_on_stop().unwrap_or_default();
             stop(vec![server?], signals, grace, leave).await
@@ -122,13 +114,12 @@ async fn run(options: &NodeArgs, config: &NodeConfig) -> Result<Exit, CommandFai
 }
 
 /// Runs a node until it must stop.
-async fn serve(
-    config: &NodeConfig,
-    listed: watch::Receiver<Vec<Sighting>>,
-    signals: &mut Signals,
-) -> Result<KvServer, CommandFailure> {
-    let server = KvServer::launch(config, listed).await?;
+///
+/// # Errors
+/// The node has stopped by itself.
+pub async fn serve(server: KvServer, signals: &mut Signals) -> Result<KvServer, CommandFailure> {
     match (server.operate(), server.http()) {
+        _ if server.handle().is_sidecar() => {}
         (Some(address), _) => tracing::info!(%address, "orders are taken on a port of their own"),
         (None, Some(address)) => {
             tracing::info!(%address, "orders are taken on the port for clients: listen.operate is null");
@@ -143,10 +134,9 @@ async fn serve(
         }
         ring = server.until_ring() => ring?,
     }
-    let name = config.node.name.as_deref().unwrap_or_default();
-    tracing::info!(name, cluster = config.cluster, peers = %server.peers(), "started");
-    let mut is_ready = false;
-    let handle = server.handle();
+    let (handle, mut is_ready) = (server.handle(), false);
+    let peers = (!handle.is_sidecar()).then(|| display(server.peers()));
+    tracing::info!(name = handle.name().as_str(), cluster = handle.cluster(), peers, "started");
     loop {
         tokio::select! {
             biased;
@@ -185,7 +175,7 @@ async fn reread_when_told(
 }
 
 fn reread(options: &NodeArgs) -> anyhow::Result<Vec<Sighting>> {
-    let file = options.file().context("there is no file")?;
+    let file = load::file(options.config.as_deref()).context("there is no file")?;
     let config = load::load(Some(&file), &ProcessEnvironment::of_this_process()?)?;
     let listed = config.discovery.as_ref().and_then(DiscoverySection::listed);
     listed.context("only discovery.static has a list to reload")?;

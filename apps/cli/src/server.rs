@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 
 use anyhow::anyhow;
 use futures::future::join_all;
+use peer_ring::discovery::Source;
 use peer_ring::security::SecurityMetrics;
 use peer_ring::{DataError, Handle, Node, NodeFailure, Sighting, StartError};
 use peer_ring_kv::Kv;
@@ -13,6 +14,7 @@ use tokio::sync::watch;
 use crate::allocator;
 use crate::config::NodeConfig;
 use crate::config::security::LoadedSecurity;
+use crate::config::settings::LibrarySettings;
 use crate::exit::{CommandFailure, Exit, OrExit};
 
 /// A running node with its fronts.
@@ -44,14 +46,28 @@ impl KvServer {
         config: &NodeConfig,
         listed: watch::Receiver<Vec<Sighting>>,
     ) -> Result<Self, CommandFailure> {
-        let mut settings = config.settings().or_exit(Exit::Config)?;
+        let settings = config.settings().or_exit(Exit::Config)?;
+        Self::launch_with(config, settings, config.source(listed).or_exit(Exit::Config)?).await
+    }
+
+    /// As [`KvServer::launch`], with settings and a source that differ from the configuration's.
+    ///
+    /// # Errors
+    /// As [`KvServer::start`].
+    pub async fn launch_with(
+        config: &NodeConfig,
+        mut settings: LibrarySettings,
+        source: impl Source,
+    ) -> Result<Self, CommandFailure> {
         let LoadedSecurity { peers, fronts: security } =
             config.load_security().or_exit(Exit::Config)?;
         settings.node.tls.clone_from(&peers);
         let name = settings.node.name.clone();
         let builder = Node::builder().config(settings.node).app(Kv::new(settings.namespaces));
-        let builder = builder.discovery(config.source(listed).or_exit(Exit::Config)?);
-        let node = builder.launch().map_err(|error| not_started(error, name.as_str()))?;
+        let node = builder
+            .discovery(source)
+            .launch()
+            .map_err(|error| not_started(error, name.as_str()))?;
         allocator::return_memory(&node.handle(), config.shards());
         let front = security.http_tls.clone().or_else(|| security.redis_tls.clone());
         let metrics = SecurityMetrics { peers, front, users: security.users.clone() };

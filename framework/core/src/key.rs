@@ -53,7 +53,8 @@ impl From<&String> for Key {
 /// How many partitions a cluster has: 1 to 32,768.
 ///
 /// Each is an equal slice of the positions, to within one position. Most placement strategies
-/// require a power of two; [`Strategy::Modulo`](crate::ring::Strategy::Modulo) accepts any count.
+/// require a power of two; [`Strategy::Modulo`](crate::ring::Strategy::Modulo) and a custom placement
+/// accept any count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Partitions {
     count: u32,

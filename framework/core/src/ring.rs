@@ -18,6 +18,7 @@ mod blueprint;
 #[cfg(test)]
 mod chains;
 mod change;
+pub mod custom;
 mod distance;
 mod error;
 pub mod full;
@@ -49,6 +50,7 @@ use crate::quorum::REPLICAS_MAX;
 
 pub use blueprint::Blueprint;
 pub use change::Reason;
+pub use custom::{Placement, Placing};
 pub use error::RingError;
 pub use layout::Layout;
 pub use member::{Member, Tenure};
@@ -67,6 +69,8 @@ pub struct Ring {
     /// Each member's index in the member list, sorted by seat.
     places: Vec<(Seat, usize)>,
     fingerprint: u64,
+    /// The function behind [`Strategy::Custom`], on a node that has it.
+    placement: Option<Placement>,
 }
 
 impl Ring {

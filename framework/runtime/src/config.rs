@@ -14,10 +14,12 @@ use peer_ring_core::reconfiguration::reconfigurator;
 use peer_ring_core::{coordinator, membership};
 use peer_ring_proto::{QueueLimits, WireLimits, WireVersion};
 use peer_ring_storage::Durability;
+use rand::RngExt;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use thiserror::Error;
 
 use crate::flight::{BYTES_MIN, FlightSettings};
+use crate::host::read_cache::ReadCacheSettings;
 use crate::security::PeerTls;
 
 /// The time that a returning node needs to receive the ring once a member's reconnect backoff has
@@ -93,6 +95,12 @@ pub struct Config {
     pub tls: Option<PeerTls>,
     /// Where the node's actors are recorded for replay. If unset, recording is off.
     pub flight: Option<FlightSettings>,
+    /// Whether the node is a **sidecar**: it follows the ring and forwards commands to their owners, but
+    /// is no member, so it may come and go at no cost. It needs only outgoing connections, and appends
+    /// a random suffix to its name.
+    pub is_sidecar: bool,
+    /// If set, the node answers repeated reads from memory. They may then be stale.
+    pub read_cache: Option<ReadCacheSettings>,
 }
 
 /// When the ring changes.
@@ -229,6 +237,8 @@ impl Config {
             links: LinkSettings::default(),
             tls: None,
             flight: None,
+            is_sidecar: false,
+            read_cache: None,
         })
     }
 
@@ -259,7 +269,13 @@ impl Config {
         if self.timeout.is_zero() {
             return wrong("timeout", "must be greater than 0".to_owned());
         }
-        if !self.members.is_empty() && self.own_entry().is_none() {
+        if self.is_sidecar && self.data.is_some() {
+            return wrong("data", "a sidecar stores nothing".to_owned());
+        }
+        if self.flight.is_some() && self.ring.placement.is_some() {
+            return wrong("flight", "a recording cannot hold a custom placement".to_owned());
+        }
+        if !self.is_sidecar && !self.members.is_empty() && self.own_entry().is_none() {
             return wrong("members", format!("this node, {}, is not among them", self.name));
         }
         self.check_own_entry()?;
@@ -330,8 +346,17 @@ impl Config {
         self.members.iter().find(|member| member.name == self.name)
     }
 
+    /// A name that no member has, and no other run of a sidecar.
+    pub(crate) fn sidecar_name(&self) -> NodeName {
+        let name = format!("{:.200}-{:08x}", self.name.as_str(), rand::rng().random::<u32>());
+        NodeName::new(&name).expect("a valid name stays one")
+    }
+
     /// Describes this node, which listens for peers at `listens_at`.
     pub(crate) fn own_sighting(&self, listens_at: SocketAddr) -> Sighting {
+        if self.is_sidecar {
+            return Sighting { weight: 0, ..Sighting::new(self.name.clone(), "") };
+        }
         let entry = self.own_entry();
         let listens = || (!listens_at.ip().is_unspecified()).then(|| listens_at.to_string());
         let address = entry.map(|entry| entry.address.clone());
@@ -361,6 +386,7 @@ impl Config {
             evict_after,
             patience,
             bytes_per_second: self.transfers.bytes_per_second,
+            is_sidecar: self.is_sidecar,
         }
     }
 }

@@ -57,6 +57,7 @@ pub(crate) struct HandleState {
     pub name: NodeName,
     pub id: NodeId,
     pub cluster: String,
+    pub is_sidecar: bool,
     pub timeout: Duration,
     pub transfers: transfer::Settings,
     /// An app that does not tell the positions of its records.
@@ -223,6 +224,12 @@ impl<A: App> Handle<A> {
     #[must_use]
     pub fn id(&self) -> NodeId {
         self.shared.id
+    }
+
+    /// Whether the node is a [sidecar](crate::Config::is_sidecar).
+    #[must_use]
+    pub fn is_sidecar(&self) -> bool {
+        self.shared.is_sidecar
     }
 
     /// The cluster's name.

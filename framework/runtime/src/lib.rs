@@ -68,6 +68,8 @@ pub use config::{ChangeSettings, Config, ConfigError, LinkSettings};
 pub use data::DataError;
 pub use flight::FlightSettings;
 pub use handle::Handle;
+pub use host::read_cache::ReadCacheSettings;
+pub use links::Transport;
 pub use node::stop::NodeFailure;
 #[doc(hidden)]
 pub use node::test_node;
@@ -84,6 +86,7 @@ pub use peer_ring_core::failure::Failure;
 pub use peer_ring_core::id::{NodeId, NodeName, Seat};
 pub use peer_ring_core::key::Key;
 pub use peer_ring_core::membership::{Fact, Sighting};
+pub use peer_ring_core::ring::{Member, Placement, Placing};
 pub use peer_ring_core::view::{PeerState, View};
 pub use peer_ring_discovery as discovery;
 pub use peer_ring_proto::WireVersion;

@@ -1,7 +1,8 @@
 //! Links: one long-lived stream per peer and lane, over which many requests are in flight.
 //!
 //! Of two nodes, the one with the smaller name dials. The other accepts, and asks for the reason if
-//! it is not dialled. A node that is still unknown is accepted when it asks. After the handshake
+//! it is not dialled. A node that is still unknown is accepted when it asks. A sidecar always dials.
+//! After the handshake
 //! the stream carries messages in both directions, in the newest wire version that both nodes
 //! support. The messages of one actor turn are packed into one frame. A link that cannot send fast
 //! enough packs more into each frame, and rejects messages once its queue is full. A broken link is
@@ -19,6 +20,7 @@ mod outbound;
 mod read;
 mod refusals;
 mod table;
+mod transport;
 mod who;
 
 use std::net::SocketAddr;
@@ -43,15 +45,15 @@ use crate::node::stop::Stopper;
 use crate::operating::stats::LinkStats;
 use crate::security::PeerTls;
 
-pub use accept::listen;
-use carrier::Grpc;
-pub use carrier::{Carrier, Inbound, PeerConnection};
+pub use accept::{Listener, listen};
+pub use carrier::{Carrier, Grpc, Inbound, PeerConnection};
 pub use dial::DialError;
 use joining::Contacts;
 pub use outbound::{Frames, Outbound};
 use read::LinkEnd;
 use refusals::Refusals;
 use table::{LinkNews, LinkTable, MadeBy};
+pub use transport::{ErasedTransport, Transport};
 
 /// The links of one node.
 #[derive(Clone)]
@@ -60,6 +62,7 @@ pub struct Links(Arc<LinksState>);
 struct LinksState {
     settings: LinkSettings,
     tls: Option<PeerTls>,
+    is_sidecar: bool,
     limits: WireLimits,
     routing: Routing,
     identity: Mutex<PeerIdentity>,
@@ -86,17 +89,6 @@ impl Links {
     }
 
     /// Creates the links of a node with these shards. No link is established yet.
-    pub(crate) fn new(
-        config: &Config,
-        identity: PeerIdentity,
-        shards: Vec<Addr<ShardHost>>,
-        control: Arc<OnceLock<Addr<ControlHost>>>,
-        stopper: Stopper,
-    ) -> Self {
-        Self::over(Box::new(Grpc), config, identity, shards, control, stopper)
-    }
-
-    /// Like `new`, with a custom carrier.
     pub(crate) fn over(
         carrier: Box<dyn Carrier>,
         config: &Config,
@@ -108,6 +100,7 @@ impl Links {
         Self(Arc::new(LinksState {
             settings: config.links,
             tls: config.tls.clone(),
+            is_sidecar: config.is_sidecar,
             limits: config.limits,
             routing: Routing::new(config.ring.partitions),
             identity: Mutex::new(identity),
@@ -218,6 +211,10 @@ impl Links {
             self.0.frames_damaged.fetch_add(error.is_damage().into(), Ordering::Relaxed);
         }
         lock(&self.0.table).leave(seat, lane, number);
+        // A sidecar must stop when its cluster has been founded anew.
+        if self.0.is_sidecar && lock(&self.0.table).is_empty() {
+            lock(&self.0.refusals).forget_links();
+        }
         for shard in &self.0.shards {
             let change = move |port: &mut ShardPort| port.unlink(seat, lane, number);
             shard.do_send(Adjust(Box::new(change)));
@@ -234,7 +231,7 @@ impl Links {
     }
 
     fn is_ours_to_dial(&self, peer: &NodeName) -> bool {
-        lock(&self.0.identity).name < *peer
+        self.0.is_sidecar || lock(&self.0.identity).name < *peer
     }
 
     /// Maintains links to `peer` at `address`: dials if this node is the dialling side, and asks

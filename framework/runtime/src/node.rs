@@ -1,6 +1,7 @@
 //! A node: built from a configuration and apps, started, and stopped.
 
 mod pieces;
+mod signals;
 pub mod start;
 pub mod stop;
 mod system;
@@ -13,6 +14,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use actix_rt::{Arbiter, ArbiterHandle};
+use axum::Router;
 use peer_ring_core::app::{App, Apps, DuplicateApp};
 use peer_ring_core::key::Partitions;
 use peer_ring_core::membership::Fact;
@@ -28,7 +30,7 @@ use crate::flight::Flight;
 use crate::handle::{Handle, HandleState};
 use crate::host::actor_host::{Adjust, Inputs};
 use crate::host::control_port::ControlPort;
-use crate::links;
+use crate::links::{self, ErasedTransport, Grpc, Listener, Transport};
 use crate::node::start::{NodeParts, PersistentState};
 use crate::node::stop::{NodeFailure, ShutdownPhase, Stopper};
 use crate::operating::metrics::NodeMetrics;
@@ -98,11 +100,15 @@ pub struct NoApp;
 pub struct Builder<A> {
     config: Option<Config>,
     source: Option<Box<dyn Source>>,
+    transport: Option<Arc<dyn ErasedTransport>>,
+    routes: Option<MakeRoutes<A>>,
     apps: Apps,
     others: Vec<Box<dyn Any + Send + Sync>>,
     duplicate: Option<DuplicateApp>,
     app: A,
 }
+
+type MakeRoutes<A> = Box<dyn FnOnce(Handle<A>) -> Router + Send>;
 
 impl Node {
     /// A builder without a configuration and apps.
@@ -111,6 +117,8 @@ impl Node {
         Builder {
             config: None,
             source: None,
+            transport: None,
+            routes: None,
             apps: Apps::new(),
             others: Vec::new(),
             duplicate: None,
@@ -123,9 +131,9 @@ impl Builder<NoApp> {
     /// Adds the first app, which receives the commands of [`Node::ask`].
     #[must_use]
     pub fn app<A: App + Sync>(self, app: A) -> Builder<A> {
-        let Self { config, source, mut apps, others, mut duplicate, app: NoApp } = self;
+        let Self { config, source, transport, mut apps, others, mut duplicate, .. } = self;
         duplicate = duplicate.or(apps.add(app.clone()).err());
-        Builder { config, source, apps, others, duplicate, app }
+        Builder { config, source, transport, routes: None, apps, others, duplicate, app }
     }
 }
 
@@ -144,6 +152,13 @@ impl<A> Builder<A> {
         self
     }
 
+    /// Links to peers over `transport`, instead of TCP. `Config::listen` is then unused.
+    #[must_use]
+    pub fn transport(mut self, transport: impl Transport) -> Self {
+        self.transport = Some(Arc::new(transport));
+        self
+    }
+
     /// Another name for adding one more app with [`Builder::app`].
     #[must_use]
     pub fn also<B: App + Sync>(mut self, app: B) -> Self {
@@ -158,6 +173,17 @@ impl<A: App + Sync> Builder<A> {
     #[must_use]
     pub fn app<B: App + Sync>(self, app: B) -> Self {
         self.also(app)
+    }
+
+    /// Serves routes for clients, HTTP/1 or gRPC, on the port for peers. They run on the node's first
+    /// thread, and end when the node has stopped.
+    ///
+    /// Clients then need what peers need: a certificate with `Config::tls`. Without it, any client can
+    /// act as a node.
+    #[must_use]
+    pub fn routes(mut self, make: impl FnOnce(Handle<A>) -> Router + Send + 'static) -> Self {
+        self.routes = Some(Box::new(make));
+        self
     }
 
     /// Starts the node, and waits until it has a ring; see [`Node::until_ring`].
@@ -178,29 +204,55 @@ impl<A: App + Sync> Builder<A> {
         if let Some(duplicate) = self.duplicate {
             return Err(duplicate.into());
         }
-        let config = match self.config {
+        let mut config = match self.config {
             Some(config) => config,
             None => Config::new("n1").expect("that is a name"),
         };
         config.check()?;
         config.check_apps(&self.apps)?;
-        let listen_error = |source| StartError::Listen { address: config.listen, source };
-        let listener = links::bind(config.listen).map_err(listen_error)?;
-        let listens_at = listener.local_addr().map_err(listen_error)?;
+        if config.is_sidecar {
+            config.name = config.sidecar_name();
+        }
+        let (listener, listens_at) = open(&config, self.transport.as_ref(), self.routes.is_some())?;
         let source = self.source.unwrap_or_else(|| {
             let alone = || vec![config.own_sighting(listens_at)];
             let members = Some(config.members.clone()).filter(|members| !members.is_empty());
             Box::new(Static::new(members.unwrap_or_else(alone)))
         });
         let memory = PersistentState::recall(&config)?;
-        let (settings, apps) = (config.clone(), self.apps);
-        let start = move || NodeParts::start(&settings, memory, apps, listener, listens_at);
+        let (settings, apps, carrier) = (config.clone(), self.apps, Grpc(self.transport));
+        let start = move || NodeParts::start(&settings, memory, apps, carrier, listens_at);
         let parts = system::start_in_one(start)??;
         let mut node = parts.into_node(&config, self.app, self.others, listens_at);
         node.handle.shared.limit_memory();
+        if let Some(listener) = listener {
+            node.listen(listener, self.routes.map(|make| make(node.handle())));
+        }
         node.discover(source);
         node.watch(config.ring.partitions);
         Ok(node)
+    }
+}
+
+/// Where peers and clients connect, if any do, and its address.
+fn open(
+    config: &Config,
+    transport: Option<&Arc<dyn ErasedTransport>>,
+    has_routes: bool,
+) -> Result<(Option<Listener>, SocketAddr), StartError> {
+    match transport {
+        Some(_) if config.tls.is_some() => {
+            let problem = "it works only over TCP: secure the transport itself".to_owned();
+            Err(ConfigError { field: "tls", problem }.into())
+        }
+        _ if config.is_sidecar && !has_routes => Ok((None, config.listen)),
+        Some(transport) => Ok((Some(Listener::Transport(Arc::clone(transport))), config.listen)),
+        None => {
+            let failed = |source| StartError::Listen { address: config.listen, source };
+            let listener = links::bind(config.listen).map_err(failed)?;
+            let address = listener.local_addr().map_err(failed)?;
+            Ok((Some(Listener::Tcp(listener)), address))
+        }
     }
 }
 
@@ -216,6 +268,7 @@ impl NodeParts {
             name: config.name.clone(),
             id: self.id,
             cluster: config.cluster.clone(),
+            is_sidecar: config.is_sidecar,
             timeout: config.timeout,
             transfers: config.transfers.clone(),
             without_positions: self.without_positions,
@@ -406,6 +459,20 @@ impl<A: App> Node<A> {
                 never = shared.watch_memory() => match never {},
                 never = shared.say_what_is_lost() => match never {},
             }
+        });
+    }
+
+    fn listen(&self, listener: Listener, routes: Option<Router>) {
+        let shared = &self.handle.shared;
+        let (links, mut has_begun) = (shared.links.clone(), shared.has_begun.clone());
+        self.arbiters[0].spawn_fn(move || {
+            actix_rt::spawn(async move {
+                // An accepted peer expects responses, so wait for the actors.
+                let _ = has_begun.wait_for(|has_begun| *has_begun).await;
+                if let Err(error) = links::listen(links, listener, routes).await {
+                    tracing::error!(%error, "cannot accept peers any more");
+                }
+            });
         });
     }
 

@@ -283,3 +283,73 @@ async fn every_partition_is_asked_and_each_key_has_one_primary() {
         assert_eq!(primaries, 1, "{key}");
     }
 }
+
+/// Addresses are the paths of Unix sockets.
+struct Unix(tokio::net::UnixListener);
+
+impl peer_ring::Transport for Unix {
+    type Stream = tokio::net::UnixStream;
+
+    async fn connect(&self, address: &str) -> std::io::Result<Self::Stream> {
+        Self::Stream::connect(address).await
+    }
+
+    async fn accept(&self) -> std::io::Result<Self::Stream> {
+        Ok(self.0.accept().await?.0)
+    }
+}
+
+#[actix_rt::test]
+async fn nodes_replicate_and_recover_over_a_transport_of_their_program() {
+    let (folder, mut configs) = (tempfile::tempdir().unwrap(), configs(3));
+    let path = |name: &NodeName| folder.path().join(name.as_str());
+    for member in configs.iter_mut().flat_map(|config| &mut config.members) {
+        member.address = path(&member.name).display().to_string();
+    }
+    let start = async |config: &Config| {
+        std::fs::remove_file(path(&config.name)).ok();
+        let transport = Unix(tokio::net::UnixListener::bind(path(&config.name)).unwrap());
+        let node = Node::builder()
+            .config(config.clone())
+            .transport(transport)
+            .app(Notes)
+            .start()
+            .await
+            .unwrap();
+        ready(&node).await;
+        node
+    };
+    let mut nodes = join_all(configs.iter().map(&start)).await;
+    assert!(TcpListener::bind(configs[0].listen).is_ok(), "no node listens on TCP");
+    for key in 0..200 {
+        nodes[0].ask(put(&key.to_string(), &"x".repeat(10_000))).await.unwrap();
+    }
+    nodes.pop().unwrap().stop().await;
+    assert_eq!(start(&configs[2]).await.handle().stats().await.shards.table.records, 200);
+}
+
+#[actix_rt::test]
+async fn a_sidecar_founds_nothing_and_stops_when_its_cluster_is_founded_anew() {
+    let mut configs = configs(2);
+    configs.iter_mut().for_each(|config| config.changes.bootstrap_expect = Some(2));
+    // It even has the name of a member.
+    let mut config = Config { is_sidecar: true, ..configs[1].clone() };
+    config.links.conflict_timeout = Duration::from_millis(200);
+    config.links.backoff_max = Duration::from_millis(100);
+    let sidecar = Node::builder().config(config).app(Notes).launch().unwrap();
+    configs[0].members.truncate(1);
+    let alone = Node::builder().config(configs[0].clone()).app(Notes).launch().unwrap();
+    assert!(tokio::time::timeout(Duration::from_secs(1), alone.until_ring()).await.is_err());
+
+    let nodes = [start(&configs[1]).await, alone];
+    ready(&sidecar).await;
+    sidecar.ask(put("key", "value")).await.unwrap();
+    assert_eq!(sidecar.ask(Note::Count("count".into())).await.unwrap().as_deref(), Some("1"));
+    assert_eq!(nodes[0].ask(get("key")).await.unwrap().as_deref(), Some("value"));
+    assert_eq!(sidecar.handle().view().ring.as_ref().unwrap().members().len(), 2);
+
+    join_all(nodes.map(Node::stop)).await;
+    let _nodes = start_all(&configs).await;
+    let stopped = tokio::time::timeout(Duration::from_secs(10), sidecar.stopped()).await.unwrap();
+    assert!(matches!(stopped, Err(peer_ring::NodeFailure::Refused { .. })), "{stopped:?}");
+}

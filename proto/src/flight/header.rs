@@ -22,7 +22,7 @@ use crate::version::WireVersion;
 ///
 /// Actors of another build may decide differently, so a replay by another build is of little use
 /// anyway.
-pub const VERSION: u32 = 11;
+pub const VERSION: u32 = 12;
 
 const MAGIC: &[u8; 16] = b"peer-ring flight";
 const WHAT: &str = "the header";

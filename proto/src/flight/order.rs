@@ -19,7 +19,7 @@ const REPARTITION: u8 = 7;
 /// Encodes an order.
 pub(super) fn put(into: &mut Vec<u8>, order: &Order) {
     match order {
-        Order::Apply { epoch, change: Change { remove, weights } } => {
+        Order::Apply { epoch, change: Change { remove, weights, zones } } => {
             into.push(APPLY);
             into.push(epoch.is_some().into());
             put_u64(into, epoch.unwrap_or_default().0);
@@ -28,6 +28,12 @@ pub(super) fn put(into: &mut Vec<u8>, order: &Order) {
             for (name, weight) in weights {
                 put_name(into, name);
                 put_u32(into, *weight);
+            }
+            put_count(into, zones.len());
+            for (name, zone) in zones {
+                put_name(into, name);
+                into.push(zone.is_some().into());
+                put_bytes(into, zone.as_deref().unwrap_or_default().as_bytes());
             }
         }
         Order::Cancel => into.push(CANCEL),
@@ -69,7 +75,12 @@ pub(super) fn take(cursor: &mut Cursor) -> Result<Order, FlightError> {
             for _ in 0..cursor.u32("order")? {
                 weights.push((cursor.name("order")?, cursor.u32("order")?));
             }
-            Order::Apply { epoch, change: Change { remove, weights } }
+            let mut zones = Vec::new();
+            for _ in 0..cursor.u32("order")? {
+                let (name, has_zone) = (cursor.name("order")?, cursor.flag("order")?);
+                zones.push((name, Some(cursor.text("order")?).filter(|_| has_zone)));
+            }
+            Order::Apply { epoch, change: Change { remove, weights, zones } }
         }
         CANCEL => Order::Cancel,
         LEAVE => Order::Leave,

@@ -118,7 +118,7 @@ fn take_membership(cursor: &mut Cursor) -> Result<membership::Settings, FlightEr
 }
 
 fn put_ring(into: &mut Vec<u8>, settings: &reconfigurator::Settings) {
-    let reconfigurator::Settings { strategy, partitions, replicas } = settings;
+    let reconfigurator::Settings { strategy, partitions, replicas, placement: _ } = settings;
     put_bytes(into, strategy.as_str().as_bytes());
     put_u32(into, partitions.count());
     into.push(*replicas);
@@ -131,7 +131,8 @@ fn take_ring(cursor: &mut Cursor) -> Result<reconfigurator::Settings, FlightErro
     let Some(partitions) = Partitions::any(cursor.u32("partitions")?) else {
         return cursor.wrong("partitions");
     };
-    Ok(reconfigurator::Settings { strategy, partitions, replicas: cursor.u8("replicas")? })
+    let replicas = cursor.u8("replicas")?;
+    Ok(reconfigurator::Settings { strategy, partitions, replicas, placement: None })
 }
 
 fn put_policy(into: &mut Vec<u8>, settings: &policy::Settings) {
@@ -143,6 +144,7 @@ fn put_policy(into: &mut Vec<u8>, settings: &policy::Settings) {
         evict_after,
         patience,
         bytes_per_second,
+        is_sidecar,
     } = settings;
     put_u64(into, *bootstrap_expect as u64);
     put_span(into, *alone_for);
@@ -155,6 +157,7 @@ fn put_policy(into: &mut Vec<u8>, settings: &policy::Settings) {
     put_span(into, evict_after.unwrap_or_default());
     put_span(into, *patience);
     put_u64(into, *bytes_per_second);
+    into.push((*is_sidecar).into());
 }
 
 fn take_policy(cursor: &mut Cursor) -> Result<policy::Settings, FlightError> {
@@ -175,6 +178,7 @@ fn take_policy(cursor: &mut Cursor) -> Result<policy::Settings, FlightError> {
         evict_after,
         patience,
         bytes_per_second,
+        is_sidecar: cursor.flag("steward")?,
     })
 }
 

@@ -1246,6 +1246,9 @@ pub enum Strategy {
     Rendezvous = 3,
     Modulo = 4,
     Full = 5,
+    /// A program's own placement; all members run that program. A list that is shorter than its layout's
+    /// width is padded by repeating its last member.
+    Custom = 6,
 }
 impl Strategy {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -1260,6 +1263,7 @@ impl Strategy {
             Self::Rendezvous => "STRATEGY_RENDEZVOUS",
             Self::Modulo => "STRATEGY_MODULO",
             Self::Full => "STRATEGY_FULL",
+            Self::Custom => "STRATEGY_CUSTOM",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -1271,6 +1275,7 @@ impl Strategy {
             "STRATEGY_RENDEZVOUS" => Some(Self::Rendezvous),
             "STRATEGY_MODULO" => Some(Self::Modulo),
             "STRATEGY_FULL" => Some(Self::Full),
+            "STRATEGY_CUSTOM" => Some(Self::Custom),
             _ => None,
         }
     }

@@ -209,6 +209,7 @@ impl From<Strategy> for wire::Strategy {
             Strategy::Rendezvous => Self::Rendezvous,
             Strategy::Modulo => Self::Modulo,
             Strategy::Full => Self::Full,
+            Strategy::Custom => Self::Custom,
         }
     }
 }
@@ -220,6 +221,7 @@ fn strategy(value: i32) -> Result<Strategy, WireError> {
         Ok(wire::Strategy::Rendezvous) => Ok(Strategy::Rendezvous),
         Ok(wire::Strategy::Modulo) => Ok(Strategy::Modulo),
         Ok(wire::Strategy::Full) => Ok(Strategy::Full),
+        Ok(wire::Strategy::Custom) => Ok(Strategy::Custom),
         Ok(wire::Strategy::Unspecified) | Err(_) => {
             Err(WireError::NoSuchValue { what: "a ring's strategy", value })
         }

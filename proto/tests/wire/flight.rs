@@ -133,6 +133,7 @@ fn control_settings() -> impl Strategy<Value = ControlSettings> {
         strategy,
         partitions: Partitions::any(partitions).unwrap(),
         replicas,
+        placement: None,
     });
     let spans = any::<[u32; 7]>().prop_map(|spans| spans.map(|s| Duration::from_nanos(s.into())));
     let is = any::<[bool; 2]>();
@@ -156,6 +157,7 @@ fn control_settings() -> impl Strategy<Value = ControlSettings> {
                 evict_after: evicts.then_some(evict),
                 patience,
                 bytes_per_second: bytes.into(),
+                is_sidecar: bytes % 2 == 0,
             };
             let founding = ClusterId(founding.into());
             ControlSettings {
@@ -221,11 +223,12 @@ fn header_of_any_node() -> impl Strategy<Value = RecordingHeader> {
 fn order() -> impl Strategy<Value = Order> {
     let names = || proptest::collection::vec(name(), 0..3);
     let weights = proptest::collection::vec((name(), any::<u32>()), 0..3);
+    let zones = proptest::collection::vec((name(), proptest::option::of("[a-z]{0,3}")), 0..3);
     let epoch = proptest::option::of(any::<u64>().prop_map(Epoch));
     prop_oneof![
-        (epoch, names(), weights).prop_map(|(epoch, remove, weights)| Order::Apply {
+        (epoch, names(), weights, zones).prop_map(|(epoch, remove, weights, zones)| Order::Apply {
             epoch,
-            change: Change { remove, weights }
+            change: Change { remove, weights, zones }
         }),
         Just(Order::Cancel),
         Just(Order::Leave),
@@ -336,7 +339,7 @@ fn a_recording_of_another_version_is_refused_by_its_number() {
     file[16] = 99;
     let error = Recording::read(file.into()).unwrap_err();
     assert_eq!(error, FlightError::Version { found: 99 });
-    let said = "this recording is of version 99, and this build reads version 11";
+    let said = "this recording is of version 99, and this build reads version 12";
     assert_eq!(error.to_string(), said);
 }
 

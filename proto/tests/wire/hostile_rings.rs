@@ -53,7 +53,7 @@ fn what_cannot_be_a_ring_is_refused_and_says_why() {
         (|ring| ring.replicas = 0, "the number of owners is 0, and must be from 1 to 16"),
         (|ring| ring.replicas = 17, "the number of owners is 17, and must be from 1 to 16"),
         (|ring| ring.strategy = 0, "a ring's strategy has the unknown value 0"),
-        (|ring| ring.strategy = 6, "a ring's strategy has the unknown value 6"),
+        (|ring| ring.strategy = 7, "a ring's strategy has the unknown value 7"),
         (|ring| ring.reason = 0, "a ring's reason has the unknown value 0"),
         (|ring| ring.reason = 15, "a ring's reason has the unknown value 15"),
         (|ring| ring.members.clear(), "a ring cannot be decoded: member 0 of 0 is in its lists"),

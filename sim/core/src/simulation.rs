@@ -129,11 +129,12 @@ impl<A: App> Campaign<UserApp<A>> {
     #[must_use]
     pub fn start(self) -> Simulation<A> {
         let source = self.options.faults.sources()[0];
-        let UserApp { app, nodes, spares, replicas, .. } = self.subject;
+        let UserApp { app, nodes, spares, replicas, placement, .. } = self.subject;
         let apps = user_app::apps_of(&app);
         let mut cluster = Cluster::new(nodes + spares, replicas);
         cluster.agreed = apps.agreed_namespaces();
         cluster.discovery.source = source;
+        cluster.ring.placement = placement;
         cluster.spares = (nodes..nodes + spares).map(NodeIndex).collect();
         let world = World::new(self.seed, cluster, apps, Trace::default());
         let mut simulation = Simulation { world, app, callers: 0, faults: Vec::new(), count: 0 };

@@ -17,6 +17,8 @@ use peer_ring_core::coordinator::Ask;
 use peer_ring_core::ring::Ring;
 
 use crate::check::Violation;
+use peer_ring_core::ring::Placement;
+
 use crate::faults::{Alteration, Kind};
 use crate::plan::Planned;
 use crate::story::Words;
@@ -53,6 +55,11 @@ pub trait Subject: Sync + Sized {
         settings: &'a Self::Settings,
         stream: &mut Stream,
     ) -> Caller<'a, Self::Call>;
+
+    /// The function that places partitions, instead of a drawn strategy.
+    fn placement(&self) -> Option<Placement> {
+        None
+    }
 
     /// How many of a partition's owners hold a record; all by default.
     fn holders(&self, _: &Self::Settings, replicas: u8) -> u8 {

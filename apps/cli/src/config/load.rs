@@ -1,7 +1,7 @@
 //! Loads a configuration from a file, environment overrides, and the host name.
 
 use std::borrow::Cow;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow, bail};
 
@@ -40,17 +40,36 @@ impl ProcessEnvironment {
     }
 }
 
+/// The configuration file: the `given` one, or that of the variable. An empty variable counts as unset.
+pub fn file(given: Option<&Path>) -> Option<PathBuf> {
+    let named = || std::env::var_os("PEER_RING_CONFIG").filter(|name| !name.is_empty());
+    given.map(Path::to_owned).or_else(|| named().map(PathBuf::from))
+}
+
 /// Loads the file, if any, and applies the environment on top. The result is validated and has all
 /// derived values filled in.
 ///
 /// # Errors
 /// The problem, with its field, line or variable.
 pub fn load(file: Option<&Path>, surroundings: &ProcessEnvironment) -> anyhow::Result<NodeConfig> {
+    load_with(file, surroundings, |_| Ok(()))
+}
+
+/// As [`load`], with what a command line says on top.
+///
+/// # Errors
+/// As [`load`], or that of `amend`.
+pub fn load_with(
+    file: Option<&Path>,
+    surroundings: &ProcessEnvironment,
+    amend: impl FnOnce(&mut NodeConfig) -> anyhow::Result<()>,
+) -> anyhow::Result<NodeConfig> {
     let config = match file {
         Some(file) => read(file)?,
         None => NodeConfig::default(),
     };
-    let config = environment::overlay(config, &surroundings.variables)?;
+    let mut config = environment::overlay(config, &surroundings.variables)?;
+    amend(&mut config)?;
     let config = settle(config, surroundings);
     let source = || match file {
         Some(file) => format!("{} and the environment", file.display()),

@@ -64,7 +64,7 @@ impl RingSection {
 
 impl Default for RingSection {
     fn default() -> Self {
-        let reconfigurator::Settings { strategy, partitions, replicas } =
+        let reconfigurator::Settings { strategy, partitions, replicas, .. } =
             reconfigurator::Settings::default();
         let ChangeSettings { bootstrap_expect, mode, settle_delay, evict_after, patience } =
             ChangeSettings::default();

@@ -50,8 +50,8 @@ impl NodeConfig {
         node.advertise.clone_from(&self.advertise);
         node.threads = self.shards();
         node.members = self.members()?;
-        let strategy = self.ring.strategy;
-        node.ring = reconfigurator::Settings { strategy, partitions, replicas: self.ring.replicas };
+        let (strategy, replicas) = (self.ring.strategy, self.ring.replicas);
+        node.ring = reconfigurator::Settings { strategy, partitions, replicas, placement: None };
         node.changes = self.ring.changes();
         node.leave_on_stop = self.ring.leave_on_stop();
         node.transfers = self.transfers.clone();
@@ -92,7 +92,11 @@ impl NodeConfig {
                 .bootstrap_expect
                 .map_or(self.ring.replicas, |founders| u8::try_from(founders).unwrap_or(u8::MAX)),
             (
-                Strategy::Balanced | Strategy::Tokens | Strategy::Rendezvous | Strategy::Modulo,
+                Strategy::Balanced
+                | Strategy::Tokens
+                | Strategy::Rendezvous
+                | Strategy::Modulo
+                | Strategy::Custom,
                 _,
             ) => self.ring.replicas,
         }

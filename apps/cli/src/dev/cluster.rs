@@ -202,7 +202,7 @@ impl DevCluster {
                 place.state = NodeState::Killed;
                 let other = other.ok_or_else(|| anyhow!("no other node is running to evict it"))?;
                 let evict = async move {
-                    let change = Change { remove: vec![of.clone()], weights: Vec::new() };
+                    let change = Change { remove: vec![of.clone()], ..Change::default() };
                     let ordered = other.order(Order::Apply { epoch: None, change }).await;
                     CompletedOperation::Evicted(of, ordered.map(drop).map_err(Into::into))
                 };

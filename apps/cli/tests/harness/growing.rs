@@ -53,6 +53,11 @@ impl Growing {
         self.nodes.insert(at, process);
     }
 
+    /// Where node `at` listens for peers.
+    pub fn peers(&self, at: usize) -> SocketAddr {
+        self.address(at)
+    }
+
     /// Kills a node, as does `kill -9`.
     pub fn kill(&mut self, at: usize) {
         self.nodes.remove(&at);

@@ -22,5 +22,6 @@ mod repair;
 mod reshaping;
 mod ring_changes;
 mod security;
+mod sidecar;
 mod sim;
 mod storage;

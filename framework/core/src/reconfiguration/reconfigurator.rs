@@ -29,7 +29,7 @@ use crate::id::{ClusterId, Epoch, NodeId, NodeName, Seat};
 use crate::membership::Fact;
 use crate::peer::Body;
 use crate::rare::{Mark, reached};
-use crate::reconfiguration::node_status::{NodeStatus, Progress, Report};
+use crate::reconfiguration::node_status::{NodeStatus, Progress, Report, Wants};
 use crate::reconfiguration::paxos::{self, Progress as Proposed, Proposer, Voter};
 use crate::reconfiguration::policy::{
     self, Change, History, OrderRefused, Past, PeerStatuses, Plan,
@@ -94,9 +94,12 @@ impl Reconfigurator {
     #[must_use]
     pub fn new(settings: ControlSettings) -> Self {
         let ControlSettings { me, founding, ring, agreed, definitions, policy, .. } = settings;
-        let ControlSettings { wire, shards, kept, .. } = settings;
+        let ControlSettings { wire, shards, mut kept, .. } = settings;
+        kept.ring = kept.ring.map(|kept| ring.adopt(&kept));
         let seat = me.seat();
-        let known = PeerStatuses::new(NodeStatus::new(me.clone(), wire));
+        // Members of every release let a node that wants to leave follow the ring, and never admit it.
+        let wants = if policy.is_sidecar { Wants::Leave } else { Wants::Stay };
+        let known = PeerStatuses::new(NodeStatus { wants, ..NodeStatus::new(me.clone(), wire) });
         Self {
             seat,
             founding,
@@ -133,6 +136,12 @@ impl Reconfigurator {
     #[must_use]
     pub fn ring(&self) -> Option<&Arc<Ring>> {
         self.voter.ring()
+    }
+
+    /// Whether this node only follows the ring. See [`policy::Settings::is_sidecar`].
+    #[must_use]
+    pub fn is_sidecar(&self) -> bool {
+        self.settings.is_sidecar
     }
 
     /// Whether all state that must be durable is persisted.
@@ -198,7 +207,7 @@ impl Reconfigurator {
 
     /// Adopts `ring` if it is the latest.
     fn learn(&mut self, now: Now, ring: &Arc<Ring>, out: &mut Outbox<Out>) {
-        let before = self.ring().cloned();
+        let (before, ring) = (self.ring().cloned(), &self.ring.adopt(ring));
         let is_foreign = before.as_ref().is_some_and(|it| it.cluster() != ring.cluster());
         if is_foreign || !self.voter.learn(Arc::clone(ring)) {
             return;
@@ -350,7 +359,7 @@ impl Reconfigurator {
 
     pub(super) fn look_whether_left(&mut self, out: &mut Outbox<Out>) {
         let ring = self.voter.ring().map(|ring| &**ring);
-        if !self.has_left && policy::has_left(ring, &self.known) {
+        if !self.has_left && !self.is_sidecar() && policy::has_left(ring, &self.known) {
             self.has_left = true;
             out.push(Out::Left);
         }

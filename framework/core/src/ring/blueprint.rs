@@ -7,7 +7,7 @@ use crate::id::Epoch;
 use crate::key::Partitions;
 use crate::quorum::REPLICAS_MAX;
 use crate::ring::terms::Terms;
-use crate::ring::{Layout, Member, Parts, Reason, Ring, RingError, Shape, Strategy};
+use crate::ring::{Layout, Member, Parts, Placement, Reason, Ring, RingError, Shape, Strategy};
 use crate::ring::{balanced, change, full, modulo, rendezvous, tokens};
 
 /// What a ring is made from.
@@ -33,9 +33,17 @@ impl Ring {
     /// # Errors
     /// [`RingError`] when the blueprint is invalid.
     pub fn build(blueprint: Blueprint, previous: Option<&Self>) -> Result<Self, RingError> {
+        Self::build_by(previous.and_then(|ring| ring.placement.as_ref()), blueprint, previous)
+    }
+
+    pub(super) fn build_by(
+        placement: Option<&Placement>,
+        blueprint: Blueprint,
+        previous: Option<&Self>,
+    ) -> Result<Self, RingError> {
         let Blueprint { epoch, strategy, partitions, replicas, mut members } = blueprint;
         members.sort_by(|a, b| a.name.cmp(&b.name));
-        let layout = place(strategy, partitions, replicas, &members, previous)?;
+        let layout = place((strategy, placement), partitions, replicas, &members, previous)?;
         let voters = change::choose_voters(&members);
         let parts = Parts {
             cluster: previous.map(|ring| ring.cluster()).unwrap_or_default(),
@@ -55,13 +63,24 @@ impl Ring {
             reason: Reason::Founded,
             decided_at: Wall::default(),
         };
-        Ok(Self::of(parts))
+        Ok(Self::of(parts).placed_by(placement))
+    }
+
+    /// The preference lists that this ring's strategy gives to `members`.
+    pub(super) fn place(&self, members: &[Member]) -> Result<Layout, RingError> {
+        let Parts { strategy, partitions, replicas, .. } = self.parts;
+        place((strategy, self.placement.as_ref()), partitions, replicas, members, Some(self))
+    }
+
+    /// The ring of `parts`, with this one's placement.
+    pub(super) fn with(&self, parts: Parts) -> Self {
+        Self::of(parts).placed_by(self.placement.as_ref())
     }
 }
 
 /// The preference lists for `members`, which are in the order of their names.
-pub(super) fn place(
-    strategy: Strategy,
+fn place(
+    (strategy, placement): (Strategy, Option<&Placement>),
     partitions: Partitions,
     replicas: u8,
     members: &[Member],
@@ -81,17 +100,18 @@ pub(super) fn place(
     if owning == 0 {
         return Err(RingError::NoOwners);
     }
-    let replicas = match strategy {
-        Strategy::Balanced | Strategy::Tokens | Strategy::Rendezvous | Strategy::Modulo => replicas,
-        Strategy::Full => full::replicas(members)?,
-    };
     let width = owning.min(usize::from(REPLICAS_MAX));
+    let replicas = if strategy == Strategy::Full { full::replicas(members)? } else { replicas };
     let terms = Terms::new(members, partitions, replicas, previous);
     let places = match strategy {
         Strategy::Balanced => balanced::place(&terms, width),
         Strategy::Tokens => tokens::place(&terms, partitions, width),
         Strategy::Rendezvous | Strategy::Full => rendezvous::place(&terms, width),
         Strategy::Modulo => modulo::place(&terms, width),
+        Strategy::Custom => {
+            let placement = placement.ok_or(RingError::NoPlacement)?;
+            return placement.layout((partitions, replicas), members, previous);
+        }
     };
     assert_eq!(places.len(), width * partitions.count() as usize, "a list per partition");
     let lists = places.into_iter().map(|at| terms.candidates[at].seat).collect();

@@ -12,8 +12,8 @@ use std::collections::BTreeSet;
 
 use crate::actor::Wall;
 use crate::id::{ClusterId, Epoch, PartitionId, Seat};
-use crate::ring::blueprint::{check_seats, place};
-use crate::ring::{Blueprint, Layout, Member, Parts, Ring, RingError, Tenure};
+use crate::ring::blueprint::check_seats;
+use crate::ring::{Blueprint, Layout, Member, Parts, Placement, Ring, RingError, Tenure};
 
 /// The maximum number of voters. In a larger cluster, the voters are spread over zones.
 pub const VOTERS_MAX: usize = 7;
@@ -106,8 +106,21 @@ impl Ring {
     /// # Errors
     /// [`RingError`] when the blueprint is invalid.
     pub fn found(cluster: ClusterId, now: Wall, blueprint: Blueprint) -> Result<Self, RingError> {
-        let parts = Self::build(blueprint, None)?.parts;
-        Ok(Self::of(Parts { cluster, decided_at: now, ..parts }))
+        Self::found_by(None, cluster, now, blueprint)
+    }
+
+    /// As [`Ring::found`], with the function that a custom strategy needs.
+    ///
+    /// # Errors
+    /// [`RingError`] when the blueprint is invalid.
+    pub fn found_by(
+        placement: Option<&Placement>,
+        cluster: ClusterId,
+        now: Wall,
+        blueprint: Blueprint,
+    ) -> Result<Self, RingError> {
+        let ring = Self::build_by(placement, blueprint, None)?;
+        Ok(ring.with(Parts { cluster, decided_at: now, ..ring.to_parts() }))
     }
 
     /// The ring that starts moving to the desired `members`. It is settled immediately if no data
@@ -117,13 +130,7 @@ impl Ring {
     /// [`RingError`] when `members` do not form a valid ring.
     pub fn begin(&self, now: Wall, mut members: Vec<Member>) -> Result<Self, RingError> {
         members.sort_by(|a, b| a.name.cmp(&b.name));
-        let target = place(
-            self.parts.strategy,
-            self.parts.partitions,
-            self.parts.replicas,
-            &members,
-            Some(self),
-        )?;
+        let target = self.place(&members)?;
         let is_settled = |member: &&Member| member.tenure != Tenure::Joining;
         let old: BTreeSet<_> =
             self.parts.members.iter().filter(is_settled).map(Member::seat).collect();
@@ -221,7 +228,7 @@ impl Ring {
     /// This first ring, with the namespaces `agreed`.
     #[must_use]
     pub fn founded_with(self, agreed: BTreeSet<String>) -> Self {
-        Self::of(Parts { agreed, ..self.parts })
+        self.with(Parts { agreed, ..self.to_parts() })
     }
 
     /// The ring in which exactly the namespaces `agreed` are agreed. Every partition gets a new layout
@@ -247,21 +254,17 @@ impl Ring {
         parts.members.retain(|member| !gone.contains(&member.seat()));
         parts.become_members();
         parts.voters = choose_voters(&parts.members);
-        let placed =
-            place(parts.strategy, parts.partitions, parts.replicas, &parts.members, Some(self))?;
+        let placed = self.place(&parts.members)?;
         let list = |partition| {
             let owners = self.owners(partition, self.replicas());
             let new = placed.preference(partition).iter().filter(|seat| !owners.contains(seat));
             let (last, first): (Vec<_>, Vec<_>) = new.partition(|seat| away.contains(seat));
-            owners
-                .iter()
-                .filter(|seat| !gone.contains(seat))
-                .chain(first)
-                .chain(last)
-                .take(placed.width())
+            let staying = owners.iter().filter(|seat| !gone.contains(seat));
+            let length = placed.preference(partition).len().max(staying.clone().count());
+            staying.chain(first).chain(last).take(length).copied().collect()
         };
-        let lists = parts.partitions.iter().flat_map(list).copied().collect();
-        parts.layout = Layout::new(placed.replicas(), placed.width(), lists);
+        let lists: Vec<Vec<_>> = parts.partitions.iter().map(list).collect();
+        parts.layout = Layout::of_lists(placed.replicas(), &lists);
         Ok(self.succeed(now, parts))
     }
 
@@ -283,7 +286,7 @@ impl Ring {
         parts.layout_epochs = vec![parts.epoch; parts.layout_epochs.len()];
         parts.shape.is_paused = false;
         parts.decided_at = now;
-        Self::of(parts)
+        self.with(parts)
     }
 
     /// The number of owners per partition in the target layout, or in the current one if settled.
@@ -313,7 +316,7 @@ impl Ring {
         parts.shape.is_altering &= parts.target.is_some();
         if self.concerns_all(&parts) {
             parts.layout_epochs.fill(parts.epoch);
-            return Self::of(parts);
+            return self.with(parts);
         }
         let mut next = Self::of(parts);
         let changed = next.parts.members.iter().filter(|member| self.is_news(member));
@@ -323,7 +326,7 @@ impl Ring {
                 next.parts.layout_epochs[usize::from(partition.0)] = next.parts.epoch;
             }
         }
-        Self::of(next.parts)
+        self.with(next.parts)
     }
 
     /// Whether no command of this ring may be acknowledged under `next`, in any partition.

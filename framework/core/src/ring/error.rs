@@ -2,7 +2,7 @@
 
 use thiserror::Error;
 
-use crate::id::NodeName;
+use crate::id::{NodeName, PartitionId};
 use crate::key::Partitions;
 use crate::quorum::REPLICAS_MAX;
 use crate::ring::Strategy;
@@ -38,6 +38,15 @@ pub enum RingError {
     TooManyForFull {
         /// How many members have a weight above zero.
         members: usize,
+    },
+    /// The ring's strategy is custom, and this node does not have the function.
+    #[error("the cluster has a custom placement, and this node has none")]
+    NoPlacement,
+    /// A custom placement has returned an invalid list.
+    #[error("the placement must give partition {partition} at least one member, and none twice")]
+    BadList {
+        /// The partition.
+        partition: PartitionId,
     },
     /// A ring received from a peer or read from disk is invalid.
     #[error("invalid ring: {what}")]

@@ -60,6 +60,7 @@ proptest! {
                 let owners = ring.owners(partition, ring.replicas()).len();
                 match placement {
                     Placement::Full => prop_assert_eq!(owners, owning.len()),
+Placement::Custom => unreachable!("its laws are its program's"),
                     Placement::Balanced
                     | Placement::Tokens
                     | Placement::Rendezvous

@@ -70,7 +70,7 @@ impl Ring {
         places.sort_unstable();
         let mut agreed: Vec<_> = parts.agreed.iter().map(|name| NamespaceId::of(name)).collect();
         agreed.sort_unstable();
-        Self { fingerprint: parts.fingerprint(), agreed, places, parts }
+        Self { fingerprint: parts.fingerprint(), agreed, places, parts, placement: None }
     }
 }
 
@@ -117,7 +117,9 @@ impl Parts {
             if !layout.lists().iter().all(|seat| seats.contains(seat)) {
                 return malformed("its owners are not its members");
             }
-            if !layout.lists().chunks(layout.width()).all(is_distinct) {
+            let is_padding_allowed = layout.is_even() || self.strategy == Strategy::Custom;
+            let mut lists = self.partitions.iter().map(|partition| layout.preference(partition));
+            if !is_padding_allowed || !lists.all(is_distinct) {
                 return malformed("a member is in a preference list twice");
             }
         }
@@ -161,6 +163,6 @@ impl Parts {
     }
 }
 
-fn is_distinct(list: &[Seat]) -> bool {
+pub(super) fn is_distinct(list: &[Seat]) -> bool {
     list.iter().enumerate().all(|(at, seat)| !list[..at].contains(seat))
 }

@@ -68,6 +68,10 @@ impl Ring {
     /// How many partitions have copies in one zone.
     #[must_use]
     pub fn crowding(&self) -> Crowding {
+        // A custom placement gives zones its own meaning.
+        if self.strategy() == super::Strategy::Custom {
+            return Crowding::default();
+        }
         let zones: BTreeMap<_, _> =
             self.parts.members.iter().map(|member| (member.name.seat(), &member.zone)).collect();
         // Members without a zone never share one.

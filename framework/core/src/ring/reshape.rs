@@ -33,7 +33,6 @@ use std::sync::Arc;
 use crate::actor::Wall;
 use crate::id::{Epoch, PartitionId};
 use crate::key::Partitions;
-use crate::ring::blueprint::place;
 use crate::ring::{Definition, Definitions, Goal, Layout, Partitioning, Parts, Reason};
 use crate::ring::{Ring, RingError, Strategy, Tenure};
 
@@ -44,7 +43,7 @@ impl Ring {
         let mut parts = self.to_parts();
         parts.shape.definitions = Some(Arc::new(self.adopted(configured)));
         parts.shape.defined_at = parts.epoch;
-        Self::of(parts)
+        self.with(parts)
     }
 
     /// The ring in which the namespace `name` has the definition `to`, or is gone. A ring without
@@ -180,8 +179,7 @@ impl Ring {
 
     /// Moves each partition to where the strategy puts it as a part of one of `to`.
     fn aligning(&self, to: Partitions) -> Result<Parts, RingError> {
-        let Parts { strategy, replicas, ref members, .. } = self.parts;
-        let merged = place(strategy, to, replicas, members, Some(&Self::of(self.regrouped(to))))?;
+        let merged = self.with(self.regrouped(to)).place(self.members())?;
         let target = Some(merged.regrouped(to, self.partitions()));
         Ok(Parts { target, reason: Reason::Moving, ..self.to_parts() })
     }
@@ -238,7 +236,7 @@ impl Ring {
     fn balanced(&self, now: Wall) -> Result<Self, RingError> {
         let mut parts = self.begin(now, self.members().to_vec())?.parts;
         (parts.shape.goal, parts.is_held) = (None, self.is_held());
-        Ok(Self::of(parts))
+        Ok(self.with(parts))
     }
 }
 

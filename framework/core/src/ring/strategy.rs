@@ -11,6 +11,7 @@
 //! | `rendezvous` | by chance, as dice fall | the least that there can be | a ring that owes nothing to its past |
 //! | `modulo` | nearly to one partition | nearly everything | a fixed set of shards and members |
 //! | `full` | all own all | a copy of all to each who joins | small data, read everywhere |
+//! | `custom` | as a program's function has it | likewise | shards by hand, or the placement of another system |
 
 use std::fmt;
 use std::str::FromStr;
@@ -34,10 +35,13 @@ pub enum Strategy {
     Modulo,
     /// Every member owns everything: see [`full`](crate::ring::full).
     Full,
+    /// A program's own function: see [`custom`](crate::ring::custom). No configuration names it.
+    #[serde(skip_deserializing)]
+    Custom,
 }
 
 impl Strategy {
-    /// All of them.
+    /// All that are built in.
     pub const ALL: [Self; 5] =
         [Self::Balanced, Self::Tokens, Self::Rendezvous, Self::Modulo, Self::Full];
 
@@ -50,6 +54,7 @@ impl Strategy {
             Self::Rendezvous => "rendezvous",
             Self::Modulo => "modulo",
             Self::Full => "full",
+            Self::Custom => "custom",
         }
     }
 
@@ -57,7 +62,7 @@ impl Strategy {
     #[must_use]
     pub fn takes_any_number_of_partitions(self) -> bool {
         match self {
-            Self::Modulo => true,
+            Self::Modulo | Self::Custom => true,
             Self::Balanced | Self::Tokens | Self::Rendezvous | Self::Full => false,
         }
     }

@@ -115,7 +115,9 @@ fn only_shards_may_be_any_number() {
         let partitions = Partitions::any(12).unwrap();
         let result = Ring::build(Blueprint { strategy, partitions, ..blueprint(&["a"]) }, None);
         match strategy {
-            Strategy::Modulo => assert_eq!(result.unwrap().partitions().count(), 12),
+            Strategy::Modulo | Strategy::Custom => {
+                assert_eq!(result.unwrap().partitions().count(), 12)
+            }
             Strategy::Balanced | Strategy::Tokens | Strategy::Rendezvous | Strategy::Full => {
                 let error = RingError::NotAPowerOfTwo { partitions: 12, strategy };
                 assert_eq!(result.unwrap_err(), error);

@@ -218,7 +218,9 @@ impl Control {
             Body::Request { id, request } => {
                 let response = match request {
                     Request::Probe => {
-                        Response::Alive { wall: Some(now.wall), tick: Some(now.tick) }
+                        // Otherwise many sidecars on one host would outvote the members' clocks.
+                        let wall = Some(now.wall).filter(|_| !self.reconfigurator.is_sidecar());
+                        Response::Alive { wall, tick: Some(now.tick) }
                     }
                     _ => Response::Refused(Refusal::NotReady),
                 };

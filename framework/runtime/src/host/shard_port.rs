@@ -20,6 +20,7 @@ use peer_ring_storage::WriteQueue;
 use crate::host::actor_host::{ActorHost, Inputs, NodePort};
 use crate::host::app_panics::AppPanics;
 use crate::host::control_port::ControlHost;
+use crate::host::read_cache::{ReadCache, ReadCacheSettings};
 use crate::host::replies::{self, Replies};
 use crate::host::shard_progress::ShardProgress;
 use crate::links::{Links, Outbound};
@@ -81,6 +82,7 @@ pub struct ShardPort {
     links: AHashMap<(Seat, Lane), (u64, Outbound)>,
     callers: AHashMap<CallerId, (Instant, ReplyTo)>,
     replies: Replies,
+    cache: Option<ReadCache>,
     /// The number of commands rejected because they were queued too long.
     refused: u64,
     stats: ShardStats,
@@ -122,6 +124,7 @@ impl ShardPort {
             links: AHashMap::new(),
             callers: AHashMap::new(),
             replies: Replies::default(),
+            cache: None,
             refused: 0,
             stats: ShardStats::default(),
             index,
@@ -140,6 +143,11 @@ impl ShardPort {
     /// Lets it reach the shards of its own node.
     pub(crate) fn at(self, home: Home) -> Self {
         Self { home: Some(home), ..self }
+    }
+
+    /// Lets it answer repeated reads itself.
+    pub(crate) fn caching(self, settings: Option<ReadCacheSettings>) -> Self {
+        Self { cache: settings.map(ReadCache::new), ..self }
     }
 
     /// Sends over this link from now on. Messages in flight on the previous link are lost.
@@ -201,6 +209,14 @@ impl ShardPort {
             self.answer(reply, Err(Failure::Overloaded), 0);
             return None;
         };
+        if let (Some(cache), Some(home)) = (&mut self.cache, &self.home)
+            && let Some(cached) =
+                cache.begin(now.tick, (caller, &ask), home.links.routing().partitions())
+        {
+            self.stats.cached_reads += 1;
+            self.answer(reply, Ok(cached), 0);
+            return None;
+        }
         ask.timeout = timeout;
         self.callers.insert(caller, (now.tick, reply));
         Some(ShardIn::Ask { caller, ask })
@@ -250,6 +266,9 @@ impl NodePort<Shard> for ShardPort {
             ShardOut::Load(load) => self.loads.push(load),
             ShardOut::Parcel { to, parcel } => self.local.push((to, ShardIn::Parcel(parcel))),
             ShardOut::Reply { caller, result, hints } => {
+                if let Some(cache) = &mut self.cache {
+                    cache.end(now.tick, caller, result.as_ref().ok());
+                }
                 let Some((asked_at, reply)) = self.callers.remove(&caller) else {
                     return;
                 };
@@ -266,6 +285,9 @@ impl NodePort<Shard> for ShardPort {
         match call {
             ShardCall::Ask(asked) => self.admit_command(now, waited, asked),
             ShardCall::Abandon(caller) => {
+                if let Some(cache) = &mut self.cache {
+                    cache.end(now.tick, caller, None);
+                }
                 self.callers.remove(&caller);
                 Some(ShardIn::Abandon(caller))
             }

@@ -1,5 +1,7 @@
 //! Accepting: the gRPC service that peers dial.
 
+use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{Stream, StreamExt, stream};
@@ -9,19 +11,25 @@ use peer_ring_proto::hello::{
     Agreement, Hello, HelloRefusal, PeerIdentity, Purpose, Welcome, negotiate,
 };
 use peer_ring_proto::{Frame, RawFrame, WireVersion};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
+use tonic::service::Routes;
 use tonic::transport::Server;
+use tonic::transport::server::Connected;
 use tonic::{Request, Response, Status, Streaming};
 
 use crate::links::read::{LinkEnd, pump};
 use crate::links::table::MadeBy;
+use crate::links::transport::ErasedTransport;
 use crate::links::{Inbound, Links, Outbound, spoken};
 use crate::node::stop::ShutdownPhase;
 use crate::security;
 
 /// Streams that one connection may open: one per lane, and one more while a link is replaced.
 const STREAMS_MAX: u32 = 4;
+/// The same where clients share the port.
+const SHARED_STREAMS_MAX: u32 = 1_024;
 const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
 const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
 
@@ -31,27 +39,32 @@ const HANDSHAKES_MAX: usize = 1024;
 /// The delay after a failed accept. The usual cause is the limit on open files.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// Incoming connections from peers. A failed accept is logged and does not end the stream.
-fn connections(listener: TcpListener) -> impl Stream<Item = TcpStream> {
-    stream::unfold((listener, false), async |(listener, mut fails)| {
-        loop {
-            match listener.accept().await {
-                // Skip a connection that has already closed.
-                Ok((connection, _)) if connection.set_nodelay(true).is_err() => {}
-                Ok((connection, _)) => return Some((connection, (listener, false))),
-                Err(error) => {
-                    if !std::mem::replace(&mut fails, true) {
-                        tracing::warn!(%error, "failed to accept a peer: retrying");
-                    }
-                    sleep(PAUSE).await;
+/// Where the connections of peers come in.
+pub enum Listener {
+    Tcp(std::net::TcpListener),
+    Transport(Arc<dyn ErasedTransport>),
+}
+
+/// The next connection. A failed accept is logged, and tried again.
+async fn next<S, F: Future<Output = io::Result<S>>>(accept: impl Fn() -> F) -> S {
+    let mut fails = false;
+    loop {
+        match accept().await {
+            Ok(connection) => return connection,
+            Err(error) => {
+                if !std::mem::replace(&mut fails, true) {
+                    tracing::warn!(%error, "failed to accept a peer: retrying");
                 }
+                sleep(PAUSE).await;
             }
         }
-    })
+    }
 }
 
 /// The connection of a peer, if it passes the TLS handshake that this node may require.
 async fn secured(links: Links, connection: TcpStream) -> Option<security::Stream> {
+    // This fails if the connection has already closed.
+    connection.set_nodelay(true).ok()?;
     match &links.0.tls {
         Some(tls) => {
             timeout(links.0.settings.connect_timeout, tls.accept(connection)).await.ok()?
@@ -60,16 +73,38 @@ async fn secured(links: Links, connection: TcpStream) -> Option<security::Stream
     }
 }
 
-/// Accepts peers until the node stops.
+/// Accepts peers until the node stops, and serves `routes` beside them.
 ///
 /// # Errors
 /// When the listener cannot be used.
-pub async fn listen(links: Links, listener: std::net::TcpListener) -> std::io::Result<()> {
-    let securing = links.clone();
-    let incoming = connections(TcpListener::from_std(listener)?)
-        .map(move |connection| secured(securing.clone(), connection))
-        .buffer_unordered(HANDSHAKES_MAX)
-        .filter_map(|stream| std::future::ready(stream.map(std::io::Result::Ok)));
+pub async fn listen(
+    links: Links,
+    listener: Listener,
+    routes: Option<axum::Router>,
+) -> io::Result<()> {
+    match listener {
+        Listener::Tcp(listener) => {
+            let accept = async |it: TcpListener| Some((next(|| it.accept()).await.0, it));
+            let securing = links.clone();
+            let incoming = stream::unfold(TcpListener::from_std(listener)?, accept)
+                .map(move |connection| secured(securing.clone(), connection))
+                .buffer_unordered(HANDSHAKES_MAX)
+                .filter_map(std::future::ready);
+            serve(links, incoming, routes).await
+        }
+        Listener::Transport(transport) => {
+            let accept =
+                async |it: Arc<dyn ErasedTransport>| Some((next(|| it.accept()).await, it));
+            serve(links, stream::unfold(transport, accept), routes).await
+        }
+    }
+}
+
+async fn serve(
+    links: Links,
+    incoming: impl Stream<Item: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static>,
+    routes: Option<axum::Router>,
+) -> io::Result<()> {
     let stopped = links.0.stopper.reached(ShutdownPhase::Stopped);
     let limits = &links.0.limits;
     let frame_bytes_max = limits.frame_bytes_max;
@@ -80,15 +115,16 @@ pub async fn listen(links: Links, listener: std::net::TcpListener) -> std::io::R
     let server = Server::builder()
         .http2_keepalive_interval(Some(keepalive))
         .http2_keepalive_timeout(Some(keepalive))
-        .max_concurrent_streams(Some(STREAMS_MAX))
+        .accept_http1(routes.is_some())
+        .max_concurrent_streams(if routes.is_some() { SHARED_STREAMS_MAX } else { STREAMS_MAX })
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-        .add_service(service)
-        .serve_with_incoming(incoming);
+        .add_routes(routes.map(Routes::from).unwrap_or_default().add_service(service))
+        .serve_with_incoming(incoming.map(io::Result::Ok));
     tokio::select! {
         biased;
         () = stopped => Ok(()),
-        outcome = server => outcome.map_err(std::io::Error::other),
+        outcome = server => outcome.map_err(io::Error::other),
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::future::ready;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures::future::BoxFuture;
@@ -9,12 +10,14 @@ use futures::{FutureExt, Stream, StreamExt};
 use hyper_util::rt::TokioIo;
 use peer_ring_proto::RawFrame;
 use peer_ring_proto::grpc::PeerClient;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Status};
 
 use crate::links::outbound::FramesGuard;
+use crate::links::transport::ErasedTransport;
 use crate::links::{DialError, Frames, Links};
 use crate::security;
 
@@ -43,8 +46,8 @@ pub trait PeerConnection: Send {
     fn open(self: Box<Self>, frames: Frames) -> BoxFuture<'static, Result<Inbound, Status>>;
 }
 
-/// gRPC streams, each on its own connection.
-pub struct Grpc;
+/// gRPC streams, each on its own connection: of this transport, or else of TCP.
+pub struct Grpc(pub Option<Arc<dyn ErasedTransport>>);
 
 impl Carrier for Grpc {
     fn connect<'a>(
@@ -52,37 +55,51 @@ impl Carrier for Grpc {
         links: &'a Links,
         address: &'a str,
     ) -> BoxFuture<'a, Result<Box<dyn PeerConnection>, DialError>> {
-        connect(links, address).boxed()
+        self.dial(links, address).boxed()
     }
 }
 
-async fn connect(links: &Links, address: &str) -> Result<Box<dyn PeerConnection>, DialError> {
-    let settings = &links.0.settings;
-    let endpoint = Endpoint::from_shared(format!("http://{address}"));
-    let endpoint = endpoint
-        .map_err(|source| DialError::Address { address: address.to_owned(), source })?
-        .connect_timeout(settings.connect_timeout)
-        .tcp_nodelay(true)
-        .http2_keep_alive_interval(settings.keepalive)
-        .keep_alive_timeout(settings.keepalive)
-        .keep_alive_while_idle(true)
-        .initial_stream_window_size(STREAM_WINDOW_BYTES)
-        .initial_connection_window_size(CONNECTION_WINDOW_BYTES);
-    let channel = match secured(links, address).await? {
-        Some(stream) => {
-            // A link ends with its connection, so tonic never needs a second one.
-            let mut stream = Some(TokioIo::new(stream));
-            let once = move |_| ready(stream.take().ok_or("the connection has ended"));
-            endpoint.connect_with_connector(tower::service_fn(once)).await
-        }
-        None => endpoint.connect().await,
-    };
-    let channel = channel.map_err(DialError::Connect)?;
-    let limits = &links.0.limits;
-    let client = PeerClient::new(channel)
-        .max_decoding_message_size(limits.frame_bytes_max)
-        .max_encoding_message_size(limits.frame_bytes_max);
-    Ok(Box::new(client))
+impl Grpc {
+    async fn dial(
+        &self,
+        links: &Links,
+        address: &str,
+    ) -> Result<Box<dyn PeerConnection>, DialError> {
+        let settings = &links.0.settings;
+        // The addresses of another transport need not fit into a URL.
+        let host = if self.0.is_some() { "peer" } else { address };
+        let endpoint = Endpoint::from_shared(format!("http://{host}"))
+            .map_err(|source| DialError::Address { address: address.to_owned(), source })?
+            .connect_timeout(settings.connect_timeout)
+            .tcp_nodelay(true)
+            .http2_keep_alive_interval(settings.keepalive)
+            .keep_alive_timeout(settings.keepalive)
+            .keep_alive_while_idle(true)
+            .initial_stream_window_size(STREAM_WINDOW_BYTES)
+            .initial_connection_window_size(CONNECTION_WINDOW_BYTES);
+        let channel = if let Some(transport) = &self.0 {
+            over(endpoint, transport.connect(address).await.map_err(DialError::Socket)?).await
+        } else if let Some(stream) = secured(links, address).await? {
+            over(endpoint, stream).await
+        } else {
+            endpoint.connect().await
+        };
+        let limits = &links.0.limits;
+        let client = PeerClient::new(channel.map_err(DialError::Connect)?)
+            .max_decoding_message_size(limits.frame_bytes_max)
+            .max_encoding_message_size(limits.frame_bytes_max);
+        Ok(Box::new(client))
+    }
+}
+
+/// A channel over `stream`. A link ends with its connection, so tonic never needs a second one.
+async fn over(
+    endpoint: Endpoint,
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+) -> Result<Channel, tonic::transport::Error> {
+    let mut stream = Some(TokioIo::new(stream));
+    let once = move |_| ready(stream.take().ok_or("the connection has ended"));
+    endpoint.connect_with_connector(tower::service_fn(once)).await
 }
 
 /// A TLS connection to `address`; `None` if the link is to be plain.

@@ -4,7 +4,7 @@ use std::error::Error as _;
 use std::time::Duration;
 
 use futures::StreamExt;
-use peer_ring_core::id::NodeName;
+use peer_ring_core::id::{ClusterId, NodeName};
 use peer_ring_core::peer::Lane;
 use peer_ring_proto::Frame;
 use peer_ring_proto::hello::{
@@ -258,6 +258,10 @@ async fn shake_hands(
     let accepted =
         confirm(&ours, welcome).map_err(|refusal| DialError::WeRefuse(refusal.to_string()))?;
     check_name(peer, &welcome.identity)?;
+    // That node would count this one as a founder, or take the ring of a cluster that is gone.
+    if links.0.is_sidecar && welcome.identity.cluster_id == ClusterId::default() {
+        return Err(DialError::WeRefuse("that node has no ring yet".to_owned()));
+    }
     made.outbound.speak(spoken(accepted.protocol));
     Ok(made)
 }

@@ -65,6 +65,11 @@ impl Refusals {
         self.refusals.remove(&peer);
     }
 
+    /// Goes on as if no link had ever been established.
+    pub fn forget_links(&mut self) {
+        self.was_linked = false;
+    }
+
     /// Records the reason why `peer` rejects this node.
     pub fn say(&mut self, peer: Seat, reason: String) {
         self.said.insert(peer, reason);

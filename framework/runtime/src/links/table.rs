@@ -117,6 +117,11 @@ impl LinkTable {
         self.links.contains_key(&(seat, lane))
     }
 
+    /// Whether no link is established.
+    pub fn is_empty(&self) -> bool {
+        self.links.is_empty()
+    }
+
     /// Whether this lane has an established link that the peer opened.
     pub fn was_made_by_peer(&self, seat: Seat, lane: Lane) -> bool {
         self.links.get(&(seat, lane)).is_some_and(|link| link.made == MadeBy::Peer)

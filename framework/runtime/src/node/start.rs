@@ -25,7 +25,7 @@ use crate::host::control_port::{ControlHost, ControlPort, PublishedState};
 use crate::host::late::start_late;
 use crate::host::shard_port::{Home, ShardHost, ShardPort};
 use crate::host::shard_progress::ShardProgress;
-use crate::links::{self, Links};
+use crate::links::{Grpc, Links};
 use crate::node::StartError;
 use crate::node::stop::Stopper;
 
@@ -146,7 +146,7 @@ impl NodeParts {
         config: &Config,
         mut memory: PersistentState,
         apps: Apps,
-        listener: std::net::TcpListener,
+        carrier: Grpc,
         listens_at: SocketAddr,
     ) -> Result<Self, DataError> {
         let stopper = Stopper::new();
@@ -172,8 +172,9 @@ impl NodeParts {
         let (control_place, control) = start_late::<ControlHost>(&first.handle());
         let known = Arc::new(OnceLock::from(control.clone()));
         let introduction = config.introduction(who, wall());
+        let (carrier, place) = (Box::new(carrier), Arc::clone(&known));
         let links =
-            Links::new(config, introduction, shards.clone(), Arc::clone(&known), stopper.clone());
+            Links::over(carrier, config, introduction, shards.clone(), place, stopper.clone());
         let ((sender, view), (has_left, left)) =
             (watch::channel(Arc::default()), watch::channel(false));
         let shown = PublishedState { view: sender, has_left, clocks };
@@ -189,13 +190,15 @@ impl NodeParts {
         let (begun, has_begun) = watch::channel(false);
         let shard_clock = agreed.clone();
         let (ends, progress) = (stopper.clone(), Arc::clone(&all_shards));
+        let cache = config.read_cache.map(|cache| cache.share(config.threads));
         let (seat, homes, routes) = (config.name.seat(), shards.clone(), links.clone());
         let begin = move |actors: Vec<Shard>, desk: Option<WriteQueue>| {
             let with = witnesses.into_iter().zip(places);
             for ((index, shard), (witness, place)) in (0..).zip(actors).zip(with) {
                 let (progress, control) = (Arc::clone(&progress), Arc::clone(&known));
                 let home = Home { seat, shards: homes.clone(), links: routes.clone() };
-                let port = ShardPort::new(index, progress, control, desk.clone()).at(home);
+                let port =
+                    ShardPort::new(index, progress, control, desk.clone()).at(home).caching(cache);
                 let clock = shard_clock.clone();
                 let host = ActorHost::new(shard, port, clock, ends.clone(), SHARD_MAILBOX);
                 // This fails if the node has stopped meanwhile.
@@ -220,16 +223,6 @@ impl NodeParts {
         let votes = slot.clone();
         let persister = slot.map(|slot| keep(slot, memory, control.clone())).transpose()?;
         links.await_discovery();
-        let (accepting, mut may_accept) = (links.clone(), has_begun.clone());
-        first.spawn_fn(move || {
-            actix_rt::spawn(async move {
-                // An accepted peer expects responses, so wait for the actors.
-                let _ = may_accept.wait_for(|has_begun| *has_begun).await;
-                if let Err(error) = links::listen(accepting, listener).await {
-                    tracing::error!(%error, "cannot accept peers any more");
-                }
-            });
-        });
         let id = who.id;
         Ok(Self {
             id,

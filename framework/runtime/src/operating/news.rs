@@ -60,11 +60,14 @@ impl HandleState {
             if let Some(line) = news.ring(&view) {
                 tracing::info!("{line}");
             }
-            for line in news.ignored(&view, partitions, &configured) {
-                tracing::warn!("{line}");
+            // A sidecar is meant to take everything from the ring.
+            if !self.is_sidecar {
+                for line in news.ignored(&view, partitions, &configured) {
+                    tracing::warn!("{line}");
+                }
             }
             news.define(&view, &mut app);
-            for note in news.consistencies(&view, &app) {
+            for note in news.consistencies(&view, &app).into_iter().filter(|_| !self.is_sidecar) {
                 note.map_or_else(|it| tracing::warn!("{it}"), |it| tracing::info!("{it}"));
             }
             if is_look {

@@ -207,6 +207,7 @@ impl HandleState {
             here,
             id,
             is_unkept,
+            is_sidecar: self.is_sidecar,
             view: &view,
             progress,
             serves: self.all_shards.serves(),

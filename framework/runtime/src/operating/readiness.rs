@@ -126,6 +126,8 @@ pub(crate) struct ReadinessSnapshot<'a> {
     pub hinted: u32,
     /// Whether the disk rejects writes or has lost records.
     pub is_unkept: bool,
+    /// Whether the node is a sidecar, which no ring names.
+    pub is_sidecar: bool,
 }
 
 impl ReadinessSnapshot<'_> {
@@ -136,11 +138,12 @@ impl ReadinessSnapshot<'_> {
         if self.serves { Ok(()) } else { self.caught_up() }
     }
 
-    /// The ring, if it names this node.
+    /// The ring, if it names this node or need not.
     fn named(&self) -> Result<&Ring, NotYet> {
         let ring = self.ring()?;
         match ring.member(self.here) {
             Some(member) if member.id == self.id => Ok(ring),
+            None if self.is_sidecar => Ok(ring),
             Some(_) | None => Err(NotYet::NotAMember { epoch: ring.epoch().0 }),
         }
     }

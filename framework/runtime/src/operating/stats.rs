@@ -22,6 +22,8 @@ pub struct ShardStats {
     pub inflight: usize,
     /// The coordinator's counters.
     pub counters: Counters,
+    /// Reads that the read cache answered.
+    pub cached_reads: u64,
     /// Requests that were answered, and how fast.
     pub latency: Latencies,
     /// Requests that failed, by the failure's code.
@@ -151,6 +153,7 @@ impl ShardStats {
         self.table.add(other.table);
         self.moved.add(other.moved);
         self.inflight += other.inflight;
+        self.cached_reads += other.cached_reads;
         self.counters.add(other.counters);
         for (sum, more) in self.latency.buckets.iter_mut().zip(&other.latency.buckets) {
             *sum += more;

@@ -38,6 +38,10 @@ impl HandleState {
         let (mut ticks, mut line) = (every(START_EVERY), DebouncedLine::default());
         loop {
             ticks.tick().await;
+            if self.is_sidecar {
+                line.say("no ring yet: waiting for a member of a founded cluster".to_owned());
+                continue;
+            }
             let silent = match self.stuck().await {
                 Some(Stuck::Awaited { silent, .. }) => silent,
                 Some(stuck) => {

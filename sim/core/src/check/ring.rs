@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peer_ring_core::id::{Epoch, PartitionId, Seat};
-use peer_ring_core::ring::{Reason, Ring, Tenure};
+use peer_ring_core::ring::{Reason, Ring, Strategy, Tenure};
 
 use crate::check::Violation;
 use crate::story::Names;
@@ -143,9 +143,14 @@ fn check_owners(ring: &Ring) -> Result<(), Violation> {
     let wanted_then = owning(Tenure::Leaving).min(ring.target_replicas().into());
     ring.partitions().iter().try_for_each(|partition| {
         let epoch = ring.epoch();
-        check_list(epoch, partition, ring.owners(partition, ring.replicas()), wanted)?;
+        let check = |list: &[Seat], wanted| {
+            // A custom placement chooses the lengths of its lists.
+            let wanted = if ring.strategy() == Strategy::Custom { list.len() } else { wanted };
+            check_list(epoch, partition, list, wanted)
+        };
+        check(ring.owners(partition, ring.replicas()), wanted)?;
         match ring.targets(partition, ring.target_replicas()) {
-            Some(targets) => check_list(epoch, partition, targets, wanted_then),
+            Some(targets) => check(targets, wanted_then),
             None => Ok(()),
         }
     })
@@ -179,7 +184,7 @@ mod tests {
     use peer_ring_core::actor::Wall;
     use peer_ring_core::id::{ClusterId, NodeName};
     use peer_ring_core::key::Partitions;
-    use peer_ring_core::ring::{Blueprint, Member, Strategy};
+    use peer_ring_core::ring::{Blueprint, Member};
 
     use super::*;
 

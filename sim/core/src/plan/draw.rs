@@ -53,6 +53,7 @@ pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S>
     }
     cluster.agreed = agreed;
     cluster.ring.strategy = strategy(sizes, &mut Stream::new(seed, "strategy", &[]));
+    cluster.ring.placement = subject.placement();
     churn::settle(&mut cluster, sizes, &mut Stream::new(seed, "churn", &[]));
     let records = [None, Some(Durability::Written), Some(Durability::Synced)];
     let records = *Stream::new(seed, "records", &[]).pick(&records);

@@ -75,7 +75,9 @@ pub fn read<S: Subject>(subject: &S, text: &str) -> Result<Schedule<S>, Mistake>
         1 => Protocols::OURS.at_most(WireVersion::V1.number()),
         _ => Protocols::OURS,
     };
-    draft.finish(sizes, usual).map_err(|name| missing(name, last))
+    let mut schedule = draft.finish(sizes, usual).map_err(|name| missing(name, last))?;
+    schedule.plan.cluster.ring.placement = subject.placement();
+    Ok(schedule)
 }
 
 /// A non-empty line.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::thread::available_parallelism;
 
 use peer_ring_core::app::App;
+use peer_ring_core::ring::Placement;
 
 use crate::plan::{Plan, Swarm};
 use crate::run::swarm::{self, Report};
@@ -111,6 +112,13 @@ impl<S> Campaign<S> {
 }
 
 impl<A: App> Campaign<UserApp<A>> {
+    /// Places the partitions with the app's own function. Otherwise each run draws a strategy.
+    #[must_use]
+    pub fn placement(mut self, placement: Placement) -> Self {
+        self.subject.placement = Some(placement);
+        self
+    }
+
     /// Sets the function that draws the clients' commands.
     #[must_use]
     pub fn workload(mut self, draw: impl Fn(&mut Stream) -> A::Command + Sync + 'static) -> Self {

@@ -5,8 +5,9 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use peer_ring_core::app::{App, Apps, decode};
+use peer_ring_core::app::{App, Apps, Kind, decode};
 use peer_ring_core::coordinator::Ask;
+use peer_ring_core::ring::Placement;
 use serde::Serialize;
 
 use crate::check::Violation;
@@ -25,6 +26,7 @@ pub struct UserApp<A: App> {
     pub(super) nodes: u8,
     pub(super) spares: u8,
     pub(super) replicas: u8,
+    pub(super) placement: Option<Placement>,
     pub(super) workload: Option<Workload<A>>,
     pub(super) first: Vec<Arc<A::Command>>,
     pub(super) reaction: Option<Reaction<A>>,
@@ -52,8 +54,8 @@ pub(super) struct Former<A: App> {
 impl<A: App> UserApp<A> {
     pub(super) fn new(app: A, nodes: u8, spares: u8, replicas: u8) -> Self {
         let (first, checks) = (Vec::new(), Vec::new());
-        let (workload, reaction, former) = (None, None, None);
-        Self { app, nodes, spares, replicas, workload, first, reaction, former, checks }
+        let (placement, workload, reaction, former) = (None, None, None, None);
+        Self { app, nodes, spares, replicas, placement, workload, first, reaction, former, checks }
     }
 }
 
@@ -105,6 +107,10 @@ where
         (Sizes { nodes: founders + self.spares, founders, replicas, shards: 1 }, Same)
     }
 
+    fn placement(&self) -> Option<Placement> {
+        self.placement.clone()
+    }
+
     fn caller<'a>(&'a self, _: &'a Same, _: &mut Stream) -> Caller<'a, Arc<A::Command>> {
         let workload = self.workload.as_ref().expect("a simulation that runs has a workload");
         Box::new(move |stream| Arc::new(workload(stream)))
@@ -127,6 +133,13 @@ where
 
     fn former_apps(&self, _: &Same) -> Option<Apps> {
         self.former.as_ref().map(|former| (former.apps)())
+    }
+
+    /// Judged by a sample of the workload.
+    fn needs_newest_wire(&self, _: &Same) -> bool {
+        let mut stream = Stream::new(0, "plans", &[]);
+        let is_new = |command| matches!(self.app.plan(&command).kind, Kind::Led | Kind::Clocked);
+        self.workload.as_ref().is_some_and(|draw| (0..256).any(|_| is_new(draw(&mut stream))))
     }
 
     fn first_calls(&self, _: &Same) -> Vec<Arc<A::Command>> {

@@ -69,6 +69,8 @@ pub struct Change {
     pub remove: Vec<NodeName>,
     /// Members with their new weights.
     pub weights: Vec<(NodeName, u32)>,
+    /// Members with their new zones.
+    pub zones: Vec<(NodeName, Option<String>)>,
 }
 
 /// Why an order is not carried out.
@@ -77,6 +79,9 @@ pub enum OrderRefused {
     /// There is no ring yet.
     #[error("this node has no ring yet")]
     NoRing,
+    /// A sidecar takes no orders.
+    #[error("this node is a sidecar: send the order to a member")]
+    Sidecar,
     /// The ring is not the one for which the change was planned.
     #[error("the ring is {found} now, but the plan was for ring {planned}: plan again")]
     Outdated {
@@ -155,7 +160,7 @@ pub enum OrderRefused {
         /// Its name.
         app: &'static str,
     },
-    /// The namespace's name is invalid.
+    /// The name of a namespace or of a zone is invalid.
     #[error(transparent)]
     BadName(#[from] BadName),
     /// Too few voters responded. The change may still be decided if they received it.

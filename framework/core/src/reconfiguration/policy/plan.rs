@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::actor::Wall;
-use crate::id::{NodeName, Seat};
+use crate::id::{NodeName, Seat, check_name};
 use crate::reconfiguration::node_status::Wants;
 use crate::reconfiguration::policy::next::{Target, target};
 use crate::reconfiguration::policy::{
@@ -49,11 +49,18 @@ pub fn ordered(
         }
     }
     for (name, weight) in &change.weights {
-        let member = target.members.iter_mut().find(|member| member.name == *name);
-        let member = member.ok_or_else(|| OrderRefused::NotAMember { name: name.clone() })?;
-        member.weight = *weight;
+        member_of(&mut target, name)?.weight = *weight;
+    }
+    for (name, zone) in &change.zones {
+        zone.iter().try_for_each(|zone| check_name(zone))?;
+        member_of(&mut target, name)?.zone = zone.as_deref().map(Into::into);
     }
     Ok(target)
+}
+
+fn member_of<'a>(target: &'a mut Target, name: &NodeName) -> Result<&'a mut Member, OrderRefused> {
+    let member = target.members.iter_mut().find(|member| member.name == *name);
+    member.ok_or_else(|| OrderRefused::NotAMember { name: name.clone() })
 }
 
 /// Previews the change to `target`.

@@ -23,6 +23,9 @@ pub struct Settings {
     pub patience: Duration,
     /// The rate limit at which a node receives records, used for a plan's estimates.
     pub bytes_per_second: u64,
+    /// Whether the node only follows the ring: it never joins, founds or proposes one, and its clock
+    /// counts for no other node.
+    pub is_sidecar: bool,
 }
 
 /// Who initiates membership changes.
@@ -47,6 +50,7 @@ impl Default for Settings {
             evict_after: Some(Duration::from_secs(600)),
             patience: Duration::from_secs(1),
             bytes_per_second: 64 * 1024 * 1024,
+            is_sidecar: false,
         }
     }
 }

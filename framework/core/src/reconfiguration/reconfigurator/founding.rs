@@ -15,7 +15,7 @@ use crate::id::{ClusterId, Epoch, NodeName};
 use crate::reconfiguration::node_status::Wants;
 use crate::reconfiguration::policy::{OrderRefused, Stuck};
 use crate::reconfiguration::reconfigurator::{Out, Reconfigurator};
-use crate::ring::{Blueprint, Member, Ring, RingError, SHAPE_WIRE_MIN};
+use crate::ring::{Blueprint, Member, Ring, RingError, SHAPE_WIRE_MIN, Strategy};
 
 /// How long to wait for a minority of discovered nodes that do not respond, before founding a
 /// cluster without them. They may have a ring.
@@ -73,9 +73,10 @@ impl Reconfigurator {
     }
 
     pub(super) fn first_ring(&self, now: Now, founders: &[Member]) -> Result<Ring, RingError> {
+        let placement = self.ring.placement.as_ref();
         let blueprint = Blueprint {
             epoch: Epoch::NONE.next(),
-            strategy: self.ring.strategy,
+            strategy: placement.map_or(self.ring.strategy, |_| Strategy::Custom),
             partitions: self.ring.partitions,
             replicas: self.ring.replicas,
             members: founders.to_vec(),
@@ -83,7 +84,8 @@ impl Reconfigurator {
         // Others may consider an earlier proposal possibly decided, so each gets its own cluster
         // id.
         let wish = self.proposer.attempts().wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        let ring = Ring::found(ClusterId(self.founding.0 ^ wish), now.wall, blueprint)?;
+        let ring =
+            Ring::found_by(placement, ClusterId(self.founding.0 ^ wish), now.wall, blueprint)?;
         let may_agree = self.known.with_old_wire(&ring).next().is_none();
         let may_define = self.known.with_wire_below(&ring, SHAPE_WIRE_MIN).next().is_none();
         let ring = if may_agree { ring.founded_with(self.agreed.clone()) } else { ring };
@@ -110,6 +112,9 @@ impl Reconfigurator {
     /// Why this node or its cluster cannot make progress; `None` if this node sees no obstacle.
     #[must_use]
     pub fn stuck(&self) -> Option<Stuck> {
+        if self.settings.is_sidecar {
+            return None;
+        }
         if let Some(ring) = self.ring() {
             // A node that has just started has no links yet.
             if ring.members().iter().any(|member| self.strangers.may_come(member.seat())) {

@@ -11,7 +11,7 @@ use crate::peer::Body;
 use crate::reconfiguration::node_status::{NodeStatus, Report};
 use crate::reconfiguration::paxos;
 use crate::reconfiguration::policy::{Order, OrderRefused};
-use crate::ring::{Ring, RingError, Strategy};
+use crate::ring::{Placement, Ring, RingError, Strategy};
 use crate::view::Health;
 
 /// The ring parameters of a new cluster.
@@ -23,11 +23,25 @@ pub struct Settings {
     pub partitions: Partitions,
     /// How many owners each partition has.
     pub replicas: u8,
+    /// A function that places the partitions, instead of `strategy`. Every node of a cluster that is
+    /// founded with one needs it.
+    pub placement: Option<Placement>,
 }
 
 impl Default for Settings {
     fn default() -> Self {
-        Self { strategy: Strategy::default(), partitions: Partitions::default(), replicas: 3 }
+        let (strategy, partitions) = Default::default();
+        Self { strategy, partitions, replicas: 3, placement: None }
+    }
+}
+
+impl Settings {
+    /// `ring`, with this node's placement if it needs one.
+    pub(super) fn adopt(&self, ring: &Arc<Ring>) -> Arc<Ring> {
+        match ring.strategy() == Strategy::Custom {
+            true => Arc::new(Ring::clone(ring).placed_by(self.placement.as_ref())),
+            false => Arc::clone(ring),
+        }
     }
 }
 

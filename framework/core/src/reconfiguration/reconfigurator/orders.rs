@@ -37,6 +37,7 @@ impl Reconfigurator {
         out: &mut Outbox<Out>,
     ) {
         let result = match order {
+            _ if self.is_sidecar() => Err(OrderRefused::Sidecar),
             Order::Apply { epoch, change } => self.apply(now, epoch, &change).map(Arc::new),
             Order::Cancel => self.cancel(now).map(Arc::new),
             Order::SetAgreed { namespace, is_agreed } => {
@@ -126,7 +127,8 @@ impl Reconfigurator {
     ) -> Result<Ring, OrderRefused> {
         let ring = self.planned_ring(planned)?;
         let target = policy::ordered(ring, &self.known, &self.late(), change)?;
-        let is_nothing_new = target.is_empty() && change.weights.is_empty();
+        let is_nothing_new =
+            target.is_empty() && change.weights.is_empty() && change.zones.is_empty();
         let next = ring.begin(now.wall, target.members)?;
         // A cancelled weight change leaves its weights in the ring.
         match is_nothing_new && !next.is_moving() {

@@ -106,6 +106,9 @@ impl Reconfigurator {
 
     /// The next change, and how long it must remain the same before it is proposed.
     fn next(&mut self) -> Option<(What, Duration)> {
+        if self.is_sidecar() {
+            return None;
+        }
         let Some(ring) = self.ring().cloned() else {
             return Some((What::Found(self.founders()?), Duration::ZERO));
         };

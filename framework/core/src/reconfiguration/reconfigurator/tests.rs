@@ -16,6 +16,7 @@ mod changes;
 mod founding;
 mod orders;
 mod restarts;
+mod sidecars;
 mod storm;
 mod uneasy_founding;
 

@@ -74,7 +74,11 @@ async fn transfers<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
     let (transfers, statuses) = (handle.transfers().await, handle.statuses().await);
     let (ring, view) = (handle.stats().await.ring, handle.view());
     let names = SeatNames { handle: &handle, view: &view, statuses: &statuses };
-    let nodes = statuses.iter().map(|status| peer_progress(status, &view));
+    let is_sidecar = |it: &NodeStatus| {
+        it.member.weight == 0 && it.member.address.is_empty() && it.wants == Wants::Leave
+    };
+    let nodes =
+        statuses.iter().filter(|it| !is_sidecar(it)).map(|status| peer_progress(status, &view));
     let own = own_progress(&handle, ring);
     Json(Moving {
         epoch: ring.epoch,

@@ -205,6 +205,7 @@ pub fn refused(error: &OrderError) -> Response {
     let (status, code) = match error {
         OrderError::Refused(Refused::NoRing) => (StatusCode::SERVICE_UNAVAILABLE, "not_ready"),
         OrderError::Refused(Refused::Outdated { .. }) => (StatusCode::CONFLICT, "outdated"),
+        OrderError::Refused(Refused::Sidecar) => (StatusCode::CONFLICT, "sidecar"),
         OrderError::Refused(Refused::Busy) => (StatusCode::CONFLICT, "busy"),
         OrderError::Refused(Refused::Nothing) => (StatusCode::CONFLICT, "nothing"),
         OrderError::Refused(Refused::Idle) => (StatusCode::CONFLICT, "idle"),
@@ -232,7 +233,11 @@ impl ApplyOrder {
     fn wanted(&self) -> Result<Wanted, String> {
         let weights = names(self.weights.keys())?.into_iter().zip(self.weights.values().copied());
         Wanted::new(
-            Change { remove: names(self.remove.iter())?, weights: weights.collect() },
+            Change {
+                remove: names(self.remove.iter())?,
+                weights: weights.collect(),
+                zones: Vec::new(),
+            },
             self.partitions,
         )
     }

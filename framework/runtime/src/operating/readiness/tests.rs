@@ -73,6 +73,7 @@ impl Seen {
                 serves: self.serves,
                 hinted: self.hinted,
                 is_unkept: self.is_unkept,
+                is_sidecar: false,
             },
             &self.statuses,
         )
@@ -129,6 +130,7 @@ fn a_node_without_a_ring_says_so() {
         serves: false,
         hinted: 0,
         is_unkept: false,
+        is_sidecar: false,
     };
     assert_eq!(sight.ready(), Err(NotYet::NoRing));
     assert_eq!(sight.safe_to_stop(&[]), Err(NotYet::NoRing));

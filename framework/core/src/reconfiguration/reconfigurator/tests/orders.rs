@@ -167,3 +167,17 @@ fn the_past_is_remembered() {
     let past: Vec<_> = view.history().map(|past| (past.epoch, past.joined.len())).collect();
     assert_eq!(past, [(Epoch(1), 2), (Epoch(2), 1), (Epoch(3), 0)]);
 }
+
+#[test]
+fn an_order_moves_a_member_to_a_zone_with_a_valid_name() {
+    let mut nodes = Nodes::founded(&["a", "b", "c"]);
+    let mut move_to = |zone: &str| {
+        let change = Change { zones: vec![(name("b"), Some(zone.into()))], ..Change::default() };
+        let caller = nodes.order("a", Order::Apply { epoch: None, change });
+        nodes.pass(Duration::from_secs(1));
+        nodes.answers[&caller].clone()
+    };
+    assert!(matches!(move_to("no zone"), Err(OrderRefused::BadName(_))));
+    assert!(move_to("east").is_ok());
+    assert_eq!(nodes.ring("c").member(seat("b")).unwrap().zone.as_deref(), Some("east"));
+}

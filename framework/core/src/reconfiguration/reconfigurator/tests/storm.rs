@@ -47,7 +47,7 @@ pub(super) fn moves() -> impl Strategy<Value = Vec<Move>> {
 fn change(remove: &[&str], weights: &[(&str, u32)]) -> Order {
     let remove = remove.iter().map(|it| name(it)).collect();
     let weights = weights.iter().map(|(it, weight)| (name(it), *weight)).collect();
-    Order::Apply { epoch: None, change: Change { remove, weights } }
+    Order::Apply { epoch: None, change: Change { remove, weights, zones: Vec::new() } }
 }
 
 impl Nodes {

@@ -1,0 +1,131 @@
+//! `peer-ring sidecar`: the store's fronts beside an app, on a node that is no member.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::ensure;
+use clap::Args;
+use peer_ring::ReadCacheSettings;
+use peer_ring::discovery::Addresses;
+
+use crate::config::discovery::{DiscoverySection, StaticMember, StaticSection};
+use crate::config::load::{self, ProcessEnvironment};
+use crate::config::{NodeConfig, address, memory};
+use crate::exit::{CommandFailure, Exit, OrExit};
+use crate::server::KvServer;
+use crate::signals::Signals;
+use crate::{descriptors, logging, node};
+
+/// Serves the store to an app on this host, and forwards each request to an owner of its key.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = "\
+A sidecar follows the ring without being a member. It owns nothing, stores nothing, and takes no
+orders, so it may start and stop with its app.
+
+It reads the configuration of a node, and the same variables, for TLS, users, limits and the log. It
+ignores discovery, listen.peers and ring.
+
+Examples:
+  peer-ring sidecar --member host-a:7601 host-b:7601
+  peer-ring sidecar --member peer-ring.peer-ring.svc:7601 --config sidecar.yml
+  peer-ring sidecar --member host-a:7601 --resp 6379 --cache 500ms")]
+pub struct SidecarArgs {
+    /// The address for peers of some members. A host stands for all its addresses.
+    #[arg(long, value_name = "HOST:PORT", value_parser = member, required = true, num_args = 1.., value_delimiter = ',')]
+    member: Vec<String>,
+    /// The cluster's name [default: peer-ring].
+    #[arg(long, value_name = "NAME")]
+    cluster: Option<String>,
+    /// Where Redis clients connect; a port alone is on loopback [default: 127.0.0.1:7401].
+    #[arg(long, value_name = "ADDRESS", value_parser = listener)]
+    resp: Option<SocketAddr>,
+    /// Where HTTP clients connect [default: 127.0.0.1:7501].
+    #[arg(long, value_name = "ADDRESS", value_parser = listener)]
+    http: Option<SocketAddr>,
+    /// The namespace of Redis clients [default: default].
+    #[arg(long, value_name = "NAME")]
+    namespace: Option<String>,
+    /// Answer repeated reads from memory for this long, such as 500ms. They may then miss what was
+    /// written elsewhere meanwhile, but nothing that was written through this sidecar.
+    #[arg(long, value_name = "TIME", value_parser = millis)]
+    cache: Option<u64>,
+    /// The memory of that cache.
+    #[arg(long, value_name = "SIZE", value_parser = bytes, default_value = "64MiB", requires = "cache")]
+    cache_memory: u64,
+    /// The configuration file, also settable with PEER_RING_CONFIG.
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+}
+
+/// Runs a sidecar until it is told to stop.
+///
+/// # Errors
+/// The configuration is invalid, or the sidecar cannot start or stops unexpectedly.
+pub fn sidecar(options: &SidecarArgs) -> Result<Exit, CommandFailure> {
+    let surroundings = ProcessEnvironment::of_this_process().or_exit(Exit::Config)?;
+    let amend = |config: &mut _| options.amend(config, surroundings.host.as_deref());
+    let config =
+        load::load_with(load::file(options.config.as_deref()).as_deref(), &surroundings, amend);
+    let mut config = config.or_exit(Exit::Config)?;
+    logging::start(&config.log).or_exit(Exit::Config)?;
+    memory::fit(&mut config, memory::limit()).inspect(|lowered| tracing::info!("{lowered}"));
+    descriptors::fit(&mut config, descriptors::raise()).inspect(|doubt| tracing::warn!("{doubt}"));
+    for open in config.listen.resp.iter().chain(&config.listen.http) {
+        if !open.ip().is_loopback() && config.users.file.is_none() {
+            tracing::warn!("{open} is not on loopback: whoever reaches it can use the cluster");
+        }
+    }
+
+    let mut settings = config.settings().or_exit(Exit::Config)?;
+    settings.node.is_sidecar = true;
+    settings.node.read_cache = options.cache.filter(|age| *age > 0).map(|age| ReadCacheSettings {
+        age_max: Duration::from_millis(age),
+        bytes_max: usize::try_from(options.cache_memory).unwrap_or(usize::MAX),
+    });
+    actix_rt::System::new().block_on(async {
+        let mut signals = Signals::new()?;
+        let server = KvServer::launch_with(&config, settings, Addresses::new(&options.member));
+        let server = node::serve(server.await?, &mut signals).await?;
+        let grace = Duration::from_millis(config.stop.grace_ms);
+        node::stop(vec![server], signals, grace, Duration::ZERO).await
+    })
+}
+
+impl SidecarArgs {
+    /// Applies the options, and replaces what only a member needs.
+    fn amend(&self, config: &mut NodeConfig, host: Option<&str>) -> anyhow::Result<()> {
+        ensure!(config.data.directory.is_none(), "data.directory: a sidecar stores nothing");
+        let NodeConfig { cluster, listen, fronts, node, .. } = config;
+        self.cluster.iter().for_each(|name| cluster.clone_from(name));
+        self.namespace.iter().for_each(|name| fronts.resp.namespace.clone_from(name));
+        (listen.resp, listen.http) = (self.resp.or(listen.resp), self.http.or(listen.http));
+        listen.peers = ([127, 0, 0, 1], 0).into();
+        node.threads = node.threads.max(1);
+        let name = node.name.get_or_insert_with(|| format!("sidecar.{}", host.unwrap_or("host")));
+        let (name, address) = (name.clone(), self.member[0].clone());
+        let members = vec![StaticMember { name, address, zone: None, weight: None }];
+        config.discovery = Some(DiscoverySection::Static(StaticSection { members }));
+        config.namespaces.entry(config.fronts.resp.namespace.clone()).or_default();
+        (config.advertise, config.ring) = Default::default();
+        Ok(())
+    }
+}
+
+fn member(text: &str) -> Result<String, String> {
+    let problem = "give the host and the port for peers, such as 10.0.0.1:7601";
+    address::to_reach(text).map(|_| text.to_owned()).ok_or_else(|| problem.to_owned())
+}
+
+fn millis(text: &str) -> Result<u64, &'static str> {
+    peer_ring_kv::time::millis(text).ok_or("give a time such as 500ms")
+}
+
+fn bytes(text: &str) -> Result<u64, &'static str> {
+    text.parse().map(|size: bytesize::ByteSize| size.0).map_err(|_| "give a size such as 64MiB")
+}
+
+fn listener(text: &str) -> Result<SocketAddr, String> {
+    text.parse()
+        .map_or_else(|_| address::to_listen_on(text), |port| Ok(([127, 0, 0, 1], port).into()))
+}
