@@ -181,6 +181,33 @@ fn one_acceptor_may_hang_and_all_may_die() {
 }
 
 #[test]
+#[ignore = "it needs a machine that is not busy"]
+fn two_acceptors_never_pause_while_the_third_hangs() {
+    let acceptors = Acceptors::three(7860);
+    // The longest time between two changes of a client that counts through `node` for three seconds.
+    let longest_pause = |node: u16| {
+        let (start, mut last, mut longest) = (Instant::now(), Instant::now(), Duration::ZERO);
+        for key in (0..6).cycle().take_while(|_| start.elapsed() < Duration::from_secs(3)) {
+            if change(acceptors.base + node, "inc", &format!("{node}-{key}"), json!(1)).0 == 200 {
+                longest = longest.max(std::mem::replace(&mut last, Instant::now()).elapsed());
+            }
+        }
+        longest.max(last.elapsed())
+    };
+    for (signal, nodes) in [("STOP", 2..=3), ("CONT", 1..=3)] {
+        acceptors.signal(1, signal);
+        scope(|threads| {
+            for node in nodes {
+                let allowed = Duration::from_secs(if node == 1 { 3 } else { 1 });
+                threads.spawn(move || {
+                    assert!(longest_pause(node) < allowed, "a{node} after {signal}")
+                });
+            }
+        });
+    }
+}
+
+#[test]
 fn acceptors_come_and_go_under_load() {
     let mut acceptors = Acceptors::three(7980);
     acceptors.start(4);
