@@ -6,6 +6,7 @@ mod keys;
 mod shards;
 mod view;
 
+use std::io::IsTerminal;
 use std::net::ToSocketAddrs;
 use std::num::NonZeroU8;
 use std::sync::Arc;
@@ -57,7 +58,10 @@ type Answer = Result<(StatusCode, Json<Value>), Problem>;
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> anyhow::Result<()> {
     let Options { socket_address: own, view, shard_count, data_directory } = Options::parse();
-    tracing_subscriber::fmt().with_writer(std::io::stderr).init();
+    tracing_subscriber::fmt()
+        .with_writer(std::io::stderr)
+        .with_ansi(std::io::stderr().is_terminal())
+        .init();
     let all = view.iter().chain([&own]).map(|it| it.trim()).filter(|it| !it.is_empty());
     let mut nodes =
         all.map(view::sighting).collect::<Result<Vec<_>, _>>().map_err(anyhow::Error::msg)?;
@@ -72,6 +76,7 @@ async fn main() -> anyhow::Result<()> {
     (config.advertise, config.data) = (Some(own), data_directory);
     config.changes.bootstrap_expect = Some(usize::MAX);
     if let Some(count) = shard_count {
+        ensure!(count > 0, "SHARD_COUNT must be at least 1");
         ensure!(shards::fit(count, nodes.len()) || count == 1, "SHARD_COUNT: {}", shards::TOO_MANY);
         config.zone = Some(shards::zone(at % count, count).into());
         config.changes.bootstrap_expect = Some(nodes.len() / 2 + 1);
@@ -95,6 +100,7 @@ async fn main() -> anyhow::Result<()> {
             .merge(view::routes())
             .with_state(Arc::new(server))
             .merge(admin)
+            .layer(axum::middleware::map_response(as_problem))
     };
     let node = Node::builder().config(config).discovery(Static::following(discovered));
     Ok(node.app(Kv::new(namespaces)).routes(routes).launch()?.run_until_signal().await?)
@@ -110,6 +116,19 @@ fn parse(body: &[u8]) -> Result<Value, Problem> {
 
 fn ok(body: Value) -> Answer {
     Ok((StatusCode::OK, Json(body)))
+}
+
+/// Gives the errors of axum itself the same form.
+async fn as_problem(response: Response) -> Response {
+    let (status, kind) = (response.status(), response.headers().get("content-type"));
+    if !status.is_client_error()
+        || kind.is_some_and(|it| it.as_bytes().starts_with(b"application/json"))
+    {
+        return response;
+    }
+    let text = axum::body::to_bytes(response.into_body(), 1_024).await.unwrap_or_default();
+    let text = str::from_utf8(&text).ok().filter(|it| !it.is_empty()).or(status.canonical_reason());
+    Problem(status, text.unwrap_or_default().to_owned()).into_response()
 }
 
 impl Problem {

@@ -176,7 +176,8 @@ async fn add_member(
 async fn reshard(State(server): State<Arc<Server>>, body: Bytes) -> Answer {
     let count = &parse(&body)?["shard-count"];
     let count = count.as_u64().or_else(|| count.as_str()?.parse().ok()).filter(|count| *count > 0);
-    let count = count.ok_or(Problem::bad("PUT request does not specify a shard count"))? as usize;
+    let count =
+        count.ok_or(Problem::bad("PUT request does not specify a shard count above 0"))? as usize;
     change(&server, |shards| {
         let up: Vec<_> =
             shards.ring.members().iter().filter(|it| server.is_up(it.seat())).collect();
@@ -195,20 +196,26 @@ async fn change(
     server: &Server,
     choose: impl Fn(&Shards) -> Result<Vec<(NodeName, Option<String>)>, Problem>,
 ) -> Result<(), Problem> {
-    let (start, mut ordered) = (Instant::now(), None);
+    let (start, mut ordered, mut removed) = (Instant::now(), None, Vec::new());
     while start.elapsed() < PATIENCE {
         let shards = Shards::of(&server.node)?;
         let ring = &shards.ring;
-        if ordered.is_some_and(|epoch| epoch <= ring.epoch()) && !ring.is_moving() {
+        let down = ring.members().iter().filter(|member| !server.is_up(member.seat()));
+        let down: Vec<_> = down.map(|member| member.name.clone()).collect();
+        if ring.is_moving() && down.iter().any(|name| !removed.contains(name)) {
+            // The move would wait for that member, so it begins again without it.
+            if server.node.order(Order::Cancel).await.is_ok() {
+                (ordered, removed) = (None, down);
+            }
+        } else if ordered.is_some_and(|epoch| epoch <= ring.epoch()) && !ring.is_moving() {
             // The other nodes have learnt of it by now, so a client may ask any of them next.
             tokio::time::sleep(Duration::from_millis(100)).await;
             return Ok(());
         } else if ordered.is_none() {
-            let down = ring.members().iter().filter(|member| !server.is_up(member.seat()));
-            let remove = down.map(|member| member.name.clone()).collect();
-            let change = Change { zones: choose(&shards)?, remove, ..Change::default() };
+            let change =
+                Change { zones: choose(&shards)?, remove: down.clone(), ..Change::default() };
             match server.node.order(Order::Apply { epoch: Some(ring.epoch()), change }).await {
-                Ok(epoch) => ordered = Some(epoch),
+                Ok(epoch) => (ordered, removed) = (Some(epoch), down),
                 Err(OrderError::Refused(OrderRefused::Busy | OrderRefused::Outdated { .. })) => {}
                 Err(error) => return Err(Problem::later(error)),
             }

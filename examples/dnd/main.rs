@@ -4,6 +4,7 @@
 
 mod store;
 
+use std::io::IsTerminal;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
@@ -73,6 +74,7 @@ async fn main() -> anyhow::Result<()> {
     tracing_subscriber::fmt()
         .with_max_level(levels[usize::from(level)])
         .with_writer(std::io::stderr)
+        .with_ansi(std::io::stderr().is_terminal())
         .init();
 
     let listen = SocketAddr::new(options.address, options.port);
@@ -96,6 +98,9 @@ async fn main() -> anyhow::Result<()> {
             (config.ring.strategy, config.ring.replicas) = (Strategy::Tokens, replicas);
         }
         Role::Join { peer } => {
+            let has_port =
+                peer.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+            anyhow::ensure!(has_port, "give HOST:PORT, with the --port of a node");
             contacts.push(peer);
             config.changes.bootstrap_expect = Some(usize::MAX);
         }

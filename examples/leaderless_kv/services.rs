@@ -248,6 +248,9 @@ impl node_server::Node for Server {
             given(request.into_inner().clocked_entry, "clocked_entry")?;
         let (Entry { key, value }, ClockValue { epoch, clock }) =
             (given(entry, "entry")?, given(clock, "clock")?);
+        if epoch >= store::OWN_EPOCHS {
+            return Err(Status::invalid_argument("epochs from 2^63 on are those of Cluster.Set"));
+        }
         match self.ask(&key, Action::SetAt(value.into(), (epoch, clock))).await? {
             None => Ok(SetResponse {}.into()),
             Some(((epoch, clock), _)) => Err(Status::failed_precondition(format!(

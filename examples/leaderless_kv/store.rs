@@ -19,6 +19,9 @@ pub struct Store(pub Arc<Rendezvous>);
 /// An epoch and a count.
 pub type Clock = (u64, u64);
 
+/// The epochs of the cluster's own writes begin here, above those of all callers.
+pub const OWN_EPOCHS: u64 = 1 << 63;
+
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Command {
     pub position: u64,
@@ -108,7 +111,7 @@ impl App for Store {
 fn entry(records: &mut Records<'_>, key: &str) -> Option<(Clock, Bytes)> {
     let version = records.record(key)?.freshness.version;
     let (clock, value): (Option<Clock>, _) = records.get_as(key)?;
-    Some((clock.unwrap_or((version.epoch.0, version.stamp.0)), value))
+    Some((clock.unwrap_or((OWN_EPOCHS + version.epoch.0, version.stamp.0)), value))
 }
 
 #[cfg(test)]

@@ -15,6 +15,7 @@ pub enum Workload {
     UniqueIds,
     Broadcast,
     GSet,
+    /// Also called g-counter.
     #[value(alias = "g-counter")]
     PnCounter,
     LinKv,
@@ -70,6 +71,9 @@ impl Workload {
             }
             (Self::GSet, "add") => add(request["element"].clone()).await,
             (Self::GSet, "read") => ask(Command::Elements).await.map(|all| json!({ "value": all })),
+            (Self::PnCounter, "add") if !request["delta"].is_i64() => {
+                Err(error(12, "delta is no integer"))
+            }
             (Self::PnCounter, "add") => add(json!([unique(node), request["delta"]])).await,
             (Self::PnCounter, "read") => {
                 ask(Command::Elements).await.map(|all| json!({ "value": sum(all) }))

@@ -10,6 +10,8 @@ pub const STORE: &str = "PeerRing_KvStore";
 
 /// How many messages of a topic are kept.
 const MESSAGES_MAX: usize = 100;
+/// All of them are one record, which each `publish` writes anew.
+const MESSAGE_BYTES_MAX: usize = 16 * 1024;
 
 pub fn registry() -> Registry {
     let handler = |kind, run| Handler { kind, run, reconcile: None };
@@ -63,7 +65,8 @@ fn publish(records: &mut Records<'_>, Call { key, payload, .. }: Call<'_>) -> Ou
     let key = format!("topic/{key}");
     let mut log: Vec<(u64, String)> = records.get_as(&key).unwrap_or_default();
     let offset = log.last().map_or(0, |(last, _)| last + 1);
-    log.push((offset, payload.to_string()));
+    let message = Some(payload.to_string()).filter(|it| it.len() <= MESSAGE_BYTES_MAX);
+    log.push((offset, message.ok_or(format!("a message has at most {MESSAGE_BYTES_MAX} bytes"))?));
     records.put_as(&key, &&log[log.len().saturating_sub(MESSAGES_MAX)..]);
     Ok(offset.into())
 }

@@ -56,6 +56,7 @@ pub fn routes(node: Handle<Registry>, options: Options) -> Router {
         .route("/owners/{key}", get(owners))
         .with_state(Arc::new(Server { node: node.clone(), options }))
         .merge(peer_ring::admin::router(node))
+        .layer(axum::middleware::map_response(as_problem))
 }
 
 async fn set(State(server): Shared, Query(counts): Query<Counts>, body: Bytes) -> Answer {
@@ -138,7 +139,7 @@ impl Server {
             (factor, quorum)
         } else {
             let why = format!(
-                "a quorum of {quorum} in {factor} replicas does not fit {} owners",
+                "quorumCount {quorum} exceeds replicationFactor {factor}, or that exceeds the {} owners",
                 owners.len()
             );
             return Err(Problem(StatusCode::INTERNAL_SERVER_ERROR, "ERR_QUORUM", why));
@@ -186,6 +187,19 @@ fn count(name: &str, given: Option<i64>, default: u8) -> Result<usize, Problem> 
 fn as_json(status: StatusCode, body: impl ToString) -> Response {
     (status, [(header::CONTENT_TYPE, "application/json; charset=utf-8")], body.to_string())
         .into_response()
+}
+
+/// Gives the errors of axum itself the same form.
+async fn as_problem(response: Response) -> Response {
+    let (status, kind) = (response.status(), response.headers().get("content-type"));
+    if !status.is_client_error()
+        || kind.is_some_and(|it| it.as_bytes().starts_with(b"application/json"))
+    {
+        return response;
+    }
+    let text = axum::body::to_bytes(response.into_body(), 1_024).await.unwrap_or_default();
+    let text = str::from_utf8(&text).ok().filter(|it| !it.is_empty()).or(status.canonical_reason());
+    Problem(status, "ERR_REQUEST", text.unwrap_or_default().to_owned()).into_response()
 }
 
 impl Problem {

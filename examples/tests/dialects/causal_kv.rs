@@ -248,6 +248,17 @@ fn a_dead_node_leaves_every_view_and_comes_back_with_its_keys() {
 }
 
 #[test]
+fn a_resharding_goes_on_without_a_node_that_dies_as_it_begins() {
+    let mut nodes = Nodes::found(6, 2, 6);
+    Client::default().write(&mut [nodes.http(0)], 0..30);
+    nodes.running[5] = None;
+    let answer = nodes.http(0).ask("PUT", "/shard/reshard", json!({ "shard-count": 1 }));
+    assert_eq!((answer.status, answer.json()), result(200, "resharded"));
+    assert_eq!((nodes.members(1, 0).len(), nodes.key_count(1, 0)), (5, 30));
+    assert!(nodes.http(0).ask("PUT", "/kvs/%ff", "{}").json()["error"].is_string());
+}
+
+#[test]
 fn concurrent_writes_end_as_one_value() {
     let nodes = Nodes::found(3, 1, 3);
     scope(|threads| {

@@ -225,6 +225,11 @@ async fn one_port_has_all_services_and_their_errors() {
         [Err(Code::FailedPrecondition); 2]
     );
     assert_eq!(get(&nodes.channel(1), "k").await.unwrap(), "first");
+    set(channel, "k", "second").await.unwrap();
+    assert_eq!(
+        [set_at("late", 9, 9).await, set_at("forged", u64::MAX, 0).await],
+        [Err(Code::FailedPrecondition), Err(Code::InvalidArgument)]
+    );
 
     let mut binary = binary_client::BinaryClient::new(channel.clone());
     let entry = BinaryEntry { key: "k".into(), value: vec![0xff, 0].into() };

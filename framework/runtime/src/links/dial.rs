@@ -168,7 +168,12 @@ impl Links {
         }
         let patience = self.0.settings.conflict_timeout;
         if refusals.refused(peer.seat(), goodbye.code, patience) {
-            let reason = goodbye.text.clone();
+            let reason = match goodbye.code {
+                RefusalCode::FoundedApart if self.0.is_sidecar => {
+                    "the cluster was founded anew; restart this sidecar".to_owned()
+                }
+                _ => goodbye.text.clone(),
+            };
             self.0.stopper.fail(NodeFailure::Refused { peer: peer.clone(), reason });
         }
     }

@@ -77,6 +77,7 @@ impl PersistentState {
         match &mut memory.stored {
             Some(Ok(stored)) => stored.begin(who.id).map_err(DataError::from)?,
             Some(Err(_)) => {}
+            None if config.is_sidecar => {}
             None => tracing::info!("records are in memory only: no data directory is given"),
         }
         Ok(memory)

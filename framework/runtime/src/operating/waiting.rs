@@ -247,6 +247,9 @@ fn waits_for(
                 [] => String::new(),
                 silent => format!(", unreachable: {}", silent.join(", ")),
             };
+            if expected == usize::MAX {
+                return format!("no ring yet: waiting for a cluster to join{silent}");
+            }
             let awaited = match count < expected {
                 true => "all of them",
                 false => "a majority of the nodes that discovery lists",
