@@ -17,6 +17,11 @@ pub fn millis(text: &str) -> Option<u64> {
 /// Parses a duration. The unit is required.
 #[must_use]
 pub fn parse(text: &str) -> Option<Duration> {
+    // The parser panics if several parts add up to just 2^64 seconds.
+    let numbers = || text.split(char::is_alphabetic).filter(|it| !it.trim().is_empty());
+    if numbers().count() > 32 || numbers().count() > 1 && numbers().any(|it| it.trim().len() > 10) {
+        return None;
+    }
     humantime::parse_duration(text).ok().or_else(|| fraction(text))
 }
 
@@ -54,5 +59,10 @@ mod tests {
         for text in ["", "-1", "1.5", "10us", "99999999999999999h"] {
             assert_eq!(millis(text), None, "{text}");
         }
+    }
+
+    #[test]
+    fn a_sum_that_just_overflows_is_no_time() {
+        assert_eq!(parse("18446744073709551615s1000ms"), None);
     }
 }
