@@ -22,6 +22,7 @@ pub(crate) mod closing;
 pub(crate) mod config;
 pub(crate) mod listener;
 pub(crate) mod metrics;
+mod module;
 mod security;
 
 use std::io;
@@ -34,7 +35,10 @@ use thiserror::Error;
 use tokio::sync::{Semaphore, watch};
 
 pub use config::{BadLimit, FrontConfig, HttpConfig, Limits, RedisConfig};
+pub use module::{Module, RedisCommand};
 pub use security::FrontSecurity;
+
+pub use crate::resp::Replies;
 
 use crate::admin::NamespaceAdmin;
 use crate::app::Kv;
@@ -54,6 +58,7 @@ pub struct Serving {
     redis: Option<SocketAddr>,
     http: Option<SocketAddr>,
     operate: Option<SocketAddr>,
+    modules: Vec<Module>,
     stop: watch::Sender<bool>,
     /// The semaphores that limit connections, each with its total number of permits.
     places: Vec<(Arc<Semaphore>, u32)>,
@@ -102,6 +107,19 @@ pub async fn serve_secured(
     config: FrontConfig,
     security: FrontSecurity,
 ) -> Result<Serving, FrontError> {
+    serve_with(handle, config, security, Vec::new()).await
+}
+
+/// Like [`serve_secured`], with the commands and routes of other apps.
+///
+/// # Errors
+/// As [`serve`].
+pub async fn serve_with(
+    handle: Handle<Kv>,
+    config: FrontConfig,
+    security: FrontSecurity,
+    modules: Vec<Module>,
+) -> Result<Serving, FrontError> {
     config.limits.check()?;
     let namespace = config.redis.as_ref().map(|redis| find(&handle, &redis.namespace));
     let namespace = namespace.transpose()?;
@@ -117,7 +135,18 @@ pub async fn serve_secured(
         Some(listen) => Some(bind("operate_listen", listen).await?),
         None => None,
     };
-    let mut serving = Serving::new(&config);
+    let mut grpc_fronts = Vec::new();
+    for module in &modules {
+        if let Some((listen, routes)) = &module.grpc {
+            let front =
+                http::Front::for_grpc(&handle, &config, &security, (module.name, routes.clone()));
+            grpc_fronts.push((bind("grpc", listen).await?.0, front));
+        }
+    }
+    let mut serving = Serving::new(&config, modules);
+    for (listener, front) in grpc_fronts {
+        serving.serve_http(&handle, listener, front, [config.limits.connections_max, 0]);
+    }
     if let Some(socket) = operate_socket {
         serving.open_operate(&handle, (&config, &security), socket);
     }
@@ -194,8 +223,9 @@ impl Serving {
         let _ = tokio::time::timeout(self.grace, drained).await;
     }
 
-    fn new(config: &FrontConfig) -> Self {
+    fn new(config: &FrontConfig, modules: Vec<Module>) -> Self {
         Self {
+            modules,
             redis: None,
             http: None,
             operate: None,
@@ -215,12 +245,12 @@ impl Serving {
         (listener, address): Socket,
         namespace: Namespace,
     ) {
-        let metrics = Arc::new(resp::metrics());
+        let metrics = Arc::new(resp::metrics(&self.modules));
         let namespaces = handle.app().namespaces();
         let bounds = (config.limits, config.grace());
         let counted = Arc::clone(&metrics);
         let front = resp::Front::new(redis, namespace, namespaces, bounds, address, counted);
-        let front = front.secured(security);
+        let front = front.secured(security).extended(&self.modules);
         front.watch();
         let (front, node) = (Arc::new(front), handle.clone());
         let places = [config.limits.connections_max, 0];
@@ -237,7 +267,7 @@ impl Serving {
         (config, security): (&FrontConfig, &FrontSecurity),
         (listener, address): Socket,
     ) {
-        let front = http::Front::for_clients(handle, config, security, self.operate);
+        let front = http::Front::for_clients(handle, config, security, self.operate, &self.modules);
         self.serve_http(
             handle,
             listener,

@@ -32,6 +32,7 @@
 mod backup;
 mod change;
 mod conditions;
+mod grpc;
 mod guard;
 mod levels;
 mod namespaces;
@@ -47,7 +48,7 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::http::{HeaderValue, Request, StatusCode, header};
-use axum::middleware::from_fn_with_state;
+use axum::middleware::{from_fn_with_state, map_response};
 use axum::response::{IntoResponse, Response};
 use hyper::body::{Body, Incoming};
 use hyper::server::conn::http1;
@@ -65,7 +66,7 @@ use crate::fronts::budget::Budget;
 use crate::fronts::config::FrontConfig;
 use crate::fronts::listener::Arrival;
 use crate::fronts::metrics::Metrics;
-use crate::fronts::{FrontSecurity, closing};
+use crate::fronts::{FrontSecurity, Module, closing};
 use guard::{ClientAddress, Guard};
 use problem::Problem;
 
@@ -87,6 +88,7 @@ const KEPT_HEAD_TIMEOUT: Duration = Duration::from_secs(1);
 /// The HTTP front of a node.
 pub(crate) struct Front {
     router: Router,
+    is_http2: bool,
     tls: Option<FrontTls>,
     metrics: Arc<Metrics>,
     head_timeout: Duration,
@@ -112,6 +114,7 @@ impl Front {
         config: &FrontConfig,
         security: &FrontSecurity,
         orders_at: Option<SocketAddr>,
+        modules: &[Module],
     ) -> Self {
         let metrics = Arc::new(Metrics::new("http", routes::counted()));
         let api = routes::Api {
@@ -122,7 +125,10 @@ impl Front {
             metrics: Arc::clone(&metrics),
             budget: Budget::new(config.limits.memory_bytes_max),
         };
-        Self::new(handle, config, security, orders_at, routes::router(api), metrics)
+        let routes = modules.iter().fold(routes::router(api), |all, it| all.merge(it.http.clone()));
+        let modules = modules.iter().map(|it| (format!("/v1/{}/", it.name), it.name)).collect();
+        let guard = Guard { orders_at, modules, ..Guard::new(handle, config, security) };
+        Self::new(handle, config, security, guard, routes, metrics)
     }
 
     /// The front of the port for orders.
@@ -132,24 +138,53 @@ impl Front {
         security: &FrontSecurity,
     ) -> Self {
         let metrics = Arc::new(Metrics::new("operate", Vec::new()));
-        Self::new(handle, config, security, None, Router::new(), metrics)
+        Self::new(
+            handle,
+            config,
+            security,
+            Guard::new(handle, config, security),
+            Router::new(),
+            metrics,
+        )
+    }
+
+    /// The front for the gRPC services of a module.
+    pub(crate) fn for_grpc(
+        handle: &Handle<Kv>,
+        config: &FrontConfig,
+        security: &FrontSecurity,
+        (module, routes): (&'static str, Router),
+    ) -> Self {
+        let guard = Guard {
+            modules: vec![(String::new(), module)],
+            ..Guard::new(handle, config, security)
+        };
+        Self {
+            router: routes
+                .layer(from_fn_with_state(Arc::new(guard), guard::admit))
+                .layer(map_response(grpc::as_status)),
+            is_http2: true,
+            tls: security.http_tls.clone().map(FrontTls::for_http2),
+            metrics: Arc::new(Metrics::new("grpc", Vec::new())),
+            head_timeout: Duration::from_millis(config.http_or_default().head_timeout_ms),
+            grace: config.grace(),
+        }
     }
 
     fn new(
         handle: &Handle<Kv>,
         config: &FrontConfig,
         security: &FrontSecurity,
-        orders_at: Option<SocketAddr>,
+        guard: Guard,
         routes: Router,
         metrics: Arc<Metrics>,
     ) -> Self {
         let http = config.http_or_default();
-        let (users, node) = (security.users.clone(), handle.id().to_string());
-        let guard = Arc::new(Guard { users, orders_at, node, body_timeout: http.body_timeout() });
         let routes = routes.merge(namespaces::router(NamespaceAdmin::new(handle.clone())));
         let router = routes::with_fallbacks(routes.merge(peer_ring::admin::router(handle.clone())));
         Self {
-            router: router.layer(from_fn_with_state(guard, guard::admit)),
+            router: router.layer(from_fn_with_state(Arc::new(guard), guard::admit)),
+            is_http2: false,
             tls: security.http_tls.clone(),
             metrics,
             head_timeout: Duration::from_millis(http.head_timeout_ms),
@@ -170,6 +205,9 @@ impl Front {
         else {
             return;
         };
+        if self.is_http2 {
+            return self.serve_http2(stream, from, stop).await;
+        }
         let service = TowerToHyperService::new(self.router.clone());
         let (has_asked, metrics) = (AtomicBool::new(false), &self.metrics);
         let service = service_fn(|mut request: Request<Incoming>| {

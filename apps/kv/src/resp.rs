@@ -65,12 +65,12 @@ use peer_ring::Handle;
 use peer_ring::security::{FrontTls, Users, Watched};
 
 use crate::app::Kv;
-use crate::fronts::FrontSecurity;
 use crate::fronts::awake::Awake;
 use crate::fronts::budget::Budget;
 use crate::fronts::config::{Limits, RedisConfig};
 use crate::fronts::listener::Arrival;
 use crate::fronts::metrics::{Class, Metrics};
+use crate::fronts::{FrontSecurity, Module, RedisCommand};
 use crate::namespace::{Namespace, Namespaces};
 use crate::redis::command::ALL;
 use clients::Clients;
@@ -78,6 +78,7 @@ use errors::Errors;
 use events::Events;
 use pace::Pace;
 use scripts::Scripts;
+pub use session::Replies;
 use terms::NamespaceTerms;
 
 /// The state that all connections of the Redis front share.
@@ -100,19 +101,24 @@ pub(crate) struct Front {
     errors: Errors,
     events: Events,
     scripts: Scripts,
+    /// The commands of modules, each with the name of its module.
+    modules: Vec<(&'static str, Arc<dyn RedisCommand>)>,
 }
 
 /// The response to a client above the connection limit.
 pub(crate) const FULL: &[u8] = b"-ERR max number of clients reached\r\n";
 
 /// Counters for this front.
-pub(crate) fn metrics() -> Metrics {
+pub(crate) fn metrics(modules: &[Module]) -> Metrics {
     let known = ALL.iter().map(|name| (name.row().name, name.row().class));
-    Metrics::new("redis", known.chain([("unknown", Class::Local)]).collect())
+    let added = modules.iter().flat_map(|it| &it.redis).map(|it| (it.name(), Class::Write));
+    Metrics::new("redis", known.chain([("unknown", Class::Local)]).chain(added).collect())
 }
 
 /// The index of unknown commands among the counters.
 const UNKNOWN_AT: usize = ALL.len();
+/// The index of the first command of a module.
+const MODULES_AT: usize = UNKNOWN_AT + 1;
 
 impl Front {
     /// A front of `namespace` that listens at `address`.
@@ -142,12 +148,21 @@ impl Front {
             errors: Errors::default(),
             events: Events::default(),
             scripts: Scripts::default(),
+            modules: Vec::new(),
         }
     }
 
     /// The same front with TLS and users.
     pub(crate) fn secured(self, security: &FrontSecurity) -> Self {
         Self { tls: security.redis_tls.clone(), users: security.users.clone(), ..self }
+    }
+
+    /// The same front with the commands of modules.
+    pub(crate) fn extended(mut self, modules: &[Module]) -> Self {
+        for module in modules {
+            self.modules.extend(module.redis.iter().map(|it| (module.name, Arc::clone(it))));
+        }
+        self
     }
 
     /// Watches for suspensions of the process while this front is running.

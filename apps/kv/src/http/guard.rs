@@ -1,7 +1,7 @@
 //! Lets a request in, or refuses it: who sends it, and whether it is an order that they may give.
 //!
 //! Probes are open to all. Any other request needs a user. An **order** is any request that may
-//! change something and is not about keys, so a route that is added later is guarded too. The routes
+//! change something and is not about keys or for a module, so a route that is added later is guarded too. The routes
 //! for keys check the rights in their namespace themselves, with [`Requester::require`].
 
 use std::net::{IpAddr, SocketAddr};
@@ -15,6 +15,7 @@ use axum::http::{HeaderMap, Method, Uri, header};
 use axum::middleware::Next;
 use axum::response::Response;
 use base64::prelude::{BASE64_STANDARD, Engine};
+use peer_ring::Handle;
 use peer_ring::admin::api::{NODE_HEADER, OperatePort};
 use peer_ring::admin::is_cross_origin;
 use peer_ring::security::{EVERY_NAMESPACE, Login, Rights, Users, Watched, audit};
@@ -22,6 +23,8 @@ use tokio::time::timeout;
 
 use super::problem::Problem;
 use super::target::is_about_keys;
+use crate::app::Kv;
+use crate::fronts::{FrontConfig, FrontSecurity};
 use crate::namespace::configured_name;
 
 const PROBES: [&str; 3] = ["/healthz", "/readyz", "/safe-to-stop"];
@@ -36,6 +39,8 @@ pub(super) struct Guard {
     /// This node's id.
     pub node: String,
     pub body_timeout: Duration,
+    /// The beginnings of the paths of modules, each with the name of its module.
+    pub modules: Vec<(String, &'static str)>,
 }
 
 /// Where a request comes from.
@@ -64,7 +69,13 @@ pub(super) async fn admit(
     }
     let (method, uri) = (request.method().clone(), request.uri().clone());
     let requester = Requester { from, login: guard.identify(from, &request)?, method, uri };
-    if !is_safe && !is_about_keys(request.uri()) {
+    let path = request.uri().path();
+    if let Some((_, module)) = guard.modules.iter().find(|(prefix, _)| path.starts_with(prefix)) {
+        if !is_safe && is_cross_origin(request.headers()) {
+            return Err(Problem::CrossOrigin);
+        }
+        requester.require(if is_safe { Rights::READ } else { Rights::WRITE }, module)?;
+    } else if !is_safe && !is_about_keys(request.uri()) {
         request = guard.admit_order(&requester, request).await?;
     }
     request.extensions_mut().insert(requester);
@@ -72,6 +83,13 @@ pub(super) async fn admit(
 }
 
 impl Guard {
+    /// The guard of a port that takes orders, and has no modules.
+    pub fn new(handle: &Handle<Kv>, config: &FrontConfig, security: &FrontSecurity) -> Self {
+        let (users, node) = (security.users.clone(), handle.id().to_string());
+        let body_timeout = config.http_or_default().body_timeout();
+        Self { users, orders_at: None, node, body_timeout, modules: Vec::new() }
+    }
+
     fn identify(&self, from: SocketAddr, request: &Request) -> Result<Login, Problem> {
         let users = self.users.current();
         // Without users, the header is meant for a proxy in front of the node.

@@ -91,6 +91,18 @@ impl Access {
         Ok(needed)
     }
 
+    /// Checks that the client may run a command of a module.
+    pub(super) fn check_module(
+        &self,
+        module: &str,
+        command: &'static str,
+    ) -> Result<(), RequestRefusal> {
+        match &self.login {
+            Some(login) if login.user.rights_in(module).contains(Rights::WRITE) => Ok(()),
+            Some(_) | None => Err(self.refusal(command, Rights::WRITE, module)),
+        }
+    }
+
     /// Logs an order that is about to run.
     pub(super) fn log_order(&self, name: Name, request: &Request) {
         // The value that `CONFIG SET` is given may be a password.
@@ -104,14 +116,19 @@ impl Access {
         if matches!(name, Name::Auth | Name::Hello | Name::Quit | Name::Reset) {
             return Ok(());
         }
-        let (from, command) = (self.client.address(), name.row().name);
+        Err(self.refusal(name.row().name, needed, self.namespace.name()))
+    }
+
+    #[cold]
+    fn refusal(&self, command: &'static str, needed: Rights, namespace: &str) -> RequestRefusal {
+        let from = self.client.address();
         let Some(Login { user, .. }) = &self.login else {
             audit::refused(from, None, command, "not logged in");
-            return Err(RequestRefusal::NotLoggedIn);
+            return RequestRefusal::NotLoggedIn;
         };
-        let grant = format!("{needed}:{}", self.namespace.name());
+        let grant = format!("{needed}:{namespace}");
         audit::refused(from, Some(user.name()), command, format_args!("it needs {grant}"));
-        Err(RequestRefusal::NoRight { user: user.name().to_owned(), command, grant })
+        RequestRefusal::NoRight { user: user.name().to_owned(), command, grant }
     }
 
     fn set(&mut self, login: Option<Login>) {

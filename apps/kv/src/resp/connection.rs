@@ -248,11 +248,39 @@ impl RespConnection {
                         return Ok(InputState::Left);
                     }
                 }
+                NextAction::Module(at, first) => {
+                    self.serve_in_module(at, first).await;
+                    // Other connections get their turn, even if the module has waited for nothing.
+                    tokio::task::consume_budget().await;
+                    return Ok(InputState::Left);
+                }
                 NextAction::Close => self.phase = ConnectionPhase::Closing,
                 NextAction::HangUp => return Err(CloseReason::Dropped("it speaks HTTP")),
             }
         }
         Ok(if self.phase == ConnectionPhase::Closing { InputState::Used } else { InputState::Left })
+    }
+
+    /// Serves `first` together with the buffered requests of the same command that follow it.
+    async fn serve_in_module(&mut self, at: usize, first: Request) {
+        let (mut requests, mut broken) = (vec![first], None);
+        while requests.len() < self.front.limits.pipeline_max as usize {
+            match self.parser.next(&mut self.input) {
+                Ok(Some(next)) if next.name().eq_ignore_ascii_case(requests[0].name()) => {
+                    requests.push(next)
+                }
+                next => {
+                    (broken, self.waiting) =
+                        next.map_or_else(|error| (Some(error), None), |next| (None, next));
+                    break;
+                }
+            }
+        }
+        self.session.serve_in_module(at, &requests).await;
+        if let Some(error) = broken {
+            self.session.say_protocol_error(error);
+            self.phase = ConnectionPhase::Closing;
+        }
     }
 
     /// Closes the connection if the shared memory budget is exceeded, or a stranger would use it.

@@ -9,6 +9,7 @@
 //! other unless they only read. A pipeline therefore gets the same replies as sequential requests.
 
 mod levels;
+mod modules;
 mod multi;
 mod own;
 #[cfg(test)]
@@ -21,6 +22,8 @@ use std::time::Instant;
 use bytes::{Bytes, BytesMut};
 use peer_ring::security::Rights;
 use peer_ring_core::actor::Wall;
+
+pub use modules::Replies;
 
 use super::Front;
 use super::access::Access;
@@ -86,6 +89,8 @@ pub(super) enum NextAction {
     Info(Request),
     /// Pass this request to [`Session::serve`].
     Serve(Name, Box<LevelRequest>),
+    /// Pass this request, and those of the same command that follow it, to [`Session::serve_in_module`].
+    Module(usize, Request),
     /// Close the connection after all output has been sent.
     Close,
     /// Close the connection immediately: the client speaks HTTP.
@@ -185,6 +190,10 @@ impl<N: SessionNode> Session<N> {
     /// Begins a request.
     pub(super) fn start(&mut self, request: Request) -> NextAction {
         let Some(name) = Name::find(request.name()) else {
+            let mut names = self.front.modules.iter().map(|(_, command)| command.name().as_bytes());
+            if let Some(at) = names.position(|name| name.eq_ignore_ascii_case(request.name())) {
+                return self.start_in_module(at, request);
+            }
             if is_http(request.name()) {
                 return NextAction::HangUp;
             }

@@ -23,7 +23,7 @@ pub struct Watched<T> {
     is_stale: Arc<AtomicBool>,
 }
 
-/// A file that cannot be used. The message never quotes its contents.
+/// A file that cannot be used. The message quotes no file that has secrets.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{}: {problem}", path.display())]
 pub struct FileError {
@@ -44,6 +44,21 @@ impl<T: Send + Sync + 'static> Watched<T> {
     /// A value that never changes.
     pub fn fixed(value: T) -> Self {
         Self { value: watch::channel(Arc::new(value)).1, is_stale: Arc::default() }
+    }
+
+    /// Parses a file of text now, and again after each change. `what` names the value in the log.
+    ///
+    /// # Errors
+    /// The file is unreadable, or `parse` finds it wrong.
+    pub fn text(
+        what: &'static str,
+        path: &Path,
+        mut parse: impl FnMut(&str) -> Result<T, String> + Send + 'static,
+    ) -> Result<Self, FileError> {
+        Self::files(what, [path], move |[file]| {
+            let text = str::from_utf8(&file.bytes).map_err(|_| file.wrong("it is not UTF-8"))?;
+            parse(text).map_err(|problem| file.wrong(problem))
+        })
     }
 
     /// Parses the files now, and again after each change. `what` names the value in the log.

@@ -68,7 +68,7 @@ impl World {
 
     fn with(limits: Limits, config: RedisConfig, settings: Settings) -> Self {
         let address = SocketAddr::from(([127, 0, 0, 1], 6379));
-        let metrics = Arc::new(super::super::metrics());
+        let metrics = Arc::new(super::super::metrics(&[]));
         let bounds = (limits, Duration::ZERO);
         let namespace = Namespace::default();
         let namespaces = crate::Namespaces::new([(namespace.clone(), settings)].into());
@@ -102,6 +102,7 @@ impl World {
                 }
                 NextAction::Info(_) => self.session.say_info("# Server"),
                 NextAction::Serve(..) => unreachable!("the namespace is plain"),
+                NextAction::Module(..) => unreachable!("the front has no module"),
                 NextAction::Go | NextAction::Close | NextAction::HangUp => {}
             }
         }

@@ -24,10 +24,13 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 pub struct FrontTls {
     config: Watched<FrontAcceptor>,
     is_optional: bool,
+    is_http2: bool,
 }
 
 struct FrontAcceptor {
     acceptor: TlsAcceptor,
+    /// The same, but it names HTTP/2 in the handshake, as gRPC's clients demand.
+    http2: TlsAcceptor,
     expires_s: u64,
 }
 
@@ -54,17 +57,26 @@ impl FrontTls {
                 .expect("ring has them")
                 .with_no_client_auth()
                 .with_cert_resolver(Arc::new(SingleCertAndKey::from(own)));
-            Ok(FrontAcceptor { acceptor: Arc::new(server).into(), expires_s })
+            let mut http2 = server.clone();
+            http2.alpn_protocols = vec![b"h2".to_vec()];
+            let [acceptor, http2] = [server, http2].map(|it| Arc::new(it).into());
+            Ok(FrontAcceptor { acceptor, http2, expires_s })
         };
         let paths = [own.certificate.as_path(), &own.key];
         let config = Watched::files("the certificate for clients", paths, load)?;
-        Ok(Self { config, is_optional: false })
+        Ok(Self { config, is_optional: false, is_http2: false })
     }
 
     /// Also serves clients that do not speak TLS, on the same port.
     #[must_use]
     pub fn optional(self) -> Self {
         Self { is_optional: true, ..self }
+    }
+
+    /// For a port that speaks only HTTP/2.
+    #[must_use]
+    pub fn for_http2(self) -> Self {
+        Self { is_http2: true, ..self }
     }
 
     pub(in crate::security) fn expires_s(&self) -> u64 {
@@ -91,7 +103,8 @@ impl FrontTls {
             }
             Ok(Err(_)) | Err(_) => return Err(NotAccepted::Failed),
         }
-        let handshake = self.config.current().acceptor.accept(tcp);
+        let config = self.config.current();
+        let handshake = if self.is_http2 { &config.http2 } else { &config.acceptor }.accept(tcp);
         let why = match timeout(HANDSHAKE_TIMEOUT, handshake).await {
             Ok(Ok(tls)) => return Ok(Stream(Transport::Accepted(tls.into()))),
             Ok(Err(error)) => TlsProblem::from(error),
