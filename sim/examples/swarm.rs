@@ -1,5 +1,5 @@
 //! The swarm by itself, without the rest of the binary:
-//! `swarm FIRST COUNT [--weak] [--changes] [--levels] [--reshapes] [--nodes N] [--hashes] [--jobs N] [--planted NAME] [--report [--keep
+//! `swarm FIRST COUNT [--weak] [--changes] [--levels] [--reshapes] [--limiter] [--nodes N] [--hashes] [--jobs N] [--planted NAME] [--report [--keep
 //! DIR]]`, or
 //! `swarm --replay FILE [--planted NAME]`, or `swarm --events SEED|FILE`, or
 //! `swarm --explain SEED|FILE [--planted NAME] [--draw FILE.svg]`.
@@ -7,7 +7,8 @@
 //! Prints the failures or each run's hash, and exits with 1 on a violation. With `--nodes`, every
 //! cluster has N nodes, three replicas and majority quorums. With `--changes`, nearly every run
 //! has changes. With `--levels`, most are causal, or have siblings or a quorum clock. With `--reshapes`,
-//! nearly all change their partitions or their namespace. `--planted` enables the named bug in a
+//! nearly all change their partitions or their namespace. With `--limiter`, the rate limiter runs instead of the
+//! store. `--planted` enables the named bug in a
 //! build with `--cfg planted="any"`.
 //!
 //! `--report` prints one machine-readable line: runs, nanoseconds, and for the first failure its
@@ -23,6 +24,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use peer_ring_sim::check::Violation;
+use peer_ring_sim::limiter::{self, Limits};
 use peer_ring_sim::plan::{Plan, Swarm};
 use peer_ring_sim::run::swarm::{self, Options, Report};
 use peer_ring_sim::schedule::shrink;
@@ -30,6 +32,7 @@ use peer_ring_sim::schedule::{self, Schedule};
 use peer_ring_sim::simulation::Found;
 use peer_ring_sim::store::{Profile, Store, Topology};
 use peer_ring_sim::story::{diagram, explain};
+use peer_ring_sim::subject::Subject;
 use peer_ring_sim::world::trace::Trace;
 use peer_ring_sim::{planted, run};
 
@@ -66,8 +69,7 @@ impl Arguments {
 
 /// Returns true if there was no violation.
 fn look(arguments: &Arguments) -> Result<bool, String> {
-    let planted = arguments.after("--planted");
-    if let Some(name) = planted {
+    if let Some(name) = arguments.after("--planted") {
         plant(name)?;
     }
     let profile = match arguments.after("--nodes").and_then(|word| word.parse().ok()) {
@@ -78,16 +80,23 @@ fn look(arguments: &Arguments) -> Result<bool, String> {
         None if arguments.has("--reshapes") => Profile::Reshapes,
         None => Profile::Default,
     };
-    let store = Store { profile, ..Store::default() };
+    match arguments.has("--limiter") {
+        true => look_at(&Limits, arguments),
+        false => look_at(&Store { profile, ..Store::default() }, arguments),
+    }
+}
+
+fn look_at(subject: &impl Subject, arguments: &Arguments) -> Result<bool, String> {
+    let planted = arguments.after("--planted");
     if let Some(file) = arguments.after("--replay") {
-        return replay(&store, Path::new(file));
+        return replay(subject, Path::new(file));
     }
     if let Some(what) = arguments.after("--events") {
-        print_events(&store, what)?;
+        print_events(subject, what)?;
         return Ok(true);
     }
     if let Some(what) = arguments.after("--explain") {
-        return explain(&store, what, arguments.after("--draw").map(Path::new));
+        return explain(subject, what, arguments.after("--draw").map(Path::new));
     }
     let jobs = arguments.after("--jobs").and_then(|word| word.parse().ok());
     let options = Options {
@@ -97,9 +106,9 @@ fn look(arguments: &Arguments) -> Result<bool, String> {
         is_until_failure: !arguments.has("--hashes"),
         ..Options::default()
     };
-    let report = swarm::run(&store, &options, |_| {});
+    let report = swarm::run(subject, &options, |_| {});
     if arguments.has("--report") {
-        let shrunk = report.failures.first().map(|finding| shrink(&store, finding.seed));
+        let shrunk = report.failures.first().map(|finding| shrink(subject, finding.seed));
         println!("{}", line(&report, shrunk.as_ref()));
         if let (Some((found, _)), Some(directory)) = (&shrunk, arguments.after("--keep")) {
             keep(found, planted.unwrap_or("none"), Path::new(directory))?;
@@ -112,20 +121,27 @@ fn look(arguments: &Arguments) -> Result<bool, String> {
 
 /// Enables the planted bug `name`.
 fn plant(name: &str) -> Result<(), String> {
-    let bug = planted::find(name).map_err(|why| why.to_string())?;
+    if !limiter::BUGS.iter().any(|(known, _)| *known == name) {
+        let bug = planted::find(name).map_err(|why| why.to_string())?;
+        return choose(bug.name);
+    }
+    choose(name)
+}
+
+fn choose(name: &str) -> Result<(), String> {
     #[cfg(planted = "any")]
     {
-        peer_ring_core::planted::choose(bug.name);
+        peer_ring_core::planted::choose(name);
         Ok(())
     }
     #[cfg(not(planted = "any"))]
-    Err(format!("{} is not in this build: it needs --cfg planted=\"any\"", bug.name))
+    Err(format!("{name} is not in this build: it needs --cfg planted=\"any\""))
 }
 
 /// Replays a saved schedule and prints its violation.
-fn replay(store: &Store, file: &Path) -> Result<bool, String> {
-    let schedule = read(store, file)?;
-    match run::run(store, &schedule.plan).violation {
+fn replay(subject: &impl Subject, file: &Path) -> Result<bool, String> {
+    let schedule = read(subject, file)?;
+    match run::run(subject, &schedule.plan).violation {
         None => {
             println!("-\t-");
             Ok(true)
@@ -139,15 +155,15 @@ fn replay(store: &Store, file: &Path) -> Result<bool, String> {
 }
 
 /// Describes the run of a schedule, or the shrunk run of a failing seed, and optionally draws it.
-fn explain(store: &Store, what: &str, picture: Option<&Path>) -> Result<bool, String> {
+fn explain(subject: &impl Subject, what: &str, picture: Option<&Path>) -> Result<bool, String> {
     let text = match what.parse() {
-        Ok(seed) => shrink(store, seed).0.shrunk,
+        Ok(seed) => shrink(subject, seed).0.shrunk,
         Err(_) => std::fs::read_to_string(what).map_err(|error| said(Path::new(what), &error))?,
     };
-    let plan = schedule::read(store, &text).map_err(|mistake| mistake.to_string())?.plan;
-    let (watched, story) = run::record(store, &plan);
+    let plan = schedule::read(subject, &text).map_err(|mistake| mistake.to_string())?.plan;
+    let (watched, story) = run::record(subject, &plan);
     let options = diagram::Options::default();
-    println!("{text}\n{}", explain::tell(store, &plan, &watched, &story));
+    println!("{text}\n{}", explain::tell(subject, &plan, &watched, &story));
     println!("{}", diagram::text(&story, &options));
     if let Some(file) = picture {
         std::fs::write(file, diagram::svg(&story, &options)).map_err(|error| said(file, &error))?;
@@ -155,31 +171,31 @@ fn explain(store: &Store, what: &str, picture: Option<&Path>) -> Result<bool, St
     Ok(watched.outcomes.violation.is_none())
 }
 
-fn print_events(store: &Store, what: &str) -> Result<(), String> {
+fn print_events(subject: &impl Subject, what: &str) -> Result<(), String> {
     let plan = match what.parse() {
-        Ok(seed) => Plan::draw(store, seed, &Swarm::default()),
-        Err(_) => read(store, Path::new(what))?.plan,
+        Ok(seed) => Plan::draw(subject, seed, &Swarm::default()),
+        Err(_) => read(subject, Path::new(what))?.plan,
     };
-    for line in run::watch(store, &plan, Trace::with_lines()).lines {
+    for line in run::watch(subject, &plan, Trace::with_lines()).lines {
         println!("{:016x} {line}", line.hash);
     }
     Ok(())
 }
 
-fn read(store: &Store, file: &Path) -> Result<Schedule<Store>, String> {
+fn read<S: Subject>(subject: &S, file: &Path) -> Result<Schedule<S>, String> {
     let text = std::fs::read_to_string(file).map_err(|error| said(file, &error))?;
-    schedule::read(store, &text).map_err(|mistake| said(file, &mistake))
+    schedule::read(subject, &text).map_err(|mistake| said(file, &mistake))
 }
 
 /// Shrinks the plan of a failing seed. Also returns the time taken.
 #[expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "it times the shrinker")]
-fn shrink(store: &Store, seed: u64) -> (Found, Duration) {
+fn shrink(subject: &impl Subject, seed: u64) -> (Found, Duration) {
     let started = std::time::Instant::now();
-    let plan = Plan::draw(store, seed, &Swarm::default());
-    let shrunk = shrink::shrink(store, &plan, |_| started.elapsed() < SHRINKING_MAX);
+    let plan = Plan::draw(subject, seed, &Swarm::default());
+    let shrunk = shrink::shrink(subject, &plan, |_| started.elapsed() < SHRINKING_MAX);
     let shrunk = shrunk.expect("a run that failed fails again");
     let elapsed = started.elapsed();
-    (Found::of(store, plan, shrunk), elapsed)
+    (Found::of(subject, plan, shrunk), elapsed)
 }
 
 fn keep(found: &Found, name: &str, directory: &Path) -> Result<PathBuf, String> {

@@ -21,6 +21,8 @@ pub use peer_ring_sim_core::{
 pub use peer_ring_sim_kv as store;
 #[doc(inline)]
 pub use peer_ring_sim_kv::{planted, scene};
+#[doc(inline)]
+pub use peer_ring_sim_limiter as limiter;
 
 /// Checkers for the guarantees of all apps and of the key-value store.
 pub mod check {

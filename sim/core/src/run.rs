@@ -409,7 +409,9 @@ impl<'a, S: Subject> Runner<'a, S> {
             }
             Happening::Alarm(alarm) => {
                 let alarm = Alarm::decode(alarm);
-                if let Some(over) = self.clients.take_alarm(alarm, &mut self.world) {
+                if let Some(over) =
+                    self.clients.take_alarm(alarm, &mut self.memory, &mut self.world)
+                {
                     check_prompt(self.subject, self.plan, &self.world, &over, None)?;
                 }
             }

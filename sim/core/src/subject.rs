@@ -14,18 +14,16 @@ use std::time::Duration;
 use peer_ring_core::actor::Wall;
 use peer_ring_core::app::Apps;
 use peer_ring_core::coordinator::Ask;
-use peer_ring_core::ring::Ring;
+use peer_ring_core::ring::{Placement, Ring};
 
 use crate::check::Violation;
-use peer_ring_core::ring::Placement;
-
 use crate::faults::{Alteration, Kind};
 use crate::plan::Planned;
 use crate::story::Words;
 use crate::subject::journal::{Entry, Journal};
-use crate::world::World;
 use crate::world::random::{Chance, Stream};
 use crate::world::reshape::Alterer;
+use crate::world::{NodeIndex, World};
 
 /// The system under test.
 pub trait Subject: Sync + Sized {
@@ -36,7 +34,7 @@ pub trait Subject: Sync + Sized {
     /// Per-run settings other than sizes. `Display` gives the schedule syntax.
     type Settings: Clone + Send + Sync + fmt::Display;
 
-    /// State that the checks keep during a run.
+    /// State that the checks, and [`Subject::intercept`], keep during a run.
     type Memory: Default;
 
     /// How an order changes the first namespace of the apps. `None` if they have none to alter.
@@ -98,6 +96,18 @@ pub trait Subject: Sync + Sized {
         _: Option<&EntryOf<Self>>,
     ) -> Self::Call {
         planned.clone()
+    }
+
+    /// Lets a running node look at a call before it is sent, for an app that also keeps state outside its
+    /// records. That state belongs in `memory`. A reply ends the call at once.
+    fn intercept(
+        &self,
+        _: &Self::Settings,
+        _memory: &mut Self::Memory,
+        _: (&World, NodeIndex),
+        _: &mut Self::Call,
+    ) -> Option<Self::Reply> {
+        None
     }
 
     /// Converts a call into a request to a node.

@@ -141,6 +141,8 @@ pub struct World {
     last_read: Option<Ask>,
     /// Whether any request was ever submitted.
     was_asked: bool,
+    /// Whether one of them was a change outside all namespaces.
+    was_asked_to_change: bool,
     orders: Orders,
     /// The unnecessary messages recorded while listening.
     talk: IdleTraffic,
@@ -218,6 +220,7 @@ impl World {
             replica_counts: [cluster.ring.replicas].into(),
             last_read: None,
             was_asked: false,
+            was_asked_to_change: false,
             orders: Orders::default(),
             talk: IdleTraffic::default(),
             refusals: 0,
@@ -350,6 +353,8 @@ impl World {
         }
         self.count([10, node.0.into(), caller.0], &[], format_args!("{node} is to be asked"));
         self.was_asked = true;
+        self.was_asked_to_change |=
+            ask.plan.kind == peer_ring_core::app::Kind::Change && ask.namespace.is_none();
         if !ask.plan.writes() {
             self.last_read = Some(ask.clone());
         }

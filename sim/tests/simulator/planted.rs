@@ -14,7 +14,7 @@ use peer_ring_sim::schedule;
 use peer_ring_sim::store::Store;
 
 /// The garden, built once for all tests.
-fn garden() -> &'static Garden {
+pub fn garden() -> &'static Garden {
     static GARDEN: OnceLock<Garden> = OnceLock::new();
     GARDEN.get_or_init(|| Garden::build().unwrap())
 }

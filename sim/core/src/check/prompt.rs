@@ -62,7 +62,7 @@ pub struct EndedCommand<'a> {
 #[must_use]
 pub fn ends_within(world: &World) -> Duration {
     let Cluster { latency, disk, records, cache_bytes_max, .. } = world.cluster();
-    if !has_changes(world) {
+    if !world.has_changes() {
         return ENDS_WITHIN + latency.longest() * JOURNEYS_MAX;
     }
     // Every vote waits for the disk, and so may each value that a command reads.
@@ -95,10 +95,6 @@ pub fn check(
         None => format!("it took {took:?}, and not {within:?}"),
     };
     Err(Violation::of_liveness(NAME, format!("with a quorum there {what}: {}", in_words())))
-}
-
-fn has_changes(world: &World) -> bool {
-    world.ring().is_some_and(|ring| !ring.agreed().is_empty())
 }
 
 /// Whether a failure reports missing nodes. The duration of a timeout is checked separately.
@@ -154,7 +150,7 @@ fn has_quorum(world: &World, ended: &EndedCommand<'_>) -> bool {
         && (world.was_superseded(*node, *invoked) || world.handed_on_untimed(*node, *invoked));
     // A write that takes effect only once goes to one owner.
     let is_with_one = is_with_one || matches!(plan.kind, Kind::Led | Kind::Clocked);
-    if has_changes(world) {
+    if world.has_changes() {
         let is_near =
             |it: &&NodeIndex| world.was_there(**it, since) && world.were_linked(*node, **it, since);
         let near: Vec<_> = owners.iter().filter(is_near).collect();

@@ -177,10 +177,15 @@ impl<'a, S: Subject> Clients<'a, S> {
     }
 
     /// Handles a client's alarm. Returns the call that the client abandons, if any.
-    pub fn take_alarm(&mut self, alarm: Alarm, world: &mut World) -> Option<FinishedCall<'_, S>> {
+    pub fn take_alarm(
+        &mut self,
+        alarm: Alarm,
+        memory: &mut S::Memory,
+        world: &mut World,
+    ) -> Option<FinishedCall<'_, S>> {
         match alarm {
             Alarm::Turn(client) => {
-                self.take_turn(client, world);
+                self.take_turn(client, memory, world);
                 None
             }
             Alarm::Patience(place) => {
@@ -267,7 +272,7 @@ impl<'a, S: Subject> Clients<'a, S> {
         let nodes = members.into_iter().cycle();
         for ((call, node), number) in calls.into_iter().zip(nodes).zip(0..EXTRA_CALLS_MAX) {
             let id = AUDITOR - (AUDITOR - client) * EXTRA_CALLS_MAX - number;
-            self.begin(&Planned { id, client, at: Time::ZERO, node, call }, world);
+            self.begin(&Planned { id, client, at: Time::ZERO, node, call }, None, world);
         }
     }
 
@@ -298,7 +303,7 @@ impl<'a, S: Subject> Clients<'a, S> {
         world.set_alarm(at, Alarm::Turn(number).encode());
     }
 
-    fn take_turn(&mut self, number: u32, world: &mut World) {
+    fn take_turn(&mut self, number: u32, memory: &mut S::Memory, world: &mut World) {
         let client = &mut self.clients[number as usize];
         if client.alarm != Some(world.now().at) {
             return;
@@ -315,8 +320,8 @@ impl<'a, S: Subject> Clients<'a, S> {
             // The planned node may have left, or may never have joined.
             planned.node = world.member_from(planned.node).unwrap_or(planned.node);
         }
-        let place = self.begin(&planned, world);
-        if self.journal.get(place).may_have_happened() {
+        let place = self.begin(&planned, Some(memory), world);
+        if self.journal.get(place).returned().is_none() {
             self.clients[number as usize].waits_for = Some(place);
             let alarm = Alarm::Patience(place).encode();
             world.set_alarm(world.now().at + self.patience.patience, alarm);
@@ -325,14 +330,22 @@ impl<'a, S: Subject> Clients<'a, S> {
         }
     }
 
-    /// Submits and records a call. Returns its journal index.
-    fn begin(&mut self, planned: &Planned<S::Call>, world: &mut World) -> usize {
+    /// Submits and records a call. Returns its journal index. Without `memory` nothing intercepts it.
+    fn begin(
+        &mut self,
+        planned: &Planned<S::Call>,
+        memory: Option<&mut S::Memory>,
+        world: &mut World,
+    ) -> usize {
         let Planned { id, client, node, call, .. } = planned;
         let settings = &self.plan.settings;
         let wall = world.clock(*node).wall;
         let told = self.clients.get(*client as usize).and_then(|client| client.told);
         let told = told.map(|place| self.journal.get(place));
-        let call = self.subject.choose(settings, call, told);
+        let mut call = self.subject.choose(settings, call, told);
+        let memory = memory.filter(|_| world.is_up(*node));
+        let reply =
+            memory.and_then(|it| self.subject.intercept(settings, it, (world, *node), &mut call));
         let (told, is_former) = (told.and_then(Entry::reply), world.is_former(*node));
         let ring = world.view(*node).and_then(|view| view.ring.as_deref());
         let asking =
@@ -340,11 +353,16 @@ impl<'a, S: Subject> Clients<'a, S> {
         let ask = self.subject.ask(settings, &call, asking);
         self.asked.push((ask.key, ask.plan));
         let caller = CallerId(self.journal.entries().len() as u64);
-        let asked = world.ask(*node, caller, ask);
+        let asked = if reply.is_none() { world.ask(*node, caller, ask) } else { Ok(()) };
         let invoked = world.now();
-        let outcome = match asked {
-            Ok(()) => Outcome::Unknown,
-            Err(_) => Outcome::Failed { returned: invoked, failure: None },
+        let outcome = match (asked, reply) {
+            (Ok(()), None) => Outcome::Unknown,
+            (Ok(()), Some(reply)) => {
+                let (earliest_wall, latest_wall) =
+                    (world.earliest_wall(invoked.at), world.agreed_wall());
+                Outcome::Done { returned: invoked, earliest_wall, latest_wall, reply }
+            }
+            (Err(_), _) => Outcome::Failed { returned: invoked, failure: None },
         };
         let (id, client, node) = (*id, *client, *node);
         self.journal.begin(Entry { id, client, node, call, wall, invoked, outcome, given_up: None })

@@ -98,6 +98,12 @@ impl World {
             || self.network.was_well(hop, since) && self.network.was_well(hop.back(), since)
     }
 
+    /// Whether a namespace is agreed, or an app without namespaces has made a change.
+    #[must_use]
+    pub fn has_changes(&self) -> bool {
+        self.was_asked_to_change || self.ring().is_some_and(|ring| !ring.agreed().is_empty())
+    }
+
     /// When a node last learned of a new ring.
     #[must_use]
     pub fn ring_seen_at(&self) -> Time {

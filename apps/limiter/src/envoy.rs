@@ -1,0 +1,142 @@
+//! The front for Envoy: its rate limit service, version 3.
+//!
+//! Each descriptor of a request is a hit of its own, and counts even if another is refused.
+
+use envoy_types::pb::envoy::extensions::common::ratelimit::v3::RateLimitDescriptor;
+use envoy_types::pb::envoy::service::ratelimit::v3::rate_limit_response::rate_limit::Unit as Shown;
+use envoy_types::pb::envoy::service::ratelimit::v3::rate_limit_response::{
+    Code, DescriptorStatus, RateLimit,
+};
+use envoy_types::pb::envoy::service::ratelimit::v3::rate_limit_service_server::{
+    RateLimitService, RateLimitServiceServer,
+};
+use envoy_types::pb::envoy::service::ratelimit::v3::{RateLimitRequest, RateLimitResponse};
+use envoy_types::pb::envoy::r#type::v3::RateLimitUnit;
+use envoy_types::pb::google::protobuf;
+use peer_ring::Failure;
+use tonic::service::Routes;
+use tonic::{Request, Response, Status};
+
+use crate::decision::Decision;
+use crate::limit::Limit;
+use crate::limiter::{Limiter, Target};
+use crate::period::{Period, Unit};
+use crate::rules;
+
+const REQUEST_BYTES_MAX: usize = 64 * 1024;
+
+/// The service. It checks no rights.
+#[must_use]
+pub fn routes(limiter: Limiter) -> Routes {
+    Routes::new(
+        RateLimitServiceServer::new(Service(limiter)).max_decoding_message_size(REQUEST_BYTES_MAX),
+    )
+}
+
+struct Service(Limiter);
+
+#[tonic::async_trait]
+impl RateLimitService for Service {
+    async fn should_rate_limit(
+        &self,
+        request: Request<RateLimitRequest>,
+    ) -> Result<Response<RateLimitResponse>, Status> {
+        let RateLimitRequest { domain, descriptors, hits_addend } = request.into_inner();
+        if domain.is_empty() || descriptors.is_empty() {
+            return Err(Status::invalid_argument("give a domain and at least one descriptor"));
+        }
+        let targets = descriptors.iter().map(|descriptor| self.target(&domain, descriptor));
+        let targets: Vec<_> = targets.collect::<Result<_, _>>()?;
+        let unlimited = DescriptorStatus { code: Code::Ok.into(), ..DescriptorStatus::default() };
+        let (mut statuses, mut hits, mut places) =
+            (vec![unlimited; targets.len()], Vec::new(), Vec::new());
+        for (place, (descriptor, target)) in descriptors.iter().zip(targets).enumerate() {
+            let cost = descriptor.hits_addend.map_or(hits_addend.max(1).into(), |own| own.value);
+            match target {
+                Some(target) if descriptor.is_negative_hits => {
+                    statuses[place] = status(&target, self.0.refund(&target, cost).await)?;
+                }
+                Some(target) => {
+                    hits.push((target, cost));
+                    places.push(place);
+                }
+                None => {}
+            }
+        }
+        for ((place, (target, _)), decided) in
+            places.into_iter().zip(&hits).zip(self.0.hit_all(&hits).await)
+        {
+            statuses[place] = status(target, decided)?;
+        }
+        let is_over = statuses.iter().any(|status| status.code() == Code::OverLimit);
+        let overall_code = if is_over { Code::OverLimit } else { Code::Ok }.into();
+        Ok(Response::new(RateLimitResponse {
+            overall_code,
+            statuses,
+            ..RateLimitResponse::default()
+        }))
+    }
+}
+
+impl Service {
+    /// A descriptor under the limit that it brings, or else under its rule.
+    fn target(
+        &self,
+        domain: &str,
+        descriptor: &RateLimitDescriptor,
+    ) -> Result<Option<Target>, Status> {
+        let pairs =
+            descriptor.entries.iter().map(|entry| (entry.key.as_str(), entry.value.as_str()));
+        let Some(own) = descriptor.limit else {
+            return match self.0.target(domain, pairs) {
+                None if !self.0.rules().has_domain(domain) => {
+                    Err(Status::not_found("the rules have no such domain"))
+                }
+                target => Ok(target),
+            };
+        };
+        let unit = RateLimitUnit::try_from(own.unit).unwrap_or(RateLimitUnit::Unknown);
+        let limit = unit
+            .as_str_name()
+            .parse()
+            .and_then(|period| Limit::of(own.requests_per_unit.into(), period).build());
+        let limit =
+            limit.or(Err(Status::invalid_argument("a descriptor's limit has no known unit")))?;
+        Ok(Some(Target::named(&rules::key_of(domain, pairs), limit, true)))
+    }
+}
+
+fn status(target: &Target, decided: Result<Decision, Failure>) -> Result<DescriptorStatus, Status> {
+    let decision = match decided {
+        Ok(decision) => decision,
+        // An error would let the request pass, unless Envoy is set to deny on errors.
+        Err(Failure::TooLarge { .. }) => Decision { is_over: true, ..Decision::default() },
+        Err(failure) => return Err(Status::unavailable(failure.to_string())),
+    };
+    let (limit, narrow) = (target.limit(), |number: u64| number.try_into().unwrap_or(u32::MAX));
+    let unit = match limit.period() {
+        Period::Millis(1_000) => Shown::Second,
+        Period::Millis(60_000) => Shown::Minute,
+        Period::Millis(3_600_000) => Shown::Hour,
+        Period::Millis(86_400_000) | Period::Calendar(Unit::Day, _) => Shown::Day,
+        Period::Millis(_) => Shown::Unknown,
+        Period::Calendar(Unit::Week, _) => Shown::Week,
+        Period::Calendar(Unit::Month, _) => Shown::Month,
+        Period::Calendar(Unit::Year, _) => Shown::Year,
+    };
+    let name = target.rule().unwrap_or_default().to_owned();
+    // Envoy's headers drop the fraction of a second, so it is rounded up here.
+    let seconds =
+        crate::decision::seconds(decision.retry_after.unwrap_or(decision.reset_after)) as i64;
+    Ok(DescriptorStatus {
+        code: if decision.is_admitted() { Code::Ok } else { Code::OverLimit }.into(),
+        current_limit: Some(RateLimit {
+            name,
+            requests_per_unit: narrow(limit.count()),
+            unit: unit.into(),
+        }),
+        limit_remaining: narrow(decision.remaining),
+        duration_until_reset: Some(protobuf::Duration { seconds, nanos: 0 }),
+        quota: None,
+    })
+}

@@ -1,0 +1,463 @@
+//! The limiter on a node: it performs what holders and budgets decide.
+
+use std::collections::HashMap;
+use std::hash::{BuildHasher, RandomState};
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::Duration;
+use std::{fmt, time};
+
+use bytes::Bytes;
+use peer_ring::security::{FileError, Watched};
+use peer_ring::{Failure, Handle};
+use peer_ring_core::actor::Instant;
+use peer_ring_core::failure::SizeOf;
+use smallvec::SmallVec;
+
+use crate::app::{Action, Answer, Budgets, Command, name_of};
+use crate::decision::{Decision, Ticket};
+use crate::holder::{Errand, Holder, Turn};
+use crate::limit::{Limit, Mode};
+use crate::metrics::{CountedRules, Counts, Metrics};
+use crate::rules::Rules;
+
+/// The longest key, in bytes. A descriptor's keys and values count together.
+pub const KEY_BYTES_MAX: usize = 1_024;
+/// The holders are in so many maps, each behind a lock.
+const STRIPES: usize = 64;
+/// The most holders in a map. The owners decide on every hit of a further key.
+const HOLDERS_MAX: usize = 2_048;
+/// The most commands that one caller has in flight.
+const IN_FLIGHT_MAX: usize = 1_024;
+/// A shadow admits a hit in any case, so it must not hold it up for long.
+const SHADOW_TIMEOUT: Duration = Duration::from_millis(250);
+const TICK_EVERY: Duration = Duration::from_millis(200);
+
+/// The rate limiter of a node. Cheap to clone; all clones are equal.
+///
+/// An error says that the owners did not decide. If it [may have happened](Failure::may_have_happened),
+/// the hit may have been counted.
+#[derive(Clone, Debug)]
+pub struct Limiter(Arc<Shared>);
+
+/// A key under a limit.
+#[derive(Clone, Debug)]
+pub struct Target {
+    budget: Bytes,
+    limit: Limit,
+    key_bytes: usize,
+    rule: Option<(Arc<CountedRules>, usize)>,
+}
+
+pub(crate) struct Shared {
+    node: Handle<Budgets>,
+    pub rules: Watched<CountedRules>,
+    /// The counts of limits that come with their requests.
+    pub unnamed: Arc<Counts>,
+    stripes: [Mutex<HashMap<Bytes, Holder>>; STRIPES],
+    hasher: RandomState,
+    started: time::Instant,
+}
+
+impl Target {
+    /// `key` under `limit`.
+    #[must_use]
+    pub fn new(key: impl AsRef<[u8]>, limit: Limit) -> Self {
+        Self::named(key.as_ref(), limit, false)
+    }
+
+    pub(crate) fn named(key: &[u8], limit: Limit, is_of_rule: bool) -> Self {
+        Self { budget: name_of(&limit, key, is_of_rule), limit, key_bytes: key.len(), rule: None }
+    }
+
+    /// Its limit.
+    #[must_use]
+    pub fn limit(&self) -> &Limit {
+        &self.limit
+    }
+
+    /// The name of the rule that has the limit.
+    #[must_use]
+    pub fn rule(&self) -> Option<&str> {
+        self.rule.as_ref().map(|(counted, at)| counted.rules.all()[*at].name.as_str())
+    }
+
+    fn check(&self) -> Result<(), Failure> {
+        let (bytes, bytes_max) = (self.key_bytes as u64, KEY_BYTES_MAX as u64);
+        if bytes <= bytes_max {
+            Ok(())
+        } else {
+            Err(Failure::TooLarge { what: SizeOf::Key, bytes, bytes_max })
+        }
+    }
+}
+
+impl Limiter {
+    /// A limiter without rules. Make one for each node.
+    #[must_use]
+    pub fn new(node: Handle<Budgets>) -> Self {
+        Self::start(node, Watched::fixed(CountedRules::default()))
+    }
+
+    /// A limiter with the [rules](crate::rules) of a file, which is read again when it changes.
+    ///
+    /// # Errors
+    /// The file is unreadable or invalid.
+    pub fn with_rules(node: Handle<Budgets>, file: &Path) -> Result<Self, FileError> {
+        let mut counted = CountedRules::default();
+        let parse = move |text: &str| {
+            counted.replace(Rules::parse(text)?);
+            Ok(counted.clone())
+        };
+        Ok(Self::start(node, Watched::text("the rules", file, parse)?))
+    }
+
+    fn start(node: Handle<Budgets>, rules: Watched<CountedRules>) -> Self {
+        let (stripes, hasher) = (std::array::from_fn(|_| Mutex::default()), RandomState::new());
+        let (unnamed, started) = (Arc::default(), time::Instant::now());
+        let shared = Arc::new(Shared { node, rules, unnamed, stripes, hasher, started });
+        let weak = Arc::downgrade(&shared);
+        shared
+            .node
+            .register(|registry| registry.register_collector(Box::new(Metrics(weak.clone()))));
+        shared.node.spawn(move || tick(weak));
+        Self(shared)
+    }
+
+    /// The current rules.
+    #[must_use]
+    pub fn rules(&self) -> Arc<Rules> {
+        Arc::clone(&self.0.rules.current().rules)
+    }
+
+    /// A descriptor under its rule. `None` if no rule limits it.
+    pub fn target<'a>(
+        &self,
+        domain: &'a str,
+        descriptor: impl IntoIterator<Item = (&'a str, &'a str)>,
+    ) -> Option<Target> {
+        let counted = self.0.rules.current();
+        let (at, key) = counted.rules.find(domain, descriptor)?;
+        let limit = counted.rules.all()[at].limit.clone();
+        Some(Target { rule: Some((counted, at)), ..Target::named(&key, limit, true) })
+    }
+
+    /// Uses `cost` of the budget, if it has enough.
+    ///
+    /// # Errors
+    /// The owners did not decide, and the limit is no shadow.
+    pub async fn hit(&self, target: &Target, cost: u64) -> Result<Decision, Failure> {
+        let errand = match self.0.begin(target, cost) {
+            Begun::Ended(decided) => return decided,
+            Begun::Asks(errand) => errand,
+        };
+        let answer = self.ask(target, action_of(errand.as_ref(), cost)).await;
+        self.0.end(target, errand.as_ref(), answer)
+    }
+
+    /// Decides on many hits together, each with its cost. Those on one budget keep their order, and share
+    /// one command.
+    pub async fn hit_all(&self, hits: &[(Target, u64)]) -> Vec<Result<Decision, Failure>> {
+        // Every place is overwritten.
+        let mut decided = vec![Ok(Decision::default()); hits.len()];
+        let mut commands: Vec<(Command, Waiting)> = Vec::new();
+        let mut places = HashMap::new();
+        for (at, (target, cost)) in hits.iter().enumerate() {
+            let errand = match self.0.begin(target, *cost) {
+                Begun::Asks(errand) => errand,
+                Begun::Ended(ended) => {
+                    decided[at] = ended;
+                    continue;
+                }
+            };
+            if commands.is_empty() {
+                commands.reserve(hits.len() - at);
+                places.reserve(hits.len() - at);
+            }
+            let place = *places.entry(&target.budget).or_insert_with(|| {
+                let command = Command { budget: target.budget.clone(), actions: SmallVec::new() };
+                commands.push((command, SmallVec::new()));
+                commands.len() - 1
+            });
+            let (command, waiting) = &mut commands[place];
+            command.actions.push((target.limit.clone(), action_of(errand.as_ref(), *cost)));
+            waiting.push((at, errand));
+        }
+        self.0
+            .ask_all(&commands, |waiting, answers| {
+                for (place, (at, errand)) in waiting.iter().enumerate() {
+                    let answer = answers.map(|answers| answers[place]).map_err(Clone::clone);
+                    decided[*at] = self.0.end(&hits[*at].0, errand.as_ref(), answer);
+                }
+            })
+            .await;
+        decided
+    }
+
+    /// What the owners would say of a hit. It uses nothing.
+    ///
+    /// # Errors
+    /// The owners did not decide.
+    pub async fn peek(&self, target: &Target, cost: u64) -> Result<Decision, Failure> {
+        Ok(self.ask(target, Action::Peek { cost }).await?.decision)
+    }
+
+    /// Takes back up to `cost` of the latest hits that still count. It frees no slot.
+    ///
+    /// # Errors
+    /// The owners did not decide.
+    pub async fn refund(&self, target: &Target, cost: u64) -> Result<Decision, Failure> {
+        self.amend(target, Action::Refund { cost }).await
+    }
+
+    /// Exchanges a slot for a new one of `cost`, with a whole period. If the slot has ended, it is a hit like any other.
+    ///
+    /// # Errors
+    /// The owners did not decide.
+    pub async fn renew(
+        &self,
+        target: &Target,
+        slot: Ticket,
+        cost: u64,
+    ) -> Result<Decision, Failure> {
+        let mut command =
+            Command::new(target.budget.clone(), target.limit.clone(), Action::Release(slot));
+        command.actions.push((target.limit.clone(), action_of(None, cost)));
+        self.0.end(target, None, self.run(target, command).await)
+    }
+
+    /// Frees the slot of a hit. The decision [is over](Decision::is_over) if the slot had ended before.
+    ///
+    /// # Errors
+    /// The owners did not decide.
+    pub async fn release(&self, target: &Target, slot: Ticket) -> Result<Decision, Failure> {
+        Ok(self.ask(target, Action::Release(slot)).await?.decision)
+    }
+
+    /// Makes the budget whole. Other nodes may use their shares, or repeat a refusal, for one more lease.
+    ///
+    /// # Errors
+    /// The owners did not decide.
+    pub async fn reset(&self, target: &Target) -> Result<Decision, Failure> {
+        self.amend(target, Action::Reset).await
+    }
+
+    /// Settles all shares of this node. Call it before the node stops, or what they have left is lost.
+    pub async fn settle(&self) {
+        self.0
+            .settle(|holder, now| {
+                holder.close();
+                holder.settle(now)
+            })
+            .await;
+    }
+
+    /// The node.
+    #[must_use]
+    pub fn node(&self) -> &Handle<Budgets> {
+        &self.0.node
+    }
+
+    /// Runs an action that this node's next hit must see.
+    async fn amend(&self, target: &Target, action: Action) -> Result<Decision, Failure> {
+        let settle = |holder: &mut Holder| {
+            holder.close();
+            holder.settle(self.0.now())
+        };
+        // A refund can only take back what the owners have counted.
+        let errand = self.0.holders(&target.budget).get_mut(&target.budget).and_then(settle);
+        if let Some(errand) = errand {
+            self.ask(target, errand.action).await?;
+        }
+        let answer = self.ask(target, action).await?;
+        self.0.holders(&target.budget).get_mut(&target.budget).map(Holder::close);
+        Ok(answer.decision)
+    }
+
+    async fn ask(&self, target: &Target, action: Action) -> Result<Answer, Failure> {
+        self.run(target, Command::new(target.budget.clone(), target.limit.clone(), action)).await
+    }
+
+    /// Runs a command, and returns its last answer.
+    async fn run(&self, target: &Target, command: Command) -> Result<Answer, Failure> {
+        target.check()?;
+        let timeout = self.0.timeout_of(&command);
+        self.0.node.ask_within(command, timeout).await?.pop().ok_or(Failure::BadCommand)
+    }
+}
+
+/// The hits in one command, each with its index.
+type Waiting = SmallVec<[(usize, Option<Errand>); 1]>;
+
+/// How a hit goes on.
+enum Begun {
+    Ended(Result<Decision, Failure>),
+    /// It goes to the owners, for a holder or by itself.
+    Asks(Option<Errand>),
+}
+
+fn action_of(errand: Option<&Errand>, cost: u64) -> Action {
+    errand.map_or(Action::Hit { cost, want: 0, settled: Vec::new() }, |it| it.action.clone())
+}
+
+impl Shared {
+    fn begin(&self, target: &Target, cost: u64) -> Begun {
+        let Target { budget, limit, .. } = target;
+        if let Err(failure) = target.check() {
+            return Begun::Ended(self.count(target, Err(failure), true));
+        }
+        if limit.mode() == Mode::Exact {
+            return Begun::Asks(None);
+        }
+        let mut holders = self.holders(budget);
+        let has_room = holders.len() < HOLDERS_MAX;
+        let hit = |holder: &mut Holder| holder.hit(limit, cost, || self.now());
+        let turn = match holders.get_mut(budget) {
+            Some(holder) => hit(holder),
+            None if !has_room => return Begun::Asks(None),
+            None => {
+                hit(holders.entry(budget.clone()).or_insert(Holder::new(limit.clone(), self.now())))
+            }
+        };
+        match turn {
+            Turn::Decided(decision) => Begun::Ended(self.count(target, Ok(decision), true)),
+            Turn::Ask(errand) => Begun::Asks(Some(errand)),
+        }
+    }
+
+    fn end(
+        &self,
+        target: &Target,
+        errand: Option<&Errand>,
+        answer: Result<Answer, Failure>,
+    ) -> Result<Decision, Failure> {
+        let decision = |answer| match errand {
+            Some(errand) => self.take_answer(&target.budget, &target.limit, errand, answer),
+            None => answer.decision,
+        };
+        self.count(target, answer.map(decision), false)
+    }
+
+    fn take_answer(
+        &self,
+        budget: &Bytes,
+        limit: &Limit,
+        errand: &Errand,
+        answer: Answer,
+    ) -> Decision {
+        let (mut holders, now) = (self.holders(budget), self.now());
+        // A slow answer may find its holder dropped. Its share must still be settled.
+        let holder =
+            holders.entry(budget.clone()).or_insert_with(|| Holder::new(limit.clone(), now));
+        holder.take_answer(limit, errand, answer, now)
+    }
+
+    /// Counts a hit. A shadow admits it even if nobody has decided.
+    fn count(
+        &self,
+        target: &Target,
+        decided: Result<Decision, Failure>,
+        is_local: bool,
+    ) -> Result<Decision, Failure> {
+        let counts =
+            target.rule.as_ref().map_or(&self.unnamed, |(counted, at)| &counted.counts[*at]);
+        counts.add(&decided, is_local);
+        match decided {
+            Err(_) if target.limit.is_shadow() => {
+                Ok(Decision { is_shadow: true, ..Decision::default() })
+            }
+            decided => decided,
+        }
+    }
+
+    /// Sends the errands that `errand_of` finds, and drops the holders that are idle.
+    async fn settle(&self, errand_of: fn(&mut Holder, Instant) -> Option<Errand>) {
+        let mut commands = Vec::new();
+        for stripe in &self.stripes {
+            let now = self.now();
+            lock(stripe).retain(|budget, holder| {
+                if let Some(errand) = errand_of(holder, now) {
+                    let command =
+                        Command::new(budget.clone(), holder.limit().clone(), errand.action.clone());
+                    commands.push((command, (budget.clone(), holder.limit().clone(), errand)));
+                }
+                !holder.is_idle(now)
+            });
+        }
+        self.ask_all(&commands, |(budget, limit, errand), answers| {
+            // After a failure the holder sends it again.
+            if let Ok(answers) = answers {
+                let _ = self.take_answer(budget, limit, errand, answers[0]);
+            }
+        })
+        .await;
+    }
+
+    /// Runs commands at the same time, and passes on their answers as they arrive.
+    async fn ask_all<T>(
+        &self,
+        commands: &[(Command, T)],
+        mut take: impl FnMut(&T, Result<&[Answer], &Failure>),
+    ) {
+        if commands.is_empty() {
+            return;
+        }
+        let mut client = self.node.client();
+        for (some, first) in commands.chunks(IN_FLIGHT_MAX).zip((0..).step_by(IN_FLIGHT_MAX)) {
+            for ((command, _), tag) in some.iter().zip(first..) {
+                client.queue(tag, command, self.timeout_of(command));
+            }
+            client.flush();
+            while client.in_flight() > 0 {
+                let (tag, answers) = client.next().await;
+                take(&commands[tag as usize].1, answers.as_deref());
+            }
+        }
+    }
+
+    fn timeout_of(&self, command: &Command) -> Duration {
+        let is_hit = |(_, action): &(Limit, Action)| matches!(action, Action::Hit { .. });
+        let is_shadow = command.actions.iter().all(|(limit, _)| limit.is_shadow());
+        let timeout = self.node.timeout();
+        if is_shadow && command.actions.iter().any(is_hit) {
+            timeout.min(SHADOW_TIMEOUT)
+        } else {
+            timeout
+        }
+    }
+
+    /// The number of holders, and what their shares have left.
+    pub fn held(&self) -> (u64, u64) {
+        let add = |(keys, unused): (u64, u64), holder: &Holder| {
+            (keys + 1, unused.saturating_add(holder.unused()))
+        };
+        self.stripes.iter().fold((0, 0), |sum, stripe| lock(stripe).values().fold(sum, add))
+    }
+
+    fn holders(&self, budget: &Bytes) -> MutexGuard<'_, HashMap<Bytes, Holder>> {
+        lock(&self.stripes[self.hasher.hash_one(budget) as usize % STRIPES])
+    }
+
+    fn now(&self) -> Instant {
+        Instant::default() + self.started.elapsed()
+    }
+}
+
+/// Settles the shares that have ended, until the limiter is dropped.
+async fn tick(shared: Weak<Shared>) {
+    loop {
+        tokio::time::sleep(TICK_EVERY).await;
+        let Some(shared) = shared.upgrade() else { return };
+        shared.settle(Holder::tick).await;
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl fmt::Debug for Shared {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Shared").field("node", self.node.name()).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,125 @@
+//! The rules and the decisions, as metrics.
+
+use std::collections::BTreeMap;
+use std::fmt::{self, Write};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
+
+use peer_ring::Failure;
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::{DescriptorEncoder, EncodeLabelValue, LabelValueEncoder};
+use prometheus_client::metrics::MetricType;
+
+use crate::decision::Decision;
+use crate::limit::Limit;
+use crate::limiter::Shared;
+use crate::rules::Rules;
+
+const OUTCOMES: [&str; 4] = ["admitted", "refused", "shadowed", "failed"];
+const DECIDERS: [&str; 2] = ["owners", "node"];
+
+/// The hits of one rule, by who decided and how.
+#[derive(Debug, Default)]
+pub(crate) struct Counts([[AtomicU64; 4]; 2]);
+
+impl Counts {
+    pub fn add(&self, decided: &Result<Decision, Failure>, is_local: bool) {
+        let outcome = match decided {
+            Ok(decision) => usize::from(decision.is_over) << usize::from(decision.is_shadow),
+            Err(Failure::TooLarge { .. }) => 1,
+            Err(_) => 3,
+        };
+        self.0[usize::from(is_local)][outcome].fetch_add(1, Ordering::Relaxed);
+    }
+}
+
+/// Rules, each with its counts.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct CountedRules {
+    pub rules: Arc<Rules>,
+    pub counts: Vec<Arc<Counts>>,
+}
+
+impl CountedRules {
+    /// Replaces the rules. One that keeps its name keeps its counts.
+    pub fn replace(&mut self, rules: Rules) {
+        let names = self.rules.all().iter().map(|rule| &rule.name);
+        let mut earlier: BTreeMap<_, _> = names.zip(self.counts.drain(..)).collect();
+        self.counts =
+            rules.all().iter().map(|rule| earlier.remove(&rule.name).unwrap_or_default()).collect();
+        self.rules = Arc::new(rules);
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Metrics(pub Weak<Shared>);
+
+type Setting = fn(&Limit) -> u64;
+
+/// A label's value, which is escaped.
+struct Label<'a>(&'a str);
+
+impl EncodeLabelValue for Label<'_> {
+    fn encode(&self, encoder: &mut LabelValueEncoder<'_>) -> fmt::Result {
+        encoder.write_str(&self.0.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n"))
+    }
+}
+
+impl Collector for Metrics {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let Some(shared) = self.0.upgrade() else { return Ok(()) };
+        let CountedRules { rules, counts } = &*shared.rules.current();
+        let help = "Hits, by rule, by who decided, and by outcome.";
+        let mut hits =
+            encoder.encode_descriptor("limiter_hits", help, None, MetricType::Counter)?;
+        let named = rules.all().iter().map(|rule| rule.name.as_str()).zip(counts);
+        for (rule, counts) in [("", &shared.unnamed)].into_iter().chain(named) {
+            for (by, counts) in DECIDERS.into_iter().zip(&counts.0) {
+                for (outcome, count) in OUTCOMES.into_iter().zip(counts) {
+                    let labels =
+                        [("rule", Label(rule)), ("by", Label(by)), ("outcome", Label(outcome))];
+                    hits.encode_family(&labels)?.encode_counter::<[(&str, &str); 0], _, u64>(
+                        &count.load(Ordering::Relaxed),
+                        None,
+                    )?;
+                }
+            }
+        }
+        let of_rules: [(_, _, Setting); 3] = [
+            ("limiter_limit", "What a rule allows a key in a period.", Limit::count),
+            (
+                "limiter_overshoot_max",
+                "How much more it may admit in a period.",
+                Limit::overshoot_max,
+            ),
+            (
+                "limiter_undershoot_max",
+                "How much may lie unused while it refuses.",
+                Limit::undershoot_max,
+            ),
+        ];
+        for (name, help, value) in of_rules {
+            let mut gauge = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+            for rule in rules.all() {
+                gauge
+                    .encode_family(&[("rule", Label(&rule.name))])?
+                    .encode_gauge(&(value(&rule.limit) as i64))?;
+            }
+        }
+        let (keys, unused) = shared.held();
+        for (name, help, value) in [
+            ("limiter_keys", "The keys for which this node may have a share.", keys),
+            ("limiter_unused", "What this node's shares may still admit.", unused),
+            (
+                "limiter_rules_stale",
+                "1 while the file of rules is invalid.",
+                shared.rules.is_stale().into(),
+            ),
+        ] {
+            encoder
+                .encode_descriptor(name, help, None, MetricType::Gauge)?
+                .encode_gauge(&(value as i64))?;
+        }
+        Ok(())
+    }
+}
