@@ -39,6 +39,8 @@ listen:
   # For orders that change the cluster, such as 127.0.0.1:7701. The port for HTTP clients then refuses
   # them, and names this one. With null, that port takes them.
   operate: null
+  # For Envoy's rate limit service, such as 127.0.0.1:7801. null disables it.
+  grpc: null
 
 # The host:port at which peers reach this node, if it differs from the listen address. If the node has
 # an entry in discovery.static, that entry's address applies.
@@ -380,10 +382,15 @@ fronts:
     # How long a client may take to send a request's body.
     body_timeout_ms: 30000
 
+limiter:
+  # A file of named rate limits, which is read again when it changes. With null, every request brings its
+  # own limit.
+  rules: null
+
 # Certificates are PEM files, which are read again when they change. `peer-ring certs` makes some.
 tls:
   # disabled, required, or optional: both, on the same port. Between peers TLS is mutual. The mode of
-  # http also applies to listen.operate.
+  # http also applies to listen.operate and listen.grpc.
   peers: disabled
   resp: disabled
   http: disabled

@@ -12,6 +12,7 @@ pub mod environment;
 pub mod flight;
 pub mod fronts;
 pub mod leftovers;
+pub mod limiter;
 pub mod load;
 pub mod log;
 pub mod machine;
@@ -37,6 +38,7 @@ use data::DataSection;
 use discovery::DiscoverySection;
 use flight::FlightSection;
 use fronts::FrontsSection;
+use limiter::LimiterSection;
 use log::LogSection;
 use namespaces::NamespaceSection;
 use requests::RequestsSection;
@@ -74,6 +76,8 @@ pub struct NodeConfig {
     pub namespaces: BTreeMap<String, NamespaceSection>,
     /// The client interfaces.
     pub fronts: FrontsSection,
+    /// The rate limiter.
+    pub limiter: LimiterSection,
     /// Certificates, and the ports that use them.
     pub tls: TlsSection,
     /// Who may use the node.
@@ -114,6 +118,8 @@ pub struct ListenSection {
     pub http: Option<SocketAddr>,
     /// The address for orders that change the cluster. If null, `http` takes them.
     pub operate: Option<SocketAddr>,
+    /// The address for Envoy's rate limit service. Null disables it.
+    pub grpc: Option<SocketAddr>,
 }
 
 /// How a node stops.
@@ -140,6 +146,7 @@ impl Default for NodeConfig {
             links: LinkSettings::default(),
             namespaces: BTreeMap::new(),
             fronts: FrontsSection::default(),
+            limiter: LimiterSection::default(),
             tls: TlsSection::default(),
             users: UsersSection::default(),
             stop: StopSection::default(),
@@ -152,7 +159,13 @@ impl Default for NodeConfig {
 impl Default for ListenSection {
     fn default() -> Self {
         let local = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-        Self { peers: local(7601), resp: Some(local(7401)), http: Some(local(7501)), operate: None }
+        Self {
+            peers: local(7601),
+            resp: Some(local(7401)),
+            http: Some(local(7501)),
+            operate: None,
+            grpc: None,
+        }
     }
 }
 

@@ -85,6 +85,7 @@ fn replay(options: &FlightReplayArgs) -> Result<Exit, CommandFailure> {
     let mut apps = Apps::new();
     // A namespace's settings determine a command's plan before any actor sees the command.
     apps.add(Kv::default()).expect("it is the first");
+    apps.add(peer_ring_limiter::Budgets).expect("it has another name");
     let mut show = ReplayPrinter::new(options, &recording);
     say(show.head(&path, &recording));
     let mut replay = Replay::new(recording, &apps)?;

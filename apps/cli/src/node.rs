@@ -85,6 +85,7 @@ pub fn node(options: &NodeArgs) -> Result<Exit, CommandFailure> {
     ];
     if options.check {
         let of_files = config.load_security().or_exit(Exit::Config)?.doubts(&config);
+        config.limiter.check().or_exit(Exit::Config)?;
         say("the configuration is valid");
         // The node itself reports when it cannot record.
         for doubt in doubts.into_iter().flatten().chain(of_files).chain(machine::doubts(&config)) {

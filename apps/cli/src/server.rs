@@ -1,6 +1,7 @@
-//! A whole node: the store on the ring, and its fronts.
+//! A whole node: the store and the rate limiter on the ring, and their fronts.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use anyhow::anyhow;
 use futures::future::join_all;
@@ -8,7 +9,8 @@ use peer_ring::discovery::Source;
 use peer_ring::security::SecurityMetrics;
 use peer_ring::{DataError, Handle, Node, NodeFailure, Sighting, StartError};
 use peer_ring_kv::Kv;
-use peer_ring_kv::fronts::{FrontError, Serving, serve_secured};
+use peer_ring_kv::fronts::{FrontError, Serving, serve_with};
+use peer_ring_limiter::{Budgets, Limiter};
 use tokio::sync::watch;
 
 use crate::allocator;
@@ -17,10 +19,14 @@ use crate::config::security::LoadedSecurity;
 use crate::config::settings::LibrarySettings;
 use crate::exit::{CommandFailure, Exit, OrExit};
 
+/// How long a node that stops tries to return its shares of limits.
+const SETTLED_WITHIN: Duration = Duration::from_secs(1);
+
 /// A running node with its fronts.
 pub struct KvServer {
     node: Node<Kv>,
     fronts: Serving,
+    limiter: Limiter,
 }
 
 impl KvServer {
@@ -61,10 +67,12 @@ impl KvServer {
     ) -> Result<Self, CommandFailure> {
         let LoadedSecurity { peers, fronts: security } =
             config.load_security().or_exit(Exit::Config)?;
+        config.limiter.check().or_exit(Exit::Config)?;
         settings.node.tls.clone_from(&peers);
         let name = settings.node.name.clone();
         let builder = Node::builder().config(settings.node).app(Kv::new(settings.namespaces));
         let node = builder
+            .also(Budgets)
             .discovery(source)
             .launch()
             .map_err(|error| not_started(error, name.as_str()))?;
@@ -72,12 +80,19 @@ impl KvServer {
         let front = security.http_tls.clone().or_else(|| security.redis_tls.clone());
         let metrics = SecurityMetrics { peers, front, users: security.users.clone() };
         node.handle().register(|registry| registry.register_collector(Box::new(metrics)));
-        match serve_secured(node.handle(), settings.fronts, security).await {
-            Ok(fronts) => Ok(Self { node, fronts }),
-            Err(error) => {
+        let budgets = node.handle_of().expect("the node runs that app");
+        let serve = async {
+            let (limiter, module) =
+                config.limiter.start(budgets, config.listen.grpc).or_exit(Exit::Config)?;
+            let fronts = serve_with(node.handle(), settings.fronts, security, vec![module]).await;
+            Ok((fronts.map_err(|error| no_fronts(error, name.as_str()))?, limiter))
+        };
+        match serve.await {
+            Ok((fronts, limiter)) => Ok(Self { node, fronts, limiter }),
+            Err(failure) => {
                 // The discovery source may have announced the node already.
                 node.stop_for_a_while().await;
-                Err(no_fronts(error, name.as_str()))
+                Err(failure)
             }
         }
     }
@@ -134,8 +149,9 @@ impl KvServer {
     /// request to one node may need any other.
     pub async fn stop(servers: Vec<Self>) {
         join_all(servers.iter().map(|server| server.node.hand_over())).await;
-        let close = async |Self { node, fronts }: Self| {
+        let close = async |Self { node, fronts, limiter }: Self| {
             fronts.stop().await;
+            let _ = tokio::time::timeout(SETTLED_WITHIN, limiter.settle()).await;
             node
         };
         let nodes = join_all(servers.into_iter().map(close)).await;
@@ -179,6 +195,7 @@ fn no_fronts(error: FrontError, name: &str) -> CommandFailure {
                 "redis.listen" => "listen.resp",
                 "http.listen" => "listen.http",
                 "operate_listen" => "listen.operate",
+                "grpc" => "listen.grpc",
                 other => other,
             };
             let cause = anyhow!("node {name}: {field}: cannot listen on {address}: {source}");

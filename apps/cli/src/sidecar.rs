@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use clap::Args;
-use peer_ring::ReadCacheSettings;
 use peer_ring::discovery::Addresses;
+use peer_ring::{Handle, ReadCacheSettings};
+use peer_ring_kv::Kv;
 
 use crate::config::discovery::{DiscoverySection, StaticMember, StaticSection};
 use crate::config::load::{self, ProcessEnvironment};
 use crate::config::{NodeConfig, address, memory};
-use crate::exit::{CommandFailure, Exit, OrExit};
+use crate::exit::{CommandFailure, Exit, OrExit, say};
 use crate::server::KvServer;
 use crate::signals::Signals;
 use crate::{descriptors, logging, node};
@@ -23,8 +24,8 @@ use crate::{descriptors, logging, node};
 A sidecar follows the ring without being a member. It owns nothing, stores nothing, and takes no
 orders, so it may start and stop with its app.
 
-It reads the configuration of a node, and the same variables, for TLS, users, limits and the log. It
-ignores discovery, listen.peers and ring.
+It reads the configuration of a node, and the same variables, for TLS, users, limits, rules and the log. It
+ignores discovery, listen.peers, listen.operate and ring.
 
 Examples:
   peer-ring sidecar --member host-a:7601 host-b:7601
@@ -35,7 +36,7 @@ pub struct SidecarArgs {
     #[arg(long, value_name = "HOST:PORT", value_parser = member, required = true, num_args = 1.., value_delimiter = ',')]
     member: Vec<String>,
     /// The cluster's name [default: peer-ring].
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     cluster: Option<String>,
     /// Where Redis clients connect; a port alone is on loopback [default: 127.0.0.1:7401].
     #[arg(long, value_name = "ADDRESS", value_parser = listener)]
@@ -56,6 +57,9 @@ pub struct SidecarArgs {
     /// The configuration file, also settable with PEER_RING_CONFIG.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
+    /// Only validate the configuration and its files.
+    #[arg(long)]
+    check: bool,
 }
 
 /// Runs a sidecar until it is told to stop.
@@ -68,6 +72,13 @@ pub fn sidecar(options: &SidecarArgs) -> Result<Exit, CommandFailure> {
     let config =
         load::load_with(load::file(options.config.as_deref()).as_deref(), &surroundings, amend);
     let mut config = config.or_exit(Exit::Config)?;
+    if options.check {
+        logging::filter(&config.log).or_exit(Exit::Config)?;
+        config.load_security().or_exit(Exit::Config)?;
+        config.limiter.check().or_exit(Exit::Config)?;
+        say("the configuration is valid");
+        return Ok(Exit::Ok);
+    }
     logging::start(&config.log).or_exit(Exit::Config)?;
     memory::fit(&mut config, memory::limit()).inspect(|lowered| tracing::info!("{lowered}"));
     descriptors::fit(&mut config, descriptors::raise()).inspect(|doubt| tracing::warn!("{doubt}"));
@@ -86,10 +97,24 @@ pub fn sidecar(options: &SidecarArgs) -> Result<Exit, CommandFailure> {
     actix_rt::System::new().block_on(async {
         let mut signals = Signals::new()?;
         let server = KvServer::launch_with(&config, settings, Addresses::new(&options.member));
-        let server = node::serve(server.await?, &mut signals).await?;
+        let server = server.await?;
+        actix_rt::spawn(check_namespace(server.handle(), config.fronts.resp.namespace.clone()));
+        let server = node::serve(server, &mut signals).await?;
         let grace = Duration::from_millis(config.stop.grace_ms);
         node::stop(vec![server], signals, grace, Duration::ZERO).await
     })
+}
+
+/// Warns if the first ring lacks the namespace of Redis clients. An operator may still create it.
+async fn check_namespace(node: Handle<Kv>, name: String) {
+    while !node.is_ready() {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    let view = node.view();
+    let defined = view.ring.as_ref().and_then(|ring| ring.definitions());
+    if defined.is_some_and(|all| !all.contains_key(&name)) {
+        tracing::warn!("the cluster has no namespace {name:?}, so Redis clients cannot use keys");
+    }
 }
 
 impl SidecarArgs {
@@ -100,7 +125,7 @@ impl SidecarArgs {
         self.cluster.iter().for_each(|name| cluster.clone_from(name));
         self.namespace.iter().for_each(|name| fronts.resp.namespace.clone_from(name));
         (listen.resp, listen.http) = (self.resp.or(listen.resp), self.http.or(listen.http));
-        listen.peers = ([127, 0, 0, 1], 0).into();
+        (listen.peers, listen.operate) = (([127, 0, 0, 1], 0).into(), None);
         node.threads = node.threads.max(1);
         let name = node.name.get_or_insert_with(|| format!("sidecar.{}", host.unwrap_or("host")));
         let (name, address) = (name.clone(), self.member[0].clone());
@@ -118,7 +143,8 @@ fn member(text: &str) -> Result<String, String> {
 }
 
 fn millis(text: &str) -> Result<u64, &'static str> {
-    peer_ring_kv::time::millis(text).ok_or("give a time such as 500ms")
+    let time = peer_ring_kv::time::parse(text).and_then(|time| time.as_millis().try_into().ok());
+    time.ok_or("give a time with its unit, such as 500ms")
 }
 
 fn bytes(text: &str) -> Result<u64, &'static str> {

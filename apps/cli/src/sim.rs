@@ -28,10 +28,8 @@ pub struct SimArgs {
 enum SimCommand {
     Run(run::SwarmArgs),
     Draw(draw::DrawArgs),
-    Replay(files::ReplayArgs),
-    Shrink(files::ShrinkArgs),
-    Diagram(files::DiagramArgs),
-    Explain(files::ExplainArgs),
+    #[command(flatten)]
+    OnFile(files::FileCommand),
 }
 
 /// Runs the simulator.
@@ -42,10 +40,7 @@ pub fn sim(options: &SimArgs) -> Result<Exit, CommandFailure> {
     match &options.command {
         SimCommand::Run(swarm) => run::run(swarm),
         SimCommand::Draw(options) => draw::draw(options),
-        SimCommand::Replay(replay) => files::replay(replay),
-        SimCommand::Shrink(shrink) => files::shrink(shrink),
-        SimCommand::Diagram(diagram) => files::diagram(diagram),
-        SimCommand::Explain(explain) => files::explain(explain),
+        SimCommand::OnFile(command) => command.run(),
     }
 }
 

@@ -192,6 +192,7 @@ impl ProblemCollector {
             ("listen.resp", listen.resp),
             ("listen.http", listen.http),
             ("listen.operate", listen.operate),
+            ("listen.grpc", listen.grpc),
         ];
         let mut taken: Vec<(SocketAddr, &str)> = Vec::new();
         for (field, address) in fields {

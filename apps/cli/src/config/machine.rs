@@ -48,11 +48,12 @@ pub fn doubts(config: &NodeConfig) -> Vec<ConfigProblem> {
 fn not_bound(config: &NodeConfig) -> impl Iterator<Item = (&'static str, SocketAddr, io::Error)> {
     let listen = &config.listen;
     let gossip = config.discovery.as_ref().and_then(DiscoverySection::gossip);
-    let addresses: [(_, _, Bind); 5] = [
+    let addresses: [(_, _, Bind); 6] = [
         ("listen.peers", Some(listen.peers), bind),
         ("listen.resp", listen.resp, bind),
         ("listen.http", listen.http, bind),
         ("listen.operate", listen.operate, bind),
+        ("listen.grpc", listen.grpc, bind),
         ("discovery.swim.listen", gossip, bind_udp),
     ];
     addresses.into_iter().filter_map(|(field, address, bind)| {

@@ -23,7 +23,7 @@ const OWN_PREFIX: &str = "x-";
 const FLOAT_MAX: f64 = 9_007_199_254_740_992.0;
 
 /// Fields that hold an address to listen on.
-const LISTENING: [&str; 5] = ["peers", "resp", "http", "operate", "listen"];
+const LISTENING: [&str; 6] = ["peers", "resp", "http", "operate", "grpc", "listen"];
 
 /// A configuration value and the name of its field. The root has no field.
 pub struct FieldDeserializer<'f, D> {

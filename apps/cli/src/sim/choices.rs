@@ -1,16 +1,30 @@
 //! The command-line options of a swarm: clusters, clients and faults.
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 use peer_ring_sim::store::{Mix, Profile, Promise, Store, Topology};
 use peer_ring_sim::world::source::{Source, UnknownSource};
 use peer_ring_sim::{Kind, Swarm};
 
+use crate::exit::{CommandFailure, Exit, OrExit};
+
 /// The maximum number of nodes in a cluster.
 const NODES_MAX: u8 = 100;
+
+/// An app that has a workload and checks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(super) enum SimulatedApp {
+    /// The key-value store.
+    Kv,
+    /// The rate limiter.
+    Limiter,
+}
 
 /// Which clusters, clients and faults a seed draws from.
 #[derive(Clone, Debug, Args)]
 pub(super) struct SeedArgs {
+    /// The app to simulate. `--topology` and `--workload` are for the store.
+    #[arg(long, value_name = "NAME", default_value = "kv")]
+    app: SimulatedApp,
     /// Faults to inject: `all`, `none`, a list such as `crash,drop`, or exclusions such as
     /// `-crash,-drop`.
     #[arg(
@@ -37,6 +51,17 @@ pub(super) struct SeedArgs {
 }
 
 impl SeedArgs {
+    /// The app.
+    pub(super) fn app(&self) -> Result<SimulatedApp, CommandFailure> {
+        if self.app == SimulatedApp::Limiter
+            && (self.topology, self.workload) != (Profile::Default, Store::default().mix)
+        {
+            return Err(anyhow::anyhow!("--topology and --workload are only for --app kv"))
+                .or_exit(Exit::Usage);
+        }
+        Ok(self.app)
+    }
+
     /// The store with the selected options.
     pub(super) fn store(&self) -> Store {
         Store { profile: self.topology, mix: self.workload }

@@ -4,11 +4,13 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use clap::Args;
+use peer_ring_sim::limiter::Limits;
 use peer_ring_sim::plan::Plan;
 use peer_ring_sim::schedule::{self, Schedule};
+use peer_ring_sim::subject::Subject;
 
 use crate::exit::{CommandFailure, Exit, say};
-use crate::sim::choices::SeedArgs;
+use crate::sim::choices::{SeedArgs, SimulatedApp};
 
 /// Writes the schedule that a seed generates, as a starting point for editing.
 #[derive(Clone, Debug, Args)]
@@ -24,9 +26,10 @@ pub struct DrawArgs {
 }
 
 pub(super) fn draw(options: &DrawArgs) -> Result<Exit, CommandFailure> {
-    let store = options.choices.store();
-    let plan = Plan::draw(&store, options.seed, &options.choices.swarm());
-    let text = schedule::write(&store, &Schedule { plan, found: None });
+    let text = match options.choices.app()? {
+        SimulatedApp::Kv => options.schedule(&options.choices.store()),
+        SimulatedApp::Limiter => options.schedule(&Limits),
+    };
     match &options.out {
         None => say(text.trim_end()),
         Some(file) => {
@@ -34,4 +37,11 @@ pub(super) fn draw(options: &DrawArgs) -> Result<Exit, CommandFailure> {
         }
     }
     Ok(Exit::Ok)
+}
+
+impl DrawArgs {
+    fn schedule(&self, subject: &impl Subject) -> String {
+        let plan = Plan::draw(subject, self.seed, &self.choices.swarm());
+        schedule::write(subject, &Schedule { plan, found: None })
+    }
 }

@@ -4,7 +4,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use clap::Args;
+use clap::{Args, Subcommand};
+use peer_ring_sim::limiter::Limits;
 use peer_ring_sim::run::{self, Watched};
 use peer_ring_sim::schedule::shrink;
 use peer_ring_sim::schedule::{self, Found, Schedule};
@@ -17,6 +18,14 @@ use serde::Serialize;
 
 use crate::bench::options::duration;
 use crate::exit::{CommandFailure, Exit, OrExit, complain, say};
+
+#[derive(Clone, Debug, Subcommand)]
+pub(super) enum FileCommand {
+    Replay(ReplayArgs),
+    Shrink(ShrinkArgs),
+    Diagram(DiagramArgs),
+    Explain(ExplainArgs),
+}
 
 /// Runs a schedule.
 #[derive(Clone, Debug, Args)]
@@ -88,10 +97,14 @@ struct ViolationSummary {
     text: String,
 }
 
-pub(super) fn replay(options: &ReplayArgs) -> Result<Exit, CommandFailure> {
-    let Schedule { plan, found } = read(&options.file)?;
+fn replay<S: Subject>(
+    subject: &S,
+    schedule: Schedule<S>,
+    options: &ReplayArgs,
+) -> Result<Exit, CommandFailure> {
+    let Schedule { plan, found } = schedule;
     let trace = if options.trace { Trace::with_lines() } else { Trace::default() };
-    let watched = run::watch(&Store::default(), &plan, trace);
+    let watched = run::watch(subject, &plan, trace);
     for line in &watched.lines {
         say(line);
     }
@@ -131,19 +144,22 @@ pub(super) fn replay(options: &ReplayArgs) -> Result<Exit, CommandFailure> {
     Ok(exit(&watched))
 }
 
-pub(super) fn shrink(options: &ShrinkArgs) -> Result<Exit, CommandFailure> {
-    let Schedule { plan, .. } = read(&options.file)?;
+fn shrink<S: Subject>(
+    subject: &S,
+    schedule: Schedule<S>,
+    options: &ShrinkArgs,
+) -> Result<Exit, CommandFailure> {
+    let Schedule { plan, .. } = schedule;
     let end = Instant::now() + options.time_limit;
-    let store = Store::default();
     let before = plan.steps();
-    let Some(shrunk) = shrink::shrink(&store, &plan, |_| Instant::now() < end) else {
+    let Some(shrunk) = shrink::shrink(subject, &plan, |_| Instant::now() < end) else {
         complain("all promises were kept: there is nothing to shrink");
         return Ok(Exit::Ok);
     };
     let (class, checker) = (shrunk.violation.class, shrunk.violation.checker.to_owned());
     let (steps, tried) = (shrunk.plan.steps(), shrunk.tried);
     let found = Some(Found { class, checker });
-    let text = schedule::write(&store, &Schedule { plan: shrunk.plan, found });
+    let text = schedule::write(subject, &Schedule { plan: shrunk.plan, found });
     complain(format_args!("{before} steps came down to {steps}, in {tried} tries"));
     match &options.out {
         None => say(text.trim_end()),
@@ -154,9 +170,13 @@ pub(super) fn shrink(options: &ShrinkArgs) -> Result<Exit, CommandFailure> {
     Ok(super::exit([shrunk.violation].iter()))
 }
 
-pub(super) fn diagram(options: &DiagramArgs) -> Result<Exit, CommandFailure> {
-    let Schedule { plan, .. } = read(&options.file)?;
-    let (watched, story) = run::record(&Store::default(), &plan);
+fn diagram<S: Subject>(
+    subject: &S,
+    schedule: Schedule<S>,
+    options: &DiagramArgs,
+) -> Result<Exit, CommandFailure> {
+    let Schedule { plan, .. } = schedule;
+    let (watched, story) = run::record(subject, &plan);
     let shown = diagram::Options {
         operations_max: options.operations,
         has_background: options.background,
@@ -170,30 +190,51 @@ pub(super) fn diagram(options: &DiagramArgs) -> Result<Exit, CommandFailure> {
     Ok(exit(&watched))
 }
 
-pub(super) fn explain(options: &ExplainArgs) -> Result<Exit, CommandFailure> {
-    let Schedule { plan, .. } = read(&options.file)?;
-    let store = Store::default();
-    let (watched, story) = run::record(&store, &plan);
-    say(explain::tell(&store, &plan, &watched, &story).trim_end());
-    Ok(exit(&watched))
+fn explain<S: Subject>(subject: &S, Schedule { plan, .. }: &Schedule<S>) -> Exit {
+    let (watched, story) = run::record(subject, plan);
+    say(explain::tell(subject, plan, &watched, &story).trim_end());
+    exit(&watched)
 }
 
-fn exit(watched: &Watched<Store>) -> Exit {
+fn exit(watched: &Watched<impl Subject>) -> Exit {
     super::exit(watched.outcomes.violation.iter())
 }
 
-fn read(file: &Path) -> Result<Schedule<Store>, CommandFailure> {
-    let store = Store::default();
-    let shown = file.display();
-    let text = std::fs::read_to_string(file).with_context(|| format!("reading {shown}"))?;
-    let app = schedule::app_of(&text).with_context(|| shown.to_string()).or_exit(Exit::Data)?;
-    if app != store.name() {
-        let text = format!(
-            "{shown} is a schedule for the app {app}, and this program knows {}; replay it where \
-             that app is simulated",
-            store.name()
-        );
-        return Err(anyhow::anyhow!(text)).or_exit(Exit::Data);
+impl FileCommand {
+    /// Reads the schedule, and carries out the command for the app that it names.
+    pub(super) fn run(&self) -> Result<Exit, CommandFailure> {
+        let (Self::Replay(ReplayArgs { file, .. })
+        | Self::Shrink(ShrinkArgs { file, .. })
+        | Self::Diagram(DiagramArgs { file, .. })
+        | Self::Explain(ExplainArgs { file })) = self;
+        let (shown, store) = (file.display(), Store::default());
+        let text = std::fs::read_to_string(file).with_context(|| format!("reading {shown}"))?;
+        match schedule::app_of(&text).with_context(|| shown.to_string()).or_exit(Exit::Data)? {
+            app if app == store.name() => self.run_of(&store, file, &text),
+            app if app == Limits.name() => self.run_of(&Limits, file, &text),
+            app => Err(anyhow::anyhow!(
+                "{shown} is a schedule for the app {app}, and this program knows {} and {}; replay it \
+                 where that app is simulated",
+                store.name(),
+                Limits.name()
+            ))
+            .or_exit(Exit::Data),
+        }
     }
-    schedule::read(&store, &text).with_context(|| shown.to_string()).or_exit(Exit::Data)
+
+    fn run_of(
+        &self,
+        subject: &impl Subject,
+        file: &Path,
+        text: &str,
+    ) -> Result<Exit, CommandFailure> {
+        let schedule = schedule::read(subject, text).with_context(|| file.display().to_string());
+        let schedule = schedule.or_exit(Exit::Data)?;
+        match self {
+            Self::Replay(options) => replay(subject, schedule, options),
+            Self::Shrink(options) => shrink(subject, schedule, options),
+            Self::Diagram(options) => diagram(subject, schedule, options),
+            Self::Explain(_) => Ok(explain(subject, &schedule)),
+        }
+    }
 }

@@ -6,15 +6,16 @@ use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use peer_ring_sim::limiter::Limits;
 use peer_ring_sim::plan::Plan;
 use peer_ring_sim::run::swarm::{self, Finding, Report};
 use peer_ring_sim::schedule::shrink;
 use peer_ring_sim::simulation::{Files, Found};
-use peer_ring_sim::store::Store;
+use peer_ring_sim::subject::Subject;
 
 use crate::bench::options::duration;
 use crate::exit::{CommandFailure, Exit, complain, say};
-use crate::sim::choices::SeedArgs;
+use crate::sim::choices::{SeedArgs, SimulatedApp};
 use crate::sim::exit;
 use crate::sim::progress::SwarmProgressBar;
 use crate::sim::summary::SwarmSummary;
@@ -30,6 +31,7 @@ const SAVED_MAX: usize = 3;
 #[command(after_help = "\
 Examples:
   peer-ring sim run --seeds 2000
+  peer-ring sim run --app limiter
   peer-ring sim run --seed 4711 --seeds 1
   peer-ring sim run --seeds 100000 --until-failure --time-limit 10m --json
   peer-ring sim run --faults crash,partition --topology nodes=5,n=3,r=2,w=2 --workload hot-key")]
@@ -73,6 +75,13 @@ pub(super) struct SavedFailure {
 }
 
 pub(super) fn run(swarm: &SwarmArgs) -> Result<Exit, CommandFailure> {
+    match swarm.choices.app()? {
+        SimulatedApp::Kv => run_of(&swarm.choices.store(), swarm),
+        SimulatedApp::Limiter => run_of(&Limits, swarm),
+    }
+}
+
+fn run_of(subject: &impl Subject, swarm: &SwarmArgs) -> Result<Exit, CommandFailure> {
     let cores = available_parallelism().unwrap_or(NonZeroUsize::MIN);
     let options = swarm::Options {
         first_seed: swarm.seed,
@@ -88,11 +97,10 @@ pub(super) fn run(swarm: &SwarmArgs) -> Result<Exit, CommandFailure> {
         // location.
         std::panic::set_hook(Box::new(|_| {}));
     }
-    let store = swarm.choices.store();
     let mut shown = SwarmProgressBar::new(swarm.seeds);
-    let report = swarm::run(&store, &options, |progress| shown.show(progress));
+    let report = swarm::run(subject, &options, |progress| shown.show(progress));
     shown.finish();
-    let saved = save(swarm, &store, &report)?;
+    let saved = save(swarm, subject, &report)?;
     let summary = SwarmSummary::new(&report, options.jobs, &saved);
     if swarm.json {
         say(serde_json::to_string_pretty(&summary)?);
@@ -104,7 +112,7 @@ pub(super) fn run(swarm: &SwarmArgs) -> Result<Exit, CommandFailure> {
 
 fn save(
     swarm: &SwarmArgs,
-    store: &Store,
+    subject: &impl Subject,
     report: &Report,
 ) -> Result<Vec<SavedFailure>, CommandFailure> {
     let mut saved = Vec::new();
@@ -112,15 +120,15 @@ fn save(
         if !swarm.json {
             complain(format_args!("seed {seed} failed; shrinking it"));
         }
-        let plan = Plan::draw(store, *seed, &swarm.choices.swarm());
+        let plan = Plan::draw(subject, *seed, &swarm.choices.swarm());
         let end = Instant::now() + swarm.shrink_limit;
-        let shrunk = shrink::shrink(store, &plan, |_| Instant::now() < end);
+        let shrunk = shrink::shrink(subject, &plan, |_| Instant::now() < end);
         let Some(shrunk) = shrunk else {
             let text =
                 format!("seed {seed} failed once, and not again: a run is not deterministic");
             return Err(anyhow::anyhow!(text).into());
         };
-        let found = Found::of(store, plan, shrunk);
+        let found = Found::of(subject, plan, shrunk);
         let files = found.save(&swarm.out)?;
         saved.push(SavedFailure { found, files });
     }

@@ -13,6 +13,7 @@ mod flight;
 #[path = "../harness/mod.rs"]
 mod harness;
 mod levels;
+mod limiter;
 mod namespaces;
 mod outputs;
 mod readme;

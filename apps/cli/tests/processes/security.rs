@@ -21,6 +21,6 @@ fn fail(line: &str, says: &str) {
 }
 
 /// Adds a user or a password to `folder/users`, and returns the password.
-fn add_user(folder: &Path, name_and_grants: &str) -> String {
+pub fn add_user(folder: &Path, name_and_grants: &str) -> String {
     succeed(&format!("user {name_and_grants} --file {}/users", folder.display()))
 }

@@ -8,7 +8,7 @@ use crate::harness::http::Client;
 use crate::harness::process::{Process, run};
 use crate::harness::{ports, until};
 
-fn three(more: &str) -> Growing {
+pub fn three(more: &str) -> Growing {
     let mut cluster =
         Growing::new(&format!("ring: {{bootstrap_expect: 3, partitions: 16}}\n{more}"));
     (0..3).for_each(|at| cluster.launch(at));
@@ -17,7 +17,7 @@ fn three(more: &str) -> Growing {
 }
 
 /// A ready sidecar that is told of the first node only, its HTTP client, and its Redis port.
-fn sidecar(cluster: &Growing, flags: &str) -> (Process, Client, u16) {
+pub fn sidecar(cluster: &Growing, flags: &str) -> (Process, Client, u16) {
     let (port, member) = (ports::free(2), cluster.peers(0));
     let line = format!(
         "sidecar --cluster test --member {member} --http {port} --resp {} {flags}",
@@ -29,7 +29,7 @@ fn sidecar(cluster: &Growing, flags: &str) -> (Process, Client, u16) {
     (process, client, port + 1)
 }
 
-fn redis(port: u16, commands: &str) -> String {
+pub fn redis(port: u16, commands: &str) -> String {
     let (mut stream, mut replies) =
         (TcpStream::connect((Ipv4Addr::LOCALHOST, port)).unwrap(), String::new());
     stream.write_all(format!("{commands}\r\nQUIT\r\n").as_bytes()).unwrap();
@@ -74,6 +74,10 @@ fn a_cache_hides_the_writes_of_others_for_its_time_and_never_its_own() {
     let cluster = three("fronts: {resp: {allow_flush: true}}\n");
     let (_long, mut client, resp) = sidecar(&cluster, "--cache 1h");
     let (_short, mut brief, _) = sidecar(&cluster, "--cache 200ms");
+    let (astray, mut tiny, _) = sidecar(&cluster, "--namespace nope --cache 1h --cache-memory 1");
+    (0..2).for_each(|_| drop(tiny.get("/v1/kv/default/k")));
+    assert!(tiny.get("/metrics").unwrap().body.contains("\npeer_ring_reads_cached_total 0\n"));
+    until("it warns", PATIENCE, || astray.said().contains("no namespace \"nope\""));
     let path = "/v1/kv/default/k";
     assert_eq!(redis(resp, "GET k\r\nSET k 1\r\nGET k"), "$-1 +OK $1 1 +OK ");
     assert_eq!(brief.get(path).unwrap().body, "1");
@@ -81,6 +85,7 @@ fn a_cache_hides_the_writes_of_others_for_its_time_and_never_its_own() {
     until("the short cache has run out", PATIENCE, || brief.get(path).unwrap().body == "2");
     assert_eq!(redis(resp, "GET k"), "$1 1 +OK ");
     assert_eq!(redis(resp, "INCR k\r\nGET k"), ":3 $1 3 +OK ");
+    assert_eq!(redis(resp, "GET {k}2"), "$-1 +OK ", "another key at the same position");
     client.delete(path);
     assert_eq!(redis(resp, "GET k"), "$-1 +OK ");
     assert!(client.get("/metrics").unwrap().body.contains("\npeer_ring_reads_cached_total 1\n"));

@@ -45,7 +45,8 @@ fn a_failing_seed_is_written_down_made_small_explained_and_carried_out_again() {
     let out = path(directory.path(), "failures");
     let arguments =
         ["sim", "run", "--topology", "weak", "--seeds", "200", "--until-failure", "--out", &out];
-    let (code, said) = run(&arguments);
+    // Two shrinks end alike only if a busy machine cuts neither short.
+    let (code, said) = run(&[&arguments[..], &["--shrink-limit", "10m"]].concat());
     assert_eq!(code, Some(1), "{said}");
     let replay = said.lines().find_map(|line| line.trim().strip_prefix("replay: peer-ring "));
     let words: Vec<_> = replay.unwrap().split(' ').collect();
@@ -70,7 +71,7 @@ fn a_failing_seed_is_written_down_made_small_explained_and_carried_out_again() {
 
     let whole = shrunk.replace(".shrunk.schedule", ".schedule");
     let smaller = path(directory.path(), "smaller.schedule");
-    let (code, said) = run(&["sim", "shrink", &whole, "--out", &smaller]);
+    let (code, said) = run(&["sim", "shrink", &whole, "--out", &smaller, "--time-limit", "10m"]);
     assert_eq!(code, Some(1), "{said}");
     assert_eq!(fs::read_to_string(smaller).unwrap(), fs::read_to_string(shrunk).unwrap());
 }

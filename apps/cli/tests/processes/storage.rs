@@ -203,12 +203,18 @@ fn what_earlier_releases_stored_opens_whole() {
         if let Some(records) = value("records") {
             assert_eq!(cluster.records(0), records.parse().ok(), "{}", release.display());
         }
+        let has_budgets = value("budgets").is_some();
         if value("levels").is_some() {
             assert_eq!(client.get("/v1/kv/feed/post").unwrap().body, "hello");
             assert_eq!(
                 client.get("/v1/kv/carts/ada").unwrap().body,
                 r#"{"siblings":["dGVh","amFt"]}"#
             );
+        }
+        for algorithm in ["fixed-window", "sliding-window", "gcra"] {
+            let path = format!("/v1/limiter/keys/k?limit=9&period=99y&algorithm={algorithm}");
+            let (answer, left) = (client.get(&path).unwrap().body, if has_budgets { 5 } else { 9 });
+            assert!(answer.contains(&format!(r#""remaining":{left},"#)), "{answer}");
         }
     }
 }

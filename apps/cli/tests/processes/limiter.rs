@@ -1,0 +1,372 @@
+//! The rate limiter, through each of its fronts, while nodes are replaced.
+
+use std::time::Duration;
+
+use envoy_types::pb::envoy::extensions::common::ratelimit::v3::RateLimitDescriptor;
+use envoy_types::pb::envoy::extensions::common::ratelimit::v3::rate_limit_descriptor::{
+    Entry, RateLimitOverride,
+};
+use envoy_types::pb::envoy::service::ratelimit::v3::RateLimitRequest;
+use envoy_types::pb::envoy::service::ratelimit::v3::rate_limit_response::Code;
+use envoy_types::pb::envoy::service::ratelimit::v3::rate_limit_service_client::RateLimitServiceClient;
+use serde_json::Value;
+
+use crate::harness::growing::{Growing, PATIENCE};
+use crate::harness::http::Answer;
+use crate::harness::process::{Process, run};
+use crate::harness::{ports, until};
+use crate::security::add_user;
+use crate::sidecar::{redis, sidecar, three};
+
+const RULES: &str = "
+domain: shop
+descriptors:
+  - key: user
+    rate_limit: {limit: 3, period: hour, algorithm: sliding-window}
+  - {key: path, rate_limit: {limit: 100, period: 50y, mode: global}, shadow_mode: true}
+";
+
+/// One node with the [`RULES`], its port for gRPC, and the folder of its files.
+fn with_rules(more: impl FnOnce(&std::path::Path) -> String) -> (Growing, u16, tempfile::TempDir) {
+    let (folder, grpc) = (tempfile::tempdir().unwrap(), ports::free(1));
+    std::fs::write(folder.path().join("rules"), RULES).unwrap();
+    let shown = folder.path().display();
+    let mut cluster = Growing::new(&format!(
+        "ring: {{partitions: 4}}\nlimiter: {{rules: {shown}/rules}}\n{}",
+        more(folder.path())
+    ));
+    cluster.launch_with(0, &[("PEER_RING_LISTEN_GRPC", &format!("127.0.0.1:{grpc}"))]);
+    until("it is ready", PATIENCE, || {
+        cluster.client(0).get("/readyz").is_some_and(|it| it.status == 200)
+    });
+    (cluster, grpc, folder)
+}
+
+fn json(answer: Option<Answer>) -> Value {
+    serde_json::from_str(&answer.unwrap().body).unwrap()
+}
+
+fn request(descriptors: &[(&str, &str)], hits_addend: u32) -> RateLimitRequest {
+    let descriptor = |&(key, value): &(&str, &str)| RateLimitDescriptor {
+        entries: vec![Entry { key: key.into(), value: value.into() }],
+        ..RateLimitDescriptor::default()
+    };
+    RateLimitRequest {
+        domain: "shop".into(),
+        descriptors: descriptors.iter().map(descriptor).collect(),
+        hits_addend,
+    }
+}
+
+#[test]
+fn a_window_of_ten_outlives_the_replacement_of_every_node() {
+    let mut cluster = three("");
+    // The window is so long that no test meets its end.
+    let modes = [
+        ("exact", 10..=10),
+        ("leased&slack=3&lease=1m", 7..=10),
+        ("global&slack=3&lease=1m", 10..=13),
+    ];
+    let mut admitted = [0; 3];
+    let mut hit = |cluster: &Growing, at| {
+        for ((mode, _), admitted) in modes.iter().zip(&mut admitted) {
+            let path = format!("/v1/limiter/keys/{}?limit=10&period=50y&mode={mode}", &mode[..5]);
+            let status = cluster.client(at).post(&path, "").unwrap().status;
+            assert!([200, 429].contains(&status), "{status}");
+            *admitted += u64::from(status == 200);
+        }
+    };
+    for at in 0..3 {
+        (0..2).for_each(|_| hit(&cluster, at));
+        assert!(
+            at > 0 || cluster.metric(at, "peer_ring_limiter_unused") == Some(2),
+            "it dies with two shares"
+        );
+        cluster.kill(at);
+        cluster.launch(at);
+        cluster.wait_replicated();
+    }
+    (0..30).for_each(|turn| hit(&cluster, turn % 3));
+    for ((mode, bounds), admitted) in modes.into_iter().zip(admitted) {
+        assert!(bounds.contains(&admitted), "{mode}: {admitted}");
+    }
+}
+
+#[test]
+fn a_sidecar_decides_from_its_share_without_owners_and_returns_it_when_it_stops() {
+    let mut cluster = three("");
+    let path = "/v1/limiter/keys/k?limit=1000&period=50y&mode=leased&lease=1m";
+    let (process, mut client, _) = sidecar(&cluster, "");
+    assert!((0..20).all(|_| client.post(path, "").unwrap().status == 200));
+    let remaining =
+        |cluster: &Growing| json(cluster.client(0).get(path))["remaining"].as_u64().unwrap();
+    assert!(remaining(&cluster) < 980);
+    process.signal("TERM");
+    assert_eq!((process.ended(PATIENCE).0, remaining(&cluster)), (Some(0), 980));
+
+    let (folder, grpc) = (tempfile::tempdir().unwrap(), ports::free(1));
+    let file = folder.path().join("sidecar.yml");
+    std::fs::write(&file, format!("listen: {{grpc: '127.0.0.1:{grpc}'}}")).unwrap();
+    let (_process, mut client, _) = sidecar(&cluster, &format!("--config {}", file.display()));
+    assert!((0..16).all(|_| client.post(path, "").unwrap().status == 200));
+    let share = 980 - 16 - remaining(&cluster);
+    (0..3).for_each(|at| cluster.kill(at));
+    assert!(share > 0 && (0..share).all(|_| client.post(path, "").unwrap().status == 200));
+    assert_eq!(client.post(path, "").unwrap().status, 503);
+    assert_eq!(client.post(&format!("{path}&shadow=true"), "").unwrap().status, 200);
+    let asked = tokio::runtime::Runtime::new().unwrap().block_on(async {
+        let mut client =
+            RateLimitServiceClient::connect(format!("http://127.0.0.1:{grpc}")).await.unwrap();
+        let mut own = request(&[("user", "ann")], 1);
+        own.descriptors[0].limit = Some(RateLimitOverride { requests_per_unit: 9, unit: 6 });
+        client.should_rate_limit(own).await
+    });
+    assert_eq!(asked.unwrap_err().code(), tonic::Code::Unavailable);
+}
+
+#[test]
+fn a_share_that_has_ended_is_returned_without_another_hit() {
+    let (cluster, _, _folder) = with_rules(|_| String::new());
+    let (mut client, path) =
+        (cluster.client(0), "/v1/limiter/keys/k?limit=1000&period=50y&mode=leased&lease=500ms");
+    assert!((0..20).all(|_| client.post(path, "").unwrap().status == 200));
+    until("it is returned", PATIENCE, || json(client.get(path))["remaining"] == 980);
+    until("the key is dropped", PATIENCE, || {
+        cluster.metric(0, "peer_ring_limiter_keys") == Some(0)
+    });
+}
+
+#[test]
+fn a_node_sees_its_own_refunds_and_resets_at_once() {
+    let (cluster, _, _folder) = with_rules(|_| String::new());
+    for mode in ["leased", "global"] {
+        let path =
+            format!("/v1/limiter/keys/{mode}?limit=10&period=50y&mode={mode}&slack=9&lease=1m");
+        let admitted = |hits| {
+            (0..hits).filter(|_| cluster.client(0).post(&path, "").unwrap().status == 200).count()
+        };
+        assert_eq!(admitted(3), 3);
+        assert_eq!(json(cluster.client(0).patch(&format!("{path}&cost=3"), ""))["remaining"], 10);
+        assert_eq!(admitted(12), 10);
+        cluster.client(0).delete(&path);
+        assert_eq!(admitted(12), 10);
+    }
+    let by_node = || {
+        cluster.metric(0, r#"peer_ring_limiter_hits_total{rule="",by="node",outcome="admitted"}"#)
+    };
+    let before = by_node();
+    redis(cluster.resp(0).port(), &"CL.THROTTLE k 99 1 9 1 LEASED\r\nPING\r\n".repeat(20));
+    assert!(by_node() > before);
+    let mut browser = cluster.client(0).with_header("origin: http://example.org");
+    assert_eq!(browser.post("/v1/limiter/rules/shop/user/ann", "").unwrap().status, 403);
+}
+
+#[test]
+fn throttle_answers_as_redis_cell_in_the_order_of_its_pipeline() {
+    let (cluster, _, _folder) = with_rules(|_| String::new());
+    let ask = |commands: &str| redis(cluster.resp(0).port(), &commands.replace(';', "\r\n"));
+    assert_eq!(ask("CL.THROTTLE user123 15 30 60 1"), "*5 :0 :16 :15 :-1 :2 +OK ");
+    assert_eq!(
+        ask(
+            "SET a 1;cl.throttle a 1 1 1000;CL.THROTTLE a x 1 1;CL.THROTTLE a 1 1 1000;CL.THROTTLE a 1 1 1000;GET a;CL.THROTTLE b 1 1 9 3"
+        ),
+        "+OK *5 :0 :2 :1 :-1 :1000 -ERR max_burst: give a whole number *5 :0 :2 :0 :-1 :2000 \
+         *5 :1 :2 :0 :1000 :2000 $1 1 *5 :1 :2 :2 :-1 :0 +OK "
+    );
+    assert_eq!(
+        ask("CL.THROTTLE c 4 1 9 0;CL.THROTTLE c 99 1 9 1 LEASED"),
+        "*5 :0 :5 :5 :-1 :0 *5 :0 :100 :99 :-1 :9 +OK "
+    );
+    let long = format!("CL.THROTTLE {} 1 1 1", "k".repeat(1_025));
+    for wrong in [
+        "CL.THROTTLE a 1 1",
+        "CL.THROTTLE a 1 0 1",
+        "CL.THROTTLE a 1 1 1 -1",
+        "CL.THROTTLE a 1 1 1 1 fast",
+        &long,
+    ] {
+        assert!(ask(wrong).starts_with('-'), "{wrong}");
+    }
+    assert!(ask("MULTI;CL.THROTTLE a 1 1 1;EXEC").contains("-EXECABORT"));
+    assert!(ask("INFO commandstats").contains("cmdstat_cl.throttle:calls="));
+}
+
+#[test]
+fn http_tells_the_budget_in_headers_and_amends_it() {
+    let (cluster, _, _folder) = with_rules(|_| String::new());
+    let (mut client, path) = (cluster.client(0), "/v1/limiter/rules/shop/user/a%2Fb");
+    let first = client.post(&format!("{path}?cost=3"), "").unwrap();
+    assert_eq!(first.header("ratelimit-policy"), Some(r#""shop.user";q=3;w=3600"#));
+    assert_eq!(
+        (first.header("ratelimit"), first.header("retry-after")),
+        (Some(r#""shop.user";r=0;t=3600"#), None)
+    );
+    let refused = client.post(path, "").unwrap();
+    assert!(refused.status == 429 && refused.header("retry-after").is_some());
+    assert_eq!(json(client.get(path))["admitted"], false);
+    assert_eq!(json(client.patch(&format!("{path}?cost=1"), ""))["remaining"], 1);
+    assert_eq!(json(client.get(path))["remaining"], 1);
+    assert_eq!(json(client.delete(path))["remaining"], 3);
+
+    let shadowed = client.post("/v1/limiter/rules/shop/path/a?cost=101", "").unwrap();
+    assert_eq!((shadowed.status, shadowed.header("ratelimit")), (200, None));
+    assert_eq!(json(Some(shadowed))["over"], true);
+    assert_eq!(json(client.post("/v1/limiter/rules/shop/other/a", ""))["rule"], Value::Null);
+
+    let slots = "/v1/limiter/keys/job?limit=1&period=1h&algorithm=concurrency";
+    let slot = json(client.post(slots, ""))["slot"].as_str().unwrap().to_owned();
+    assert_eq!(client.post(slots, "").unwrap().status, 429);
+    let renewed =
+        json(client.post(&format!("{slots}&slot={slot}"), ""))["slot"].as_str().unwrap().to_owned();
+    let mut patch = |query: String| client.patch(&format!("{slots}&{query}"), "").unwrap().status;
+    assert_eq!(
+        [patch("cost=1".into()), patch(format!("slot={slot}")), patch(format!("slot={renewed}"))],
+        [400, 404, 200]
+    );
+    assert_eq!(client.post(slots, "").unwrap().status, 200);
+
+    for (wrong, status) in [
+        ("keys/k?limit=1", 400),
+        ("keys/k?limit=1&limit=2&period=1s", 400),
+        ("rules/shop/user", 400),
+        ("rules/shop/user/a?limit=9", 400),
+        ("rules/mail/to/a", 404),
+    ] {
+        assert_eq!(
+            cluster.client(0).post(&format!("/v1/limiter/{wrong}"), "").unwrap().status,
+            status,
+            "{wrong}"
+        );
+    }
+    let hits = |labels| cluster.metric(0, &format!("peer_ring_limiter_hits_total{{{labels}}}"));
+    assert_eq!(hits(r#"rule="shop.user",by="owners",outcome="refused""#), Some(1));
+    assert_eq!(hits(r#"rule="shop.path",by="owners",outcome="shadowed""#), Some(1));
+    assert_eq!(cluster.metric(0, r#"peer_ring_limiter_overshoot_max{rule="shop.path"}"#), Some(10));
+    let (metrics, page) =
+        (client.get("/metrics").unwrap().body, include_str!("../../../limiter/README.md"));
+    let names = metrics
+        .lines()
+        .filter_map(|line| line.strip_prefix("# TYPE peer_ring_limiter_")?.split(' ').next());
+    assert!(
+        names
+            .map(|name| assert!(page.contains(&format!("`peer_ring_limiter_{name}")), "{name}"))
+            .count()
+            > 0
+    );
+}
+
+#[test]
+fn changed_rules_keep_what_was_used_and_wrong_ones_change_nothing() {
+    let (cluster, _, folder) = with_rules(|_| String::new());
+    let (mut client, path, file) =
+        (cluster.client(0), "/v1/limiter/rules/shop/user/ann", folder.path().join("rules"));
+    client.post(&format!("{path}?cost=2"), "");
+    std::fs::write(&file, RULES.replace("limit: 3", "limit: 5")).unwrap();
+    until("the limit is 5", PATIENCE, || {
+        json(client.get("/v1/limiter/rules"))["rules"][0]["limit"] == 5
+    });
+    std::fs::write(&file, RULES.replace("hour", "fortnight")).unwrap();
+    until("it has seen them", PATIENCE, || {
+        cluster.metric(0, "peer_ring_limiter_rules_stale") == Some(1)
+    });
+    assert_eq!(json(client.post(path, ""))["remaining"], 2);
+    let admitted =
+        r#"peer_ring_limiter_hits_total{rule="shop.user",by="owners",outcome="admitted"}"#;
+    assert_eq!(cluster.metric(0, admitted), Some(2));
+    let rules = [("PEER_RING_LIMITER_RULES", file.to_str().unwrap())];
+    assert_eq!(
+        Process::start(&["sidecar", "--check", "--member", "127.0.0.1:1"], &rules)
+            .ended(PATIENCE)
+            .0,
+        Some(78)
+    );
+    let (code, said) = run(&["node", "--check", "--config", cluster.config(0).to_str().unwrap()]);
+    assert!(
+        code == Some(78) && said.contains("limiter.rules") && said.contains("shop.user: period"),
+        "{said}"
+    );
+}
+
+#[test]
+fn the_binary_simulates_it_and_explains_its_schedules() {
+    let (code, said) = run(&["sim", "run", "--app", "limiter", "--seeds", "2"]);
+    assert_eq!(code, Some(0), "{said}");
+    let kept = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../../sim/schedules/limiter/share-never-ends.schedule"
+    );
+    let (code, said) = run(&["sim", "diagram", kept]);
+    assert!(code == Some(0) && said.contains("hit "), "{said}");
+}
+
+#[tokio::test]
+async fn envoy_is_told_of_each_descriptor() {
+    let (mut cluster, port, _folder) = with_rules(|_| String::new());
+    let mut client =
+        RateLimitServiceClient::connect(format!("http://127.0.0.1:{port}")).await.unwrap();
+    let mut ask = async |request| {
+        let response =
+            client.should_rate_limit(request).await.map_err(|status| status.code())?.into_inner();
+        let statuses: Vec<_> =
+            response.statuses.iter().map(|it| (it.code(), it.limit_remaining)).collect();
+        Ok((response.overall_code(), statuses))
+    };
+    let (fine, over, all) =
+        (Code::Ok, Code::OverLimit, [("other", "x"), ("user", "ann"), ("user", "bob")]);
+    assert_eq!(ask(request(&all[1..2], 0)).await, Ok((fine, vec![(fine, 2)])));
+    assert_eq!(ask(request(&all, 3)).await, Ok((over, vec![(fine, 0), (over, 2), (fine, 0)])));
+    assert_eq!(ask(request(&[("path", "/")], 101)).await, Ok((fine, vec![(fine, 100)])));
+    assert_eq!(json(cluster.client(0).get("/v1/limiter/rules/shop/user/ann"))["remaining"], 2);
+
+    let mut own = request(&all[..2], 1);
+    own.descriptors[0].limit = Some(RateLimitOverride { requests_per_unit: 9, unit: 6 });
+    own.descriptors[1].is_negative_hits = true;
+    own.descriptors[0].hits_addend =
+        Some(envoy_types::pb::google::protobuf::UInt64Value { value: 2 });
+    assert_eq!(ask(own).await, Ok((fine, vec![(fine, 7), (fine, 3)])));
+    assert_eq!(ask(request(&[("user", &"x".repeat(2_000))], 1)).await, Ok((over, vec![(over, 0)])));
+    let astray = RateLimitRequest { domain: "shp".into(), ..request(&all, 1) };
+    assert_eq!(ask(astray).await, Err(tonic::Code::NotFound));
+    assert_eq!(ask(request(&[], 1)).await, Err(tonic::Code::InvalidArgument));
+
+    let node = cluster.take(0);
+    node.signal("TERM");
+    let ended = tokio::task::spawn_blocking(|| node.ended(Duration::from_secs(4)).0);
+    assert_eq!(ended.await.unwrap(), Some(0), "an open connection does not hold it up");
+}
+
+#[tokio::test]
+async fn every_front_asks_for_rights_in_the_limiter() {
+    let mut passwords = Vec::new();
+    let (cluster, port, _folder) = with_rules(|folder| {
+        passwords.extend(
+            ["proxy write:limiter", "viewer read:limiter read,write:default"]
+                .map(|user| add_user(folder, user)),
+        );
+        format!("users: {{file: {}/users}}\n", folder.display())
+    });
+    let mut grpc =
+        RateLimitServiceClient::connect(format!("http://127.0.0.1:{port}")).await.unwrap();
+    for (user, password, (reply, hit, peek, code)) in [
+        ("proxy", &*passwords[0], ("*5", 200, 403, None)),
+        ("viewer", &passwords[1], ("-NOPERM", 403, 200, Some(tonic::Code::PermissionDenied))),
+        ("proxy", "wrong", ("-NOAUTH", 401, 401, Some(tonic::Code::Unauthenticated))),
+    ] {
+        let replies = redis(
+            cluster.resp(0).port(),
+            &format!("AUTH {user} {password}\r\nCL.THROTTLE k 1 1 1"),
+        );
+        assert!(replies.contains(reply), "{replies}");
+        let http = || cluster.client(0).with_header(&format!("authorization: Bearer {password}"));
+        let path = "/v1/limiter/rules/shop/user/ann";
+        assert_eq!(
+            [http().post(path, ""), http().get(path)].map(|it| it.unwrap().status),
+            [hit, peek]
+        );
+        let mut request = tonic::Request::new(request(&[("user", "bob")], 1));
+        request
+            .metadata_mut()
+            .insert("authorization", format!("Bearer {password}").parse().unwrap());
+        assert_eq!(grpc.should_rate_limit(request).await.err().map(|status| status.code()), code);
+    }
+}
