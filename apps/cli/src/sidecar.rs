@@ -82,7 +82,7 @@ pub fn sidecar(options: &SidecarArgs) -> Result<Exit, CommandFailure> {
     logging::start(&config.log).or_exit(Exit::Config)?;
     memory::fit(&mut config, memory::limit()).inspect(|lowered| tracing::info!("{lowered}"));
     descriptors::fit(&mut config, descriptors::raise()).inspect(|doubt| tracing::warn!("{doubt}"));
-    for open in config.listen.resp.iter().chain(&config.listen.http) {
+    for open in config.listen.resp.iter().chain(&config.listen.http).chain(&config.listen.grpc) {
         if !open.ip().is_loopback() && config.users.file.is_none() {
             tracing::warn!("{open} is not on loopback: whoever reaches it can use the cluster");
         }

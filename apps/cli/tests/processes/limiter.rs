@@ -10,6 +10,8 @@ use envoy_types::pb::envoy::service::ratelimit::v3::RateLimitRequest;
 use envoy_types::pb::envoy::service::ratelimit::v3::rate_limit_response::Code;
 use envoy_types::pb::envoy::service::ratelimit::v3::rate_limit_service_client::RateLimitServiceClient;
 use serde_json::Value;
+use tonic::codegen::Service;
+use tonic::transport::Channel;
 
 use crate::harness::growing::{Growing, PATIENCE};
 use crate::harness::http::Answer;
@@ -369,4 +371,19 @@ async fn every_front_asks_for_rights_in_the_limiter() {
             .insert("authorization", format!("Bearer {password}").parse().unwrap());
         assert_eq!(grpc.should_rate_limit(request).await.err().map(|status| status.code()), code);
     }
+
+    let mut channel =
+        Channel::from_shared(format!("http://127.0.0.1:{port}")).unwrap().connect_lazy();
+    let get = tonic::codegen::http::Request::get(
+        "/envoy.service.ratelimit.v3.RateLimitService/ShouldRateLimit",
+    );
+    let get = get
+        .header("authorization", format!("Bearer {}", passwords[1]))
+        .body(tonic::body::Body::empty());
+    std::future::poll_fn(|context| channel.poll_ready(context)).await.unwrap();
+    assert_eq!(
+        channel.call(get.unwrap()).await.unwrap().headers()["grpc-status"],
+        "7",
+        "a GET is a hit too"
+    );
 }

@@ -1,8 +1,8 @@
 //! Lets a request in, or refuses it: who sends it, and whether it is an order that they may give.
 //!
 //! Probes are open to all. Any other request needs a user. An **order** is any request that may
-//! change something and is not about keys or for a module, so a route that is added later is guarded too. The routes
-//! for keys check the rights in their namespace themselves, with [`Requester::require`].
+//! change something and is not about keys or for a module, so a route that is added later is guarded too.
+//! The routes for keys check the rights in their namespace themselves, with [`Requester::require`].
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use std::time::Duration;
 use axum::body::{Body, HttpBody, to_bytes};
 use axum::extract::{Extension, Request, State};
 use axum::http::uri::Authority;
-use axum::http::{HeaderMap, Method, Uri, header};
+use axum::http::{HeaderMap, Method, Uri, Version, header};
 use axum::middleware::Next;
 use axum::response::Response;
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -63,7 +63,8 @@ pub(super) async fn admit(
     mut request: Request,
     next: Next,
 ) -> Result<Response, Problem> {
-    let is_safe = request.method().is_safe();
+    // A gRPC service runs whatever the method.
+    let is_safe = request.method().is_safe() && request.version() != Version::HTTP_2;
     if is_safe && PROBES.contains(&request.uri().path()) {
         return Ok(next.run(request).await);
     }
