@@ -126,6 +126,14 @@ pub fn name_of(limit: &Limit, key: &[u8], is_of_rule: bool) -> Bytes {
     name.into()
 }
 
+impl Action {
+    /// A hit that asks for no share, and settles none.
+    #[must_use]
+    pub fn hit(cost: u64) -> Self {
+        Self::Hit { cost, want: 0, settled: Vec::new() }
+    }
+}
+
 impl Command {
     /// One action.
     #[must_use]
@@ -148,8 +156,8 @@ impl Command {
             answer
         };
         let answers = self.actions.iter().map(apply).collect();
-        let expires = budget.idle_at(last).after(KEPT_FOR);
-        (answers, has_changed.then_some((Stored::First(budget), expires)))
+        let expires = has_changed.then(|| budget.idle_at(last).after(KEPT_FOR));
+        (answers, expires.map(|expires| (Stored::First(budget), expires)))
     }
 }
 

@@ -102,7 +102,7 @@ impl Budget {
         if self.meter.room(limit, self.now) > 0 {
             self.meter.adopt(limit, self.now);
         }
-        if limit.algorithm == Algorithm::LeakyBucket {
+        if limit.algorithm == Algorithm::LeakyBucket && !limit.is_shadow {
             decision.delay =
                 Duration::from_millis(self.meter.wait_for(limit, self.now, limit.burst));
         }
@@ -300,6 +300,12 @@ mod tests {
             hits.map(|it| (it.is_over, it.delay.as_millis())),
             [(false, 0), (false, 100), (false, 170), (true, 0)]
         );
+    }
+
+    #[test]
+    fn a_shadow_delays_no_hit() {
+        let mut key = Key::new("limit=10 period=1s algorithm=leaky-bucket shadow=true");
+        assert_eq!([0, 0].map(|at| key.hit(at, 1, 0).decision.delay), [Duration::ZERO; 2]);
     }
 
     #[test]

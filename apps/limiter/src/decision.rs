@@ -22,7 +22,7 @@ pub struct Decision {
     pub retry_after: Option<Duration>,
     /// When the budget is whole again, without further hits.
     pub reset_after: Duration,
-    /// How long a leaky bucket wants the hit to wait.
+    /// How long a leaky bucket wants the hit to wait. A shadow never does.
     pub delay: Duration,
     /// What a limit on concurrency has given to the hit, for its release.
     pub slot: Option<Ticket>,

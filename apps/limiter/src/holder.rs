@@ -13,8 +13,9 @@ use crate::app::{Action, Answer, Settlement, Share};
 use crate::decision::Decision;
 use crate::limit::{Limit, Mode};
 
-/// A settlement that has no answer is sent again after this time, and given up after the second.
+/// A settlement that has no answer is sent again after this time.
 const RESENT_AFTER: Duration = Duration::from_secs(1);
+/// How much longer an idle holder is kept while a settlement has no answer.
 const GIVEN_UP_AFTER: Duration = Duration::from_secs(120);
 
 /// One node's part in one budget whose limit is not exact. Times are those of the monotonic clock.
@@ -124,7 +125,7 @@ impl Holder {
         }
         self.close_share();
         let action = if now < self.asks_until {
-            Action::Hit { cost, want: 0, settled: Vec::new() }
+            Action::hit(cost)
         } else {
             let want = want.min(limit.slack);
             self.asks_until = if want > 0 { now + limit.lease() } else { now };

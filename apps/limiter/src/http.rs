@@ -179,7 +179,7 @@ impl Call {
             "remaining": decision.remaining,
             "retry_after_ms": decision.retry_after.map(millis),
             "reset_after_ms": millis(decision.reset_after),
-            "delay_ms": if decision.is_shadow { 0 } else { millis(decision.delay) },
+            "delay_ms": millis(decision.delay),
             "slot": decision.slot.map(|slot| slot.to_string()),
         });
         let is_refused = matches!(self, Self::Hit(_) | Self::Renew(..)) && !decision.is_admitted();

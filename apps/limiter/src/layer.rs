@@ -85,7 +85,7 @@ where
             };
             let _slot =
                 decision.slot.map(|slot| HeldSlot { limiter, target: target.clone(), slot });
-            if !decision.delay.is_zero() && !decision.is_shadow {
+            if !decision.delay.is_zero() {
                 tokio::time::sleep(decision.delay).await;
             }
             let mut response = match decision.is_admitted() {

@@ -222,7 +222,7 @@ impl Limiter {
     ) -> Result<Decision, Failure> {
         let mut command =
             Command::new(target.budget.clone(), target.limit.clone(), Action::Release(slot));
-        command.actions.push((target.limit.clone(), action_of(None, cost)));
+        command.actions.push((target.limit.clone(), Action::hit(cost)));
         self.0.end(target, None, self.run(target, command).await)
     }
 
@@ -297,7 +297,7 @@ enum Begun {
 }
 
 fn action_of(errand: Option<&Errand>, cost: u64) -> Action {
-    errand.map_or(Action::Hit { cost, want: 0, settled: Vec::new() }, |it| it.action.clone())
+    errand.map_or(Action::hit(cost), |it| it.action.clone())
 }
 
 impl Shared {

@@ -166,7 +166,7 @@ impl Subject for Limits {
         call: &Call,
         asking: Asking<'_, Reply>,
     ) -> Ask {
-        let plain = Action::Hit { cost: call.cost.unwrap_or(0), want: 0, settled: Vec::new() };
+        let plain = Action::hit(call.cost.unwrap_or(0));
         let action = call.errand.as_ref().map_or(plain, |errand| errand.action.clone());
         ask::of(
             &Budgets,
