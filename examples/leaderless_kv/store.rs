@@ -99,7 +99,11 @@ impl App for Store {
 
     fn definitions(&self) -> Definitions {
         let (app, n, settings) = (AppId::of(Self::NAME), self.0.replicas, encode(&*self.0));
-        [(NAMESPACE.to_owned(), Definition { app, n, r: None, w: None, settings })].into()
+        [(
+            NAMESPACE.to_owned(),
+            Definition { app, n, r: None, w: None, settings, logged_since: Default::default() },
+        )]
+        .into()
     }
 
     fn define(&mut self, definitions: &Definitions) {

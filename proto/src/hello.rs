@@ -48,7 +48,7 @@ use std::fmt;
 use peer_ring_core::change;
 use peer_ring_core::id::{ClusterId, Epoch, NodeId, NodeName};
 use peer_ring_core::peer::Lane;
-use peer_ring_core::ring::{Ring, SHAPE_WIRE_MIN};
+use peer_ring_core::ring::{LOG_WIRE_MIN, Ring, SHAPE_WIRE_MIN};
 
 use crate::version::WireVersion;
 
@@ -114,11 +114,12 @@ impl Protocols {
     }
 
     /// The range that a node with `ring` offers. A ring with an agreed namespace needs changes, so a
-    /// node that lacks them is not let in. Neither is one that could not read the ring's shape.
+    /// node that lacks them is not let in. Neither is one that could not read the ring's shape, or would not log changes.
     #[must_use]
     pub fn under(self, ring: &Ring) -> Self {
         let min = if ring.agreed().is_empty() { Self::OURS.min } else { change::WIRE_MIN };
         let min = if ring.has_shape() { SHAPE_WIRE_MIN } else { min };
+        let min = if ring.has_logs() { LOG_WIRE_MIN } else { min };
         Self { min: min.min(self.max), ..self }
     }
 

@@ -4,7 +4,7 @@
 //!
 //! ```text
 //! "peer-ring kept"     14 bytes
-//! version              1    2 if a ring has a shape, else 1
+//! version              1    3 if a ring has a logged namespace, 2 if it has a shape, else 1
 //! length               4    of the content; numbers are little-endian
 //! content                   `Kept` in peer.proto
 //! checksum             8    XXH3-64 of everything before it
@@ -43,9 +43,11 @@ use crate::limits::WireLimits;
 use crate::message::{paxos, ring};
 use crate::wire;
 
-/// The newest version of the format. It is written when a ring has a shape, and differs in nothing else.
-/// An older build must not start with such a ring: it would look for records in the wrong places.
-pub const VERSION: u8 = 2;
+/// The newest version of the format. It is written when a ring has a logged namespace, and differs in nothing
+/// else. An older build must not start with such a ring: it would not log.
+pub const VERSION: u8 = 3;
+/// The same for a ring with a shape: an older build would look for records in the wrong places.
+const SHAPE_VERSION: u8 = 2;
 /// The version that is written otherwise.
 const FIRST_VERSION: u8 = 1;
 
@@ -97,8 +99,13 @@ pub fn encode(who: PersistedIdentity, state: &State) -> Bytes {
     let length = content.encoded_len();
     let mut file = Vec::with_capacity(HEAD_BYTES + length + CHECKSUM_BYTES);
     file.extend_from_slice(MAGIC);
-    let mut rings = state.ring.iter().chain(state.accepted.iter().map(|(_, ring)| ring));
-    file.push(if rings.any(|ring| ring.has_shape()) { VERSION } else { FIRST_VERSION });
+    let rings = state.ring.iter().chain(state.accepted.iter().map(|(_, ring)| ring));
+    let versions = rings.map(|ring| match (ring.has_logs(), ring.has_shape()) {
+        (true, _) => VERSION,
+        (false, true) => SHAPE_VERSION,
+        (false, false) => FIRST_VERSION,
+    });
+    file.push(versions.max().unwrap_or(FIRST_VERSION));
     let length = u32::try_from(length).expect("two rings are a few megabytes");
     file.extend_from_slice(&length.to_le_bytes());
     content.encode(&mut file).expect("a vector grows as needed");

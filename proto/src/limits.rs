@@ -92,7 +92,7 @@ impl WireLimits {
         match &message.body {
             Body::Request { request, .. } => self.check_request(request),
             Body::Response { response, .. } => self.check_response(response),
-            Body::Leaving => Ok(()),
+            Body::Leaving | Body::Cast { .. } => Ok(()),
             Body::NodeStatus(status) => self.check_status(status),
             Body::Ring(ring) => self.check_ring(ring),
             Body::Paxos(word) => self.check_word(word),
@@ -260,7 +260,11 @@ pub(crate) fn records_of(message: &Message) -> usize {
             | Response::Alive { .. }
             | Response::Refused(_) => 0,
         },
-        Body::Leaving | Body::NodeStatus(_) | Body::Ring(_) | Body::Paxos(_) => 0,
+        Body::Leaving
+        | Body::Cast { .. }
+        | Body::NodeStatus(_)
+        | Body::Ring(_)
+        | Body::Paxos(_) => 0,
     }
 }
 

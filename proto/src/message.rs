@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use peer_ring_core::actor::{Instant, Wall};
-use peer_ring_core::id::{Epoch, RequestId};
+use peer_ring_core::id::{AppId, Epoch, RequestId};
 use peer_ring_core::peer::{Body, Message, Request, Response};
 use prost::Message as _;
 
@@ -125,6 +125,9 @@ impl From<Message> for wire::Message {
         let (request_id, body) = match message.body {
             Body::Request { id, request } => (id.0, request.into()),
             Body::Response { id, response } => (id.0, response.into()),
+            Body::Cast { service, payload } => {
+                (0, WireBody::Cast(wire::Cast { service: service.0, payload }))
+            }
             Body::Leaving => (0, WireBody::Leaving(wire::Leaving {})),
             Body::NodeStatus(status) => (0, WireBody::NodeStatus(Box::new((&*status).into()))),
             Body::Ring(ring) => (0, WireBody::Ring(ring::encode(&ring))),
@@ -166,6 +169,9 @@ fn from_wire(message: wire::Message, limits: &WireLimits) -> Result<Message, Wir
         }
         WireBody::Refused(refused) => response(refused.try_into()?),
         WireBody::Leaving(wire::Leaving {}) => Body::Leaving,
+        WireBody::Cast(wire::Cast { service, payload }) => {
+            Body::Cast { service: AppId(service), payload }
+        }
         WireBody::NodeStatus(status) => Body::NodeStatus(Arc::new((*status).try_into()?)),
         WireBody::Ring(ring) => Body::Ring(Arc::new(ring::decode(ring, limits)?)),
         WireBody::Paxos(said) => Body::Paxos(paxos::to_word(said, limits)?),

@@ -273,6 +273,7 @@ fn answered(message: &Message) -> Option<RequestId> {
         Body::Request { .. }
         | Body::Response { .. }
         | Body::Leaving
+        | Body::Cast { .. }
         | Body::NodeStatus(_)
         | Body::Ring(_)
         | Body::Paxos(_) => None,

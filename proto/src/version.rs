@@ -7,8 +7,9 @@
 //! | 3 | a probe response carries the responder's time; the node that forwards a write chooses its stamp; a quorum may follow the number of owners; refusals and failures describe errors within an app, and lack of memory; a requester is notified while a large response is in flight; comparisons and pages carry hash trees and watermarks |
 //! | 4 | changes: their messages, the registers in reads and pages, and the agreed namespaces of a ring; led and clocked writes |
 //! | 5 | the shape of a ring: its namespaces, and changes of them and of its partitions |
+//! | 6 | casts, which are not sent on older links; logged namespaces |
 //!
-//! Versions 1 to 4 are released, so their fields and field numbers are fixed.
+//! Versions 1 to 5 are released, so their fields and field numbers are fixed.
 //!
 //! A node's hello lists the versions that it supports, and the newest common version is chosen
 //! ([`crate::hello::negotiate`]). A cluster can therefore be upgraded node by node: a link switches
@@ -18,11 +19,11 @@
 //! The handshake happens before a version is agreed, and is encoded as in version 1. A node that
 //! supports version 2 adds the checksum, which older nodes skip like any unknown field.
 //!
-//! **To add version 6**: add a variant here, and make its number the end of [`Protocols::OURS`].
+//! **To add version 7**: add a variant here, and make its number the end of [`Protocols::OURS`].
 //! Give new fields new numbers, and remove them for older peers in `WireVersion::leave_out` unless
 //! those peers can safely skip them. Never send new kinds of messages on older versions; the sender
 //! must state what it does instead. Released versions keep their golden files byte for byte, and
-//! `golden/v6` holds the differences. Remove the oldest version only after a release in which it
+//! `golden/v7` holds the differences. Remove the oldest version only after a release in which it
 //! was the second oldest. Then raise the start of `OURS`, delete the variant and its golden files,
 //! and make the fields that it lacked required.
 //!
@@ -50,13 +51,15 @@ pub enum WireVersion {
     V4,
     /// With the shape of a ring.
     V5,
+    /// With casts, and logged namespaces.
+    V6,
 }
 
 impl WireVersion {
     /// All versions, oldest first.
-    pub const ALL: [Self; 5] = [Self::V1, Self::V2, Self::V3, Self::V4, Self::V5];
+    pub const ALL: [Self; 6] = [Self::V1, Self::V2, Self::V3, Self::V4, Self::V5, Self::V6];
     /// The newest one.
-    pub const NEWEST: Self = Self::V5;
+    pub const NEWEST: Self = Self::V6;
 
     /// The version with this protocol number; `None` when we do not speak it.
     #[must_use]
@@ -73,6 +76,7 @@ impl WireVersion {
             Self::V3 => 3,
             Self::V4 => 4,
             Self::V5 => 5,
+            Self::V6 => 6,
         }
     }
 
@@ -81,7 +85,7 @@ impl WireVersion {
     pub fn has_checksums(self) -> bool {
         match self {
             Self::V1 => false,
-            Self::V2 | Self::V3 | Self::V4 | Self::V5 => true,
+            Self::V2 | Self::V3 | Self::V4 | Self::V5 | Self::V6 => true,
         }
     }
 
@@ -91,7 +95,7 @@ impl WireVersion {
     pub fn has_notices(self) -> bool {
         match self {
             Self::V1 | Self::V2 => false,
-            Self::V3 | Self::V4 | Self::V5 => true,
+            Self::V3 | Self::V4 | Self::V5 | Self::V6 => true,
         }
     }
 

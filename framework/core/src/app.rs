@@ -70,6 +70,11 @@ pub trait App: Clone + Send + 'static {
     /// If records are stored under their command's key, it is `Some(Key::new)`.
     const POSITION: Option<fn(&[u8]) -> Key> = None;
 
+    /// The prefix of the keys whose records are **announced**. When a [change](crate::change) has written
+    /// some, its proposer shows them to a listener on its own node. That is a prompt to look: if the
+    /// proposer fails, a record may be announced twice, or never.
+    const ANNOUNCED: Option<&'static [u8]> = None;
+
     /// The command's key, which determines its partition.
     fn key(command: &Self::Command) -> Key;
 

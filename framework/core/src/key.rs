@@ -105,6 +105,17 @@ impl Partitions {
         self.after(2 * u32::from(partition.0))
     }
 
+    /// The positions of `partition`.
+    ///
+    /// # Panics
+    /// When there is no such partition.
+    #[must_use]
+    pub fn positions(self, partition: PartitionId) -> std::ops::RangeInclusive<u64> {
+        let next = u32::from(partition.0) + 1;
+        let last = if next == self.count { u64::MAX } else { self.after(2 * next).0 - 1 };
+        self.start(partition).0..=last
+    }
+
     /// The position in the middle of `partition`.
     ///
     /// # Panics

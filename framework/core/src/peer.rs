@@ -23,6 +23,9 @@ use crate::record::{Freshness, Record, Version};
 use crate::replica::{Branch, Summary, Watermarks};
 use crate::ring::Ring;
 
+/// The first wire version that has [casts](Body::Cast).
+pub const CAST_WIRE_MIN: u32 = 6;
+
 /// One message from a node to a peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
@@ -52,6 +55,7 @@ impl Message {
             Body::Request { .. }
             | Body::Response { .. }
             | Body::Leaving
+            | Body::Cast { .. }
             | Body::NodeStatus(_)
             | Body::Ring(_)
             | Body::Paxos(_) => Lane::Foreground,
@@ -77,6 +81,7 @@ impl Message {
             },
             Body::Response { .. } => "a peer's response",
             Body::Leaving => "a peer's leave notice",
+            Body::Cast { .. } => "a peer's cast",
             Body::NodeStatus(_) => "a peer's status",
             Body::Ring(_) => "a peer's ring",
             Body::Paxos(_) => "a Paxos message",
@@ -109,6 +114,13 @@ pub enum Body {
     Ring(Arc<Ring>),
     /// A Paxos message for deciding the next ring.
     Paxos(paxos::PaxosMessage),
+    /// A one-way message for the service of the same name on the peer. No actor of this crate gets it.
+    Cast {
+        /// The hash of the service's name.
+        service: AppId,
+        /// The message, in the service's encoding.
+        payload: Bytes,
+    },
 }
 
 /// A request to a peer.

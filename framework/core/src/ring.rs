@@ -56,7 +56,8 @@ pub use layout::Layout;
 pub use member::{Member, Tenure};
 pub use parts::Parts;
 pub use shape::{
-    DEFINITIONS_MAX, Definition, Definitions, Goal, Partitioning, SHAPE_WIRE_MIN, Shape,
+    DEFINITIONS_MAX, Definition, Definitions, Goal, LOG_WIRE_MIN, Partitioning, SHAPE_WIRE_MIN,
+    Shape,
 };
 pub use strategy::Strategy;
 

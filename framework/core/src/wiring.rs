@@ -37,7 +37,11 @@ pub fn actor_of(message: &Message, partitions: Partitions, shards: u8) -> ActorI
             ActorId::Shard(index) if index >= shards => ActorId::Control,
             actor => actor,
         },
-        Body::Leaving | Body::NodeStatus(_) | Body::Ring(_) | Body::Paxos(_) => ActorId::Control,
+        Body::Leaving
+        | Body::Cast { .. }
+        | Body::NodeStatus(_)
+        | Body::Ring(_)
+        | Body::Paxos(_) => ActorId::Control,
     }
 }
 

@@ -58,6 +58,7 @@ pub(crate) struct HandleState {
     pub id: NodeId,
     pub cluster: String,
     pub is_sidecar: bool,
+    pub caches_reads: bool,
     pub timeout: Duration,
     pub transfers: transfer::Settings,
     /// An app that does not tell the positions of its records.
@@ -230,6 +231,12 @@ impl<A: App> Handle<A> {
     #[must_use]
     pub fn is_sidecar(&self) -> bool {
         self.shared.is_sidecar
+    }
+
+    /// Whether the node has a [read cache](crate::Config::read_cache), so that reads may be stale.
+    #[must_use]
+    pub fn caches_reads(&self) -> bool {
+        self.shared.caches_reads
     }
 
     /// The cluster's name.

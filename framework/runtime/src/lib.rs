@@ -50,6 +50,7 @@
 
 #![deny(missing_docs)]
 
+mod casts;
 mod client;
 mod clock;
 mod config;
@@ -63,6 +64,7 @@ mod node;
 mod operating;
 pub mod security;
 
+pub use casts::Casts;
 pub use client::Client;
 pub use config::{ChangeSettings, Config, ConfigError, LinkSettings};
 pub use data::DataError;

@@ -29,13 +29,14 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use actix::Addr;
 use peer_ring_core::id::{ClusterId, NodeName, Seat};
-use peer_ring_core::peer::Lane;
+use peer_ring_core::peer::{Lane, Message};
 use peer_ring_core::reconfiguration::policy::Stuck;
 use peer_ring_core::ring::Ring;
 use peer_ring_proto::hello::{Hello, HelloRefusal, PeerIdentity};
 use peer_ring_proto::{WireLimits, WireVersion, hello};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 
+use crate::casts::Listeners;
 use crate::config::{Config, LinkSettings};
 use crate::host::actor_host::Adjust;
 use crate::host::control_port::{ControlHost, ControlPort};
@@ -76,6 +77,9 @@ struct LinksState {
     carrier: Box<dyn Carrier>,
     /// Limits the number of concurrent identity queries.
     turns_to_ask: Semaphore,
+    listeners: Listeners,
+    /// Signals that a link has come or gone.
+    changes: watch::Sender<()>,
 }
 
 impl Links {
@@ -113,6 +117,8 @@ impl Links {
             frames_damaged: AtomicU64::new(0),
             carrier,
             turns_to_ask: Semaphore::new(who::ASKED_AT_ONCE_MAX),
+            listeners: Listeners::default(),
+            changes: watch::channel(()).0,
         }))
     }
 
@@ -120,6 +126,24 @@ impl Links {
     #[inline]
     pub(crate) fn routing(&self) -> &Routing {
         &self.0.routing
+    }
+
+    pub(crate) fn listeners(&self) -> &Listeners {
+        &self.0.listeners
+    }
+
+    pub(crate) fn changes(&self) -> watch::Receiver<()> {
+        self.0.changes.subscribe()
+    }
+
+    /// The peers whose links carry casts.
+    pub(crate) fn casting(&self) -> Vec<Seat> {
+        lock(&self.0.table).casting()
+    }
+
+    pub(crate) fn cast(&self, to: Seat, message: Message) -> bool {
+        let outbound = lock(&self.0.table).for_casts(to).cloned();
+        outbound.is_some_and(|outbound| outbound.send(message))
     }
 
     /// Statistics for each established link.
@@ -198,6 +222,7 @@ impl Links {
         drop(table);
         // A ring may have arrived since the hello.
         self.close_foreign();
+        self.0.changes.send_replace(());
         tracing::info!(peer = %peer.name, id = %peer.node, ?lane, %wire, "linked");
         number
     }
@@ -211,6 +236,7 @@ impl Links {
             self.0.frames_damaged.fetch_add(error.is_damage().into(), Ordering::Relaxed);
         }
         lock(&self.0.table).leave(seat, lane, number);
+        self.0.changes.send_replace(());
         // A sidecar must stop when its cluster has been founded anew.
         if self.0.is_sidecar && lock(&self.0.table).is_empty() {
             lock(&self.0.refusals).forget_links();

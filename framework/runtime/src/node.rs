@@ -269,6 +269,7 @@ impl NodeParts {
             id: self.id,
             cluster: config.cluster.clone(),
             is_sidecar: config.is_sidecar,
+            caches_reads: config.read_cache.is_some(),
             timeout: config.timeout,
             transfers: config.transfers.clone(),
             without_positions: self.without_positions,

@@ -77,6 +77,10 @@ impl Digested for ShardOut {
                 put_shown(into, format_args!("{load:?}"));
             }
             Self::Parcel { to, .. } => into.extend([9, *to]),
+            Self::Announce { records, .. } => {
+                into.push(10);
+                records.iter().for_each(|record| put_bytes(into, &record.key));
+            }
             Self::Persist(order) => {
                 into.push(7);
                 put_shown(into, format_args!("{order:?}"));

@@ -121,7 +121,7 @@ pub struct Message {
     pub request_id: u64,
     #[prost(
         oneof = "message::Body",
-        tags = "3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 64, 65, 66, 67"
+        tags = "3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 64, 65, 66, 67"
     )]
     pub body: ::core::option::Option<message::Body>,
 }
@@ -149,9 +149,13 @@ pub mod message {
         Probe(super::Probe),
         #[prost(message, tag = "12")]
         Alive(super::Alive),
-        /// 14 and 15: kept for what turns out to be sent often.
         #[prost(message, tag = "13")]
         Change(super::Change),
+        /// A word, like those below.
+        ///
+        /// 15: kept for what turns out to be sent often.
+        #[prost(message, tag = "14")]
+        Cast(super::Cast),
         #[prost(message, tag = "16")]
         Fetch(super::Fetch),
         #[prost(message, tag = "17")]
@@ -460,6 +464,16 @@ pub struct Refused {
 /// The sender is about to stop of its own accord.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Leaving {}
+/// Since version 6. For the service of the same name on the receiver, which drops it if it has none.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Cast {
+    /// The hash of the service's name.
+    #[prost(fixed32, tag = "1")]
+    pub service: u32,
+    /// In the service's own encoding.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub payload: ::prost::bytes::Bytes,
+}
 /// What the sender says of itself.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct NodeStatus {
@@ -913,6 +927,9 @@ pub struct Definition {
     /// In the app's own encoding.
     #[prost(bytes = "bytes", tag = "6")]
     pub settings: ::prost::bytes::Bytes,
+    /// Since version 6. The first ring since which the app logs every change in it; zero if it does not.
+    #[prost(uint64, tag = "7")]
+    pub logged_since: u64,
 }
 /// How the number of partitions has changed.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

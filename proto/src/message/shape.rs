@@ -72,10 +72,18 @@ pub(super) fn to_shape(shape: wire::Shape, epoch: Epoch) -> Result<Shape, WireEr
 }
 
 pub(crate) fn from_definition(name: &str, definition: &Definition) -> wire::Definition {
-    let Definition { app, n, r, w, settings } = definition;
+    let Definition { app, n, r, w, settings, logged_since } = definition;
     let [r, w] = [r, w].map(|quorum| quorum.map_or(0, |it| it.get().into()));
     let settings = settings.clone();
-    wire::Definition { name: name.to_owned(), app: app.0, n: (*n).into(), r, w, settings }
+    wire::Definition {
+        name: name.to_owned(),
+        app: app.0,
+        n: (*n).into(),
+        r,
+        w,
+        settings,
+        logged_since: logged_since.0,
+    }
 }
 
 pub(crate) fn to_definition(it: wire::Definition) -> Result<(String, Definition), WireError> {
@@ -85,7 +93,14 @@ pub(crate) fn to_definition(it: wire::Definition) -> Result<(String, Definition)
     let settings = Bytes::copy_from_slice(&it.settings);
     Ok((
         it.name,
-        Definition { app: AppId(it.app), n, r: quorum(it.r)?, w: quorum(it.w)?, settings },
+        Definition {
+            app: AppId(it.app),
+            n,
+            r: quorum(it.r)?,
+            w: quorum(it.w)?,
+            settings,
+            logged_since: Epoch(it.logged_since),
+        },
     ))
 }
 

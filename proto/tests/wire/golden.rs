@@ -28,6 +28,7 @@ fn directory(version: WireVersion) -> PathBuf {
         WireVersion::V3 => golden.join("v3"),
         WireVersion::V4 => golden.join("v4"),
         WireVersion::V5 => golden.join("v5"),
+        WireVersion::V6 => golden.join("v6"),
     }
 }
 
@@ -38,6 +39,7 @@ fn messages(version: WireVersion) -> Vec<Sample> {
         WireVersion::V3 => samples::since_version_3(),
         WireVersion::V4 => changes::since_version_4(),
         WireVersion::V5 => shapes::since_version_5(),
+        WireVersion::V6 => shapes::since_version_6(),
     }
 }
 

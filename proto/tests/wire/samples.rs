@@ -36,6 +36,7 @@ const APP: AppId = AppId(0xaabb_ccdd);
 pub fn kind(message: &Message) -> &'static str {
     match &message.body {
         Body::Leaving => "leaving",
+        Body::Cast { .. } => "cast",
         Body::NodeStatus(_) => "node_status",
         Body::Ring(_) => "ring",
         Body::Paxos(word) => match word {

@@ -1,4 +1,4 @@
-//! Rings with a shape, which version 5 has brought.
+//! Rings with a shape, which version 5 has brought, and what version 6 adds.
 
 use std::num::NonZeroU8;
 use std::sync::Arc;
@@ -18,7 +18,14 @@ use crate::rings::{parts, three, word};
 use crate::samples::Sample;
 
 fn definition(n: u8) -> Definition {
-    Definition { app: AppId(7), n, r: NonZeroU8::new(1), w: None, settings: "own".into() }
+    Definition {
+        app: AppId(7),
+        n,
+        r: NonZeroU8::new(1),
+        w: None,
+        settings: "own".into(),
+        logged_since: Epoch::NONE,
+    }
 }
 
 pub fn definitions() -> Definitions {
@@ -52,6 +59,31 @@ pub fn since_version_5() -> Vec<Sample> {
         ("resumed", shaped(Reason::Resumed, Some(altered()))),
         ("reshaped", shaped(Reason::Reshaped, Some(Goal::Balance))),
     ]
+}
+
+pub fn since_version_6() -> Vec<Sample> {
+    let Body::Ring(ring) = shaped(Reason::Defined, None).body else { unreachable!() };
+    let mut parts = ring.to_parts();
+    let logged = Definition { logged_since: Epoch(150), ..definition(3) };
+    parts.shape.definitions = Some(Arc::new([("default".to_owned(), logged)].into()));
+    vec![
+        ("logged", word(Body::Ring(Ring::from_parts(parts).unwrap().into()))),
+        ("cast", word(Body::Cast { service: AppId(7), payload: "own".into() })),
+    ]
+}
+
+#[test]
+fn a_ring_with_a_logged_namespace_shuts_out_nodes_that_would_not_log() {
+    for (word, message) in since_version_6() {
+        let bytes = encode(&message, WireVersion::V6);
+        assert_eq!(decode(bytes, &WireLimits::default()).as_ref(), Ok(&message), "{word}");
+        if let Body::Ring(ring) = &message.body {
+            assert_eq!(Protocols::OURS.under(ring).min, 6);
+            let who = PersistedIdentity { id: NodeId(1), vote: NodeId(2) };
+            let state = State { ring: Some(Arc::clone(ring)), ..State::default() };
+            assert_eq!(kept::encode(who, &state)[14], 3, "older builds would drop the mark");
+        }
+    }
 }
 
 #[test]

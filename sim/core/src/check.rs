@@ -31,7 +31,6 @@
 //!
 //! | the claim | waits for |
 //! |---|---|
-//! | `rate limit`: no more is let through than was stated | the rate limiter |
 //! | `queue`: at least once, and in order where that is promised | the queue |
 
 pub mod collected;

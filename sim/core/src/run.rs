@@ -186,6 +186,11 @@ impl<'a, S: Subject> Runner<'a, S> {
             S::ALTER.filter(|_| plan.faults.iter().any(|it| it.fault.kind() == Kind::Alter))
         {
             world.define_namespaces(alter);
+        } else if S::HAS_SERVICE {
+            world.found_with_namespaces();
+        }
+        if S::HAS_SERVICE {
+            world.start_services();
         }
         Self {
             subject,
@@ -202,6 +207,7 @@ impl<'a, S: Subject> Runner<'a, S> {
         self.open()?;
         self.run_under_faults()?;
         self.recover()?;
+        self.wind_down()?;
         self.quiesce()?;
         self.look_at_all()?;
         self.world.rings().check()?;
@@ -281,6 +287,17 @@ impl<'a, S: Subject> Runner<'a, S> {
         self.clients.recover(&mut self.world);
         self.drive_until(RECOVERED_WITHIN, |run| run.clients.are_done())?;
         self.check_done(before)
+    }
+
+    fn wind_down(&mut self) -> Result<(), ViolationWithCause> {
+        let mut step = 0;
+        while let Some(span) =
+            self.subject.wind_down(&self.plan.settings, &mut self.memory, &mut self.world, step)?
+        {
+            self.drive_for(span)?;
+            step += 1;
+        }
+        Ok(())
     }
 
     fn quiesce(&mut self) -> Result<(), ViolationWithCause> {
@@ -416,6 +433,11 @@ impl<'a, S: Subject> Runner<'a, S> {
                 }
             }
             Happening::About(activity) => self.timetable.take_activity(activity, &mut self.world),
+            Happening::Service(node, event) if self.world.is_up(node) => {
+                let at = (&mut self.world, node);
+                self.subject.serve(&self.plan.settings, &mut self.memory, at, event)?;
+            }
+            Happening::Service(..) => {}
             Happening::Crashed(node) => self.clients.take_crash(node, &mut self.world),
             Happening::Reply { caller, result } => {
                 let ended = self.clients.take_reply(caller, &result, &mut self.world);
@@ -475,7 +497,7 @@ fn check_prompt<S: Subject>(
     let is_soon = world.now().at.since(invoked) <= prompt::ENDS_WITHIN;
     // A forced rare branch may delay a command or make it fail.
     let is_calm = plan.switches.is_empty();
-    if is_soon && failure.is_none() || !is_calm {
+    if is_soon && failure.is_none() || !is_calm || subject.may_wait(&entry.call) {
         return Ok(());
     }
     let timeout = plan.patience.timeout;

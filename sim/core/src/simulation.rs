@@ -185,6 +185,7 @@ impl<A: App> Simulation<A> {
                 Happening::Reply { .. }
                 | Happening::About(_)
                 | Happening::Crashed(_)
+                | Happening::Service(..)
                 | Happening::Alarm(_) => {}
             }
         }

@@ -23,7 +23,7 @@ use crate::story::Words;
 use crate::subject::journal::{Entry, Journal};
 use crate::world::random::{Chance, Stream};
 use crate::world::reshape::Alterer;
-use crate::world::{NodeIndex, World};
+use crate::world::{NodeIndex, ServiceEvent, World};
 
 /// The system under test.
 pub trait Subject: Sync + Sized {
@@ -39,6 +39,10 @@ pub trait Subject: Sync + Sized {
 
     /// How an order changes the first namespace of the apps. `None` if they have none to alter.
     const ALTER: Option<Alterer> = None;
+
+    /// Whether each node has a service, which gets its inputs from [`Subject::serve`]. The ring then also has the
+    /// apps' namespaces.
+    const HAS_SERVICE: bool = false;
 
     /// Its name, one word.
     fn name(&self) -> &str;
@@ -104,10 +108,40 @@ pub trait Subject: Sync + Sized {
         &self,
         _: &Self::Settings,
         _memory: &mut Self::Memory,
-        _: (&World, NodeIndex),
+        _: (&mut World, NodeIndex),
         _: &mut Self::Call,
     ) -> Option<Self::Reply> {
         None
+    }
+
+    /// Gives an input to the service of a node that is up. The service's state belongs in `memory`, and it
+    /// acts through the world.
+    ///
+    /// # Errors
+    /// A violation that has been found so far.
+    fn serve(
+        &self,
+        _: &Self::Settings,
+        _memory: &mut Self::Memory,
+        _: (&mut World, NodeIndex),
+        _: ServiceEvent,
+    ) -> Result<(), Violation> {
+        Ok(())
+    }
+
+    /// Lets the services finish their work on the healed cluster, in steps from zero, and come to rest. Returns
+    /// how long the world runs until the next step; `None` after the last.
+    ///
+    /// # Errors
+    /// The violation found.
+    fn wind_down(
+        &self,
+        _: &Self::Settings,
+        _memory: &mut Self::Memory,
+        _: &mut World,
+        _step: u32,
+    ) -> Result<Option<Duration>, Violation> {
+        Ok(None)
     }
 
     /// Converts a call into a request to a node.
@@ -150,6 +184,11 @@ pub trait Subject: Sync + Sized {
     /// Whether the checks of a call rely on which keys share a partition. It is left out of the runs in
     /// which that changes.
     fn depends_on_partitions(&self, _: &Self::Call) -> bool {
+        false
+    }
+
+    /// Whether a call may wait although a quorum is there. A change that scans does, for a new proposer's copy.
+    fn may_wait(&self, _: &Self::Call) -> bool {
         false
     }
 

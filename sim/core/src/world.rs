@@ -39,6 +39,7 @@ mod perform;
 pub mod random;
 mod recording;
 pub mod reshape;
+mod service;
 pub mod source;
 pub mod time;
 pub mod trace;
@@ -62,6 +63,7 @@ use peer_ring_proto::WireLimits;
 pub use activity::Activity;
 pub use event::{Hop, NodeIndex};
 pub use network::{Packet, Traffic};
+pub use service::ServiceEvent;
 
 use crate::check::dropped::Dropped;
 use crate::check::idle::IdleTraffic;
@@ -128,6 +130,7 @@ pub struct World {
     local: VecDeque<(u8, ShardIn)>,
     dropped: Dropped,
     has_sloppy_writes: bool,
+    has_services: bool,
     happened: VecDeque<Happening>,
     /// The activities that the driver waits for.
     awaited: BTreeSet<Activity>,
@@ -173,6 +176,8 @@ pub enum Happening {
     About(Activity),
     /// A node has crashed or left. Its callers get no reply.
     Crashed(NodeIndex),
+    /// A node has an input for its service.
+    Service(NodeIndex, ServiceEvent),
 }
 
 /// The node is down, so the request was not submitted.
@@ -190,6 +195,7 @@ impl World {
         Self {
             seed,
             has_sloppy_writes: apps.have_sloppy_writes(),
+            has_services: false,
             apps,
             former_apps: None,
             limits: codec::limits(),
@@ -389,6 +395,10 @@ impl World {
     fn happen_at(&mut self, node: NodeIndex, event: NodeEvent) {
         self.note(node, &event);
         self.record_event(node, &event);
+        if let NodeEvent::Hello { .. } | NodeEvent::Welcome { .. } | NodeEvent::Reset { .. } = event
+        {
+            self.tell_service(node, ServiceEvent::Changed);
+        }
         match event {
             NodeEvent::Deliver { from, lane, session, frame, .. } => {
                 let hop = Hop { from: node, to: from };
@@ -397,6 +407,7 @@ impl World {
                 }
             }
             NodeEvent::Wake { start, actor } => self.wake(node, start, actor),
+            NodeEvent::WakeService => self.tell_service(node, ServiceEvent::Wake),
             NodeEvent::Ask { caller, ask } => {
                 let partition = self.routing(node).of(ask.key);
                 let shard = shard_of(partition, self.cluster.shards);
@@ -454,6 +465,9 @@ impl World {
             return self.break_off(hop, lane, session.number);
         };
         let (node, from) = (hop.from, self.nodes[hop.to.at()].seat);
+        if let Body::Cast { payload, .. } = message.body {
+            return self.tell_service(node, ServiceEvent::Cast(from, payload));
+        }
         if let Body::Paxos(word) = &message.body {
             self.votes.hear(self.now.at, node, word);
         }

@@ -140,7 +140,7 @@ impl Subject for Limits {
         &self,
         Settings { limit, .. }: &Settings,
         holders: &mut Holders,
-        (world, node): (&World, NodeIndex),
+        (world, node): (&mut World, NodeIndex),
         call: &mut Call,
     ) -> Option<Reply> {
         if limit.mode() == Mode::Exact {

@@ -22,7 +22,7 @@ use peer_ring_sim::world::{Happening, Hop, NodeIndex, World};
 const TIMEOUT: Duration = Duration::from_millis(500);
 const KEYS: u64 = 10;
 const OLD: Protocols = Protocols { min: 1, max: 1 };
-const NEW: Protocols = Protocols { min: 3, max: 5 };
+const NEW: Protocols = Protocols { min: 3, max: 6 };
 
 /// A cluster under load: every few milliseconds, a node puts the next number under one of a few
 /// keys.
@@ -161,7 +161,7 @@ impl Load {
 fn nodes_of_two_releases_work_together_and_each_pair_speaks_what_both_know() {
     let mut load = Load::whole(1, &[Protocols::OURS, OLD, Protocols::OURS]);
     load.work(Duration::from_secs(1));
-    assert_eq!(load.spoken(), [1, 5, 1, 1, 5, 1]);
+    assert_eq!(load.spoken(), [1, 6, 1, 1, 6, 1]);
     load.check();
     assert!(load.done > 100, "{}", load.done);
 }
@@ -232,7 +232,7 @@ fn a_rolling_upgrade_under_load_loses_nothing_and_ends_in_the_new_version() {
             load.world.start(node);
             load.until_whole();
         }
-        assert_eq!(load.spoken(), [5; 20]);
+        assert_eq!(load.spoken(), [6; 20]);
         load.check();
         assert!(load.done > 500, "{}", load.done);
     }

@@ -201,7 +201,8 @@ impl Definition {
         let stored =
             Stored { consistency, merge, ttl_ms, memory_bytes_max, sloppy, cache, is_dropped };
         let settings = postcard::to_extend(&stored, vec![FORMAT]).expect("a few numbers").into();
-        ring::Definition { app: AppId::of(Kv::NAME), n: n.get(), r, w, settings }
+        let logged_since = peer_ring_core::id::Epoch::NONE;
+        ring::Definition { app: AppId::of(Kv::NAME), n: n.get(), r, w, settings, logged_since }
     }
 
     /// Reads a ring's definition; `None` if it is not one of this store.

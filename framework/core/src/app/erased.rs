@@ -13,7 +13,7 @@ use crate::app::{Answers, App, Grant, Plan, Quota, Reconcile, Records, table_key
 use crate::id::{AppId, NamespaceId};
 use crate::key::Key;
 use crate::panic::text_of;
-use crate::peer::Refusal;
+use crate::peer::{Entry, Refusal};
 use crate::ring::Definitions;
 
 /// An app whose commands and replies are bytes in [`encode`]'s format.
@@ -35,6 +35,9 @@ pub trait ErasedApp: Send {
 
     /// See [`App::POSITION`].
     fn position(&self) -> Option<fn(&[u8]) -> Key>;
+
+    /// See [`App::ANNOUNCED`].
+    fn announced(&self) -> Option<&'static [u8]>;
 
     /// See [`App::definitions`].
     fn definitions(&self) -> Definitions;
@@ -151,6 +154,10 @@ impl<A: App> ErasedApp for A {
         A::POSITION
     }
 
+    fn announced(&self) -> Option<&'static [u8]> {
+        A::ANNOUNCED
+    }
+
     fn definitions(&self) -> Definitions {
         App::definitions(self)
     }
@@ -264,6 +271,19 @@ impl Apps {
         let position = self.get(AppId(u32::from_be_bytes(*app))).and_then(ErasedApp::position);
         let told = position.and_then(|position| catch_unwind(|| position(key)).ok());
         told.unwrap_or_else(|| Key::new(key))
+    }
+
+    /// The [announced](App::ANNOUNCED) records of each app among `writes`, which are in key order.
+    pub fn announced<'w>(&self, writes: &'w [Entry]) -> impl Iterator<Item = (AppId, &'w [Entry])> {
+        self.0.iter().filter_map(move |(id, app)| {
+            let (id_bytes, prefix) = (id.0.to_be_bytes(), app.announced()?);
+            let is_before = |it: &Entry| it.key.iter().lt(id_bytes.iter().chain(prefix));
+            let rest = &writes[writes.partition_point(is_before)..];
+            let has_prefix = |it: &Entry| {
+                it.key.strip_prefix(&id_bytes).is_some_and(|key| key.starts_with(prefix))
+            };
+            Some((*id, &rest[..rest.partition_point(has_prefix)])).filter(|it| !it.1.is_empty())
+        })
     }
 
     /// All apps' [`App::cache_prefixes`] as prefixes of table keys, in order.

@@ -11,6 +11,7 @@ mod scan;
 pub(super) mod siblings;
 
 use std::cell::{Cell, RefCell};
+use std::ops::RangeInclusive;
 use std::panic::resume_unwind;
 
 use bytes::{BufMut, Bytes, BytesMut};
@@ -20,7 +21,8 @@ use serde::de::DeserializeOwned;
 use crate::actor::Wall;
 use crate::app::{Undecodable, decode, encode, seen};
 use crate::hlc::Stamp;
-use crate::id::{AppId, Epoch};
+use crate::id::{AppId, Epoch, PartitionId};
+use crate::key::Partitions;
 use crate::peer::Entry;
 use crate::rare::{Mark, reached};
 use crate::record::{Freshness, Record, RecordRef, Version};
@@ -117,6 +119,7 @@ pub struct Records<'a> {
     pub(crate) wall: Wall,
     pub(crate) epoch: Epoch,
     pub(crate) ring_epoch: Epoch,
+    pub(crate) partition: (PartitionId, Partitions),
     pub(crate) marks: &'a Watermarks,
     /// Writes that are not in the table yet, in key order. A change sees those of the commands before
     /// it in its batch. A read only notes that it has met one of an undecided batch.
@@ -161,6 +164,17 @@ impl Records<'_> {
         self.select(key.as_ref());
         let cached = self.selected()?.cached();
         cached.or_else(|| self.abandon(vec![Bytes::copy_from_slice(&self.effects.scratch)]))
+    }
+
+    /// The freshness of the record under `key`, and whether it has a value, expired or not. It loads no
+    /// value, and a change does not wait for clocks because of it.
+    pub fn freshness(&mut self, key: impl AsRef<[u8]>) -> Option<(Freshness, bool)> {
+        self.effects.has_looked.set(true);
+        self.select(key.as_ref());
+        let expired = self.effects.expired.get();
+        let held = self.selected().map(|held| (held.freshness, held.value.is_some()));
+        self.effects.expired.set(expired);
+        held
     }
 
     /// Writes `value` under `key`, with no expiry.
@@ -287,6 +301,13 @@ impl Records<'_> {
     #[must_use]
     pub fn epoch(&self) -> Epoch {
         self.epoch
+    }
+
+    /// The [positions](crate::key::Key::position) of this partition. Its caller may know another
+    /// number of partitions.
+    #[must_use]
+    pub fn positions(&self) -> RangeInclusive<u64> {
+        self.partition.1.positions(self.partition.0)
     }
 
     /// Unwinds the handler because it needs the evicted values under these table keys.

@@ -187,6 +187,9 @@ impl ReplicaStore {
         out: &mut Outbox<Out>,
     ) {
         if self.acceptor.registers.get(n).is_some_and(|register| register.slot == slot) {
+            if from == Origin::Here {
+                self.announce(n, out);
+            }
             self.apply_undecided(now, n, out);
             self.acceptor.note_step(now, n, from, slot.number);
         } else if self.acceptor.registers.get(n).is_some_and(|it| it.slot.next() == slot) {
@@ -229,6 +232,13 @@ impl ReplicaStore {
             self.apply_undecided(now, n, out);
         }
         Ok(())
+    }
+
+    fn announce(&self, n: u8, out: &mut Outbox<Out>) {
+        let batch = self.acceptor.registers.get(n).and_then(|it| it.undecided.as_ref());
+        for (app, records) in self.apps.announced(batch.map_or(&[], |batch| &batch.writes)) {
+            out.push(Out::Announce { app, records: records.to_vec() });
+        }
     }
 
     fn apply_undecided(&mut self, now: Now, n: u8, out: &mut Outbox<Out>) {

@@ -131,6 +131,7 @@ impl ReplicaStore {
             wall: now.wall,
             epoch,
             ring_epoch: self.place.ring_epoch(),
+            partition: self.place.partition_among(),
             marks,
             pending,
         };

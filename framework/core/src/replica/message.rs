@@ -196,6 +196,13 @@ pub enum Out {
         /// The result.
         result: Result<Box<TaskResult>, Refusal>,
     },
+    /// This node has decided a change that wrote [announced](crate::app::App::ANNOUNCED) records.
+    Announce {
+        /// Their app.
+        app: AppId,
+        /// The records.
+        records: Vec<Entry>,
+    },
     /// A batch stays undecided, so another one must be decided after it.
     Unsettled {
         /// The replica count of its register.

@@ -21,6 +21,7 @@
 use std::sync::Arc;
 
 use crate::id::{Epoch, NodeId, PartitionId, Seat};
+use crate::key::Partitions;
 use crate::peer::Refusal;
 use crate::rare::{Mark, reached};
 use crate::replica::{ReplicaCounts, Wants};
@@ -228,6 +229,12 @@ impl ReplicaPlace {
     /// The epoch of its ring.
     pub fn ring_epoch(&self) -> Epoch {
         self.ring.as_ref().map_or(Epoch::NONE, |ring| ring.epoch())
+    }
+
+    /// Its partition, and the partitions of its ring.
+    pub fn partition_among(&self) -> (PartitionId, Partitions) {
+        let whole = || (PartitionId(0), Partitions::new(1).expect("one is a power of two"));
+        self.ring.as_ref().map_or_else(whole, |ring| (self.partition, ring.partitions()))
     }
 
     /// Whether this replica counts towards quorums. An outsider is not asked.

@@ -77,10 +77,18 @@ impl ReplicaStore {
             records.chunks(1).any(|one| full.find(&one[0].key).is_some() && self.would_grow(one))
         };
         let is_over_quota = needed == Room::Free && self.full.as_ref().is_some_and(is_over_quota);
-        if is_over_quota || self.pressure.room < needed && self.would_grow(records) {
+        let is_short = self.pressure.room < needed;
+        if is_over_quota || is_short && self.would_grow(records) && !self.only_deletes(records) {
             reached(Mark::MemoryFull);
             return Err(Refusal::OutOfMemory);
         }
         Ok(())
+    }
+
+    /// Whether `records` are deletes, and what an app announces with them.
+    fn only_deletes(&self, records: &[Entry]) -> bool {
+        let announced: usize = self.apps.announced(records).map(|(_, it)| it.len()).sum();
+        let values = records.iter().filter(|it| it.record.value.is_some()).count();
+        values <= announced && values < records.len()
     }
 }

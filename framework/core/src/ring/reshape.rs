@@ -41,7 +41,11 @@ impl Ring {
     #[must_use]
     pub fn founded_as(self, configured: &Definitions) -> Self {
         let mut parts = self.to_parts();
-        parts.shape.definitions = Some(Arc::new(self.adopted(configured)));
+        let mut all = self.adopted(configured);
+        for (adopted, configured) in all.values_mut().zip(configured.values()) {
+            adopted.logged_since = configured.logged_since.min(parts.epoch);
+        }
+        parts.shape.definitions = Some(Arc::new(all));
         parts.shape.defined_at = parts.epoch;
         self.with(parts)
     }
@@ -250,7 +254,8 @@ impl Parts {
     ) {
         self.agreed.remove(name);
         all.remove(name);
-        if let Some(definition) = to {
+        if let Some(mut definition) = to {
+            definition.logged_since = definition.logged_since.min(self.epoch.next());
             self.agreed.extend(is_agreed.then(|| name.to_owned()));
             all.insert(name.to_owned(), definition);
         }

@@ -16,6 +16,8 @@ use crate::ring::{Ring, Strategy};
 
 /// The first wire version whose rings have a shape.
 pub const SHAPE_WIRE_MIN: u32 = 5;
+/// The first wire version whose nodes [log](Definition::logged_since) changes.
+pub const LOG_WIRE_MIN: u32 = 6;
 /// The maximum number of namespaces in a ring.
 pub const DEFINITIONS_MAX: usize = 10_000;
 
@@ -32,6 +34,11 @@ pub struct Definition {
     pub w: Option<NonZeroU8>,
     /// All other settings, in the app's own encoding.
     pub settings: Bytes,
+    /// The first ring since which the app logs every change in it; [`Epoch::NONE`] if it does not. In an
+    /// order, [`Definition::FROM_NOW`] stands for the ring in which the order takes effect.
+    ///
+    /// A logged namespace stays agreed, and keeps out nodes before [`LOG_WIRE_MIN`].
+    pub logged_since: Epoch,
 }
 
 /// The definitions of namespaces, by name.
@@ -108,6 +115,15 @@ impl fmt::Display for Goal {
 }
 
 impl Definition {
+    /// See [`Definition::logged_since`].
+    pub const FROM_NOW: Epoch = Epoch(u64::MAX);
+
+    /// Whether its app logs every change in it.
+    #[must_use]
+    pub fn is_logged(&self) -> bool {
+        self.logged_since != Epoch::NONE
+    }
+
     /// The quorum of a write, or of a read.
     #[must_use]
     pub fn need(&self, writes: bool) -> Need {
@@ -146,11 +162,14 @@ impl Shape {
             return;
         }
         let all = self.definitions.iter().flat_map(|it| it.iter()).chain(self.future());
-        for (name, Definition { app, n, r, w, settings }) in all {
+        for (name, Definition { app, n, r, w, settings, logged_since }) in all {
             let [r, w] = [r, w].map(|quorum| quorum.map_or(0, NonZeroU8::get));
             [name.as_bytes(), &app.0.to_le_bytes(), &[*n, r, w], settings]
                 .into_iter()
                 .for_each(&mut *say);
+            if *logged_since != Epoch::NONE {
+                say(&logged_since.0.to_le_bytes());
+            }
         }
         let partitioning = self
             .partitioning
@@ -237,11 +256,25 @@ impl Ring {
         self.parts.shape != Shape::default()
     }
 
-    /// `configured` as this ring would adopt them: none has more replicas than there are owners.
+    /// Whether only nodes with [`LOG_WIRE_MIN`] can follow this ring.
+    #[must_use]
+    pub fn has_logs(&self) -> bool {
+        let future = self.parts.shape.future().map(|(_, it)| it);
+        self.definitions()
+            .into_iter()
+            .flat_map(|it| it.values())
+            .chain(future)
+            .any(Definition::is_logged)
+    }
+
+    /// `configured` as this ring would adopt them: none has more replicas than there are owners, and
+    /// none is logged.
     #[must_use]
     pub fn adopted(&self, configured: &Definitions) -> Definitions {
         let mut definitions = configured.clone();
-        definitions.values_mut().for_each(|it| it.n = self.register(it.n));
+        for it in definitions.values_mut() {
+            (it.n, it.logged_since) = (self.register(it.n), Epoch::NONE);
+        }
         definitions
     }
 

@@ -328,6 +328,7 @@ impl Cluster {
                 ShardOut::Persist(_) | ShardOut::Load(_) => {
                     unreachable!("its records are in memory")
                 }
+                ShardOut::Announce { .. } => unreachable!("its apps announce nothing"),
                 ShardOut::Parcel { .. } => unreachable!("a node has one shard"),
                 ShardOut::AppPanicked(panic) => panic!("{panic:?}"),
                 ShardOut::Reply { caller, result, hints } => {

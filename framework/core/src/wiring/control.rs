@@ -231,6 +231,7 @@ impl Control {
                 self.tell_membership(now, membership::In::ProbeAnswered { from, id, wall, tick });
             }
             Body::Response { .. } => {}
+            Body::Cast { .. } => {}
             Body::Leaving => self.tell_membership(now, membership::In::Leaving { from }),
             Body::NodeStatus(status) => {
                 // A node may only report its own status.

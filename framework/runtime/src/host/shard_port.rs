@@ -182,6 +182,7 @@ impl ShardPort {
             Body::Request { id, .. } => Some(*id),
             Body::Response { .. }
             | Body::Leaving
+            | Body::Cast { .. }
             | Body::NodeStatus(_)
             | Body::Ring(_)
             | Body::Paxos(_) => None,
@@ -262,6 +263,9 @@ impl NodePort<Shard> for ShardPort {
             ShardOut::Send { to, message } => self.send(to, message, echo),
             ShardOut::Report(report) => self.tell(report),
             ShardOut::AppPanicked(panic) => self.panics.tell(now, &panic),
+            ShardOut::Announce { app, records } => {
+                self.home.iter().for_each(|home| home.links.listeners().announce(app, &records));
+            }
             ShardOut::Persist(order) => self.keep(order),
             ShardOut::Load(load) => self.loads.push(load),
             ShardOut::Parcel { to, parcel } => self.local.push((to, ShardIn::Parcel(parcel))),

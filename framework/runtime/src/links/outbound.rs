@@ -11,6 +11,7 @@ use std::task::{Context, Poll, Waker};
 use futures::Stream;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::peer::{Body, Message, Refusal, Response};
+use peer_ring_core::ring::LOG_WIRE_MIN;
 use peer_ring_proto::{Frame, PackError, Packer, QueueLimits, RawFrame, WireLimits, WireVersion};
 
 use crate::links::lock;
@@ -73,7 +74,9 @@ impl Outbound {
     #[must_use]
     pub fn send(&self, message: Message) -> bool {
         let mut queue = lock(&self.0);
-        if queue.is_closed {
+        // An older sidecar would take it for another ring. Its link is about to be closed.
+        let is_too_new = matches!(&message.body, Body::Ring(ring) if queue.version.number() < LOG_WIRE_MIN && ring.has_logs());
+        if queue.is_closed || is_too_new {
             return false;
         }
         let refusal = refusal_of(&message);

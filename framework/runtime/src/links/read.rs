@@ -4,7 +4,7 @@ use actix::Addr;
 use actix::prelude::SendError;
 use futures::StreamExt;
 use peer_ring_core::id::{ActorId, Seat};
-use peer_ring_core::peer::Message;
+use peer_ring_core::peer::{Body, Message};
 use peer_ring_core::wiring::{ControlIn, ShardIn, actor_of};
 use peer_ring_proto::{Frame, RawFrame, Reassembler, WireError, WireVersion, decode};
 use thiserror::Error;
@@ -95,6 +95,10 @@ async fn hand_over(links: &Links, from: Seat, messages: Vec<Message>) -> Result<
     let mut inputs: Vec<Vec<ShardIn>> = shards.iter().map(|_| Vec::new()).collect();
     let partitions = links.routing().partitions();
     for message in messages {
+        if let Body::Cast { service, payload } = message.body {
+            links.listeners().take_cast(service, from, payload);
+            continue;
+        }
         match actor_of(&message, partitions, count) {
             ActorId::Shard(index) => {
                 inputs[usize::from(index)].push(ShardIn::Peer { from, message });

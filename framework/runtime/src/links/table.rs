@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use peer_ring_core::id::{ClusterId, NodeId, NodeName, Seat};
-use peer_ring_core::peer::Lane;
+use peer_ring_core::peer::{CAST_WIRE_MIN, Lane};
 use peer_ring_proto::hello::PeerIdentity;
 use tokio::sync::{Notify, watch};
 
@@ -115,6 +115,18 @@ impl LinkTable {
     /// Whether a link to this peer is established on this lane.
     pub fn stands(&self, seat: Seat, lane: Lane) -> bool {
         self.links.contains_key(&(seat, lane))
+    }
+
+    /// The link that takes casts to this peer.
+    pub fn for_casts(&self, seat: Seat) -> Option<&Outbound> {
+        let outbound = &self.links.get(&(seat, Lane::Foreground))?.outbound;
+        (outbound.version().number() >= CAST_WIRE_MIN).then_some(outbound)
+    }
+
+    /// The peers that have such a link.
+    pub fn casting(&self) -> Vec<Seat> {
+        let seats = self.links.keys().filter(|it| it.1 == Lane::Foreground).map(|it| it.0);
+        seats.filter(|seat| self.for_casts(*seat).is_some()).collect()
     }
 
     /// Whether no link is established.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use peer_ring_core::app::App;
 use peer_ring_core::id::{Epoch, Seat};
 use peer_ring_core::key::Partitions;
-use peer_ring_core::ring::{Definitions, Member, Reason, Ring};
+use peer_ring_core::ring::{Definition, Definitions, Member, Reason, Ring};
 use peer_ring_core::view::{PeerState, View};
 use tokio::time::{MissedTickBehavior, interval};
 
@@ -109,8 +109,12 @@ impl ChangeLogger {
         )));
         let Some(defined) = ring.definitions() else { return lines };
         for (name, ours) in ring.adopted(configured) {
+            let is_alike = |theirs: &Definition| {
+                let ours = Definition { logged_since: theirs.logged_since, ..ours.clone() };
+                *theirs == ours && theirs.is_logged() == configured[&name].is_logged()
+            };
             let (how, command) = match defined.get(&name) {
-                Some(theirs) if *theirs == ours => {
+                Some(theirs) if is_alike(theirs) => {
                     self.alike.insert(name);
                     continue;
                 }

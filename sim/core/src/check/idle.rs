@@ -48,7 +48,8 @@ impl IdleTraffic {
         let what = match body {
             Body::Request { request: Request::Probe, .. }
             | Body::Response { response: Response::Alive { .. }, .. }
-            | Body::Leaving => return,
+            | Body::Leaving
+            | Body::Cast { .. } => return,
             Body::Request { id, request: Request::Summarize(_) | Request::Fetch { .. } }
                 if id.is_background() =>
             {

@@ -62,6 +62,7 @@ impl MessageFormatter<'_> {
             Body::Request { request, .. } => self.request(request),
             Body::Response { response, .. } => self.response(response, app, message.epoch),
             Body::Leaving => Phrase::short("leaving"),
+            Body::Cast { .. } => Phrase::short("cast"),
             Body::NodeStatus(status) => return self.status(status),
             Body::Ring(ring) => self.ring(ring),
             Body::Paxos(word) => self.word(word),
@@ -361,7 +362,7 @@ pub fn is_chatter(body: &Body) -> bool {
         Body::Request { request, .. } => matches!(request, Request::Probe),
         Body::Response { response, .. } => matches!(response, Response::Alive { .. }),
         Body::NodeStatus(_) => true,
-        Body::Leaving | Body::Ring(_) | Body::Paxos(_) => false,
+        Body::Leaving | Body::Cast { .. } | Body::Ring(_) | Body::Paxos(_) => false,
     }
 }
 
@@ -373,6 +374,7 @@ pub fn partition(body: &Body, partitions: Partitions) -> Option<u16> {
         }
         Body::Response { .. }
         | Body::Leaving
+        | Body::Cast { .. }
         | Body::NodeStatus(_)
         | Body::Ring(_)
         | Body::Paxos(_) => None,
@@ -389,7 +391,11 @@ pub fn ring_of(body: &Body) -> Option<u64> {
             | PaxosMessage::Accepted { epoch, .. }
             | PaxosMessage::Reject { epoch, .. },
         ) => *epoch,
-        Body::Request { .. } | Body::Response { .. } | Body::Leaving | Body::NodeStatus(_) => {
+        Body::Request { .. }
+        | Body::Response { .. }
+        | Body::Leaving
+        | Body::Cast { .. }
+        | Body::NodeStatus(_) => {
             return None;
         }
     };

@@ -63,7 +63,11 @@ impl Names {
         let members = match body {
             Body::NodeStatus(status) => std::slice::from_ref(&status.member),
             Body::Ring(ring) | Body::Paxos(PaxosMessage::Accept { ring, .. }) => ring.members(),
-            Body::Request { .. } | Body::Response { .. } | Body::Leaving | Body::Paxos(_) => &[],
+            Body::Request { .. }
+            | Body::Response { .. }
+            | Body::Leaving
+            | Body::Cast { .. }
+            | Body::Paxos(_) => &[],
         };
         for member in members {
             self.learn_data(&member.name, member.id);

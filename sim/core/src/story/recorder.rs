@@ -294,6 +294,7 @@ impl Recorder {
             | Body::Request { .. }
             | Body::Response { .. }
             | Body::Leaving
+            | Body::Cast { .. }
             | Body::Paxos(_) => {}
         }
     }
@@ -358,9 +359,11 @@ impl Recorder {
             Body::Response { id, .. } => {
                 self.requests.get(&(hop.back(), id.0)).copied().unwrap_or_default()
             }
-            Body::Leaving | Body::NodeStatus(_) | Body::Ring(_) | Body::Paxos(_) => {
-                MessageTopic::default()
-            }
+            Body::Leaving
+            | Body::Cast { .. }
+            | Body::NodeStatus(_)
+            | Body::Ring(_)
+            | Body::Paxos(_) => MessageTopic::default(),
         }
     }
 }

@@ -96,6 +96,8 @@ pub enum NodeEvent {
         /// Which actor.
         actor: ActorId,
     },
+    /// A deadline of the node's service may have come.
+    WakeService,
     /// A caller submits a request.
     Ask {
         /// The caller to reply to.

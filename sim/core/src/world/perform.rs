@@ -13,6 +13,7 @@ use peer_ring_core::wiring::{ControlIn, ControlOut, Shard, ShardIn, ShardOut, ac
 
 use crate::world::disk::Disk;
 use crate::world::event::{Event, Hop, NodeEvent, NodeIndex};
+use crate::world::service::{SERVICES, ServiceEvent};
 use crate::world::time::Moment;
 use crate::world::{Activity, Happening, NOBODY, Packet, World, codec};
 
@@ -82,6 +83,9 @@ impl World {
                         self.bounce(node, index, bounced);
                     }
                 }
+                ShardOut::Announce { records, .. } => {
+                    self.tell_service(node, ServiceEvent::Announced(records));
+                }
                 ShardOut::Persist(order) => self.persist_records(node, index, order),
                 ShardOut::Load(load) => self.load(node, index, load),
                 // The report is queued, like a message between threads.
@@ -95,7 +99,12 @@ impl World {
                 ShardOut::Reply { caller, .. } if caller.0 > NOBODY => {}
                 ShardOut::Reply { caller, result, .. } => {
                     self.tell_recorder(|recorder, now| recorder.reply(now, caller, &result));
-                    self.happened.push_back(Happening::Reply { caller, result });
+                    match caller.0.checked_sub(SERVICES) {
+                        Some(number) => {
+                            self.tell_service(node, ServiceEvent::Reply(number, result))
+                        }
+                        None => self.happened.push_back(Happening::Reply { caller, result }),
+                    }
                 }
             }
         }
@@ -119,6 +128,7 @@ impl World {
     }
 
     fn push_view(&mut self, node: NodeIndex, view: &View) {
+        self.tell_service(node, ServiceEvent::Changed);
         let start = self.nodes[node.at()].starts;
         if let Some(ring) = &view.ring {
             let knew = &mut self.nodes[node.at()].knew;
@@ -210,7 +220,12 @@ impl World {
         }
     }
 
-    fn send(&mut self, node: NodeIndex, to: Seat, message: &Message) -> Result<(), Unsent> {
+    pub(super) fn send(
+        &mut self,
+        node: NodeIndex,
+        to: Seat,
+        message: &Message,
+    ) -> Result<(), Unsent> {
         if let Body::Request { request: Request::Forward { until: None, .. }, .. } = message.body {
             self.nodes[node.at()].handed_on_untimed = Some(self.now.at);
         }
@@ -284,6 +299,7 @@ impl World {
         let (kind, other, bytes): (u64, u64, &[u8]) = match event {
             NodeEvent::Deliver { from, frame, .. } => (16, from.0.into(), &frame.bytes),
             NodeEvent::Wake { start, .. } => (17, (*start).into(), &[]),
+            NodeEvent::WakeService => (44, 0, &[]),
             NodeEvent::Ask { caller, ask } => (18, caller.0, &ask.command),
             NodeEvent::Abandon(caller) => (19, caller.0, &[]),
             NodeEvent::Kept { number, .. } => (26, *number, &[]),
@@ -308,6 +324,7 @@ fn request_of(message: &Message) -> Option<RequestId> {
         Body::Request { id, .. } => Some(*id),
         Body::Response { .. }
         | Body::Leaving
+        | Body::Cast { .. }
         | Body::NodeStatus(_)
         | Body::Ring(_)
         | Body::Paxos(_) => None,
@@ -323,7 +340,7 @@ fn is_probe(body: &Body) -> bool {
 }
 
 /// The link to the peer is down or full.
-struct Unsent {
+pub(super) struct Unsent {
     /// The id of the request that was not sent, if it was one.
     request: Option<RequestId>,
 }

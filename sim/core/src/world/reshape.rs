@@ -64,12 +64,19 @@ impl World {
         (self.reshaping.founding, self.reshaping.alter) = (self.apps.definitions(), Some(alter));
     }
 
+    /// Gives the cluster the namespaces of its apps, which nobody alters. Call it before the start.
+    pub fn found_with_namespaces(&mut self) {
+        self.reshaping.founding = self.apps.definitions();
+    }
+
     /// Makes the operator order `wish` at `node` or the next available one, until a ring shows it. Returns
     /// whether the apps allow it.
     pub fn wish(&mut self, node: NodeIndex, wish: Wish) -> bool {
         let is_possible = match wish {
             Wish::Partitions(_) => self.apps.without_positions().is_none(),
-            Wish::Namespace(_) => !self.reshaping.founding.is_empty(),
+            Wish::Namespace(_) => {
+                self.reshaping.alter.is_some() && !self.reshaping.founding.is_empty()
+            }
         };
         if is_possible {
             if self.reshaping.wishes.is_empty() {

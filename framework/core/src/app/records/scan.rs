@@ -15,6 +15,13 @@ const APP_BYTES: usize = size_of::<AppId>();
 /// large.
 const READ_AHEAD_MIN: usize = 16;
 
+/// The records that a scan visits.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Scope {
+    Live,
+    All,
+}
+
 impl Records<'_> {
     /// Visits the app's live records with keys after `after`, in order, until told to stop.
     ///
@@ -26,12 +33,21 @@ impl Records<'_> {
         after: Bound<&[u8]>,
         visit: impl FnMut(&[u8], RecordRef<'_>) -> ControlFlow<()>,
     ) {
-        self.with_values(|each| self.by_key(after, each), visit);
+        self.with_values(|each| self.by_key(after, Scope::Live, each), visit);
+    }
+
+    /// As [`Records::scan`], with the expired records and the tombstones that are not collected yet.
+    pub fn scan_all(
+        &self,
+        after: Bound<&[u8]>,
+        visit: impl FnMut(&[u8], RecordRef<'_>) -> ControlFlow<()>,
+    ) {
+        self.with_values(|each| self.by_key(after, Scope::All, each), visit);
     }
 
     /// As [`Records::scan`], without the values: none is loaded from the disk.
     pub fn scan_keys(&self, after: Bound<&[u8]>, mut visit: impl FnMut(&[u8]) -> ControlFlow<()>) {
-        self.by_key(after, &mut |key, _| visit(&key[APP_BYTES..]));
+        self.by_key(after, Scope::Live, &mut |key, _| visit(&key[APP_BYTES..]));
     }
 
     /// Visits the app's live records whose keys begin with `prefix`, until `visit` breaks. The
@@ -59,7 +75,7 @@ impl Records<'_> {
         self.by_slot(prefix, from, &mut |key, _| visit(&key[APP_BYTES..]));
     }
 
-    fn by_key(&self, after: Bound<&[u8]>, visit: &mut Visit<'_>) {
+    fn by_key(&self, after: Bound<&[u8]>, scope: Scope, visit: &mut Visit<'_>) {
         let prefix = table_key(self.app, b"");
         self.note_scan(&prefix);
         let start = match after.map(|key| table_key(self.app, key)) {
@@ -69,7 +85,7 @@ impl Records<'_> {
         self.table.scan(start.as_ref().map(|key| &key[..]), &mut |key, record| match key
             .starts_with(&prefix)
         {
-            true => self.pass(key, record, visit),
+            true => self.pass(key, record, scope, visit),
             false => ControlFlow::Break(()),
         });
     }
@@ -77,7 +93,9 @@ impl Records<'_> {
     fn by_slot(&self, prefix: &[u8], from: u64, visit: &mut Visit<'_>) {
         let prefix = table_key(self.app, prefix);
         self.note_scan(&prefix);
-        self.table.scan_slots(&prefix, from, &mut |key, record| self.pass(key, record, visit));
+        self.table.scan_slots(&prefix, from, &mut |key, record| {
+            self.pass(key, record, Scope::Live, visit)
+        });
     }
 
     fn note_scan(&self, prefix: &[u8]) {
@@ -87,13 +105,23 @@ impl Records<'_> {
         self.effects.has_met_pending.update(|has_met| has_met || is_pending);
     }
 
-    /// Passes a scanned record to `visit` if it is live.
-    fn pass(&self, key: &[u8], record: HeldRecord<'_>, visit: &mut Visit<'_>) -> ControlFlow<()> {
+    /// Passes a scanned record to `visit` if it is in `scope`.
+    fn pass(
+        &self,
+        key: &[u8],
+        record: HeldRecord<'_>,
+        scope: Scope,
+        visit: &mut Visit<'_>,
+    ) -> ControlFlow<()> {
         // A tombstone also counts as read: another replica may have missed the delete.
         if self.notes_scans {
             seen::note(&mut self.effects.seen.borrow_mut(), key, record.freshness);
         }
-        if record.is_live(self.wall) { visit(key, record) } else { ControlFlow::Continue(()) }
+        if scope == Scope::All || record.is_live(self.wall) {
+            visit(key, record)
+        } else {
+            ControlFlow::Continue(())
+        }
     }
 
     /// Visits the records of `scan` up to the first evicted value, and abandons the handler there.

@@ -149,6 +149,9 @@ pub enum OrderRefused {
     /// The namespace's replica count or quorums are impossible.
     #[error("n must be 1 to {REPLICAS_MAX}, and r and w at most n")]
     BadQuorums,
+    /// Only an agreed namespace can be [logged](crate::ring::Definition::logged_since).
+    #[error("a namespace with a history must be agreed")]
+    Logged,
     /// The ring has no room for another namespace.
     #[error("a cluster has at most {DEFINITIONS_MAX} namespaces")]
     TooManyNamespaces,

@@ -15,7 +15,7 @@ use crate::id::{ClusterId, Epoch, NodeName};
 use crate::reconfiguration::node_status::Wants;
 use crate::reconfiguration::policy::{OrderRefused, Stuck};
 use crate::reconfiguration::reconfigurator::{Out, Reconfigurator};
-use crate::ring::{Blueprint, Member, Ring, RingError, SHAPE_WIRE_MIN, Strategy};
+use crate::ring::{Blueprint, LOG_WIRE_MIN, Member, Ring, RingError, SHAPE_WIRE_MIN, Strategy};
 
 /// How long to wait for a minority of discovered nodes that do not respond, before founding a
 /// cluster without them. They may have a ring.
@@ -90,7 +90,10 @@ impl Reconfigurator {
         let may_define = self.known.with_wire_below(&ring, SHAPE_WIRE_MIN).next().is_none();
         let ring = if may_agree { ring.founded_with(self.agreed.clone()) } else { ring };
         let defines = may_define && !self.definitions.is_empty();
-        Ok(if defines { ring.founded_as(&self.definitions) } else { ring })
+        let may_log = self.known.with_wire_below(&ring, LOG_WIRE_MIN).next().is_none();
+        let configured =
+            if may_log { self.definitions.clone() } else { ring.adopted(&self.definitions) };
+        Ok(if defines { ring.founded_as(&configured) } else { ring })
     }
 
     /// Retries or gives up after an attempt times out. Records which members of an adopted first

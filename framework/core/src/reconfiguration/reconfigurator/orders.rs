@@ -153,6 +153,10 @@ impl Reconfigurator {
         if matches!(ring.goal(), Some(Goal::Namespace { name: altered, .. }) if *altered == name) {
             return Err(OrderRefused::Busy);
         }
+        let definition = ring.definitions().and_then(|all| all.get(&name));
+        if !is_agreed && definition.is_some_and(|it| it.is_logged()) {
+            return Err(OrderRefused::Logged);
+        }
         let mut agreed = ring.agreed().clone();
         if !if is_agreed { agreed.insert(name) } else { agreed.remove(&name) } {
             return Err(OrderRefused::Nothing);

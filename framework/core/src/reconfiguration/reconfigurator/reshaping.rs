@@ -7,7 +7,7 @@ use crate::id::{Epoch, check_name};
 use crate::key::Partitions;
 use crate::reconfiguration::policy::{self, Define, Next, OrderRefused, Plan};
 use crate::reconfiguration::reconfigurator::Reconfigurator;
-use crate::ring::{DEFINITIONS_MAX, Goal, Reason, Ring, SHAPE_WIRE_MIN};
+use crate::ring::{DEFINITIONS_MAX, Definition, Goal, LOG_WIRE_MIN, Reason, Ring, SHAPE_WIRE_MIN};
 
 /// How long the first pause for a step may last. Each one that is late doubles it, so many times.
 const PAUSE_MAX: Duration = Duration::from_millis(500);
@@ -51,6 +51,14 @@ impl Reconfigurator {
             return Err(OrderRefused::BadQuorums);
         }
         self.check_shape_wire(ring)?;
+        if definition.as_ref().is_some_and(Definition::is_logged) {
+            if !is_agreed {
+                return Err(OrderRefused::Logged);
+            }
+            if !ring.has_logs() {
+                self.check_wire(ring, LOG_WIRE_MIN)?;
+            }
+        }
         let next =
             ring.define(now.wall, &self.definitions, (&name, definition), (is_agreed, waits));
         let is_its_own =

@@ -12,7 +12,14 @@ fn partitions(count: u32) -> Partitions {
 }
 
 fn definition(n: u8) -> Definition {
-    Definition { app: AppId(1), n, r: None, w: None, settings: "".into() }
+    Definition {
+        app: AppId(1),
+        n,
+        r: None,
+        w: None,
+        settings: "".into(),
+        logged_since: Epoch::NONE,
+    }
 }
 
 fn five(strategy: Strategy, count: u32) -> Ring {

@@ -7,9 +7,9 @@ use crate::app::Apps;
 use crate::coordinator::{self, Ask};
 use crate::failure::Failure;
 use crate::handoff::transfer;
-use crate::id::{CallerId, NodeId, PartitionId, RequestId, Seat};
+use crate::id::{AppId, CallerId, NodeId, PartitionId, RequestId, Seat};
 use crate::key::Partitions;
-use crate::peer::{Lane, Message};
+use crate::peer::{Entry, Lane, Message};
 use crate::reconfiguration::node_status::Report;
 use crate::storage::{self, Durability};
 use crate::view::View;
@@ -111,6 +111,13 @@ pub enum ShardOut {
     Report(Report),
     /// Log that an app panicked.
     AppPanicked(AppPanic),
+    /// Show [announced](crate::app::App::ANNOUNCED) records to their app's listener, if it has one.
+    Announce {
+        /// Their app.
+        app: AppId,
+        /// Table keys and records.
+        records: Vec<Entry>,
+    },
     /// Persist these changes, then send [`ShardIn::Persisted`].
     Persist(storage::Order),
     /// Read evicted values, then send [`ShardIn::Loaded`], even if the read fails.

@@ -47,7 +47,11 @@ impl Shard {
                     Step::IncomingHandoff(incoming::In::Answer { from, id, response })
                 });
             }
-            Body::Leaving | Body::NodeStatus(_) | Body::Ring(_) | Body::Paxos(_) => {}
+            Body::Leaving
+            | Body::Cast { .. }
+            | Body::NodeStatus(_)
+            | Body::Ring(_)
+            | Body::Paxos(_) => {}
         }
     }
 

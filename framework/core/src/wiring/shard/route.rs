@@ -211,6 +211,9 @@ impl Shard {
                     self.steps
                         .push_back(Step::Coordinator(coordinator::In::TaskDone { id, result }));
                 }
+                replica::Out::Announce { app, records } => {
+                    out.push(ShardOut::Announce { app, records });
+                }
                 replica::Out::Unsettled { n } => {
                     self.steps
                         .push_back(Step::Coordinator(coordinator::In::Settle { partition, n }));

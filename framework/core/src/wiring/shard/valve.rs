@@ -168,6 +168,7 @@ fn waits_for(word: &Word) -> WaitsFor {
             | ShardOut::AppPanicked(_)
             | ShardOut::Persist(_)
             | ShardOut::Parcel { .. }
+            | ShardOut::Announce { .. }
             | ShardOut::Load(_),
         ) => WaitsFor::Nothing,
     }

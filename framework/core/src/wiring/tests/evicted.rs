@@ -63,6 +63,7 @@ impl World {
                         }
                     }
                 }
+                ShardOut::Announce { .. } => unreachable!("its app announces nothing"),
                 ShardOut::Parcel { .. } => unreachable!("it is the only shard"),
                 ShardOut::Load(Load { number, keys, .. }) => {
                     let read = |key| Some(Entry { record: self.disk.get(&key)?.clone(), key });

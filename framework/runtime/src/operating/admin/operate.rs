@@ -217,7 +217,7 @@ pub fn refused(error: &OrderError) -> Response {
         OrderError::Refused(Refused::Unreachable { .. }) => (StatusCode::CONFLICT, "unreachable"),
         OrderError::Refused(Refused::TooManyNamespaces) => (StatusCode::CONFLICT, "too_many"),
         OrderError::Refused(Refused::NoPositions { .. }) => (StatusCode::CONFLICT, "no_positions"),
-        OrderError::Refused(Refused::BadName(_) | Refused::BadQuorums) => {
+        OrderError::Refused(Refused::BadName(_) | Refused::BadQuorums | Refused::Logged) => {
             (StatusCode::BAD_REQUEST, "bad_request")
         }
         OrderError::Refused(Refused::Ring(_)) => (StatusCode::UNPROCESSABLE_ENTITY, "no_ring"),

@@ -90,7 +90,11 @@ impl<'a> Follow<'a> {
                 is_about
             }
             Body::Response { id, response } => self.ours.contains(id) || self.brings(response),
-            Body::Leaving | Body::NodeStatus(_) | Body::Ring(_) | Body::Paxos(_) => false,
+            Body::Leaving
+            | Body::Cast { .. }
+            | Body::NodeStatus(_)
+            | Body::Ring(_)
+            | Body::Paxos(_) => false,
         }
     }
 
@@ -101,6 +105,7 @@ impl<'a> Follow<'a> {
             | ShardOut::AppPanicked(_)
             | ShardOut::Persist(_)
             | ShardOut::Parcel { .. }
+            | ShardOut::Announce { .. }
             | ShardOut::Load(_) => false,
             ShardOut::Send { to, message } => match &message.body {
                 Body::Request { id, request } => {
@@ -113,7 +118,11 @@ impl<'a> Follow<'a> {
                 Body::Response { id, response } => {
                     self.theirs.contains(&(*to, *id)) || self.brings(response)
                 }
-                Body::Leaving | Body::NodeStatus(_) | Body::Ring(_) | Body::Paxos(_) => false,
+                Body::Leaving
+                | Body::Cast { .. }
+                | Body::NodeStatus(_)
+                | Body::Ring(_)
+                | Body::Paxos(_) => false,
             },
         }
     }

@@ -204,6 +204,7 @@ impl<'a> Words<'a> {
             ShardOut::AppPanicked(AppPanic { app, message, .. }) => {
                 format!("say that the app {app} panicked: {message}")
             }
+            ShardOut::Announce { records, .. } => format!("announce {} records", records.len()),
             ShardOut::Parcel { to, .. } => format!("give records to shard {to}"),
             ShardOut::Report(report) => format!("report {}", self.report(report)),
             ShardOut::Load(load) => {
@@ -234,9 +235,11 @@ impl<'a> Words<'a> {
         let (number, app) = match &message.body {
             Body::Request { id, .. } => (number(*id) + " ", None),
             Body::Response { id, .. } => (number(*id) + " ", app(*id)),
-            Body::Leaving | Body::NodeStatus(_) | Body::Ring(_) | Body::Paxos(_) => {
-                (String::new(), None)
-            }
+            Body::Leaving
+            | Body::Cast { .. }
+            | Body::NodeStatus(_)
+            | Body::Ring(_)
+            | Body::Paxos(_) => (String::new(), None),
         };
         format!("{number}{}", self.teller().message(message, app))
     }

@@ -1,0 +1,112 @@
+//! What a **service** needs of its node: casts to its peers, and an app's announced records.
+//!
+//! A service is state that each node keeps outside the records, such as its clients' subscriptions.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, PoisonError, RwLock};
+
+use bytes::Bytes;
+use peer_ring_core::actor::Now;
+use peer_ring_core::app::App;
+use peer_ring_core::id::{AppId, Epoch, Seat};
+use peer_ring_core::peer::{Body, Entry, Message};
+use peer_ring_core::view::View;
+use tokio::sync::watch;
+
+use crate::handle::Handle;
+use crate::links::Links;
+
+/// Sends one-way messages to the service of the same name on other nodes.
+///
+/// A cast arrives at most once. It is lost if its link breaks or is full, and one of more than
+/// 256 KiB may be overtaken.
+#[derive(Clone)]
+pub struct Casts {
+    service: AppId,
+    links: Links,
+    linked: watch::Receiver<()>,
+    view: watch::Receiver<Arc<View>>,
+}
+
+/// The listeners of a node.
+#[derive(Default)]
+pub(crate) struct Listeners {
+    casts: RwLock<BTreeMap<AppId, Box<OnCast>>>,
+    announced: RwLock<BTreeMap<AppId, Box<OnAnnounced>>>,
+}
+
+type OnCast = dyn Fn(Seat, Bytes) + Send + Sync;
+type OnAnnounced = dyn Fn(&[Entry]) + Send + Sync;
+
+impl<A: App> Handle<A> {
+    /// Starts the service `name` on this node; `None` if it has one of that name.
+    ///
+    /// `listener` gets each cast with its sender. It runs on the thread of a link, and must not block.
+    pub fn casts(
+        &self,
+        name: &str,
+        listener: impl Fn(Seat, Bytes) + Send + Sync + 'static,
+    ) -> Option<Casts> {
+        let (service, links) = (AppId::of(name), self.shared.links.clone());
+        let mut all = links.listeners().casts.write().unwrap_or_else(PoisonError::into_inner);
+        if all.contains_key(&service) {
+            return None;
+        }
+        all.insert(service, Box::new(listener));
+        drop(all);
+        Some(Casts { service, linked: links.changes(), links, view: self.shared.view.clone() })
+    }
+
+    /// Shows `listener` the app's [announced](App::ANNOUNCED) records, in place of an earlier listener. It
+    /// runs on the thread of a shard, and must not block.
+    pub fn on_announced(&self, listener: impl Fn(&[Entry]) + Send + Sync + 'static) {
+        let all = self.shared.links.listeners().announced.write();
+        all.unwrap_or_else(PoisonError::into_inner).insert(AppId::of(A::NAME), Box::new(listener));
+    }
+
+    /// The node's clocks, as its actors get them.
+    #[must_use]
+    pub fn now(&self) -> Now {
+        self.shared.clock.now()
+    }
+}
+
+impl Casts {
+    /// Queues a cast. Returns `false` if `to` is not [linked](Casts::linked), or its link is full.
+    pub fn send(&self, to: Seat, payload: Bytes) -> bool {
+        let body = Body::Cast { service: self.service, payload };
+        self.links.cast(to, Message { epoch: Epoch::NONE, body })
+    }
+
+    /// The peers, members or not, that have a link with a wire version for casts.
+    #[must_use]
+    pub fn linked(&self) -> Vec<Seat> {
+        self.links.casting()
+    }
+
+    /// Waits until the links or the node's [view](Handle::view) may have changed. Cancel-safe.
+    pub async fn changed(&mut self) {
+        tokio::select! {
+            biased;
+            Ok(()) = self.linked.changed() => {}
+            Ok(()) = self.view.changed() => {}
+            else => std::future::pending().await,
+        }
+    }
+}
+
+impl Listeners {
+    pub fn take_cast(&self, service: AppId, from: Seat, payload: Bytes) {
+        let all = self.casts.read().unwrap_or_else(PoisonError::into_inner);
+        if let Some(listener) = all.get(&service) {
+            listener(from, payload);
+        }
+    }
+
+    pub fn announce(&self, app: AppId, records: &[Entry]) {
+        let all = self.announced.read().unwrap_or_else(PoisonError::into_inner);
+        if let Some(listener) = all.get(&app) {
+            listener(records);
+        }
+    }
+}
