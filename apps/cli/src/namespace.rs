@@ -28,6 +28,7 @@ Examples:
   peer-ring namespace create sessions --ttl 30m --memory 512MiB --cache
   peer-ring namespace set default --consistency agreed
   peer-ring namespace set sessions -n 5
+  peer-ring namespace set default --history 10m
   peer-ring namespace drop sessions --yes")]
 pub struct NamespaceArgs {
     #[command(subcommand)]
@@ -55,7 +56,8 @@ causal and siblings. That needs all members. `peer-ring ring cancel` gives it up
 A namespace that is causal or has siblings stays so.
 
 Every member must speak wire version 5, and no older node can join afterwards. Only a change between
-agreed and quorum needs no more than version 4. Set all to quorum before a rollback below that.")]
+agreed and quorum needs no more than version 4. Set all to quorum before a rollback below that. A history needs
+version 6, and keeps older nodes out until it is `none`.")]
     Set {
         #[command(flatten)]
         order: OrderArgs,
@@ -219,11 +221,13 @@ fn table(namespaces: &[NamespaceReport]) -> String {
     for it in namespaces {
         let ttl = it.ttl_ms.map_or("-".to_owned(), |ms| format!("{:?}", Duration::from_millis(ms)));
         let memory = it.memory_bytes_max.map(|bytes| format!("at most {}", ByteSize(bytes)));
+        let history = it.history_ms.map(|ms| format!("{:?} of history", Duration::from_millis(ms)));
         let also = [
             it.sloppy.then_some("sloppy"),
             it.cache.then_some("cache"),
             it.merge.map(|it| it.as_str()),
             memory.as_deref(),
+            history.as_deref(),
             it.is_changing.then_some("changing"),
             it.is_dropped.then_some("being dropped"),
         ];

@@ -23,7 +23,7 @@ use peer_ring::{Handle, OrderError};
 use peer_ring_core::app::App;
 use peer_ring_core::id::{BadName, Epoch, check_name};
 use peer_ring_core::reconfiguration::policy::{Define, Order, OrderRefused};
-use peer_ring_core::ring::{Goal, Ring};
+use peer_ring_core::ring::{self, Goal, Ring};
 use thiserror::Error;
 
 use crate::app::Kv;
@@ -103,7 +103,9 @@ impl NamespaceAdmin {
             match definition {
                 Some(it) if it.is_dropped => Err(AdminError::Dropped(name.to_owned())),
                 Some(it) if !is_alike(it, &new) => Err(AdminError::Exists(name.to_owned())),
-                Some(_) | None => Ok(Some(new)),
+                // A history that is there goes on.
+                Some(it) => Ok(Some(Definition { history: it.history, ..new })),
+                None => Ok(Some(new)),
             }
         })
         .await
@@ -127,7 +129,13 @@ impl NamespaceAdmin {
             let it = found.definition.ok_or_else(|| unknown(name))?;
             let consistency =
                 it.consistency.filter(|_| !it.is_agreed()).or(Some(Consistency::Quorum));
-            Ok(Some(Definition { is_dropped: true, sloppy: false, consistency, ..it }))
+            Ok(Some(Definition {
+                is_dropped: true,
+                sloppy: false,
+                history: None,
+                consistency,
+                ..it
+            }))
         })
         .await
     }
@@ -239,7 +247,8 @@ impl NamespaceAdmin {
 }
 
 fn is_alike(one: &Definition, other: &Definition) -> bool {
-    one.in_ring() == other.in_ring() && one.is_agreed() == other.is_agreed()
+    let form = |it: &Definition| ring::Definition { logged_since: Epoch::NONE, ..it.in_ring() };
+    form(one) == form(other) && one.is_agreed() == other.is_agreed()
 }
 
 fn unknown(name: &str) -> AdminError {

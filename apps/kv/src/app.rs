@@ -19,6 +19,7 @@ use smallvec::SmallVec;
 
 pub use command::{Action, Command, Expiry, Found, Quorum, Reply};
 
+use crate::history::{self, Event, Log};
 use crate::keyspace::Keyspace;
 use crate::level::Level;
 use crate::namespace::{self, Consistency, Namespace, Namespaces};
@@ -27,6 +28,9 @@ use crate::{long_key, page, siblings};
 
 /// The maximum number of keys that one [`Action::Clear`] deletes.
 pub(crate) const CLEAR_KEYS_MAX: usize = 1_000;
+
+/// And the bytes of keys at which it stops, if it logs them.
+const CLEAR_LOGGED_BYTES_MAX: usize = 1 << 20;
 
 /// A record key; most keys are short, and so need no allocation.
 pub(crate) type RecordKey = SmallVec<[u8; 64]>;
@@ -57,8 +61,11 @@ impl App for Kv {
     type Reply = Reply;
 
     const POSITION: Option<fn(&[u8]) -> Key> = Some(|stored| {
-        Key::new(split_record_key(key_of_sibling(stored)).map_or(stored, |(_, key)| key))
+        history::position(stored).unwrap_or_else(|| {
+            Key::new(split_record_key(key_of_sibling(stored)).map_or(stored, |(_, key)| key))
+        })
     });
+    const ANNOUNCED: Option<&'static [u8]> = Some(&history::UPDATES);
 
     fn key(command: &Command) -> Key {
         match &command.action {
@@ -71,6 +78,7 @@ impl App for Kv {
             Action::Keys { at, .. }
             | Action::Count { at }
             | Action::Clear { at }
+            | Action::History { at, .. }
             | Action::ClearAll { at } => Key::at(*at),
             Action::Change { key, .. } => long_key::position(key),
             Action::Redis(program) => program.key(),
@@ -118,7 +126,10 @@ impl App for Kv {
 
     fn plan(&self, command: &Command) -> Plan {
         let settings = self.namespaces.settings(&command.namespace);
-        let n = command.quorum.n.unwrap_or(settings.n).get();
+        // A history follows the changes of one replica count.
+        let own_n =
+            command.quorum.n.filter(|_| self.namespaces.history(&command.namespace).is_none());
+        let n = own_n.unwrap_or(settings.n).get();
         let writes = command.action.writes();
         let (kind, q) = if writes { (Kind::Write, settings.w) } else { (Kind::Read, settings.r) };
         let need = command.quorum.q.or(q).map_or(Need::Majority, Need::Exactly);
@@ -129,6 +140,7 @@ impl App for Kv {
             | Action::Clear { .. }
             | Action::ClearAll { .. } => plan.reconciled_by_app(),
             Action::Change { .. } | Action::Redis(_) => Plan::new(Kind::Change, n, need),
+            Action::History { .. } => Plan::change(n),
             Action::Causal(call) => call.plan(n),
             Action::Siblings { .. } if writes => Plan::new(Kind::Led, n, need),
             Action::Put { .. } | Action::Delete { .. } => {
@@ -174,10 +186,17 @@ impl App for Kv {
         if namespace.is_remains() {
             let is_dropped = self.namespaces.dropped().contains(namespace.configured());
             let clears = is_dropped && matches!(command.action, Action::ClearAll { .. });
-            return Reply::Count(if clears { clear(records, namespace.databases()) } else { 0 });
+            return Reply::Count(if clears {
+                clear(records, Log::new(None), namespace.databases())
+            } else {
+                0
+            });
         }
         if self.namespaces.is_closed(namespace) && command.action.writes() {
             return Reply::Rejected(Rejection::NoNamespace);
+        }
+        if let Action::History { query, .. } = command.action {
+            return Reply::History(query.answer(records, namespace, &self.namespaces).into());
         }
         if let Some(level) = self.namespaces.level(namespace) {
             let n = self.namespaces.settings(namespace).n.get();
@@ -185,22 +204,31 @@ impl App for Kv {
                 .run(records, (namespace, n), command.action)
                 .unwrap_or_else(Reply::Rejected);
         }
+        let mut log = Log::new(self.namespaces.history(namespace));
         match command.action {
+            Action::History { .. } => unreachable!("it is answered in any namespace"),
             Action::Causal(_) => Reply::Rejected(Rejection::NotCausal),
             Action::Siblings { .. } => Reply::Rejected(Rejection::NoSiblings),
             Action::Get { key } => get(records, &record_key(namespace, &key)),
             Action::Put { key, value, expires } => {
                 let expires = expires.map(|at| Wall(at.0));
-                records.put_until(record_key(namespace, &key), value, expires);
+                log.write(records, (namespace, &key), Event::Set, |records, key| {
+                    records.put_until(key, value, expires)
+                });
                 done(records, false)
             }
             Action::Delete { key } => {
-                let existed = records.delete(record_key(namespace, &key));
+                let existed = log.write(records, (namespace, &key), Event::Del, |records, key| {
+                    records.delete(key)
+                });
                 done(records, existed)
             }
             Action::Touch { key, version, value, expires } => {
                 let expires = expires.map(|at| Wall(at.0));
-                records.touch(record_key(namespace, &key), version, value, expires);
+                let event = expires.map_or(Event::Persist, |_| Event::Expire);
+                log.write(records, (namespace, &key), event, |records, key| {
+                    records.touch(key, version, value, expires)
+                });
                 done(records, false)
             }
             Action::Keys { from, limit, .. } if *namespace == Namespace::index() => {
@@ -208,14 +236,14 @@ impl App for Kv {
             }
             Action::Keys { from, limit, .. } => Reply::Keys(keys(records, namespace, from, limit)),
             Action::Count { .. } => Reply::Count(count(records, namespace)),
-            Action::Clear { .. } => Reply::Count(clear(records, [namespace.clone()])),
-            Action::ClearAll { .. } => Reply::Count(clear(records, namespace.databases())),
+            Action::Clear { .. } => Reply::Count(clear(records, log, [namespace.clone()])),
+            Action::ClearAll { .. } => Reply::Count(clear(records, log, namespace.databases())),
             Action::Change { key, change } => {
-                let mut keys = Keyspace::new(records, namespace, change.sizes);
+                let mut keys = Keyspace::new(records, namespace, change.sizes, log);
                 Reply::Changed(change.run(&mut keys, &key).into())
             }
             Action::Redis(program) => {
-                let mut keys = Keyspace::new(records, namespace, program.sizes);
+                let mut keys = Keyspace::new(records, namespace, program.sizes, log);
                 Reply::Redis(program.run(&mut keys))
             }
         }
@@ -278,6 +306,10 @@ fn namespace_names(records: &Records<'_>, from: u64, limit: u32) -> page::Page {
     let mut next = Some(RecordKey::new());
     while let Some(start) = next.take() {
         records.scan_keys(Bound::Included(&start), |whole| {
+            // The store's own records come last.
+            if whole.first() == Some(&0xff) {
+                return ControlFlow::Break(());
+            }
             let Some((name, key)) = split_record_key(whole) else {
                 return ControlFlow::Continue(());
             };
@@ -293,23 +325,29 @@ fn namespace_names(records: &Records<'_>, from: u64, limit: u32) -> page::Page {
 
 pub(crate) fn clear(
     records: &mut Records<'_>,
+    mut log: Log,
     namespaces: impl IntoIterator<Item = Namespace>,
 ) -> u64 {
-    let mut found = Vec::new();
-    for namespace in namespaces {
+    let namespaces: Vec<_> = namespaces.into_iter().collect();
+    let (mut found, mut bytes) = (Vec::new(), 0);
+    for namespace in &namespaces {
+        let prefix = record_key(namespace, b"");
         // A scan in slot order does not have to revisit keys that are already deleted.
-        records.scan_slot_keys(&record_key(&namespace, b""), 0, |key| {
-            if found.len() == CLEAR_KEYS_MAX {
+        records.scan_slot_keys(&prefix, 0, |key| {
+            if found.len() == CLEAR_KEYS_MAX || log.is_on() && bytes >= CLEAR_LOGGED_BYTES_MAX {
                 return ControlFlow::Break(());
             }
-            found.push(RecordKey::from_slice(key));
+            bytes += key.len();
+            found.push((RecordKey::from_slice(key), prefix.len(), namespace));
             ControlFlow::Continue(())
         });
     }
     // A command's writes are stored in key order, so adding them in that order is fastest.
     found.sort_unstable();
-    for key in &found {
-        records.delete(key);
+    for (key, start, namespace) in &found {
+        log.write(records, (namespace, &key[*start..]), Event::Flush, |records, key| {
+            records.delete(key)
+        });
     }
     found.len() as u64
 }

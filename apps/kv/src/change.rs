@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 use crate::app::{Expiry, Found};
+use crate::history::Event;
 use crate::keyspace::Keyspace;
 pub use crate::keyspace::{Sizes, TooLarge};
 use crate::redis::times::integer;
@@ -252,17 +253,17 @@ impl Edit {
         let value = found.as_ref().map(|found| &found.value[..]);
         Ok(match self {
             Self::Read => Ok(()),
-            Self::Put { value, expires } => keys.put(key, value, expires),
-            Self::Delete => found.map_or(Ok(()), |_| keys.delete(key)),
+            Self::Put { value, expires } => keys.put(Event::Set, key, value, expires),
+            Self::Delete => found.map_or(Ok(()), |_| keys.delete(Event::Del, key)),
             Self::Increment { by, expires } => {
                 let number = value.map_or(Ok(0), integer).map_err(|_| Unmet::NotAnInteger)?;
                 let sum = number.checked_add(by).ok_or(Unmet::Overflow)?;
-                keys.put(key, sum.to_string().into(), or_new(expires))
+                keys.put(Event::Incrby, key, sum.to_string().into(), or_new(expires))
             }
             Self::Append { suffix, expires } => {
                 let value = value.unwrap_or_default();
                 keys.check_value(value.len() + suffix.len())?;
-                keys.put(key, [value, &suffix].concat().into(), or_new(expires))
+                keys.put(Event::Append, key, [value, &suffix].concat().into(), or_new(expires))
             }
             Self::Expire(at) => found.map_or(Ok(()), |found| keys.expire(key, found, at)),
         }?)

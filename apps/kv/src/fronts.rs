@@ -23,6 +23,7 @@ pub(crate) mod config;
 pub(crate) mod listener;
 pub(crate) mod metrics;
 mod module;
+mod pushes;
 mod security;
 
 use std::io;
@@ -35,10 +36,12 @@ use thiserror::Error;
 use tokio::sync::{Semaphore, watch};
 
 pub use config::{BadLimit, FrontConfig, HttpConfig, Limits, RedisConfig};
-pub use module::{Module, RedisCommand};
+pub use module::{Deferred, Module, RedisCommand};
+pub use pushes::{Pushes, Subscriber};
 pub use security::FrontSecurity;
 
-pub use crate::resp::Replies;
+pub use crate::http::Requester;
+pub use crate::resp::{KeyspaceEvents, Replies, Tracking, TrackingMode};
 
 use crate::admin::NamespaceAdmin;
 use crate::app::Kv;

@@ -27,7 +27,7 @@
 //! for keys.
 //!
 //! At the connection limit, a few extra connections are accepted. Each may make one request that
-//! does not access keys, so the node still responds to probes and operators.
+//! is neither for keys nor for a module, so the node still responds to probes and operators.
 
 mod backup;
 mod change;
@@ -67,6 +67,7 @@ use crate::fronts::config::FrontConfig;
 use crate::fronts::listener::Arrival;
 use crate::fronts::metrics::Metrics;
 use crate::fronts::{FrontSecurity, Module, closing};
+pub use guard::Requester;
 use guard::{ClientAddress, Guard};
 use problem::Problem;
 
@@ -89,6 +90,8 @@ const KEPT_HEAD_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) struct Front {
     router: Router,
     is_http2: bool,
+    /// The beginnings of the paths of modules.
+    modules: Vec<String>,
     tls: Option<FrontTls>,
     metrics: Arc<Metrics>,
     head_timeout: Duration,
@@ -164,6 +167,7 @@ impl Front {
                 .layer(from_fn_with_state(Arc::new(guard), guard::admit))
                 .layer(map_response(grpc::as_status)),
             is_http2: true,
+            modules: Vec::new(),
             tls: security.http_tls.clone().map(FrontTls::for_http2),
             metrics: Arc::new(Metrics::new("grpc", Vec::new())),
             head_timeout: Duration::from_millis(config.http_or_default().head_timeout_ms),
@@ -183,6 +187,7 @@ impl Front {
         let routes = routes.merge(namespaces::router(NamespaceAdmin::new(handle.clone())));
         let router = routes::with_fallbacks(routes.merge(peer_ring::admin::router(handle.clone())));
         Self {
+            modules: guard.modules.iter().map(|(prefix, _)| prefix.clone()).collect(),
             router: router.layer(from_fn_with_state(Arc::new(guard), guard::admit)),
             is_http2: false,
             tls: security.http_tls.clone(),
@@ -214,7 +219,9 @@ impl Front {
             request.extensions_mut().insert(from);
             has_asked.store(true, Ordering::Relaxed);
             let has_body = !request.body().is_end_stream();
-            let is_too_much = is_extra && target::is_about_keys(request.uri());
+            let is_too_much = is_extra
+                && (target::is_about_keys(request.uri())
+                    || self.modules.iter().any(|it| request.uri().path().starts_with(it)));
             let answer = (!is_too_much).then(|| service.call(request));
             async move {
                 let Some(answer) = answer else {

@@ -10,6 +10,7 @@ use thiserror::Error;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::app::{Expiry, Found, RecordKey, record_key};
+use crate::history::{Event, Log};
 use crate::long_key;
 use crate::namespace::Namespace;
 
@@ -51,14 +52,20 @@ pub(crate) struct Keyspace<'a, 'r> {
     pub records: &'a mut Records<'r>,
     pub namespace: &'a Namespace,
     pub sizes: Sizes,
+    log: Log,
     /// The size of each record written, by the hash of its key.
     written: BTreeMap<u64, usize>,
     written_bytes: usize,
 }
 
 impl<'a, 'r> Keyspace<'a, 'r> {
-    pub fn new(records: &'a mut Records<'r>, namespace: &'a Namespace, sizes: Sizes) -> Self {
-        Self { records, namespace, sizes, written: BTreeMap::new(), written_bytes: 0 }
+    pub fn new(
+        records: &'a mut Records<'r>,
+        namespace: &'a Namespace,
+        sizes: Sizes,
+        log: Log,
+    ) -> Self {
+        Self { records, namespace, sizes, log, written: BTreeMap::new(), written_bytes: 0 }
     }
 
     pub fn get(&mut self, key: &[u8]) -> Option<Found> {
@@ -75,30 +82,32 @@ impl<'a, 'r> Keyspace<'a, 'r> {
 
     pub fn put(
         &mut self,
+        event: Event,
         key: &[u8],
         value: Bytes,
         expires: Option<Expiry>,
     ) -> Result<(), TooLarge> {
         self.admit(key, value.len())?;
-        let (key, value) = (self.record_key(key), long_key::stored_value(key, value));
-        self.records.put_until(key, value, expires.map(|at| Wall(at.0)));
+        let (value, expires) = (long_key::stored_value(key, value), expires.map(|at| Wall(at.0)));
+        self.write(key, event, |records, key| records.put_until(key, value, expires));
         Ok(())
     }
 
     /// Changes the expiry of `found`, the current value of `key`.
     pub fn expire(&mut self, key: &[u8], found: Found, at: Option<Expiry>) -> Result<(), TooLarge> {
         if at.is_some_and(|at| at.0 <= self.records.wall().0) {
-            return self.delete(key);
+            return self.delete(Event::Del, key);
         }
         self.admit(key, found.value.len())?;
-        let (key, value) = (self.record_key(key), long_key::stored_value(key, found.value));
-        self.records.touch(key, found.version, value, at.map(|at| Wall(at.0)));
+        let (value, at) = (long_key::stored_value(key, found.value), at.map(|at| Wall(at.0)));
+        let event = at.map_or(Event::Persist, |_| Event::Expire);
+        self.write(key, event, |records, key| records.touch(key, found.version, value, at));
         Ok(())
     }
 
-    pub fn delete(&mut self, key: &[u8]) -> Result<(), TooLarge> {
+    pub fn delete(&mut self, event: Event, key: &[u8]) -> Result<(), TooLarge> {
         self.admit(key, 0)?;
-        self.records.delete(self.record_key(key));
+        self.write(key, event, |records, key| _ = records.delete(key));
         Ok(())
     }
 
@@ -126,13 +135,22 @@ impl<'a, 'r> Keyspace<'a, 'r> {
         if key.len() > key_bytes_max as usize {
             return Err(TooLarge::Key(key_bytes_max));
         }
-        let (hash, bytes) = (xxh3_64(key), key.len() + value_bytes);
+        // An update and two timers repeat the key.
+        let copies = if self.log.is_on() { 4 } else { 1 };
+        let (hash, bytes) = (
+            xxh3_64(key),
+            key.len().min(long_key::KEPT_BYTES_MAX) * (copies - 1) + key.len() + value_bytes,
+        );
         let before = self.written.get(&hash).copied();
         let total = self.written_bytes - before.unwrap_or(0) + bytes;
         self.check_change(self.written.len() + usize::from(before.is_none()), total)?;
         self.written.insert(hash, bytes);
         self.written_bytes = total;
         Ok(())
+    }
+
+    fn write(&mut self, key: &[u8], event: Event, write: impl FnOnce(&mut Records<'_>, &[u8])) {
+        self.log.write(self.records, (self.namespace, &long_key::stored_key(key)), event, write);
     }
 
     fn record_key(&self, key: &[u8]) -> RecordKey {

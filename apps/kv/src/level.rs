@@ -10,6 +10,7 @@ use peer_ring_core::app::{Records, key_of_sibling};
 
 use crate::app::{Action, Reply, clear, record_key};
 use crate::causal::{self, Reach, Served, Step, Token};
+use crate::history::Log;
 use crate::namespace::Namespace;
 use crate::page::Lowest;
 use crate::rejection::Rejection;
@@ -56,11 +57,21 @@ impl Level {
                 self.each_key(records, namespace, |key| _ = keys.insert(key.to_vec()));
                 Reply::Count(keys.len() as u64)
             }
-            (_, Action::Clear { .. }) => Reply::Count(clear(records, [namespace.clone()])),
-            (_, Action::ClearAll { .. }) => Reply::Count(clear(records, namespace.databases())),
+            (_, Action::Clear { .. }) => {
+                Reply::Count(clear(records, Log::new(None), [namespace.clone()]))
+            }
+            (_, Action::ClearAll { .. }) => {
+                Reply::Count(clear(records, Log::new(None), namespace.databases()))
+            }
             (_, Action::Causal(_)) => return Err(Rejection::NotCausal),
             (_, Action::Siblings { .. }) => return Err(Rejection::NoSiblings),
-            (_, Action::Touch { .. } | Action::Change { .. } | Action::Redis(_)) => {
+            (
+                _,
+                Action::Touch { .. }
+                | Action::Change { .. }
+                | Action::Redis(_)
+                | Action::History { .. },
+            ) => {
                 return Err(Rejection::NoChanges);
             }
         })

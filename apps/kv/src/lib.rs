@@ -12,6 +12,8 @@ pub mod change;
 #[cfg_attr(not(feature = "server"), allow(dead_code, reason = "only the fronts count commands"))]
 mod class;
 pub mod cursor;
+pub mod glob;
+pub mod history;
 mod keyspace;
 pub mod level;
 pub mod listing;

@@ -96,6 +96,7 @@ impl Listing {
             | Reply::Count(_)
             | Reply::Changed(_)
             | Reply::Redis(_)
+            | Reply::History(_)
             | Reply::Causal(_)
             | Reply::Siblings(_)
             | Reply::Unmerged(_)

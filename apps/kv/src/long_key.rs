@@ -43,7 +43,7 @@ pub(crate) fn is_long(action: &Action) -> bool {
         | Action::Delete { key }
         | Action::Touch { key, .. } => key.len() > PLAIN_BYTES_MAX,
         // A change converts its keys where it runs.
-        Action::Change { .. } | Action::Redis(_) => false,
+        Action::Change { .. } | Action::Redis(_) | Action::History { .. } => false,
         // These take no long keys.
         Action::Causal(_) | Action::Siblings { .. } => false,
         Action::Keys { .. }
@@ -73,6 +73,7 @@ pub(crate) fn kept(action: Action) -> Action {
         | Action::Change { .. }
         | Action::Causal(_)
         | Action::Siblings { .. }
+        | Action::History { .. }
         | Action::Redis(_) => action,
     }
 }
@@ -96,6 +97,7 @@ pub(crate) fn opened(reply: Reply) -> Result<Reply, Failure> {
         | Reply::Siblings(_)
         | Reply::Unmerged(_)
         | Reply::Rejected(_)
+        | Reply::History(_)
         | Reply::Redis(_) => Ok(reply),
     }
 }
@@ -115,6 +117,11 @@ pub(crate) fn stored_key(key: &[u8]) -> Cow<'_, [u8]> {
 /// The stored form of the value of any key.
 pub(crate) fn stored_value(key: &[u8], value: Bytes) -> Bytes {
     if key.len() > PLAIN_BYTES_MAX { kept_value(key, &value) } else { value }
+}
+
+/// The client's value, from the one under a stored key.
+pub(crate) fn plain_value(kept: &[u8], value: Bytes) -> Bytes {
+    if stands_for_longer(kept) { split(value).unwrap_or_default().1 } else { value }
 }
 
 /// The position of any key on the ring.

@@ -87,6 +87,12 @@ impl Namespace {
         (number < DATABASES && name.len() <= NAME_BYTES_MAX).then_some(Self(name))
     }
 
+    /// Its number among the databases of its namespace.
+    #[must_use]
+    pub fn number(&self) -> u8 {
+        self.0.split_once(':').and_then(|(_, number)| number.parse().ok()).unwrap_or(0)
+    }
+
     /// All its databases.
     pub fn databases(&self) -> impl Iterator<Item = Self> + use<> {
         let namespace = self.clone();
@@ -100,7 +106,8 @@ impl Namespace {
     }
 
     /// The same in its stored form.
-    pub(crate) fn configured(&self) -> &str {
+    #[must_use]
+    pub fn configured(&self) -> &str {
         Some(self.configured_name()).filter(|name| *name != DEFAULT).unwrap_or_default()
     }
 

@@ -29,7 +29,6 @@ mod events;
 mod exec;
 mod flow;
 mod gather;
-mod glob;
 mod hello;
 mod help;
 mod info;
@@ -70,16 +69,17 @@ use crate::fronts::budget::Budget;
 use crate::fronts::config::{Limits, RedisConfig};
 use crate::fronts::listener::Arrival;
 use crate::fronts::metrics::{Class, Metrics};
-use crate::fronts::{FrontSecurity, Module, RedisCommand};
+use crate::fronts::{FrontSecurity, Module, Pushes, RedisCommand};
 use crate::namespace::{Namespace, Namespaces};
 use crate::redis::command::ALL;
 use clients::Clients;
 use errors::Errors;
-use events::Events;
+pub use events::KeyspaceEvents;
 use pace::Pace;
 use scripts::Scripts;
 pub use session::Replies;
 use terms::NamespaceTerms;
+pub use tracking::{Tracking, TrackingMode};
 
 /// The state that all connections of the Redis front share.
 pub(crate) struct Front {
@@ -99,10 +99,12 @@ pub(crate) struct Front {
     clients: Clients,
     pace: Pace,
     errors: Errors,
-    events: Events,
+    events: Arc<KeyspaceEvents>,
     scripts: Scripts,
     /// The commands of modules, each with the name of its module.
     modules: Vec<(&'static str, Arc<dyn RedisCommand>)>,
+    /// The source of pushes, with the name of its module.
+    pushes: Option<(&'static str, Arc<dyn Pushes>)>,
 }
 
 /// The response to a client above the connection limit.
@@ -146,9 +148,10 @@ impl Front {
             clients: Clients::default(),
             pace: Pace::new(),
             errors: Errors::default(),
-            events: Events::default(),
+            events: Arc::default(),
             scripts: Scripts::default(),
             modules: Vec::new(),
+            pushes: None,
         }
     }
 
@@ -161,6 +164,10 @@ impl Front {
     pub(crate) fn extended(mut self, modules: &[Module]) -> Self {
         for module in modules {
             self.modules.extend(module.redis.iter().map(|it| (module.name, Arc::clone(it))));
+        }
+        self.pushes = modules.iter().find_map(|it| Some((it.name, it.pushes.clone()?)));
+        if let Some((_, pushes)) = &self.pushes {
+            self.events = pushes.events();
         }
         self
     }

@@ -327,6 +327,7 @@ fn operation(entry: &EntryOf<Store>, key: u32, call: Call) -> Option<Operation> 
                 | Said::Siblings(_)
                 | Said::Unmerged(_)
                 | Said::Rejected(_)
+                | Said::History(_)
                 | Said::Redis(_) => (None, Version::NONE),
             };
             Outcome::Done(Done { returned, latest_wall, earliest_wall, found, version })

@@ -121,6 +121,7 @@ impl Words for KvWords {
             | Action::Count { .. }
             | Action::Clear { .. }
             | Action::ClearAll { .. }
+            | Action::History { .. }
             | Action::Redis(_) => None,
         }
     }
@@ -148,6 +149,7 @@ impl KvWords {
                 )
             }
             Action::Delete { key } => format!("delete {}", of(&key)),
+            Action::History { .. } => "read the history".to_owned(),
             Action::Touch { key, value, expires, .. } => {
                 let verb = if expires.is_some() { "expire" } else { "persist" };
                 format!("{verb} {} = {}", of(&key), self.value(app, &value))

@@ -2,6 +2,8 @@
 
 use std::num::NonZeroU8;
 
+use peer_ring::core::ring;
+use peer_ring_kv::history::History;
 use peer_ring_kv::namespace;
 use peer_ring_kv::namespace::Definition;
 use peer_ring_kv::siblings::Merge;
@@ -32,13 +34,15 @@ pub struct NamespaceSection {
     pub cache: bool,
     /// The most bytes that its records take on one node.
     pub memory_bytes_max: Option<u64>,
+    /// How long its updates are kept for watches.
+    pub history_ms: Option<u64>,
 }
 
 impl NamespaceSection {
     /// Its definition for a ring with `replicas` replicas, or `None` if a count is zero.
     #[must_use]
     pub fn definition(&self, replicas: u8) -> Option<Definition> {
-        let Self { consistency, merge, sloppy, cache, memory_bytes_max, .. } = *self;
+        let Self { consistency, merge, sloppy, cache, memory_bytes_max, history_ms, .. } = *self;
         let settings = self.settings(replicas)?;
         Some(Definition {
             settings,
@@ -47,6 +51,8 @@ impl NamespaceSection {
             sloppy,
             cache,
             memory_bytes_max,
+            history: history_ms
+                .map(|keep_ms| History { keep_ms, since: ring::Definition::FROM_NOW }),
             is_dropped: false,
         })
     }

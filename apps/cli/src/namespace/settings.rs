@@ -32,6 +32,9 @@ pub struct SettingsArgs {
     /// The most that its records take on one node, such as `512MiB`, or `none`.
     #[arg(long, value_name = "SIZE", value_parser = size)]
     memory: Option<OrDefault<u64>>,
+    /// How long its updates are kept for watches, such as `10m`, or `none`.
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    history: Option<OrDefault<u64>>,
     /// How siblings become one value: set, counter or map.
     #[arg(long, value_parser = word::<Merge>)]
     merge: Option<Merge>,
@@ -45,9 +48,10 @@ pub struct SettingsArgs {
 
 impl SettingsArgs {
     pub fn patch(&self) -> Patch {
-        let Self { consistency, n, r, w, ttl, memory, merge, cache, sloppy } = *self;
+        let Self { consistency, n, r, w, ttl, memory, history, merge, cache, sloppy } = *self;
         let [r, w] = [r, w].map(|it| it.map(|it| it.0));
-        let [ttl_ms, memory_bytes_max] = [ttl, memory].map(|it| it.map(|it| it.0));
+        let [ttl_ms, memory_bytes_max, history_ms] =
+            [ttl, memory, history].map(|it| it.map(|it| it.0));
         Patch {
             consistency,
             n,
@@ -58,6 +62,7 @@ impl SettingsArgs {
             sloppy,
             cache,
             memory_bytes_max,
+            history_ms,
         }
     }
 }

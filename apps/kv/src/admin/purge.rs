@@ -2,6 +2,8 @@
 //!
 //! The primary of the first partition does it. The mark in the ring is its only state, so another node
 //! goes on after a crash.
+//!
+//! It also trims the histories, when one has begun or ended. Every node notes that, in case it becomes that primary.
 
 use std::convert::Infallible;
 use std::num::NonZeroU8;
@@ -13,6 +15,7 @@ use peer_ring_core::ring::Ring;
 
 use super::{Found, NamespaceAdmin};
 use crate::app::{Action, Command, Quorum, Reply};
+use crate::history::{Answer, Query};
 use crate::keyspace::Sizes;
 use crate::namespace::Namespace;
 use crate::redis::Program;
@@ -22,17 +25,35 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 const PARALLEL_MAX: usize = 8;
 
 impl NamespaceAdmin {
-    /// Finishes the drops of namespaces, for as long as the future is polled. The
+    /// Finishes the drops of namespaces and frees ended histories, for as long as the future is polled. The
     /// [fronts](crate::fronts::serve) run it. A program without them must, on every node.
     pub async fn purge(self) -> Infallible {
+        let (mut histories, mut must_trim) = (Vec::new(), false);
         loop {
             tokio::time::sleep(LOOK_EVERY).await;
-            for namespace in self.handle.current_app().namespaces().dropped() {
+            let store = self.handle.current_app();
+            let now: Vec<_> =
+                store.namespaces().histories().map(|(name, it)| (name.clone(), *it)).collect();
+            must_trim |= now != histories;
+            histories = now;
+            if must_trim && self.handle.is_primary_of(Key::at(0)) {
+                must_trim = !self.trim().await;
+            }
+            for namespace in store.namespaces().dropped() {
                 if self.handle.is_primary_of(Key::at(0)) && self.remove(namespace).await.is_some() {
                     tracing::info!("the namespace {} is dropped", namespace.name());
                 }
             }
         }
+    }
+
+    /// Returns whether nothing was left to trim.
+    async fn trim(&self) -> bool {
+        let action = Action::History { at: 0, query: Query::Trim.into() };
+        let command =
+            Command { namespace: Namespace::default(), quorum: Quorum::default(), action };
+        let is_done = |reply| reply == Ok(Reply::History(Answer::Trimmed(0).into()));
+        self.handle.ask_each(command).await.into_iter().all(is_done)
     }
 
     /// One attempt. It fails while an owner is away.

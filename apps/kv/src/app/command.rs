@@ -11,7 +11,7 @@ use crate::change::{Change, Changed};
 use crate::namespace::Namespace;
 use crate::redis::{Program, Value};
 use crate::rejection::Rejection;
-use crate::{causal, page, siblings};
+use crate::{causal, history, page, siblings};
 
 /// A command to the store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -108,6 +108,13 @@ pub enum Action {
         /// What is done.
         step: Box<siblings::Step>,
     },
+    /// Reads a partition's history.
+    History {
+        /// A position in the partition.
+        at: u64,
+        /// What is read.
+        query: Box<history::Query>,
+    },
 }
 
 impl Action {
@@ -125,6 +132,7 @@ impl Action {
                 _ => 0,
             },
             Self::Get { .. }
+            | Self::History { .. }
             | Self::ClearAll { .. }
             | Self::Delete { .. }
             | Self::Keys { .. }
@@ -144,6 +152,7 @@ impl Action {
             | Self::Clear { .. }
             | Self::ClearAll { .. }
             | Self::Change { .. }
+            | Self::History { .. }
             | Self::Redis(_) => true,
             Self::Causal(call) => call.step != causal::Step::Get,
             Self::Siblings { step, .. } => **step != siblings::Step::Get,
@@ -184,6 +193,8 @@ pub enum Reply {
     Unmerged(Box<Siblings>),
     /// To an action that the namespace's consistency does not allow.
     Rejected(Rejection),
+    /// To [`Action::History`].
+    History(Box<history::Answer>),
 }
 
 /// A value that was found.

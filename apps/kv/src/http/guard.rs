@@ -13,7 +13,7 @@ use axum::extract::{Extension, Request, State};
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, Method, Uri, Version, header};
 use axum::middleware::Next;
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use peer_ring::Handle;
 use peer_ring::admin::api::{NODE_HEADER, OperatePort};
@@ -49,7 +49,8 @@ pub(super) struct ClientAddress(pub SocketAddr);
 
 /// Who sends a request.
 #[derive(Clone)]
-pub(super) struct Requester {
+pub struct Requester {
+    users: Watched<Users>,
     from: SocketAddr,
     login: Login,
     method: Method,
@@ -69,7 +70,8 @@ pub(super) async fn admit(
         return Ok(next.run(request).await);
     }
     let (method, uri) = (request.method().clone(), request.uri().clone());
-    let requester = Requester { from, login: guard.identify(from, &request)?, method, uri };
+    let (users, login) = (guard.users.clone(), guard.identify(from, &request)?);
+    let requester = Requester { users, from, login, method, uri };
     let path = request.uri().path();
     if let Some((_, module)) = guard.modules.iter().find(|(prefix, _)| path.starts_with(prefix)) {
         if !is_safe && is_cross_origin(request.headers()) {
@@ -151,6 +153,19 @@ impl Guard {
 }
 
 impl Requester {
+    /// Checks that the user has `rights` in `namespace`, and returns the response if not.
+    #[must_use]
+    pub fn refusal(&self, rights: Rights, namespace: &str) -> Option<Response> {
+        self.require(rights, namespace).err().map(IntoResponse::into_response)
+    }
+
+    /// Whether the login still holds, and has `rights` in `namespace`, as the users' file is now.
+    #[must_use]
+    pub fn still_has(&self, rights: Rights, namespace: &str) -> bool {
+        let renewed = self.users.current().renew(&self.login);
+        renewed.is_some_and(|login| check(&login, rights, namespace).is_ok())
+    }
+
     /// Checks that the user has `rights` in `namespace`, whether or not that exists.
     pub(super) fn require(&self, rights: Rights, namespace: &str) -> Result<(), Problem> {
         check(&self.login, rights, namespace).map_err(|it| self.refused(it))

@@ -1,12 +1,13 @@
 //! All settings of one namespace: which go together, how they may change, and their form in a ring.
 //!
 //! A ring has `n`, `r`, `w` and whether the namespace is agreed in fields of its own. The rest is
-//! [`FORMAT`], then the postcard encoding of [`Stored`].
+//! [`FORMAT`], then the postcard encoding of [`Stored`], and of [`History::keep_ms`] if there is a history.
 
 use std::num::NonZeroU8;
+use std::ops::RangeInclusive;
 
-use peer_ring_core::app::App;
-use peer_ring_core::id::AppId;
+use peer_ring_core::app::{App, encode};
+use peer_ring_core::id::{AppId, Epoch};
 use peer_ring_core::quorum::REPLICAS_MAX;
 use peer_ring_core::ring;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -14,9 +15,11 @@ use thiserror::Error;
 
 use super::{Consistency, Settings};
 use crate::app::Kv;
+use crate::history::History;
 use crate::siblings::Merge;
 
 const FORMAT: u8 = 1;
+const HISTORY_MS: RangeInclusive<u64> = 1_000..=30 * 24 * 3_600_000;
 
 /// All settings of a namespace.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -33,6 +36,8 @@ pub struct Definition {
     pub cache: bool,
     /// The most bytes that its records take on one node.
     pub memory_bytes_max: Option<u64>,
+    /// How far back it can be watched.
+    pub history: Option<History>,
     /// Whether its keys are being deleted, before it is removed.
     pub is_dropped: bool,
 }
@@ -60,6 +65,8 @@ pub struct Patch {
     pub cache: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "given")]
     pub memory_bytes_max: Option<Option<u64>>,
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "given")]
+    pub history_ms: Option<Option<u64>>,
 }
 
 /// A setting that cannot be as it is.
@@ -101,6 +108,12 @@ impl Definition {
             sloppy: patch.sloppy.unwrap_or(self.sloppy),
             cache: patch.cache.unwrap_or(self.cache),
             memory_bytes_max: patch.memory_bytes_max.unwrap_or(self.memory_bytes_max),
+            history: patch.history_ms.map_or(self.history, |keep_ms| {
+                // Its updates were written to expire after the former time.
+                let kept = self.history.filter(|it| Some(it.keep_ms) == keep_ms);
+                let since = kept.map_or(ring::Definition::FROM_NOW, |it| it.since);
+                Some(History { keep_ms: keep_ms?, since })
+            }),
             is_dropped: self.is_dropped,
         }
     }
@@ -137,6 +150,9 @@ impl Definition {
             found.extend(count.filter(|count| *count > n).map(flaw));
         }
         found.extend(self.contradiction());
+        if self.history.is_some_and(|it| !HISTORY_MS.contains(&it.keep_ms)) {
+            found.push(Flaw::new("history_ms", "it is not between a second and 30 days"));
+        }
         for (field, limit) in [("ttl_ms", ttl_ms), ("memory_bytes_max", self.memory_bytes_max)] {
             if limit == Some(0) {
                 found.push(Flaw::new(field, "0 is not above 0; use null for no limit"));
@@ -151,6 +167,12 @@ impl Definition {
             Some(it @ (Consistency::Agreed | Consistency::QuorumClock)) if self.is_weak() => {
                 let why = "needs a majority of the owners: it cannot go with sloppy, or a lower r or w, as quorum can";
                 Flaw::new("consistency", format!("{} {why}", it.as_str()))
+            }
+            _ if self.history.is_some() && !self.is_agreed() => {
+                Flaw::new("history_ms", "it needs consistency: agreed")
+            }
+            _ if self.history.is_some() && self.cache => {
+                Flaw::new("history_ms", "it cannot go with cache, since evictions are not logged")
             }
             _ if self.is_led() && self.sloppy => Flaw::new(
                 "sloppy",
@@ -193,15 +215,24 @@ impl Definition {
     /// Its form in a ring.
     #[must_use]
     pub fn in_ring(&self) -> ring::Definition {
-        let Self { settings, consistency, merge, sloppy, cache, memory_bytes_max, is_dropped } =
-            *self;
+        let Self {
+            settings,
+            consistency,
+            merge,
+            sloppy,
+            cache,
+            memory_bytes_max,
+            history,
+            is_dropped,
+        } = *self;
         let Settings { n, r, w, ttl_ms } = settings;
         let consistency =
             consistency.filter(|it| !matches!(it, Consistency::Agreed | Consistency::Quorum));
         let stored =
             Stored { consistency, merge, ttl_ms, memory_bytes_max, sloppy, cache, is_dropped };
-        let settings = postcard::to_extend(&stored, vec![FORMAT]).expect("a few numbers").into();
-        let logged_since = peer_ring_core::id::Epoch::NONE;
+        let keep_ms = history.map(|it| encode(&it.keep_ms)).unwrap_or_default();
+        let settings = [&[FORMAT], &encode(&stored)[..], &keep_ms].concat().into();
+        let logged_since = history.map_or(Epoch::NONE, |it| it.since);
         ring::Definition { app: AppId::of(Kv::NAME), n: n.get(), r, w, settings, logged_since }
     }
 
@@ -210,10 +241,22 @@ impl Definition {
     pub fn of_ring(it: &ring::Definition) -> Option<Self> {
         let stored =
             it.settings.strip_prefix(&[FORMAT]).filter(|_| it.app == AppId::of(Kv::NAME))?;
+        let (stored, rest) = postcard::take_from_bytes(stored).ok()?;
         let Stored { consistency, merge, ttl_ms, memory_bytes_max, sloppy, cache, is_dropped } =
-            postcard::from_bytes(stored).ok()?;
+            stored;
+        let keep_ms = postcard::from_bytes(rest).ok().filter(|_| it.is_logged());
+        let history = keep_ms.map(|keep_ms| History { keep_ms, since: it.logged_since });
         let settings = Settings { n: NonZeroU8::new(it.n)?, r: it.r, w: it.w, ttl_ms };
-        Some(Self { settings, consistency, merge, sloppy, cache, memory_bytes_max, is_dropped })
+        Some(Self {
+            settings,
+            consistency,
+            merge,
+            sloppy,
+            cache,
+            memory_bytes_max,
+            history,
+            is_dropped,
+        })
     }
 }
 
@@ -246,6 +289,21 @@ mod tests {
         assert_eq!(&stored.settings[..], [1, 1, 4, 1, 2, 1, 7, 1, 0xac, 2, 0, 1, 0]);
         assert_eq!(Definition::of_ring(&stored), Some(all));
         assert_eq!(Definition::of_ring(&ring::Definition { app: AppId(1), ..stored }), None);
+    }
+
+    #[test]
+    fn a_history_begins_anew_when_its_length_changes() {
+        let mut stored = defined(r#"{"history_ms": 2000}"#).in_ring();
+        assert_eq!(&stored.settings[8..], [0xd0, 0x0f]);
+        stored.logged_since = Epoch(7);
+        let since = |json| {
+            let patch = serde_json::from_str(json).unwrap();
+            Definition::of_ring(&stored).unwrap().patched(patch).in_ring().logged_since
+        };
+        assert_eq!([since("{}"), since(r#"{"history_ms": 2000}"#)], [Epoch(7); 2]);
+        assert_eq!(since(r#"{"history_ms": 1000}"#), ring::Definition::FROM_NOW);
+        assert_eq!(since(r#"{"history_ms": 3000}"#), ring::Definition::FROM_NOW);
+        assert_eq!(since(r#"{"history_ms": null}"#), Epoch::NONE);
     }
 
     #[test]

@@ -6,6 +6,7 @@ use std::num::NonZeroU8;
 use peer_ring_core::ring::Definitions;
 
 use super::{Consistency, DEFAULT, Definition, Namespace, Settings};
+use crate::history::History;
 use crate::level::Level;
 use crate::siblings::Merge;
 
@@ -19,6 +20,7 @@ pub struct Namespaces {
     consistencies: BTreeMap<Namespace, Consistency>,
     merges: BTreeMap<Namespace, Merge>,
     memory_limits: BTreeMap<Namespace, u64>,
+    histories: BTreeMap<Namespace, History>,
     dropped: BTreeSet<Namespace>,
     /// Whether they come from a ring, so that all nodes have the same.
     are_shared: bool,
@@ -71,6 +73,7 @@ impl Namespaces {
             sloppy,
             cache,
             memory_bytes_max,
+            history,
             is_dropped,
         } = definition;
         let name = || namespace.clone();
@@ -83,6 +86,7 @@ impl Namespaces {
         self.consistencies.extend(consistency.map(|it| (name(), it)));
         self.merges.extend(merge.map(|it| (name(), it)));
         self.memory_limits.extend(memory_bytes_max.map(|it| (name(), it)));
+        self.histories.extend(history.map(|it| (name(), it)));
         self.named.insert(namespace, settings);
     }
 
@@ -97,6 +101,7 @@ impl Namespaces {
             sloppy: self.sloppy.contains(name),
             cache: self.caches.contains(name),
             memory_bytes_max: self.memory_limits.get(name).copied(),
+            history: self.histories.get(name).copied(),
             is_dropped: self.dropped.contains(name),
         })
     }
@@ -131,8 +136,23 @@ impl Namespaces {
         &self.dropped
     }
 
+    #[cfg(feature = "server")]
+    pub(crate) fn histories(&self) -> impl Iterator<Item = (&Namespace, &History)> {
+        self.histories.iter().filter(|_| self.are_shared)
+    }
+
     pub(crate) fn memory_limits(&self) -> &BTreeMap<Namespace, u64> {
         &self.memory_limits
+    }
+
+    /// The history of a namespace, if it has one. Only a ring can give it one.
+    #[must_use]
+    #[inline]
+    pub fn history(&self, namespace: &Namespace) -> Option<History> {
+        if self.histories.is_empty() || !self.are_shared {
+            return None;
+        }
+        self.histories.get(namespace.configured()).copied()
     }
 
     /// The consistency that was chosen for a namespace, if any.

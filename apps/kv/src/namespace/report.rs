@@ -32,6 +32,8 @@ pub struct NamespaceReport {
     pub merge: Option<Merge>,
     #[serde(default)]
     pub memory_bytes_max: Option<u64>,
+    #[serde(default)]
+    pub history_ms: Option<u64>,
     /// Whether other settings are ordered, and do not hold yet.
     #[serde(default)]
     pub is_changing: bool,
@@ -67,8 +69,16 @@ impl Definition {
     }
 
     pub(crate) fn report(self, name: &str, ring: &Ring) -> NamespaceReport {
-        let Self { settings, consistency, merge, sloppy, cache, memory_bytes_max, is_dropped } =
-            self.under(name, ring);
+        let Self {
+            settings,
+            consistency,
+            merge,
+            sloppy,
+            cache,
+            memory_bytes_max,
+            history,
+            is_dropped,
+        } = self.under(name, ring);
         let Settings { n, r, w, ttl_ms } = settings;
         let n = n.get().min(ring.replicas());
         let [r, w] = [r, w].map(|quorum| quorum.map_or(n / 2 + 1, NonZeroU8::get));
@@ -83,6 +93,7 @@ impl Definition {
             cache,
             merge,
             memory_bytes_max,
+            history_ms: history.filter(|_| ring.has_logs()).map(|it| it.keep_ms),
             is_dropped,
             is_changing: matches!(ring.goal(), Some(Goal::Namespace { name: it, .. }) if it == name),
         }

@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use crate::app::{Expiry, Found};
 use crate::change::Edit;
+use crate::history::Event;
 use crate::keyspace::Keyspace;
 use crate::redis::op::{ExpireIf, Program};
 use crate::redis::{Call, CommandError, KeyOp, Op, SetOp, Value, Watched, float, query};
@@ -70,7 +71,7 @@ impl Runner<'_, '_, '_> {
             Op::Rename { from, to, only_new } => self.rename(&from, &to, only_new)?,
             Op::Copy { from, to, only_new } => match self.keys.get(&from) {
                 Some(found) if !(only_new && self.exists(&to)) => {
-                    self.keys.put(&to, found.value, found.expires)?;
+                    self.keys.put(Event::CopyTo, &to, found.value, found.expires)?;
                     Value::Integer(1)
                 }
                 Some(_) | None => Value::Integer(0),
@@ -101,7 +102,9 @@ impl Runner<'_, '_, '_> {
             KeyOp::Read(query) => query.answer(found.as_ref(), self.keys.records.wall()),
             KeyOp::Set(set) => self.set(key, set, found)?,
             KeyOp::SetNew(_) if found.is_some() => Value::Integer(0),
-            KeyOp::SetNew(value) => self.keys.put(key, value, fresh).map(|()| Value::Integer(1))?,
+            KeyOp::SetNew(value) => {
+                self.keys.put(Event::Set, key, value, fresh).map(|()| Value::Integer(1))?
+            }
             KeyOp::Increment(by) => {
                 let before = value.map_or(Ok(0), super::times::integer)?;
                 Edit::Increment { by, expires }.make(self.keys, key, found)?;
@@ -109,7 +112,7 @@ impl Runner<'_, '_, '_> {
             }
             KeyOp::IncrementFloat(by) => {
                 let sum = Bytes::from(float::sum(value.unwrap_or(b"0"), &by)?);
-                self.keys.put(key, sum.clone(), expires)?;
+                self.keys.put(Event::Incrbyfloat, key, sum.clone(), expires)?;
                 Value::Bulk(sum)
             }
             KeyOp::Append(suffix) => {
@@ -124,14 +127,16 @@ impl Runner<'_, '_, '_> {
                 let (mut whole, at) = self.padded(value, offset, bytes.len())?;
                 whole[at..at + bytes.len()].copy_from_slice(&bytes);
                 let length = whole.len();
-                self.keys.put(key, whole.into(), expires).map(|()| Value::count(length))?
+                self.keys
+                    .put(Event::Setrange, key, whole.into(), expires)
+                    .map(|()| Value::count(length))?
             }
             KeyOp::SetBit { offset, is_set } => {
                 let (mut whole, at) = self.padded(value, offset / 8, 1)?;
                 let (was_set, mask) = (query::bit(&whole, offset), 0x80 >> (offset % 8));
                 whole[at] = if is_set { whole[at] | mask } else { whole[at] & !mask };
                 self.keys
-                    .put(key, whole.into(), expires)
+                    .put(Event::Setbit, key, whole.into(), expires)
                     .map(|()| Value::Integer(was_set.into()))?
             }
             KeyOp::Expire { time, only } => {
@@ -151,7 +156,12 @@ impl Runner<'_, '_, '_> {
         let is_allowed = set.must_exist.is_none_or(|must| must == found.is_some());
         if is_allowed {
             let kept = found.as_ref().filter(|_| set.keeps_ttl).map(|found| found.expires);
-            self.keys.put(key, set.value, kept.unwrap_or(set.expires.or(self.fresh)))?;
+            self.keys.put(
+                Event::Set,
+                key,
+                set.value,
+                kept.unwrap_or(set.expires.or(self.fresh)),
+            )?;
         }
         Ok(match (set.gets, is_allowed) {
             (true, _) => Value::of(found),
@@ -170,7 +180,7 @@ impl Runner<'_, '_, '_> {
         }
         self.keys.check_all(pairs.iter().map(|(key, value)| key.len() + value.len()))?;
         for (key, value) in pairs {
-            self.keys.put(&key, value, self.fresh)?;
+            self.keys.put(Event::Set, &key, value, self.fresh)?;
         }
         Ok(if only_new { Value::Integer(1) } else { Value::OK })
     }
@@ -182,8 +192,8 @@ impl Runner<'_, '_, '_> {
         }
         if from != to {
             self.keys.check_all([from.len(), to.len() + found.value.len()].into_iter())?;
-            self.keys.put(to, found.value, found.expires)?;
-            self.keys.delete(from)?;
+            self.keys.put(Event::RenameTo, to, found.value, found.expires)?;
+            self.keys.delete(Event::RenameFrom, from)?;
         }
         Ok(if only_new { Value::Integer(1) } else { Value::OK })
     }

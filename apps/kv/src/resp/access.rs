@@ -7,6 +7,7 @@ use peer_ring::security::{DEFAULT_USER, Login, Rights, Users, Watched, audit};
 use super::clients::RegisteredClient;
 use super::refusal::{RequestRefusal, text};
 use super::request::Request;
+use crate::fronts::RedisCommand;
 use crate::fronts::metrics::Class;
 use crate::namespace::Namespace;
 use crate::redis::command::Name;
@@ -37,13 +38,23 @@ impl Access {
         access
     }
 
-    /// Applies any change of the users' file.
+    /// Applies any change of the users' file. Returns whether the client has lost the right to read keys, or
+    /// that to read in `module`.
     #[inline]
-    pub(super) fn follow_users(&mut self) {
-        if let Some(users) = self.users.changed() {
-            let renewed = self.login.as_ref().and_then(|login| users.renew(login));
-            self.set(renewed.or_else(|| users.anonymous()));
-        }
+    pub(super) fn follow_users(&mut self, module: &str) -> bool {
+        let Some(users) = self.users.changed() else { return false };
+        let before = [self.may_read_keys(), self.has(Rights::READ, module)];
+        let renewed = self.login.as_ref().and_then(|login| users.renew(login));
+        self.set(renewed.or_else(|| users.anonymous()));
+        before[0] && !self.may_read_keys() || before[1] && !self.has(Rights::READ, module)
+    }
+
+    pub(super) fn may_read_keys(&self) -> bool {
+        self.rights.contains(Rights::READ)
+    }
+
+    fn has(&self, rights: Rights, module: &str) -> bool {
+        self.login.as_ref().is_some_and(|it| it.user.rights_in(module).contains(rights))
     }
 
     pub(super) fn is_logged_in(&self) -> bool {
@@ -95,11 +106,13 @@ impl Access {
     pub(super) fn check_module(
         &self,
         module: &str,
-        command: &'static str,
+        command: &dyn RedisCommand,
     ) -> Result<(), RequestRefusal> {
-        match &self.login {
-            Some(login) if login.user.rights_in(module).contains(Rights::WRITE) => Ok(()),
-            Some(_) | None => Err(self.refusal(command, Rights::WRITE, module)),
+        let needed = command.rights();
+        if self.has(needed, module) {
+            Ok(())
+        } else {
+            Err(self.refusal(command.name(), needed, module))
         }
     }
 
@@ -174,6 +187,9 @@ fn needed(name: Name, request: &Request) -> Rights {
         (_, Class::Read | Class::Sweep) => Rights::READ,
         (_, Class::Write) => Rights::WRITE,
         (Name::Client, _) if is_one_of(&[b"KILL", b"LIST"]) => Rights::OPERATE,
+        (Name::Client, _) if request.iter().skip(3).any(|it| it.eq_ignore_ascii_case(b"BCAST")) => {
+            Rights::READ
+        }
         (Name::Acl, _) if is_one_of(&[b"LIST", b"USERS"]) => Rights::OPERATE,
         (Name::Config, _) if is_one_of(&[b"SET"]) => Rights::OPERATE,
         (_, Class::Local) => Rights::NONE,

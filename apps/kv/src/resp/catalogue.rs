@@ -1,11 +1,11 @@
 //! `COMMAND`: command metadata for clients and proxies.
 
-use super::glob;
 use super::help::{Usage, say_help};
 use super::refusal::{RequestRefusal, text};
 use super::reply::Writer;
 use super::request::Request;
 use crate::fronts::metrics::Class;
+use crate::glob;
 use crate::redis::command::{ALL, CommandGroup, CommandSpec, KeyPositions, Name};
 use crate::redis::parse::Arguments;
 

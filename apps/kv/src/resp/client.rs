@@ -11,7 +11,6 @@ use super::kill::say_kill;
 use super::refusal::{RequestRefusal, text};
 use super::reply::Writer;
 use super::request::Request;
-use super::tracking::Tracking;
 use crate::redis::times::integer;
 
 /// The maximum length of client input quoted in an error.
@@ -40,8 +39,10 @@ pub(super) const SUBCOMMANDS: [(&str, &str, i8); 18] = [
     ("KILL", "client|kill", -3),
 ];
 
-const HELP: [Usage; 13] = [
+const HELP: [Usage; 16] = [
+    ("CACHING YES | NO", "Whether the next read is cached, with OPTIN or OPTOUT."),
     ("GETNAME", "The name of this connection."),
+    ("GETREDIR", "The ID of the connection that gets its invalidations."),
     ("HELP", "This text."),
     ("ID", "The ID of this connection."),
     ("INFO", "Details of this connection."),
@@ -56,7 +57,11 @@ const HELP: [Usage; 13] = [
     ("REPLY ON", "No effect: every request is answered."),
     ("SETINFO LIB-NAME | LIB-VER text", "Says which library the client uses."),
     ("SETNAME name", "Gives this connection a name."),
-    ("TRACKING ON | OFF [OPTIN] [OPTOUT] [NOLOOP]", "Turns client-side caching on or off."),
+    (
+        "TRACKING ON | OFF [REDIRECT id] [BCAST] [PREFIX prefix ...] [OPTIN] [OPTOUT] [NOLOOP]",
+        "Turns client-side caching on or off.",
+    ),
+    ("TRACKINGINFO", "The settings of its client-side caching."),
 ];
 
 /// Answers `CLIENT`.
@@ -103,7 +108,13 @@ pub(super) fn say_client(
         "NO-EVICT" | "NO-TOUCH" if is("on") || is("off") => writer.simple("OK"),
         "REPLY" if is("on") => writer.simple("OK"),
         "TRACKING" => {
-            client.set_tracking(Tracking::read(request)?);
+            let tracking = client.tracking().after(request)?;
+            if tracking.needs_history() {
+                return Err(unsupported(
+                    "CLIENT TRACKING with BCAST or REDIRECT in a namespace without a history",
+                ));
+            }
+            client.set_tracking(tracking);
             writer.simple("OK");
         }
         "UNPAUSE" => writer.simple("OK"),
@@ -140,10 +151,9 @@ fn list(request: &Request, clients: &Clients) -> Result<String, RequestRefusal> 
     match request.count() {
         2 => Ok(clients.list(|_| true)),
         4 if is(2, "TYPE") => {
-            // All are ordinary clients.
-            let others = ["master", "replica", "slave", "pubsub"];
-            match is(3, "normal") {
-                true => Ok(clients.list(|_| true)),
+            let others = ["master", "replica", "slave"];
+            match is(3, "normal") || is(3, "pubsub") {
+                true => Ok(clients.list(|client| client.is_subscribed() == is(3, "pubsub"))),
                 false if others.iter().any(|kind| is(3, kind)) => Ok(String::new()),
                 false => Err(RequestRefusal::UnknownClientType {
                     given: text(given(3), REPEATED_BYTES_MAX),

@@ -12,7 +12,7 @@ use tokio::sync::oneshot;
 use super::client::SUBCOMMANDS;
 use super::refusal::RequestRefusal;
 use super::reply::Protocol;
-use super::tracking::Tracking;
+use super::tracking::{Tracking, TrackingMode};
 use crate::redis::command::{ALL, Name};
 
 /// The clients of one front.
@@ -48,6 +48,7 @@ struct ClientAttributes {
     library_version: String,
     protocol: Protocol,
     tracking: Tracking,
+    subscriptions: [usize; 3],
     database: u8,
 }
 
@@ -172,13 +173,22 @@ impl RegisteredClient {
 
     /// The tracking mode.
     pub(super) fn tracking(&self) -> Tracking {
-        lock(&self.said).tracking
+        lock(&self.said).tracking.clone()
     }
 
     /// Sets the tracking mode.
     pub(super) fn set_tracking(&self, tracking: Tracking) {
+        self.keeps.store(tracking.mode != TrackingMode::Off, atomic::Ordering::Relaxed);
         lock(&self.said).tracking = tracking;
-        self.keeps.store(tracking != Tracking::Off, atomic::Ordering::Relaxed);
+    }
+
+    /// Sets the numbers of its channels, patterns and shard channels.
+    pub(super) fn set_subscriptions(&self, counts: [usize; 3]) {
+        lock(&self.said).subscriptions = counts;
+    }
+
+    pub(super) fn is_subscribed(&self) -> bool {
+        lock(&self.said).subscriptions != [0; 3]
     }
 
     /// Whether the client may cache reads.
@@ -189,14 +199,21 @@ impl RegisteredClient {
 
     /// Clears the client's attributes.
     pub(super) fn reset(&self) {
-        self.set_tracking(Tracking::Off);
+        self.set_tracking(Tracking::default());
         *lock(&self.said) = ClientAttributes::default();
     }
 
     /// Describes the client with Redis's fields. Fields that a node does not measure are 0.
     pub(super) fn line(&self) -> String {
-        let ClientAttributes { name, library, library_version, protocol, tracking, database } =
-            lock(&self.said).clone();
+        let ClientAttributes {
+            name,
+            library,
+            library_version,
+            protocol,
+            tracking,
+            subscriptions,
+            database,
+        } = lock(&self.said).clone();
         let Self { id, address, local_address, .. } = self;
         let age = self.since.elapsed().as_secs();
         let idle = age.saturating_sub(self.asked_s.load(atomic::Ordering::Relaxed));
@@ -206,12 +223,18 @@ impl RegisteredClient {
             None => SUBCOMMANDS.get(asked.wrapping_sub(ALL.len())).map_or("NULL", |row| row.1),
         };
         let (resp, user) = (protocol.number(), self.user());
-        let flags = if tracking == Tracking::Off { "N" } else { "t" };
+        let flags = match (subscriptions, tracking.mode) {
+            ([0, 0, 0], TrackingMode::Off) => "N",
+            ([0, 0, 0], _) => "t",
+            (_, TrackingMode::Off) => "P",
+            (_, _) => "Pt",
+        };
+        let ([sub, psub, ssub], redirect) = (subscriptions, tracking.redirection());
         let mut line = format!(
             "id={id} addr={address} laddr={local_address} fd=0 name={name} age={age} idle={idle} \
-             flags={flags} db={database} sub=0 psub=0 ssub=0 multi=-1 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 \
+             flags={flags} db={database} sub={sub} psub={psub} ssub={ssub} multi=-1 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 \
              rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=0 events=r cmd={command} user={user} \
-             redir=-1 resp={resp}",
+             redir={redirect} resp={resp}",
         );
         for (field, value) in [("lib-name", library), ("lib-ver", library_version)] {
             if !value.is_empty() {

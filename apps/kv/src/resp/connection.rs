@@ -119,6 +119,7 @@ enum ConnectionEvent {
     Answer(u64, StoreResult),
     Read(usize),
     Writable,
+    Pushes,
     Watch,
     Stop,
 }
@@ -159,21 +160,23 @@ impl RespConnection {
         let mut is_stopping = false;
         while !self.is_over() {
             let (has_output, wants_input) = (self.has_output(), self.wants_input());
-            let is_watched = self.is_watched();
+            let (is_watched, is_open) = (self.is_watched(), self.phase == ConnectionPhase::Open);
             let input = wants_input.then_some(&mut self.input);
+            let (node, pushes, has_room) = self.session.sources();
             let event = tokio::select! {
                 biased;
-                (tag, answer) = self.session.node().client.next() => ConnectionEvent::Answer(tag, answer),
+                (tag, answer) = node.client.next() => ConnectionEvent::Answer(tag, answer),
                 event = socket_event(&mut self.stream, input, has_output) => event?,
                 () = &mut watch, if is_watched => ConnectionEvent::Watch,
                 () = &mut stopping, if !is_stopping => ConnectionEvent::Stop,
+                () = poll_fn(|context| pushes.poll_ready(context, has_room)), if is_open => ConnectionEvent::Pushes,
             };
             self.session.begin_turn();
             match event {
                 ConnectionEvent::Answer(tag, answer) => self.session.answer(Tag(tag), answer),
                 ConnectionEvent::Read(1..) if self.has_given_up() => return Err(CloseReason::Gone),
                 ConnectionEvent::Read(bytes) => self.read(bytes),
-                ConnectionEvent::Writable => {}
+                ConnectionEvent::Writable | ConnectionEvent::Pushes => {}
                 ConnectionEvent::Watch => {
                     self.check_patience()?;
                     watch.as_mut().reset((Instant::now() + self.watch_pause()).into());
@@ -195,6 +198,10 @@ impl RespConnection {
     async fn turn(&mut self) -> Result<(), CloseReason> {
         while let Some((tag, answer)) = self.session.node().client.try_next() {
             self.session.answer(Tag(tag), answer);
+        }
+        let is_open = self.phase == ConnectionPhase::Open;
+        if self.session.write_pushes(is_open).map_err(CloseReason::Dropped)? {
+            tokio::task::consume_budget().await;
         }
         loop {
             let input = self.start_requests().await?;
@@ -254,6 +261,7 @@ impl RespConnection {
                     tokio::task::consume_budget().await;
                     return Ok(InputState::Left);
                 }
+                NextAction::Track(tracking) => self.session.track(*tracking).await,
                 NextAction::Close => self.phase = ConnectionPhase::Closing,
                 NextAction::HangUp => return Err(CloseReason::Dropped("it speaks HTTP")),
             }
@@ -388,7 +396,10 @@ impl RespConnection {
         if self.stalled_since.is_some_and(|since| is_past(since, stall_timeout)) {
             return Err(CloseReason::Dropped("it does not read its replies"));
         }
-        let idle_timeout = self.front.idle_timeout.filter(|_| self.session.is_idle());
+        let idle_timeout = self
+            .front
+            .idle_timeout
+            .filter(|_| self.session.is_idle() && !self.session.is_subscribed());
         if idle_timeout.is_some_and(|timeout| is_past(self.heard_at, timeout)) {
             return Err(CloseReason::Dropped("it exceeded the idle timeout"));
         }

@@ -1,8 +1,6 @@
 //! `notify-keyspace-events`: the only setting that clients routinely change.
 //!
-//! Session stores and caches set it before they subscribe, and some exit if that fails. This store
-//! has no subscriptions, so no client misses an event. The value is only stored, until the node
-//! restarts.
+//! It selects the keyspace notifications of this node's subscribers, and is kept until the node restarts.
 
 use std::sync::atomic::{AtomicU16, Ordering};
 
@@ -16,18 +14,25 @@ const ALL: u16 = (1 << 10) - 1;
 const NEW: u16 = 1 << 10;
 
 /// The enabled event classes.
-#[derive(Default)]
-pub(super) struct Events(AtomicU16);
+#[derive(Debug, Default)]
+pub struct KeyspaceEvents(AtomicU16);
 
-impl Events {
+impl KeyspaceEvents {
     /// Sets the classes. Returns false and changes nothing if any class is invalid.
-    pub(super) fn set(&self, classes: &[u8]) -> bool {
+    pub fn set(&self, classes: &[u8]) -> bool {
         let bit = |class: &u8| match class {
             b'A' => Some(ALL),
             class => CLASSES.iter().position(|known| known == class).map(|at| 1 << at),
         };
         let asked = classes.iter().try_fold(0, |sum, class| Some(sum | bit(class)?));
         asked.inspect(|asked| self.0.store(*asked, Ordering::Relaxed)).is_some()
+    }
+
+    /// Whether the class with this letter is enabled.
+    #[must_use]
+    pub fn has(&self, class: u8) -> bool {
+        let at = CLASSES.iter().position(|known| *known == class);
+        at.is_some_and(|at| self.0.load(Ordering::Relaxed) & 1 << at != 0)
     }
 
     /// The classes, in Redis's order and notation.
@@ -47,7 +52,7 @@ mod tests {
 
     #[test]
     fn classes_are_told_as_redis_tells_them() {
-        let events = Events::default();
+        let events = KeyspaceEvents::default();
         let told = [
             ("KEA", "AKE"),
             ("An", "A"),

@@ -25,6 +25,8 @@ pub(super) struct Exec {
     replies: Vec<Value>,
     held_bytes: usize,
     end: Option<End>,
+    /// What the commands of modules do, once all others have run.
+    effects: Vec<Box<dyn FnOnce()>>,
 }
 
 #[derive(Clone, Copy)]
@@ -70,7 +72,19 @@ impl Exec {
         let mut watched = Some(watched);
         let program = |(at, ops)| terms.program(at, ops, watched.take().unwrap_or_default());
         let unsent = runs.into_iter().map(program).collect::<Result<_, _>>()?;
-        Ok(Self { unsent, is_waiting: false, joins, replies: Vec::new(), held_bytes: 0, end: None })
+        Ok(Self {
+            unsent,
+            is_waiting: false,
+            joins,
+            replies: Vec::new(),
+            held_bytes: 0,
+            end: None,
+            effects: Vec::new(),
+        })
+    }
+
+    pub(super) fn followed_by(self, effects: Vec<Box<dyn FnOnce()>>) -> Self {
+        Self { effects, ..self }
     }
 
     /// Sends the next change.
@@ -123,6 +137,7 @@ impl Exec {
     pub(super) fn say(self, writer: &mut Writer<'_>) -> Outcome {
         match &self.end {
             None => {
+                self.effects.into_iter().for_each(|effect| effect());
                 writer.array(self.joins.len());
                 let mut replies = self.replies.into_iter();
                 self.joins.iter().for_each(|join| writer.value(&join.reply(&mut replies)));

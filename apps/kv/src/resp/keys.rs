@@ -6,13 +6,13 @@ use bytes::Bytes;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::key::Partitions;
 
-use super::glob;
 use super::node::NodeRequests;
 use super::refusal::RequestRefusal;
 use super::reply::Writer;
 use super::reply_format::{StoreResult, fail, say_value};
 use crate::cursor::Cursor;
 use crate::fronts::metrics::Outcome;
+use crate::glob;
 use crate::listing::{Listed, Listing};
 
 /// How many keys are listed at once for `KEYS`, and for `RANDOMKEY`.

@@ -19,8 +19,9 @@ struct KillFilter<'a> {
     local_address: Option<&'a [u8]>,
     user: Option<&'a [u8]>,
     /// Whether the type filter matches normal clients, the only type here.
-    is_for_normal: bool,
+    is_for_clients: bool,
     spares_own: bool,
+    is_subscribed: Option<bool>,
 }
 
 /// Answers `CLIENT KILL`: `OK` for the address form, otherwise the number of connections closed.
@@ -55,8 +56,9 @@ impl<'a> KillFilter<'a> {
             address: None,
             local_address: None,
             user: None,
-            is_for_normal: true,
+            is_for_clients: true,
             spares_own: true,
+            is_subscribed: None,
         };
         let mut arguments = request.iter().skip(2);
         while let Some(filter) = arguments.next() {
@@ -70,9 +72,11 @@ impl<'a> KillFilter<'a> {
                 }
                 b"ADDR" => wanted.address = Some(value),
                 b"LADDR" => wanted.local_address = Some(value),
-                b"TYPE" if is("normal") => {}
-                b"TYPE" if ["master", "replica", "slave", "pubsub"].into_iter().any(is) => {
-                    wanted.is_for_normal = false;
+                b"TYPE" if is("normal") || is("pubsub") => {
+                    wanted.is_subscribed = Some(is("pubsub"))
+                }
+                b"TYPE" if ["master", "replica", "slave"].into_iter().any(is) => {
+                    wanted.is_for_clients = false;
                 }
                 b"TYPE" => {
                     let given = text(value, REPEATED_BYTES_MAX);
@@ -96,8 +100,9 @@ impl<'a> KillFilter<'a> {
         let is_at = |wanted: Option<&[u8]>, address: std::net::SocketAddr| {
             wanted.is_none_or(|wanted| address.to_string().as_bytes() == wanted)
         };
-        self.is_for_normal
+        self.is_for_clients
             && !(self.spares_own && client.id() == own.id())
+            && self.is_subscribed.is_none_or(|it| it == client.is_subscribed())
             && self.id.is_none_or(|id| id == client.id())
             && self.user.is_none_or(|user| user == client.user().as_bytes())
             && is_at(self.address, client.address())

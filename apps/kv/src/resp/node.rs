@@ -135,7 +135,9 @@ impl NodeRequests<'_> {
             | Action::ClearAll { .. }
             | Action::Redis(_) => (ReadKind::NoValue, None),
             Action::Change { .. } => unreachable!("Redis commands are sent as programs"),
-            Action::Causal(_) | Action::Siblings { .. } => unreachable!("a client sends these"),
+            Action::Causal(_) | Action::Siblings { .. } | Action::History { .. } => {
+                unreachable!("a client sends these")
+            }
         };
         let tag = Tag::new(self.sequence, part, reads);
         if let Some((key, access)) = key {

@@ -113,6 +113,15 @@ pub(super) enum RequestRefusal {
     FlushNotAllowed { command: &'static str },
     #[error("CONFIG {given} is not supported: a node is configured by its file, at its start")]
     ConfigIsFixed { given: &'static str },
+    #[error("{0}")]
+    Tracking(&'static str),
+    #[error("{0}")]
+    OfModule(String),
+    #[error(
+        "Can't execute '{command}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are \
+         allowed in this context"
+    )]
+    WhileSubscribed { command: &'static str },
     #[error("notify-keyspace-events takes no other letters than Ag$lshzxeKEtmdn")]
     EventClass,
     #[error("the values of this command have more than {bytes_max} bytes: ask for fewer at once")]
@@ -145,6 +154,9 @@ impl RequestRefusal {
             | Self::TimeoutNotAnInteger
             | Self::NothingTracked
             | Self::OptInAndOut
+            | Self::Tracking(_)
+            | Self::OfModule(_)
+            | Self::WhileSubscribed { .. }
             | Self::OnlyWith { .. }
             | Self::UnknownClientType { .. }
             | Self::NoSuchClient

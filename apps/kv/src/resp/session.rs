@@ -12,6 +12,7 @@ mod levels;
 mod modules;
 mod multi;
 mod own;
+mod pushes;
 #[cfg(test)]
 mod tests;
 
@@ -24,6 +25,7 @@ use peer_ring::security::Rights;
 use peer_ring_core::actor::Wall;
 
 pub use modules::Replies;
+use pushes::SessionPushes;
 
 use super::Front;
 use super::access::Access;
@@ -40,7 +42,7 @@ use super::request::Request;
 use super::stranger::is_http;
 use super::tag::{ReadKind, Tag};
 use super::terms::NamespaceTerms;
-use super::tracking::say_changed;
+use super::tracking::{Tracking, say_changed};
 use super::transaction::Transaction;
 use crate::app::Reply;
 use crate::fronts::metrics::{Class, Outcome, TurnTally};
@@ -59,6 +61,7 @@ pub(super) struct Session<N> {
     protocol: Protocol,
     transaction: Option<Transaction>,
     causal: crate::client::Session,
+    pushes: SessionPushes,
     queue: VecDeque<QueuedRequest>,
     /// The number of the request at the front of the queue, counted from the connection's start.
     first: u64,
@@ -91,6 +94,8 @@ pub(super) enum NextAction {
     Serve(Name, Box<LevelRequest>),
     /// Pass this request, and those of the same command that follow it, to [`Session::serve_in_module`].
     Module(usize, Request),
+    /// Pass this to [`Session::track`].
+    Track(Box<Tracking>),
     /// Close the connection after all output has been sent.
     Close,
     /// Close the connection immediately: the client speaks HTTP.
@@ -110,6 +115,7 @@ impl<N: SessionNode> Session<N> {
             protocol: Protocol::default(),
             transaction: None,
             causal: crate::client::Session::default(),
+            pushes: SessionPushes::default(),
             queue: VecDeque::new(),
             first: 0,
             is_held_back: false,
@@ -127,7 +133,9 @@ impl<N: SessionNode> Session<N> {
 
     /// Reads the clocks, the client's rights and the namespace's settings once for the whole turn.
     pub(super) fn begin_turn(&mut self) {
-        self.access.follow_users();
+        if self.access.follow_users(self.front.pushes.as_ref().map_or("", |it| it.0)) {
+            self.pushes.are_revoked = self.pushes.subscriber.is_some();
+        }
         if let Some(terms) = self.asking.node.new_terms(&self.front.namespace) {
             self.namespace = terms;
         }
@@ -163,6 +171,7 @@ impl<N: SessionNode> Session<N> {
     /// Whether there is room for another request.
     pub(super) fn has_room(&self) -> bool {
         !self.is_held_back
+            && !self.pushes.are_waiting
             && self.queue.len() < self.front.limits.pipeline_max as usize
             && self.asking.flow.has_room(self.output.len())
     }
@@ -189,6 +198,14 @@ impl<N: SessionNode> Session<N> {
 
     /// Begins a request.
     pub(super) fn start(&mut self, request: Request) -> NextAction {
+        if self.pushes.is_exception {
+            self.start_exception(request)
+        } else {
+            self.dispatch(request)
+        }
+    }
+
+    fn dispatch(&mut self, request: Request) -> NextAction {
         let Some(name) = Name::find(request.name()) else {
             let mut names = self.front.modules.iter().map(|(_, command)| command.name().as_bytes());
             if let Some(at) = names.position(|name| name.eq_ignore_ascii_case(request.name())) {
@@ -215,6 +232,9 @@ impl<N: SessionNode> Session<N> {
             }
             return NextAction::Go;
         }
+        if self.only_listens() && self.answer_listener(name, &request) {
+            return NextAction::Go;
+        }
         if self.transaction.is_some() && !Transaction::is_control(name) {
             self.queue_for_exec(name, request);
             return NextAction::Go;
@@ -239,6 +259,8 @@ impl<N: SessionNode> Session<N> {
         if name == Name::Watch && !self.may_watch(&request) {
             return NextAction::Go;
         }
+        self.track_keys(name, &request);
+        self.note_caching(name, &request);
         let parsed = parse(name, &request, &self.terms());
         if needed == Rights::OPERATE && parsed.is_ok() {
             self.access.log_order(name, &request);
@@ -385,7 +407,7 @@ impl<N: SessionNode> Session<N> {
             return;
         };
         self.first = self.first.wrapping_add(1);
-        if self.client.keeps() && is_read(command) {
+        if self.keeps_untracked() && is_read(command) {
             say_changed(&mut Writer::new(&mut self.output, self.protocol));
         }
         self.asking.flow.end(request_bytes);

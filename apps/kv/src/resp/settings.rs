@@ -1,18 +1,17 @@
 //! `CONFIG`: the settings that Redis tools query at startup, with this front's values.
 //!
-//! A node is configured by its file. Clients can change only the [events] setting, which has no
-//! effect.
+//! A node is configured by its file. Clients can change only the [events] setting.
 
 use std::borrow::Cow;
 
 use super::Front;
 use super::events;
-use super::glob;
 use super::help::{Usage, say_help};
 use super::refusal::{RequestRefusal, text};
 use super::reply::Writer;
 use super::request::Request;
 use super::terms::NamespaceTerms;
+use crate::glob;
 
 /// The maximum length of client input quoted in an error.
 const REPEATED_BYTES_MAX: usize = 128;

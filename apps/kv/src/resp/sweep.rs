@@ -5,13 +5,13 @@ use peer_ring_core::failure::Failure;
 use peer_ring_core::id::PartitionId;
 use peer_ring_core::key::Partitions;
 
-use super::glob;
 use super::node::NodeRequests;
 use super::reply::Writer;
 use super::reply_format::{StoreResult, fail};
 use crate::app::{Action, CLEAR_KEYS_MAX, Reply};
 use crate::cursor::Cursor;
 use crate::fronts::metrics::Outcome;
+use crate::glob;
 use crate::listing::Listing;
 
 /// The maximum number of partitions in flight for one request.

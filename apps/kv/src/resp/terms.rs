@@ -13,6 +13,7 @@ pub(super) struct NamespaceTerms {
     pub eviction_policy: &'static str,
     /// Whether the cluster has dropped it, or has not created it yet.
     pub is_closed: bool,
+    pub has_history: bool,
 }
 
 impl NamespaceTerms {
@@ -24,6 +25,7 @@ impl NamespaceTerms {
             level: namespaces.level(namespace),
             eviction_policy: if is_cache { "allkeys-lru" } else { "noeviction" },
             is_closed: namespaces.is_closed(namespace),
+            has_history: namespaces.history(namespace).is_some(),
         }
     }
 }

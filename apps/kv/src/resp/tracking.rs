@@ -1,101 +1,143 @@
 //! `CLIENT TRACKING`: client-side caching with invalidation messages.
 //!
-//! A node is not notified of writes through other nodes, so it cannot assume that any key is
-//! unchanged. After each reply to a read, it invalidates all keys, as Redis does after flushing its
-//! tracking table. No client keeps a stale value, and clients that always enable tracking still
-//! work.
+//! In a namespace with a history, the connection's [subscriber](crate::fronts::Subscriber) sends them. Elsewhere a
+//! node is not notified of writes through other nodes. So it invalidates all keys after each reply to a read, as
+//! Redis does after flushing its tracking table. No client keeps a stale value, and clients that always enable
+//! tracking still work.
+
+use bytes::Bytes;
 
 use super::refusal::RequestRefusal;
 use super::reply::{Protocol, Writer};
 use super::request::Request;
+use crate::redis::times::integer;
 
-/// Whether a client caches reads.
+const PREFIXES_MAX: usize = 256;
+const PREFIX_BYTES_MAX: usize = 1_024;
+
+/// What a client has asked for.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Tracking {
+    /// Which keys it caches.
+    pub mode: TrackingMode,
+    /// With [`TrackingMode::Broadcast`]: how those keys begin.
+    pub prefixes: Vec<Bytes>,
+    /// The id of the connection that gets its invalidations, if that is another.
+    pub redirect: Option<u64>,
+    /// Whether it needs none for its own writes.
+    pub is_no_loop: bool,
+}
+
+/// Which keys a client caches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Tracking {
-    /// No caching.
+pub enum TrackingMode {
+    /// None.
     #[default]
     Off,
-    /// The client caches all reads.
+    /// All that it reads.
     On,
-    /// The client caches only reads that follow `CLIENT CACHING YES`.
+    /// Those that it reads after `CLIENT CACHING YES`.
     OptIn,
-    /// The client caches all reads except those that follow `CLIENT CACHING NO`.
+    /// All that it reads, except after `CLIENT CACHING NO`.
     OptOut,
+    /// Any with one of its prefixes.
+    Broadcast,
 }
 
 impl Tracking {
-    /// Parses the arguments of `CLIENT TRACKING`.
-    ///
-    /// # Errors
-    /// [`RequestRefusal`] for invalid arguments, and for options that need write notifications:
-    /// `BCAST`, and `REDIRECT` to a connection that reads nothing.
-    pub(super) fn read(request: &Request) -> Result<Self, RequestRefusal> {
-        let (mut is_opt_in, mut is_opt_out, mut unsupported) = (false, false, None);
+    /// The tracking after this request of `CLIENT TRACKING`.
+    pub(super) fn after(self, request: &Request) -> Result<Self, RequestRefusal> {
+        use TrackingMode::{Broadcast, Off, On, OptIn, OptOut};
+        let (mut new, mut modes) = (Self::default(), Vec::new());
         let mut options = request.iter().skip(3);
         while let Some(option) = options.next() {
+            let mut argument = || options.next().ok_or(RequestRefusal::Syntax);
             match &option.to_ascii_uppercase()[..] {
-                b"OPTIN" => is_opt_in = true,
-                b"OPTOUT" => is_opt_out = true,
-                b"NOLOOP" => {}
-                b"BCAST" => unsupported = Some("CLIENT TRACKING with BCAST"),
-                b"PREFIX" | b"REDIRECT" if options.next().is_some() => {
-                    unsupported = Some("CLIENT TRACKING with PREFIX or REDIRECT");
-                }
+                b"OPTIN" => modes.push(OptIn),
+                b"OPTOUT" => modes.push(OptOut),
+                b"BCAST" => modes.push(Broadcast),
+                b"NOLOOP" => new.is_no_loop = true,
+                b"PREFIX" => new.prefixes.push(Bytes::copy_from_slice(argument()?)),
+                b"REDIRECT" => new.redirect = Some(integer(argument()?)?.cast_unsigned()),
                 _ => return Err(RequestRefusal::Syntax),
             }
         }
         let is = |word: &[u8]| request.get(2).is_some_and(|given| given.eq_ignore_ascii_case(word));
-        match (is_opt_in, is_opt_out, unsupported) {
-            _ if is(b"off") => Ok(Self::Off),
-            _ if !is(b"on") => Err(RequestRefusal::Syntax),
-            (_, _, Some(command)) => Err(RequestRefusal::Unsupported { command }),
-            (true, true, None) => Err(RequestRefusal::OptInAndOut),
-            (true, false, None) => Ok(Self::OptIn),
-            (false, true, None) => Ok(Self::OptOut),
-            (false, false, None) => Ok(Self::On),
+        new.mode = modes.first().copied().unwrap_or(On);
+        let bad = |text| Err(RequestRefusal::Tracking(text));
+        match (self.mode, new.mode) {
+            _ if is(b"off") => return Ok(Self::default()),
+            _ if !is(b"on") => return Err(RequestRefusal::Syntax),
+            _ if !modes.contains(&Broadcast) && !new.prefixes.is_empty() => {
+                return bad("PREFIX option requires BCAST mode to be enabled");
+            }
+            _ if modes.iter().all(|it| *it == new.mode) => {}
+            _ if modes.contains(&Broadcast) => {
+                return bad("OPTIN and OPTOUT are not compatible with BCAST");
+            }
+            _ => return Err(RequestRefusal::OptInAndOut),
         }
+        if self.mode != Off && (self.mode == Broadcast) != (new.mode == Broadcast) {
+            return bad("turn tracking off before you switch BCAST on or off");
+        }
+        if new.mode == Broadcast && new.prefixes.is_empty() {
+            new.prefixes.push(Bytes::new());
+        }
+        new.prefixes.extend(self.prefixes);
+        new.prefixes.sort_unstable();
+        new.prefixes.dedup();
+        if new.prefixes.len() > PREFIXES_MAX
+            || new.prefixes.iter().any(|it| it.len() > PREFIX_BYTES_MAX)
+        {
+            return bad("a client has at most 256 prefixes, of at most 1024 bytes each");
+        }
+        Ok(new)
     }
 
-    /// Validates the argument of `CLIENT CACHING`. The command has no effect, because extra
-    /// invalidations are harmless.
-    ///
-    /// # Errors
-    /// [`RequestRefusal`] if the argument is not valid in this client's mode.
-    pub(super) fn check_caching(self, answer: &[u8]) -> Result<(), RequestRefusal> {
+    /// Whether invalidating everything after each read would not do.
+    pub(super) fn needs_history(&self) -> bool {
+        self.mode == TrackingMode::Broadcast || self.redirect.is_some()
+    }
+
+    /// Validates the argument of `CLIENT CACHING`.
+    pub(super) fn check_caching(&self, answer: &[u8]) -> Result<(), RequestRefusal> {
         let is = |word: &[u8]| answer.eq_ignore_ascii_case(word);
-        match self {
-            Self::Off => Err(RequestRefusal::NothingTracked),
-            Self::OptIn if is(b"yes") => Ok(()),
-            Self::OptOut if is(b"no") => Ok(()),
+        match self.mode {
+            TrackingMode::Off => Err(RequestRefusal::NothingTracked),
+            TrackingMode::OptIn if is(b"yes") => Ok(()),
+            TrackingMode::OptOut if is(b"no") => Ok(()),
             _ if is(b"yes") => Err(RequestRefusal::OnlyWith { answer: "YES", mode: "OPTIN" }),
             _ if is(b"no") => Err(RequestRefusal::OnlyWith { answer: "NO", mode: "OPTOUT" }),
-            Self::On | Self::OptIn | Self::OptOut => Err(RequestRefusal::Syntax),
+            _ => Err(RequestRefusal::Syntax),
         }
     }
 
     /// The connection that receives invalidations: 0 for this one, -1 for none.
-    pub(super) fn redirection(self) -> i64 {
-        if self == Self::Off { -1 } else { 0 }
+    pub(super) fn redirection(&self) -> i64 {
+        if self.mode == TrackingMode::Off { -1 } else { self.redirect.unwrap_or(0).cast_signed() }
     }
 
     /// Answers `CLIENT TRACKINGINFO`.
-    pub(super) fn say_info(self, writer: &mut Writer<'_>) {
-        let flags: &[&str] = match self {
-            Self::Off => &["off"],
-            Self::On => &["on"],
-            Self::OptIn => &["on", "optin"],
-            Self::OptOut => &["on", "optout"],
+    pub(super) fn say_info(&self, writer: &mut Writer<'_>) {
+        let flags: &[&str] = match self.mode {
+            TrackingMode::Off => &["off"],
+            TrackingMode::On => &["on"],
+            TrackingMode::OptIn => &["on", "optin"],
+            TrackingMode::OptOut => &["on", "optout"],
+            TrackingMode::Broadcast => &["on", "bcast"],
         };
         writer.map(3);
         writer.bulk(b"flags");
-        writer.set(flags.len());
-        for flag in flags {
+        writer.set(flags.len() + usize::from(self.is_no_loop));
+        for flag in flags.iter().chain(self.is_no_loop.then_some(&"noloop")) {
             writer.bulk(flag.as_bytes());
         }
         writer.bulk(b"redirect");
         writer.integer(self.redirection());
         writer.bulk(b"prefixes");
-        writer.array(0);
+        writer.array(self.prefixes.len());
+        self.prefixes.iter().for_each(|prefix| writer.bulk(prefix));
     }
 }
 

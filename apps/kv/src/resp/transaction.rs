@@ -13,15 +13,23 @@ use crate::redis::command::Name;
 /// The maximum number of keys that one connection watches.
 const WATCHED_KEYS_MAX: usize = 10_000;
 /// What a queued command takes besides its text.
-const QUEUED_OVERHEAD_BYTES: usize = size_of::<(Name, Request)>();
+const QUEUED_OVERHEAD_BYTES: usize = size_of::<(Queued, Request)>();
 
 /// An open transaction.
 #[derive(Debug, Default)]
 pub(super) struct Transaction {
-    queued: Vec<(Name, Request)>,
+    queued: Vec<(Queued, Request)>,
     bytes: usize,
     /// Whether a command was rejected, so that none will run.
     is_aborted: bool,
+}
+
+/// A command in a transaction.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Queued {
+    Own(Name),
+    /// By its index among those of all modules.
+    OfModule(usize),
 }
 
 /// The keys that a client watches.
@@ -53,7 +61,7 @@ impl Transaction {
     /// The transaction would have more than `bytes_max` bytes.
     pub(super) fn queue(
         &mut self,
-        name: Name,
+        command: Queued,
         request: Request,
         bytes_max: u32,
     ) -> Result<(), RequestRefusal> {
@@ -61,7 +69,7 @@ impl Transaction {
             return Ok(());
         }
         self.bytes += request.frame_bytes() + QUEUED_OVERHEAD_BYTES;
-        self.queued.push((name, request));
+        self.queued.push((command, request));
         let fits = self.bytes <= bytes_max as usize;
         if fits { Ok(()) } else { Err(RequestRefusal::TransactionTooLarge { bytes_max }) }
     }
@@ -78,7 +86,7 @@ impl Transaction {
     ///
     /// # Errors
     /// It was aborted.
-    pub(super) fn into_commands(self) -> Result<Vec<(Name, Request)>, RequestRefusal> {
+    pub(super) fn into_commands(self) -> Result<Vec<(Queued, Request)>, RequestRefusal> {
         if self.is_aborted { Err(RequestRefusal::TransactionAborted) } else { Ok(self.queued) }
     }
 }

@@ -1,6 +1,7 @@
 //! `MULTI`, `EXEC`, `DISCARD`, `WATCH` and `UNWATCH`.
 
 use super::Session;
+use crate::fronts::Deferred;
 use crate::fronts::metrics::{Class, Outcome};
 use crate::redis::command::{KeyPositions, Name};
 use crate::redis::{Op, Value};
@@ -10,7 +11,7 @@ use crate::resp::node::SessionNode;
 use crate::resp::parse::{Obstacle, check_sizes};
 use crate::resp::refusal::RequestRefusal;
 use crate::resp::request::Request;
-use crate::resp::transaction::Transaction;
+use crate::resp::transaction::{Queued, Transaction};
 
 impl<N: SessionNode> Session<N> {
     /// Runs `MULTI`, `EXEC`, `DISCARD` or `UNWATCH`.
@@ -65,16 +66,31 @@ impl<N: SessionNode> Session<N> {
         }
         check_sizes(name, &request, limits)?;
         let transaction = self.transaction.as_mut().expect("a transaction is open");
-        Ok(transaction.queue(name, request, limits.request_bytes_max)?)
+        Ok(transaction.queue(Queued::Own(name), request, limits.request_bytes_max)?)
     }
 
     fn exec(&mut self, transaction: Transaction) -> Result<(), RequestRefusal> {
         let in_one_database = self.asking.watches.check_database();
         let (watched, bytes) = (self.asking.watches.take(), transaction.bytes());
-        let (commands, terms) = (transaction.into_commands()?, self.terms());
+        let commands = transaction.into_commands()?;
         in_one_database?;
-        let mut ops = Vec::with_capacity(commands.len());
-        for (name, request) in &commands {
+        for (command, request) in &commands {
+            if let Queued::Own(name) = command {
+                self.track_keys(*name, request);
+            }
+        }
+        let terms = self.terms();
+        let (mut ops, mut effects) = (Vec::with_capacity(commands.len()), Vec::new());
+        for (command, request) in &commands {
+            let name = match command {
+                Queued::Own(name) => name,
+                Queued::OfModule(at) => {
+                    let Deferred { reply, effect } = self.defer(*at, request)?;
+                    ops.push(Op::Say(reply));
+                    effects.push(effect);
+                    continue;
+                }
+            };
             // The user may have lost a right meanwhile.
             self.access.check(*name, request)?;
             let op = terms.op(*name, request).unwrap_or_else(|error| Some(Op::Say(error.into())));
@@ -83,7 +99,9 @@ impl<N: SessionNode> Session<N> {
         }
         match watched {
             Some(watched) => {
-                let exec = MultiCommandRequest::Exec(Exec::new(ops, watched, &terms)?);
+                let exec = MultiCommandRequest::Exec(
+                    Exec::new(ops, watched, &terms)?.followed_by(effects),
+                );
                 self.begin(Name::Exec, bytes, RequestPlan::Many(exec.into()));
             }
             None => self.say_now(Name::Exec as usize, |writer| {

@@ -7,6 +7,7 @@ use bytes::{Bytes, BytesMut};
 use peer_ring::security::audit;
 use peer_ring_core::failure::Failure;
 
+use super::pushes::SessionPushes;
 use super::{NextAction, QueuedRequest, Session};
 use crate::fronts::metrics::Outcome;
 use crate::redis::command::Name;
@@ -29,6 +30,11 @@ use crate::resp::transaction::Transaction;
 impl<N: SessionNode> Session<N> {
     /// Starts a request that does not involve the store.
     pub(super) fn start_local(&mut self, name: Name, request: Request) -> NextAction {
+        if name == Name::Client
+            && let Some(tracking) = self.start_tracking(&request)
+        {
+            return tracking;
+        }
         match name {
             Name::Info => return NextAction::Info(request),
             Name::Hello => {
@@ -46,6 +52,7 @@ impl<N: SessionNode> Session<N> {
                 self.asking.watches.take();
                 self.asking.select(self.front.namespace.clone());
                 self.causal = crate::client::Session::default();
+                self.pushes = SessionPushes::default();
                 self.client.reset();
                 self.access.log_out();
                 self.say_status(name, "RESET");

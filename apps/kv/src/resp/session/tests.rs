@@ -102,7 +102,9 @@ impl World {
                 }
                 NextAction::Info(_) => self.session.say_info("# Server"),
                 NextAction::Serve(..) => unreachable!("the namespace is plain"),
-                NextAction::Module(..) => unreachable!("the front has no module"),
+                NextAction::Module(..) | NextAction::Track(_) => {
+                    unreachable!("the front has no module")
+                }
                 NextAction::Go | NextAction::Close | NextAction::HangUp => {}
             }
         }

@@ -1,4 +1,4 @@
-//! The patterns of `SCAN MATCH` and `CONFIG GET`: Redis's globs.
+//! The patterns of `SCAN MATCH`, `CONFIG GET` and `PSUBSCRIBE`: Redis's globs.
 //!
 //! `*` matches any bytes, and `?` any single byte. `[abc]` and `[a-z]` match a listed byte, and
 //! `[^a]` an unlisted one. A backslash escapes the next byte. For any pattern, matching takes at
@@ -6,7 +6,8 @@
 //! has no such bound.
 
 /// Whether all of `text` matches `pattern`.
-pub(super) fn matches(pattern: &[u8], text: &[u8]) -> bool {
+#[must_use]
+pub fn matches(pattern: &[u8], text: &[u8]) -> bool {
     let (mut at, mut seen) = (0, 0);
     // The backtracking point: the pattern position after the last star, and the end of its match.
     let mut star: Option<(usize, usize)> = None;
