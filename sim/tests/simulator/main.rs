@@ -20,6 +20,7 @@ mod garden;
 mod limiter;
 mod placement;
 mod planted;
+mod pubsub;
 mod purity;
 mod rare;
 mod readme_apps;

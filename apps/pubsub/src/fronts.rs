@@ -1,0 +1,27 @@
+//! What pub/sub adds to the fronts of the store: Redis's commands and pushes, and server-sent events.
+
+mod commands;
+mod http;
+mod keyspace;
+mod notice;
+mod subscriber;
+mod tracker;
+
+use std::sync::Arc;
+
+use peer_ring_kv::fronts::{KeyspaceEvents, Module};
+
+use crate::node::{NAME, PubSub};
+
+impl PubSub {
+    /// Its module, for [`serve_with`](peer_ring_kv::fronts::serve_with). `events` selects the keyspace
+    /// notifications, until a client sets others.
+    #[must_use]
+    pub fn module(&self, events: KeyspaceEvents) -> Module {
+        let mut module = Module::new(NAME);
+        module.redis = commands::all(self);
+        module.pushes = Some(Arc::new(keyspace::Keyspace::new(self.clone(), events)));
+        module.http = http::router(self.clone());
+        module
+    }
+}

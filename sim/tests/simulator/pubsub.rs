@@ -1,0 +1,55 @@
+//! Pub/sub under the default swarm: silent as it is, and not with any of its planted bugs.
+
+use std::path::{Path, PathBuf};
+
+use peer_ring_sim::pubsub::{BUGS, Hubs};
+use peer_ring_sim::run::swarm::{self, Options};
+use peer_ring_sim::{run, schedule};
+
+use crate::planted::garden;
+
+fn kept(bug: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("schedules/pubsub/{bug}.schedule"))
+}
+
+/// What the swarm with all bugs prints, in fields.
+fn said(arguments: &[&str]) -> Vec<String> {
+    let output = garden().swarm().args(arguments).arg("--pubsub").output().unwrap();
+    let text = String::from_utf8(output.stdout).unwrap();
+    text.split([':', '\t']).map(|field| field.trim().to_owned()).collect()
+}
+
+#[test]
+fn no_run_breaks_a_claim() {
+    let report = swarm::run(&Hubs, &Options { seeds: 30, ..Options::default() }, |_| {});
+    assert!(report.failures.is_empty(), "{:?}", report.failures);
+}
+
+#[test]
+fn the_schedule_of_each_bug_is_silent_without_it_and_has_a_story() {
+    for (bug, _) in BUGS {
+        let text = std::fs::read_to_string(kept(bug)).unwrap();
+        let (watched, _) = run::record(&Hubs, &schedule::read(&Hubs, &text).unwrap().plan);
+        assert_eq!(watched.outcomes.violation, None, "{bug}");
+    }
+}
+
+#[test]
+#[ignore = "it builds the simulator anew; .ci/long runs it"]
+fn each_bug_is_found_by_the_swarm_and_by_its_schedule() {
+    for (bug, claims) in BUGS {
+        // One of them takes more than a thousand seeds.
+        let first = if *bug == "swept-update-is-skipped" { "1400" } else { "0" };
+        let found = said(&[first, "10000", "--jobs", "1", "--planted", bug]);
+        assert!(found.get(1).is_some_and(|it| claims.contains(&it.as_str())), "{bug}: {found:?}");
+        let shown = said(&["--replay", kept(bug).to_str().unwrap(), "--planted", bug]);
+        assert!(claims.contains(&shown[0].as_str()), "{bug}: {shown:?}");
+    }
+}
+
+#[test]
+#[ignore = "it builds the simulator anew; .ci/long runs it"]
+fn five_hundred_seeds_are_silent() {
+    let report = said(&["100", "500", "--report"]);
+    assert_eq!((&*report[0], &*report[2]), ("500", "-"), "{report:?}");
+}
