@@ -340,6 +340,9 @@ namespaces:
     # The most that its records take on one node, such as 512MiB. At the limit a cache evicts keys, and
     # any other namespace refuses new data. null means no limit of its own.
     memory_bytes_max: null
+    # How long its updates are kept, such as 10m. Watches, keyspace notifications and client-side caching
+    # need that. The namespace must be agreed, and no cache. null keeps none.
+    history_ms: null
 
 fronts:
   # Limits, applied to each front separately.
@@ -386,6 +389,23 @@ limiter:
   # A file of named rate limits, which is read again when it changes. With null, every request brings its
   # own limit.
   rules: null
+
+pubsub:
+  # The keyspace notifications, in the letters of Redis's notify-keyspace-events, such as KEA. They need a
+  # namespace with a history. CONFIG SET changes them at one node, until it restarts.
+  keyspace_events: null
+  # The largest message.
+  message_bytes_max: 8388608
+  # A subscriber is dropped when a message comes while so much waits for it.
+  subscriber_bytes_max: 33554432
+  # While so much waits for all subscribers together, a 32nd of that bound holds for each.
+  queued_bytes_max: 268435456
+  # While so much waits for a peer, further messages for it are lost.
+  backlog_bytes_max: 33554432
+  # The names of this node's subscriptions, with 128 bytes more for each.
+  subscription_bytes_max: 67108864
+  # The number of this node's watches. A tenth of them may be of prefixes.
+  watches_max: 10000
 
 # Certificates are PEM files, which are read again when they change. `peer-ring certs` makes some.
 tls:

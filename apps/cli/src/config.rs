@@ -18,6 +18,7 @@ pub mod log;
 pub mod machine;
 pub mod memory;
 pub mod namespaces;
+pub mod pubsub;
 pub mod reach;
 pub mod requests;
 pub mod ring;
@@ -41,6 +42,7 @@ use fronts::FrontsSection;
 use limiter::LimiterSection;
 use log::LogSection;
 use namespaces::NamespaceSection;
+use pubsub::PubSubSection;
 use requests::RequestsSection;
 use ring::RingSection;
 use security::{TlsSection, UsersSection};
@@ -78,6 +80,8 @@ pub struct NodeConfig {
     pub fronts: FrontsSection,
     /// The rate limiter.
     pub limiter: LimiterSection,
+    /// Topics and watches.
+    pub pubsub: PubSubSection,
     /// Certificates, and the ports that use them.
     pub tls: TlsSection,
     /// Who may use the node.
@@ -147,6 +151,7 @@ impl Default for NodeConfig {
             namespaces: BTreeMap::new(),
             fronts: FrontsSection::default(),
             limiter: LimiterSection::default(),
+            pubsub: PubSubSection::default(),
             tls: TlsSection::default(),
             users: UsersSection::default(),
             stop: StopSection::default(),

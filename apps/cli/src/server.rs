@@ -1,16 +1,17 @@
-//! A whole node: the store and the rate limiter on the ring, and their fronts.
+//! A whole node: the store and the rate limiter on the ring, pub/sub, and their fronts.
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::anyhow;
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use peer_ring::discovery::Source;
 use peer_ring::security::SecurityMetrics;
 use peer_ring::{DataError, Handle, Node, NodeFailure, Sighting, StartError};
 use peer_ring_kv::Kv;
 use peer_ring_kv::fronts::{FrontError, Serving, serve_with};
 use peer_ring_limiter::{Budgets, Limiter};
+use peer_ring_pubsub::PubSub;
 use tokio::sync::watch;
 
 use crate::allocator;
@@ -19,7 +20,7 @@ use crate::config::security::LoadedSecurity;
 use crate::config::settings::LibrarySettings;
 use crate::exit::{CommandFailure, Exit, OrExit};
 
-/// How long a node that stops tries to return its shares of limits.
+/// How long a node that stops tries to return its shares of limits, and to send its last messages.
 const SETTLED_WITHIN: Duration = Duration::from_secs(1);
 
 /// A running node with its fronts.
@@ -27,6 +28,7 @@ pub struct KvServer {
     node: Node<Kv>,
     fronts: Serving,
     limiter: Limiter,
+    pubsub: PubSub,
 }
 
 impl KvServer {
@@ -81,14 +83,16 @@ impl KvServer {
         let metrics = SecurityMetrics { peers, front, users: security.users.clone() };
         node.handle().register(|registry| registry.register_collector(Box::new(metrics)));
         let budgets = node.handle_of().expect("the node runs that app");
+        let (pubsub, topics) = config.pubsub.start(node.handle());
         let serve = async {
             let (limiter, module) =
                 config.limiter.start(budgets, config.listen.grpc).or_exit(Exit::Config)?;
-            let fronts = serve_with(node.handle(), settings.fronts, security, vec![module]).await;
+            let fronts =
+                serve_with(node.handle(), settings.fronts, security, vec![module, topics]).await;
             Ok((fronts.map_err(|error| no_fronts(error, name.as_str()))?, limiter))
         };
         match serve.await {
-            Ok((fronts, limiter)) => Ok(Self { node, fronts, limiter }),
+            Ok((fronts, limiter)) => Ok(Self { node, fronts, limiter, pubsub }),
             Err(failure) => {
                 // The discovery source may have announced the node already.
                 node.stop_for_a_while().await;
@@ -149,9 +153,11 @@ impl KvServer {
     /// request to one node may need any other.
     pub async fn stop(servers: Vec<Self>) {
         join_all(servers.iter().map(|server| server.node.hand_over())).await;
-        let close = async |Self { node, fronts, limiter }: Self| {
+        let close = async |Self { node, fronts, limiter, pubsub }: Self| {
+            pubsub.close();
             fronts.stop().await;
-            let _ = tokio::time::timeout(SETTLED_WITHIN, limiter.settle()).await;
+            let _ =
+                tokio::time::timeout(SETTLED_WITHIN, join(limiter.settle(), pubsub.drain())).await;
             node
         };
         let nodes = join_all(servers.into_iter().map(close)).await;

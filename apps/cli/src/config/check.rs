@@ -88,6 +88,7 @@ pub fn check(config: &NodeConfig) -> Result<(), ConfigProblems> {
     }
     found.fronts(config);
     found.0.extend(config.tls.problems());
+    found.0.extend(super::pubsub::problems(config));
     if config.data.memory_bytes_max.is_some_and(|it| it <= config.data.cache_bytes_max.unwrap_or(0))
     {
         found.add("data.memory_bytes_max", "it must be above 0, and above data.cache_bytes_max");

@@ -17,6 +17,8 @@ pub(super) enum SimulatedApp {
     Kv,
     /// The rate limiter.
     Limiter,
+    /// Topics and watches.
+    Pubsub,
 }
 
 /// Which clusters, clients and faults a seed draws from.
@@ -53,7 +55,7 @@ pub(super) struct SeedArgs {
 impl SeedArgs {
     /// The app.
     pub(super) fn app(&self) -> Result<SimulatedApp, CommandFailure> {
-        if self.app == SimulatedApp::Limiter
+        if self.app != SimulatedApp::Kv
             && (self.topology, self.workload) != (Profile::Default, Store::default().mix)
         {
             return Err(anyhow::anyhow!("--topology and --workload are only for --app kv"))

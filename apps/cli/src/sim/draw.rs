@@ -6,6 +6,7 @@ use anyhow::Context;
 use clap::Args;
 use peer_ring_sim::limiter::Limits;
 use peer_ring_sim::plan::Plan;
+use peer_ring_sim::pubsub::Hubs;
 use peer_ring_sim::schedule::{self, Schedule};
 use peer_ring_sim::subject::Subject;
 
@@ -29,6 +30,7 @@ pub(super) fn draw(options: &DrawArgs) -> Result<Exit, CommandFailure> {
     let text = match options.choices.app()? {
         SimulatedApp::Kv => options.schedule(&options.choices.store()),
         SimulatedApp::Limiter => options.schedule(&Limits),
+        SimulatedApp::Pubsub => options.schedule(&Hubs),
     };
     match &options.out {
         None => say(text.trim_end()),

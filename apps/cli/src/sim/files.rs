@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 use clap::{Args, Subcommand};
 use peer_ring_sim::limiter::Limits;
+use peer_ring_sim::pubsub::Hubs;
 use peer_ring_sim::run::{self, Watched};
 use peer_ring_sim::schedule::shrink;
 use peer_ring_sim::schedule::{self, Found, Schedule};
@@ -212,11 +213,13 @@ impl FileCommand {
         match schedule::app_of(&text).with_context(|| shown.to_string()).or_exit(Exit::Data)? {
             app if app == store.name() => self.run_of(&store, file, &text),
             app if app == Limits.name() => self.run_of(&Limits, file, &text),
+            app if app == Hubs.name() => self.run_of(&Hubs, file, &text),
             app => Err(anyhow::anyhow!(
-                "{shown} is a schedule for the app {app}, and this program knows {} and {}; replay it \
+                "{shown} is a schedule for the app {app}, and this program knows {}, {} and {}; replay it \
                  where that app is simulated",
                 store.name(),
-                Limits.name()
+                Limits.name(),
+                Hubs.name()
             ))
             .or_exit(Exit::Data),
         }

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use peer_ring_sim::limiter::Limits;
 use peer_ring_sim::plan::Plan;
+use peer_ring_sim::pubsub::Hubs;
 use peer_ring_sim::run::swarm::{self, Finding, Report};
 use peer_ring_sim::schedule::shrink;
 use peer_ring_sim::simulation::{Files, Found};
@@ -78,6 +79,7 @@ pub(super) fn run(swarm: &SwarmArgs) -> Result<Exit, CommandFailure> {
     match swarm.choices.app()? {
         SimulatedApp::Kv => run_of(&swarm.choices.store(), swarm),
         SimulatedApp::Limiter => run_of(&Limits, swarm),
+        SimulatedApp::Pubsub => run_of(&Hubs, swarm),
     }
 }
 

@@ -16,6 +16,7 @@ mod levels;
 mod limiter;
 mod namespaces;
 mod outputs;
+mod pubsub;
 mod readme;
 mod recovery;
 mod refusals;

@@ -1,0 +1,191 @@
+//! Topics and watches, through each front, while nodes come and go.
+
+mod embedded;
+mod keyspace;
+mod topics;
+mod watches;
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::process::{Child, Command, Stdio};
+
+use serde_json::Value;
+
+use crate::harness::growing::{Growing, PATIENCE};
+use crate::harness::process::run;
+use crate::harness::{ports, until};
+
+const HISTORY: &str = "namespaces: {default: {history_ms: 1h}}\n";
+
+/// One node with `more` in its configuration.
+fn one(more: &str) -> Growing {
+    one_with(more, &[])
+}
+
+fn one_with(more: &str, variables: &[(&str, &str)]) -> Growing {
+    let mut cluster = Growing::new(&format!("ring: {{partitions: 4}}\n{more}"));
+    cluster.launch_with(0, variables);
+    cluster.wait_replicated();
+    cluster
+}
+
+/// Runs a command of the binary against the first node that is up.
+fn order(cluster: &Growing, line: &str) -> (Option<i32>, String) {
+    let line = format!("{line} --address {}", cluster.http(cluster.running()[0]));
+    run(&line.split(' ').collect::<Vec<_>>())
+}
+
+fn connect(address: SocketAddr) -> BufReader<TcpStream> {
+    let stream = TcpStream::connect(address).unwrap();
+    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    BufReader::new(stream)
+}
+
+/// A Redis connection that shows each reply or push as one line.
+struct Redis(BufReader<TcpStream>);
+
+impl Redis {
+    fn at(port: u16) -> Self {
+        Self(connect((Ipv4Addr::LOCALHOST, port).into()))
+    }
+
+    fn of(cluster: &Growing, at: usize) -> Self {
+        Self::at(cluster.resp(at).port())
+    }
+
+    fn send(&mut self, lines: &str) -> &mut Self {
+        self.0.get_mut().write_all(format!("{lines}\r\n").as_bytes()).unwrap();
+        self
+    }
+
+    fn ask(&mut self, line: &str) -> String {
+        self.send(line).next()
+    }
+
+    /// Empty when the connection has ended.
+    fn next(&mut self) -> String {
+        let mut line = String::new();
+        _ = self
+            .0
+            .read_line(&mut line)
+            .inspect_err(|it| assert_eq!(it.kind(), std::io::ErrorKind::ConnectionReset));
+        let (kind, rest) = line.trim_end().split_at(line.len().min(1));
+        match (kind, rest.parse::<usize>()) {
+            ("$" | "=", Ok(length)) => {
+                let mut text = vec![0; length + 2];
+                let is_whole = self.0.read_exact(&mut text).is_ok();
+                String::from_utf8_lossy(&text[..if is_whole { length } else { 0 }]).into()
+            }
+            ("*" | ">" | "~" | "%", Ok(count)) => {
+                let parts = (0..count << usize::from(kind == "%")).map(|_| self.next());
+                format!("{kind}[{}]", parts.collect::<Vec<_>>().join(" "))
+            }
+            _ => line.trim_end().to_owned(),
+        }
+    }
+
+    fn take(&mut self, count: usize) -> Vec<String> {
+        (0..count).map(|_| self.next()).collect()
+    }
+}
+
+/// A stream of server-sent events.
+struct Events {
+    stream: BufReader<TcpStream>,
+    status: u16,
+    /// The id of the last event.
+    id: String,
+}
+
+impl Events {
+    /// HTTP/1.0 has no chunks.
+    fn get(address: SocketAddr, path: &str, header: &str) -> Self {
+        let (mut stream, mut line) = (connect(address), String::new());
+        write!(stream.get_mut(), "GET /v1/pubsub/{path} HTTP/1.0\r\n{header}\r\n\r\n").unwrap();
+        stream.read_line(&mut line).unwrap();
+        Self { stream, status: line[9..12].parse().unwrap(), id: String::new() }
+    }
+
+    /// The next event with its type; `None` at the end.
+    fn next(&mut self) -> Option<(String, Value)> {
+        let (mut kind, mut id) = (String::new(), None);
+        for line in self.stream.by_ref().lines().map_while(Result::ok) {
+            match line.split_once(": ") {
+                Some(("id", text)) => id = Some(text.to_owned()),
+                Some(("event", text)) => kind = text.to_owned(),
+                Some(("data", text)) => {
+                    let data = serde_json::from_str(text).ok()?;
+                    self.id = id.unwrap_or_default();
+                    return Some((kind, data));
+                }
+                _ => {}
+            }
+        }
+        None
+    }
+
+    /// The next event that is no progress.
+    fn update(&mut self) -> Option<Value> {
+        std::iter::from_fn(|| self.next()).find(|it| it.0 != "progress").map(|it| it.1)
+    }
+}
+
+/// A real Redis, to compare with.
+struct RealRedis(Child, u16);
+
+impl RealRedis {
+    /// `None` if it is not installed, and the test is to be skipped.
+    fn start() -> Option<Self> {
+        let port = ports::free(1);
+        let arguments = ["--port", &port.to_string(), "--bind", "127.0.0.1", "--save", ""];
+        let Ok(child) = Command::new("redis-server").args(arguments).stdout(Stdio::null()).spawn()
+        else {
+            assert!(
+                std::env::var_os("PEER_RING_REQUIRE_SERVERS").is_none(),
+                "redis-server is missing"
+            );
+            eprintln!("skipped: redis-server is not installed");
+            return None;
+        };
+        let redis = Self(child, port);
+        until("Redis listens", PATIENCE, || {
+            TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_ok()
+        });
+        Some(redis)
+    }
+}
+
+impl Drop for RealRedis {
+    fn drop(&mut self) {
+        let _ = (self.0.kill(), self.0.wait());
+    }
+}
+
+#[test]
+fn the_binary_simulates_it_and_explains_its_schedules() {
+    let (code, said) = run(&["sim", "run", "--app", "pubsub", "--seeds", "2"]);
+    assert_eq!(code, Some(0), "{said}");
+    let kept = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../../sim/schedules/pubsub/delete-is-not-logged.schedule"
+    );
+    let (code, said) = run(&["sim", "diagram", kept]);
+    assert!(code == Some(0) && said.contains("poll"), "{said}");
+}
+
+#[test]
+fn the_page_lists_every_metric() {
+    let (metrics, page) = (
+        one("").client(0).get("/metrics").unwrap().body,
+        include_str!("../../../pubsub/README.md"),
+    );
+    let names = metrics
+        .lines()
+        .filter_map(|line| line.strip_prefix("# TYPE peer_ring_pubsub_")?.split(' ').next());
+    assert_eq!(
+        names
+            .map(|name| assert!(page.contains(&format!("`peer_ring_pubsub_{name}")), "{name}"))
+            .count(),
+        13
+    );
+}
