@@ -204,7 +204,10 @@ fn what_earlier_releases_stored_opens_whole() {
             assert_eq!(cluster.records(0), records.parse().ok(), "{}", release.display());
         }
         let has_budgets = value("budgets").is_some();
-        if value("levels").is_some() {
+        let (has_history, has_levels) = (value("history").is_some(), value("levels").is_some());
+        let logged = client.get("/v1/namespaces/logged").unwrap().body;
+        assert_eq!(logged.contains(r#""history_ms":9000"#), has_history, "{logged}");
+        if has_levels {
             assert_eq!(client.get("/v1/kv/feed/post").unwrap().body, "hello");
             assert_eq!(
                 client.get("/v1/kv/carts/ada").unwrap().body,
