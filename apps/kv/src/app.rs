@@ -32,6 +32,10 @@ pub(crate) const CLEAR_KEYS_MAX: usize = 1_000;
 /// And the bytes of keys at which it stops, if it logs them.
 const CLEAR_LOGGED_BYTES_MAX: usize = 1 << 20;
 
+/// The fewest keys that a clear has deleted when it stops there.
+#[cfg(feature = "server")]
+pub(crate) const CLEAR_LOGGED_KEYS_MIN: usize = CLEAR_LOGGED_BYTES_MAX / long_key::KEPT_BYTES_MAX;
+
 /// A record key; most keys are short, and so need no allocation.
 pub(crate) type RecordKey = SmallVec<[u8; 64]>;
 

@@ -251,5 +251,7 @@ fn flush(name: Name, request: &Request, terms: &ParseContext<'_>) -> Result<Requ
     // A node of an earlier release knows one database only.
     let is_all = name == Name::Flushall && !terms.node.has_old_wire();
     let what = if is_all { SweepOperation::ClearAll } else { SweepOperation::Clear };
-    Ok(many(MultiCommandRequest::Sweep(Sweep::new(partitions(terms)?, what))))
+    let sweep = Sweep::new(partitions(terms)?, what);
+    let sweep = if terms.namespace.has_history { sweep.logged() } else { sweep };
+    Ok(many(MultiCommandRequest::Sweep(sweep)))
 }

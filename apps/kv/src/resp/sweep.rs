@@ -8,7 +8,7 @@ use peer_ring_core::key::Partitions;
 use super::node::NodeRequests;
 use super::reply::Writer;
 use super::reply_format::{StoreResult, fail};
-use crate::app::{Action, CLEAR_KEYS_MAX, Reply};
+use crate::app::{Action, CLEAR_KEYS_MAX, CLEAR_LOGGED_KEYS_MIN, Reply};
 use crate::cursor::Cursor;
 use crate::fronts::metrics::Outcome;
 use crate::glob;
@@ -32,6 +32,8 @@ pub(super) struct Sweep {
     partitions: Partitions,
     generation: u32,
     what: SweepOperation,
+    /// The fewest keys in a full batch.
+    full_batch: usize,
     next: u32,
     under_way: u32,
     sum: u64,
@@ -124,7 +126,22 @@ pub(super) fn say_page(next: Option<Cursor>, keys: &[Bytes], writer: &mut Writer
 impl Sweep {
     /// Every partition, from the first one on.
     pub(super) fn new((partitions, generation): (Partitions, u32), what: SweepOperation) -> Self {
-        Self { partitions, generation, what, next: 0, under_way: 0, sum: 0, failure: None }
+        let full_batch = CLEAR_KEYS_MAX;
+        Self {
+            partitions,
+            generation,
+            what,
+            full_batch,
+            next: 0,
+            under_way: 0,
+            sum: 0,
+            failure: None,
+        }
+    }
+
+    /// The same in a namespace with a history, where a few long keys fill a batch.
+    pub(super) fn logged(self) -> Self {
+        Self { full_batch: CLEAR_LOGGED_KEYS_MIN, ..self }
     }
 
     /// Sends commands to as many partitions as may be in flight.
@@ -151,7 +168,7 @@ impl Sweep {
                 self.sum += count;
                 // A full batch means that more keys may remain. Repeating ends unless other clients
                 // write faster than this deletes.
-                let is_cut = self.what != SweepOperation::Count && count >= CLEAR_KEYS_MAX as u64;
+                let is_cut = self.what != SweepOperation::Count && count >= self.full_batch as u64;
                 if is_cut && self.failure.is_none() {
                     self.ask_one(partition, requests);
                 }

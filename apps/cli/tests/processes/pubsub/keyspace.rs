@@ -130,3 +130,11 @@ fn notifications_end_with_their_subscription() {
     writer.ask("PUBLISH x last");
     assert_eq!(gone.next(), "*[message x last]");
 }
+
+#[test]
+fn a_flush_with_a_history_leaves_no_long_key() {
+    let cluster = one(&format!("{HISTORY}fronts: {{resp: {{allow_flush: true}}}}\n"));
+    let (mut client, long) = (Redis::of(&cluster, 0), "k".repeat(50_000));
+    (0..50).for_each(|at| assert_eq!(client.ask(&format!("SET {{t}}{at}{long} 1")), "+OK"));
+    assert_eq!(client.send("FLUSHALL\r\nDBSIZE").take(2), ["+OK", ":0"]);
+}
