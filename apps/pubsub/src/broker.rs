@@ -45,7 +45,7 @@ pub(crate) struct Broker {
     table: Table,
     subscribers: Subscribers,
     subscription_bytes: usize,
-    neighbours: Neighbours,
+    pub neighbours: Neighbours,
     peers: BTreeMap<Seat, Peer>,
     syncs: BTreeMap<u64, Sync>,
     /// The last number given to a message, a stream or a sync.

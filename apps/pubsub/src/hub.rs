@@ -29,7 +29,6 @@ const PROMPT_KEY_BYTES_MAX: usize = 128;
 pub struct Hub {
     settings: Settings,
     broker: Broker,
-    neighbours: Neighbours,
     /// By the stored name of their namespace.
     followers: BTreeMap<String, Follower>,
     /// The namespace of each watch, and whether it is of a prefix.
@@ -136,7 +135,6 @@ impl Hub {
         Self {
             settings,
             broker: Broker::new(settings, run, is_sidecar),
-            neighbours: Neighbours::default(),
             followers: BTreeMap::new(),
             watches: BTreeMap::new(),
             prefix_watches: 0,
@@ -306,7 +304,7 @@ impl Hub {
     }
 
     fn check(&self, topic: &[u8], payload: &[u8]) -> Result<(), Refusal> {
-        self.neighbours.ring.ok_or(Refusal::NotReady)?;
+        self.broker.neighbours.ring.ok_or(Refusal::NotReady)?;
         Message::check(topic, payload, self.settings.message_bytes_max)
     }
 
@@ -322,7 +320,7 @@ impl Hub {
     fn begin_watch(&mut self, now: Now, id: SubscriberId, watch: Watch) {
         let namespace: Namespace = watch.namespace.database(0).expect("every namespace has one");
         let (name, partitions) =
-            (namespace.configured().to_owned(), self.neighbours.ring.map(|it| it.1));
+            (namespace.configured().to_owned(), self.broker.neighbours.ring.map(|it| it.1));
         let new = || Follower::new(now.tick, namespace, self.settings, partitions);
         self.followers.entry(name).or_insert_with(new).add(id, watch);
     }
@@ -330,12 +328,11 @@ impl Hub {
     /// Takes an input. Its effects are sent by the next [`Hub::wake`].
     pub fn handle(&mut self, now: Now, input: In<'_>, out: &mut Outbox<Out>) {
         match input {
-            In::Neighbours(neighbours) if neighbours == self.neighbours => {}
+            In::Neighbours(neighbours) if neighbours == self.broker.neighbours => {}
             In::Neighbours(neighbours) => {
-                self.broker.set_neighbours(now.tick, neighbours.clone());
                 let partitions = neighbours.ring.map(|it| it.1);
+                self.broker.set_neighbours(now.tick, neighbours);
                 self.followers.values_mut().for_each(|it| it.follow_cluster(now.tick, partitions));
-                self.neighbours = neighbours;
             }
             In::Cast(from, packet) => self.broker.take_packet(now.tick, from, packet, out),
             In::Announced(records) if self.broker.has_interest_in(Space::Prompts) => {

@@ -45,7 +45,7 @@ pub enum WatchError {
     NoHistory,
     /// Some updates may be missing. The client must read the keys again.
     #[error(
-        "the history has no such cursor or version, or no longer: begin a new watch, and then read the keys again"
+        "the history does not reach that cursor or version: begin a new watch, and then read the keys again"
     )]
     Gone,
     /// The cursor is more than a minute ahead of the cluster.

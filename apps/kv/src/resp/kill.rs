@@ -18,7 +18,7 @@ struct KillFilter<'a> {
     address: Option<&'a [u8]>,
     local_address: Option<&'a [u8]>,
     user: Option<&'a [u8]>,
-    /// Whether the type filter matches normal clients, the only type here.
+    /// Whether the type filter names clients at all: there are no masters or replicas here.
     is_for_clients: bool,
     spares_own: bool,
     is_subscribed: Option<bool>,

@@ -42,7 +42,7 @@ pub(super) struct Sync {
 }
 
 impl Peer {
-    /// Queues a message, unless too much waits. `counts` tells whether its loss would.
+    /// Queues a message, unless too much waits. If it `counts`, its loss shows in the metrics.
     pub fn send_message(
         &mut self,
         item: &Item<'_>,

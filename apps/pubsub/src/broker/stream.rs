@@ -69,7 +69,7 @@ pub(super) struct Streams {
     /// The bytes that have come and were not taken yet.
     pub received: BytesMut,
     ack_at: Option<Instant>,
-    unacknowledged_bytes: usize,
+    bytes_to_ack: usize,
 }
 
 impl Streams {
@@ -85,7 +85,7 @@ impl Streams {
             theirs: Ack::None,
             received: BytesMut::new(),
             ack_at: None,
-            unacknowledged_bytes: 0,
+            bytes_to_ack: 0,
         }
     }
 
@@ -148,8 +148,8 @@ impl Streams {
         next += fresh.len() as u64;
         self.theirs = Ack::Upto(stream, next);
         if !bytes.is_empty() {
-            self.unacknowledged_bytes += fresh.len();
-            let is_urgent = news.is_new || self.unacknowledged_bytes >= WINDOW_BYTES / 8;
+            self.bytes_to_ack += fresh.len();
+            let is_urgent = news.is_new || self.bytes_to_ack >= WINDOW_BYTES / 8;
             self.ack_at = if is_urgent { Some(now) } else { self.ack_at.or(Some(now + ACK_AFTER)) };
         }
         news
@@ -184,7 +184,7 @@ impl Streams {
         let packet = postcard::to_extend(&header, Vec::with_capacity(64 + end - start));
         let mut packet = packet.expect("a vector grows as needed");
         packet.extend_from_slice(&self.unacked[start..end]);
-        (self.ack_at, self.unacknowledged_bytes) = (None, 0);
+        (self.ack_at, self.bytes_to_ack) = (None, 0);
         if end > start {
             self.sent += (end - start) as u64;
             self.waits_since.get_or_insert(now);

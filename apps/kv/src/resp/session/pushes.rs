@@ -130,18 +130,14 @@ impl<N: SessionNode> Session<N> {
     /// Notes a valid `CLIENT CACHING`.
     #[inline]
     pub(super) fn note_caching(&mut self, name: Name, request: &Request) {
-        let word: &[u8] = match self.pushes.tracked {
-            TrackingMode::OptIn => b"yes",
-            TrackingMode::OptOut => b"no",
-            TrackingMode::Off | TrackingMode::On | TrackingMode::Broadcast => return,
-        };
         self.pushes.is_exception |= name == Name::Client
+            && self.pushes.tracked != TrackingMode::Off
             && has_subcommand(request, b"caching")
             && request.count() == 3
-            && request.word(2).eq_ignore_ascii_case(word);
+            && self.client.tracking().check_caching(request.word(2)).is_ok();
     }
 
-    /// Starts the request that `CLIENT CACHING` applies to, be it refused. It applies to all of a transaction.
+    /// Starts the request after `CLIENT CACHING`. Even a refused one uses that up. A transaction counts as one.
     pub(super) fn start_exception(&mut self, request: Request) -> NextAction {
         let is_client = Name::find(request.name()) == Some(Name::Client);
         let next = self.dispatch(request);

@@ -112,7 +112,7 @@ impl AsEvent for WatchEvent {
     }
 }
 
-/// Adds a field with a text, or the field `NAME_base64` if the bytes are none.
+/// Adds a field with a text, or the field `NAME_base64` if the bytes are not UTF-8.
 pub(super) fn add_bytes(object: &mut Value, name: &str, bytes: &[u8]) {
     match str::from_utf8(bytes) {
         Ok(text) => object[name] = text.into(),
