@@ -6,6 +6,7 @@ pub mod growing;
 pub mod http;
 pub mod ports;
 pub mod process;
+pub mod redis;
 pub mod sources;
 
 use std::time::{Duration, Instant};

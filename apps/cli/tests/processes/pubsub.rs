@@ -13,6 +13,7 @@ use serde_json::Value;
 
 use crate::harness::growing::{Growing, PATIENCE};
 use crate::harness::process::run;
+use crate::harness::redis::{Redis, connect};
 use crate::harness::{ports, until};
 
 const HISTORY: &str = "namespaces: {default: {history_ms: 1h}}\n";
@@ -33,60 +34,6 @@ fn one_with(more: &str, variables: &[(&str, &str)]) -> Growing {
 fn order(cluster: &Growing, line: &str) -> (Option<i32>, String) {
     let line = format!("{line} --address {}", cluster.http(cluster.running()[0]));
     run(&line.split(' ').collect::<Vec<_>>())
-}
-
-fn connect(address: SocketAddr) -> BufReader<TcpStream> {
-    let stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
-    BufReader::new(stream)
-}
-
-/// A Redis connection that shows each reply or push as one line.
-struct Redis(BufReader<TcpStream>);
-
-impl Redis {
-    fn at(port: u16) -> Self {
-        Self(connect((Ipv4Addr::LOCALHOST, port).into()))
-    }
-
-    fn of(cluster: &Growing, at: usize) -> Self {
-        Self::at(cluster.resp(at).port())
-    }
-
-    fn send(&mut self, lines: &str) -> &mut Self {
-        self.0.get_mut().write_all(format!("{lines}\r\n").as_bytes()).unwrap();
-        self
-    }
-
-    fn ask(&mut self, line: &str) -> String {
-        self.send(line).next()
-    }
-
-    /// Empty when the connection has ended.
-    fn next(&mut self) -> String {
-        let mut line = String::new();
-        _ = self
-            .0
-            .read_line(&mut line)
-            .inspect_err(|it| assert_eq!(it.kind(), std::io::ErrorKind::ConnectionReset));
-        let (kind, rest) = line.trim_end().split_at(line.len().min(1));
-        match (kind, rest.parse::<usize>()) {
-            ("$" | "=", Ok(length)) => {
-                let mut text = vec![0; length + 2];
-                let is_whole = self.0.read_exact(&mut text).is_ok();
-                String::from_utf8_lossy(&text[..if is_whole { length } else { 0 }]).into()
-            }
-            ("*" | ">" | "~" | "%", Ok(count)) => {
-                let parts = (0..count << usize::from(kind == "%")).map(|_| self.next());
-                format!("{kind}[{}]", parts.collect::<Vec<_>>().join(" "))
-            }
-            _ => line.trim_end().to_owned(),
-        }
-    }
-
-    fn take(&mut self, count: usize) -> Vec<String> {
-        (0..count).map(|_| self.next()).collect()
-    }
 }
 
 /// A stream of server-sent events.
