@@ -75,6 +75,9 @@ pub trait App: Clone + Send + 'static {
     /// proposer fails, a record may be announced twice, or never.
     const ANNOUNCED: Option<&'static [u8]> = None;
 
+    /// A prefix of values. A record with such a value is [announced](App::ANNOUNCED) too.
+    const ANNOUNCED_VALUES: Option<&'static [u8]> = None;
+
     /// The command's key, which determines its partition.
     fn key(command: &Self::Command) -> Key;
 

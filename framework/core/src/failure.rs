@@ -187,6 +187,20 @@ impl Failure {
         }
     }
 
+    /// The same failure of a command that is known to write nothing, such as a change that only reads.
+    #[must_use]
+    pub fn without_effect(mut self) -> Self {
+        if let Self::QuorumNotMet { may_have_happened, .. }
+        | Self::TimedOut { may_have_happened, .. }
+        | Self::WrongEpoch { may_have_happened }
+        | Self::OutOfMemory { may_have_happened }
+        | Self::Stopping { may_have_happened } = &mut self
+        {
+            *may_have_happened = false;
+        }
+        self
+    }
+
     /// A stable error code for programs to match on.
     #[must_use]
     pub fn code(&self) -> &'static str {

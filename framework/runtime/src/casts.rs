@@ -2,8 +2,9 @@
 //!
 //! A service is state that each node keeps outside the records, such as its clients' subscriptions.
 
+use std::any::{Any, TypeId};
 use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use bytes::Bytes;
 use peer_ring_core::actor::Now;
@@ -28,11 +29,14 @@ pub struct Casts {
     view: watch::Receiver<Arc<View>>,
 }
 
+/// The [services](Handle::service) of a node, by their types.
+pub(crate) type Services = Mutex<BTreeMap<TypeId, Arc<dyn Any + Send + Sync>>>;
+
 /// The listeners of a node.
 #[derive(Default)]
 pub(crate) struct Listeners {
     casts: RwLock<BTreeMap<AppId, Box<OnCast>>>,
-    announced: RwLock<BTreeMap<AppId, Box<OnAnnounced>>>,
+    announced: RwLock<Vec<(AppId, Box<OnAnnounced>)>>,
 }
 
 type OnCast = dyn Fn(Seat, Bytes) + Send + Sync;
@@ -57,11 +61,19 @@ impl<A: App> Handle<A> {
         Some(Casts { service, linked: links.changes(), links, view: self.shared.view.clone() })
     }
 
-    /// Shows `listener` the app's [announced](App::ANNOUNCED) records, in place of an earlier listener. It
-    /// runs on the thread of a shard, and must not block.
+    /// The node's one value of the type `S`. The first call makes it with `start`, which must not call this
+    /// method. The value must not hold a handle, or the node's memory is never freed.
+    pub fn service<S: Any + Send + Sync>(&self, start: impl FnOnce() -> Arc<S>) -> Arc<S> {
+        let mut all = self.shared.services.lock().unwrap_or_else(PoisonError::into_inner);
+        let service = all.entry(TypeId::of::<S>()).or_insert_with(|| start());
+        Arc::clone(service).downcast().expect("it is kept under its type")
+    }
+
+    /// Shows `listener` the app's [announced](App::ANNOUNCED) records. It runs on the thread of a shard, and
+    /// must not block.
     pub fn on_announced(&self, listener: impl Fn(&[Entry]) + Send + Sync + 'static) {
         let all = self.shared.links.listeners().announced.write();
-        all.unwrap_or_else(PoisonError::into_inner).insert(AppId::of(A::NAME), Box::new(listener));
+        all.unwrap_or_else(PoisonError::into_inner).push((AppId::of(A::NAME), Box::new(listener)));
     }
 
     /// The node's clocks, as its actors get them.
@@ -105,8 +117,6 @@ impl Listeners {
 
     pub fn announce(&self, app: AppId, records: &[Entry]) {
         let all = self.announced.read().unwrap_or_else(PoisonError::into_inner);
-        if let Some(listener) = all.get(&app) {
-            listener(records);
-        }
+        all.iter().filter(|(of, _)| *of == app).for_each(|(_, listener)| listener(records));
     }
 }

@@ -25,6 +25,7 @@ use peer_ring_core::wiring::shard_of;
 use prometheus_client::registry::Registry;
 use tokio::sync::watch;
 
+use crate::casts::Services;
 use crate::client::{Client, decode_reply};
 use crate::clock::NodeClock;
 use crate::data::Slot;
@@ -74,6 +75,7 @@ pub(crate) struct HandleState {
     pub left: watch::Receiver<bool>,
     pub view: watch::Receiver<Arc<View>>,
     pub links: Links,
+    pub services: Services,
     pub metrics: NodeMetrics,
     pub started: Instant,
     pub stopper: Stopper,

@@ -265,6 +265,7 @@ impl NodeParts {
         listens_at: SocketAddr,
     ) -> Node<A> {
         let shared = HandleState {
+            services: Default::default(),
             name: config.name.clone(),
             id: self.id,
             cluster: config.cluster.clone(),

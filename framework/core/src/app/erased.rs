@@ -39,6 +39,9 @@ pub trait ErasedApp: Send {
     /// See [`App::ANNOUNCED`].
     fn announced(&self) -> Option<&'static [u8]>;
 
+    /// See [`App::ANNOUNCED_VALUES`].
+    fn announced_values(&self) -> Option<&'static [u8]>;
+
     /// See [`App::definitions`].
     fn definitions(&self) -> Definitions;
 
@@ -156,6 +159,10 @@ impl<A: App> ErasedApp for A {
 
     fn announced(&self) -> Option<&'static [u8]> {
         A::ANNOUNCED
+    }
+
+    fn announced_values(&self) -> Option<&'static [u8]> {
+        A::ANNOUNCED_VALUES
     }
 
     fn definitions(&self) -> Definitions {
@@ -283,6 +290,19 @@ impl Apps {
                 it.key.strip_prefix(&id_bytes).is_some_and(|key| key.starts_with(prefix))
             };
             Some((*id, &rest[..rest.partition_point(has_prefix)])).filter(|it| !it.1.is_empty())
+        })
+    }
+
+    /// The records of each app among `writes` that are [announced for their values](App::ANNOUNCED_VALUES).
+    pub fn announced_values(&self, writes: &[Entry]) -> impl Iterator<Item = (AppId, Vec<Entry>)> {
+        self.0.iter().filter_map(move |(id, app)| {
+            let (id_bytes, prefix) = (id.0.to_be_bytes(), app.announced_values()?);
+            let has_prefix = |it: &&Entry| {
+                it.record.value.as_ref().is_some_and(|value| value.starts_with(prefix))
+                    && it.key.starts_with(&id_bytes)
+            };
+            let records: Vec<_> = writes.iter().filter(has_prefix).cloned().collect();
+            (!records.is_empty()).then_some((*id, records))
         })
     }
 

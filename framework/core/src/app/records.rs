@@ -78,6 +78,8 @@ pub struct Effects {
     pub(crate) is_early: bool,
     /// Whether the command runs as a hint, on a node without the partition's records.
     pub(crate) is_hint: bool,
+    /// See [`Records::use_reserve`].
+    pub(crate) uses_reserve: bool,
     /// The evicted values that caused the handler to be abandoned.
     pub(crate) miss: RefCell<Option<CacheMiss>>,
     scratch: Vec<u8>,
@@ -99,6 +101,7 @@ impl Effects {
         self.expired.take();
         self.has_misread = false;
         self.is_early = false;
+        self.uses_reserve = false;
     }
 
     /// Removes and returns the read set.
@@ -175,6 +178,36 @@ impl Records<'_> {
         let held = self.selected().map(|held| (held.freshness, held.value.is_some()));
         self.effects.expired.set(expired);
         held
+    }
+
+    /// Whether any value of this partition is on disk only. If not, there is nothing to [prefetch](Records::prefetch).
+    #[must_use]
+    pub fn has_evicted_values(&self) -> bool {
+        self.table.stats().evicted_bytes > 0
+    }
+
+    /// If the value under `key` is evicted, has those under `others` loaded with it. Otherwise a handler that
+    /// reads them one by one runs again for each. `others` is not looked at unless it is needed.
+    pub fn prefetch(&mut self, key: &[u8], others: impl IntoIterator<Item: AsRef<[u8]>>) {
+        let evicted = |key: &[u8]| {
+            let key = table_key(self.app, key);
+            self.table.get(&key).is_some_and(|held| held.cached().is_none()).then_some(key)
+        };
+        if self.has_evicted_values()
+            && let Some(first) = evicted(key)
+        {
+            let others = others.into_iter().filter(|it| it.as_ref() != key);
+            self.abandon(
+                [first].into_iter().chain(others.filter_map(|it| evicted(it.as_ref()))).collect(),
+            );
+        }
+    }
+
+    /// Lets this command write although memory is short or a quota is used up, while the node has a reserve.
+    ///
+    /// It is for commands that must add a little before much can be freed, such as taking a job off a queue.
+    pub fn use_reserve(&mut self) {
+        self.effects.uses_reserve = true;
     }
 
     /// Writes `value` under `key`, with no expiry.

@@ -236,8 +236,10 @@ impl ReplicaStore {
 
     fn announce(&self, n: u8, out: &mut Outbox<Out>) {
         let batch = self.acceptor.registers.get(n).and_then(|it| it.undecided.as_ref());
-        for (app, records) in self.apps.announced(batch.map_or(&[], |batch| &batch.writes)) {
-            out.push(Out::Announce { app, records: records.to_vec() });
+        let writes = batch.map_or(&[][..], |batch| &batch.writes);
+        let by_key = self.apps.announced(writes).map(|(app, records)| (app, records.to_vec()));
+        for (app, records) in by_key.chain(self.apps.announced_values(writes)) {
+            out.push(Out::Announce { app, records });
         }
     }
 

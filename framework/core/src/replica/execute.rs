@@ -155,8 +155,9 @@ impl ReplicaStore {
             Effects { has_misread: true, .. } => Err(Refusal::UnreadableRecord.into()),
             Effects { is_early: true, .. } => Err(Refusal::NotReady.into()),
             Effects { has_overstepped: true, .. } => Err(Refusal::BadCommand.into()),
-            Effects { .. } => {
-                self.check_room(&self.effects.writes, Room::Free)?;
+            Effects { uses_reserve, .. } => {
+                let needed = if uses_reserve { Room::Reserve } else { Room::Free };
+                self.check_room(&self.effects.writes, needed)?;
                 Ok(reply)
             }
         }
