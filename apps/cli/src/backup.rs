@@ -14,8 +14,8 @@ use bytesize::ByteSize;
 use clap::Args;
 use futures::stream::{self, TryStreamExt};
 use peer_ring::admin::api::RingReport;
-use peer_ring_kv::backup::Page;
 use peer_ring_kv::backup::file::{BackupBlock, BackupHeader, BackupWriter};
+use peer_ring_kv::backup::{Entry, Page};
 use peer_ring_kv::namespace::configured_name;
 use tokio::sync::mpsc;
 
@@ -149,6 +149,13 @@ async fn read(
             let mut from = (!is_among(&namespace, skipped)).then_some(0);
             while let Some(slot) = from {
                 let Page { entries, next } = remote.page(*partition, &namespace, slot).await?;
+                if entries.iter().any(Entry::is_bare_head) {
+                    let cause = anyhow!(
+                        "namespace {namespace} has collections, which this node's release cannot read; \
+                         no backup was written: use an upgraded node"
+                    );
+                    return Err(cause.into());
+                }
                 if !entries.is_empty() {
                     to.send(BackupBlock { namespace: namespace.clone(), entries }).await?;
                 }
@@ -170,7 +177,8 @@ async fn write(
     let mut counts = KeysByNamespace::new();
     while let Some(block) = blocks.recv().await {
         writer.block(&block)?;
-        *counts.entry(block.namespace).or_default() += block.entries.len() as u64;
+        *counts.entry(block.namespace).or_default() +=
+            block.entries.iter().filter(|it| it.is_counted()).count() as u64;
     }
     writer.finish()?;
     Ok(counts)

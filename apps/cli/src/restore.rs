@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use std::pin::pin;
 use std::time::Instant;
 
-use anyhow::Context;
+use anyhow::{Context, anyhow};
 use clap::Args;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use peer_ring_kv::backup::file::{BackupBlock, BackupReader};
@@ -79,7 +79,14 @@ pub fn restore(options: &RestoreArgs) -> Result<Exit, CommandFailure> {
             say(format_args!("  skipped {} {why}", thousands(count)));
         }
     }
-    Ok(Exit::Ok)
+    match contents.bare_heads() {
+        0 => Ok(Exit::Ok),
+        count => Err(anyhow!(
+            "{} collections are not restored: the release that made this backup could not read them",
+            thousands(count)
+        ))
+        .or_exit(Exit::Data),
+    }
 }
 
 /// Sends the blocks of the file, several at a time.
@@ -103,8 +110,9 @@ async fn send_all(
 
 async fn send(
     options: &RestoreArgs,
-    BackupBlock { namespace, entries }: BackupBlock,
+    BackupBlock { namespace, mut entries }: BackupBlock,
 ) -> Result<Restored, CommandFailure> {
+    entries.retain(|entry| !entry.is_bare_head());
     let mut restored = Restored::default();
     if !is_among(&namespace, &options.skip_namespace) {
         for batch in batches(&entries) {

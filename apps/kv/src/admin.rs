@@ -14,6 +14,7 @@
 //!
 //! Each call returns when its order is decided. The namespace's report tells whether work is left.
 
+mod orphans;
 mod purge;
 
 use std::sync::Arc;

@@ -17,8 +17,9 @@ use peer_ring_core::quorum::Need;
 use peer_ring_core::ring::Definitions;
 use smallvec::SmallVec;
 
-pub use command::{Action, Command, Expiry, Found, Quorum, Reply};
+pub use command::{Action, Command, Expiry, Found, Publishing, Quorum, Reply};
 
+use crate::collection::{self, MARK};
 use crate::history::{self, Event, Log};
 use crate::keyspace::Keyspace;
 use crate::level::Level;
@@ -65,11 +66,12 @@ impl App for Kv {
     type Reply = Reply;
 
     const POSITION: Option<fn(&[u8]) -> Key> = Some(|stored| {
-        history::position(stored).unwrap_or_else(|| {
+        history::position(stored).or_else(|| collection::position(stored)).unwrap_or_else(|| {
             Key::new(split_record_key(key_of_sibling(stored)).map_or(stored, |(_, key)| key))
         })
     });
     const ANNOUNCED: Option<&'static [u8]> = Some(&history::UPDATES);
+    const ANNOUNCED_VALUES: Option<&'static [u8]> = Some(&MARK);
 
     fn key(command: &Command) -> Key {
         match &command.action {
@@ -86,6 +88,7 @@ impl App for Kv {
             | Action::ClearAll { at } => Key::at(*at),
             Action::Change { key, .. } => long_key::position(key),
             Action::Redis(program) => program.key(),
+            Action::Collection(call) => call.key(),
         }
     }
 
@@ -107,7 +110,10 @@ impl App for Kv {
     fn quotas(&self) -> Vec<Quota> {
         let limits = self.namespaces.memory_limits().iter();
         limits
-            .map(|(it, max)| Quota { prefixes: prefixes(it).collect(), bytes_max: *max })
+            .map(|(it, max)| Quota {
+                prefixes: prefixes(it).chain([collection::pages_of(it).to_vec()]).collect(),
+                bytes_max: *max,
+            })
             .collect()
     }
 
@@ -145,6 +151,7 @@ impl App for Kv {
             | Action::ClearAll { .. } => plan.reconciled_by_app(),
             Action::Change { .. } | Action::Redis(_) => Plan::new(Kind::Change, n, need),
             Action::History { .. } => Plan::change(n),
+            Action::Collection(call) => call.plan(plan),
             Action::Causal(call) => call.plan(n),
             Action::Siblings { .. } if writes => Plan::new(Kind::Led, n, need),
             Action::Put { .. } | Action::Delete { .. } => {
@@ -192,6 +199,7 @@ impl App for Kv {
             let clears = is_dropped && matches!(command.action, Action::ClearAll { .. });
             return Reply::Count(if clears {
                 clear(records, Log::new(None), namespace.databases())
+                    + collection::clear_pages(records, namespace)
             } else {
                 0
             });
@@ -202,7 +210,13 @@ impl App for Kv {
         if let Action::History { query, .. } = command.action {
             return Reply::History(query.answer(records, namespace, &self.namespaces).into());
         }
-        if let Some(level) = self.namespaces.level(namespace) {
+        if let Action::Put { key, value, .. } | Action::Touch { key, value, .. } = &command.action
+            && long_key::plain_part(key, value).starts_with(&MARK)
+        {
+            return Reply::Rejected(Rejection::Reserved);
+        }
+        let is_upkeep = matches!(&command.action, Action::Collection(call) if call.is_upkeep());
+        if let Some(level) = self.namespaces.level(namespace).filter(|_| !is_upkeep) {
             let n = self.namespaces.settings(namespace).n.get();
             return level
                 .run(records, (namespace, n), command.action)
@@ -248,8 +262,9 @@ impl App for Kv {
             }
             Action::Redis(program) => {
                 let mut keys = Keyspace::new(records, namespace, program.sizes, log);
-                Reply::Redis(program.run(&mut keys))
+                program.run(&mut keys)
             }
+            Action::Collection(call) => call.run(records, namespace, log),
         }
     }
 
@@ -265,6 +280,7 @@ impl App for Kv {
         }
         let limit = match command.action {
             Action::Keys { limit, .. } => limit,
+            Action::Collection(ref call) => call.keys_max(),
             _ => 0,
         };
         answers.others.into_iter().fold(answers.freshest, |sum, other| match (sum, other) {

@@ -8,6 +8,7 @@
 //! commands, with the read quorum that `latest` chooses.
 
 mod entry;
+mod error;
 pub(crate) mod export;
 pub mod file;
 pub(crate) mod import;
@@ -17,6 +18,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use entry::{BATCH_BYTES_MAX, decode};
 pub use entry::{Entry, Page, batches};
+pub(crate) use error::BackupError;
 
 /// The settings of a node that matter to a backup or a restore.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -140,6 +140,12 @@ pub enum Unmet {
     /// The request id was used for another change of this key.
     #[error("the request id was used for another change of this key")]
     IdReused,
+    /// The key holds a [collection](crate::collection).
+    #[error("the key holds a collection, not a string")]
+    WrongType,
+    /// The value would begin with [`MARK`](crate::collection::MARK).
+    #[error("a value may not begin with the twelve bytes that mark a collection")]
+    Reserved,
 }
 
 /// Names one value of a key. It changes with the value, and may change with the expiry. Where a
@@ -225,7 +231,10 @@ impl Change {
 
     fn decide(self, keys: &mut Keyspace<'_, '_>, key: &[u8]) -> Changed {
         let before = keys.get(key);
+        let is_wrong_type =
+            before.as_ref().is_some_and(|it| it.kind().is_some()) && self.needs_a_string();
         let unmet = match self.conditions.iter().all(|it| it.holds(before.as_ref())) {
+            true if is_wrong_type => Some(Unmet::WrongType),
             true => self.edit.make(keys, key, before.clone()).err(),
             false => Some(Unmet::Condition),
         };
@@ -237,7 +246,16 @@ impl Change {
             Shown::Before => before,
             Shown::After => after,
         };
-        Changed { unmet, existed, found, tag, expires }
+        Changed { unmet, existed, found: found.filter(|it| it.kind().is_none()), tag, expires }
+    }
+
+    /// Whether it edits or shows the value that it finds.
+    fn needs_a_string(&self) -> bool {
+        match self.edit {
+            Edit::Increment { .. } | Edit::Append { .. } => true,
+            Edit::Read | Edit::Expire(_) => self.shows != Shown::Nothing,
+            Edit::Put { .. } | Edit::Delete => self.shows == Shown::Before,
+        }
     }
 }
 
@@ -251,7 +269,7 @@ impl Edit {
     ) -> Result<(), Unmet> {
         let or_new = |expires| found.as_ref().map_or(expires, |found| found.expires);
         let value = found.as_ref().map(|found| &found.value[..]);
-        Ok(match self {
+        match self {
             Self::Read => Ok(()),
             Self::Put { value, expires } => keys.put(Event::Set, key, value, expires),
             Self::Delete => found.map_or(Ok(()), |_| keys.delete(Event::Del, key)),
@@ -266,7 +284,7 @@ impl Edit {
                 keys.put(Event::Append, key, [value, &suffix].concat().into(), or_new(expires))
             }
             Self::Expire(at) => found.map_or(Ok(()), |found| keys.expire(key, found, at)),
-        }?)
+        }
     }
 }
 

@@ -13,6 +13,7 @@
 //! # }
 //! ```
 
+mod queues;
 mod session;
 mod siblings;
 
@@ -29,6 +30,7 @@ use peer_ring_core::key::Partitions;
 use peer_ring_core::record::Version;
 use thiserror::Error;
 
+pub use queues::{Queue, QueueError, Receive};
 pub use session::Session;
 
 use crate::app::{Action, Command, Expiry, Found, Kv, Quorum, Reply};
@@ -165,7 +167,8 @@ impl KvClient {
     /// Reads a value.
     ///
     /// # Errors
-    /// [`Failure`] if too few replicas responded. The same applies to all methods below.
+    /// [`Failure`] if too few replicas responded. The same applies to all methods below. A read of a
+    /// [collection](crate::collection) fails with [`Failure::UnreadableRecord`].
     pub async fn get(&self, key: impl Into<Bytes>) -> Result<Option<Found>, Failure> {
         self.get_by(key.into(), self.deadline()).await
     }
@@ -209,7 +212,7 @@ impl KvClient {
         let change = Change::new(Edit::Put { value: value.into(), expires: self.expiry(ttl) });
         let change = change.only_if(expected.map_or(Condition::Absent, Condition::Equals));
         match self.change(key, change.showing(Shown::Nothing)).await?.unmet {
-            Some(Unmet::TooLarge(_)) => Err(Failure::BadCommand),
+            Some(Unmet::TooLarge(_) | Unmet::Reserved) => Err(Failure::BadCommand),
             unmet => Ok(unmet.is_none()),
         }
     }
@@ -251,10 +254,9 @@ impl KvClient {
     /// Reads a value and deletes it.
     pub async fn take(&self, key: impl Into<Bytes>) -> Result<Option<Found>, Failure> {
         if self.prefers_changes() {
-            return Ok(self
-                .change(key, Change::new(Edit::Delete).showing(Shown::Before))
-                .await?
-                .found);
+            let changed =
+                self.change(key, Change::new(Edit::Delete).showing(Shown::Before)).await?;
+            return changed.unmet.map_or(Ok(changed.found), |_| Err(Failure::UnreadableRecord));
         }
         self.touch(key.into(), |_| Some(Some(PAST))).await
     }
@@ -372,6 +374,7 @@ impl KvClient {
 
     async fn get_by(&self, key: Bytes, deadline: Instant) -> Result<Option<Found>, Failure> {
         match self.ask(Action::Get { key }, deadline).await? {
+            Reply::Value(Some(found)) if found.kind().is_some() => Err(Failure::UnreadableRecord),
             Reply::Value(found) => Ok(found),
             reply => Err(unexpected(&reply)),
         }

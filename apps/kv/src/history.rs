@@ -18,6 +18,7 @@
 //!
 //! The namespace has its length in front. Numbers have eight bytes, big-endian.
 
+mod event;
 mod log;
 mod poll;
 mod trim;
@@ -36,6 +37,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
+pub use event::Event;
 pub(crate) use log::Log;
 pub use poll::{Answer, Page, Poll, Query};
 
@@ -93,30 +95,8 @@ pub enum Value {
     Absent,
     /// This one.
     Bytes(Bytes),
-    /// One of this length. It was not asked for, or exceeded [`VALUE_BYTES_MAX`].
+    /// One of this length. It was not asked for, exceeded [`VALUE_BYTES_MAX`], or is a collection.
     Omitted(u64),
-}
-
-/// What a command does to a key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "they are the events of Redis")]
-pub enum Event {
-    New,
-    Set,
-    Del,
-    Expire,
-    Persist,
-    Expired,
-    Incrby,
-    Incrbyfloat,
-    Append,
-    Setrange,
-    Setbit,
-    RenameFrom,
-    RenameTo,
-    CopyTo,
-    /// The key was deleted with all others.
-    Flush,
 }
 
 /// The keys that a reader wants.
@@ -136,6 +116,12 @@ pub struct Keys {
 pub struct NotACursor;
 
 impl Update {
+    /// Whether an announced record is an update.
+    #[must_use]
+    pub fn is_announced(entry: &Entry) -> bool {
+        entry.key.get(size_of::<AppId>()..).is_some_and(|key| key.starts_with(&UPDATES))
+    }
+
     /// Reads an [announced](peer_ring_core::app::App::ANNOUNCED) record, with the stored name of its namespace.
     #[must_use]
     pub fn of_announced(Entry { key, record }: &Entry) -> Option<(&[u8], Self)> {
@@ -155,30 +141,6 @@ impl Update {
     pub fn omit_value(&mut self) {
         if let Value::Bytes(value) = &self.value {
             self.value = Value::Omitted(value.len() as u64);
-        }
-    }
-}
-
-impl Event {
-    /// Its name in Redis.
-    #[must_use]
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::New => "new",
-            Self::Set => "set",
-            Self::Del => "del",
-            Self::Expire => "expire",
-            Self::Persist => "persist",
-            Self::Expired => "expired",
-            Self::Incrby => "incrby",
-            Self::Incrbyfloat => "incrbyfloat",
-            Self::Append => "append",
-            Self::Setrange => "setrange",
-            Self::Setbit => "setbit",
-            Self::RenameFrom => "rename_from",
-            Self::RenameTo => "rename_to",
-            Self::CopyTo => "copy_to",
-            Self::Flush => "flush",
         }
     }
 }

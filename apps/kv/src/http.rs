@@ -38,6 +38,7 @@ mod levels;
 mod namespaces;
 mod problem;
 mod query;
+mod queues;
 mod routes;
 mod target;
 
@@ -215,8 +216,12 @@ impl Front {
         }
         let service = TowerToHyperService::new(self.router.clone());
         let (has_asked, metrics) = (AtomicBool::new(false), &self.metrics);
+        let for_waits = queues::Stop(stop.clone());
         let service = service_fn(|mut request: Request<Incoming>| {
             request.extensions_mut().insert(from);
+            if request.uri().path().starts_with(queues::PREFIX) {
+                request.extensions_mut().insert(for_waits.clone());
+            }
             has_asked.store(true, Ordering::Relaxed);
             let has_body = !request.body().is_end_stream();
             let is_too_much = is_extra

@@ -10,6 +10,8 @@ use thiserror::Error;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::app::{Expiry, Found, RecordKey, record_key};
+use crate::change::Unmet;
+use crate::collection::MARK;
 use crate::history::{Event, Log};
 use crate::long_key;
 use crate::namespace::Namespace;
@@ -43,7 +45,7 @@ pub enum TooLarge {
     #[error("a value would be larger than {0} bytes")]
     Value(u32),
     /// The writes of the whole change are.
-    #[error("one change writes at most {WRITTEN_KEYS_MAX} keys, and {0} bytes")]
+    #[error("one change writes at most {WRITTEN_KEYS_MAX} keys or pages, and {0} bytes")]
     Change(u64),
 }
 
@@ -56,6 +58,8 @@ pub(crate) struct Keyspace<'a, 'r> {
     /// The size of each record written, by the hash of its key.
     written: BTreeMap<u64, usize>,
     written_bytes: usize,
+    /// See [`Keyspace::count_one`].
+    counted: u32,
 }
 
 impl<'a, 'r> Keyspace<'a, 'r> {
@@ -65,7 +69,15 @@ impl<'a, 'r> Keyspace<'a, 'r> {
         sizes: Sizes,
         log: Log,
     ) -> Self {
-        Self { records, namespace, sizes, log, written: BTreeMap::new(), written_bytes: 0 }
+        Self {
+            records,
+            namespace,
+            sizes,
+            log,
+            written: BTreeMap::new(),
+            written_bytes: 0,
+            counted: 0,
+        }
     }
 
     pub fn get(&mut self, key: &[u8]) -> Option<Found> {
@@ -86,7 +98,11 @@ impl<'a, 'r> Keyspace<'a, 'r> {
         key: &[u8],
         value: Bytes,
         expires: Option<Expiry>,
-    ) -> Result<(), TooLarge> {
+    ) -> Result<(), Unmet> {
+        if value.starts_with(&MARK) {
+            return Err(Unmet::Reserved);
+        }
+        self.check_value(value.len())?;
         self.admit(key, value.len())?;
         let (value, expires) = (long_key::stored_value(key, value), expires.map(|at| Wall(at.0)));
         self.write(key, event, |records, key| records.put_until(key, value, expires));
@@ -94,7 +110,7 @@ impl<'a, 'r> Keyspace<'a, 'r> {
     }
 
     /// Changes the expiry of `found`, the current value of `key`.
-    pub fn expire(&mut self, key: &[u8], found: Found, at: Option<Expiry>) -> Result<(), TooLarge> {
+    pub fn expire(&mut self, key: &[u8], found: Found, at: Option<Expiry>) -> Result<(), Unmet> {
         if at.is_some_and(|at| at.0 <= self.records.wall().0) {
             return self.delete(Event::Del, key);
         }
@@ -105,10 +121,83 @@ impl<'a, 'r> Keyspace<'a, 'r> {
         Ok(())
     }
 
-    pub fn delete(&mut self, event: Event, key: &[u8]) -> Result<(), TooLarge> {
+    pub fn delete(&mut self, event: Event, key: &[u8]) -> Result<(), Unmet> {
         self.admit(key, 0)?;
         self.write(key, event, |records, key| _ = records.delete(key));
         Ok(())
+    }
+
+    /// Counts the heads and pages of collections as written, unless they exceed a limit.
+    pub fn admit_all<'k>(
+        &mut self,
+        all: impl Iterator<Item = (&'k [u8], usize)> + Clone,
+    ) -> Result<(), TooLarge> {
+        let (mut count, mut bytes) = (self.written.len(), self.written_bytes);
+        for (key, value_bytes) in all.clone() {
+            let before = self.written.get(&xxh3_64(key));
+            count += usize::from(before.is_none());
+            bytes =
+                (bytes + self.size(key, value_bytes)).saturating_sub(before.copied().unwrap_or(0));
+        }
+        self.check_change(count, bytes)?;
+        for (key, value_bytes) in all {
+            let size = self.size(key, value_bytes);
+            self.written.insert(xxh3_64(key), size);
+        }
+        self.written_bytes = bytes;
+        Ok(())
+    }
+
+    /// Writes the head of a collection that was [admitted](Keyspace::admit_all), or deletes it.
+    pub fn write_head(
+        &mut self,
+        event: Event,
+        key: &[u8],
+        head: Option<Bytes>,
+        expires: Option<Expiry>,
+    ) {
+        let expires = expires.map(|at| Wall(at.0));
+        let put = |head| {
+            move |records: &mut Records<'_>, key: &[u8]| records.put_until(key, head, expires)
+        };
+        match head {
+            Some(head) => self.write(key, event, put(long_key::stored_value(key, head))),
+            None => {
+                // Redis tells of the command that has emptied a collection, and then of the delete.
+                if self.log.is_on() && event != Event::Del {
+                    self.write(key, event, put(Bytes::new()));
+                }
+                self.write(key, Event::Del, |records, key| _ = records.delete(key));
+            }
+        }
+    }
+
+    /// The keys at `position` that match a pattern. The scan misses those that this change has created.
+    #[cfg(feature = "scripts")]
+    pub fn matching(&mut self, position: u64, pattern: &[u8]) -> Result<Vec<Bytes>, TooLarge> {
+        use std::ops::{Bound, ControlFlow};
+        let literal = pattern.split(|byte| b"*?[\\".contains(byte)).next().unwrap_or_default();
+        let (start, mut found) = (record_key(self.namespace, literal), Vec::new());
+        self.records.scan_keys(Bound::Included(&start), |whole| {
+            if !whole.starts_with(&start) || found.len() > WRITTEN_KEYS_MAX {
+                return ControlFlow::Break(());
+            }
+            let key = &whole[start.len() - literal.len()..];
+            if long_key::position(key).position() == position && crate::glob::matches(pattern, key)
+            {
+                found.push(Bytes::copy_from_slice(key));
+            }
+            ControlFlow::Continue(())
+        });
+        self.check_change(found.len(), found.iter().map(Bytes::len).sum())?;
+        found.retain(|key| self.get(key).is_some());
+        Ok(found)
+    }
+
+    /// A number that this change has not had before.
+    pub fn count_one(&mut self) -> u32 {
+        self.counted += 1;
+        self.counted
     }
 
     /// Checks the size of a value before it is built.
@@ -131,22 +220,22 @@ impl<'a, 'r> Keyspace<'a, 'r> {
 
     fn admit(&mut self, key: &[u8], value_bytes: usize) -> Result<(), TooLarge> {
         let key_bytes_max = self.sizes.key_bytes_max;
-        self.check_value(value_bytes)?;
         if key.len() > key_bytes_max as usize {
             return Err(TooLarge::Key(key_bytes_max));
         }
-        // An update and two timers repeat the key.
-        let copies = if self.log.is_on() { 4 } else { 1 };
-        let (hash, bytes) = (
-            xxh3_64(key),
-            key.len().min(long_key::KEPT_BYTES_MAX) * (copies - 1) + key.len() + value_bytes,
-        );
+        let (hash, bytes) = (xxh3_64(key), self.size(key, value_bytes));
         let before = self.written.get(&hash).copied();
         let total = self.written_bytes - before.unwrap_or(0) + bytes;
         self.check_change(self.written.len() + usize::from(before.is_none()), total)?;
         self.written.insert(hash, bytes);
         self.written_bytes = total;
         Ok(())
+    }
+
+    fn size(&self, key: &[u8], value_bytes: usize) -> usize {
+        // An update and two timers repeat the key.
+        let copies = if self.log.is_on() { 3 } else { 0 };
+        key.len().min(long_key::KEPT_BYTES_MAX) * copies + key.len() + value_bytes
     }
 
     fn write(&mut self, key: &[u8], event: Event, write: impl FnOnce(&mut Records<'_>, &[u8])) {

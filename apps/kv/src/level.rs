@@ -10,9 +10,10 @@ use peer_ring_core::app::{Records, key_of_sibling};
 
 use crate::app::{Action, Reply, clear, record_key};
 use crate::causal::{self, Reach, Served, Step, Token};
+use crate::collection::Call;
 use crate::history::Log;
 use crate::namespace::Namespace;
-use crate::page::Lowest;
+use crate::page::{Lowest, Page};
 use crate::rejection::Rejection;
 use crate::siblings::{self, Merge};
 
@@ -52,6 +53,12 @@ impl Level {
                 self.each_key(records, namespace, |key| lowest.offer(key));
                 Reply::Keys(lowest.into_page())
             }
+            (_, Action::Collection(call)) if matches!(*call, Call::Keys { .. }) => match *call {
+                Call::Keys { at, from, limit, kind: None } => {
+                    self.run(records, (namespace, n), Action::Keys { at, from, limit })?
+                }
+                _ => Reply::Keys(Page::default()),
+            },
             (_, Action::Count { .. }) => {
                 let mut keys = BTreeSet::new();
                 self.each_key(records, namespace, |key| _ = keys.insert(key.to_vec()));
@@ -70,6 +77,7 @@ impl Level {
                 Action::Touch { .. }
                 | Action::Change { .. }
                 | Action::Redis(_)
+                | Action::Collection(_)
                 | Action::History { .. },
             ) => {
                 return Err(Rejection::NoChanges);

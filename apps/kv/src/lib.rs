@@ -11,6 +11,7 @@ pub mod causal;
 pub mod change;
 #[cfg_attr(not(feature = "server"), allow(dead_code, reason = "only the fronts count commands"))]
 mod class;
+pub mod collection;
 pub mod cursor;
 pub mod glob;
 pub mod history;
@@ -22,6 +23,7 @@ pub mod long_key;
 pub mod namespace;
 mod opaque;
 pub mod page;
+pub mod queue;
 #[cfg_attr(
     not(feature = "server"),
     allow(dead_code, unused_imports, reason = "only a front parses")
@@ -45,6 +47,8 @@ mod http;
 pub mod resp;
 #[cfg(feature = "server")]
 pub mod time;
+#[cfg(feature = "server")]
+mod waiters;
 
 pub use app::{Action, Command, Expiry, Found, Kv, Quorum, Reply, split_record_key};
 pub use namespace::{Consistency, Namespace, Namespaces};

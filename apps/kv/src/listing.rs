@@ -14,6 +14,7 @@ use bytes::Bytes;
 use peer_ring_core::key::Partitions;
 
 use crate::app::{Action, Reply};
+use crate::collection::{Call, Kind};
 use crate::cursor::Cursor;
 use crate::long_key::{name, stands_for_longer};
 use crate::page::{Page, slot};
@@ -36,6 +37,8 @@ pub struct Listing {
     unnamed: Vec<Bytes>,
     bytes: usize,
     looked_into: u32,
+    /// The only type that is listed, if any. The inner `None` stands for strings.
+    only: Option<Option<Kind>>,
 }
 
 /// A batch of keys, in no meaningful order.
@@ -55,7 +58,23 @@ impl Listing {
         let cursor = cursor.partition(partitions).map(|_| cursor);
         let limit = limit.max(1) as usize;
         let (keys, unnamed) = (Vec::new(), Vec::new());
-        Self { partitions, start, cursor, limit, keys, unnamed, bytes: 0, looked_into: 0 }
+        Self {
+            partitions,
+            start,
+            cursor,
+            limit,
+            keys,
+            unnamed,
+            bytes: 0,
+            looked_into: 0,
+            only: None,
+        }
+    }
+
+    /// The same for the keys that hold this kind of collection, or else strings.
+    #[must_use]
+    pub fn only(self, kind: Option<Kind>) -> Self {
+        Self { only: Some(kind), ..self }
     }
 
     /// The next action to send, with its key in stored form; `None` when the listing is done. Pass
@@ -75,7 +94,9 @@ impl Listing {
         let missing = if missing == 0 { self.limit } else { missing };
         let at = self.partitions.start(cursor.partition(self.partitions)?).position();
         let limit = u32::try_from(missing).unwrap_or(u32::MAX);
-        Some(Action::Keys { at, from: cursor.slot(), limit })
+        let from = cursor.slot();
+        let of_kind = |kind| Action::Collection(Call::Keys { at, from, limit, kind }.into());
+        Some(self.only.map_or(Action::Keys { at, from, limit }, of_kind))
     }
 
     /// Handles the reply to the last action. Returns the number of key bytes added, or `None` if
@@ -97,6 +118,8 @@ impl Listing {
             | Reply::Changed(_)
             | Reply::Redis(_)
             | Reply::History(_)
+            | Reply::Collection(_)
+            | Reply::Publishing(_)
             | Reply::Causal(_)
             | Reply::Siblings(_)
             | Reply::Unmerged(_)

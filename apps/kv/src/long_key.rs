@@ -43,7 +43,10 @@ pub(crate) fn is_long(action: &Action) -> bool {
         | Action::Delete { key }
         | Action::Touch { key, .. } => key.len() > PLAIN_BYTES_MAX,
         // A change converts its keys where it runs.
-        Action::Change { .. } | Action::Redis(_) | Action::History { .. } => false,
+        Action::Change { .. }
+        | Action::Redis(_)
+        | Action::History { .. }
+        | Action::Collection(_) => false,
         // These take no long keys.
         Action::Causal(_) | Action::Siblings { .. } => false,
         Action::Keys { .. }
@@ -74,6 +77,7 @@ pub(crate) fn kept(action: Action) -> Action {
         | Action::Causal(_)
         | Action::Siblings { .. }
         | Action::History { .. }
+        | Action::Collection(_)
         | Action::Redis(_) => action,
     }
 }
@@ -98,6 +102,8 @@ pub(crate) fn opened(reply: Reply) -> Result<Reply, Failure> {
         | Reply::Unmerged(_)
         | Reply::Rejected(_)
         | Reply::History(_)
+        | Reply::Collection(_)
+        | Reply::Publishing(_)
         | Reply::Redis(_) => Ok(reply),
     }
 }
@@ -122,6 +128,15 @@ pub(crate) fn stored_value(key: &[u8], value: Bytes) -> Bytes {
 /// The client's value, from the one under a stored key.
 pub(crate) fn plain_value(kept: &[u8], value: Bytes) -> Bytes {
     if stands_for_longer(kept) { split(value).unwrap_or_default().1 } else { value }
+}
+
+/// The same without taking the value.
+#[inline]
+pub(crate) fn plain_part<'v>(kept: &[u8], value: &'v [u8]) -> &'v [u8] {
+    let split = value.split_first_chunk::<LENGTH_BYTES>().filter(|_| stands_for_longer(kept));
+    split
+        .and_then(|(length, rest)| rest.get(u32::from_be_bytes(*length) as usize..))
+        .unwrap_or(value)
 }
 
 /// The position of any key on the ring.

@@ -4,6 +4,7 @@
 //! reads and writes. It sends the others to the key's owners as a [`Program`], which runs there as one
 //! [change](peer_ring_core::change) (`run.rs`). So does a transaction, and so do the calls of a script.
 
+pub(crate) mod collections;
 pub(crate) mod command;
 mod error;
 mod float;
@@ -14,8 +15,11 @@ mod run;
 #[cfg(feature = "scripts")]
 pub(crate) mod script;
 pub(crate) mod times;
+mod value;
 
+pub(crate) use collections::Words;
 pub(crate) use error::CommandError;
+pub use op::Program;
 pub(crate) use op::{Call, ExpireIf, KeyOp, Op, SetOp, Watched, position};
-pub use op::{Program, Value};
 pub(crate) use query::Query;
+pub use value::{Shape, Value};

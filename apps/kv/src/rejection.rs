@@ -36,7 +36,7 @@ pub enum Rejection {
     /// The command is a change.
     #[error(
         "a namespace that is causal or has siblings takes only reads, plain writes and deletes: no \
-         changes, conditions or Idempotency-Key"
+         changes, conditions, collections or Idempotency-Key"
     )]
     NoChanges,
     /// The write has a time to live.
@@ -65,6 +65,9 @@ pub enum Rejection {
     /// The write has met the drop of its namespace.
     #[error("the namespace does not exist, or is being dropped")]
     NoNamespace,
+    /// The value begins with [`MARK`](crate::collection::MARK).
+    #[error("{}", crate::change::Unmet::Reserved)]
+    Reserved,
 }
 
 /// Why a command was not served.

@@ -10,7 +10,7 @@
 //! task reads the available bytes, starts every request in them, submits the commands as a batch,
 //! and writes all ready replies with one call. `parse.rs` interprets requests. Requests that need
 //! several commands are in `gather.rs` (many keys), `chain.rs` (a read, then a write), `exec.rs` (a
-//! transaction), `sweep.rs` and `keys.rs` (every partition). `levels.rs` serves namespaces that are causal
+//! transaction), `attempts.rs` (blocking commands), `sweep.rs` and `keys.rs` (every partition). `levels.rs` serves namespaces that are causal
 //! or have siblings. Other fronts can reuse the codec, [`request`] and [`reply`].
 //!
 //! **Differences from Redis.** A command returns after a quorum of replicas has responded, or with
@@ -19,6 +19,7 @@
 
 mod access;
 mod acl;
+mod attempts;
 mod catalogue;
 mod chain;
 mod client;

@@ -18,7 +18,7 @@ use futures::task::AtomicWaker;
 use peer_ring::{Casts, Failure, Handle, Key};
 use peer_ring_core::actor::{Instant, Now, Outbox};
 use peer_ring_core::hlc::Stamp;
-use peer_ring_kv::history::{Answer, Cursor, Query};
+use peer_ring_kv::history::{Answer, Cursor, Query, Update};
 use peer_ring_kv::long_key::PLAIN_BYTES_MAX;
 use peer_ring_kv::{Action, Command, Kv, Quorum, Reply};
 use tokio::sync::{Notify, oneshot};
@@ -102,7 +102,12 @@ impl PubSub {
         let casts = shared.casts.get_or_init(|| casts.expect("a node has one pub/sub")).clone();
         let weak = Arc::downgrade(&shared);
         handle.on_announced(move |records| {
-            weak.upgrade().into_iter().for_each(|shared| shared.tell(In::Announced(records)));
+            // The heads of collections are announced too, apart from updates.
+            if let Some(shared) =
+                weak.upgrade().filter(|_| records.first().is_some_and(Update::is_announced))
+            {
+                shared.tell(In::Announced(records));
+            }
         });
         let metrics = metrics::Metrics(Arc::downgrade(&shared));
         handle.register(|registry| registry.register_collector(Box::new(metrics)));

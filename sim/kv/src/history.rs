@@ -328,6 +328,8 @@ fn operation(entry: &EntryOf<Store>, key: u32, call: Call) -> Option<Operation> 
                 | Said::Unmerged(_)
                 | Said::Rejected(_)
                 | Said::History(_)
+                | Said::Collection(_)
+                | Said::Publishing(_)
                 | Said::Redis(_) => (None, Version::NONE),
             };
             Outcome::Done(Done { returned, latest_wall, earliest_wall, found, version })

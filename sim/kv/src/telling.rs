@@ -122,6 +122,7 @@ impl Words for KvWords {
             | Action::Clear { .. }
             | Action::ClearAll { .. }
             | Action::History { .. }
+            | Action::Collection(_)
             | Action::Redis(_) => None,
         }
     }
@@ -150,6 +151,7 @@ impl KvWords {
             }
             Action::Delete { key } => format!("delete {}", of(&key)),
             Action::History { .. } => "read the history".to_owned(),
+            Action::Collection(_) => "work on a collection".to_owned(),
             Action::Touch { key, value, expires, .. } => {
                 let verb = if expires.is_some() { "expire" } else { "persist" };
                 format!("{verb} {} = {}", of(&key), self.value(app, &value))

@@ -25,6 +25,7 @@ pub struct BackupSummary {
 #[derive(Default)]
 struct NamespaceSizes {
     keys: u64,
+    bare_heads: u64,
     key_bytes_max: usize,
     value_bytes_max: usize,
 }
@@ -37,9 +38,12 @@ impl BackupSummary {
         while let Some(block) = reader.block()? {
             let sizes = namespaces.entry(block.namespace).or_default();
             for entry in block.entries {
-                sizes.keys += 1;
+                sizes.keys += u64::from(entry.is_counted());
+                sizes.bare_heads += u64::from(entry.is_bare_head());
                 sizes.key_bytes_max = sizes.key_bytes_max.max(entry.key.len());
-                sizes.value_bytes_max = sizes.value_bytes_max.max(entry.value.len());
+                if !entry.is_chunk() {
+                    sizes.value_bytes_max = sizes.value_bytes_max.max(entry.value.len());
+                }
             }
         }
         Ok(Self { header, namespaces })
@@ -48,6 +52,11 @@ impl BackupSummary {
     /// The number of keys.
     pub fn keys(&self) -> u64 {
         self.namespaces.values().map(|sizes| sizes.keys).sum()
+    }
+
+    /// The number of collections whose elements it lacks.
+    pub fn bare_heads(&self) -> u64 {
+        self.namespaces.values().map(|sizes| sizes.bare_heads).sum()
     }
 
     /// Leaves out namespaces. An unknown name is an error, since a typo would overwrite the keys

@@ -19,15 +19,25 @@ use crate::history::{Answer, Query};
 use crate::keyspace::Sizes;
 use crate::namespace::Namespace;
 use crate::redis::Program;
+use crate::waiters::Waiters;
 
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 /// How many partitions are cleared at once.
 const PARALLEL_MAX: usize = 8;
 
 impl NamespaceAdmin {
-    /// Finishes the drops of namespaces and frees ended histories, for as long as the future is polled. The
-    /// [fronts](crate::fronts::serve) run it. A program without them must, on every node.
+    /// Finishes the drops of namespaces, and frees ended histories and deleted collections, for as long as the future
+    /// is polled. The [fronts](crate::fronts::serve) run it. A program without them must, on every node.
     pub async fn purge(self) -> Infallible {
+        // As an owner, this node wakes the clients that wait at others.
+        Waiters::of(&self.handle);
+        tokio::select! {
+            never = self.follow_namespaces() => never,
+            never = super::orphans::sweep(&self.handle) => never,
+        }
+    }
+
+    async fn follow_namespaces(&self) -> Infallible {
         let (mut histories, mut must_trim) = (Vec::new(), false);
         loop {
             tokio::time::sleep(LOOK_EVERY).await;

@@ -11,7 +11,7 @@ use crate::change::{Change, Changed};
 use crate::namespace::Namespace;
 use crate::redis::{Program, Value};
 use crate::rejection::Rejection;
-use crate::{causal, history, page, siblings};
+use crate::{causal, collection, history, page, siblings};
 
 /// A command to the store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -115,6 +115,8 @@ pub enum Action {
         /// What is read.
         query: Box<history::Query>,
     },
+    /// Works on a collection or a queue, other than by Redis's commands.
+    Collection(Box<collection::Call>),
 }
 
 impl Action {
@@ -126,6 +128,7 @@ impl Action {
             Self::Change { change, .. } => change.value_bytes(),
             Self::Redis(program) => program.value_bytes(),
             Self::Causal(call) => call.step.value_bytes(),
+            Self::Collection(call) => call.value_bytes(),
             Self::Siblings { step, .. } => match &**step {
                 siblings::Step::Replace { value: Some(value), .. }
                 | siblings::Step::Restore(_, value) => value.len(),
@@ -155,6 +158,7 @@ impl Action {
             | Self::History { .. }
             | Self::Redis(_) => true,
             Self::Causal(call) => call.step != causal::Step::Get,
+            Self::Collection(call) => call.writes(),
             Self::Siblings { step, .. } => **step != siblings::Step::Get,
         }
     }
@@ -195,12 +199,25 @@ pub enum Reply {
     Rejected(Rejection),
     /// To [`Action::History`].
     History(Box<history::Answer>),
+    /// To [`Action::Collection`].
+    Collection(Box<collection::Answer>),
+    /// To [`Action::Redis`], if a script has published.
+    Publishing(Box<Publishing>),
+}
+
+/// The replies of a program, and what its front must publish.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Publishing {
+    /// The reply to each command.
+    pub replies: Vec<Value>,
+    /// The words of each `PUBLISH`.
+    pub commands: Vec<Vec<Bytes>>,
 }
 
 /// A value that was found.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Found {
-    /// The value.
+    /// The value. From [`Action::Get`], it may be the head of a collection: see [`Found::kind`].
     pub value: Bytes,
     /// Its version.
     pub version: Version,

@@ -7,6 +7,7 @@
 use bytes::{Buf, BufMut, Bytes};
 
 use crate::app::Expiry;
+use crate::collection::{Chunk, Kind};
 
 /// The maximum size of the entries in a batch. A larger entry is a batch by itself.
 pub(crate) const BATCH_BYTES_MAX: usize = 1024 * 1024;
@@ -19,7 +20,7 @@ const NUMBERS_BYTES: usize = 16;
 pub struct Entry {
     /// The whole key, even if it is stored in shortened form.
     pub key: Bytes,
-    /// The value.
+    /// The value, or one [`Chunk`] of a collection. The chunks of a key follow each other.
     pub value: Bytes,
     /// The expiry time, if any.
     pub expires: Option<Expiry>,
@@ -35,6 +36,24 @@ pub struct Page {
 }
 
 impl Entry {
+    /// Whether it is a chunk of a collection.
+    #[must_use]
+    pub fn is_chunk(&self) -> bool {
+        Chunk::is_first(&self.value).is_some()
+    }
+
+    /// Whether it is a collection without its elements. A release that has no collections exports them so.
+    #[must_use]
+    pub fn is_bare_head(&self) -> bool {
+        Kind::of(&self.value).is_some()
+    }
+
+    /// Whether it counts as a key: a collection does with its first chunk.
+    #[must_use]
+    pub fn is_counted(&self) -> bool {
+        Chunk::is_first(&self.value).unwrap_or(!self.is_bare_head())
+    }
+
     /// The size of its encoding.
     pub(super) fn bytes(&self) -> usize {
         NUMBERS_BYTES + self.key.len() + self.value.len()
@@ -68,7 +87,9 @@ pub fn batches(mut entries: &[Entry]) -> impl Iterator<Item = Vec<u8>> {
         });
         let count = fitting.count();
         // The siblings of a key stay together.
-        let is_cut = |at: &usize| entries.get(*at).is_some_and(|it| it.key == entries[at - 1].key);
+        let is_cut = |at: &usize| {
+            entries.get(*at).is_some_and(|it| it.key == entries[at - 1].key && !it.is_chunk())
+        };
         let ends = (1..=count).rev().chain(count + 1..);
         let count = ends.into_iter().find(|at| !is_cut(at))?;
         let mut batch = Vec::new();

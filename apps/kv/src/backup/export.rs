@@ -6,9 +6,11 @@
 use bytes::Bytes;
 use peer_ring::{Failure, Handle, Key};
 
+use super::BackupError;
 use super::entry::{Entry, Page};
 use super::latest::Latest;
-use crate::app::{Found, Kv};
+use crate::app::{Action, Command, Found, Kv, Quorum, Reply};
+use crate::collection::{Answer, Call, Kind, Progress};
 use crate::long_key;
 use crate::namespace::{Namespace, Settings, configured_name};
 use crate::page::slot;
@@ -18,6 +20,9 @@ const PAGE_KEYS_MAX: u32 = 2_048;
 
 /// Bytes of entries after which a page ends.
 const PAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
+
+/// How often the reading of one collection may start.
+const STARTS_MAX: u32 = 10;
 
 /// The namespaces to read in the partition that starts at `start`: those that have keys there, or may.
 pub(crate) async fn namespaces(handle: &Handle<Kv>, start: Key) -> Result<Vec<String>, Failure> {
@@ -51,7 +56,7 @@ pub(crate) async fn page(
     namespace: &Namespace,
     start: Key,
     from: u64,
-) -> Result<Page, Failure> {
+) -> Result<Page, BackupError> {
     let mut latest = Latest::new(handle, namespace);
     let listed = latest.keys(start, from, PAGE_KEYS_MAX).await?;
     let mut unread = &listed.keys[..];
@@ -61,8 +66,12 @@ pub(crate) async fn page(
             let key = unread.split_off_first().expect("each value has a key");
             for found in found {
                 let entry = entry(key.clone(), found).ok_or(Failure::UnreadableRecord)?;
-                bytes += entry.bytes();
-                entries.push(entry);
+                let whole = match Kind::of(&entry.value) {
+                    Some(kind) => chunks(handle, namespace, entry, kind).await?,
+                    None => vec![entry],
+                };
+                bytes += whole.iter().map(Entry::bytes).sum::<usize>();
+                entries.extend(whole);
             }
             // A page can end only between two slots.
             if bytes >= PAGE_BYTES_MAX && unread.first().is_some_and(|next| slot(next) > slot(key))
@@ -72,6 +81,39 @@ pub(crate) async fn page(
         }
     }
     Ok(Page { entries, next: listed.next })
+}
+
+/// Reads the collection whose head is in `entry`.
+async fn chunks(
+    handle: &Handle<Kv>,
+    namespace: &Namespace,
+    entry: Entry,
+    kind: Kind,
+) -> Result<Vec<Entry>, BackupError> {
+    let (mut all, mut next, mut starts) = (Vec::new(), Some(Progress::start(kind)), 0);
+    let refused = |why: &dyn std::fmt::Display| BackupError::about(namespace, &entry.key, why);
+    while let Some(progress) = next {
+        let action = Action::Collection(Call::Dump { key: entry.key.clone(), progress }.into());
+        let command = Command { namespace: namespace.clone(), quorum: Quorum::default(), action };
+        let Reply::Collection(answer) = handle.ask(command).await? else {
+            return Err(Failure::BadCommand.into());
+        };
+        let (chunk, rest) = match *answer {
+            Answer::Chunk(chunk, rest) => (Entry { value: chunk.encode(), ..entry.clone() }, rest),
+            Answer::Refused(why) => return Err(refused(&why)),
+            _ => return Err(Failure::BadCommand.into()),
+        };
+        if chunk.is_counted() {
+            all.clear();
+            starts += 1;
+        }
+        if starts > STARTS_MAX {
+            return Err(refused(&"it is replaced too often to be read"));
+        }
+        all.push(chunk);
+        next = rest;
+    }
+    Ok(all)
 }
 
 /// Converts a stored record to an entry; `None` if the record of a long key is malformed.

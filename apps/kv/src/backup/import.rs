@@ -5,8 +5,9 @@ use futures::future::try_join_all;
 use peer_ring::{Failure, Handle};
 
 use super::latest::Latest;
-use super::{Entry, Restored};
+use super::{BackupError, Entry, Restored};
 use crate::app::{Action, Command, Kv, Quorum, Reply};
+use crate::collection::{Answer, Call, Chunk};
 use crate::level::Level;
 use crate::long_key;
 use crate::namespace::Namespace;
@@ -15,8 +16,61 @@ use crate::siblings::Step;
 /// The maximum number of writes in flight for one batch.
 const WRITES_MAX: usize = 128;
 
-/// Writes the entries that have not expired. After an error, some may have been written.
-pub(crate) async fn all(
+/// Writes the entries that have not expired, or only those whose keys have no value. After an error, some may have
+/// been written.
+pub(crate) async fn batch(
+    handle: &Handle<Kv>,
+    namespace: &Namespace,
+    entries: Vec<Entry>,
+    only_missing: bool,
+) -> Result<Restored, BackupError> {
+    let (chunks, strings): (Vec<_>, Vec<_>) = entries.into_iter().partition(Entry::is_chunk);
+    let mut restored = match only_missing {
+        true => missing(handle, namespace, &strings).await?,
+        false => all(handle, namespace, &strings).await?,
+    };
+    let collections: Vec<_> = chunks.chunk_by(|one, next| one.key == next.key).collect();
+    for wave in collections.chunks(WRITES_MAX) {
+        let loads = wave.iter().map(|chunks| load(handle, namespace, chunks, only_missing));
+        try_join_all(loads).await?.into_iter().for_each(|more| restored += more);
+    }
+    Ok(restored)
+}
+
+/// Loads chunks of one collection, in order.
+async fn load(
+    handle: &Handle<Kv>,
+    namespace: &Namespace,
+    chunks: &[Entry],
+    only_missing: bool,
+) -> Result<Restored, BackupError> {
+    let mut restored = Restored::default();
+    for entry in chunks {
+        let (Entry { key, value, expires }, count) = (entry.clone(), u64::from(entry.is_counted()));
+        if expires.is_some_and(|at| at.0 <= handle.wall().0) {
+            restored.expired += count;
+            continue;
+        }
+        let chunk = Chunk::decode(&value).ok_or(Failure::BadCommand)?;
+        let action = Action::Collection(Call::Load { key, expires, chunk, only_missing }.into());
+        let command = Command { namespace: namespace.clone(), quorum: Quorum::default(), action };
+        match handle.ask(command).await? {
+            Reply::Collection(answer) => match *answer {
+                Answer::Loaded(true) => restored.written += count,
+                Answer::Loaded(false) => restored.present += count,
+                Answer::Refused(why) => {
+                    return Err(BackupError::about(namespace, &entry.key, &why));
+                }
+                _ => return Err(Failure::BadCommand.into()),
+            },
+            Reply::Rejected(why) => return Err(BackupError::about(namespace, &entry.key, &why)),
+            _ => return Err(Failure::BadCommand.into()),
+        }
+    }
+    Ok(restored)
+}
+
+async fn all(
     handle: &Handle<Kv>,
     namespace: &Namespace,
     entries: &[Entry],
@@ -65,7 +119,7 @@ async fn put_siblings(
 
 /// Like [`all`], but skips keys that have a value. A key is read and then written, so a write
 /// between the two steps is overwritten.
-pub(crate) async fn missing(
+async fn missing(
     handle: &Handle<Kv>,
     namespace: &Namespace,
     entries: &[Entry],

@@ -30,7 +30,8 @@ pub struct Module {
     pub grpc: Option<(String, Router)>,
 }
 
-/// A command for the Redis front. Scripts cannot use it.
+/// A command for the Redis front. Scripts can use only `publish` and `spublish`, which are then
+/// [deferred](RedisCommand::defer).
 pub trait RedisCommand: Send + Sync {
     /// Its name, in lower case.
     fn name(&self) -> &'static str;

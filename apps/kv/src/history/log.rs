@@ -10,6 +10,7 @@ use peer_ring_core::record::Freshness;
 
 use super::{Event, History, TIMERS, UPDATES, Update, VALUE_BYTES_MAX, Value, key_of};
 use crate::app::{Expiry, record_key};
+use crate::collection::{Kind, bytes_of};
 use crate::long_key;
 use crate::namespace::Namespace;
 
@@ -90,7 +91,10 @@ impl Log {
                 database: id.0,
                 key: Bytes::copy_from_slice(key),
                 events,
-                value: value.map_or(Value::Absent, Value::Bytes),
+                value: value.map_or(Value::Absent, |value| match Kind::of(&value) {
+                    Some(_) => Value::Omitted(bytes_of(&value)),
+                    None => Value::Bytes(value),
+                }),
                 version: new.version,
                 expires: new.expiry().map(|at| Expiry(at.0)),
                 previous: before.map(|(it, _)| it.version.stamp),

@@ -21,7 +21,9 @@ use serde::Deserialize;
 
 use super::problem::Problem;
 use super::routes::{Api, By, check_origin, declared_bytes};
-use crate::backup::{BATCH_BYTES_MAX, Restored, StoreSettings, decode, export, import};
+use crate::backup::{
+    BATCH_BYTES_MAX, BackupError, Restored, StoreSettings, decode, export, import,
+};
 use crate::client::UnknownNamespace;
 use crate::namespace::Namespace;
 
@@ -72,7 +74,8 @@ async fn page(
     let Path((partition, name, slot)) = path.or(Err(Problem::NoSuchRoute))?;
     by.require(Rights::READ, &name)?;
     let namespace = Namespace::new(&name).or(Err(UnknownNamespace { name }))?;
-    Ok(export::page(&api.handle, &namespace, start_of(&api, partition)?, slot).await?.encode())
+    let page = export::page(&api.handle, &namespace, start_of(&api, partition)?, slot).await;
+    Ok(page.map_err(|error| problem(error, Problem::Failed))?.encode())
 }
 
 async fn restore(
@@ -94,13 +97,20 @@ async fn restore(
     let entries = decode(batch).ok_or(Problem::BadBatch)?;
     for entry in &entries {
         limits.check_key(&entry.key)?;
-        limits.check_value(&entry.value)?;
+        if !entry.is_chunk() {
+            limits.check_value(&entry.value)?;
+        }
     }
-    let restored = match keys {
-        RestoreMode::All => import::all(handle, &namespace, &entries).await,
-        RestoreMode::Missing => import::missing(handle, &namespace, &entries).await,
-    };
-    restored.map(Json).map_err(Problem::BatchFailed)
+    let restored =
+        import::batch(handle, &namespace, entries, matches!(keys, RestoreMode::Missing)).await;
+    restored.map(Json).map_err(|error| problem(error, Problem::BatchFailed))
+}
+
+fn problem(error: BackupError, failed: fn(Failure) -> Problem) -> Problem {
+    match error {
+        BackupError::Failed(failure) => failed(failure),
+        BackupError::OfCollection(why) => Problem::OfCollection(why),
+    }
 }
 
 /// The first position of a partition.

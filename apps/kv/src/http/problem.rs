@@ -8,7 +8,9 @@ use peer_ring_core::failure::Failure;
 use serde_json::{Value, json};
 
 use crate::change::Unmet;
-use crate::client::UnknownNamespace;
+use crate::client::{QueueError, UnknownNamespace};
+use crate::collection::CollectionError;
+use crate::queue::Refusal;
 use crate::rejection::{Rejection, Unserved};
 
 /// Why a request failed.
@@ -42,6 +44,10 @@ pub(super) enum Problem {
     Unmet(Unmet),
     /// A namespace that is causal or has siblings did nothing.
     Rejected(Rejection),
+    /// A call to a queue has failed.
+    Queue(QueueError),
+    /// A collection cannot be backed up or restored, for this reason.
+    OfCollection(String),
     /// The request id is empty or too long.
     BadRequestId {
         /// The limit.
@@ -117,7 +123,11 @@ impl Problem {
             | Self::NoBody { .. }
             | Self::Failed(Failure::TooLarge { .. }) => true,
             Self::Rejected(rejection) => *rejection != Rejection::Behind,
-            Self::TooManyConnections | Self::BatchFailed(_) | Self::Failed(_) => false,
+            Self::Queue(error) => of_queue(error).0.is_client_error(),
+            Self::TooManyConnections
+            | Self::OfCollection(_)
+            | Self::BatchFailed(_)
+            | Self::Failed(_) => false,
         }
     }
 
@@ -155,7 +165,12 @@ impl Problem {
             Self::ConditionFailed | Self::Unmet(Unmet::Condition) => {
                 StatusCode::PRECONDITION_FAILED
             }
-            Self::Unmet(Unmet::NotAnInteger | Unmet::Overflow) => StatusCode::CONFLICT,
+            Self::Unmet(Unmet::NotAnInteger | Unmet::Overflow | Unmet::WrongType) => {
+                StatusCode::CONFLICT
+            }
+            Self::Unmet(Unmet::Reserved) => StatusCode::BAD_REQUEST,
+            Self::Queue(error) => of_queue(error).0,
+            Self::OfCollection(_) => StatusCode::CONFLICT,
             Self::Unmet(Unmet::TooLarge(_)) => StatusCode::PAYLOAD_TOO_LARGE,
             Self::Unmet(Unmet::IdReused) => StatusCode::UNPROCESSABLE_ENTITY,
             Self::Rejected(rejection) => rejected(*rejection).0,
@@ -182,6 +197,10 @@ impl Problem {
             Self::Unmet(Unmet::Overflow) => "overflow",
             Self::Unmet(Unmet::TooLarge(_)) => "too_large",
             Self::Unmet(Unmet::IdReused) => "id_reused",
+            Self::Unmet(Unmet::WrongType) => "wrong_type",
+            Self::Unmet(Unmet::Reserved) => "reserved",
+            Self::Queue(error) => of_queue(error).1,
+            Self::OfCollection(_) => "bad_collection",
             Self::Rejected(rejection) => rejected(*rejection).1,
             Self::BadRequestId { .. } => "bad_request_id",
             Self::ConditionalWrite { .. } => "conditional_write",
@@ -218,6 +237,9 @@ impl Problem {
             Self::ConditionalWrite { header } => {
                 format!("nothing was written: values have no date for {header}; use If-Match")
             }
+            Self::Queue(error) => error.to_string(),
+            Self::OfCollection(why) => why.clone(),
+            Self::Unmet(unmet @ Unmet::WrongType) => unmet.to_string(),
             Self::Unmet(unmet) => format!("nothing was written: {unmet}"),
             Self::Rejected(rejection) => rejection.to_string(),
             Self::BadRequestId { bytes_max } => {
@@ -246,7 +268,8 @@ impl Problem {
 
     fn may_have_happened(&self) -> bool {
         match self {
-            Self::BatchFailed(_) => true,
+            Self::BatchFailed(_) | Self::OfCollection(_) => true,
+            Self::Queue(error) => error.may_have_happened(),
             Self::Failed(failure) => failure.may_have_happened(),
             Self::NoSuchKey
             | Self::Rejected(_)
@@ -291,7 +314,36 @@ fn rejected(rejection: Rejection) -> (StatusCode, &'static str) {
         Rejection::TooManySiblings | Rejection::Conflict(_) => {
             (StatusCode::CONFLICT, "too_many_siblings")
         }
+        Rejection::Reserved => (StatusCode::BAD_REQUEST, "reserved"),
         Rejection::Unmergeable(_) => (StatusCode::BAD_REQUEST, "unmergeable"),
+    }
+}
+
+/// The same of a queue's error.
+fn of_queue(error: &QueueError) -> (StatusCode, &'static str) {
+    match error {
+        QueueError::Failed(failure) => (status(failure), failure.code()),
+        QueueError::Partial(error) => of_queue(error),
+        QueueError::Rejected(rejection) => rejected(*rejection),
+        QueueError::Refused(Refusal::NoQueue) => (StatusCode::NOT_FOUND, "unknown_queue"),
+        QueueError::Refused(Refusal::Incomplete) => (StatusCode::CONFLICT, "incomplete_queue"),
+        QueueError::Refused(Refusal::NoGroup(_)) => (StatusCode::NOT_FOUND, "unknown_group"),
+        QueueError::Refused(Refusal::Invalid(_)) => (StatusCode::BAD_REQUEST, "bad_parameter"),
+        QueueError::Refused(Refusal::Collection(error)) => match error {
+            CollectionError::WrongType | CollectionError::CrossSlot => {
+                (StatusCode::CONFLICT, "wrong_type")
+            }
+            CollectionError::TooLarge(_) | CollectionError::ReadsTooMuch(_) => {
+                (StatusCode::PAYLOAD_TOO_LARGE, "too_large")
+            }
+            CollectionError::Damaged => (StatusCode::INTERNAL_SERVER_ERROR, "unreadable_record"),
+        },
+    }
+}
+
+impl From<QueueError> for Problem {
+    fn from(error: QueueError) -> Self {
+        Self::Queue(error)
     }
 }
 

@@ -25,10 +25,11 @@ use super::levels::{self, BEHIND, Verb};
 use super::problem::Problem;
 use super::query::{KEYS, Query};
 use super::target::{KEY, KEY_IN, Target, in_url, names_key, without_suffix};
-use super::{backup, conditions};
+use super::{backup, conditions, queues};
 use crate::app::{Expiry, Kv};
-use crate::change::{Change, Edit, Shown, Tag};
+use crate::change::{Change, Edit, Shown, Tag, Unmet};
 use crate::client::{KvClient, Written};
+use crate::collection::MARK;
 use crate::cursor::Cursor;
 use crate::fronts::budget::{Budget, NoRoom, Share};
 use crate::fronts::config::Limits;
@@ -50,12 +51,17 @@ pub(super) type By = Extension<Requester>;
 
 /// The routes in the metrics, in the order of [`counted`].
 #[derive(Clone, Copy)]
-enum Route {
+pub(super) enum Route {
     Get,
     Put,
     Delete,
     List,
     Change,
+    Publish,
+    Receive,
+    Settle,
+    /// Any other about a queue.
+    Queue,
 }
 
 /// The routes' names in the metrics.
@@ -66,6 +72,10 @@ pub(super) fn counted() -> Vec<Named> {
         ("delete", Class::Write),
         ("list", Class::Sweep),
         ("change", Class::Write),
+        ("publish", Class::Write),
+        ("receive", Class::Write),
+        ("settle", Class::Write),
+        ("queue", Class::Sweep),
     ]
 }
 
@@ -77,6 +87,7 @@ pub(super) fn router(api: Api) -> Router {
         .route("/v1/kv/{namespace}/", of_a_key.clone())
         .route("/v1/kv/{namespace}/{*key}", of_a_key.post(post))
         .merge(backup::router())
+        .merge(queues::router())
         .with_state(Arc::new(api))
 }
 
@@ -117,7 +128,11 @@ async fn read(State(api): State<Arc<Api>>, by: By, uri: Uri, asked: HeaderMap) -
             }
             return levels::serve(&client, (target.key, query), &asked, Verb::Get).await;
         }
-        let found = client.get(target.key).await?.ok_or(Problem::NoSuchKey)?;
+        let found = client.get(target.key).await.map_err(|failure| match failure {
+            Failure::UnreadableRecord => Problem::Unmet(Unmet::WrongType),
+            failure => failure.into(),
+        });
+        let found = found?.ok_or(Problem::NoSuchKey)?;
         let etag = etag(found.tag());
         let instead = conditions::check_read(etag.to_str().expect("digits and dashes"), &asked)?;
         let mut response = instead.unwrap_or_else(|| raw(found.value));
@@ -140,6 +155,9 @@ async fn write(State(api): State<Arc<Api>>, by: By, request: Request) -> Respons
         check_origin(&parts.headers)?;
         let guards = Guards::read(&parts.method, &parts.headers)?;
         let (value, _share) = api.body(declared, body, api.limits.value_bytes_max.into()).await?;
+        if value.starts_with(&MARK) {
+            return Err(Problem::Unmet(Unmet::Reserved));
+        }
         if levels::applies(&client, query, &parts.headers)? {
             let verb = unguarded(&guards, Verb::Put(value))?;
             return levels::serve(&client, (target.key, query), &parts.headers, verb).await;
@@ -218,7 +236,7 @@ async fn list(State(api): State<Arc<Api>>, by: By, uri: Uri) -> Response {
 
 impl Api {
     /// Runs a request, and counts it.
-    async fn answer(
+    pub(super) async fn answer(
         &self,
         route: Route,
         bytes_in: u64,

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use thiserror::Error;
 
 use crate::change::{TooLarge, Unmet};
+use crate::collection::CollectionError;
 use crate::redis::Value;
 
 /// Why a command on keys fails.
@@ -65,13 +66,28 @@ pub(crate) enum CommandError {
     ReplyTooLarge(u64),
     #[error(transparent)]
     TooLarge(#[from] TooLarge),
+    #[error(transparent)]
+    Collection(#[from] CollectionError),
+    #[error("{}", Unmet::Reserved)]
+    Reserved,
+    /// An error that only one command has.
+    #[error("{0}")]
+    Said(&'static str),
+    /// The same with its code, and with words of the request in it.
+    #[error("{1}")]
+    Coded(&'static str, String),
 }
 
 impl CommandError {
     /// The first word of the error, which programs read.
     pub fn code(&self) -> &'static str {
         match self {
-            Self::CrossSlot => "CROSSSLOT",
+            Self::CrossSlot | Self::Collection(CollectionError::CrossSlot) => "CROSSSLOT",
+            Self::Collection(CollectionError::WrongType) => "WRONGTYPE",
+            Self::Collection(CollectionError::TooLarge(_) | CollectionError::ReadsTooMuch(_)) => {
+                "TOOLARGE"
+            }
+            Self::Coded(code, _) => code,
             #[cfg(feature = "scripts")]
             Self::ForeignKey => "CROSSSLOT",
             Self::NoScript => "NOSCRIPT",
@@ -87,6 +103,8 @@ impl From<Unmet> for CommandError {
             Unmet::NotAnInteger => Self::NotAnInteger,
             Unmet::Overflow => Self::Overflow,
             Unmet::TooLarge(too_large) => Self::TooLarge(too_large),
+            Unmet::WrongType => CollectionError::WrongType.into(),
+            Unmet::Reserved => Self::Reserved,
             Unmet::Condition | Unmet::IdReused => unreachable!("an edit has neither"),
         }
     }

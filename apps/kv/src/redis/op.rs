@@ -1,4 +1,4 @@
-//! Parsed commands, and their replies.
+//! Parsed commands.
 
 use bytes::Bytes;
 use peer_ring_core::key::Key;
@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 use crate::app::{Expiry, Found};
 use crate::change::{Sizes, Tag, TooLarge};
 use crate::long_key;
-use crate::redis::{CommandError, Query};
+use crate::redis::command::Name;
+use crate::redis::{CommandError, Query, Value, Words};
 
 /// The most that a command or a key adds to the encoding of a program.
 const ENTRY_BYTES: usize = 48;
@@ -55,6 +56,8 @@ pub(crate) enum Op {
     Eval(Box<Call>),
     /// A command whose reply is known without any key.
     Say(Value),
+    /// A command on collections.
+    Collection(Box<Words>),
 }
 
 /// A command on one key.
@@ -118,23 +121,6 @@ pub(crate) struct Call {
     pub may_write: bool,
 }
 
-/// A reply in Redis's types.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Value {
-    /// No value.
-    Null,
-    /// A number.
-    Integer(i64),
-    /// Any bytes.
-    Bulk(Bytes),
-    /// One line, such as `OK`.
-    Status(Bytes),
-    /// One line that begins with a code.
-    Error(Bytes),
-    /// Several replies.
-    Array(Vec<Value>),
-}
-
 impl Program {
     /// The position of its keys.
     pub(crate) fn key(&self) -> Key {
@@ -153,6 +139,7 @@ impl Program {
             Op::Key(_, op) => {
                 matches!(op, KeyOp::Read(_) | KeyOp::GetAndExpire(_) | KeyOp::GetAndDelete)
             }
+            Op::Collection(words) => !words.name().is_some_and(Name::is_blind),
             _ => matches!(op, Op::Values(_) | Op::Eval(_) | Op::Say(_)),
         })
     }
@@ -171,6 +158,7 @@ impl Program {
         let bytes = |op: &Op| match op {
             Op::Key(_, KeyOp::IncrementFloat(value)) => value.len(),
             Op::Say(value) => value.bytes(),
+            Op::Collection(words) => words.bytes(),
             Op::Key(
                 _,
                 KeyOp::Set(SetOp { value, .. }) | KeyOp::SetNew(value) | KeyOp::Append(value),
@@ -195,7 +183,7 @@ impl Watched {
 impl Op {
     /// The keys that it names.
     pub fn keys(&self) -> impl Iterator<Item = &Bytes> {
-        let (mut two, mut list, mut pairs) = ([None; 2], &[][..], &[][..]);
+        let (mut two, mut list, mut pairs, mut words) = ([None; 2], &[][..], &[][..], None);
         match self {
             Self::Key(key, _) => two = [Some(key), None],
             Self::Rename { from, to, .. } | Self::Copy { from, to, .. } => {
@@ -204,9 +192,14 @@ impl Op {
             Self::Values(keys) | Self::Count(keys) | Self::Delete(keys) => list = keys,
             Self::Eval(call) => list = &call.keys,
             Self::SetAll { pairs: all, .. } => pairs = all,
+            Self::Collection(own) => words = Some(own.keys()),
             Self::Say(_) => {}
         }
-        two.into_iter().flatten().chain(list).chain(pairs.iter().map(|(key, _)| key))
+        let pairs = pairs.iter().map(|(key, _)| key);
+        // Programs pass a script the empty key in place of one that it is not to use.
+        let has_blanks = matches!(self, Self::Eval(_)) && list.iter().any(|key| !key.is_empty());
+        let list = list.iter().filter(move |key| !has_blanks || !key.is_empty());
+        two.into_iter().flatten().chain(list).chain(pairs).chain(words.into_iter().flatten())
     }
 
     /// Whether it may write.
@@ -214,6 +207,7 @@ impl Op {
         match self {
             Self::Key(_, KeyOp::Read(_)) | Self::Values(_) | Self::Count(_) | Self::Say(_) => false,
             Self::Eval(call) => call.may_write,
+            Self::Collection(words) => words.writes(),
             _ => true,
         }
     }
@@ -232,26 +226,5 @@ pub(crate) fn position<'a>(
         Ok(first)
     } else {
         Err(CommandError::CrossSlot)
-    }
-}
-
-impl Value {
-    pub(crate) const OK: Self = Self::Status(Bytes::from_static(b"OK"));
-
-    pub(crate) fn of(found: Option<Found>) -> Self {
-        found.map_or(Self::Null, |found| Self::Bulk(found.value))
-    }
-
-    pub(crate) fn count(count: usize) -> Self {
-        Self::Integer(i64::try_from(count).unwrap_or(i64::MAX))
-    }
-
-    /// The bytes of the strings in it.
-    pub(crate) fn bytes(&self) -> usize {
-        match self {
-            Self::Null | Self::Integer(_) => 0,
-            Self::Bulk(bytes) | Self::Status(bytes) | Self::Error(bytes) => bytes.len(),
-            Self::Array(values) => values.iter().map(Self::bytes).sum(),
-        }
     }
 }

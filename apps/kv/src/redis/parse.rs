@@ -6,7 +6,7 @@ use peer_ring_core::actor::Wall;
 use crate::app::Expiry;
 use crate::redis::command::Name;
 use crate::redis::times::{Unit, integer};
-use crate::redis::{Call, CommandError, ExpireIf, KeyOp, Op, Query, SetOp, Value};
+use crate::redis::{Call, CommandError, ExpireIf, KeyOp, Op, Query, SetOp, Value, Words};
 use crate::ttl::PAST;
 
 /// The maximum length of an argument that is quoted in an error.
@@ -68,6 +68,9 @@ pub(crate) fn op<A: Arguments + ?Sized>(
 ) -> Result<Option<Op>, CommandError> {
     let keys = || words.all(1..words.count());
     Ok(Some(match name {
+        _ if name.row().group.is_of_collections() => {
+            Op::Collection(Words::new(name, words.all(0..words.count())).into())
+        }
         Name::Mget => Op::Values(keys()),
         Name::Exists | Name::Touch if words.count() > 2 => Op::Count(keys()),
         Name::Del | Name::Unlink => Op::Delete(keys()),
@@ -330,5 +333,5 @@ fn memory<A: Arguments + ?Sized>(words: &A) -> Result<Op, CommandError> {
 }
 
 fn help(lines: &[&'static str]) -> Op {
-    Op::Say(Value::Array(lines.iter().map(|line| Value::Status((*line).into())).collect()))
+    Op::Say(Value::lines(lines))
 }

@@ -5,8 +5,9 @@ use peer_ring_core::actor::Wall;
 use serde::{Deserialize, Serialize};
 
 use crate::app::Found;
-use crate::redis::Value;
+use crate::collection::{CollectionError, Kind, bytes_of};
 use crate::redis::times::{Unit, integer};
+use crate::redis::{CommandError, Value};
 
 /// What a record takes in memory besides its key and value.
 const RECORD_OVERHEAD_BYTES: usize = 80;
@@ -45,6 +46,20 @@ impl Query {
         let value = found.map(|found| &found.value);
         let bytes = value.map_or(&[][..], |value| value);
         let text = |text: &'static str| Bytes::from_static(text.as_bytes());
+        if let Some(kind) = Kind::of(bytes) {
+            match self {
+                Self::Exists | Self::Expiry(_) | Self::References => {}
+                Self::Type => return Value::Status(text(kind.as_str())),
+                Self::Encoding => return Value::Bulk(text(encoding(kind))),
+                Self::Usage(key_bytes) => {
+                    return (RECORD_OVERHEAD_BYTES as u64 + u64::from(key_bytes) + bytes_of(bytes))
+                        .into();
+                }
+                Self::Value | Self::Length | Self::Range(..) | Self::Bit(_) | Self::Ones { .. } => {
+                    return CommandError::from(CollectionError::WrongType).into();
+                }
+            }
+        }
         match self {
             Self::Value => value.map_or(Value::Null, |value| Value::Bulk(value.clone())),
             Self::Exists => Value::Integer(found.is_some().into()),
@@ -76,6 +91,16 @@ impl Query {
                 Value::count(RECORD_OVERHEAD_BYTES + key_bytes as usize + bytes.len())
             }
         }
+    }
+}
+
+/// How Redis keeps a large collection of this kind.
+fn encoding(kind: Kind) -> &'static str {
+    match kind {
+        Kind::List => "quicklist",
+        Kind::Hash | Kind::Set => "hashtable",
+        Kind::SortedSet => "skiplist",
+        Kind::Stream | Kind::Queue => kind.as_str(),
     }
 }
 

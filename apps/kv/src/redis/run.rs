@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::app::{Expiry, Found};
+use crate::app::{Expiry, Found, Publishing, Reply};
 use crate::change::Edit;
+use crate::collection::{CollectionError, Lent, Store};
 use crate::history::Event;
 use crate::keyspace::Keyspace;
+use crate::redis::command::Name;
 use crate::redis::op::{ExpireIf, Program};
 use crate::redis::{Call, CommandError, KeyOp, Op, SetOp, Value, Watched, float, query};
 
@@ -18,21 +20,28 @@ pub(crate) struct Runner<'k, 'a, 'r> {
     pub position: u64,
     /// The expiry time of a new key for which a command names none.
     fresh: Option<Expiry>,
+    /// What its scripts publish: commands for the front.
+    pub published: Vec<Vec<Bytes>>,
 }
 
 impl Program {
-    /// Runs all commands, and returns their replies; `None` if a watched key has changed.
+    /// Runs all commands, unless a watched key has changed.
     ///
     /// As in Redis, a command that fails does not undo the others.
-    pub(crate) fn run(self, keys: &mut Keyspace<'_, '_>) -> Option<Vec<Value>> {
+    pub(crate) fn run(self, keys: &mut Keyspace<'_, '_>) -> Reply {
         let is_same =
             |it: &Watched| *it == Watched::new(it.key.clone(), keys.get(&it.key).as_ref());
         if !self.watched.iter().all(is_same) {
-            return None;
+            return Reply::Redis(None);
+        }
+        let drains =
+            |op: &Op| matches!(op, Op::Collection(words) if words.name().is_some_and(Name::drains));
+        if self.ops.iter().all(drains) {
+            keys.records.use_reserve();
         }
         let after = |ms| Expiry(keys.records.wall().after(Duration::from_millis(ms)).0);
         let (fresh, position) = (self.ttl_ms.map(after), self.position);
-        let mut runner = Runner { keys, position, fresh };
+        let mut runner = Runner { keys, position, fresh, published: Vec::new() };
         // All replies travel in one message.
         let mut room = 2 * self.sizes.value_bytes_max as usize;
         let run = |op| {
@@ -40,11 +49,17 @@ impl Program {
             room = room.saturating_sub(reply.bytes());
             reply
         };
-        Some(self.ops.into_iter().map(run).collect())
+        let replies = self.ops.into_iter().map(run).collect();
+        match runner.published.is_empty() {
+            true => Reply::Redis(Some(replies)),
+            false => {
+                Reply::Publishing(Box::new(Publishing { replies, commands: runner.published }))
+            }
+        }
     }
 }
 
-impl Runner<'_, '_, '_> {
+impl<'a, 'r> Runner<'_, 'a, 'r> {
     /// Runs one command, whose reply may have `room` bytes.
     pub fn run(&mut self, op: Op, room: usize) -> Result<Value, CommandError> {
         let too_large = CommandError::ReplyTooLarge(2 * u64::from(self.keys.sizes.value_bytes_max));
@@ -71,15 +86,28 @@ impl Runner<'_, '_, '_> {
             Op::Rename { from, to, only_new } => self.rename(&from, &to, only_new)?,
             Op::Copy { from, to, only_new } => match self.keys.get(&from) {
                 Some(found) if !(only_new && self.exists(&to)) => {
-                    self.keys.put(Event::CopyTo, &to, found.value, found.expires)?;
+                    match found.kind() {
+                        None => self.keys.put(Event::CopyTo, &to, found.value, found.expires)?,
+                        Some(kind) => {
+                            let store = self.lend();
+                            let mut copy = store.replace(&to, kind)?;
+                            copy.copy(&mut store.open(&from, kind)?)?;
+                            store.commit(copy)?;
+                        }
+                    }
                     Value::Integer(1)
                 }
                 Some(_) | None => Value::Integer(0),
             },
             Op::Eval(call) => self.eval(&call),
             Op::Say(value) => value,
+            Op::Collection(words) => words.run(&self.lend().reading_at_most(room))?,
         };
         if reply.bytes() > room { Err(too_large) } else { Ok(reply) }
+    }
+
+    fn lend(&mut self) -> Lent<'_, 'a, 'r> {
+        Lent::new(self.keys, self.position, self.fresh)
     }
 
     #[cfg(feature = "scripts")]
@@ -95,6 +123,9 @@ impl Runner<'_, '_, '_> {
 
     fn on_key(&mut self, key: &[u8], op: KeyOp) -> Result<Value, CommandError> {
         let (found, fresh) = (self.keys.get(key), self.fresh);
+        if found.as_ref().is_some_and(|found| found.kind().is_some()) && op.needs_a_string() {
+            return Err(CollectionError::WrongType.into());
+        }
         // These commands keep the expiry time of the value that they replace.
         let expires = found.as_ref().map_or(fresh, |found| found.expires);
         let value = found.as_ref().map(|found| &found.value[..]);
@@ -185,14 +216,20 @@ impl Runner<'_, '_, '_> {
         Ok(if only_new { Value::Integer(1) } else { Value::OK })
     }
 
-    fn rename(&mut self, from: &[u8], to: &[u8], only_new: bool) -> Result<Value, CommandError> {
+    fn rename(&mut self, from: &Bytes, to: &Bytes, only_new: bool) -> Result<Value, CommandError> {
         let found = self.keys.get(from).ok_or(CommandError::NoSuchKey)?;
         if only_new && self.exists(to) {
             return Ok(Value::Integer(0));
         }
         if from != to {
             self.keys.check_all([from.len(), to.len() + found.value.len()].into_iter())?;
-            self.keys.put(Event::RenameTo, to, found.value, found.expires)?;
+            match found.kind() {
+                None => self.keys.put(Event::RenameTo, to, found.value, found.expires)?,
+                Some(kind) => {
+                    let store = self.lend();
+                    store.commit(store.open(from, kind)?.moved_to(to.clone()))?;
+                }
+            }
             self.keys.delete(Event::RenameFrom, from)?;
         }
         Ok(if only_new { Value::Integer(1) } else { Value::OK })
@@ -231,6 +268,17 @@ impl Runner<'_, '_, '_> {
         let mut whole = value.unwrap_or_default().to_vec();
         whole.resize(whole.len().max(at + length), 0);
         Ok((whole, at))
+    }
+}
+
+impl KeyOp {
+    /// Whether it fails on a collection. A [`Query`](super::Query) sees to that itself.
+    fn needs_a_string(&self) -> bool {
+        match self {
+            Self::Set(set) => set.gets,
+            Self::Read(_) | Self::SetNew(_) | Self::Expire { .. } | Self::Persist => false,
+            _ => true,
+        }
     }
 }
 

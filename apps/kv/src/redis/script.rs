@@ -7,6 +7,7 @@
 //! script leaves anything in it. A script stops the thread, so its steps, time and memory are limited.
 
 mod json;
+mod msgpack;
 mod values;
 
 use std::cell::Cell;
@@ -25,6 +26,8 @@ use crate::redis::{Call, CommandError, Value, parse, position};
 const STEPS_MAX: u64 = 5_000_000;
 const TIME_MAX: Duration = Duration::from_millis(250);
 const MEMORY_BYTES_MAX: usize = 128 << 20;
+const PUBLISHED_MAX: usize = 1_000;
+const PUBLISHED_BYTES_MAX: usize = 1 << 20;
 /// The size limit of a script's text.
 const SOURCE_BYTES_MAX: usize = 1 << 20;
 /// How many steps pass between two looks at the limits.
@@ -132,6 +135,8 @@ impl Engine {
         host.set("steps_max", STEPS_MAX)?;
         host.set("encode", lua.create_function(json::encode)?)?;
         host.set("decode", lua.create_function(json::decode)?)?;
+        host.set("pack", lua.create_function(msgpack::pack)?)?;
+        host.set("unpack", lua.create_function(msgpack::unpack)?)?;
         host.set("null", mlua::Value::NULL)?;
         let sandbox = lua.load(include_str!("script/sandbox.lua")).set_name("=sandbox");
         let (compile, run) = sandbox.call(host)?;
@@ -222,10 +227,21 @@ fn command(
     words: &[Bytes],
     may_write: bool,
 ) -> Result<Value, Value> {
+    if [&b"PUBLISH"[..], b"SPUBLISH"].iter().any(|name| words[0].eq_ignore_ascii_case(name)) {
+        return publish(runner, words, may_write);
+    }
     let name = Name::find(&words[0])
         .ok_or_else(|| error("ERR Unknown Redis command called from script"))?;
     if !name.takes(words.len()) {
         return Err(error("ERR Wrong number of args calling Redis command from script"));
+    }
+    if name == Name::Keys {
+        return Ok(runner
+            .keys
+            .matching(runner.position, &words[1])
+            .map_err(CommandError::from)?
+            .into_iter()
+            .collect());
     }
     let op = parse::op(name, words, runner.keys.records.wall())?;
     let op = op.ok_or_else(|| error("ERR This Redis command is not allowed from script"))?;
@@ -236,6 +252,28 @@ fn command(
         return Err(CommandError::ForeignKey.into());
     }
     Ok(runner.run(op, 2 * runner.keys.sizes.value_bytes_max as usize)?)
+}
+
+/// Leaves a message to the front, which publishes it once the change is decided. Its receivers are not known yet.
+fn publish(
+    runner: &mut Runner<'_, '_, '_>,
+    words: &[Bytes],
+    may_write: bool,
+) -> Result<Value, Value> {
+    let bytes = || runner.published.iter().flatten().chain(words).map(Bytes::len).sum::<usize>();
+    if words.len() != 3 {
+        return Err(error("ERR Wrong number of args calling Redis command from script"));
+    }
+    if !may_write {
+        return Err(error("ERR Write commands are not allowed from read-only scripts."));
+    }
+    if runner.published.len() == PUBLISHED_MAX || bytes() > PUBLISHED_BYTES_MAX {
+        return Err(error(format_args!(
+            "TOOLARGE one change publishes at most {PUBLISHED_MAX} messages, and {PUBLISHED_BYTES_MAX} bytes"
+        )));
+    }
+    runner.published.push(words.to_vec());
+    Ok(Value::Integer(0))
 }
 
 /// A state of the sandbox's generator, from 1 to 2^31 - 2. Similar seeds give unlike states.

@@ -53,8 +53,18 @@ impl Access {
         self.rights.contains(Rights::READ)
     }
 
+    /// Its rights in the front's namespace.
+    pub(super) fn rights(&self) -> Rights {
+        self.rights
+    }
+
     fn has(&self, rights: Rights, module: &str) -> bool {
         self.login.as_ref().is_some_and(|it| it.user.rights_in(module).contains(rights))
+    }
+
+    /// Whether it is logged in with a password that holds.
+    pub(super) fn has_password(&self) -> bool {
+        self.login.as_ref().is_some_and(|login| login.has_password)
     }
 
     pub(super) fn is_logged_in(&self) -> bool {
@@ -180,6 +190,14 @@ fn needed(name: Name, request: &Request) -> Rights {
             _,
         ) => Rights::READ | Rights::WRITE,
         (Name::Set, _) if request.iter().skip(3).any(|it| it.eq_ignore_ascii_case(b"GET")) => {
+            Rights::READ | Rights::WRITE
+        }
+        (Name::Zadd, _)
+            if request.iter().skip(2).take(6).any(|it| it.eq_ignore_ascii_case(b"INCR")) =>
+        {
+            Rights::READ | Rights::WRITE
+        }
+        (_, Class::Write) if name.row().group.is_of_collections() && !name.is_blind() => {
             Rights::READ | Rights::WRITE
         }
         (Name::Script, _) if is_one_of(&[b"FLUSH"]) => Rights::OPERATE,

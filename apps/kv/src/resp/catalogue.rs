@@ -13,14 +13,20 @@ use crate::redis::parse::Arguments;
 const REPEATED_BYTES_MAX: usize = 128;
 
 /// The Redis categories that have commands here.
-pub(super) const CATEGORIES: [&str; 11] = [
+pub(super) const CATEGORIES: [&str; 17] = [
     "@keyspace",
     "@read",
     "@write",
+    "@set",
+    "@sortedset",
+    "@list",
+    "@hash",
     "@string",
     "@bitmap",
+    "@stream",
     "@fast",
     "@slow",
+    "@blocking",
     "@dangerous",
     "@connection",
     "@transaction",
@@ -158,8 +164,13 @@ fn say_row(name: Name, writer: &mut Writer<'_>) {
     writer.integer(row.arity.into());
     say_set(&flags(name), writer);
     let [first, last, step] = match row.keys {
-        KeyPositions::None | KeyPositions::Second | KeyPositions::Counted => [0, 0, 0],
-        KeyPositions::First => [1, 1, 1],
+        KeyPositions::None
+        | KeyPositions::Second
+        | KeyPositions::Counted
+        | KeyPositions::CountedFirst
+        | KeyPositions::Streams => [0, 0, 0],
+        KeyPositions::AllButLast => [1, -2, 1],
+        KeyPositions::First | KeyPositions::FirstAndCounted => [1, 1, 1],
         KeyPositions::Two => [1, 2, 1],
         KeyPositions::All => [1, -1, 1],
         KeyPositions::Pairs => [1, -1, 2],
@@ -288,6 +299,7 @@ fn flags(name: Name) -> Vec<&'static str> {
         | Name::Randomkey
         | Name::Rename
         | Name::Script => &[],
+        _ if name.row().group.is_of_collections() => name.row().flags,
         _ => &["fast"],
     });
     flags
@@ -305,6 +317,12 @@ fn categories(name: Name) -> impl Iterator<Item = &'static str> {
         "@string" => group == CommandGroup::String,
         "@bitmap" => group == CommandGroup::Bitmap,
         "@scripting" => group == CommandGroup::Scripting,
+        "@set" => group == CommandGroup::Set,
+        "@sortedset" => group == CommandGroup::SortedSet,
+        "@list" => group == CommandGroup::List,
+        "@hash" => group == CommandGroup::Hash,
+        "@stream" => group == CommandGroup::Stream,
+        "@blocking" => flags(name).contains(&"blocking"),
         "@fast" => is_fast,
         "@slow" => !is_fast,
         "@dangerous" => is_flush || matches!(name, Name::Info | Name::Keys),

@@ -12,10 +12,12 @@ use peer_ring_core::failure::Failure;
 
 use super::node::NodeRequests;
 use super::reply::Writer;
-use super::reply_format::{StoreResult, fail, say_value};
+use super::reply_format::{StoreResult, fail, say_reply, say_value};
 use crate::app::{Action, Expiry, Found, Reply};
+use crate::change::{Change, Edit, Shown};
+use crate::collection::CollectionError;
 use crate::fronts::metrics::Outcome;
-use crate::redis::{ExpireIf, KeyOp, Op, SetOp};
+use crate::redis::{CommandError, ExpireIf, KeyOp, Op, SetOp};
 use crate::ttl::PAST;
 
 /// A request of two steps.
@@ -55,6 +57,7 @@ enum StepReply {
     Number(i64),
     Value(Option<Bytes>),
     Ok,
+    WrongType,
 }
 
 impl Chain {
@@ -88,7 +91,9 @@ impl Chain {
         self.step = match (step, answer) {
             (_, Err(failure)) => ChainStep::Known(Err(failure)),
             (ChainStep::Reading, Ok(Reply::Value(found))) => self.follow(found, requests),
-            (ChainStep::Writing(says), Ok(Reply::Done { .. })) => ChainStep::Known(Ok(says)),
+            (ChainStep::Writing(says), Ok(Reply::Done { .. } | Reply::Changed(_))) => {
+                ChainStep::Known(Ok(says))
+            }
             (_, Ok(_)) => ChainStep::Known(Err(Failure::BadCommand)),
         };
     }
@@ -114,6 +119,9 @@ impl Chain {
             ChainStep::Known(Ok(StepReply::Number(number))) => writer.integer(*number),
             ChainStep::Known(Ok(StepReply::Value(value))) => say_value(value.as_deref(), writer),
             ChainStep::Known(Ok(StepReply::Ok)) => writer.simple("OK"),
+            ChainStep::Known(Ok(StepReply::WrongType)) => {
+                return say_reply(&CommandError::from(CollectionError::WrongType).into(), writer);
+            }
             ChainStep::Known(Err(failure)) => return fail(failure, writer),
             ChainStep::Reading | ChainStep::Writing(_) => unreachable!("said before it was known"),
         }
@@ -138,14 +146,26 @@ impl Chain {
             }
             (SecondStep::Persist, Some(_)) => (None, StepReply::Number(1)),
             (SecondStep::Expire(at), Some(_)) => (Some(*at), StepReply::Number(1)),
+            (SecondStep::Take, Some(found)) if found.kind().is_some() => {
+                return ChainStep::Known(Ok(StepReply::WrongType));
+            }
             (SecondStep::Take, Some(found)) => {
                 self.held_bytes = found.value.len();
                 requests.flow.hold(self.held_bytes);
                 (Some(PAST), StepReply::Value(Some(found.value.clone())))
             }
         };
-        if let Some(Found { value, version, .. }) = found {
-            requests.ask(0, Action::Touch { key: self.key.clone(), version, value, expires });
+        let key = self.key.clone();
+        match found {
+            // A touch would put back the head that it has read, over pages that have changed since.
+            Some(found) if found.kind().is_some() => {
+                let change = Change::new(Edit::Expire(expires)).showing(Shown::Nothing).into();
+                requests.ask(0, Action::Change { key, change });
+            }
+            Some(Found { value, version, .. }) => {
+                requests.ask(0, Action::Touch { key, version, value, expires })
+            }
+            None => {}
         }
         ChainStep::Writing(says)
     }

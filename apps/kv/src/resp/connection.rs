@@ -1,5 +1,7 @@
 //! One client's connection: performs the I/O for its [`Session`].
 
+mod blocked;
+
 use std::future::poll_fn;
 use std::io;
 use std::pin::pin;
@@ -14,6 +16,7 @@ use peer_ring::{Handle, NotYet};
 use tokio::io::{AsyncReadExt, Interest};
 
 use super::Front;
+use super::attempts::Attempts;
 use super::info::{InfoData, info};
 use super::port::SessionPort;
 use super::reply_format::StoreResult;
@@ -25,6 +28,7 @@ use crate::client::KvClient;
 use crate::fronts::budget::Share;
 use crate::fronts::closing;
 use crate::fronts::listener::Arrival;
+use crate::waiters::Waiters;
 
 /// The initial and maximum read sizes. The size doubles whenever a read fills the buffer.
 const READ_BYTES_MIN: usize = 4 * 1024;
@@ -101,6 +105,8 @@ struct RespConnection {
     read_bytes: usize,
     /// A request that cannot start until some earlier requests have completed.
     waiting: Option<Request>,
+    /// A request that takes attempts. No other starts before it has ended.
+    blocked: Option<Box<Attempts>>,
     heard_at: Instant,
     /// When the client stopped accepting pending output.
     stalled_since: Option<Instant>,
@@ -145,6 +151,7 @@ impl RespConnection {
             input: BytesMut::new(),
             read_bytes: READ_BYTES_MIN,
             waiting: None,
+            blocked: None,
             heard_at: Instant::now(),
             stalled_since: None,
             ends_at: None,
@@ -183,15 +190,26 @@ impl RespConnection {
                 }
                 ConnectionEvent::Stop => {
                     is_stopping = true;
-                    self.phase = ConnectionPhase::Closing;
-                    self.ends_at = Some(self.session.now() + self.front.grace);
-                    watch.as_mut().reset((self.session.now() + self.front.grace).into());
+                    watch.as_mut().reset(self.stop().into());
                 }
             }
             self.turn().await?;
+            while let Some(attempts) = self.blocked.take() {
+                if Box::pin(self.block(*attempts, stopping.as_mut())).await? {
+                    is_stopping = true;
+                    watch.as_mut().reset(self.stop().into());
+                }
+                self.turn().await?;
+            }
         }
         self.close().await;
         Ok(())
+    }
+
+    /// Starts no more requests. Returns when the connection closes, even if replies are pending.
+    fn stop(&mut self) -> Instant {
+        self.phase = ConnectionPhase::Closing;
+        *self.ends_at.insert(self.session.now() + self.front.grace)
     }
 
     /// Handles responses, starts buffered requests, and sends ready replies.
@@ -205,6 +223,7 @@ impl RespConnection {
         }
         loop {
             let input = self.start_requests().await?;
+            self.session.send_run();
             self.session.node().client.flush();
             if self.session.is_overfull() {
                 return Err(CloseReason::Dropped("it has too many pending replies"));
@@ -261,6 +280,10 @@ impl RespConnection {
                     tokio::task::consume_budget().await;
                     return Ok(InputState::Left);
                 }
+                NextAction::Block(attempts) => {
+                    self.blocked = Some(attempts);
+                    return Ok(InputState::Used);
+                }
                 NextAction::Track(tracking) => self.session.track(*tracking).await,
                 NextAction::Close => self.phase = ConnectionPhase::Closing,
                 NextAction::HangUp => return Err(CloseReason::Dropped("it speaks HTTP")),
@@ -298,12 +321,15 @@ impl RespConnection {
             self.session.say_not_logged_in();
             self.phase = ConnectionPhase::Closing;
         }
-        let held = self.input.len() + self.session.reply_bytes() + self.session.transaction_bytes();
-        if self.share.resize(held).is_err() && self.phase != ConnectionPhase::Closing {
+        if self.share.resize(self.held_bytes()).is_err() && self.phase != ConnectionPhase::Closing {
             self.input = BytesMut::new();
             self.session.say_overloaded();
             self.phase = ConnectionPhase::Closing;
         }
+    }
+
+    fn held_bytes(&self) -> usize {
+        self.input.len() + self.session.reply_bytes() + self.session.transaction_bytes()
     }
 
     /// Whether the client disconnected while the node was suspended. If so, none of its requests
@@ -423,6 +449,7 @@ impl RespConnection {
             uptime_s,
             connections_max: self.front.limits.connections_max,
             is_loading,
+            blocked: Waiters::of(&handle).count(),
             started_s: (handle.wall().0 / 1_000).saturating_sub(uptime_s),
             commands_per_second: self.front.pace.per_second(self.session.now(), commands),
             metrics: &self.front.metrics,

@@ -3,12 +3,14 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// All error codes, in alphabetical order.
-const CODES: [&str; 18] = [
+const CODES: [&str; 21] = [
+    "BUSYGROUP",
     "CROSSSLOT",
     "ERR",
     "EXECABORT",
     "LOADING",
     "NOAUTH",
+    "NOGROUP",
     "NOPERM",
     "NOPROTO",
     "NOQUORUM",
@@ -22,6 +24,7 @@ const CODES: [&str; 18] = [
     "TOOLARGE",
     "UNREACHABLE",
     "WRONGPASS",
+    "WRONGTYPE",
 ];
 
 /// The number of error replies for each code.

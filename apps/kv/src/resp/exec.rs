@@ -111,7 +111,7 @@ impl Exec {
 
     fn keep(&mut self, mut reply: Value, requests: &mut NodeRequests<'_>) {
         let bytes_max = requests.flow.values_bytes_max();
-        if matches!(reply, Value::Bulk(_) | Value::Array(_))
+        if matches!(reply, Value::Bulk(_) | Value::Array(_) | Value::Shaped(..))
             && self.held_bytes + reply.bytes() > bytes_max as usize
         {
             reply = CommandError::ReplyTooLarge(bytes_max.into()).into();

@@ -88,6 +88,11 @@ impl FlowControl {
                 <= self.limits.output_bytes_max as usize / 2
     }
 
+    /// Whether so many replies are likely to fit into one.
+    pub(super) fn expects_small_replies(&self, count: usize) -> bool {
+        self.expected_reply_bytes.saturating_mul(count) <= self.limits.value_bytes_max as usize
+    }
+
     /// Whether nothing is in flight or queued.
     #[cfg(test)]
     pub(super) fn is_empty(&self) -> bool {

@@ -111,12 +111,16 @@ impl Gather {
                     requests.watches.add(self.request.word(1 + part as usize), found.as_ref());
                 }
                 if self.wants == KeyOperation::Values && self.problem.is_none() {
-                    self.take_value(part, found.map(|found| found.value), requests);
+                    let string = found.filter(|found| found.kind().is_none());
+                    self.take_value(part, string.map(|found| found.value), requests);
                 }
             }
             Ok(Reply::Done { existed, .. }) => {
                 self.done += 1;
                 self.count += i64::from(existed);
+            }
+            Ok(Reply::Rejected(why)) => {
+                _ = self.problem.get_or_insert(GatherError::Refused(why.into()))
             }
             Ok(_) => self.fail(Failure::BadCommand),
             Err(failure) => self.fail(failure),

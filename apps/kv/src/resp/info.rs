@@ -24,6 +24,8 @@ pub(super) struct InfoData<'a> {
     pub uptime_s: u64,
     pub connections_max: u32,
     pub is_loading: bool,
+    /// How many clients wait for a collection or a queue.
+    pub blocked: usize,
     /// When the node started, in seconds since 1970.
     pub started_s: u64,
     pub commands_per_second: u64,
@@ -101,7 +103,7 @@ fn server(facts: &InfoData<'_>, text: &mut String) -> fmt::Result {
 
 fn clients(facts: &InfoData<'_>, text: &mut String) -> fmt::Result {
     line(text, "connected_clients", facts.metrics.connections())?;
-    line(text, "blocked_clients", 0)?;
+    line(text, "blocked_clients", facts.blocked)?;
     line(text, "maxclients", facts.connections_max)
 }
 

@@ -125,16 +125,16 @@ impl NodeRequests<'_> {
                 if is_long { ReadKind::LongKey } else { ReadKind::Key },
                 Some((key, KeyAccess::Read)),
             ),
-            Action::Put { key, .. } | Action::Delete { key } | Action::Touch { key, .. } => {
-                (ReadKind::NoValue, Some((key, KeyAccess::Write)))
-            }
-            Action::Keys { .. } => (ReadKind::Keys, None),
+            Action::Put { key, .. }
+            | Action::Delete { key }
+            | Action::Touch { key, .. }
+            | Action::Change { key, .. } => (ReadKind::NoValue, Some((key, KeyAccess::Write))),
+            Action::Keys { .. } | Action::Collection(_) => (ReadKind::Keys, None),
             Action::Redis(program) if program.shows_values() => (ReadKind::Key, None),
             Action::Count { .. }
             | Action::Clear { .. }
             | Action::ClearAll { .. }
             | Action::Redis(_) => (ReadKind::NoValue, None),
-            Action::Change { .. } => unreachable!("Redis commands are sent as programs"),
             Action::Causal(_) | Action::Siblings { .. } | Action::History { .. } => {
                 unreachable!("a client sends these")
             }

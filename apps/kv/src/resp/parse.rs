@@ -16,6 +16,7 @@ use super::request::Request;
 use super::sweep::{Scan, Sweep, SweepOperation};
 use super::terms::NamespaceTerms;
 use crate::app::{Action, Expiry};
+use crate::collection::Kind;
 use crate::cursor::Cursor;
 use crate::fronts::config::Limits;
 use crate::redis::command::{KeyPositions, Name};
@@ -179,6 +180,9 @@ pub(super) fn check_sizes(name: Name, request: &Request, limits: &Limits) -> Res
         }
         Name::Setex | Name::Psetex | Name::Setrange => limits.check_value(request.word(3)),
         Name::Resolve => limits.check_value(request.get(3).unwrap_or_default()),
+        _ if name.row().group.is_of_collections() => {
+            request.iter().skip(2).try_for_each(|word| limits.check_value(word))
+        }
         _ if keys == KeyPositions::Pairs => {
             request.iter().skip(2).step_by(2).try_for_each(|value| limits.check_value(value))
         }
@@ -198,7 +202,7 @@ fn partitions(terms: &ParseContext<'_>) -> Result<(Partitions, u32), Failure> {
 
 fn scan(request: &Request, terms: &ParseContext<'_>) -> Result<RequestPlan, Obstacle> {
     let cursor = cursor(request.word(1)).ok_or(RequestRefusal::InvalidCursor)?;
-    let (mut pattern, mut keys, mut is_other_type) = (None, SCAN_KEYS, false);
+    let (mut pattern, mut keys, mut only) = (None, SCAN_KEYS, None);
     let mut at = 2;
     while let Some(option) = request.get(at) {
         let is = |name: &str| option.eq_ignore_ascii_case(name.as_bytes());
@@ -212,16 +216,20 @@ fn scan(request: &Request, terms: &ParseContext<'_>) -> Result<RequestPlan, Obst
         } else if is("MATCH") {
             pattern = request.bytes(at + 1).filter(|pattern| pattern != "*");
         } else if is("TYPE") {
-            is_other_type = !given.eq_ignore_ascii_case(b"string");
+            only = Some(given);
         } else {
             return Err(RequestRefusal::Syntax.into());
         }
         at += 2;
     }
-    // There are only strings here.
-    let cursor = if is_other_type { Cursor::NOWHERE } else { cursor };
-    let keys = keys.min(SCAN_KEYS_MAX);
-    Ok(many(MultiCommandRequest::Scan(Scan::new(partitions(terms)?, cursor, keys, pattern))))
+    let is = |name: &str| only.is_some_and(|given| given.eq_ignore_ascii_case(name.as_bytes()));
+    let kind = Kind::ALL.into_iter().find(|kind| is(kind.as_str()));
+    let cursor =
+        if only.is_none() || is("string") || kind.is_some() { cursor } else { Cursor::NOWHERE };
+    let scan = Scan::new(partitions(terms)?, cursor, keys.min(SCAN_KEYS_MAX), pattern);
+    // A node of an earlier release has only strings.
+    let is_filtered = kind.is_some() || is("string") && !terms.node.has_old_wire();
+    Ok(many(MultiCommandRequest::Scan(if is_filtered { scan.only(kind) } else { scan })))
 }
 
 /// Parses a cursor as Redis does: an empty string is the start, and a negative number wraps around.

@@ -11,7 +11,7 @@ use std::fmt::{self, Write};
 
 use bytes::BytesMut;
 
-use crate::redis::Value;
+use crate::redis::{Shape, Value};
 
 /// A connection's protocol version. Every connection starts with RESP2.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -120,6 +120,28 @@ impl<'a> Writer<'a> {
                 self.array(values.len());
                 values.iter().for_each(|value| self.value(value));
             }
+            Value::NullArray => self.null_array(),
+            Value::Double(bits) => self.double(f64::from_bits(*bits)),
+            Value::Shaped(shape, values) => self.shaped(*shape, values),
+        }
+    }
+
+    fn shaped(&mut self, shape: Shape, values: &[Value]) {
+        let has_pairs = matches!(
+            (shape, self.protocol),
+            (Shape::Pairs, Protocol::Resp3) | (Shape::Keyed, Protocol::Resp2)
+        );
+        match shape {
+            _ if has_pairs => self.array(values.len() / 2),
+            Shape::Set => self.set(values.len()),
+            Shape::Map | Shape::Keyed => self.map(values.len() / 2),
+            Shape::Pairs => self.array(values.len()),
+        }
+        for (at, value) in values.iter().enumerate() {
+            if has_pairs && at % 2 == 0 {
+                self.array(2);
+            }
+            self.value(value);
         }
     }
 

@@ -31,14 +31,20 @@ impl ReplyFormat {
         match (self, answer) {
             (Self::Ok, Ok(Reply::Done { .. })) => writer.simple("OK"),
             (Self::Existed, Ok(Reply::Done { existed, .. })) => writer.integer((*existed).into()),
-            (Self::Found(Query::Value), Ok(Reply::Value(found))) => {
+            (Self::Found(Query::Value), Ok(Reply::Value(found)))
+                if found.as_ref().is_none_or(|it| it.kind().is_none()) =>
+            {
                 say_value(found.as_ref().map(|found| &found.value[..]), writer);
             }
             (Self::Found(query), Ok(Reply::Value(found))) => {
-                writer.value(&query.answer(found.as_ref(), wall));
+                return say_reply(&query.answer(found.as_ref(), wall), writer);
             }
             (Self::Ran, Ok(Reply::Redis(Some(replies)))) if replies.len() == 1 => {
                 return say_reply(&replies[0], writer);
+            }
+            (_, Ok(Reply::Rejected(why))) => {
+                writer.error("ERR", why);
+                return Outcome::Refused;
             }
             (_, Err(failure)) => return fail(failure, writer),
             // Another version of the app sent a reply that does not match the command.
@@ -75,6 +81,7 @@ pub(super) fn answer_bytes(answer: &StoreResult) -> usize {
         Ok(Reply::Value(Some(found))) => found.value.len(),
         Ok(Reply::Keys(page)) => page.keys.iter().map(bytes::Bytes::len).sum(),
         Ok(Reply::Redis(replies)) => replies.iter().flatten().map(Value::bytes).sum(),
+        Ok(Reply::Publishing(it)) => it.replies.iter().map(Value::bytes).sum(),
         Ok(_) | Err(_) => 0,
     }
 }

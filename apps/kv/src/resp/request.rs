@@ -180,6 +180,17 @@ pub struct Request {
 }
 
 impl Request {
+    /// The request with these words; `None` if there is none, or they have 4 GiB.
+    pub(crate) fn of(words: &[Bytes]) -> Option<Self> {
+        let (frame, mut end) = (Bytes::from(words.concat()), 0);
+        let span = |word: &Bytes| {
+            end += word.len();
+            ArgumentSpan::of(end - word.len()..end)
+        };
+        let is_valid = !words.is_empty() && u32::try_from(frame.len()).is_ok();
+        is_valid.then(|| Self { frame, arguments: words.iter().map(span).collect() })
+    }
+
     /// The command's name, as the client spelt it.
     pub fn name(&self) -> &[u8] {
         self.get(0).expect("the parser makes no request without a name")

@@ -8,6 +8,7 @@
 //! blocks later requests until it has sent its last command. Commands on the same key wait for each
 //! other unless they only read. A pipeline therefore gets the same replies as sequential requests.
 
+mod collections;
 mod levels;
 mod modules;
 mod multi;
@@ -24,11 +25,13 @@ use bytes::{Bytes, BytesMut};
 use peer_ring::security::Rights;
 use peer_ring_core::actor::Wall;
 
+use collections::Run;
 pub use modules::Replies;
 use pushes::SessionPushes;
 
 use super::Front;
 use super::access::Access;
+use super::attempts::Attempts;
 use super::clients::RegisteredClient;
 use super::job::{Job, RequestPlan};
 use super::key_order::KeyAccess;
@@ -63,6 +66,7 @@ pub(super) struct Session<N> {
     causal: crate::client::Session,
     pushes: SessionPushes,
     queue: VecDeque<QueuedRequest>,
+    run: Option<Run>,
     /// The number of the request at the front of the queue, counted from the connection's start.
     first: u64,
     /// Whether the last request in the queue still has commands to send.
@@ -94,6 +98,8 @@ pub(super) enum NextAction {
     Serve(Name, Box<LevelRequest>),
     /// Pass this request, and those of the same command that follow it, to [`Session::serve_in_module`].
     Module(usize, Request),
+    /// Make these attempts, and pass the result to [`Session::end_attempts`].
+    Block(Box<Attempts>),
     /// Pass this to [`Session::track`].
     Track(Box<Tracking>),
     /// Close the connection after all output has been sent.
@@ -117,6 +123,7 @@ impl<N: SessionNode> Session<N> {
             causal: crate::client::Session::default(),
             pushes: SessionPushes::default(),
             queue: VecDeque::new(),
+            run: None,
             first: 0,
             is_held_back: false,
             output: BytesMut::new(),
@@ -206,9 +213,13 @@ impl<N: SessionNode> Session<N> {
     }
 
     fn dispatch(&mut self, request: Request) -> NextAction {
-        let Some(name) = Name::find(request.name()) else {
-            let mut names = self.front.modules.iter().map(|(_, command)| command.name().as_bytes());
-            if let Some(at) = names.position(|name| name.eq_ignore_ascii_case(request.name())) {
+        let name = Name::find(request.name());
+        let is_of_collections = name.is_some_and(|name| name.row().group.is_of_collections());
+        if !is_of_collections {
+            self.send_run();
+        }
+        let Some(name) = name else {
+            if let Some(at) = self.module_of(&request) {
                 return self.start_in_module(at, request);
             }
             if is_http(request.name()) {
@@ -238,6 +249,9 @@ impl<N: SessionNode> Session<N> {
         if self.transaction.is_some() && !Transaction::is_control(name) {
             self.queue_for_exec(name, request);
             return NextAction::Go;
+        }
+        if is_of_collections && !self.is_on_level(name) {
+            return self.start_on_collection(name, request);
         }
         if !self.queue.is_empty() && self.must_wait(name, &request) {
             return NextAction::Wait(request);
@@ -297,7 +311,10 @@ impl<N: SessionNode> Session<N> {
         self.asking.answered(tag, &answer);
         let answer = match tag.reads() {
             ReadKind::LongKey => answer.and_then(long_key::opened),
-            ReadKind::NoValue | ReadKind::Key | ReadKind::Keys => answer,
+            ReadKind::NoValue | ReadKind::Key | ReadKind::Keys => match answer {
+                Ok(Reply::Publishing(publishing)) => Ok(self.publish(*publishing)),
+                answer => answer,
+            },
         };
         if let Ok(Reply::Value(found)) = &answer {
             self.tally.read(found.is_some());
@@ -305,6 +322,13 @@ impl<N: SessionNode> Session<N> {
         let at = usize::try_from(tag.requests_after(self.first)).unwrap_or(usize::MAX);
         let is_last = at + 1 == self.queue.len();
         let place = self.queue.get_mut(at).expect("a request waits for all its answers");
+        if tag.part() > 1 && matches!(place.job, Job::Single(..)) {
+            return self.answer_run(at, tag.part() as usize, answer);
+        }
+        let answer = match answer {
+            Err(failure) if is_read(place.command) => Err(failure.without_effect()),
+            answer => answer,
+        };
         if at == 0
             && let Job::Single(says, None) = place.job
         {

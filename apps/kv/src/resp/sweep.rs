@@ -9,6 +9,7 @@ use super::node::NodeRequests;
 use super::reply::Writer;
 use super::reply_format::{StoreResult, fail};
 use crate::app::{Action, CLEAR_KEYS_MAX, CLEAR_LOGGED_KEYS_MIN, Reply};
+use crate::collection::Kind;
 use crate::cursor::Cursor;
 use crate::fronts::metrics::Outcome;
 use crate::glob;
@@ -61,6 +62,11 @@ impl Scan {
     ) -> Self {
         let listing = Listing::new(partitions, cursor.under(generation), keys);
         Self { listing, pattern, failure: None, ended_under: None, held_bytes: 0 }
+    }
+
+    /// See [`Listing::only`].
+    pub(super) fn only(self, kind: Option<Kind>) -> Self {
+        Self { listing: self.listing.only(kind), ..self }
     }
 
     /// Requests the next page, if one is needed.

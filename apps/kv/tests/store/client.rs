@@ -10,7 +10,7 @@ use peer_ring_kv::cursor::Cursor;
 use peer_ring_kv::{Kv, Ttl};
 
 /// A node, and a client of it.
-async fn start() -> (Node<Kv>, KvClient) {
+pub async fn start() -> (Node<Kv>, KvClient) {
     let mut config = Config::new("n1").unwrap();
     config.listen = "127.0.0.1:0".parse().unwrap();
     config.threads = 2;

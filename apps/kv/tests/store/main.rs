@@ -6,5 +6,6 @@ mod client;
 mod cluster;
 mod http;
 mod levels;
+mod queues;
 mod redis;
 mod world;

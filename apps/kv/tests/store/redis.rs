@@ -2,6 +2,8 @@
 
 mod bounds;
 mod changes;
+mod collections;
+mod like_redis;
 mod loading;
 mod noise;
 #[cfg(feature = "scripts")]

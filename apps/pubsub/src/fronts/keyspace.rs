@@ -170,8 +170,7 @@ impl Feed {
     }
 
     fn notify(&self, Update { database, key, events, .. }: &Update) {
-        let is_wanted =
-            |event: &&Event| class_of(**event).is_some_and(|class| self.events.has(class));
+        let is_wanted = |event: &&Event| event.class().is_some_and(|class| self.events.has(class));
         for name in events.iter().filter(is_wanted).map(|event| event.as_str().as_bytes()) {
             let ways = [(b'K', "keyspace", &key[..], name), (b'E', "keyevent", name, &key[..])];
             for (_, kind, about, payload) in ways.into_iter().filter(|it| self.events.has(it.0)) {
@@ -188,27 +187,6 @@ async fn until_unused(users: &mut watch::Receiver<usize>) {
     while users.wait_for(|users| *users == 0).await.is_ok()
         && timeout(LINGERS_FOR, users.changed()).await.is_ok()
     {}
-}
-
-/// The letter that enables an event; `None` if Redis has no such event.
-fn class_of(event: Event) -> Option<u8> {
-    Some(match event {
-        Event::New => b'n',
-        Event::Expired => b'x',
-        Event::Set
-        | Event::Incrby
-        | Event::Incrbyfloat
-        | Event::Append
-        | Event::Setrange
-        | Event::Setbit => b'$',
-        Event::Del
-        | Event::Expire
-        | Event::Persist
-        | Event::RenameFrom
-        | Event::RenameTo
-        | Event::CopyTo => b'g',
-        Event::Flush => return None,
-    })
 }
 
 impl Drop for FeedUse {

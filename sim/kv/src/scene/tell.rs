@@ -43,6 +43,8 @@ fn done(reply: Reply, is_delete: bool, names: &mut Names) -> String {
         | Reply::Causal(_)
         | Reply::Siblings(_)
         | Reply::Unmerged(_)
+        | Reply::Collection(_)
+        | Reply::Publishing(_)
         | Reply::History(_)
         | Reply::Rejected(_) => "a reply to another request".to_owned(),
     }

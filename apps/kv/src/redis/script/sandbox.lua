@@ -167,6 +167,7 @@ local globals = {
   xpcall = function(work, handler) return handled(handler, protected(work)) end,
   math = read_only(math), string = read_only(string), table = read_only(table),
   cjson = read_only { encode = host.encode, decode = host.decode, null = host.null },
+  cmsgpack = read_only { pack = host.pack, unpack = host.unpack },
   redis = read_only {
     call = function(...)
       local reply = command(...)

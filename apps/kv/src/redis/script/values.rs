@@ -34,7 +34,8 @@ pub(super) fn words(values: MultiValue) -> Result<Vec<Bytes>, Value> {
 pub(super) fn to_lua(lua: &Lua, value: Value) -> mlua::Result<mlua::Value> {
     let field = |name, text| lua.create_table_from([(name, lua.create_string(text)?)]);
     Ok(match value {
-        Value::Null => mlua::Value::Boolean(false),
+        Value::Double(_) | Value::Shaped(..) => return to_lua(lua, value.into_resp2()),
+        Value::Null | Value::NullArray => mlua::Value::Boolean(false),
         Value::Integer(number) => mlua::Value::Number(number as f64),
         Value::Bulk(bytes) => mlua::Value::String(lua.create_string(bytes)?),
         Value::Status(text) => mlua::Value::Table(field("ok", text)?),

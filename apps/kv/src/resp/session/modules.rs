@@ -35,6 +35,12 @@ pub struct Replies<'a> {
 }
 
 impl<N: SessionNode> Session<N> {
+    /// The index of the module's command that a request names.
+    pub(super) fn module_of(&self, request: &Request) -> Option<usize> {
+        let mut names = self.front.modules.iter().map(|(_, command)| command.name().as_bytes());
+        names.position(|name| name.eq_ignore_ascii_case(request.name()))
+    }
+
     /// Starts the module's command with the index `at`.
     pub(super) fn start_in_module(&mut self, at: usize, request: Request) -> NextAction {
         let (module, command) = &self.front.modules[at];

@@ -185,6 +185,16 @@ impl<N: SessionNode> Session<N> {
         command: usize,
         write: impl FnOnce(&mut Writer<'_>) -> Outcome,
     ) {
+        self.say_after(command, Duration::ZERO, write);
+    }
+
+    /// The same for a request that has taken this time.
+    pub(super) fn say_after(
+        &mut self,
+        command: usize,
+        time: Duration,
+        write: impl FnOnce(&mut Writer<'_>) -> Outcome,
+    ) {
         let outcome = if self.queue.is_empty() {
             let start = self.output.len();
             let outcome = write(&mut Writer::new(&mut self.output, self.protocol));
@@ -203,6 +213,6 @@ impl<N: SessionNode> Session<N> {
             self.queue.push_back(QueuedRequest { command, since: self.now, request_bytes: 0, job });
             outcome
         };
-        self.tally.add(&self.front.metrics, command, outcome, Duration::ZERO);
+        self.tally.add(&self.front.metrics, command, outcome, time);
     }
 }

@@ -102,6 +102,7 @@ impl World {
                 }
                 NextAction::Info(_) => self.session.say_info("# Server"),
                 NextAction::Serve(..) => unreachable!("the namespace is plain"),
+                NextAction::Block(_) => unreachable!("no line blocks"),
                 NextAction::Module(..) | NextAction::Track(_) => {
                     unreachable!("the front has no module")
                 }

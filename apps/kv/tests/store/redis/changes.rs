@@ -9,7 +9,7 @@ use crate::world::redis::Redis;
 use crate::world::tools::{RealRedis, has};
 use crate::world::{World, fronts};
 
-fn world(nodes: usize, consistency: Consistency) -> World {
+pub(super) fn world(nodes: usize, consistency: Consistency) -> World {
     let namespaces =
         Namespaces::default().with_consistencies([(Namespace::default(), consistency)]);
     World::with(nodes, Kv::new(namespaces), fronts())

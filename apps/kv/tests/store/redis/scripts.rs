@@ -103,7 +103,7 @@ fn a_script_that_goes_too_far_gets_an_error_and_the_node_serves_on() {
         ("left = 1", "readonly"),
         ("string.len = nil", "readonly"),
         ("return redis.call('GET', 'other')", "-CROSSSLOT"),
-        ("return redis.call('KEYS', '*')", "not allowed"),
+        ("return redis.call('SCAN', 0)", "not allowed"),
         ("return redis.call('GET', {})", "strings or integers"),
     ];
     let world = World::alone();

@@ -146,7 +146,10 @@ fn play(action: &Action) -> StoreResult {
         Action::Keys { .. } => Ok(Reply::Keys(crate::page::Page::default())),
         Action::Count { .. } => Ok(Reply::Count(1)),
         Action::Clear { .. } | Action::ClearAll { .. } => Ok(Reply::Count(0)),
-        Action::Change { .. } | Action::Redis(_) | Action::History { .. } => {
+        Action::Change { .. }
+        | Action::Redis(_)
+        | Action::History { .. }
+        | Action::Collection(_) => {
             unreachable!("no line makes a change")
         }
         Action::Causal(_) | Action::Siblings { .. } => unreachable!("the namespace is plain"),

@@ -237,9 +237,9 @@ fn scan_says_a_failure_when_there_is_nothing_else_to_say() {
 }
 
 #[test]
-fn there_are_no_other_types_than_strings() {
+fn a_scan_for_a_type_that_does_not_exist_asks_nobody() {
     let mut world = World::new();
-    world.types("SCAN 0 TYPE hash");
+    world.types("SCAN 0 TYPE graph");
     assert_eq!((world.asked().len(), &world.told()[..]), (0, "*2 $1 0 *0 "));
     world.types("SCAN 0 TYPE STRING");
     assert_eq!(world.asked().len(), 1);

@@ -60,8 +60,8 @@ fn what_depends_on_the_value_says_why_an_older_node_holds_it_back() {
 #[test]
 fn an_unknown_command_is_told_with_its_arguments() {
     assert_eq!(
-        told("LPOP a"),
-        "-ERR unknown command \\'LPOP\\', with args beginning with: \\'a\\'"
+        told("PFADD a"),
+        "-ERR unknown command \\'PFADD\\', with args beginning with: \\'a\\'"
     );
     let long = "x".repeat(200);
     let said = told(&format!("{long} {long} b"));

@@ -1,0 +1,209 @@
+//! One node of a tree, worked on in its stored form.
+//!
+//! A page is its height (one byte, zero for a leaf) and its entries in order. An entry is the length of its key and
+//! that of its value (LEB128), the key, and the value. In a branch, the value is a [`Child`]. The key is then a lower
+//! bound on the child's keys, and above all keys of the child before. That of the first child is never looked at.
+
+use std::ops::Range;
+
+/// A leaf with several entries has at most this size, and this many entries.
+pub(super) const LEAF_BYTES_MAX: usize = 2_048;
+const LEAF_ENTRIES_MAX: u64 = 128;
+/// A branch of this size is split, unless it has few children.
+const BRANCH_BYTES_MAX: usize = 1_024;
+const BRANCH_ENTRIES_MIN: usize = 4;
+
+/// A page. Bytes that are no entry end it, so a damaged one makes nothing panic.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Page(Vec<u8>);
+
+/// An entry, and where it lies in its page.
+#[derive(Clone, Debug)]
+pub(super) struct Entry<'p> {
+    pub key: &'p [u8],
+    pub value: &'p [u8],
+    pub span: Range<usize>,
+}
+
+/// How much lies in the leaves at or below a page.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Weight {
+    pub count: u64,
+    pub bytes: u64,
+}
+
+/// What a branch knows of a page below it. It is stored as three numbers of eight bytes, big-endian.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Child {
+    pub number: u64,
+    pub weight: Weight,
+}
+
+impl Page {
+    pub fn empty(height: u8) -> Self {
+        Self(vec![height])
+    }
+
+    /// A leaf with one entry.
+    pub fn leaf(key: &[u8], value: &[u8]) -> Self {
+        let mut page = Self::empty(0);
+        page.replace(1..1, key, value);
+        page
+    }
+
+    pub fn as_bytes(&self) -> &[u8] {
+        &self.0
+    }
+
+    pub fn into_bytes(self) -> Vec<u8> {
+        self.0
+    }
+
+    pub fn height(&self) -> u8 {
+        self.0.first().copied().unwrap_or(0)
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.len() <= 1
+    }
+
+    /// Where its entries end.
+    pub fn end(&self) -> usize {
+        self.0.len()
+    }
+
+    #[inline]
+    pub fn entries(&self) -> impl Iterator<Item = Entry<'_>> {
+        let mut at = 1;
+        std::iter::from_fn(move || {
+            let start = at;
+            let (key_bytes, value_bytes) = (self.length(&mut at)?, self.length(&mut at)?);
+            let (key, rest) = self.0.get(at..)?.split_at_checked(key_bytes)?;
+            let value = rest.get(..value_bytes)?;
+            at += key_bytes + value_bytes;
+            Some(Entry { key, value, span: start..at })
+        })
+    }
+
+    pub fn weight(&self) -> Weight {
+        if self.height() == 0 {
+            let bytes = self.end().saturating_sub(1) as u64;
+            return Weight { count: self.entries().count() as u64, bytes };
+        }
+        self.entries().map(|it| it.child().weight).fold(Weight::default(), |sum, more| Weight {
+            count: sum.count.saturating_add(more.count),
+            bytes: sum.bytes.saturating_add(more.bytes),
+        })
+    }
+
+    /// Puts an entry in place of `span`, and returns its own.
+    pub fn replace(&mut self, span: Range<usize>, key: &[u8], value: &[u8]) -> Range<usize> {
+        let mut lengths = [0; 20];
+        let lengths = postcard::to_slice(&(key.len(), value.len()), &mut lengths);
+        let parts = [&*lengths.expect("two numbers fit"), key, value];
+        let (end, old_size) =
+            (span.start + parts.map(<[u8]>::len).iter().sum::<usize>(), self.end());
+        let size = old_size - span.end + end;
+        self.0.resize(size.max(old_size), 0);
+        self.0.copy_within(span.end..old_size, end);
+        self.0.truncate(size);
+        parts.iter().fold(span.start, |at, part| {
+            self.0[at..at + part.len()].copy_from_slice(part);
+            at + part.len()
+        });
+        span.start..end
+    }
+
+    /// Puts a branch's entry for `child` at `at`, and returns its end.
+    pub fn insert_child(&mut self, at: usize, key: &[u8], child: Child) -> usize {
+        self.replace(at..at, key, child.encode().as_flattened()).end
+    }
+
+    /// Changes the child in the entry that ends at `end`.
+    pub fn set_child(&mut self, end: usize, child: Child) {
+        let encoded = child.encode();
+        self.0[end - size_of_val(&encoded)..end].copy_from_slice(encoded.as_flattened());
+    }
+
+    pub fn remove(&mut self, span: Range<usize>) {
+        self.0.drain(span);
+    }
+
+    /// Whether it would have to be split with another entry of this size. A leaf has `count` entries.
+    pub fn is_full(&self, count: u64, more_bytes: usize) -> bool {
+        match self.height() {
+            0 => {
+                count > 0 && (self.end() + more_bytes > LEAF_BYTES_MAX || count >= LEAF_ENTRIES_MAX)
+            }
+            _ => {
+                self.end() > BRANCH_BYTES_MAX
+                    && self.entries().nth(BRANCH_ENTRIES_MIN - 1).is_some()
+            }
+        }
+    }
+
+    /// Cuts a page that is too large, and returns the later pieces. `newest` is the entry that was last written.
+    pub fn split(&mut self, newest: Range<usize>) -> Vec<Self> {
+        let starts = || self.entries().skip(1).map(|it| it.span.start);
+        let mut cuts = match self.height() {
+            0 if newest.len() > LEAF_BYTES_MAX / 2 => vec![newest.start, newest.end],
+            0 => starts().min_by_key(|at| at.abs_diff(self.end() / 2)).into_iter().collect(),
+            _ => starts().nth(starts().count().saturating_sub(1) / 2).into_iter().collect(),
+        };
+        cuts.retain(|at| (2..self.end()).contains(at));
+        let height = [self.height()];
+        let piece = |at| Self([&height[..], &self.0.split_off(at)].concat());
+        let mut pieces: Vec<_> = cuts.into_iter().rev().map(piece).collect();
+        pieces.reverse();
+        pieces
+    }
+
+    /// The shortest key that parts it from the page `before` it.
+    pub fn separator(&self, before: &Self) -> Vec<u8> {
+        let first = self.entries().next().map_or(&[][..], |it| it.key);
+        let last = before.entries().last().filter(|_| self.height() == 0);
+        let shared =
+            last.map(|last| first.iter().zip(last.key).take_while(|(a, b)| a == b).count());
+        first[..shared.map_or(first.len(), |shared| first.len().min(shared + 1))].to_vec()
+    }
+
+    #[inline]
+    fn length(&self, at: &mut usize) -> Option<usize> {
+        let mut length = 0;
+        for shift in [0, 7, 14, 21, 28] {
+            let byte = *self.0.get(*at)?;
+            *at += 1;
+            length |= usize::from(byte & 0x7f) << shift;
+            if byte < 0x80 {
+                return Some(length);
+            }
+        }
+        None
+    }
+}
+
+impl From<Vec<u8>> for Page {
+    fn from(bytes: Vec<u8>) -> Self {
+        if bytes.is_empty() { Self::empty(0) } else { Self(bytes) }
+    }
+}
+
+impl Entry<'_> {
+    /// The value of a branch's entry. A damaged one has the number zero, which no page has.
+    #[inline]
+    pub fn child(&self) -> Child {
+        match self.value.as_chunks() {
+            ([number, count, bytes], []) => {
+                let [number, count, bytes] = [*number, *count, *bytes].map(u64::from_be_bytes);
+                Child { number, weight: Weight { count, bytes } }
+            }
+            _ => Child::default(),
+        }
+    }
+}
+
+impl Child {
+    fn encode(self) -> [[u8; 8]; 3] {
+        [self.number, self.weight.count, self.weight.bytes].map(u64::to_be_bytes)
+    }
+}

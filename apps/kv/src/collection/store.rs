@@ -1,0 +1,222 @@
+//! Opens collections in a change, and writes them back.
+
+use std::cell::RefCell;
+
+use bytes::Bytes;
+use peer_ring_core::actor::Wall;
+use peer_ring_core::hlc::Stamp;
+use peer_ring_core::id::Epoch;
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::entries::{encode, key_of};
+use super::page::Page;
+use super::tree::{Source, Tree, Writes};
+use super::{Collection, CollectionError, Head, Id, Kind, page_key};
+use crate::app::{Expiry, Found, RecordKey};
+use crate::history::Event;
+use crate::keyspace::Keyspace;
+use crate::long_key;
+
+/// The keys with one hash tag, as a command on collections sees them.
+pub(crate) trait Store {
+    fn get(&self, key: &[u8]) -> Option<Found>;
+
+    /// The collection under `key`, of this kind. If the key has no value, it is empty.
+    fn open(&self, key: &Bytes, kind: Kind) -> Result<Collection<'_>, CollectionError>;
+
+    /// An empty collection, which takes the place of whatever is under `key`.
+    fn replace(&self, key: &Bytes, kind: Kind) -> Result<Collection<'_>, CollectionError>;
+
+    /// Writes all of these collections that have [noted](Collection::note) something, or none. One that has become
+    /// empty is deleted, unless its kind may be empty.
+    fn commit_all(
+        &self,
+        all: &mut dyn Iterator<Item = Collection<'_>>,
+    ) -> Result<(), CollectionError>;
+
+    /// The same for one.
+    fn commit(&self, collection: Collection<'_>) -> Result<(), CollectionError> {
+        self.commit_all(&mut std::iter::once(collection))
+    }
+
+    /// The stamp of the change. Those of a partition only grow.
+    fn stamp(&self) -> Stamp;
+
+    /// The time of the change. It does not go back when another owner proposes.
+    fn now(&self) -> Wall {
+        self.stamp().wall()
+    }
+
+    /// A number for drawing others. Each call gives another.
+    fn seed(&self) -> u64;
+
+    /// The partition's layout.
+    fn epoch(&self) -> Epoch;
+}
+
+/// A keyspace, lent to the collections of one command.
+pub(crate) struct Lent<'k, 'a, 'r> {
+    keys: RefCell<&'k mut Keyspace<'a, 'r>>,
+    position: u64,
+    /// The expiry time of a new collection.
+    fresh: Option<Expiry>,
+    read_bytes_max: u64,
+}
+
+/// The records that a collection has become.
+struct Written {
+    key: Bytes,
+    event: Event,
+    /// `None` deletes the key.
+    head: Option<Vec<u8>>,
+    expires: Option<Expiry>,
+    pages: Vec<(RecordKey, Option<Vec<u8>>)>,
+}
+
+impl<'k, 'a, 'r> Lent<'k, 'a, 'r> {
+    pub fn new(keys: &'k mut Keyspace<'a, 'r>, position: u64, fresh: Option<Expiry>) -> Self {
+        let read_bytes_max = 2 * u64::from(keys.sizes.value_bytes_max);
+        Self { keys: RefCell::new(keys), position, fresh, read_bytes_max }
+    }
+
+    /// The same with less room for a reply. A pop that lacks it must fail before it writes.
+    pub fn reading_at_most(self, bytes: usize) -> Self {
+        Self { read_bytes_max: self.read_bytes_max.min(bytes as u64), ..self }
+    }
+
+    fn find(&self, key: &[u8]) -> Result<Option<Found>, CollectionError> {
+        let is_here = long_key::position(key).position() == self.position;
+        if is_here { Ok(self.get(key)) } else { Err(CollectionError::CrossSlot) }
+    }
+
+    fn empty(&self, key: &Bytes, kind: Kind, found: Option<&Found>) -> Collection<'_> {
+        Collection {
+            key: key.clone(),
+            head: Head { kind, revision: 0, pages: None, loading: None, meta: Vec::new() },
+            tree: Tree::new(self, Page::empty(0), None),
+            expires: self.fresh,
+            written_in: found.map(|found| found.version.epoch),
+            event: None,
+            has_moved: false,
+        }
+    }
+
+    fn encode(&self, collection: Collection<'_>) -> Option<Written> {
+        let Collection { key, mut head, tree, expires, written_in, event, has_moved } = collection;
+        let is_gone = tree.len() == 0 && !head.kind.may_be_empty() && head.loading.is_none();
+        let event = event.filter(|_| !is_gone || written_in.is_some())?;
+        let (Writes { root, pages, next_number }, stamp) = (tree.into_writes(), self.stamp());
+        let (had_pages, has_pages) = (head.pages.is_some(), root.height() > 0);
+        let id = head.pages.map(|(id, _)| id).or_else(|| has_pages.then(|| self.new_id()));
+        let namespace = self.keys.borrow().namespace;
+        let anchor = match (had_pages, has_pages) {
+            (true, false) => Some((0, None)),
+            (_, true) if has_moved || !had_pages => {
+                Some((0, Some(encode(&(namespace.number(), &key)))))
+            }
+            _ => None,
+        };
+        let pages = pages.into_iter().map(|(number, page)| (number, page.map(Page::into_bytes)));
+        let keyed = |(number, page)| Some((page_key(namespace, &id?, number), page));
+        let pages = anchor.into_iter().chain(pages).filter_map(keyed).collect();
+        (head.revision, head.pages) =
+            (stamp.0, id.filter(|_| has_pages).map(|id| (id, next_number)));
+        Some(Written { key, event, head: (!is_gone).then(|| head.write(&root)), expires, pages })
+    }
+
+    fn new_id(&self) -> Id {
+        let (stamp, count) = (self.stamp(), self.keys.borrow_mut().count_one());
+        let parts =
+            key_of(&[&self.position.to_be_bytes(), &stamp.0.to_be_bytes(), &count.to_be_bytes()]);
+        parts[..].try_into().expect("they have twenty bytes")
+    }
+}
+
+impl Store for Lent<'_, '_, '_> {
+    fn get(&self, key: &[u8]) -> Option<Found> {
+        self.keys.borrow_mut().get(key)
+    }
+
+    fn open(&self, key: &Bytes, kind: Kind) -> Result<Collection<'_>, CollectionError> {
+        let Some(found) = self.find(key)? else { return Ok(self.empty(key, kind, None)) };
+        let (head, root) = Head::read(&found.value)?;
+        if head.kind != kind {
+            return Err(CollectionError::WrongType);
+        }
+        Ok(Collection {
+            key: key.clone(),
+            tree: Tree::new(self, root.to_vec().into(), head.pages),
+            head,
+            expires: found.expires,
+            written_in: Some(found.version.epoch),
+            event: None,
+            has_moved: false,
+        })
+    }
+
+    fn replace(&self, key: &Bytes, kind: Kind) -> Result<Collection<'_>, CollectionError> {
+        Ok(self.empty(key, kind, self.find(key)?.as_ref()))
+    }
+
+    fn commit_all(
+        &self,
+        all: &mut dyn Iterator<Item = Collection<'_>>,
+    ) -> Result<(), CollectionError> {
+        let all: Vec<_> = all.filter_map(|collection| self.encode(collection)).collect();
+        let size = |value: &Option<Vec<u8>>| value.as_ref().map_or(0, Vec::len);
+        let heads = all.iter().map(|it| (&it.key[..], size(&it.head)));
+        let pages = all.iter().flat_map(|it| &it.pages).map(|(key, page)| (&key[..], size(page)));
+        let mut keys = self.keys.borrow_mut();
+        keys.admit_all(heads.chain(pages))?;
+        for Written { key, event, head, expires, mut pages } in all {
+            // A command's writes are kept in key order.
+            pages.sort_unstable_by(|one, other| one.0.cmp(&other.0));
+            for (key, page) in pages {
+                match page {
+                    Some(page) => keys.records.put(key, page),
+                    None => _ = keys.records.delete(key),
+                }
+            }
+            keys.write_head(event, &key, head.map(Bytes::from), expires);
+        }
+        Ok(())
+    }
+
+    fn stamp(&self) -> Stamp {
+        self.keys.borrow().records.version().unwrap_or_default().stamp
+    }
+
+    fn seed(&self) -> u64 {
+        xxh3_64(&self.new_id())
+    }
+
+    fn epoch(&self) -> Epoch {
+        self.keys.borrow().records.epoch()
+    }
+}
+
+impl Source for Lent<'_, '_, '_> {
+    fn page(&self, id: &Id, number: u64, others: &mut dyn Iterator<Item = u64>) -> Option<Vec<u8>> {
+        let mut keys = self.keys.borrow_mut();
+        let (namespace, key) = (keys.namespace, page_key(keys.namespace, id, number));
+        keys.records.prefetch(&key, others.map(|number| page_key(namespace, id, number)));
+        keys.records.get(key).map(<[u8]>::to_vec)
+    }
+
+    fn has_evicted(&self) -> bool {
+        self.keys.borrow().records.has_evicted_values()
+    }
+
+    fn prefetch(&self, id: &Id, numbers: &[u64]) {
+        let mut keys = self.keys.borrow_mut();
+        let namespace = keys.namespace;
+        let mut left = numbers.iter().map(|number| page_key(namespace, id, *number));
+        while let Some(key) = left.next() {
+            keys.records.prefetch(&key, left.clone());
+        }
+    }
+
+    fn read_bytes_max(&self) -> u64 {
+        self.read_bytes_max
+    }
+}

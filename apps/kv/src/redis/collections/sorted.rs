@@ -1,0 +1,173 @@
+//! Sorted sets, apart from their ranges.
+
+use std::ops::Range;
+
+use super::{Call, Result, blocking, float};
+use crate::collection::Collection;
+use crate::collection::entries::{decode_score, member_key, score_key, split_score_key};
+use crate::history::Event;
+use crate::redis::command::Name;
+use crate::redis::{CommandError, Shape, Value};
+
+/// A member with its score.
+pub(super) type Scored = (Vec<u8>, f64);
+
+impl Call<'_> {
+    pub(super) fn on_sorted_set(self) -> Result {
+        match self.name {
+            Name::Zadd | Name::Zincrby => self.add_scored(),
+            Name::Zrem => self.remove_members(Event::Zrem),
+            Name::Zcard => Ok(self.open(1)?.members().into()),
+            Name::Zscore => Ok(self.open(1)?.score(&self.words[2])?.into()),
+            Name::Zmscore => self.each_member(|score| score.as_deref().map(decode_score).into()),
+            Name::Zrank | Name::Zrevrank => self.rank_of_member(),
+            Name::Zpopmin | Name::Zpopmax => {
+                let (count, mut set) = (self.pop_count(CommandError::Syntax)?, self.open(1)?);
+                let popped = pop(&mut set, self.name == Name::Zpopmax, count.unwrap_or(1))?;
+                self.finish(
+                    set,
+                    if count.is_some() { scored(popped, true) } else { flat(popped).collect() },
+                )
+            }
+            Name::Bzpopmin | Name::Bzpopmax => {
+                blocking::timeout(self.name, self.words)?;
+                self.pop_first_scored(1..self.count() - 1, self.name == Name::Bzpopmax, None)
+            }
+            Name::Zmpop | Name::Bzmpop => {
+                let (keys, is_max, count) = self.many_pops(["MIN", "MAX"])?;
+                self.pop_first_scored(keys, is_max, Some(count))
+            }
+            Name::Zscan => self.scan_members(),
+            Name::Zrandmember => self.random_members(),
+            Name::Zunion
+            | Name::Zinter
+            | Name::Zdiff
+            | Name::Zunionstore
+            | Name::Zinterstore
+            | Name::Zdiffstore
+            | Name::Zintercard => self.combine(),
+            _ => self.on_range(),
+        }
+    }
+
+    fn add_scored(self) -> Result {
+        const OPTIONS: [&str; 6] = ["NX", "XX", "GT", "LT", "CH", "INCR"];
+        let is_option = |at: &usize| OPTIONS.iter().any(|option| self.is(*at, option));
+        let first = (2..).find(|at| !is_option(at)).unwrap_or(2);
+        let [nx, xx, gt, lt, counts_changes, adds] =
+            OPTIONS.map(|it| (2..first).any(|at| self.is(at, it)));
+        let adds = adds || self.name == Name::Zincrby;
+        let (pairs @ [_, ..], []) = self.words[first..].as_chunks() else {
+            return Err(CommandError::Syntax);
+        };
+        for (is_wrong, problem) in [
+            (nx && xx, "XX and NX options at the same time are not compatible"),
+            (
+                (gt || lt) && nx || gt && lt,
+                "GT, LT, and/or NX options at the same time are not compatible",
+            ),
+            (adds && pairs.len() > 1, "INCR option supports a single increment-element pair"),
+        ] {
+            if is_wrong {
+                return Err(CommandError::Said(problem));
+            }
+        }
+        let scores: Option<Vec<_>> = pairs.iter().map(|[score, _]| float(score)).collect();
+        let (scores, mut set) = (scores.ok_or(CommandError::NotAFloat)?, self.open(1)?);
+        set.prefetch(pairs.iter().map(|[_, member]| member_key(member)))?;
+        set.prefetch(pairs.iter().zip(&scores).map(|([_, it], score)| score_key(*score, it)))?;
+        let (mut count, mut last) = (0_u64, None);
+        for ([_, member], given) in pairs.iter().zip(scores) {
+            let old = set.score(member)?;
+            let score = old.filter(|_| adds).map_or(given, |old| old + given) + 0.0;
+            if score.is_nan() && !nx {
+                return Err(CommandError::Said("resulting score is not a number (NaN)"));
+            }
+            if old.map_or(xx, |old| nx || gt && score <= old || lt && score >= old) {
+                continue;
+            }
+            last = Some(score);
+            if old != last {
+                count += u64::from(old.is_none() || counts_changes);
+                set.set_score(member, score)?;
+                set.note(if adds { Event::Zincr } else { Event::Zadd });
+            }
+        }
+        self.finish(set, if adds { last.into() } else { Value::from(count) })
+    }
+
+    fn rank_of_member(self) -> Result {
+        let (mut set, member) = (self.open(1)?, &self.words[2]);
+        let Some(score) = set.score(member)? else { return Ok(Value::Null) };
+        let in_tree = set.rank(&score_key(score, member))?;
+        Ok(match self.name {
+            Name::Zrank => in_tree.saturating_sub(set.members()).into(),
+            _ => set.len().saturating_sub(in_tree + 1).into(),
+        })
+    }
+
+    /// Pops from the first of these keys that has a sorted set.
+    fn pop_first_scored(self, keys: Range<usize>, is_max: bool, count: Option<u64>) -> Result {
+        for at in keys {
+            let mut set = self.open(at)?;
+            if set.exists() {
+                let (key, popped) =
+                    (self.words[at].clone().into(), pop(&mut set, is_max, count.unwrap_or(1))?);
+                let reply = match count {
+                    None => [key].into_iter().chain(flat(popped)).collect(),
+                    Some(_) => {
+                        let pairs = popped.into_iter().map(|one| flat([one]).collect::<Value>());
+                        Value::Array(vec![key, pairs.collect()])
+                    }
+                };
+                return self.finish(set, reply);
+            }
+        }
+        Ok(Value::NullArray)
+    }
+}
+
+/// The members that have these ranks by score.
+pub(super) fn read(set: &mut Collection<'_>, ranks: Range<u64>) -> Result<Vec<Scored>> {
+    let ranks = set.by_score(ranks);
+    let plain = |(key, _): (Vec<u8>, _)| {
+        let (score, member) = split_score_key(&key);
+        (member.to_vec(), score)
+    };
+    Ok(set.entries(ranks)?.into_iter().map(plain).collect())
+}
+
+/// Removes and returns them.
+pub(super) fn take(
+    set: &mut Collection<'_>,
+    ranks: Range<u64>,
+    event: Event,
+) -> Result<Vec<Scored>> {
+    let (taken, ranks) = (read(set, ranks.clone())?, set.by_score(ranks));
+    set.remove_ranks(ranks)?;
+    for (member, _) in &taken {
+        set.remove(&member_key(member))?;
+        set.note(event);
+    }
+    Ok(taken)
+}
+
+fn pop(set: &mut Collection<'_>, is_max: bool, count: u64) -> Result<Vec<Scored>> {
+    let (size, count) = (set.members(), count.min(set.members()));
+    match is_max {
+        true => Ok(take(set, size - count..size, Event::Zpopmax)?.into_iter().rev().collect()),
+        false => take(set, 0..count, Event::Zpopmin),
+    }
+}
+
+/// Members as a reply, with or without their scores.
+pub(super) fn scored(members: Vec<Scored>, has_scores: bool) -> Value {
+    match has_scores {
+        true => Value::shaped(Shape::Pairs, flat(members)),
+        false => members.into_iter().map(|(member, _)| member).collect(),
+    }
+}
+
+fn flat(members: impl IntoIterator<Item = Scored>) -> impl Iterator<Item = Value> {
+    members.into_iter().flat_map(|(member, score)| [member.into(), score.into()])
+}

@@ -1,0 +1,178 @@
+//! Starts the commands on collections.
+//!
+//! Commands on one key wait for each other, which would take a round trip each. So those with one hash tag that
+//! follow each other in a pipeline form a **run**, and are sent as one change.
+
+use std::time::Duration;
+
+use peer_ring::security::Rights;
+
+use super::{NextAction, QueuedRequest, Session};
+use crate::app::{Action, Publishing, Reply};
+use crate::redis::command::Name;
+use crate::redis::parse::Arguments;
+use crate::redis::{Op, Program, Value, Words, position};
+use crate::rejection::Rejection;
+use crate::resp::attempts::Attempts;
+use crate::resp::job::Job;
+use crate::resp::node::SessionNode;
+use crate::resp::parse::{Obstacle, check_sizes};
+use crate::resp::refusal::RequestRefusal;
+use crate::resp::reply_format::{ReplyFormat, StoreResult, fail, say_reply};
+use crate::resp::request::Request;
+
+/// The most commands in a run, and the most bytes of their requests.
+const COMMANDS_MAX: usize = 64;
+const REQUEST_BYTES_MAX: usize = 64 << 10;
+
+/// A run that is not sent yet. Its requests are in the queue.
+pub(super) struct Run {
+    /// The number of its first request.
+    sequence: u64,
+    program: Program,
+    request_bytes: usize,
+}
+
+enum Plan {
+    Change(Program),
+    Attempts(Attempts),
+}
+
+impl<N: SessionNode> Session<N> {
+    pub(super) fn start_on_collection(&mut self, name: Name, request: Request) -> NextAction {
+        let plan = match self.plan_on_collection(name, &request) {
+            Ok(plan) => plan,
+            Err(obstacle) => {
+                self.say_obstacle(name, obstacle);
+                return NextAction::Go;
+            }
+        };
+        if !matches!(&plan, Plan::Change(program) if self.may_join(program, request.frame_bytes()))
+        {
+            self.send_run();
+        }
+        let is_alone = matches!(plan, Plan::Attempts(_));
+        if !self.queue.is_empty() && (is_alone || self.must_wait(name, &request)) {
+            return NextAction::Wait(request);
+        }
+        self.track_keys(name, &request);
+        let program = match plan {
+            Plan::Attempts(attempts) => return NextAction::Block(attempts.into()),
+            Plan::Change(program) => program,
+        };
+        let (request_bytes, sequence) =
+            (request.frame_bytes(), self.first.wrapping_add(self.queue.len() as u64));
+        match &mut self.run {
+            Some(run) => {
+                run.program.ops.extend(program.ops);
+                run.request_bytes += request_bytes;
+            }
+            None => self.run = Some(Run { sequence, program, request_bytes }),
+        }
+        self.asking.flow.begin(request_bytes);
+        let job = Job::Single(ReplyFormat::Ran, None);
+        self.queue.push_back(QueuedRequest {
+            command: name as usize,
+            since: self.now,
+            request_bytes,
+            job,
+        });
+        NextAction::Go
+    }
+
+    /// Sends the run, if there is one. The part of its tag is its length.
+    #[inline]
+    pub(in crate::resp) fn send_run(&mut self) {
+        if let Some(Run { sequence, program, .. }) = self.run.take() {
+            let mut requests = self.asking.for_request(sequence, self.output.len());
+            requests.ask(program.ops.len() as u32, Action::Redis(program.into()));
+        }
+    }
+
+    /// Shares out the answer to a run of `count` commands, the first of which has this place in the queue.
+    pub(super) fn answer_run(&mut self, at: usize, count: usize, answer: StoreResult) {
+        let answers = match answer {
+            Ok(Reply::Redis(Some(replies))) if replies.len() == count => {
+                replies.into_iter().map(|reply| Ok(Reply::Redis(Some(vec![reply])))).collect()
+            }
+            other => vec![other; count],
+        };
+        // Between them lie only requests that were refused.
+        let places = self.queue.range_mut(at..).filter(|it| !it.job.is_done());
+        let mut requests = self.asking.for_request(self.first, self.output.len());
+        for (place, answer) in places.zip(answers) {
+            let only_reads = super::is_read(place.command);
+            let answer = answer.map_err(|it| if only_reads { it.without_effect() } else { it });
+            _ = place.job.answer(0, answer, &mut requests);
+        }
+        self.say_known();
+    }
+
+    /// Whether a blocked client is still its user, and has the rights to take elements.
+    pub(in crate::resp) fn may_go_on(&mut self) -> bool {
+        let (before, had_password) = (self.access.rights(), self.access.has_password());
+        self.begin_turn();
+        had_password == self.access.has_password()
+            && [Rights::READ, Rights::WRITE]
+                .into_iter()
+                .all(|it| !before.contains(it) || self.access.rights().contains(it))
+    }
+
+    /// Writes the reply to a request that took attempts, of which the last took this time.
+    pub(in crate::resp) fn end_attempts(
+        &mut self,
+        name: Name,
+        result: &Result<Value, peer_ring::Failure>,
+        time: Duration,
+    ) {
+        self.begin_turn();
+        self.say_after(name as usize, time, |writer| match result {
+            Ok(reply) => say_reply(reply, writer),
+            Err(failure) => fail(failure, writer),
+        });
+        if self.keeps_untracked() && super::is_read(name as usize) {
+            crate::resp::tracking::say_changed(&mut crate::resp::reply::Writer::new(
+                &mut self.output,
+                self.protocol,
+            ));
+        }
+    }
+
+    /// Publishes what a script has, and returns the replies. What the client may not publish is left out.
+    #[cold]
+    pub(super) fn publish(&self, Publishing { replies, commands }: Publishing) -> Reply {
+        for request in commands.iter().filter_map(|words| Request::of(words)) {
+            let deferred = self.module_of(&request).and_then(|at| self.defer(at, &request).ok());
+            deferred.into_iter().for_each(|deferred| (deferred.effect)());
+        }
+        Reply::Redis(Some(replies))
+    }
+
+    fn plan_on_collection(&self, name: Name, request: &Request) -> Result<Plan, Obstacle> {
+        self.access.check(name, request)?;
+        if self.namespace.is_closed {
+            return Err(RequestRefusal::Rejected(Rejection::NoNamespace).into());
+        }
+        check_sizes(name, request, &self.front.limits)?;
+        let (words, terms) = (Words::new(name, request.all(0..request.count())), self.terms());
+        Ok(match Attempts::of(name, &words, self.asking.database(), &terms) {
+            Some(attempts) => Plan::Attempts(attempts),
+            None => Plan::Change(terms.program(
+                position(words.keys())?,
+                vec![Op::Collection(words.into())],
+                Vec::new(),
+            )?),
+        })
+    }
+
+    fn may_join(&self, next: &Program, request_bytes: usize) -> bool {
+        let bytes_max = REQUEST_BYTES_MAX.min(self.front.limits.value_bytes_max as usize / 2);
+        self.run.as_ref().is_some_and(|Run { program, request_bytes: before, .. }| {
+            program.position == next.position
+                && program.ops.len() < COMMANDS_MAX
+                && before + request_bytes <= bytes_max
+                && (!next.shows_values()
+                    || self.asking.flow.expects_small_replies(program.ops.len() + 1))
+        })
+    }
+}
