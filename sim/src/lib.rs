@@ -24,6 +24,7 @@ pub use peer_ring_sim_kv::{planted, scene};
 #[doc(inline)]
 pub use peer_ring_sim_limiter as limiter;
 pub use peer_ring_sim_pubsub as pubsub;
+pub use peer_ring_sim_queue as queue;
 
 /// Checkers for the guarantees of all apps and of the key-value store.
 pub mod check {

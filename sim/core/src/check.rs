@@ -26,12 +26,6 @@
 //! | [`shape`] | a switch follows a pause that all members knew, and moves no record; each record lies in its partition |
 //! | [`resources`] | nothing leaks, and nothing grows without bound |
 //! | [`linearizable`] | registers behave as if there were one copy of each |
-//!
-//! These checkers are already named, but wait for the feature that they check:
-//!
-//! | the claim | waits for |
-//! |---|---|
-//! | `queue`: at least once, and in order where that is promised | the queue |
 
 pub mod collected;
 pub mod convergence;

@@ -22,6 +22,7 @@ mod placement;
 mod planted;
 mod pubsub;
 mod purity;
+mod queue;
 mod rare;
 mod readme_apps;
 mod regressions;

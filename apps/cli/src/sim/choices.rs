@@ -19,6 +19,8 @@ pub(super) enum SimulatedApp {
     Limiter,
     /// Topics and watches.
     Pubsub,
+    /// Queues.
+    Queue,
 }
 
 /// Which clusters, clients and faults a seed draws from.

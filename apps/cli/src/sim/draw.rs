@@ -7,6 +7,7 @@ use clap::Args;
 use peer_ring_sim::limiter::Limits;
 use peer_ring_sim::plan::Plan;
 use peer_ring_sim::pubsub::Hubs;
+use peer_ring_sim::queue::Queues;
 use peer_ring_sim::schedule::{self, Schedule};
 use peer_ring_sim::subject::Subject;
 
@@ -31,6 +32,7 @@ pub(super) fn draw(options: &DrawArgs) -> Result<Exit, CommandFailure> {
         SimulatedApp::Kv => options.schedule(&options.choices.store()),
         SimulatedApp::Limiter => options.schedule(&Limits),
         SimulatedApp::Pubsub => options.schedule(&Hubs),
+        SimulatedApp::Queue => options.schedule(&Queues),
     };
     match &options.out {
         None => say(text.trim_end()),

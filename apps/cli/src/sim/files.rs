@@ -7,6 +7,7 @@ use anyhow::Context;
 use clap::{Args, Subcommand};
 use peer_ring_sim::limiter::Limits;
 use peer_ring_sim::pubsub::Hubs;
+use peer_ring_sim::queue::Queues;
 use peer_ring_sim::run::{self, Watched};
 use peer_ring_sim::schedule::shrink;
 use peer_ring_sim::schedule::{self, Found, Schedule};
@@ -214,12 +215,14 @@ impl FileCommand {
             app if app == store.name() => self.run_of(&store, file, &text),
             app if app == Limits.name() => self.run_of(&Limits, file, &text),
             app if app == Hubs.name() => self.run_of(&Hubs, file, &text),
+            app if app == Queues.name() => self.run_of(&Queues, file, &text),
             app => Err(anyhow::anyhow!(
-                "{shown} is a schedule for the app {app}, and this program knows {}, {} and {}; replay it \
+                "{shown} is a schedule for the app {app}, and this program knows {}, {}, {} and {}; replay it \
                  where that app is simulated",
                 store.name(),
                 Limits.name(),
-                Hubs.name()
+                Hubs.name(),
+                Queues.name()
             ))
             .or_exit(Exit::Data),
         }

@@ -9,6 +9,7 @@ use clap::Args;
 use peer_ring_sim::limiter::Limits;
 use peer_ring_sim::plan::Plan;
 use peer_ring_sim::pubsub::Hubs;
+use peer_ring_sim::queue::Queues;
 use peer_ring_sim::run::swarm::{self, Finding, Report};
 use peer_ring_sim::schedule::shrink;
 use peer_ring_sim::simulation::{Files, Found};
@@ -80,6 +81,7 @@ pub(super) fn run(swarm: &SwarmArgs) -> Result<Exit, CommandFailure> {
         SimulatedApp::Kv => run_of(&swarm.choices.store(), swarm),
         SimulatedApp::Limiter => run_of(&Limits, swarm),
         SimulatedApp::Pubsub => run_of(&Hubs, swarm),
+        SimulatedApp::Queue => run_of(&Queues, swarm),
     }
 }
 
