@@ -5,8 +5,8 @@ use clap_complete::Shell;
 
 use crate::exit::{self, CommandFailure, Exit};
 use crate::{
-    backup, bench, certs, dev, flight, leave, namespace, node, repair, restore, ring, sidecar, sim,
-    status, transfers, user, wait,
+    backup, bench, certs, dev, flight, leave, namespace, node, queue, repair, restore, ring,
+    sidecar, sim, status, transfers, user, wait,
 };
 
 /// A Dynamo-like key-value store: a server, a whole cluster for a laptop, a load generator, and
@@ -26,6 +26,7 @@ enum CliCommand {
     Status(status::StatusArgs),
     Ring(ring::RingArgs),
     Namespace(namespace::NamespaceArgs),
+    Queue(queue::QueueArgs),
     Transfers(transfers::TransfersArgs),
     Repair(repair::RepairArgs),
     Wait(wait::WaitArgs),
@@ -62,6 +63,7 @@ impl Cli {
             CliCommand::Status(options) => status::status(&options),
             CliCommand::Ring(options) => ring::ring(&options),
             CliCommand::Namespace(options) => namespace::namespace(&options),
+            CliCommand::Queue(options) => queue::queue(&options),
             CliCommand::Transfers(options) => transfers::transfers(&options),
             CliCommand::Repair(options) => repair::repair(options),
             CliCommand::Wait(options) => wait::wait(&options),
@@ -108,6 +110,7 @@ mod tests {
             include_str!("../../../README.md"),
             include_str!("../../kv/README.md"),
             include_str!("../../kv/SECURITY.md"),
+            include_str!("../../kv/QUEUES.md"),
             include_str!("../../../examples/sidecar/README.md"),
             include_str!("../../../examples/kubernetes/README.md"),
         ];

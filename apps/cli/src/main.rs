@@ -23,6 +23,7 @@ mod logging;
 mod namespace;
 mod node;
 mod output;
+mod queue;
 mod repair;
 mod restore;
 mod ring;

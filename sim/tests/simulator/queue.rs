@@ -48,6 +48,7 @@ fn each_bug_is_found_by_the_swarm_and_by_its_schedule() {
 #[test]
 #[ignore = "it builds the simulator anew; .ci/long runs it"]
 fn five_hundred_seeds_are_silent() {
+    // Seed 123 breaks a latency bound: QUEUES.md lists the known failures.
     let report = said(&["200", "500", "--report"]);
     assert_eq!((&*report[0], &*report[2]), ("500", "-"), "{report:?}");
 }

@@ -196,6 +196,22 @@ fn over_the_redis_protocol_each_user_has_its_own_rights_and_no_others() {
 }
 
 #[test]
+fn the_routes_of_queues_ask_for_their_rights() {
+    let node = Guarded::start();
+    let queue = "/v1/queues/default/q";
+    let users = || [&node.reader, &node.writer, &node.tenant].map(|it| node.http(it));
+    let may = |answer: Option<crate::harness::http::Answer>| answer.unwrap().status != 403;
+    assert_eq!(users().map(|mut it| may(it.put(queue, "{}"))), [false, false, true]);
+    for path in ["/v1/queues/default", queue, &format!("{queue}/messages")] {
+        assert_eq!(users().map(|mut it| may(it.get(path))), [true, false, true], "{path}");
+    }
+    for verb in ["messages", "receive", "ack", "nack", "extend", "reject", "redrive"] {
+        let allowed = users().map(|mut it| may(it.post(&format!("{queue}/{verb}"), "{}")));
+        assert_eq!(allowed, [false, verb == "messages", true], "{verb}");
+    }
+}
+
+#[test]
 fn a_restore_without_every_right_that_it_needs_writes_nothing() {
     let node = Guarded::start();
     let put = |key: &str, value| node.http(&node.tenant).put(&format!("/v1/kv/{key}"), value);
