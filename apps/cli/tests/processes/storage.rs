@@ -12,6 +12,7 @@ use crate::failures::write;
 use crate::harness::cluster::Cluster;
 use crate::harness::growing::Growing;
 use crate::harness::process::run;
+use crate::harness::redis::Redis;
 use crate::harness::until;
 
 const PATIENCE: Duration = Duration::from_secs(15);
@@ -204,6 +205,7 @@ fn what_earlier_releases_stored_opens_whole() {
             assert_eq!(cluster.records(0), records.parse().ok(), "{}", release.display());
         }
         let has_budgets = value("budgets").is_some();
+        let has_collections = value("collections").is_some();
         let (has_history, has_levels) = (value("history").is_some(), value("levels").is_some());
         let logged = client.get("/v1/namespaces/logged").unwrap().body;
         assert_eq!(logged.contains(r#""history_ms":9000"#), has_history, "{logged}");
@@ -212,6 +214,27 @@ fn what_earlier_releases_stored_opens_whole() {
             assert_eq!(
                 client.get("/v1/kv/carts/ada").unwrap().body,
                 r#"{"siblings":["dGVh","amFt"]}"#
+            );
+        }
+        if has_collections {
+            let mut redis = Redis::at(cluster.resp(0).port());
+            for (line, reply) in [
+                ("LINDEX list 39", format!("{:0>200}", 39)),
+                ("HGET hash 7", format!("{:0>200}", 7)),
+                ("SMEMBERS set", "*[a b]".into()),
+                ("ZRANGE sorted 0 -1 WITHSCORES", "*[b -1.5 a 2]".into()),
+                ("XREADGROUP GROUP g c STREAMS stream 0", "*[*[stream *[*[1-0 *[a b]]]]]".into()),
+                ("XREADGROUP GROUP g c STREAMS stream >", "*[*[stream *[*[2-0 *[c d]]]]]".into()),
+            ] {
+                assert_eq!(redis.ask(line), reply);
+            }
+            let mut peek =
+                |query| client.get(&format!("/v1/queues/default/q/messages?{query}")).unwrap().body;
+            assert!(peek("dead=true").contains(r#""body":"dead""#));
+            let all = peek("count=9");
+            assert!(
+                [r#""body":"ready""#, r#""state":"behind""#].iter().all(|it| all.contains(it)),
+                "{all}"
             );
         }
         for algorithm in ["fixed-window", "sliding-window", "gcra"] {
