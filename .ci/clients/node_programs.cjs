@@ -6,7 +6,7 @@ const { rateLimit } = require("express-rate-limit");
 const Redis = require("ioredis");
 const { RedisStore } = require("rate-limit-redis");
 const { RateLimiterRedis } = require("rate-limiter-flexible");
-const { Mutex } = require("redis-semaphore");
+const { Mutex, Semaphore } = require("redis-semaphore");
 const { default: Redlock } = require("redlock");
 
 const clients = process.argv.slice(3).map((port) => new Redis(Number(port)));
@@ -33,13 +33,17 @@ const programs = {
       await work();
       await (await lock.extend(10_000)).release();
     }),
-  "redis-semaphore": (name) =>
-    excludes(name, async (client, key, work) => {
-      const mutex = new Mutex(client, key);
-      await mutex.acquire();
-      await work();
-      await mutex.release();
-    }),
+  "redis-semaphore": async (name) => {
+    for (const make of [(client, key) => new Mutex(client, key), (client, key) => new Semaphore(client, key, 1)]) {
+      await clients[0].del(name);
+      await excludes(name, async (client, key, work) => {
+        const lock = make(client, key);
+        await lock.acquire();
+        await work();
+        await lock.release();
+      });
+    }
+  },
   "rate-limiter-flexible": async (name) => {
     const limiter = (node) => new RateLimiterRedis({ storeClient: clients[node], points: 3, duration: 60 });
     const refused = (why) => (why instanceof Error ? Promise.reject(why) : 0);

@@ -95,7 +95,8 @@ def site(url):
 
 
 SITES = [site(url) for url in URLS]
-WINDOWS = [limits.strategies.FixedWindowRateLimiter(limits.storage.storage_from_string(url)) for url in URLS]
+STRATEGIES = [limits.strategies.FixedWindowRateLimiter, limits.strategies.MovingWindowRateLimiter]
+WINDOWS = [[strategy(limits.storage.storage_from_string(url)) for url in URLS] for strategy in STRATEGIES]
 
 
 def flask_limiter_(name):
@@ -105,10 +106,11 @@ def flask_limiter_(name):
 
 def limits_(name):
     limit = limits.parse("2/minute")
-    assert sum(at_both_nodes(lambda node: WINDOWS[node].hit(limit, name))) == 2
-    assert WINDOWS[0].get_window_stats(limit, name).remaining == 0
-    WINDOWS[1].clear(limit, name)
-    assert WINDOWS[0].hit(limit, name)
+    for kind, windows in enumerate(WINDOWS):
+        assert sum(at_both_nodes(lambda node: windows[node].hit(limit, name, kind))) == 2
+        assert windows[0].get_window_stats(limit, name, kind).remaining == 0
+        windows[1].clear(limit, name, kind)
+        assert windows[0].hit(limit, name, kind)
 
 
 def rounds(program):

@@ -22,3 +22,11 @@ fn each_leader_of_the_election_has_a_higher_token() {
     let tokens: Vec<_> = said.lines().filter_map(|line| line.rsplit(' ').next()).collect();
     assert_eq!(tokens, ["1", "2", "3"], "{said}{}", String::from_utf8_lossy(&example.stderr));
 }
+
+#[test]
+fn every_job_is_done_although_workers_are_killed() {
+    let example = Command::new(env!("CARGO_BIN_EXE_job_queue")).output().unwrap();
+    let said = String::from_utf8_lossy(&example.stdout);
+    assert!(said.starts_with("200 of 200 orders done, in order: true\n"), "{example:?}");
+    assert!(said.ends_with("dead after 20 deliveries: no number\n"), "{said}");
+}
