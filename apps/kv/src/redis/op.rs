@@ -203,6 +203,7 @@ impl Op {
     }
 
     /// Whether it may write.
+    #[cfg(feature = "scripts")]
     pub fn writes(&self) -> bool {
         match self {
             Self::Key(_, KeyOp::Read(_)) | Self::Values(_) | Self::Count(_) | Self::Say(_) => false,

@@ -11,7 +11,6 @@ use peer_ring::{Failure, Handle};
 
 use super::parse::ParseContext;
 use crate::app::{Action, Command, Kv, Quorum, Reply};
-use crate::class::Class;
 use crate::namespace::Namespace;
 use crate::redis::collections::blocking::{Read, one_by_one, takes_attempts, timeout};
 use crate::redis::command::Name;
@@ -129,7 +128,7 @@ impl Attempts {
 
     async fn ask(&self, handle: &Handle<Kv>, words: Words) -> Result<Value, Failure> {
         let position = position(words.keys()).ok().flatten().unwrap_or_default();
-        let writes = words.name.is_none_or(|name| name.row().class != Class::Read);
+        let writes = words.writes();
         let program =
             Program { position, ops: vec![Op::Collection(words.into())], ..self.blank.clone() };
         if let Err(too_large) = program.check_size() {
