@@ -5,7 +5,8 @@
 
 use std::ops::Range;
 
-use super::{At, PREFETCHED_BYTES_MAX, Page, Pages, Result, Tree, Visit, Way, overlaps};
+use super::descent::{Way, overlaps};
+use super::{At, PREFETCHED_BYTES_MAX, Page, Pages, Result, Tree, Visit};
 
 /// A walk is done in parts. Each is so many times larger than the one before, up to about so many bytes.
 const GROWTH: u64 = 4;
