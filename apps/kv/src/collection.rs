@@ -37,7 +37,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 pub use call::{Answer, Call};
-pub use dump::{Chunk, Progress};
+pub use dump::{Chunk, Dumped, Progress};
 pub(crate) use orphans::clear_pages;
 pub use orphans::{Orphan, Orphans};
 pub(crate) use store::{Lent, Store};

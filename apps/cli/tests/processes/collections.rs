@@ -110,10 +110,15 @@ fn a_backup_has_collections_and_queues_whole() {
 
 #[test]
 fn a_backup_does_not_mix_collections_that_swap_their_keys() {
+    [1_500, 20, 20, 20].into_iter().for_each(back_up_while_swapping);
+}
+
+fn back_up_while_swapping(members: usize) {
     let (from, to, folder) = (cluster_of(1, ""), cluster_of(1, ""), tempfile::tempdir().unwrap());
     let mut redis = Redis::of(&from, 0);
-    fill(&mut redis, "SADD {t}a a#", 1_500);
-    fill(&mut redis, "SADD {t}b b#", 1_500);
+    fill(&mut redis, "SADD {t}a a#", members);
+    fill(&mut redis, "SADD {t}b b#", members);
+    assert_eq!(redis.ask("EXPIREAT {t}a 33333333333"), ":1");
     let (file, address) =
         (folder.path().join("backup").display().to_string(), from.http(0).to_string());
     let (code, said) = std::thread::scope(|scope| {
@@ -125,12 +130,18 @@ fn a_backup_does_not_mix_collections_that_swap_their_keys() {
         }
         backup.join().unwrap()
     });
-    if code != Some(0) {
+    // Only a set of several chunks may have to be read again.
+    if code != Some(0) && members > 500 {
         return assert!(said.contains("it is replaced too often"), "{said}");
     }
     order(&to, &format!("restore {file}"));
-    for members in ["a", "b"].map(|it| Redis::of(&to, 0).ask(&format!("SMEMBERS {{t}}{it}"))) {
-        assert!([0, 1_500].contains(&members.matches('a').count()));
+    let mut restored = Redis::of(&to, 0);
+    for key in ["{t}a", "{t}b"] {
+        let all = restored.ask(&format!("SMEMBERS {key}"));
+        let counts = ['a', 'b'].map(|it| all.matches(it).count());
+        let found = (counts, restored.ask(&format!("EXPIRETIME {key}")));
+        let whole = [([members, 0], ":33333333333".into()), ([0, members], ":-1".into())];
+        assert!(whole.contains(&found), "{found:?}");
     }
 }
 

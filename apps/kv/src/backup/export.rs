@@ -10,7 +10,7 @@ use super::BackupError;
 use super::entry::{Entry, Page};
 use super::latest::Latest;
 use crate::app::{Action, Command, Found, Kv, Quorum, Reply};
-use crate::collection::{Answer, Call, Kind, Progress};
+use crate::collection::{Answer, Call, Dumped, Kind, Progress};
 use crate::long_key;
 use crate::namespace::{Namespace, Settings, configured_name};
 use crate::page::slot;
@@ -67,7 +67,7 @@ pub(crate) async fn page(
             for found in found {
                 let entry = entry(key.clone(), found).ok_or(Failure::UnreadableRecord)?;
                 let whole = match Kind::of(&entry.value) {
-                    Some(kind) => chunks(handle, namespace, entry, kind).await?,
+                    Some(kind) => chunks(handle, namespace, entry.key, kind).await?,
                     None => vec![entry],
                 };
                 bytes += whole.iter().map(Entry::bytes).sum::<usize>();
@@ -83,23 +83,25 @@ pub(crate) async fn page(
     Ok(Page { entries, next: listed.next })
 }
 
-/// Reads the collection whose head is in `entry`.
+/// Reads the collection under `key`.
 async fn chunks(
     handle: &Handle<Kv>,
     namespace: &Namespace,
-    entry: Entry,
+    key: Bytes,
     kind: Kind,
 ) -> Result<Vec<Entry>, BackupError> {
     let (mut all, mut next, mut starts) = (Vec::new(), Some(Progress::start(kind)), 0);
-    let refused = |why: &dyn std::fmt::Display| BackupError::about(namespace, &entry.key, why);
+    let refused = |why: &dyn std::fmt::Display| BackupError::about(namespace, &key, why);
     while let Some(progress) = next {
-        let action = Action::Collection(Call::Dump { key: entry.key.clone(), progress }.into());
+        let action = Action::Collection(Call::Dump { key: key.clone(), progress }.into());
         let command = Command { namespace: namespace.clone(), quorum: Quorum::default(), action };
         let Reply::Collection(answer) = handle.ask(command).await? else {
             return Err(Failure::BadCommand.into());
         };
         let (chunk, rest) = match *answer {
-            Answer::Chunk(chunk, rest) => (Entry { value: chunk.encode(), ..entry.clone() }, rest),
+            Answer::Dumped(Dumped { chunk, expires, next }) => {
+                (Entry { key: key.clone(), value: chunk.encode(), expires }, next)
+            }
             Answer::Refused(why) => return Err(refused(&why)),
             _ => return Err(Failure::BadCommand.into()),
         };

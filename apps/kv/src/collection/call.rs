@@ -8,7 +8,7 @@ use peer_ring_core::key::Key;
 use peer_ring_core::quorum::Need;
 use serde::{Deserialize, Serialize};
 
-use super::{Chunk, CollectionError, Kind, Lent, Orphan, Orphans, Progress};
+use super::{Chunk, CollectionError, Dumped, Kind, Lent, Orphan, Orphans, Progress};
 use crate::app::{Expiry, Reply, record_key};
 use crate::history::Log;
 use crate::keyspace::{Keyspace, Sizes};
@@ -71,8 +71,8 @@ pub enum Call {
 pub enum Answer {
     /// To [`Call::FindOrphans`].
     Orphans(Orphans),
-    /// To [`Call::Dump`], with where it goes on.
-    Chunk(Chunk, Option<Progress>),
+    /// To [`Call::Dump`].
+    Dumped(Dumped),
     /// To [`Call::Load`]: whether the chunk was loaded.
     Loaded(bool),
     /// To [`Call::Queue`].
@@ -139,8 +139,7 @@ impl Call {
                 Ok(Answer::Orphans(Orphans::find(keys.records, &from)))
             }
             Self::Dump { key, progress } => {
-                let read = progress.read(&Lent::new(keys, position, None), &key);
-                read.map(|(chunk, next)| Answer::Chunk(chunk, next))
+                progress.read(&Lent::new(keys, position, None), &key).map(Answer::Dumped)
             }
             Self::Load { key, expires, chunk, only_missing } => chunk
                 .load(&Lent::new(keys, position, None), (&key, expires), only_missing)

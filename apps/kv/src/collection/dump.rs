@@ -37,6 +37,17 @@ pub struct Chunk {
     entries: Vec<(Bytes, Bytes)>,
 }
 
+/// One step of a dump.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Dumped {
+    /// What it has read.
+    pub chunk: Chunk,
+    /// The expiry time of the collection that the chunk is of.
+    pub expires: Option<Expiry>,
+    /// Where the dump goes on; `None` after the last chunk.
+    pub next: Option<Progress>,
+}
+
 /// Where a dump goes on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
@@ -57,11 +68,7 @@ impl Progress {
     }
 
     /// Reads the next chunk. That is a first one if the collection was replaced, and an empty one if it is gone.
-    pub(super) fn read(
-        self,
-        store: &dyn Store,
-        key: &Bytes,
-    ) -> Result<(Chunk, Option<Self>), CollectionError> {
+    pub(super) fn read(self, store: &dyn Store, key: &Bytes) -> Result<Dumped, CollectionError> {
         let mut collection = match store.open(key, self.kind) {
             Err(CollectionError::WrongType) => store.replace(key, self.kind)?,
             opened => opened?,
@@ -106,7 +113,8 @@ impl Progress {
             meta: collection.head.meta,
             entries,
         };
-        Ok((chunk, next.map(|from| Self { kind, dump, number: number + 1, id, from })))
+        let next = next.map(|from| Self { kind, dump, number: number + 1, id, from });
+        Ok(Dumped { chunk, expires: collection.expires, next })
     }
 }
 
