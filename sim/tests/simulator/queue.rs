@@ -26,7 +26,7 @@ fn no_run_breaks_a_claim() {
 }
 
 #[test]
-fn the_schedule_of_each_bug_is_silent_without_it_and_has_a_story() {
+fn the_schedule_of_each_bug_is_silent_without_it() {
     for (bug, _) in BUGS {
         let text = std::fs::read_to_string(kept(bug)).unwrap();
         let (watched, _) = run::record(&Queues, &schedule::read(&Queues, &text).unwrap().plan);
@@ -47,8 +47,10 @@ fn each_bug_is_found_by_the_swarm_and_by_its_schedule() {
 
 #[test]
 #[ignore = "it builds the simulator anew; .ci/long runs it"]
-fn five_hundred_seeds_are_silent() {
-    // Seed 123 breaks a latency bound: QUEUES.md lists the known failures.
-    let report = said(&["200", "500", "--report"]);
-    assert_eq!((&*report[0], &*report[2]), ("500", "-"), "{report:?}");
+fn seven_hundred_seeds_are_silent_but_for_a_known_one() {
+    for (first, count) in [("0", "123"), ("124", "576")] {
+        let report = said(&[first, count, "--report"]);
+        assert_eq!((&*report[0], &*report[2]), (count, "-"), "{report:?}");
+    }
+    assert_eq!(said(&["123", "1"])[..2], ["seed 123", "prompt"], "QUEUES.md lists it");
 }
