@@ -215,8 +215,9 @@ impl App for Kv {
         {
             return Reply::Rejected(Rejection::Reserved);
         }
-        let is_upkeep = matches!(&command.action, Action::Collection(call) if call.is_upkeep());
-        if let Some(level) = self.namespaces.level(namespace).filter(|_| !is_upkeep) {
+        let skips_level =
+            matches!(&command.action, Action::Collection(call) if call.runs_at_any_level());
+        if let Some(level) = self.namespaces.level(namespace).filter(|_| !skips_level) {
             let n = self.namespaces.settings(namespace).n.get();
             return level
                 .run(records, (namespace, n), command.action)

@@ -1,4 +1,4 @@
-//! Why an export or an import has failed.
+//! The errors of exports and imports.
 
 use std::fmt::Display;
 
@@ -6,7 +6,7 @@ use peer_ring::Failure;
 
 use crate::namespace::Namespace;
 
-/// Such a reason.
+/// Why an export or an import has failed.
 pub(crate) enum BackupError {
     Failed(Failure),
     /// Names a collection, and says what is wrong with it.

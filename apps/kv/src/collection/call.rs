@@ -123,7 +123,7 @@ impl Call {
     }
 
     /// Whether it runs in a namespace that is causal or has siblings, which may have had collections before.
-    pub(crate) fn is_upkeep(&self) -> bool {
+    pub(crate) fn runs_at_any_level(&self) -> bool {
         matches!(self, Self::FindOrphans { .. } | Self::DeleteOrphan(_) | Self::Dump { .. })
     }
 

@@ -185,7 +185,7 @@ impl Chunk {
         store.commit(collection).map(|()| true)
     }
 
-    /// Adds its fields to a hash. So the queues that a restore leaves alone stay listed, and the others become so.
+    /// Adds its fields to a hash. So the directory lists both the restored queues and those that were there.
     fn merge(
         self,
         store: &dyn Store,

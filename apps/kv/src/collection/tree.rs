@@ -17,7 +17,7 @@ use super::Id;
 use super::page::{LEAF_BYTES_MAX, Page, Weight};
 use descent::Spot;
 
-/// A leaf up to this size is loaded with a sibling, and a tree up to this size without delay.
+/// An evicted page is loaded with its siblings up to this size. In a larger tree, the first way down is loaded alone.
 const PREFETCHED_BYTES_MAX: u64 = 64 << 10;
 /// What an entry that was read takes besides its bytes.
 const ENTRY_OVERHEAD_BYTES: u64 = 16;
@@ -38,7 +38,7 @@ pub(crate) trait Source {
     /// Whether some pages may be on a disk only.
     fn has_evicted(&self) -> bool;
 
-    /// Has all of these pages loaded at once.
+    /// Loads those of these pages that are evicted, all at once.
     fn prefetch(&self, id: &Id, numbers: &[u64]);
 
     /// How many bytes of entries one command may collect.

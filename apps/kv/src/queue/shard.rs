@@ -92,7 +92,7 @@ impl Step {
             Task::Publish(messages) => Answer::Published(shard.publish(&messages)?),
             Task::Receive { group, count, visibility_ms } => {
                 let group = shard.group(&group)?;
-                // What is too old is not delivered.
+                // Until the bounds hold, the next message may be one that is to be dropped.
                 let deliveries =
                     shard.receive(group, if is_tidy { count } else { 0 }, visibility_ms)?;
                 let due = if is_tidy { shard.due(group)? } else { Some(shard.now) };
@@ -316,7 +316,7 @@ impl<'s> Shard<'s> {
         Ok(Stats { settings, messages: self.messages()?, bytes, published, dropped, groups })
     }
 
-    /// Drops old origins, and the oldest messages beyond the bounds. Returns whether none is left that is too old.
+    /// Drops some old origins, and some of the oldest messages beyond the bounds. Returns whether the bounds hold.
     fn apply_retention(&mut self, added: u32) -> Result<bool> {
         let mut tidying = self.tidying(added);
         while tidying(&self.tree) {
@@ -350,7 +350,7 @@ impl<'s> Shard<'s> {
         Ok(false)
     }
 
-    /// Tells, each time it is called, whether one more message may be tidied. More than were `added` always may.
+    /// A budget: each call tells whether one more message may be tidied. The first `added + 1` always may.
     fn tidying(&self, added: u32) -> impl FnMut(&Collection<'_>) -> bool + use<> {
         let (reads_before, mut count) = (self.tree.reads(), 0);
         move |tree| {
@@ -360,7 +360,7 @@ impl<'s> Shard<'s> {
         }
     }
 
-    /// The number of a group, whose delays and leases are then up to date.
+    /// The number of a group. Some of its delays and leases that are over are ended first.
     fn group(&mut self, name: &str) -> Result<u8> {
         let found = self.meta.groups.iter().find(|it| it.1 == name && !name.is_empty());
         let (group, _) =

@@ -34,9 +34,10 @@ type Result<T = Value> = std::result::Result<T, CommandError>;
 pub(crate) struct Words {
     /// They begin with its name.
     pub words: Vec<Bytes>,
-    /// The indices of its keys. Only a front needs them, and what follows.
+    /// The indices of its keys. They are not sent to the owner.
     #[serde(skip)]
     pub keys: smallvec::SmallVec<[u32; 2]>,
+    /// Nor is this: the owner finds it in the first word.
     #[serde(skip)]
     pub name: Option<Name>,
 }

@@ -21,7 +21,7 @@ use crate::waiters::{Waiter, Waiters};
 /// an attempt that fails may have taken an element.
 const PROBES_AFTER: Duration = Duration::from_millis(500);
 
-/// Such a request.
+/// A request between its attempts.
 pub(super) struct Attempts {
     pub name: Name,
     /// How long it waits, if at all. Zero is for ever.
