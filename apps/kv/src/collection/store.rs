@@ -19,8 +19,6 @@ use crate::long_key;
 
 /// The keys with one hash tag, as a command on collections sees them.
 pub(crate) trait Store {
-    fn get(&self, key: &[u8]) -> Option<Found>;
-
     /// The collection under `key`, of this kind. If the key has no value, it is empty.
     fn open(&self, key: &Bytes, kind: Kind) -> Result<Collection<'_>, CollectionError>;
 
@@ -86,7 +84,7 @@ impl<'k, 'a, 'r> Lent<'k, 'a, 'r> {
 
     fn find(&self, key: &[u8]) -> Result<Option<Found>, CollectionError> {
         let is_here = long_key::position(key).position() == self.position;
-        if is_here { Ok(self.get(key)) } else { Err(CollectionError::CrossSlot) }
+        if is_here { Ok(self.keys.borrow_mut().get(key)) } else { Err(CollectionError::CrossSlot) }
     }
 
     fn empty(&self, key: &Bytes, kind: Kind, found: Option<&Found>) -> Collection<'_> {
@@ -133,10 +131,6 @@ impl<'k, 'a, 'r> Lent<'k, 'a, 'r> {
 }
 
 impl Store for Lent<'_, '_, '_> {
-    fn get(&self, key: &[u8]) -> Option<Found> {
-        self.keys.borrow_mut().get(key)
-    }
-
     fn open(&self, key: &Bytes, kind: Kind) -> Result<Collection<'_>, CollectionError> {
         let Some(found) = self.find(key)? else { return Ok(self.empty(key, kind, None)) };
         let (head, root) = Head::read(&found.value)?;
