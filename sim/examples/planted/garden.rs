@@ -52,6 +52,11 @@ impl Garden {
             .current_dir(&workspace)
             .env("RUSTFLAGS", "--cfg planted=\"any\"")
             .env("CARGO_TARGET_DIR", &target)
+            // These would add more to the build than they take off the runs.
+            .envs([
+                ("CARGO_PROFILE_RELEASE_LTO", "false"),
+                ("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "16"),
+            ])
             .args(["build", "--quiet", "--offline", "--locked", "--release"])
             .args(["--package", "peer-ring-sim", "--example", "swarm"])
             .output()
