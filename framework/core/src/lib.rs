@@ -147,6 +147,7 @@ pub mod reconfiguration;
 pub mod record;
 pub mod replica;
 pub mod ring;
+mod short;
 pub mod storage;
 pub mod view;
 pub mod wiring;

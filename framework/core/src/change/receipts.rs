@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::actor::Instant;
 use crate::id::NodeId;
+use crate::short::ShortBytes;
 
 /// A longer reply is not kept. If its command is sent again, the outcome is reported as unknown.
 const REPLY_BYTES_MAX: usize = 8 * 1024;
@@ -74,7 +75,7 @@ struct Session {
     origin: NodeId,
     floor: u64,
     /// Numbers from the floor on, in order, with their replies.
-    replies: VecDeque<(u64, Option<Box<[u8]>>)>,
+    replies: VecDeque<(u64, Option<ShortBytes>)>,
     keep_ms: u32,
     /// When the last receipt was added; `None` after a restart.
     #[serde(skip)]
@@ -133,7 +134,7 @@ impl Receipts {
         let session = &mut self.sessions[at];
         session.floor = session.floor.max(floor);
         if let Err(at) = session.replies.binary_search_by_key(&number, |(number, _)| *number) {
-            session.replies.insert(at, (number, receipt.reply.as_deref().map(Box::from)));
+            session.replies.insert(at, (number, receipt.reply.as_deref().map(ShortBytes::from)));
             let held_ms = session.since.replace(now).map_or(0, |it| now.since(it).as_millis());
             let left_ms = session.keep_ms.saturating_sub(held_ms.try_into().unwrap_or(u32::MAX));
             session.keep_ms = left_ms.max(receipt.keep_ms);

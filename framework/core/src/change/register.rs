@@ -8,9 +8,12 @@ use crate::actor::Instant;
 use crate::change::{Ballot, Batch, Previous, Receipts, Slot};
 use crate::hlc::Stamp;
 use crate::id::RequestId;
+use crate::short::ShortBytes;
 
 /// The first byte of persisted registers.
 const FORMAT: u8 = 1;
+/// Persisted registers with a small batch take less.
+const USUAL_BYTES: usize = 480;
 
 /// One acceptor's state for one replica count. The fields and their order are a persisted format.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,7 +28,7 @@ pub(crate) struct Register {
     /// Decided batches before this slot may have been dropped without being applied.
     pub horizon: Slot,
     /// The table keys of the last batch that was applied.
-    pub decided_keys: Vec<Box<[u8]>>,
+    pub decided_keys: Vec<ShortBytes>,
     pub receipts: Receipts,
     pub latest: Stamp,
     /// The request that got the promise. A duplicate of it gets the promise again.
@@ -103,7 +106,7 @@ impl Register {
     /// Notes that `batch` is decided, and that its records are in the table.
     pub fn note_applied(&mut self, now: Instant, batch: &Batch) {
         self.decided_keys.clear();
-        self.decided_keys.extend(batch.writes.iter().map(|entry| Box::from(&entry.key[..])));
+        self.decided_keys.extend(batch.writes.iter().map(|entry| ShortBytes::from(&entry.key[..])));
         self.note_receipts(now, batch);
     }
 
@@ -139,12 +142,19 @@ impl Registers {
     }
 
     /// The register for `n`, which is created if there is none.
+    #[inline]
     pub(crate) fn entry(&mut self, n: u8) -> &mut Register {
-        let at = self.0.iter().position(|register| register.n == n).unwrap_or_else(|| {
-            self.0.push(Register { n, ..Register::default() });
-            self.0.len() - 1
-        });
-        &mut self.0[at]
+        match self.0.iter().position(|register| register.n == n) {
+            Some(at) => &mut self.0[at],
+            None => self.add(n),
+        }
+    }
+
+    #[cold]
+    fn add(&mut self, n: u8) -> &mut Register {
+        self.0.reserve_exact(1);
+        self.0.push(Register { n, ..Register::default() });
+        self.0.last_mut().expect("it was just added")
     }
 
     /// The highest ballot promised for the replica count `n`.
@@ -169,6 +179,7 @@ impl Registers {
         if self.0.is_empty() {
             return bytes;
         }
+        bytes.reserve(USUAL_BYTES);
         bytes.push(FORMAT);
         postcard::to_extend(&self.0, bytes).expect("a derived Serialize does not fail")
     }

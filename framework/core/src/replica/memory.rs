@@ -24,6 +24,7 @@ use crate::replica::groups::{Groups, Meter};
 use crate::replica::memory::block::{Block, Tag};
 use crate::replica::table::{HeldRecord, Replaces, SlotIndex, Table, TableStats, Visit};
 use crate::replica::tree::{Branch, HashTree, path_of};
+use crate::short::ShortBytes;
 
 /// With fewer records than this, tombstones included, each page of a listing scans all records.
 const INDEXED_RECORDS_MIN: u64 = 512;
@@ -35,7 +36,7 @@ pub struct MemoryTable {
     /// Never empty.
     blocks: Vec<Block>,
     /// The lower key bound of each block except the first, which holds all lower keys.
-    bounds: Vec<Box<[u8]>>,
+    bounds: Vec<ShortBytes>,
     stats: TableStats,
     tree: HashTree,
     /// The block whose values are evicted next.

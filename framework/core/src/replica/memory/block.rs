@@ -11,14 +11,15 @@ use crate::record::RecordRef;
 use crate::replica::memory::packed::Packed;
 use crate::replica::table::HeldRecord;
 use crate::replica::tree::{Branch, path_of};
+use crate::short::ShortBytes;
 
 /// Maximum number of records in a block: each has one bit in a `u64`.
 pub const BLOCK_RECORDS_MAX: usize = u64::BITS as usize;
 
 /// A run of records.
-#[derive(Default)]
 pub struct Block {
-    tags: Vec<Tag>,
+    /// Those past the last record mean nothing.
+    tags: [Tag; BLOCK_RECORDS_MAX],
     /// In key order. Each record has the same index as its tag.
     records: Vec<Packed>,
     /// A bit for each record that has bytes to evict.
@@ -41,6 +42,13 @@ impl Tag {
     pub fn of_path(path: u64) -> Self {
         let [low, high, ..] = path.to_le_bytes();
         Self(u16::from_le_bytes([low, high]))
+    }
+}
+
+impl Default for Block {
+    fn default() -> Self {
+        let tags = [Tag(0); BLOCK_RECORDS_MAX];
+        Self { tags, records: Vec::new(), cached: 0, used: Cell::new(0) }
     }
 }
 
@@ -70,7 +78,8 @@ impl Block {
     /// Adds a record under a key that is not there.
     pub fn insert(&mut self, tag: Tag, key: &[u8], record: RecordRef<'_>) {
         let at = self.records.partition_point(|held| held.key() < key);
-        self.tags.insert(at, tag);
+        self.tags.copy_within(at..self.records.len(), at + 1);
+        self.tags[at] = tag;
         self.records.insert(at, Packed::new(key, record));
         let below = (1 << at) - 1;
         let with_gap = |bits: u64| bits & below | (bits & !below) << 1;
@@ -81,7 +90,7 @@ impl Block {
     /// Adds a record whose key is after all others.
     pub fn push(&mut self, tag: Tag, record: Packed) {
         self.cached |= u64::from(record.record().cached_bytes() > 0) << self.records.len();
-        self.tags.push(tag);
+        self.tags[self.records.len()] = tag;
         self.records.push(record);
     }
 
@@ -92,7 +101,7 @@ impl Block {
 
     /// Removes the record with this index.
     pub fn remove(&mut self, at: usize) {
-        self.tags.remove(at);
+        self.tags.copy_within(at + 1.., at);
         self.records.remove(at);
         let below = (1 << at) - 1;
         for bits in [&mut self.cached, self.used.get_mut()] {
@@ -111,7 +120,8 @@ impl Block {
         if !upper.records.is_empty() {
             self.cached |= upper.cached << self.records.len();
             *self.used.get_mut() |= upper.used.get() << self.records.len();
-            self.tags.extend(upper.tags);
+            let tags = &upper.tags[..upper.records.len()];
+            self.tags[self.records.len()..][..tags.len()].copy_from_slice(tags);
             self.records.extend(upper.records);
         }
     }
@@ -152,18 +162,22 @@ impl Block {
 
     /// Makes room for `key` in a full block by splitting off the upper half. If `key` sorts last,
     /// the new block is empty instead, so that sequential inserts leave full blocks. Returns the
-    /// new block's lower bound and the new block.
-    pub fn split_for(&mut self, key: &[u8]) -> (Box<[u8]>, Self) {
+    /// new block's shortest lower bound, and the new block.
+    pub fn split_for(&mut self, key: &[u8]) -> (ShortBytes, Self) {
         let is_after_all = self.records.last().is_some_and(|last| last.key() < key);
         let at = if is_after_all { self.records.len() } else { self.records.len() / 2 };
+        let mut tags = self.tags;
+        tags.copy_within(at.., 0);
         let upper = Self {
-            tags: self.tags.split_off(at),
+            tags,
             records: self.records.split_off(at),
             cached: split_bits(&mut self.cached, at),
             used: split_bits(self.used.get_mut(), at).into(),
         };
-        let lowest = upper.records.first().map_or(key, Packed::key).into();
-        (lowest, upper)
+        let lowest = upper.records.first().map_or(key, Packed::key);
+        let before = self.records[at - 1].key();
+        let shared = lowest.iter().zip(before).take_while(|(one, other)| one == other).count();
+        (lowest[..=shared].into(), upper)
     }
 
     /// The records with keys after `from`, in order.
@@ -178,9 +192,13 @@ impl Block {
 
     /// The index of the record under `key`.
     pub fn find(&self, tag: Tag, key: &[u8]) -> Option<usize> {
-        let tags = self.tags.iter().enumerate();
-        let mut alike = tags.filter(|(_, held)| **held == tag).map(|(at, _)| at);
-        alike.find(|at| self.records[*at].key() == key)
+        // Without an early exit, the compiler compares eight tags at once.
+        let has_tag = |tags: &[Tag; 8]| tags.iter().fold(false, |has, it| has | (*it == tag));
+        let is_it = |at: &usize| {
+            self.tags[*at] == tag && self.records.get(*at).is_some_and(|held| held.key() == key)
+        };
+        let mut runs = self.tags.as_chunks().0.iter().zip((0..self.records.len()).step_by(8));
+        runs.find_map(|(tags, first)| has_tag(tags).then(|| (first..first + 8).find(is_it))?)
     }
 }
 
