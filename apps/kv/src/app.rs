@@ -392,7 +392,9 @@ pub(crate) fn record_key(namespace: &Namespace, key: &[u8]) -> RecordKey {
     let name = namespace.stored_name();
     let mut whole = RecordKey::with_capacity(1 + name.len() + key.len());
     whole.push(u8::try_from(name.len()).expect("names are at most 253 bytes"));
-    whole.extend_from_slice(name.as_bytes());
+    if !name.is_empty() {
+        whole.extend_from_slice(name.as_bytes());
+    }
     whole.extend_from_slice(key);
     whole
 }

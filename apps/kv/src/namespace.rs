@@ -102,13 +102,13 @@ impl Namespace {
     /// The name under which it is configured: that of a database's namespace.
     #[must_use]
     pub fn configured_name(&self) -> &str {
-        configured_name(self.name())
+        if self.0.is_empty() { DEFAULT } else { configured_name(&self.0) }
     }
 
     /// The same in its stored form.
     #[must_use]
     pub fn configured(&self) -> &str {
-        Some(self.configured_name()).filter(|name| *name != DEFAULT).unwrap_or_default()
+        Some(configured_name(&self.0)).filter(|name| *name != DEFAULT).unwrap_or_default()
     }
 
     /// A virtual namespace that can only be listed. Its keys are the names of the namespaces that
@@ -149,7 +149,7 @@ impl Borrow<str> for Namespace {
 /// `name` without the number of a database.
 #[must_use]
 pub fn configured_name(name: &str) -> &str {
-    name.split_once(':').map_or(name, |(namespace, _)| namespace)
+    name.bytes().position(|byte| byte == b':').map_or(name, |at| &name[..at])
 }
 
 /// The replication and expiry settings of a namespace.

@@ -21,6 +21,15 @@ pub trait Actor {
     /// Handles one message and pushes the resulting outputs to `out`.
     fn handle(&mut self, now: Now, input: Self::In, out: &mut Outbox<Self::Out>);
 
+    /// As [`Actor::handle`], for a runtime that has more messages at hand. The actor may put the work off
+    /// until [`Actor::release`], or until any other call.
+    fn gather(&mut self, now: Now, input: Self::In, out: &mut Outbox<Self::Out>) {
+        self.handle(now, input, out);
+    }
+
+    /// Does the work that [`Actor::gather`] has put off.
+    fn release(&mut self, _out: &mut Outbox<Self::Out>) {}
+
     /// When [`Actor::wake`] is next due; `None` while the actor only waits for messages.
     ///
     /// May change with every call of `handle` or `wake`; the latest answer is the valid one.
@@ -45,10 +54,18 @@ impl Instant {
 impl Add<Duration> for Instant {
     type Output = Self;
 
+    #[inline]
     fn add(self, span: Duration) -> Self {
         let nanos = u64::try_from(span.as_nanos()).unwrap_or(u64::MAX);
         Self(self.0.saturating_add(nanos))
     }
+}
+
+/// The earliest of some deadlines. A chain of iterators takes five times as long, on every input.
+#[inline]
+pub(crate) fn earliest<const N: usize>(all: [Option<Instant>; N]) -> Option<Instant> {
+    let at = all.iter().fold(u64::MAX, |at, it| at.min(it.map_or(u64::MAX, |it| it.0)));
+    all.iter().any(Option::is_some).then_some(Instant(at))
 }
 
 /// A reading of a node's wall clock, in milliseconds since the Unix epoch.
@@ -90,13 +107,15 @@ impl<T> Outbox<T> {
     }
 
     /// Appends an output.
+    #[inline]
     pub fn push(&mut self, order: T) {
         self.0.push_back(order);
     }
 
     /// Removes and returns the oldest output.
+    #[inline]
     pub fn pop(&mut self) -> Option<T> {
-        self.0.pop_front()
+        pop_and_rewind(&mut self.0)
     }
 
     /// Removes all outputs, oldest first, and keeps the capacity.
@@ -126,6 +145,16 @@ impl<T> Default for Outbox<T> {
     fn default() -> Self {
         Self::new()
     }
+}
+
+/// Removes the first element. A queue that has none starts again at the beginning of its buffer.
+/// Otherwise it would walk through all the room that it has ever needed, and out of the processor's cache.
+#[inline]
+pub(crate) fn pop_and_rewind<T>(queue: &mut VecDeque<T>) -> Option<T> {
+    if queue.is_empty() {
+        queue.clear();
+    }
+    queue.pop_front()
 }
 
 #[cfg(test)]

@@ -104,7 +104,12 @@ impl Replicas {
 
     /// Their indices, in order.
     pub fn iter(self) -> impl Iterator<Item = u8> {
-        (0..32).filter(move |&index| self.contains(index))
+        let mut left = self.0;
+        std::iter::from_fn(move || {
+            let lowest = u8::try_from(left.trailing_zeros()).ok().filter(|_| left != 0)?;
+            left &= left - 1;
+            Some(lowest)
+        })
     }
 
     /// The union.

@@ -451,8 +451,8 @@ pub struct DuplicateApp {
     pub held: &'static str,
 }
 
-/// The initial buffer capacity, enough to encode most commands and replies without reallocating.
-const USUAL_BYTES: usize = 128;
+/// Most commands and replies are this small. They are encoded on the stack, and others are measured first.
+const USUAL_BYTES: usize = 256;
 
 /// The bytes of a command, reply or value: postcard, a compact positional format.
 ///
@@ -460,9 +460,12 @@ const USUAL_BYTES: usize = 128;
 /// When the type's own `Serialize` fails, which derived ones do not.
 #[must_use]
 pub fn encode<T: Serialize>(value: &T) -> Bytes {
-    let room = Vec::with_capacity(USUAL_BYTES);
-    let bytes = postcard::to_extend(value, room).expect("a derived Serialize does not fail");
-    Bytes::from(bytes)
+    if let Ok(bytes) = postcard::to_slice(value, &mut [0; USUAL_BYTES]) {
+        return Bytes::copy_from_slice(bytes);
+    }
+    let size = postcard::serialize_with_flavor(value, postcard::ser_flavors::Size::default());
+    let bytes = size.and_then(|size| postcard::to_extend(value, Vec::with_capacity(size)));
+    bytes.expect("a derived Serialize does not fail").into()
 }
 
 /// Decodes the output of [`encode`].

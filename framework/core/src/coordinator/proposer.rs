@@ -144,6 +144,7 @@ impl Proposer {
         match &self.term {
             // A promise, a page and a proposal may each carry the last batch besides another.
             Some(term) if term.last.is_large() => self.propose_nothing(cx),
+            Some(_) if self.queue.is_empty() && self.taken.is_empty() => {}
             Some(_) => self.begin_batch(cx),
             None if self.queue.is_empty() => {}
             None => self.begin_task(Phase::Volunteer, Task::Volunteer, cx),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use ahash::AHashMap;
 use smallvec::SmallVec;
 
-use crate::actor::{Actor, Instant, Now, Outbox};
+use crate::actor::{Actor, Instant, Now, Outbox, earliest};
 use crate::change::{Batch, Command, Task, TaskResult, Ticket};
 use crate::coordinator::proposer::{Context, Proposer};
 use crate::id::{ActorId, NodeId, PartitionId, RequestId, RequestIds, Seat};
@@ -143,9 +143,9 @@ impl Proposers {
         let (after, due_at) = proposer.round().unzip();
         if before != after {
             before.map(|id| self.rounds.remove(&id));
-            self.rounds.extend(after.map(|id| (id, register)));
+            after.map(|id| self.rounds.insert(id, register));
         }
-        self.due_at = self.due_at.into_iter().chain(due_at).min();
+        self.due_at = earliest([self.due_at, due_at]);
         self.due_at.take_if(|_| self.rounds.is_empty());
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::actor::{Instant, Now, Outbox};
+use crate::actor::{Instant, Now, Outbox, earliest};
 use crate::change::{
     Accepting, Batch, ChangeRequest, Check, Checked, Previous, ReadVote, Register, Registers, Slot,
     Snapshot, Step, Vote, Voted,
@@ -38,7 +38,7 @@ pub(super) struct Acceptor {
 
 impl Acceptor {
     pub fn deadline(&self) -> Option<Instant> {
-        self.watched.map(|(_, at)| at).into_iter().chain(self.close_at).min()
+        earliest([self.watched.map(|(_, at)| at), self.close_at])
     }
 
     /// Watches the oldest undecided batch, unless one is watched already.

@@ -35,7 +35,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::actor::{Instant, Now, Outbox};
+use crate::actor::{Instant, Now, Outbox, earliest};
 use crate::id::Seat;
 use crate::peer::{Entry, Refusal};
 use crate::rare::{Mark, reached};
@@ -97,7 +97,7 @@ impl Collector {
 
     pub fn deadline(&self) -> Option<Instant> {
         let removal = self.removal.as_ref().map(|(_, at)| *at);
-        self.next_fence.map(|(_, at)| at).into_iter().chain(removal).min()
+        earliest([self.next_fence.map(|(_, at)| at), removal])
     }
 }
 

@@ -58,6 +58,9 @@ impl ReplicaStore {
         let mut version = Version { stamp: job.version.stamp.max(fence.stamp), ..job.version };
         let (mut computed, mut bytes) = (Computed::default(), 0);
         computed.check.fence = fence;
+        // A vector that grows begins with room for four, and a batch stays until the next.
+        computed.results.reserve_exact(job.commands.len());
+        computed.writes.reserve_exact(job.commands.len());
         for command in &job.commands {
             let result = match self.compute_one(now, n, command, version, &mut computed, out) {
                 Ok((reply, written_bytes)) => {

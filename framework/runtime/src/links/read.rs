@@ -92,7 +92,8 @@ struct ActorGone;
 async fn hand_over(links: &Links, from: Seat, messages: Vec<Message>) -> Result<(), ActorGone> {
     let shards = &links.0.shards;
     let count = u8::try_from(shards.len()).expect("at most 254 shards");
-    let mut inputs: Vec<Vec<ShardIn>> = shards.iter().map(|_| Vec::new()).collect();
+    let share = messages.len() / shards.len();
+    let mut inputs: Vec<Vec<ShardIn>> = shards.iter().map(|_| Vec::with_capacity(share)).collect();
     let partitions = links.routing().partitions();
     for message in messages {
         if let Body::Cast { service, payload } = message.body {

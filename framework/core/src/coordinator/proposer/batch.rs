@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::actor::Wall;
+use crate::actor::{Wall, pop_and_rewind};
 use crate::change::{Batch, Check, Checked, Computed, Job, Ran, Receipt, Seen, Task, Ticket};
 use crate::coordinator::proposer::{Context, Phase, Proposer};
 use crate::coordinator::proposers::{Out, Outcome, Waiting};
@@ -65,7 +65,7 @@ impl Proposer {
     /// Takes commands from the queue, and answers those that have run before.
     pub(super) fn begin_batch(&mut self, cx: &mut Context<'_>) {
         while self.taken.len() < COMMANDS_MAX
-            && let Some(waiting) = self.queue.pop_front()
+            && let Some(waiting) = pop_and_rewind(&mut self.queue)
         {
             let taken = Taken { waiting, reply: Bytes::new(), expired: Wall(0) };
             let seen = taken.ticket().map_or(Seen::Never, |it| self.term().receipts.seen(it));
@@ -98,7 +98,8 @@ impl Proposer {
 
     fn compute(&mut self, newer: Vec<Entry>, cx: &mut Context<'_>) {
         let changes = self.taken.iter().filter_map(|taken| taken.waiting.change.as_ref());
-        let commands: Vec<_> = changes.map(|(_, command)| command.clone()).collect();
+        let mut commands = Vec::with_capacity(self.taken.len());
+        commands.extend(changes.map(|(_, command)| command.clone()));
         if commands.is_empty() {
             return self.propose_unless_empty(cx);
         }
@@ -182,7 +183,8 @@ impl Proposer {
             let left = taken.waiting.deadline.since(cx.now.tick);
             Some(Receipt::new(taken.ticket()?, &taken.reply, left))
         };
-        let receipts: Vec<_> = self.taken.iter().filter_map(receipt).collect();
+        let mut receipts = Vec::with_capacity(self.taken.len());
+        receipts.extend(self.taken.iter().filter_map(receipt));
         if receipts.is_empty() {
             return self.propose_unless_empty(cx);
         }

@@ -1,6 +1,6 @@
 //! Routes messages between a shard's inner actors.
 
-use crate::actor::{Actor, Now, Outbox};
+use crate::actor::{Actor, Now, Outbox, pop_and_rewind};
 use crate::coordinator;
 use crate::handoff::exchange;
 use crate::handoff::incoming;
@@ -21,7 +21,7 @@ impl Shard {
         self.evict_keys(now);
         self.evict_over_quota(now);
         loop {
-            while let Some(step) = self.steps.pop_front() {
+            while let Some(step) = pop_and_rewind(&mut self.steps) {
                 self.step(now, step, out);
             }
             self.weigh_foreground();
