@@ -27,6 +27,9 @@ const CHUNK: u32 = 5;
 /// The field of [`wire::Batch`].
 pub(crate) const MESSAGES: u32 = 1;
 
+/// About what a message of a small command takes.
+const USUAL_MESSAGE_BYTES: usize = 48;
+
 /// The bytes of one frame, as carried by the gRPC stream. They are unchecked until
 /// [`Frame::decode`] validates them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -134,7 +137,7 @@ fn opened(
 }
 
 fn decode_batch(bytes: &Bytes, limits: &WireLimits) -> Result<Vec<Message>, WireError> {
-    let mut messages = Vec::new();
+    let mut messages = Vec::with_capacity((bytes.len() / USUAL_MESSAGE_BYTES).clamp(1, 256));
     let mut records = 0;
     for field in fields("a batch", bytes) {
         let field = field?;

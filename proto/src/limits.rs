@@ -88,8 +88,19 @@ impl WireLimits {
     /// # Errors
     /// The first limit that the message exceeds.
     pub fn check(&self, message: &Message) -> Result<(), WireError> {
-        check_count("records of a message", records_of(message), self.records_max)?;
-        match &message.body {
+        self.check_and_count(message).map(drop)
+    }
+
+    /// As [`WireLimits::check`], and returns the number of its records.
+    #[inline]
+    pub(crate) fn check_and_count(&self, message: &Message) -> Result<usize, WireError> {
+        let records = records_of(message);
+        check_count("records of a message", records, self.records_max)?;
+        self.check_body(&message.body).map(|()| records)
+    }
+
+    fn check_body(&self, body: &Body) -> Result<(), WireError> {
+        match body {
             Body::Request { request, .. } => self.check_request(request),
             Body::Response { response, .. } => self.check_response(response),
             Body::Leaving | Body::Cast { .. } => Ok(()),

@@ -6,6 +6,7 @@
 //! alive.
 
 mod change;
+pub(crate) mod direct;
 mod failure;
 mod member;
 mod node_status;
@@ -45,11 +46,16 @@ pub fn encode(message: &Message, version: WireVersion) -> Bytes {
 pub fn decode(bytes: Bytes, limits: &WireLimits) -> Result<Message, WireError> {
     check_size("a message", bytes.len(), limits.message_bytes_max)?;
     count_elements(&bytes, limits)?;
-    let message =
-        wire::Message::decode(bytes).map_err(|error| WireError::malformed("a message", &error))?;
-    let message = from_wire(message, limits)?;
+    let message = direct::read(&bytes).map_or_else(|| decode_any(bytes, limits), Ok)?;
     limits.check(&message)?;
     Ok(message)
+}
+
+#[inline(never)]
+fn decode_any(bytes: Bytes, limits: &WireLimits) -> Result<Message, WireError> {
+    let message =
+        wire::Message::decode(bytes).map_err(|error| WireError::malformed("a message", &error))?;
+    from_wire(message, limits)
 }
 
 /// The length of the output of [`encode`] for `message`.
@@ -150,7 +156,7 @@ fn from_wire(message: wire::Message, limits: &WireLimits) -> Result<Message, Wir
         WireBody::Copy(copy) => request(copy.try_into()?),
         WireBody::Compare(compare) => request(compare.try_into()?),
         WireBody::Offer(offer) => request(offer.try_into()?),
-        WireBody::Change(change) => request(Request::Change(Box::new(change.try_into()?))),
+        WireBody::Change(change) => request(Request::Change(change.try_into()?)),
         WireBody::Forward(forward) => request(forward.try_into()?),
         WireBody::Cancel(cancel) => request(cancel.into()),
         WireBody::Probe(wire::Probe {}) => request(Request::Probe),

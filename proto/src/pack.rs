@@ -22,8 +22,8 @@ use thiserror::Error;
 use crate::checksum::{self, CHECKSUM_BYTES};
 use crate::error::{WireError, check_size};
 use crate::frame::{BATCH, Frame, MESSAGES, RawFrame, delimited};
-use crate::limits::{WireLimits, records_of};
-use crate::message;
+use crate::limits::WireLimits;
+use crate::message::{self, direct::Direct};
 use crate::version::WireVersion;
 use crate::wire;
 use large::LargeMessage;
@@ -128,8 +128,19 @@ impl Packer {
     /// # Errors
     /// [`PackError`] says why it was not added.
     pub fn push(&mut self, message: Message) -> Result<(), PackError> {
-        self.limits.check(&message)?;
-        let records = records_of(&message);
+        let records = self.limits.check_and_count(&message)?;
+        let small_bytes_max = self.limits.chunk_bytes_max.min(self.limits.message_bytes_max);
+        let direct = Direct::of(&message, self.version);
+        if let Some(direct) = direct.filter(|it| it.size() <= small_bytes_max) {
+            self.check_small_room()?;
+            direct.write(self.slot_for(direct.size(), records));
+            return Ok(());
+        }
+        self.push_any(message, records)
+    }
+
+    #[inline(never)]
+    fn push_any(&mut self, message: Message, records: usize) -> Result<(), PackError> {
         let (epoch, answers) = (message.epoch, answered(&message));
         let message = message::to_wire(message, self.version);
         let bytes = message.encoded_len();
@@ -145,15 +156,22 @@ impl Packer {
             self.push_large(message, notice.map(|notice| message::to_wire(notice, self.version)));
             return Ok(());
         }
-        let waiting = self.closed_bytes + self.open.len();
-        if waiting >= self.room.small_bytes_max {
-            return Err(PackError::Full { bytes: waiting });
-        }
+        self.check_small_room()?;
         self.push_small(&message, bytes, records);
         Ok(())
     }
 
+    fn check_small_room(&self) -> Result<(), PackError> {
+        let bytes = self.closed_bytes + self.open.len();
+        if bytes < self.room.small_bytes_max { Ok(()) } else { Err(PackError::Full { bytes }) }
+    }
+
     fn push_small(&mut self, message: &wire::Message, bytes: usize, records: usize) {
+        message.encode(&mut self.slot_for(bytes, records)).expect("its room was measured");
+    }
+
+    /// Adds a message of this size to the open batch, and returns the place for its bytes.
+    fn slot_for(&mut self, bytes: usize, records: usize) -> &mut [u8] {
         let field_bytes = 1 + prost::length_delimiter_len(bytes) + bytes;
         if !self.has_room(field_bytes, records) {
             self.close();
@@ -162,14 +180,15 @@ impl Packer {
             self.open.reserve(OPEN_BYTES);
             self.open.put_bytes(0, HEAD_BYTES);
         }
+        self.open_messages += 1;
+        self.open_records += records;
         // Writing into a slice of the right length avoids a capacity check per byte.
         let began = self.open.len();
         self.open.resize(began + field_bytes, 0);
         let mut slot = &mut self.open[began..];
         slot.put_u8(delimited(MESSAGES));
-        message.encode_length_delimited(&mut slot).expect("its room was measured");
-        self.open_messages += 1;
-        self.open_records += records;
+        prost::encode_length_delimiter(bytes, &mut slot).expect("its room was measured");
+        slot
     }
 
     /// The next frame to send, with whatever was added up to now.

@@ -183,7 +183,7 @@ pub enum Request {
     /// Describe a branch of this replica's hash tree.
     Summarize(Box<Summarize>),
     /// Vote as an acceptor of [changes](crate::change).
-    Change(Box<ChangeRequest>),
+    Change(ChangeRequest),
     /// Coordinate a client's command for a key that you own.
     Forward {
         /// The command's app.

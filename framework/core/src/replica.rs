@@ -55,7 +55,7 @@ pub use table::{
 pub use tree::{Branch, FANOUT, HashTree, Summary};
 pub use watermarks::{Watermark, Watermarks};
 
-use crate::actor::{Actor, Instant, Now, Outbox};
+use crate::actor::{Actor, Instant, Now, Outbox, earliest};
 use crate::app::{Apps, Effects};
 use crate::change::{Batch, ChangeRequest, Snapshot, Step};
 use crate::id::{Epoch, NodeId, PartitionId, RequestId, Seat};
@@ -368,12 +368,13 @@ impl Actor for ReplicaStore {
     fn handle(&mut self, now: Now, input: In, out: &mut Outbox<Out>) {
         match input {
             In::Ring(ring) => self.set_ring(now, ring, out),
-            In::Request { from, epoch, request: Request::Change(ref change), .. }
-                if matches!(change.step, Step::Decide(_)) =>
-            {
-                if let ChangeRequest { n, step: Step::Decide(slot), .. } = **change
-                    && self.place.check(epoch).is_ok()
-                {
+            In::Request {
+                from,
+                epoch,
+                request: Request::Change(ChangeRequest { n, step: Step::Decide(slot), .. }),
+                ..
+            } => {
+                if self.place.check(epoch).is_ok() {
                     self.decide(now, from, (n, slot), out);
                 }
             }
@@ -444,8 +445,8 @@ impl Actor for ReplicaStore {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        let parts = [self.collector.deadline(), self.acceptor.deadline()];
-        parts.into_iter().chain([self.sweep_at, self.listings_end_at]).flatten().min()
+        let (collector, acceptor) = (self.collector.deadline(), self.acceptor.deadline());
+        earliest([collector, acceptor, self.sweep_at, self.listings_end_at])
     }
 
     fn wake(&mut self, now: Now, out: &mut Outbox<Out>) {

@@ -12,7 +12,7 @@ use crate::checksum::{self, CHECKSUM_BYTES};
 use crate::error::WireError;
 use crate::frame::{BATCH, MESSAGES, RawFrame, delimited, opened};
 use crate::limits::WireLimits;
-use crate::message;
+use crate::message::{self, direct::Direct};
 use crate::version::WireVersion;
 use crate::walk::fields;
 
@@ -20,8 +20,16 @@ impl RawFrame {
     /// Encodes a frame that holds only `message`, in `version`.
     #[must_use]
     pub fn of(message: Message, version: WireVersion) -> Self {
+        if let Some(direct) = Direct::of(&message, version) {
+            return Self::around(direct.size(), version, |slot| direct.write(slot));
+        }
         let message = message::to_wire(message, version);
-        let message_bytes = message.encoded_len();
+        Self::around(message.encoded_len(), version, |mut slot| {
+            message.encode(&mut slot).expect("its room was measured");
+        })
+    }
+
+    fn around(message_bytes: usize, version: WireVersion, write: impl FnOnce(&mut [u8])) -> Self {
         let batch_bytes = 1 + length_delimiter_len(message_bytes) + message_bytes;
         let frame_bytes = 1 + length_delimiter_len(batch_bytes) + batch_bytes;
         let extra = if version.has_checksums() { CHECKSUM_BYTES } else { 0 };
@@ -33,7 +41,7 @@ impl RawFrame {
             slot.put_u8(delimited(number));
             prost::encode_length_delimiter(length, &mut slot).expect("its room was measured");
         }
-        message.encode(&mut slot).expect("its room was measured");
+        write(slot);
         if version.has_checksums() {
             checksum::put(&mut bytes, 0);
         }

@@ -164,6 +164,10 @@ pub(super) fn count(n: u32) -> Result<u8, WireError> {
     in_range("a register's n", n, 1, REPLICAS_MAX.into())
 }
 
+pub(super) fn latest_stamp(latest: u64) -> Result<Stamp, WireError> {
+    in_range("a batch's latest stamp", latest, 0, Stamp::LIMIT.0 - 1).map(Stamp)
+}
+
 fn into_batch(batch: Arc<Batch>) -> wire::Writes {
     Arc::unwrap_or_clone(batch).into()
 }
@@ -191,8 +195,7 @@ impl TryFrom<wire::Writes> for Batch {
             reply,
             keep_ms,
         };
-        let latest =
-            in_range("a batch's latest stamp", latest, 0, Stamp::LIMIT.0 - 1).map(Stamp)?;
+        let latest = latest_stamp(latest)?;
         let receipts = receipts.into_iter().map(receipt).collect();
         Ok(Self { writes: from_entries(records), receipts, latest })
     }
@@ -216,7 +219,7 @@ impl From<Slot> for wire::Slot {
     }
 }
 
-fn from_slot(slot: Option<wire::Slot>) -> Slot {
+pub(super) fn from_slot(slot: Option<wire::Slot>) -> Slot {
     let wire::Slot { ballot, number } = slot.unwrap_or_default();
     Slot { ballot: Ballot(ballot), number }
 }

@@ -49,7 +49,7 @@ impl From<Request> for WireBody {
                 partition: partition.0.into(),
                 held: held.into_iter().map(into_held).collect(),
             }),
-            Request::Change(change) => Self::Change((*change).into()),
+            Request::Change(change) => Self::Change(change.into()),
             Request::Forward {
                 app,
                 key,

@@ -71,7 +71,7 @@ fn record_version() -> impl Strategy<Value = Version> {
     })
 }
 
-fn entries() -> impl Strategy<Value = Vec<Entry>> {
+pub fn entries() -> impl Strategy<Value = Vec<Entry>> {
     let value = option::of(bytes(limits().value_bytes_max));
     let entry = (bytes(limits().key_bytes_max), record_version(), number(), number(), value);
     let entry = entry.prop_map(|(key, version, touched, expires, value)| {
@@ -102,7 +102,7 @@ fn page() -> impl Strategy<Value = (Option<Bytes>, Option<Bytes>, u64)> {
     (key(), key(), any::<u64>())
 }
 
-fn request() -> BoxedStrategy<Request> {
+pub fn request() -> BoxedStrategy<Request> {
     let partition = || any::<u16>().prop_map(PartitionId);
     let app = || any::<u32>().prop_map(AppId);
     let command = || bytes(limits().command_bytes_max);

@@ -54,7 +54,7 @@ fn forward(ticket: Option<Ticket>) -> Message {
 
 pub fn since_version_4() -> Vec<Sample> {
     let (partition, n) = (PartitionId(258), 3);
-    let step = |step| request(Request::Change(ChangeRequest { partition, n, step }.into()));
+    let step = |step| request(Request::Change(ChangeRequest { partition, n, step }));
     let vote = |vote| response(Response::Voted(Voted { partition, n, vote }.into()));
     let propose =
         |previous| step(Step::Propose { slot: SLOT.next(), previous, batch: batch().into() });

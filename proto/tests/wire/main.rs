@@ -4,6 +4,7 @@
 mod arbitrary;
 mod changes;
 mod checksums;
+mod direct;
 mod flight;
 mod golden;
 mod hostile;

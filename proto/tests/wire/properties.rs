@@ -20,7 +20,7 @@ const NEWEST: WireVersion = WireVersion::NEWEST;
 
 /// A small damage to some bytes.
 #[derive(Clone, Debug)]
-enum Damage {
+pub enum Damage {
     Set(Index, u8),
     Insert(Index, u8),
     Remove(Index),
@@ -28,7 +28,7 @@ enum Damage {
     Repeat(Index, Index),
 }
 
-fn damage() -> impl Strategy<Value = Damage> {
+pub fn damage() -> impl Strategy<Value = Damage> {
     let at = any::<Index>;
     prop_oneof![
         4 => (at(), any::<u8>()).prop_map(|(at, byte)| Damage::Set(at, byte)),
@@ -39,7 +39,7 @@ fn damage() -> impl Strategy<Value = Damage> {
     ]
 }
 
-fn damaged(bytes: &[u8], damages: &[Damage]) -> Bytes {
+pub fn damaged(bytes: &[u8], damages: &[Damage]) -> Bytes {
     let mut bytes = bytes.to_vec();
     for damage in damages {
         if bytes.is_empty() {

@@ -118,7 +118,7 @@ impl Proposer {
 
     pub(super) fn request(&self, index: u8, id: RequestId, step: Step, cx: &mut Context<'_>) {
         let (partition, n) = self.register;
-        let request = Request::Change(ChangeRequest { partition, n, step }.into());
+        let request = Request::Change(ChangeRequest { partition, n, step });
         cx.out.push(Out::Send { to: self.replicas[usize::from(index)], id, partition, request });
     }
 
