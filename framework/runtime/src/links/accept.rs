@@ -19,6 +19,7 @@ use tonic::transport::Server;
 use tonic::transport::server::Connected;
 use tonic::{Request, Response, Status, Streaming};
 
+use crate::links::carrier::{CONNECTION_WINDOW_BYTES, HTTP2_FRAME_BYTES_MAX, STREAM_WINDOW_BYTES};
 use crate::links::read::{LinkEnd, pump};
 use crate::links::table::MadeBy;
 use crate::links::transport::ErasedTransport;
@@ -30,8 +31,6 @@ use crate::security;
 const STREAMS_MAX: u32 = 4;
 /// The same where clients share the port.
 const SHARED_STREAMS_MAX: u32 = 1_024;
-const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
-const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
 
 /// TLS handshakes in progress. Further connections wait in the listener's backlog.
 const HANDSHAKES_MAX: usize = 1024;
@@ -117,6 +116,7 @@ async fn serve(
         .http2_keepalive_timeout(Some(keepalive))
         .accept_http1(routes.is_some())
         .max_concurrent_streams(if routes.is_some() { SHARED_STREAMS_MAX } else { STREAMS_MAX })
+        .max_frame_size(HTTP2_FRAME_BYTES_MAX)
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .add_routes(routes.map(Routes::from).unwrap_or_default().add_service(service))

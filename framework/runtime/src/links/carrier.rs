@@ -23,8 +23,10 @@ use crate::security;
 
 /// The windows are large enough that a stream is limited by the CPU, not by round trips within a
 /// site. They are small enough that a small message does not wait long behind earlier chunks.
-const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
-const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
+pub(super) const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
+pub(super) const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
+/// Each HTTP/2 frame takes a system call to write, and the default is 16 KiB.
+pub(super) const HTTP2_FRAME_BYTES_MAX: u32 = 256 * 1024;
 
 /// The incoming frames of a link, or the error that ended them.
 pub type Inbound = Pin<Box<dyn Stream<Item = Result<RawFrame, Status>> + Send>>;
@@ -75,6 +77,7 @@ impl Grpc {
             .http2_keep_alive_interval(settings.keepalive)
             .keep_alive_timeout(settings.keepalive)
             .keep_alive_while_idle(true)
+            .max_frame_size(HTTP2_FRAME_BYTES_MAX)
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES);
         let channel = if let Some(transport) = &self.0 {
