@@ -37,7 +37,7 @@ use bytes::Bytes;
 
 pub use message::{Abandon, Ask, In, Out};
 
-use crate::actor::{Actor, Instant, Now, Outbox};
+use crate::actor::{Actor, Instant, Now, Outbox, earliest};
 use crate::app::{AppPanic, Apps};
 use crate::change::Relayed;
 use crate::failure::Failure;
@@ -424,13 +424,12 @@ impl Actor for Coordinator {
             In::Ask { caller, ask } => {
                 self.take(now, Client::Caller(caller), ask, Handed::default(), out);
             }
-            // A duplicate delivery. The first copy is in flight and will be answered.
-            In::Forwarded { from, id, .. }
-                if self.clients.contains_key(&Client::Peer(from, id)) =>
-            {
-                reached(Mark::ForwardTwice);
-            }
             In::Forwarded { from, id, ask, stamp, change } => {
+                // The first copy of a duplicate may have come in this very turn. It will be answered.
+                self.end_turn();
+                if self.clients.contains_key(&Client::Peer(from, id)) {
+                    return reached(Mark::ForwardTwice);
+                }
                 let handed = Handed { stamp, change: change.map(|change| *change) };
                 self.take(now, Client::Peer(from, id), ask, handed, out);
             }
@@ -452,9 +451,8 @@ impl Actor for Coordinator {
 
     fn deadline(&self) -> Option<Instant> {
         let untimed = self.untimed.iter().filter_map(|id| Some(self.ops.get(id)?.due()));
-        let others =
-            [self.timers.next_at(), self.unconfirmed.deadline(), self.proposers.deadline()];
-        untimed.chain(others.into_iter().flatten()).min()
+        let (unconfirmed, proposers) = (self.unconfirmed.deadline(), self.proposers.deadline());
+        earliest([untimed.min(), self.timers.next_at(), unconfirmed, proposers])
     }
 
     fn wake(&mut self, now: Now, out: &mut Outbox<Out>) {

@@ -38,6 +38,7 @@
 //! | `disks SPAN to SPAN` | at most once | nodes persist their votes, with this disk latency; by default they have no disks |
 //! | `records written` or `records synced` | at most once | nodes also persist records: replies wait until they are written to the operating system, or synced to disk; by default records are only in memory |
 //! | `cache N B` | at most once | nodes that persist records cache N bytes of values in memory, and read the rest from the disk |
+//! | `gathers for SPAN` | at most once | shards put off the commands and messages of this span, and take them together, as on a busy node; by default they take each at once |
 //! | `steward settles in SPAN patience SPAN evicts after SPAN` | at most once | when the ring changes; `evicts never` is also accepted |
 //! | `exchange every SPAN grace SPAN` | at most once | owners compare their records at this interval, and collect tombstones of this age; never without this line |
 //! | `transfers N pages N B/s` | at most once | how much a node transfers at once and per second |

@@ -26,6 +26,7 @@ mod discovery;
 mod disk;
 pub mod event;
 mod exchange;
+mod gather;
 mod inject;
 mod inspect;
 mod latency;
@@ -407,11 +408,16 @@ impl World {
                 }
             }
             NodeEvent::Wake { start, actor } => self.wake(node, start, actor),
+            NodeEvent::Release { start, index } => {
+                if self.nodes[node.at()].life_of(start).is_some() {
+                    self.release_shard(node, index);
+                }
+            }
             NodeEvent::WakeService => self.tell_service(node, ServiceEvent::Wake),
             NodeEvent::Ask { caller, ask } => {
                 let partition = self.routing(node).of(ask.key);
                 let shard = shard_of(partition, self.cluster.shards);
-                self.tell_shard(node, shard, ShardIn::Ask { caller, ask });
+                self.gather_at_shard(node, shard, ShardIn::Ask { caller, ask });
             }
             NodeEvent::Abandon(caller) => {
                 for shard in 0..self.cluster.shards {
@@ -476,6 +482,12 @@ impl World {
             ActorId::Shard(index) => {
                 let until = overdue::until(&message);
                 let is_overdue = until.is_some_and(|until| until <= self.agreed_now(node).tick);
+                // The checks below need the effects of this one message.
+                let is_checked = || is_overdue || self.to_be_refused(node, &message).is_some();
+                if self.gathers() && message.lane() == Lane::Foreground && !is_checked() {
+                    return self.gather_at_shard(node, index, ShardIn::Peer { from, message });
+                }
+                self.release_shard(node, index);
                 let before = is_overdue.then(|| self.commands_under_way(node, index));
                 let (to_be_refused, refusals) = (self.to_be_refused(node, &message), self.refusals);
                 let copied = self.undecided_in(node, &message);

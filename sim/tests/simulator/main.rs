@@ -17,6 +17,7 @@ mod founding;
 #[path = "../../examples/planted/garden.rs"]
 #[allow(dead_code, reason = "others use the rest of it")]
 mod garden;
+mod gathering;
 mod limiter;
 mod placement;
 mod planted;

@@ -313,8 +313,18 @@ impl Cluster {
     }
 
     pub fn tell(&mut self, seat: Seat, index: usize, input: ShardIn) {
+        self.call(seat, index, |shard, now, out| shard.handle(now, input, out));
+    }
+
+    /// Calls a shard, and performs its outputs.
+    pub fn call(
+        &mut self,
+        seat: Seat,
+        index: usize,
+        call: impl FnOnce(&mut Shard, Now, &mut Outbox<ShardOut>),
+    ) {
         let (now, mut out) = (self.now_at(seat), Outbox::new());
-        self.nodes.get_mut(&seat).unwrap().shards[index].handle(now, input, &mut out);
+        call(&mut self.nodes.get_mut(&seat).unwrap().shards[index], now, &mut out);
         self.perform(seat, out);
     }
 

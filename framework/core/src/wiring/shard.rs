@@ -4,6 +4,7 @@ mod cache;
 mod define;
 mod doubt;
 mod eviction;
+mod gather;
 mod kept;
 mod loads;
 mod memory;
@@ -27,7 +28,7 @@ pub use progress::Owned;
 pub use regroup::Parcel;
 pub use shelves::ShelfKey;
 
-use crate::actor::{Actor, Instant, Now, Outbox};
+use crate::actor::{Actor, Instant, Now, Outbox, earliest};
 use crate::app::Apps;
 use crate::coordinator::{self, Abandon, Coordinator};
 use crate::handoff::exchange::{self, Exchange};
@@ -44,6 +45,7 @@ use crate::view::View;
 use crate::wiring::shard_of;
 use cache::Cache;
 use eviction::Eviction;
+use gather::Gathered;
 use loads::Loads;
 use memory::MemoryUse;
 use progress::Said;
@@ -85,6 +87,8 @@ pub struct Shard {
     armed: Vec<Option<Instant>>,
     timers: BinaryHeap<Reverse<(Instant, PartitionId)>>,
     steps: VecDeque<Step>,
+    /// Present while there are steps between turns.
+    gathered: Option<Gathered>,
     from_coordinator: Outbox<coordinator::Out>,
     from_replica: Outbox<replica::Out>,
     from_incoming: Outbox<incoming::Out>,
@@ -172,6 +176,7 @@ impl Shard {
             replicas: Vec::new(),
             timers: BinaryHeap::new(),
             steps: VecDeque::new(),
+            gathered: None,
             from_coordinator: Outbox::new(),
             from_replica: Outbox::new(),
             from_incoming: Outbox::new(),
@@ -353,18 +358,31 @@ impl Shard {
     }
 
     fn take_input(&mut self, now: Now, input: ShardIn, out: &mut Outbox<ShardOut>) {
-        if self.valve.is_none() {
-            return self.take_turn(now, input, out);
-        }
         if let ShardIn::Persisted(number) = input {
             self.persisted(number, out);
         }
-        let mut said = std::mem::take(&mut self.from_turn);
-        self.take_turn(now, input, &mut said);
-        self.end_turn(now, said, out);
+        self.through_valve(now, out, |shard, out| {
+            shard.begin_input(now, input, out);
+            shard.take_steps(now, out);
+        });
     }
 
-    fn take_turn(&mut self, now: Now, input: ShardIn, out: &mut Outbox<ShardOut>) {
+    /// Lets `turn` run. If records are persisted, what it says waits for that.
+    fn through_valve(
+        &mut self,
+        now: Now,
+        out: &mut Outbox<ShardOut>,
+        turn: impl FnOnce(&mut Self, &mut Outbox<ShardOut>),
+    ) {
+        let mut said = self.valve.is_some().then(|| std::mem::take(&mut self.from_turn));
+        turn(self, said.as_mut().unwrap_or(out));
+        if let Some(said) = said {
+            self.end_turn(now, said, out);
+        }
+    }
+
+    /// Turns an input into steps.
+    fn begin_input(&mut self, now: Now, input: ShardIn, out: &mut Outbox<ShardOut>) {
         match input {
             ShardIn::View(view) => self.set_view(now, view),
             ShardIn::Ask { caller, ask } => {
@@ -398,6 +416,9 @@ impl Shard {
             ShardIn::Loaded(loaded) => self.end_load(now, &loaded, out),
             ShardIn::Parcel(_) => unreachable!("a parcel is taken before a turn"),
         }
+    }
+
+    fn take_steps(&mut self, now: Now, out: &mut Outbox<ShardOut>) {
         self.run(now, out);
         self.look_at_bytes_later(now);
         self.report(now, out);
@@ -431,9 +452,23 @@ impl Actor for Shard {
     type Out = ShardOut;
 
     fn handle(&mut self, now: Now, input: ShardIn, out: &mut Outbox<ShardOut>) {
+        self.release(out);
         match self.is_about_regrouping(&input) {
             true => self.regroup(now, input, out),
             false => self.take_input(now, input, out),
+        }
+    }
+
+    fn gather(&mut self, now: Now, input: ShardIn, out: &mut Outbox<ShardOut>) {
+        match self.may_gather(&input) {
+            true => self.put_off(now, input, out),
+            false => self.handle(now, input, out),
+        }
+    }
+
+    fn release(&mut self, out: &mut Outbox<ShardOut>) {
+        if let Some(Gathered { last: now, .. }) = self.gathered.take() {
+            self.through_valve(now, out, |shard, out| shard.take_steps(now, out));
         }
     }
 
@@ -441,27 +476,22 @@ impl Actor for Shard {
         if self.regrouping.is_waiting() {
             return None;
         }
-        let replicas = self.timers.peek().map(|Reverse((at, _))| *at);
-        let movers = [
+        earliest([
+            self.timers.peek().map(|Reverse((at, _))| *at),
             self.incoming.deadline(),
             self.outgoing.deadline(),
             self.exchange.deadline(),
             self.poll.deadline(),
-        ];
-        let others =
-            [self.coordinator.deadline(), replicas, self.ticks.deadline(), self.said.deadline()];
-        movers.into_iter().chain(others).flatten().min()
+            self.coordinator.deadline(),
+            self.ticks.deadline(),
+            self.said.deadline(),
+        ])
     }
 
     fn wake(&mut self, now: Now, out: &mut Outbox<ShardOut>) {
-        if self.regrouping.is_waiting() {
-            return;
+        self.release(out);
+        if !self.regrouping.is_waiting() {
+            self.through_valve(now, out, |shard, out| shard.wake_up(now, out));
         }
-        if self.valve.is_none() {
-            return self.wake_up(now, out);
-        }
-        let mut said = std::mem::take(&mut self.from_turn);
-        self.wake_up(now, &mut said);
-        self.end_turn(now, said, out);
     }
 }

@@ -2,6 +2,7 @@ mod cache;
 mod control;
 mod evicted;
 mod exchange;
+mod gathered;
 mod hints;
 mod memory;
 mod moving;

@@ -1,8 +1,10 @@
 //! The actor host: turns any actor into an actix actor.
 //!
 //! The host passes inputs and the time to the actor, and a [`NodePort`] performs the actor's
-//! orders. The host wakes the actor at its deadline. It checks the deadline on a timer and after
-//! every message, because a busy mailbox starves timers. For the same reason a busy actor regularly
+//! orders. A **turn** takes all that is in the mailbox, and the actor may [gather](Actor::gather) it.
+//!
+//! The host wakes the actor at its deadline. It checks the deadline on a timer and after every turn,
+//! because a busy mailbox starves timers. For the same reason a long turn is cut short, and the actor
 //! yields to the thread's other tasks. A panic in the actor stops the node, because the actor's
 //! state is then unknown.
 
@@ -12,7 +14,7 @@ use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
-use actix::fut::WrapFuture;
+use actix::fut::{self, ActorFutureExt, WrapFuture};
 use actix::{AsyncContext, Context, Handler, Message, SpawnHandle};
 use futures::channel::oneshot;
 use peer_ring_core::actor::{Actor, Instant, Now, Outbox};
@@ -63,8 +65,8 @@ pub struct ActorHost<A: Actor, P: NodePort<A>> {
     out: Outbox<A::Out>,
     echo: Outbox<A::In>,
     timer: Option<(Instant, SpawnHandle)>,
-    /// How long the actor has worked since it last yielded.
-    worked: Duration,
+    /// When the turn in progress began.
+    turn_since: Option<Instant>,
     witness: Option<Box<dyn TurnObserver<A>>>,
 }
 
@@ -119,8 +121,8 @@ where
     /// Wraps `actor` in a host whose mailbox holds up to `mailbox` messages.
     pub fn new(actor: A, port: P, clock: NodeClock, stopper: Stopper, mailbox: usize) -> Self {
         let (out, echo) = (Outbox::new(), Outbox::new());
-        let (timer, worked, witness) = (None, Duration::ZERO, None);
-        Self { actor, port, clock, stopper, mailbox, out, echo, timer, worked, witness }
+        let (timer, turn_since, witness) = (None, None, None);
+        Self { actor, port, clock, stopper, mailbox, out, echo, timer, turn_since, witness }
     }
 
     /// Lets `witness` see every turn of the actor from now on.
@@ -130,10 +132,34 @@ where
         self
     }
 
-    fn turn(&mut self, ctx: &mut Context<Self>, now: Now, inputs: impl Iterator<Item = A::In>) {
-        for input in inputs {
-            self.step(ctx, now, input);
+    /// Lets `take` hand over the inputs of one message, in the turn in progress or in a new one.
+    fn in_turn(
+        &mut self,
+        ctx: &mut Context<Self>,
+        take: impl FnOnce(&mut Self, &mut Context<Self>, Now),
+    ) {
+        let now = self.clock.now();
+        let since = *self.turn_since.get_or_insert_with(|| {
+            // A context polls its futures once its mailbox is empty.
+            ctx.spawn(fut::ready(()).map(|(), host: &mut Self, ctx| host.end_turn(ctx)));
+            now.tick
+        });
+        take(self, ctx, now);
+        if now.tick.since(since) >= WORK_MAX {
+            self.end_turn(ctx);
+            ctx.wait(tokio::task::yield_now().into_actor(self));
         }
+    }
+
+    fn end_turn(&mut self, ctx: &mut Context<Self>) {
+        if self.turn_since.take().is_none() {
+            return;
+        }
+        let released = catch_unwind(AssertUnwindSafe(|| self.actor.release(&mut self.out)));
+        let now = self.clock.now();
+        self.perform(now);
+        self.check(ctx, released, "commands");
+        self.drain_echo(ctx, now);
         self.finish(ctx, now);
     }
 
@@ -159,19 +185,11 @@ where
         }
         let handle = ctx.run_later(at.since(now.tick), |host, ctx| {
             host.timer = None;
+            host.end_turn(ctx);
             let now = host.clock.now();
             host.finish(ctx, now);
         });
         self.timer = Some((at, handle));
-    }
-
-    /// Counts the work done since `now`, and yields once the total reaches `WORK_MAX`.
-    fn give_way(&mut self, ctx: &mut Context<Self>, now: Now) {
-        self.worked += self.clock.now().tick.since(now.tick);
-        if self.worked >= WORK_MAX {
-            self.worked = Duration::ZERO;
-            ctx.wait(tokio::task::yield_now().into_actor(self));
-        }
     }
 
     fn step(&mut self, ctx: &mut Context<Self>, now: Now, input: A::In) {
@@ -188,8 +206,12 @@ where
     fn handle(&mut self, ctx: &mut Context<Self>, now: Now, input: A::In) {
         let kind = P::kind(&input);
         self.begin(now, Some(&input));
-        let handled =
-            catch_unwind(AssertUnwindSafe(|| self.actor.handle(now, input, &mut self.out)));
+        // A witness must see each input with its own outputs.
+        let may_gather = self.turn_since.is_some() && self.witness.is_none();
+        let handled = catch_unwind(AssertUnwindSafe(|| match may_gather {
+            true => self.actor.gather(now, input, &mut self.out),
+            false => self.actor.handle(now, input, &mut self.out),
+        }));
         self.end(handled.is_err());
         self.perform(now);
         self.check(ctx, handled, kind);
@@ -252,9 +274,9 @@ where
     type Result = ();
 
     fn handle(&mut self, Inputs(inputs): Inputs<A::In>, ctx: &mut Self::Context) {
-        let now = self.clock.now();
-        self.turn(ctx, now, inputs.into_iter());
-        self.give_way(ctx, now);
+        self.in_turn(ctx, |host, ctx, now| {
+            inputs.into_iter().for_each(|input| host.step(ctx, now, input));
+        });
     }
 }
 
@@ -266,14 +288,14 @@ where
     type Result = ();
 
     fn handle(&mut self, Calls { calls, since }: Calls<P::Call>, ctx: &mut Self::Context) {
-        let (now, waited) = (self.clock.now(), since.elapsed());
-        for call in calls {
-            if let Some(input) = self.port.admit(now, waited, call) {
-                self.step(ctx, now, input);
+        self.in_turn(ctx, |host, ctx, now| {
+            let waited = since.elapsed();
+            for call in calls {
+                if let Some(input) = host.port.admit(now, waited, call) {
+                    host.step(ctx, now, input);
+                }
             }
-        }
-        self.finish(ctx, now);
-        self.give_way(ctx, now);
+        });
     }
 }
 
@@ -284,7 +306,8 @@ where
 {
     type Result = ();
 
-    fn handle(&mut self, Inspect(reply): Inspect<P::Report>, _: &mut Self::Context) {
+    fn handle(&mut self, Inspect(reply): Inspect<P::Report>, ctx: &mut Self::Context) {
+        self.end_turn(ctx);
         // The caller may be gone.
         let _ = reply.send(self.port.report(&self.actor));
     }
@@ -297,7 +320,8 @@ where
 {
     type Result = ();
 
-    fn handle(&mut self, Look(show): Look<A>, _: &mut Self::Context) {
+    fn handle(&mut self, Look(show): Look<A>, ctx: &mut Self::Context) {
+        self.end_turn(ctx);
         show(&self.actor);
     }
 }
@@ -310,71 +334,14 @@ where
     type Result = ();
 
     fn handle(&mut self, Adjust(change): Adjust<P, A::In>, ctx: &mut Self::Context) {
+        self.end_turn(ctx);
         if let Some(input) = change(&mut self.port) {
             let now = self.clock.now();
-            self.turn(ctx, now, std::iter::once(input));
+            self.step(ctx, now, input);
+            self.finish(ctx, now);
         }
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use std::cell::Cell;
-    use std::rc::Rc;
-
-    use actix::Actor as _;
-
-    use super::*;
-
-    /// An actor that takes a millisecond for each input, and counts them.
-    struct Slow(Rc<Cell<usize>>);
-
-    impl Actor for Slow {
-        type In = ();
-        type Out = ();
-
-        fn handle(&mut self, _: Now, (): (), _: &mut Outbox<()>) {
-            std::thread::sleep(Duration::from_millis(1));
-            self.0.set(self.0.get() + 1);
-        }
-
-        fn deadline(&self) -> Option<Instant> {
-            None
-        }
-
-        fn wake(&mut self, _: Now, _: &mut Outbox<()>) {}
-    }
-
-    impl NodePort<Slow> for () {
-        type Call = ();
-        type Report = ();
-
-        const NAME: &'static str = "slow";
-
-        fn perform(&mut self, _: Now, (): (), _: &mut Outbox<()>) {}
-
-        fn admit(&mut self, _: Now, _: Duration, (): ()) -> Option<()> {
-            Some(())
-        }
-
-        fn look(&mut self, _: &Slow) {}
-
-        fn report(&self, _: &Slow) {}
-
-        fn kind((): &()) -> &'static str {
-            "work"
-        }
-    }
-
-    #[actix_rt::test]
-    async fn an_actor_with_much_to_do_lets_others_have_a_turn_before_it_has_done_all() {
-        let done = Rc::new(Cell::new(0));
-        let slow = Slow(Rc::clone(&done));
-        let host = ActorHost::new(slow, (), NodeClock::start(), Stopper::new(), 1_000).start();
-        (0..100).for_each(|_| host.do_send(Inputs(vec![()])));
-        while done.get() == 0 {
-            tokio::task::yield_now().await;
-        }
-        assert!(done.get() < 100, "it kept the thread to itself");
-    }
-}
+mod tests;

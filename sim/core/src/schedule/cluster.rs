@@ -144,6 +144,9 @@ pub(super) fn write(cluster: &Cluster) -> Vec<String> {
     if !cluster.threads_apart.is_zero() {
         lines.push(format!("threads apart {}", Span(cluster.threads_apart)));
     }
+    if !cluster.gathers_for.is_zero() {
+        lines.push(format!("gathers for {}", Span(cluster.gathers_for)));
+    }
     let policy::Settings { settle_delay, patience, evict_after, .. } = cluster.policy;
     let usual = policy::Settings::default();
     if (settle_delay, patience, evict_after)

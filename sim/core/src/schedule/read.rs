@@ -149,6 +149,7 @@ struct PartialSchedule<S: Subject> {
     records: Option<Durability>,
     cache_bytes_max: Option<u64>,
     threads_apart: Option<Duration>,
+    gathers_for: Option<Duration>,
     policy: Option<policy::Settings>,
     exchange: Option<(Duration, Duration)>,
     transfers: Option<transfer::Settings>,
@@ -180,6 +181,7 @@ impl<S: Subject> Default for PartialSchedule<S> {
             records: None,
             cache_bytes_max: None,
             threads_apart: None,
+            gathers_for: None,
             policy: None,
             exchange: None,
             transfers: None,
@@ -219,6 +221,10 @@ impl<S: Subject> PartialSchedule<S> {
             "threads" => {
                 words.the("apart")?;
                 set(&mut self.threads_apart, "threads", last(words, |words| words.span())?)
+            }
+            "gathers" => {
+                words.the("for")?;
+                set(&mut self.gathers_for, "gathers", last(words, |words| words.span())?)
             }
             "steward" => set(&mut self.policy, "steward", cluster::policy(words)?),
             "exchange" => set(&mut self.exchange, "exchange", cluster::exchange(words)?),
@@ -274,6 +280,7 @@ impl<S: Subject> PartialSchedule<S> {
         cluster.records = self.records;
         cluster.cache_bytes_max = self.cache_bytes_max;
         cluster.threads_apart = self.threads_apart.unwrap_or_default();
+        cluster.gathers_for = self.gathers_for.unwrap_or_default();
         cluster.policy = self.policy.unwrap_or_default();
         cluster.transfers = self.transfers.unwrap_or(cluster.transfers);
         if let Some(exchange) = self.exchange {

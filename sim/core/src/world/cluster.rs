@@ -48,6 +48,9 @@ pub struct Cluster {
     /// Maximum delay of a ring or membership update from a node's control thread to its other
     /// threads.
     pub threads_apart: Duration,
+    /// How long a shard [gathers](peer_ring_core::actor::Actor::gather) commands and their messages, as a busy
+    /// node does. With zero it takes each alone.
+    pub gathers_for: Duration,
     /// Message latency.
     pub latency: Latency,
     /// The wire versions of each node at its first start. Nodes beyond the end of the list support
@@ -103,6 +106,7 @@ impl Cluster {
             records: None,
             cache_bytes_max: None,
             threads_apart: Duration::ZERO,
+            gathers_for: Duration::ZERO,
             latency: Latency::local(),
             wire: Vec::new(),
         }

@@ -96,6 +96,13 @@ pub enum NodeEvent {
         /// Which actor.
         actor: ActorId,
     },
+    /// A shard's turn ends, in which it has gathered inputs.
+    Release {
+        /// The node's start number.
+        start: u32,
+        /// Which shard.
+        index: u8,
+    },
     /// A deadline of the node's service may have come.
     WakeService,
     /// A caller submits a request.

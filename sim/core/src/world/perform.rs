@@ -36,6 +36,11 @@ impl World {
             return;
         };
         life.shards[usize::from(index)].handle(now, input, &mut self.from_shard);
+        self.end_shard_turn(node, index);
+    }
+
+    /// Checks and performs what a shard has just done.
+    pub(super) fn end_shard_turn(&mut self, node: NodeIndex, index: u8) {
         self.look_at_shard(node, index);
         self.perform_shard(node, index);
         self.arm(node, ActorId::Shard(index));
@@ -152,6 +157,7 @@ impl World {
 
     /// Passes the control actor's view to a shard.
     pub(super) fn teach(&mut self, node: NodeIndex, index: u8, view: View) {
+        self.release_shard(node, index);
         let Some(life) = &mut self.nodes[node.at()].life else {
             return;
         };
@@ -299,6 +305,7 @@ impl World {
         let (kind, other, bytes): (u64, u64, &[u8]) = match event {
             NodeEvent::Deliver { from, frame, .. } => (16, from.0.into(), &frame.bytes),
             NodeEvent::Wake { start, .. } => (17, (*start).into(), &[]),
+            NodeEvent::Release { index, .. } => (60, (*index).into(), &[]),
             NodeEvent::WakeService => (44, 0, &[]),
             NodeEvent::Ask { caller, ask } => (18, caller.0, &ask.command),
             NodeEvent::Abandon(caller) => (19, caller.0, &[]),

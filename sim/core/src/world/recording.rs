@@ -58,6 +58,7 @@ impl World {
             }
             NodeEvent::Ask { caller, ask } => recorder.handle_ask(node, *caller, ask),
             NodeEvent::Wake { .. }
+            | NodeEvent::Release { .. }
             | NodeEvent::WakeService
             | NodeEvent::Kept { .. }
             | NodeEvent::RecordsPersisted { .. }

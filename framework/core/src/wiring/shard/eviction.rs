@@ -27,6 +27,11 @@ pub(super) struct Eviction {
 }
 
 impl Eviction {
+    /// Whether any app has a cache.
+    pub fn is_on(&self) -> bool {
+        !self.prefixes.is_empty()
+    }
+
     pub fn new(mut prefixes: Vec<Bytes>) -> Self {
         if crate::planted!("evicts-beyond-the-cache") {
             prefixes.iter_mut().for_each(Bytes::clear);
@@ -43,7 +48,7 @@ impl Eviction {
 impl Shard {
     /// Evicts keys if memory is short, and queues their tombstones for the other owners.
     pub(super) fn evict_keys(&mut self, now: Now) {
-        if self.eviction.prefixes.is_empty() || self.ring.is_none() {
+        if !self.eviction.is_on() || self.ring.is_none() {
             return;
         }
         let mut is_forced = switched_on(Mark::EvictedEarly);

@@ -20,6 +20,7 @@ where
     type Result = ();
 
     fn handle(&mut self, Stall(end): Stall, ctx: &mut Context<Self>) {
+        self.end_turn(ctx);
         let stalled = async move {
             // Nothing is ever sent. Dropping the sender ends the wait.
             let _ = end.await;

@@ -179,6 +179,9 @@ pub(super) fn without_extras<S: Subject>(plan: &Plan<S>) -> Vec<Plan<S>> {
     if !plan.cluster.threads_apart.is_zero() {
         smaller.push(changed(&|plan| plan.cluster.threads_apart = Duration::ZERO));
     }
+    if !plan.cluster.gathers_for.is_zero() {
+        smaller.push(changed(&|plan| plan.cluster.gathers_for = Duration::ZERO));
+    }
     if plan.cluster.transfers != cluster::transfers() {
         smaller.push(changed(&|plan| plan.cluster.transfers = cluster::transfers()));
     }
