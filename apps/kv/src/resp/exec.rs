@@ -166,12 +166,12 @@ fn split(op: Op) -> (Join, Vec<Op>) {
         return (Join::Whole, vec![op]);
     };
     let count = op.keys().count();
-    let each = |query| move |key| Op::Key(key, KeyOp::Read(query));
+    let exists = |key| Op::Key(key, KeyOp::Read(Query::Exists));
     match op {
         Op::Values(keys) => {
-            (Join::Array(count), keys.into_iter().map(each(Query::Value)).collect())
+            (Join::Array(count), keys.into_iter().map(|key| Op::Values(vec![key])).collect())
         }
-        Op::Count(keys) => (Join::Sum(count), keys.into_iter().map(each(Query::Exists)).collect()),
+        Op::Count(keys) => (Join::Sum(count), keys.into_iter().map(exists).collect()),
         Op::Delete(keys) => {
             (Join::Sum(count), keys.into_iter().map(|key| Op::Delete(vec![key])).collect())
         }
@@ -198,7 +198,13 @@ impl Join {
         }
         match self {
             Self::Whole => parts.pop().unwrap_or(Value::Null),
-            Self::Array(_) => Value::Array(parts),
+            Self::Array(_) => {
+                let only = |part| match part {
+                    Value::Array(mut values) => values.pop().unwrap_or(Value::Null),
+                    other => other,
+                };
+                Value::Array(parts.into_iter().map(only).collect())
+            }
             Self::Sum(_) => {
                 Value::count(parts.iter().filter(|it| **it == Value::Integer(1)).count())
             }
