@@ -23,6 +23,7 @@
 mod call;
 mod dump;
 pub(crate) mod entries;
+mod kept_open;
 mod orphans;
 mod page;
 mod store;
@@ -38,6 +39,7 @@ use thiserror::Error;
 
 pub use call::{Answer, Call};
 pub use dump::{Chunk, Dumped, Progress};
+pub(crate) use kept_open::KeptOpen;
 pub(crate) use orphans::clear_pages;
 pub use orphans::{Orphan, Orphans};
 pub(crate) use store::{Lent, Store};
@@ -165,6 +167,11 @@ impl Found {
 impl Collection<'_> {
     pub fn exists(&self) -> bool {
         self.written_in.is_some()
+    }
+
+    /// Whether its key is to have no value.
+    fn is_gone(&self) -> bool {
+        self.tree.len() == 0 && !self.head.kind.may_be_empty() && self.head.loading.is_none()
     }
 
     /// Notes what the command has done, so that it is written.

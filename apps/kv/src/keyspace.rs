@@ -194,6 +194,11 @@ impl<'a, 'r> Keyspace<'a, 'r> {
         Ok(found)
     }
 
+    /// Whether the namespace has a history.
+    pub fn is_logged(&self) -> bool {
+        self.log.is_on()
+    }
+
     /// A number that this change has not had before.
     pub fn count_one(&mut self) -> u32 {
         self.counted += 1;

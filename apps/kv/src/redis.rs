@@ -15,6 +15,7 @@ mod run;
 #[cfg(feature = "scripts")]
 pub(crate) mod script;
 pub(crate) mod times;
+mod together;
 mod value;
 
 pub(crate) use collections::Words;

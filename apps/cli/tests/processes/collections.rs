@@ -291,9 +291,9 @@ fn scripts_publish_and_collections_have_their_notifications() {
     listener.send("SUBSCRIBE news __keyspace@0__:l").take(2);
     assert_eq!(redis.ask(r#"EVAL "return redis.call('publish', 'news', ARGV[1])" 0 hello"#), ":0");
     assert_eq!(listener.next(), "*[message news hello]");
+    let events = ["rpush", "lpop", "del"].map(|it| format!("*[message __keyspace@0__:l {it}]"));
     redis.send("RPUSH l a\r\nLPOP l").take(2);
-    assert_eq!(
-        listener.take(3),
-        ["rpush", "lpop", "del"].map(|it| format!("*[message __keyspace@0__:l {it}]"))
-    );
+    assert_eq!(listener.take(3), events);
+    redis.send("MULTI\r\nRPUSH l a\r\nLPOP l\r\nEXEC").take(4);
+    assert_eq!(listener.take(3), events);
 }

@@ -100,8 +100,8 @@ impl<'k, 'a, 'r> Lent<'k, 'a, 'r> {
     }
 
     fn encode(&self, collection: Collection<'_>) -> Option<Written> {
+        let is_gone = collection.is_gone();
         let Collection { key, mut head, tree, expires, written_in, event, has_moved } = collection;
-        let is_gone = tree.len() == 0 && !head.kind.may_be_empty() && head.loading.is_none();
         let event = event.filter(|_| !is_gone || written_in.is_some())?;
         let (Writes { root, pages, next_number }, stamp) = (tree.into_writes(), self.stamp());
         let (had_pages, has_pages) = (head.pages.is_some(), root.height() > 0);

@@ -11,6 +11,7 @@ use crate::history::Event;
 use crate::keyspace::Keyspace;
 use crate::redis::command::Name;
 use crate::redis::op::{ExpireIf, Program};
+use crate::redis::together::OneByOne;
 use crate::redis::{Call, CommandError, KeyOp, Op, SetOp, Value, Watched, float, query};
 
 /// Runs the commands of one program.
@@ -44,12 +45,23 @@ impl Program {
         let mut runner = Runner { keys, position, fresh, published: Vec::new() };
         // All replies travel in one message.
         let mut room = 2 * self.sizes.value_bytes_max as usize;
-        let run = |op| {
-            let reply = runner.run(op, room).unwrap_or_else(Value::from);
-            room = room.saturating_sub(reply.bytes());
-            reply
-        };
-        let replies = self.ops.into_iter().map(run).collect();
+        let (mut replies, mut ops) = (Vec::with_capacity(self.ops.len()), self.ops.into_iter());
+        while ops.len() > 0 {
+            match runner.run_together(ops.as_slice(), room) {
+                Ok(together) => {
+                    ops.nth(together.len() - 1);
+                    room -= together.iter().map(Value::bytes).sum::<usize>();
+                    replies.extend(together);
+                }
+                Err(OneByOne(count)) => {
+                    for op in ops.by_ref().take(count) {
+                        let reply = runner.run(op, room).unwrap_or_else(Value::from);
+                        room = room.saturating_sub(reply.bytes());
+                        replies.push(reply);
+                    }
+                }
+            }
+        }
         match runner.published.is_empty() {
             true => Reply::Redis(Some(replies)),
             false => {
@@ -106,7 +118,7 @@ impl<'a, 'r> Runner<'_, 'a, 'r> {
         if reply.bytes() > room { Err(too_large) } else { Ok(reply) }
     }
 
-    fn lend(&mut self) -> Lent<'_, 'a, 'r> {
+    pub(super) fn lend(&mut self) -> Lent<'_, 'a, 'r> {
         Lent::new(self.keys, self.position, self.fresh)
     }
 

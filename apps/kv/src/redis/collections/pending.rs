@@ -50,22 +50,31 @@ impl<'s> Call<'s> {
             if let Some(group) = read.group {
                 self.group_of(&mut stream, at, group, " in XREADGROUP with GROUP option")?;
             }
-            starts.push(match (&self.words[id_at][..], read.group) {
+            let start = match (&self.words[id_at][..], read.group) {
                 (b"$", None) => Some(stream.meta::<Meta>()?.last),
                 (b">", Some(_)) => None,
-                (b"$", Some(_)) => return Err(CommandError::Said("The $ ID is meaningless in the context of XREADGROUP: \
+                (b"$", Some(_)) => {
+                    return Err(CommandError::Said(
+                        "The $ ID is meaningless in the context of XREADGROUP: \
                     you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new \
-                    messages. The $ ID would just return an empty result set.")),
-                (b">", None) => return Err(CommandError::Said("The > ID can be specified only when calling XREADGROUP \
-                    using the GROUP <group> <consumer> option.")),
+                    messages. The $ ID would just return an empty result set.",
+                    ));
+                }
+                (b">", None) => {
+                    return Err(CommandError::Said(
+                        "The > ID can be specified only when calling XREADGROUP \
+                    using the GROUP <group> <consumer> option.",
+                    ));
+                }
                 _ => Some(self.id(id_at)?),
-            });
+            };
+            starts.push((starts.is_empty().then_some(stream), start));
         }
         let (mut replies, mut changed) = (Vec::new(), Vec::<(usize, Collection<'s>)>::new());
-        for (at, start) in read.keys.clone().zip(starts) {
+        for (at, (stream, start)) in read.keys.clone().zip(starts) {
             let earlier = changed.iter().position(|(key, _)| self.words[*key] == self.words[at]);
-            let mut stream =
-                earlier.map_or_else(|| self.open(at), |it| Ok(changed.remove(it).1))?;
+            let opened = stream.or_else(|| earlier.map(|it| changed.remove(it).1));
+            let mut stream = opened.map_or_else(|| self.open(at), Ok)?;
             let found = match (read.group, start) {
                 (None, start) => {
                     let ranks = after(&mut stream, b"x", start.unwrap_or_default(), read.count)?;

@@ -48,6 +48,62 @@ fn a_pipeline_on_collections_gets_the_replies_of_single_requests() {
 }
 
 #[test]
+fn mget_finds_no_value_in_a_collection_also_when_a_transaction_splits_it() {
+    let world = World::alone();
+    let mut redis = Redis::to(world.redis[0]);
+    ["RPUSH list a", "SET text b"].iter().for_each(|line| drop(redis.ask(line)));
+    let alone = redis.ask("MGET list text none");
+    assert!(alone.contains(" b "), "{alone}");
+    ["MULTI", "MGET list text none"].iter().for_each(|line| drop(redis.ask(line)));
+    assert_eq!(redis.ask("EXEC"), format!("[{alone}]"));
+}
+
+#[test]
+fn commands_that_follow_each_other_on_one_collection_do_what_they_do_alone() {
+    let world = World::alone();
+    let mut redis = Redis::to(world.redis[0]);
+    let kinds = [
+        (
+            "LPUSH k #|RPUSH k # #|RPUSH k #|LPOP k|RPOP k 2|LPOP k 9|RPOP k x|HSET k a b",
+            "LRANGE k 0 -1",
+        ),
+        ("HSET k @ #|HSET k @ #|HDEL k @|HDEL k @ @ @|HSET k @ # odd", "HGETALL k"),
+        (
+            "ZADD k @ #|ZADD k XX CH @ #|ZADD k INCR -inf #|ZADD k INCR inf #|ZREM k # #",
+            "ZRANGE k 0 -1 WITHSCORES",
+        ),
+        (
+            "XADD k 1-* f #|XADD k MAXLEN 9 1-* f #|XADD k 1-1 f #|XGROUP CREATE k g 0|XACK k g 1-@|XACK k none 1-1|\
+             XREADGROUP GROUP g c COUNT 1 STREAMS k >|XREADGROUP GROUP g c STREAMS k k > 0",
+            "XREADGROUP GROUP g c STREAMS k 0",
+        ),
+    ];
+    for (seed, (forms, all)) in (0_u64..12).zip(kinds.iter().cycle()) {
+        let mut drawn = (0_u64..)
+            .map(|at| xxhash_rust::xxh3::xxh3_64_with_seed(&at.to_le_bytes(), seed) as usize);
+        let forms: Vec<_> = forms.split('|').chain(["EXPIRE k 1000", "PERSIST k"]).collect();
+        let mut line = |_| {
+            let form = forms[drawn.next().unwrap() % forms.len()];
+            let fill = |sign| match (sign, drawn.next().unwrap() % 12) {
+                ('@', number) => number.to_string(),
+                ('#', number) => format!("{number:0>400}"),
+                (sign, _) => sign.to_string(),
+            };
+            form.chars().map(fill).collect::<String>()
+        };
+        let lines =
+            format!("DEL k|{}|{all}|TYPE k", Vec::from_iter((0..400).map(&mut line)).join("|"));
+        redis.ask("DEL k");
+        let single: Vec<_> = lines.split('|').skip(1).map(|line| redis.ask(line)).collect();
+        send(&mut redis, &lines);
+        redis.told();
+        for (line, single) in lines.split('|').skip(1).zip(single) {
+            assert_eq!(redis.told(), single, "seed {seed}: {line:.40}");
+        }
+    }
+}
+
+#[test]
 fn a_push_wakes_a_client_at_another_node_sooner_than_its_next_look() {
     let world = World::start(3, fronts());
     let mut pusher = Redis::to(world.redis[0]);
@@ -222,4 +278,28 @@ fn one_push_serves_many_waiters_sooner_than_their_next_looks() {
     Redis::to(world.redis[0]).ask(&format!("RPUSH j{}", " e".repeat(12)));
     waiters.iter_mut().for_each(|waiter| assert_eq!(waiter.told(), "[j e]"));
     assert!(began.elapsed() < Duration::from_secs(2));
+}
+
+#[test]
+fn commands_that_are_too_large_together_are_written_or_refused() {
+    let mut config = fronts();
+    (config.limits.key_bytes_max, config.limits.value_bytes_max) = (100, 20_000);
+    let world = World::start(1, config);
+    let mut redis = Redis::to(world.redis[0]);
+    // Small in the request, but each touches another page.
+    (0..200).for_each(|at| _ = redis.ask(&format!("HSET h {at} {}", "v".repeat(900))));
+    redis.ask("MULTI");
+    (0..40).for_each(|at| _ = redis.ask(&format!("HSET h {}x v", at * 5)));
+    let replies = redis.ask("EXEC");
+    let added = replies.matches(":1").count();
+    assert!(added > 0 && replies.contains("TOOLARGE") || added == 40, "{replies}");
+    assert_eq!(redis.ask("HLEN h"), format!(":{}", 200 + added));
+}
+
+#[test]
+fn a_collection_that_is_emptied_and_filled_at_once_has_lost_its_expiry() {
+    let world = World::alone();
+    let mut redis = Redis::to(world.redis[0]);
+    let lines = "RPUSH k a|EXPIRE k 1000|MULTI|LPOP k|RPUSH k b|EXEC|TTL k";
+    assert_eq!(lines.split('|').map(|line| redis.ask(line)).last().unwrap(), ":-1");
 }
