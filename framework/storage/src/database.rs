@@ -109,7 +109,7 @@ impl Database {
         goes_on: bool,
     ) -> Result<(), StorageError> {
         let about = DatabaseMetadata::now(id, &self.directory, is_synced);
-        self.about = Some(about);
+        (self.about, self.log.is_padded) = (Some(about), is_synced);
         self.tables.open()?.begin(about, goes_on)?;
         self.reserve();
         self.mark(false, true)?;
@@ -266,6 +266,7 @@ impl Database {
     /// Syncs the log and marks a clean shutdown.
     pub(crate) fn end(&mut self) -> Result<(), StorageError> {
         self.check()?;
+        self.log.trim().map_err(|source| self.failed(source))?;
         self.sync()?;
         self.mark(true, true)
     }

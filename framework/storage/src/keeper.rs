@@ -19,9 +19,13 @@ const TOGETHER_MAX: usize = 4_096;
 /// The delay before a failed write is retried. It doubles up to `PAUSE_MAX`.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
+/// How long an order that nobody waits for may wait for others.
+const LINGER_MAX: Duration = Duration::from_millis(10);
 
 enum WriterJob {
     Keep(u8, Order),
+    KeepSoon(u8, Order),
+    Hurry,
     Load(u8, Load),
     End,
 }
@@ -35,6 +39,16 @@ impl WriteQueue {
     pub fn put(&self, shard: u8, order: Order) {
         // A stopped keeper persists nothing, and so confirms nothing.
         let _ = self.0.send(WriterJob::Keep(shard, order));
+    }
+
+    /// The same for an order that nobody waits for. It may linger for a moment, to share the next one's sync.
+    pub fn put_lingering(&self, shard: u8, order: Order) {
+        let _ = self.0.send(WriterJob::KeepSoon(shard, order));
+    }
+
+    /// Ends the lingering of all orders.
+    pub fn hurry(&self) {
+        let _ = self.0.send(WriterJob::Hurry);
     }
 
     /// Queues a read of evicted values for `shard`. It runs after the shard's earlier orders are
@@ -182,9 +196,19 @@ impl<R: Fn(WriterReport)> WriterState<R> {
     fn wait(&mut self) {
         let at = self.unmarked_since.unwrap_or_else(Instant::now) + SYNC_EVERY;
         match self.jobs.recv_deadline(at) {
-            Ok(job) => self.take(job),
+            Ok(job) => self.linger_from(job),
             Err(RecvTimeoutError::Timeout) => self.must_mark = self.unmarked_since.is_some(),
             Err(RecvTimeoutError::Disconnected) => self.is_over = true,
+        }
+    }
+
+    /// Takes jobs, up to the first that is urgent.
+    fn linger_from(&mut self, first: WriterJob) {
+        let (mut next, until) = (Some(first), Instant::now() + LINGER_MAX);
+        while let Some(job) = next {
+            let lingers = matches!(job, WriterJob::KeepSoon(..)) && Instant::now() < until;
+            self.take(job);
+            next = lingers.then(|| self.jobs.recv_deadline(until).ok()).flatten();
         }
     }
 
@@ -199,12 +223,13 @@ impl<R: Fn(WriterReport)> WriterState<R> {
 
     fn take(&mut self, job: WriterJob) {
         match job {
-            WriterJob::Keep(shard, order) => {
+            WriterJob::Keep(shard, order) | WriterJob::KeepSoon(shard, order) => {
                 self.numbers.insert(shard, order.number);
                 self.must_sync |= order.is_synced;
                 self.pending.take(order.changes);
             }
             WriterJob::Load(shard, load) => self.loads.push((shard, load)),
+            WriterJob::Hurry => {}
             WriterJob::End => self.is_over = true,
         }
     }

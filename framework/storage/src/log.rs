@@ -17,7 +17,8 @@
 //!     key, value         as in the tables; of an emptied partition its first position, and the next one's
 //! ```
 //!
-//! Any bytes after the last complete frame were being written when the process ended.
+//! Zeros after the last complete frame are [padding](ActiveLog::pad). Any other bytes there were being written when
+//! the process ended.
 
 mod index;
 
@@ -40,6 +41,11 @@ const VERSION: u8 = 2;
 const HEADER_BYTES: usize = 3 * 8;
 /// The maximum buffer capacity retained between frames.
 const FRAME_BYTES_KEPT: usize = 4 * 1024 * 1024;
+
+/// The zeros that are written at once, and the largest frame that is followed by them. Padding writes each byte
+/// twice, which pays only for small frames.
+const PADDING_BYTES: usize = 256 * 1024;
+const PADDED_FRAME_BYTES_MAX: usize = 64 * 1024;
 
 /// The type of an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,6 +76,10 @@ pub(crate) struct ActiveLog {
     length: u64,
     /// Whether a partial frame may follow.
     is_torn: bool,
+    /// Whether each frame is synced, so that padding pays.
+    pub is_padded: bool,
+    /// Where the padding ends.
+    padded_length: u64,
     /// Finished files that are neither synced nor merged.
     ended: Vec<(PathBuf, File)>,
     /// The reusable buffer for the frame being written.
@@ -89,6 +99,8 @@ impl ActiveLog {
             file: None,
             length: 0,
             is_torn: false,
+            is_padded: false,
+            padded_length: 0,
             ended: Vec::new(),
             frame: Vec::new(),
             syncs: 0,
@@ -141,9 +153,31 @@ impl ActiveLog {
         if let Some(index) = &mut self.index {
             index.add(&self.frame[HEADER_BYTES..], self.length);
         }
+        let is_small = self.frame.len() <= PADDED_FRAME_BYTES_MAX;
+        if self.is_padded && is_small && self.length > self.padded_length {
+            self.pad();
+        }
         self.frame.clear();
         self.frame.shrink_to(FRAME_BYTES_KEPT);
         Ok(())
+    }
+
+    /// Writes zeros for the next frames to overwrite. Their syncs then change no metadata, and take a third of the
+    /// time on ext4. `fallocate` does not have that effect.
+    fn pad(&mut self) {
+        let file = self.file.as_mut().expect("a frame was just written");
+        self.frame.clear();
+        self.frame.resize(PADDING_BYTES, 0);
+        let padded = file.write_all(&self.frame);
+        // On a full disk the next frame cuts off what was written.
+        self.is_torn = padded.and_then(|()| file.seek(SeekFrom::Start(self.length))).is_err();
+        self.padded_length = self.length + PADDING_BYTES as u64;
+    }
+
+    /// Removes the padding, of which earlier releases would warn.
+    pub fn trim(&mut self) -> io::Result<()> {
+        let is_longer = std::mem::take(&mut self.padded_length) > self.length;
+        self.file.iter().filter(|_| is_longer).try_for_each(|file| file.set_len(self.length))
     }
 
     /// Syncs all written frames to disk.
@@ -165,7 +199,7 @@ impl ActiveLog {
         let ended = path(&self.directory, self.number);
         self.ended.push((ended.clone(), self.file.take()?));
         self.number += 1;
-        (self.length, self.is_torn) = (0, false);
+        (self.length, self.padded_length, self.is_torn) = (0, 0, false);
         Some(ended)
     }
 
@@ -248,7 +282,7 @@ fn put(out: &mut Vec<u8>, count: &mut Partitions, change: &Change) {
 pub(crate) struct LogReadResult {
     /// The number up to which no frame is missing.
     pub last: u64,
-    /// Whether nothing follows the last whole frame.
+    /// Whether only padding follows the last whole frame.
     pub is_whole: bool,
 }
 
@@ -285,7 +319,7 @@ pub(crate) fn read<'a>(
             last = number;
         }
     }
-    Some(LogReadResult { last, is_whole: rest.is_empty() })
+    Some(LogReadResult { last, is_whole: rest.iter().all(|byte| *byte == 0) })
 }
 
 /// Returns the first frame's number and content, and the remaining bytes. `None` if the frame is
@@ -355,6 +389,28 @@ mod tests {
     }
 
     #[test]
+    fn small_frames_overwrite_the_padding_and_it_is_no_damage() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut log = ActiveLog::after(folder.path(), Partitions::default(), 0);
+        log.is_padded = true;
+        let bytes = || std::fs::read(path(folder.path(), 1)).unwrap();
+        let mut sizes = Vec::new();
+        for number in 1..=500 {
+            log.append(number, &changes(&"a".repeat(1_000))).unwrap();
+            sizes.push(log.file.as_ref().unwrap().metadata().unwrap().len());
+        }
+        sizes.dedup();
+        assert_eq!(sizes.len(), 3, "{sizes:?}");
+        let whole = ("a".repeat(500), LogReadResult { last: 500, is_whole: true });
+        assert_eq!(said(&bytes(), 0), whole);
+        let mut torn = bytes();
+        *torn.last_mut().unwrap() = 1;
+        assert!(!said(&torn, 0).1.is_whole);
+        log.trim().unwrap();
+        assert_eq!((bytes().len() as u64, said(&bytes(), 0)), (log.length(), whole));
+    }
+
+    #[test]
     fn what_comes_after_a_gap_is_there_and_does_not_count_as_all() {
         let folder = tempfile::tempdir().unwrap();
         let mut log = ActiveLog::after(folder.path(), Partitions::default(), 0);
@@ -402,5 +458,20 @@ mod tests {
             (number, log.turn().unwrap())
         });
         assert_eq!(files(folder.path()).unwrap(), written);
+    }
+
+    #[test]
+    fn padding_that_failed_half_way_hides_nothing_that_comes_after_it() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut log = ActiveLog::after(folder.path(), Partitions::default(), 0);
+        log.append(1, &changes("a")).unwrap();
+        let unwritable = File::open(path(folder.path(), 1)).unwrap();
+        let mut file = log.file.replace(unwritable).unwrap();
+        log.pad();
+        file.write_all(&[0; 100]).unwrap();
+        log.file = Some(file);
+        log.append(2, &changes("b")).unwrap();
+        let bytes = std::fs::read(log.turn().unwrap()).unwrap();
+        assert_eq!(said(&bytes, 0), ("ab".to_owned(), LogReadResult { last: 2, is_whole: true }));
     }
 }

@@ -112,6 +112,26 @@ fn what_was_kept_last_is_there_at_the_next_start() {
 }
 
 #[test]
+fn an_order_that_lingers_is_kept_alone_in_the_end_or_shares_the_next_sync() {
+    let folder = tempfile::tempdir().unwrap();
+    let (keeper, numbers) = keeper(folder.path(), Durability::Always);
+    let order =
+        |number| Order { number, changes: vec![record(0, "a", Some("1"))], is_synced: true };
+    keeper.desk().put_lingering(0, order(1));
+    assert_eq!((numbers.recv_timeout(SOON), keeper.shown().syncs()), (Ok((0, 1)), 1));
+    // A busy machine may take longer between two orders than the first lingers.
+    let shares_a_sync = |first| {
+        let before = keeper.shown().syncs();
+        keeper.desk().put_lingering(0, order(first));
+        thread::sleep(Duration::from_millis(2));
+        keeper.desk().put(0, order(first + 1));
+        while numbers.recv_timeout(SOON).unwrap().1 <= first {}
+        keeper.shown().syncs() == before + 1
+    };
+    assert_eq!((2..200).step_by(2).filter(|first| shares_a_sync(*first)).take(20).count(), 20);
+}
+
+#[test]
 fn what_is_cleared_is_gone_and_what_comes_after_it_is_not() {
     let folder = tempfile::tempdir().unwrap();
     let (keeper, numbers) = keeper(folder.path(), Durability::Interval);
@@ -221,7 +241,8 @@ fn cut(directory: &Path) {
     let files = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     for log in files.filter(is_log) {
         let bytes = fs::read(&log).unwrap();
-        fs::write(&log, &bytes[..bytes.len() / 2]).unwrap();
+        let used = bytes.iter().rposition(|byte| *byte != 0).unwrap_or(0);
+        fs::write(&log, &bytes[..used / 2]).unwrap();
     }
 }
 

@@ -96,6 +96,8 @@ pub struct ShardPort {
     desk: Option<WriteQueue>,
     /// The changes to persist, collected until the end of the turn.
     order: Option<Order>,
+    /// Whether the last order may still linger.
+    is_lingering: bool,
     loads: Vec<Load>,
     /// The other end of messages within this node.
     home: Option<Home>,
@@ -134,6 +136,7 @@ impl ShardPort {
             panics: AppPanics::default(),
             desk,
             order: None,
+            is_lingering: false,
             loads: Vec::new(),
             home: None,
             local: Vec::new(),
@@ -300,7 +303,18 @@ impl NodePort<Shard> for ShardPort {
 
     fn look(&mut self, shard: &Shard) {
         if let Some(desk) = &self.desk {
-            self.order.take().into_iter().for_each(|order| desk.put(self.index, order));
+            match (self.order.take(), shard.awaits_disk()) {
+                (Some(order), false) if order.is_synced => {
+                    self.is_lingering = true;
+                    desk.put_lingering(self.index, order);
+                }
+                (Some(order), _) => {
+                    self.is_lingering = false;
+                    desk.put(self.index, order);
+                }
+                (None, true) if std::mem::take(&mut self.is_lingering) => desk.hurry(),
+                (None, _) => {}
+            }
             // Loads follow the order, which may contain the requested values.
             self.loads.drain(..).for_each(|load| desk.load(self.index, load));
         }

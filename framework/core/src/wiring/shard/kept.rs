@@ -6,7 +6,7 @@ use crate::id::PartitionId;
 use crate::record::RecordRef;
 use crate::storage::PersistedPlace;
 use crate::wiring::ShardOut;
-use crate::wiring::shard::valve::Word;
+use crate::wiring::shard::valve::{Valve, Word};
 use crate::wiring::shard::{Shard, Step};
 
 impl Shard {
@@ -40,6 +40,13 @@ impl Shard {
         if self.has(partition) {
             self.shelves.note_damage(partition);
         }
+    }
+
+    /// Whether a message waits for an order to be persisted. None does for the records of a decided batch, as the
+    /// batch was persisted when it was accepted.
+    #[must_use]
+    pub fn awaits_disk(&self) -> bool {
+        self.valve.as_ref().is_some_and(Valve::holds_any)
     }
 
     /// Marks a replica that may have changes to persist.

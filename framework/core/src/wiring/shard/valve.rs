@@ -73,6 +73,11 @@ impl Valve {
         self.ordered + 1
     }
 
+    /// Whether any message waits.
+    pub fn holds_any(&self) -> bool {
+        !self.waiting.is_empty() || !self.waiting_for_sync.is_empty()
+    }
+
     /// Issues a persist order for `changes`, and releases or queues the messages of the same turn.
     pub fn pass(
         &mut self,
