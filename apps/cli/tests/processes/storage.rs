@@ -88,6 +88,37 @@ fn a_write_is_acknowledged_before_or_after_the_disk_has_it_as_was_chosen() {
 }
 
 #[test]
+fn writes_that_follow_each_other_take_one_sync_each_at_each_owner() {
+    let folder = tempfile::tempdir().unwrap();
+    let cluster = keeping(&folder, ", durability: always");
+    let syncs = || cluster.metric(0, "records_syncs_total").unwrap();
+    let mut client = cluster.http(0);
+    until("the machine is quiet enough", PATIENCE, || {
+        let before = syncs();
+        let is_done = |_| client.put("/v1/kv/default/k", "v").is_some_and(|it| it.status == 204);
+        (0..20).all(is_done) && syncs() - before < 25
+    });
+}
+
+#[test]
+fn a_loss_is_reported_also_if_the_lost_logs_had_all_records() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut cluster = keeping(&folder, "");
+    until("all know that they hold records", PATIENCE, || {
+        cluster.http(0).put("/v1/kv/default/k?w=3", "v");
+        (0..3).all(|at| data(&folder, at).join("holds-records").exists())
+    });
+    // The mark says within a second how much was written.
+    thread::sleep(Duration::from_secs(2));
+    (0..3).for_each(|at| cluster.kill(at));
+    (0..3).for_each(|at| fs::remove_file(data(&folder, at).join("records/1.log")).unwrap());
+    (0..3).for_each(|at| cluster.launch(at));
+    until("it says so", PATIENCE, || {
+        (0..3).any(|at| cluster.said(at).contains("records are lost"))
+    });
+}
+
+#[test]
 fn a_copy_of_a_directory_is_not_believed_for_what_came_after_it() {
     let folder = tempfile::tempdir().unwrap();
     let mut cluster = keeping(&folder, "");

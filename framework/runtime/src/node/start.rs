@@ -60,10 +60,10 @@ impl PersistentState {
         let is_the_same = matches!(&stored, Some(Ok(stored)) if stored.is_the_same());
         let who = Identity::at_start(identity, is_the_same, fresh);
         let marker = directory.as_ref().map(DataDirectory::marker);
-        // An existing database takes precedence over the marker.
+        // A database that is whole takes precedence over the marker.
         let has_found_any = matches!(&stored, Some(Ok(stored)) if stored.has_found_any());
-        let had_records = !has_found_any && marker.as_ref().is_some_and(Marker::is_set);
-        if had_records {
+        let had_records = !is_the_same && marker.as_ref().is_some_and(Marker::is_set);
+        if had_records && !has_found_any {
             tracing::warn!(
                 "this node held records but finds none on its disk: recovering them from its peers"
             );
