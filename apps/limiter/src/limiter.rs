@@ -13,6 +13,7 @@ use peer_ring::{Failure, Handle};
 use peer_ring_core::actor::Instant;
 use peer_ring_core::failure::SizeOf;
 use smallvec::SmallVec;
+use tokio::sync::watch;
 
 use crate::app::{Action, Answer, Budgets, Command, name_of};
 use crate::decision::{Decision, Ticket};
@@ -56,6 +57,8 @@ pub(crate) struct Shared {
     pub unnamed: Arc<Counts>,
     stripes: [Mutex<HashMap<Bytes, Holder>>; STRIPES],
     hasher: RandomState,
+    /// Tells the ticks of each new holder.
+    added: watch::Sender<()>,
     started: time::Instant,
 }
 
@@ -115,12 +118,13 @@ impl Limiter {
     fn start(node: Handle<Budgets>, rules: Watched<CountedRules>) -> Self {
         let (stripes, hasher) = (std::array::from_fn(|_| Mutex::default()), RandomState::new());
         let (unnamed, started) = (Arc::default(), time::Instant::now());
-        let shared = Arc::new(Shared { node, rules, unnamed, stripes, hasher, started });
+        let (added, additions) = watch::channel(());
+        let shared = Arc::new(Shared { node, rules, unnamed, stripes, hasher, added, started });
         let weak = Arc::downgrade(&shared);
         shared
             .node
             .register(|registry| registry.register_collector(Box::new(Metrics(weak.clone()))));
-        shared.node.spawn(move || tick(weak));
+        shared.node.spawn(move || tick(weak, additions));
         Self(shared)
     }
 
@@ -316,7 +320,7 @@ impl Shared {
             Some(holder) => hit(holder),
             None if !has_room => return Begun::Asks(None),
             None => {
-                hit(holders.entry(budget.clone()).or_insert(Holder::new(limit.clone(), self.now())))
+                hit(holders.entry(budget.clone()).or_insert(self.new_holder(limit, self.now())))
             }
         };
         match turn {
@@ -347,8 +351,7 @@ impl Shared {
     ) -> Decision {
         let (mut holders, now) = (self.holders(budget), self.now());
         // A slow answer may find its holder dropped. Its share must still be settled.
-        let holder =
-            holders.entry(budget.clone()).or_insert_with(|| Holder::new(limit.clone(), now));
+        let holder = holders.entry(budget.clone()).or_insert_with(|| self.new_holder(limit, now));
         holder.take_answer(limit, errand, answer, now)
     }
 
@@ -434,6 +437,11 @@ impl Shared {
         self.stripes.iter().fold((0, 0), |sum, stripe| lock(stripe).values().fold(sum, add))
     }
 
+    fn new_holder(&self, limit: &Limit, now: Instant) -> Holder {
+        self.added.send_replace(());
+        Holder::new(limit.clone(), now)
+    }
+
     fn holders(&self, budget: &Bytes) -> MutexGuard<'_, HashMap<Bytes, Holder>> {
         lock(&self.stripes[self.hasher.hash_one(budget) as usize % STRIPES])
     }
@@ -443,12 +451,14 @@ impl Shared {
     }
 }
 
-/// Settles the shares that have ended, until the limiter is dropped.
-async fn tick(shared: Weak<Shared>) {
-    loop {
+/// Settles the shares that have ended, until the limiter is dropped. It rests while there is no holder.
+async fn tick(shared: Weak<Shared>, mut additions: watch::Receiver<()>) {
+    let mut has_holders = false;
+    while has_holders || additions.changed().await.is_ok() {
         tokio::time::sleep(TICK_EVERY).await;
         let Some(shared) = shared.upgrade() else { return };
         shared.settle(Holder::tick).await;
+        has_holders = shared.stripes.iter().any(|stripe| !lock(stripe).is_empty());
     }
 }
 

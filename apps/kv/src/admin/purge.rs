@@ -21,7 +21,9 @@ use crate::namespace::Namespace;
 use crate::redis::Program;
 use crate::waiters::Waiters;
 
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// The pause between attempts while something is left to do.
+const PAUSE: Duration = Duration::from_millis(200);
 /// How many partitions are cleared at once.
 const PARALLEL_MAX: usize = 8;
 
@@ -38,15 +40,17 @@ impl NamespaceAdmin {
     }
 
     async fn follow_namespaces(&self) -> Infallible {
-        let (mut histories, mut must_trim) = (Vec::new(), false);
+        let (mut histories, mut must_trim, mut is_busy) = (Vec::new(), false, false);
         loop {
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(if is_busy { PAUSE } else { LOOK_EVERY }).await;
             let store = self.handle.current_app();
             let now: Vec<_> =
                 store.namespaces().histories().map(|(name, it)| (name.clone(), *it)).collect();
             must_trim |= now != histories;
             histories = now;
-            if must_trim && self.handle.is_primary_of(Key::at(0)) {
+            let has_work = must_trim || !store.namespaces().dropped().is_empty();
+            is_busy = has_work && self.handle.is_primary_of(Key::at(0));
+            if must_trim && is_busy {
                 must_trim = !self.trim().await;
             }
             for namespace in store.namespaces().dropped() {

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 /// The heartbeat interval, and the gap between heartbeats that counts as a suspension.
-const BEAT_EVERY: Duration = Duration::from_millis(100);
+const BEAT_EVERY: Duration = Duration::from_millis(200);
 const SLEPT_MIN: Duration = Duration::from_millis(500);
 /// How long after a suspension the sockets may still hold requests sent during it.
 const WAKING: Duration = Duration::from_secs(2);
