@@ -103,9 +103,12 @@ class Node:
                     return
             except (OSError, http.client.HTTPException) as error:
                 answer = error
+            if self.process.poll() is not None:
+                answer = f"it has ended with {self.process.returncode}"
+                break
             time.sleep(0.1)
         log = "".join((self.folder / "log").read_text(errors="replace").splitlines(True)[-20:])
-        raise SystemExit(f"{self.name}: no yes to {path} in {START_TIMEOUT_S} s: {answer}; its log ends:\n{log}")
+        raise SystemExit(f"{self.name}: no yes to {path}: {answer}; its log ends:\n{log}")
 
     def stat(self):
         """The fields that Linux keeps of the process."""
