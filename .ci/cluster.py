@@ -110,13 +110,6 @@ class Node:
         log = "".join((self.folder / "log").read_text(errors="replace").splitlines(True)[-20:])
         raise SystemExit(f"{self.name}: no yes to {path}: {answer}; its log ends:\n{log}")
 
-    def stat(self):
-        """The fields that Linux keeps of the process."""
-        return pathlib.Path(f"/proc/{self.process.pid}/stat").read_text().split()
-
-    def cpu_s(self):
-        return sum(map(int, self.stat()[13:15])) / os.sysconf("SC_CLK_TCK")
-
     def stop(self):
         if self.process:
             self.process.terminate()
