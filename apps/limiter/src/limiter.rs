@@ -57,7 +57,7 @@ pub(crate) struct Shared {
     pub unnamed: Arc<Counts>,
     stripes: [Mutex<HashMap<Bytes, Holder>>; STRIPES],
     hasher: RandomState,
-    /// Tells the ticks of each new holder.
+    /// Wakes the ticking task when a holder is added.
     added: watch::Sender<()>,
     started: time::Instant,
 }

@@ -61,7 +61,7 @@ impl Add<Duration> for Instant {
     }
 }
 
-/// The earliest of some deadlines. A chain of iterators takes five times as long, on every input.
+/// The earliest of some deadlines. This runs for every input, and is cheaper than a chain of iterators.
 #[inline]
 pub(crate) fn earliest<const N: usize>(all: [Option<Instant>; N]) -> Option<Instant> {
     let at = all.iter().fold(u64::MAX, |at, it| at.min(it.map_or(u64::MAX, |it| it.0)));

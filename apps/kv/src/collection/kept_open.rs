@@ -19,6 +19,7 @@ pub(crate) struct KeptOpen<'s, 'k, 'a, 'r> {
     was_opened: Cell<bool>,
 }
 
+/// Any error will do. No client sees it, since the caller then runs the commands one by one.
 const NOT_KEPT: CollectionError = CollectionError::CrossSlot;
 
 impl<'s, 'k, 'a, 'r> KeptOpen<'s, 'k, 'a, 'r> {

@@ -110,7 +110,7 @@ impl<'s> Tree<'s> {
         Self { len: count, root, pages }
     }
 
-    /// The same tree, with another way to the same pages.
+    /// The same tree, reading from `source`, which must have the same pages.
     pub(super) fn reading_from(self, source: &dyn Source) -> Tree<'_> {
         let Self { root, len, pages: Pages { id, held, freed, new, lone_reads, reads, .. } } = self;
         Tree { root, len, pages: Pages { source, id, held, freed, new, lone_reads, reads } }

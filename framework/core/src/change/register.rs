@@ -12,7 +12,7 @@ use crate::short::ShortBytes;
 
 /// The first byte of persisted registers.
 const FORMAT: u8 = 1;
-/// Persisted registers with a small batch take less.
+/// Enough room to encode registers with a small batch without reallocating.
 const USUAL_BYTES: usize = 480;
 
 /// One acceptor's state for one replica count. The fields and their order are a persisted format.

@@ -58,7 +58,7 @@ impl ReplicaStore {
         let mut version = Version { stamp: job.version.stamp.max(fence.stamp), ..job.version };
         let (mut computed, mut bytes) = (Computed::default(), 0);
         computed.check.fence = fence;
-        // A vector that grows begins with room for four, and a batch stays until the next.
+        // Most batches have one command. Growing would allocate for four, and the last batch stays in memory.
         computed.results.reserve_exact(job.commands.len());
         computed.writes.reserve_exact(job.commands.len());
         for command in &job.commands {

@@ -87,7 +87,7 @@ pub struct Shard {
     armed: Vec<Option<Instant>>,
     timers: BinaryHeap<Reverse<(Instant, PartitionId)>>,
     steps: VecDeque<Step>,
-    /// Present while there are steps between turns.
+    /// Present while `steps` holds inputs that were put off.
     gathered: Option<Gathered>,
     from_coordinator: Outbox<coordinator::Out>,
     from_replica: Outbox<replica::Out>,

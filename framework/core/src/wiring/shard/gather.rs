@@ -3,7 +3,7 @@
 //! One command passes through more code than a processor's instruction cache holds. If many take each step before
 //! any takes the next, that code is fetched once for all of them. They also share one order to persist.
 //!
-//! The inner actors cannot tell: each gets the same messages from each other in the same order. Only clients'
+//! Messages between two inner actors keep their order, but those of different commands interleave. Only clients'
 //! commands and their messages are put off. Any other input first releases them, so they never meet another ring.
 
 use std::time::Duration;

@@ -42,8 +42,8 @@ impl Shard {
         }
     }
 
-    /// Whether a message waits for an order to be persisted. None does for the records of a decided batch, as the
-    /// batch was persisted when it was accepted.
+    /// Whether a message waits for an order to be persisted. The reply to a change does not wait for its records,
+    /// since they were persisted in the batch that was accepted.
     #[must_use]
     pub fn awaits_disk(&self) -> bool {
         self.valve.as_ref().is_some_and(Valve::holds_any)
