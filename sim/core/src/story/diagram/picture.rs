@@ -13,47 +13,51 @@ use crate::story::{Fate, Message, Outcome, Reception, SpanKind};
 /// Longest tooltip, in letters.
 const TOOLTIP_MAX: usize = 1_000;
 
-/// The palette is colour-blind safe, and no information is conveyed by colour alone.
-const STYLE: &str = "
-text{font-family:'DejaVu Sans Mono',Menlo,Consolas,monospace;font-size:11px;fill:#1a1a1a}
-.page{fill:#fff}
+/// The colours are the dashboard's, light and dark. No information is conveyed by colour alone.
+const STYLE: &str = concat!(
+    "\n",
+    include_str!("palette.css"),
+    "\
+text{font-family:'DejaVu Sans Mono',Menlo,Consolas,monospace;font-size:11px;fill:var(--ink)}
+.page{fill:var(--page)}
 .h1{font-size:16px;font-weight:bold}
-.bad{font-weight:bold;font-size:14px;fill:#a3000f}
+.bad{font-weight:bold;font-size:14px;fill:var(--bad)}
 .strong{font-weight:bold}
-.faint{fill:#5a5a5a}
-.panel{fill:#fff2f1;stroke:#c4001a;stroke-width:2}
-.lane{stroke:#8a8a8a;stroke-width:1}
-.name{fill:#f0f0f0;stroke:#555}
-.ask{stroke:#8a8a8a;stroke-width:1;fill:none}
-.askhead{fill:#8a8a8a}
-.askg{stroke:#c4001a;stroke-width:1.6;fill:none}
-.askghead{fill:#c4001a}
-.msg{stroke:#7d8794;stroke-width:1.1;fill:none}
-.msghead{fill:#7d8794}
-.msgg{stroke:#1a1a1a;stroke-width:1.8;fill:none}
-.msgghead{fill:#1a1a1a}
+.faint{fill:var(--faint)}
+.panel{fill:var(--bad-soft);stroke:var(--bad);stroke-width:2;rx:8px}
+.lane{stroke:var(--line);stroke-width:1}
+.name{fill:var(--card);stroke:var(--faint);rx:4px}
+.ask{stroke:var(--faint);stroke-width:1;fill:none}
+.askhead{fill:var(--faint)}
+.askg{stroke:var(--bad);stroke-width:1.6;fill:none}
+.askghead{fill:var(--bad)}
+.msg{stroke:var(--faint);stroke-width:1;fill:none}
+.msghead{fill:var(--faint)}
+.msgg{stroke:var(--ink);stroke-width:1.8;fill:none}
+.msgghead{fill:var(--ink)}
 .again{stroke-dasharray:2 3}
 .gone{stroke-dasharray:5 3}
-.cross{stroke:#c4001a;stroke-width:2.4;fill:none}
-.label{fill:#4a525c}
-.labelg{fill:#000;font-weight:bold}
-.chip{fill:#6b2c00}
-.ok{fill:#e8f2fa;stroke:#0068a8;stroke-width:1.5}
-.failed{fill:#f2f2f2;stroke:#4a4a4a;stroke-width:1.5;stroke-dasharray:7 4}
-.unknown{fill:#fff5db;stroke:#9a6200;stroke-width:1.8;stroke-dasharray:2 3}
-.guilty{stroke:#c4001a;stroke-width:3}
-.down{fill:#3b3b3b}
-.paused{fill:#fff;stroke:#3b3b3b;stroke-width:2;stroke-dasharray:3 2}
-.recovering{fill:#bfe0c4;stroke:#2e6b39}
-.ring{fill:#1a1a1a}
-.moment{fill:#d9812b;stroke:#6b2c00}
-.fault{fill:#e5b567;stroke:#6b4a00}
-.under{fill:#fff;fill-opacity:0.75}
-.idle{fill:#ededed}
-.tear{stroke:#9a9a9a;stroke-width:1;stroke-dasharray:1 3}
-.seen{stroke:#c4001a;stroke-width:2;stroke-dasharray:8 4}
-.seentext{fill:#a3000f;font-weight:bold}
-";
+.cross{stroke:var(--bad);stroke-width:2.4;fill:none}
+.label{fill:var(--faint)}
+.labelg{fill:var(--ink);font-weight:bold}
+.chip{fill:var(--warn)}
+.ok{fill:var(--ok-soft);stroke:var(--ok);stroke-width:1.5;rx:4px}
+.failed{fill:var(--card);stroke:var(--faint);stroke-width:1.5;stroke-dasharray:7 4;rx:4px}
+.unknown{fill:var(--warn-soft);stroke:var(--warn);stroke-width:1.8;stroke-dasharray:2 3;rx:4px}
+.guilty{stroke:var(--bad);stroke-width:3}
+.down{fill:var(--faint)}
+.paused{fill:var(--page);stroke:var(--faint);stroke-width:2;stroke-dasharray:3 2}
+.recovering{fill:var(--good-soft);stroke:var(--good)}
+.ring{fill:var(--ink)}
+.moment{fill:var(--warn);stroke:var(--ink)}
+.fault{fill:var(--warn-soft);stroke:var(--warn)}
+.under{fill:var(--page);fill-opacity:0.75}
+.idle{fill:var(--card)}
+.tear{stroke:var(--line);stroke-width:1;stroke-dasharray:1 3}
+.seen{stroke:var(--bad);stroke-width:2;stroke-dasharray:8 4}
+.seentext{fill:var(--bad);font-weight:bold}
+"
+);
 
 /// Draws a scene.
 pub fn draw(scene: &Scene<'_>) -> String {
