@@ -27,6 +27,7 @@ mod silent;
 mod sloppy;
 mod timers;
 mod unconfirmed;
+mod whereabouts;
 mod write;
 
 use std::sync::Arc;
@@ -36,6 +37,8 @@ use ahash::AHashMap;
 use bytes::Bytes;
 
 pub use message::{Abandon, Ask, In, Out};
+pub use op::Client;
+pub use whereabouts::Whereabouts;
 
 use crate::actor::{Actor, Instant, Now, Outbox, earliest};
 use crate::app::{AppPanic, Apps};
@@ -51,7 +54,7 @@ use crate::ring::Ring;
 use crate::view::View;
 use change::Tickets;
 use latency::Latency;
-use op::{Client, Op, Stage};
+use op::{Op, Stage};
 use progress::Verdict;
 use proposers::Proposers;
 use relay::Contacts;
@@ -230,6 +233,11 @@ impl Coordinator {
     pub fn doubting_own(mut self, doubts_own: bool) -> Self {
         self.unconfirmed.doubts_own = doubts_own;
         self
+    }
+
+    /// Replaces its limits. Commands in flight go on.
+    pub(crate) fn set_settings(&mut self, settings: Settings) {
+        self.settings = settings;
     }
 
     /// Expects from now on that the local replica may refuse a write that others acknowledge.

@@ -52,12 +52,9 @@ impl<A: App> Handle<A> {
         listener: impl Fn(Seat, Bytes) + Send + Sync + 'static,
     ) -> Option<Casts> {
         let (service, links) = (AppId::of(name), self.shared.links.clone());
-        let mut all = links.listeners().casts.write().unwrap_or_else(PoisonError::into_inner);
-        if all.contains_key(&service) {
+        if !links.listeners().serve(name, listener) {
             return None;
         }
-        all.insert(service, Box::new(listener));
-        drop(all);
         Some(Casts { service, linked: links.changes(), links, view: self.shared.view.clone() })
     }
 
@@ -108,6 +105,18 @@ impl Casts {
 }
 
 impl Listeners {
+    /// Gives `listener` the casts of the service `name`. Returns `false` if another one has them.
+    pub fn serve(
+        &self,
+        name: &str,
+        listener: impl Fn(Seat, Bytes) + Send + Sync + 'static,
+    ) -> bool {
+        let mut all = self.casts.write().unwrap_or_else(PoisonError::into_inner);
+        let is_new = !all.contains_key(&AppId::of(name));
+        all.entry(AppId::of(name)).or_insert_with(|| Box::new(listener));
+        is_new
+    }
+
     pub fn take_cast(&self, service: AppId, from: Seat, payload: Bytes) {
         let all = self.casts.read().unwrap_or_else(PoisonError::into_inner);
         if let Some(listener) = all.get(&service) {

@@ -1,6 +1,7 @@
 //! The configuration of a node.
 
 use std::net::{Ipv4Addr, SocketAddr};
+use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -82,6 +83,10 @@ pub struct Config {
     pub coordinator: coordinator::Settings,
     /// The default request timeout.
     pub timeout: Duration,
+    /// A request that takes so long is logged, and [kept](crate::Handle::slow_requests). `None` keeps none.
+    pub slow_after: Option<Duration>,
+    /// One of so many commands is [traced](crate::trace). `None` traces only those that ask for it.
+    pub trace_every: Option<NonZeroU32>,
     /// How long a stopping node waits for its requests to finish.
     pub stop_grace: Duration,
     /// If set, a stopping node first hands off its partitions, for at most this long. Otherwise the
@@ -231,6 +236,8 @@ impl Config {
             membership: membership::Settings::default(),
             coordinator: coordinator::Settings::default(),
             timeout: Duration::from_secs(2),
+            slow_after: Some(Duration::from_millis(100)),
+            trace_every: None,
             stop_grace: Duration::from_secs(5),
             leave_on_stop: None,
             limits: WireLimits::default(),

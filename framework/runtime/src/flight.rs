@@ -6,25 +6,27 @@
 //! format of [`peer_ring_proto::flight`]. The command `peer-ring flight replay` runs the same
 //! actors through the same turns.
 //!
-//! A recording covers the *beginning* of a run. A replay needs every input since startup, so a
-//! recording ends at its size limit, and the file notes that. A client request takes about 200
-//! bytes plus its payload, and about as much for each peer involved. Raise the limit to capture a
-//! late event.
+//! A recording has a **head**, the beginning of the run, and a **tail** of numbered files, of which the oldest
+//! are removed. A replay needs every input since startup, so it ends at the first gap. What follows the gap can
+//! be listed, but not replayed. A client request takes about 200 bytes plus its payload, and about as much for
+//! each peer involved.
 //!
 //! The recorder never harms the node. An unusable directory, a full disk or a slow disk ends the
 //! recording with one warning, and the node continues. Nothing is synced, so a killed process loses
 //! the last few milliseconds, and a power failure loses more.
 //!
-//! A recording begins with the records that the node found on disk. If they fill the recording, it
+//! A recording begins with the records that the node found on disk. If they fill the head, it
 //! contains nothing else: raise the limit.
 //!
 //! Recordings contain everything that clients wrote. Anyone who can read a recording can read that
 //! data.
 
 mod file;
+mod parts;
 mod tape;
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use peer_ring_core::actor::{Actor, Now, Outbox};
 use peer_ring_core::app::Apps;
@@ -39,6 +41,7 @@ use peer_ring_proto::flight::{
 
 use crate::clock::wall;
 use crate::config::Config;
+pub use parts::Parts;
 use tape::{Tape, Track};
 
 /// The lowest size limit for a recording: enough for the header and the first entries.
@@ -49,17 +52,28 @@ pub const BYTES_MIN: u64 = 64 * 1024;
 pub struct FlightSettings {
     /// The directory for recordings, created if needed. Each start of the node adds one file.
     pub directory: PathBuf,
-    /// The size in bytes at which a recording ends.
+    /// The size of a recording's head.
     pub bytes_max: u64,
+    /// The size of its tail. With zero, the recording ends with its head.
+    pub tail_bytes_max: u64,
+    /// The time that the tail covers, as far as its size allows.
+    pub tail_age_max: Duration,
     /// The maximum number of this node's recordings in the directory. The oldest are removed at
     /// startup.
     pub recordings_max: usize,
 }
 
 impl FlightSettings {
-    /// Records into `directory`, keeping up to 64 MiB for each of the last four starts.
+    /// Records into `directory`, keeping the first 64 MiB and the last six hours, up to 256 MiB, of each of
+    /// the last four starts.
     pub fn new(directory: impl Into<PathBuf>) -> Self {
-        Self { directory: directory.into(), bytes_max: 64 * 1024 * 1024, recordings_max: 4 }
+        Self {
+            directory: directory.into(),
+            bytes_max: 64 * 1024 * 1024,
+            tail_bytes_max: 256 * 1024 * 1024,
+            tail_age_max: Duration::from_secs(6 * 60 * 60),
+            recordings_max: 4,
+        }
     }
 }
 

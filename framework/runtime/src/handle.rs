@@ -39,7 +39,10 @@ use crate::host::shard_progress::ShardProgress;
 use crate::links::Links;
 use crate::node::stop::{ShutdownPhase, Stopper};
 use crate::operating::metrics::NodeMetrics;
+use crate::operating::overview::Overviews;
 use crate::operating::stats::{LinkStats, NodeStats, ShardStats};
+use crate::operating::tuning::Tuning;
+use crate::trace::{Collector, SlowLog, Wanted};
 
 /// The minimum transfer rate assumed for a command, in bytes per second.
 const BYTES_A_SECOND: usize = 4 << 20;
@@ -60,11 +63,16 @@ pub(crate) struct HandleState {
     pub cluster: String,
     pub is_sidecar: bool,
     pub caches_reads: bool,
-    pub timeout: Duration,
+    pub tuning: watch::Sender<Tuning>,
+    /// The timeout of `tuning` in nanoseconds, which every request reads.
+    pub timeout_ns: AtomicU64,
     pub transfers: transfer::Settings,
     /// An app that does not tell the positions of its records.
     pub without_positions: Option<&'static str>,
-    pub memory_bytes_max: Option<u64>,
+    pub link_bytes_max: usize,
+    pub collector: Arc<Collector>,
+    pub slow: Arc<SlowLog>,
+    pub overviews: Overviews,
     pub shards: Vec<Addr<ShardHost>>,
     pub arbiters: Vec<ArbiterHandle>,
     pub next_arbiter: AtomicUsize,
@@ -177,9 +185,10 @@ impl<A: App> Handle<A> {
         let (sender, receiver) = oneshot::channel();
         let caller = self.shared.next_caller();
         let shard = &self.shared.shards[shard];
+        let asked = ShardCall::Ask(CallerCommand { caller, ask, reply: ReplyTo::Once(sender) });
         hand_in(
             shard,
-            vec![ShardCall::Ask(CallerCommand { caller, ask, reply: ReplyTo::Once(sender) })],
+            Wanted::by_this_task().map(ShardCall::Trace).into_iter().chain([asked]).collect(),
         );
         let mut waiting = CancelGuard { shard, caller, is_over: false };
         let answer = receiver.await;
@@ -262,7 +271,7 @@ impl<A: App> Handle<A> {
     /// The default request timeout.
     #[must_use]
     pub fn timeout(&self) -> Duration {
-        self.shared.timeout
+        Duration::from_nanos(self.shared.timeout_ns.load(Ordering::Relaxed))
     }
 
     /// The default timeout for a request of `bytes` bytes. Each 4 MiB adds one second for the
@@ -270,7 +279,7 @@ impl<A: App> Handle<A> {
     #[must_use]
     pub fn timeout_for(&self, bytes: usize) -> Duration {
         let more = Duration::from_secs((bytes / BYTES_A_SECOND) as u64);
-        self.shared.timeout.saturating_add(more)
+        self.timeout().saturating_add(more)
     }
 
     /// Whether the node is ready to serve. [`Handle::ready`] gives the reason if it is not.
@@ -409,7 +418,7 @@ impl HandleState {
             links,
             missing_links,
             frames_damaged,
-            memory_bytes_max: self.memory_bytes_max,
+            memory_bytes_max: self.tuning.borrow().memory_bytes_max,
             partitions_lost: found.found_empty,
             partitions_in_doubt: found.filled_by_few,
             is_mute,
@@ -497,7 +506,7 @@ pub(crate) fn hand_in(shard: &Addr<ShardHost>, calls: Vec<ShardCall>) {
         match call {
             ShardCall::Ask(asked) => asked.reply.send(Err(failure.clone())),
             // The command then runs until it completes or times out.
-            ShardCall::Abandon(_) => {}
+            ShardCall::Abandon(_) | ShardCall::Trace(_) => {}
         }
     }
 }

@@ -63,6 +63,7 @@ mod links;
 mod node;
 mod operating;
 pub mod security;
+pub mod trace;
 
 pub use casts::Casts;
 pub use client::Client;
@@ -78,6 +79,7 @@ pub use node::test_node;
 pub use node::{Builder, NoApp, Node, StartError};
 pub use operating::admin;
 pub use operating::orders::OrderError;
+pub use operating::overview::{NodeOverview, Usage};
 pub use operating::readiness::NotYet;
 pub use operating::stats::{LATENCY_BOUNDS_US, Latencies, LinkStats, NodeStats, ShardStats};
 

@@ -22,7 +22,7 @@ use peer_ring_core::wiring::{ControlIn, ShardIn};
 use peer_ring_discovery::{Facts, Source, Static};
 use peer_ring_storage::DiskWriter;
 use thiserror::Error;
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 
 use crate::config::{Config, ConfigError};
 use crate::data::{DataError, Persister};
@@ -34,6 +34,7 @@ use crate::links::{self, ErasedTransport, Grpc, Listener, Transport};
 use crate::node::start::{NodeParts, PersistentState};
 use crate::node::stop::{NodeFailure, ShutdownPhase, Stopper};
 use crate::operating::metrics::NodeMetrics;
+use crate::operating::tuning::Tuning;
 
 /// How often a stopping node checks whether its requests have finished.
 const DRAIN_PAUSE: Duration = Duration::from_millis(10);
@@ -224,7 +225,7 @@ impl<A: App + Sync> Builder<A> {
         let start = move || NodeParts::start(&settings, memory, apps, carrier, listens_at);
         let parts = system::start_in_one(start)??;
         let mut node = parts.into_node(&config, self.app, self.others, listens_at);
-        node.handle.shared.limit_memory();
+        node.handle.shared.tune_at_start();
         if let Some(listener) = listener {
             node.listen(listener, self.routes.map(|make| make(node.handle())));
         }
@@ -271,10 +272,17 @@ impl NodeParts {
             cluster: config.cluster.clone(),
             is_sidecar: config.is_sidecar,
             caches_reads: config.read_cache.is_some(),
-            timeout: config.timeout,
+            tuning: watch::Sender::new(Tuning::of(config)),
+            timeout_ns: AtomicU64::new(0),
             transfers: config.transfers.clone(),
             without_positions: self.without_positions,
-            memory_bytes_max: config.memory_bytes_max,
+            link_bytes_max: config
+                .links
+                .queue_bytes_max
+                .saturating_add(config.links.large_queue_bytes_max),
+            collector: self.collector,
+            slow: self.slow,
+            overviews: Default::default(),
             shards: self.shards,
             arbiters: self.arbiters.iter().map(Arbiter::handle).collect::<Vec<ArbiterHandle>>(),
             next_arbiter: AtomicUsize::new(0),
@@ -446,7 +454,7 @@ impl<A: App> Node<A> {
     }
 
     /// Starts logging ring and membership changes, stalled ring decisions, the reasons why the node
-    /// is not ready, and any data loss found once it is ready.
+    /// is not ready, and any data loss found once it is ready. It also answers peers that ask for an overview.
     fn watch(&self, partitions: Partitions) {
         let shared = Arc::clone(&self.handle.shared);
         let stopping = self.stopper().reached(ShutdownPhase::Stopping);
@@ -458,6 +466,7 @@ impl<A: App> Node<A> {
                 never = shared.say_what_is_new(app, partitions) => match never {},
                 never = shared.say_what_is_stuck() => match never {},
                 never = shared.say_why_it_is_not_ready() => match never {},
+                never = shared.serve_overviews() => match never {},
                 never = shared.watch_memory() => match never {},
                 never = shared.say_what_is_lost() => match never {},
             }

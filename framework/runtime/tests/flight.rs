@@ -88,10 +88,15 @@ async fn a_panic_of_an_app_is_recorded_and_so_is_what_comes_after() {
 }
 
 #[actix_rt::test]
-async fn a_recording_that_is_full_ends_and_the_node_goes_on() {
+async fn a_recording_without_a_tail_ends_when_it_is_full_and_the_node_goes_on() {
     let directory = tempfile::tempdir().unwrap();
     let bytes_max = 64 * 1024;
-    let node = start(FlightSettings { bytes_max, ..FlightSettings::new(directory.path()) }).await;
+    let node = start(FlightSettings {
+        bytes_max,
+        tail_bytes_max: 0,
+        ..FlightSettings::new(directory.path())
+    })
+    .await;
     for _ in 0..100 {
         node.ask(Note::Put("x".repeat(2_000))).await.unwrap();
     }

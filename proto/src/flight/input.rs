@@ -18,7 +18,7 @@ use prost::Message as _;
 
 use crate::error::WireError;
 use crate::flight::cursor::{Cursor, put_bytes, put_span, put_u32, put_u64};
-use crate::flight::{FlightError, TurnInput, held, order};
+use crate::flight::{FlightError, TurnInput, held, order, settings};
 use crate::limits::WireLimits;
 use crate::message::{decode, encode};
 use crate::version::WireVersion;
@@ -51,6 +51,8 @@ mod kind {
     pub(super) const REPAIR: u8 = 21;
     pub(super) const MEMORY_LIMIT: u8 = 22;
     pub(super) const PARCEL: u8 = 23;
+    pub(super) const REQUEST_LIMITS: u8 = 24;
+    pub(super) const TRANSFER_RATE: u8 = 25;
 }
 
 /// An input that can be recorded.
@@ -148,6 +150,14 @@ impl Recorded for ShardIn {
             Self::MemoryLimit(bytes) => {
                 into.push(kind::MEMORY_LIMIT);
                 put_u64(into, *bytes);
+            }
+            Self::RequestLimits(limits) => {
+                into.push(kind::REQUEST_LIMITS);
+                settings::put_coordinator(into, limits);
+            }
+            Self::TransferRate(rate) => {
+                into.push(kind::TRANSFER_RATE);
+                put_u64(into, *rate);
             }
             Self::Stopping => into.push(kind::STOPPING),
             Self::Parcel(parcel) => into.extend([kind::PARCEL, parcel.from]),
@@ -357,6 +367,8 @@ fn take_shard(cursor: &mut Cursor, kind: u8) -> Result<ShardIn, FlightError> {
             ShardIn::Loaded(Loaded { number, records })
         }
         kind::REPAIR => ShardIn::Repair(cursor.u32("partition")?.try_into().ok().map(PartitionId)),
+        kind::REQUEST_LIMITS => ShardIn::RequestLimits(settings::take_coordinator(cursor)?),
+        kind::TRANSFER_RATE => ShardIn::TransferRate(cursor.u64("rate")?),
         kind::MEMORY_LIMIT => ShardIn::MemoryLimit(cursor.u64("bytes")?),
         kind::STOPPING => ShardIn::Stopping,
         kind::KEPT => ShardIn::Persisted(cursor.u64("number")?),

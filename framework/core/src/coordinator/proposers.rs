@@ -119,6 +119,11 @@ impl Proposers {
         self.rounds.contains_key(&id)
     }
 
+    /// The id of the open round in `register`.
+    pub fn round_of(&self, register: RegisterId) -> Option<RequestId> {
+        self.proposers.get(&register)?.round().map(|(id, _)| id)
+    }
+
     /// Whether this node has, or is preparing, a ballot of `register`.
     pub fn is_active(&self, register: RegisterId) -> bool {
         self.proposers.get(&register).is_some_and(Proposer::is_active)

@@ -295,6 +295,7 @@ impl Actor for Exchange {
     fn handle(&mut self, now: Now, input: In, out: &mut Outbox<Out>) {
         let (first, last) = (Seat(0), Seat(u64::MAX));
         match input {
+            In::Rate(bytes_per_second) => self.budget.set_rate(now.tick, bytes_per_second),
             In::Ring { ring, partitions } => self.set_ring(now, &ring, partitions),
             In::Health(health) => {
                 self.health = health;

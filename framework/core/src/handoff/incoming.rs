@@ -341,6 +341,10 @@ impl Actor for IncomingHandoff {
             In::PeerIsRecovering { peer, node, partition } => {
                 self.hear_recovering(partition, peer, node, out);
             }
+            In::Rate(bytes_per_second) => {
+                self.pages.gate.set_rate(now.tick, bytes_per_second);
+                self.ask(now, out);
+            }
             In::ForegroundBusy(is_busy) => {
                 self.pages.gate.set_foreground_busy(is_busy);
                 self.ask(now, out);

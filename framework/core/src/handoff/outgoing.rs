@@ -419,6 +419,10 @@ impl Actor for OutgoingHandoff {
             In::Answer { from, id, response } => self.answer(now, from, id, response, out),
             In::Undelivered { id } => self.give_up(now, id, RETRY_PAUSE, None, out),
             In::LinkLost(seat) => self.link_lost(now, seat, out),
+            In::Rate(bytes_per_second) => {
+                self.pages.gate.set_rate(now.tick, bytes_per_second);
+                self.ask(now, out);
+            }
             In::ForegroundBusy(is_busy) => {
                 self.pages.gate.set_foreground_busy(is_busy);
                 self.ask(now, out);

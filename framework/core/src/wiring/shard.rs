@@ -410,6 +410,13 @@ impl Shard {
                 self.steps.push_back(Step::Exchange(exchange::In::Repair(only)))
             }
             ShardIn::MemoryLimit(bytes) => self.memory.bytes_max = bytes,
+            ShardIn::RequestLimits(settings) => self.coordinator.set_settings(settings),
+            ShardIn::TransferRate(rate) => {
+                self.transfers.bytes_per_second = rate;
+                self.steps.push_back(Step::IncomingHandoff(incoming::In::Rate(rate)));
+                self.steps.push_back(Step::OutgoingHandoff(outgoing::In::Rate(rate)));
+                self.steps.push_back(Step::Exchange(exchange::In::Rate(rate)));
+            }
             ShardIn::Stopping => self.ticks.stop(),
             // The responses that waited for this are already in `steps`.
             ShardIn::Persisted(_) => {}

@@ -7,7 +7,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use std::{io, thread};
 
 use peer_ring_core::id::ActorId;
@@ -120,7 +120,7 @@ impl TapeState {
         let mut written = Ok(RecordingSpace::Left);
         for full in spare {
             if matches!(written, Ok(RecordingSpace::Left)) && !full.is_empty() {
-                written = file.append(full);
+                written = file.append(full, Instant::now());
             }
             full.clear();
             full.shrink_to(KEPT_BYTES_MAX);
@@ -183,7 +183,11 @@ mod tests {
 
     fn start(bytes_max: u64) -> (TempDir, Tape) {
         let directory = tempfile::tempdir().unwrap();
-        let settings = FlightSettings { bytes_max, ..FlightSettings::new(directory.path()) };
+        let settings = FlightSettings {
+            bytes_max,
+            tail_bytes_max: 0,
+            ..FlightSettings::new(directory.path())
+        };
         let header = RecordingHeader::new("c", NodeName::new("n1").unwrap(), NodeId(1));
         let file = File::create(&settings, &header).unwrap();
         (directory, Tape::start(file, 1).unwrap())

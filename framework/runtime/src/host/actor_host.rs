@@ -45,6 +45,17 @@ pub trait NodePort<A: Actor>: Sized + 'static {
     /// `None` if the actor has nothing to do.
     fn admit(&mut self, now: Now, waited: Duration, call: Self::Call) -> Option<A::In>;
 
+    /// Whether the port must see each input with its own orders.
+    fn is_tapping(&self) -> bool {
+        false
+    }
+
+    /// While it [taps](NodePort::is_tapping): sees an input before the actor does; `None` if the actor is woken.
+    fn see_input(&mut self, _: Now, _: Option<&A::In>) {}
+
+    /// While it taps: sees the orders of that input before they are performed.
+    fn see_orders(&mut self, _: Now, _: &A, _: &Outbox<A::Out>) {}
+
     /// Called after every turn.
     fn look(&mut self, actor: &A);
 
@@ -168,7 +179,7 @@ where
         if self.actor.deadline().is_some_and(|at| at <= now.tick) {
             self.begin(now, None);
             let woken = catch_unwind(AssertUnwindSafe(|| self.actor.wake(now, &mut self.out)));
-            self.end(woken.is_err());
+            self.end(now, woken.is_err());
             self.perform(now);
             self.check(ctx, woken, "waking");
             self.drain_echo(ctx, now);
@@ -207,12 +218,13 @@ where
         let kind = P::kind(&input);
         self.begin(now, Some(&input));
         // A witness must see each input with its own outputs.
-        let may_gather = self.turn_since.is_some() && self.witness.is_none();
+        let may_gather =
+            self.turn_since.is_some() && self.witness.is_none() && !self.port.is_tapping();
         let handled = catch_unwind(AssertUnwindSafe(|| match may_gather {
             true => self.actor.gather(now, input, &mut self.out),
             false => self.actor.handle(now, input, &mut self.out),
         }));
-        self.end(handled.is_err());
+        self.end(now, handled.is_err());
         self.perform(now);
         self.check(ctx, handled, kind);
     }
@@ -221,9 +233,15 @@ where
         if let Some(witness) = &mut self.witness {
             witness.begin(now, input);
         }
+        if self.port.is_tapping() {
+            self.port.see_input(now, input);
+        }
     }
 
-    fn end(&mut self, is_panicked: bool) {
+    fn end(&mut self, now: Now, is_panicked: bool) {
+        if self.port.is_tapping() && !is_panicked {
+            self.port.see_orders(now, &self.actor, &self.out);
+        }
         if let Some(witness) = &mut self.witness
             && !witness.end(&self.out, is_panicked)
         {

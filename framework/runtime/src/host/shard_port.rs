@@ -25,6 +25,8 @@ use crate::host::replies::{self, Replies};
 use crate::host::shard_progress::ShardProgress;
 use crate::links::{Links, Outbound};
 use crate::operating::stats::ShardStats;
+use crate::operating::tuning::Tuning;
+use crate::trace::{SlowLog, Subject, Tap, Wanted};
 
 /// A running shard.
 pub type ShardHost = ActorHost<Shard, ShardPort>;
@@ -33,6 +35,8 @@ pub type ShardHost = ActorHost<Shard, ShardPort>;
 pub enum ShardCall {
     /// Run a command.
     Ask(CallerCommand),
+    /// Trace the command that follows.
+    Trace(Box<Wanted>),
     /// The caller has stopped waiting.
     Abandon(CallerId),
 }
@@ -80,7 +84,7 @@ fn time_left(waited: Duration, timeout: Duration) -> Option<Duration> {
 pub struct ShardPort {
     /// The newest link to each peer on each lane, with its number.
     links: AHashMap<(Seat, Lane), (u64, Outbound)>,
-    callers: AHashMap<CallerId, (Instant, ReplyTo)>,
+    callers: AHashMap<CallerId, (Instant, Subject, ReplyTo)>,
     replies: Replies,
     cache: Option<ReadCache>,
     /// The number of commands rejected because they were queued too long.
@@ -103,6 +107,13 @@ pub struct ShardPort {
     home: Option<Home>,
     /// The inputs for shards of this node, collected until the end of the turn.
     local: Vec<(u8, ShardIn)>,
+    slow_after: Duration,
+    /// One of so many commands is traced.
+    trace_every: u64,
+    /// The commands until the next one that is traced.
+    untraced: u64,
+    /// The order to trace the next command.
+    wanted: Option<Box<Wanted>>,
 }
 
 /// The node that a shard belongs to.
@@ -110,6 +121,8 @@ pub(crate) struct Home {
     pub seat: Seat,
     pub shards: Vec<Addr<ShardHost>>,
     pub links: Links,
+    pub tap: Tap,
+    pub slow: Arc<SlowLog>,
 }
 
 impl ShardPort {
@@ -140,6 +153,10 @@ impl ShardPort {
             loads: Vec::new(),
             home: None,
             local: Vec::new(),
+            slow_after: Duration::MAX,
+            trace_every: u64::MAX,
+            untraced: u64::MAX,
+            wanted: None,
         }
     }
 
@@ -151,6 +168,17 @@ impl ShardPort {
     /// Lets it answer repeated reads itself.
     pub(crate) fn caching(self, settings: Option<ReadCacheSettings>) -> Self {
         Self { cache: settings.map(ReadCache::new), ..self }
+    }
+
+    /// Sets which requests are slow, and which are traced.
+    pub(crate) fn tune(&mut self, tuning: &Tuning) {
+        self.slow_after = tuning.slow_after.unwrap_or(Duration::MAX);
+        self.trace_every = tuning.trace_every.map_or(u64::MAX, |every| every.get().into());
+        self.untraced = self.trace_every;
+    }
+
+    pub(crate) fn tap(&mut self) -> Option<&mut Tap> {
+        self.home.as_mut().map(|home| &mut home.tap)
     }
 
     /// Sends over this link from now on. Messages in flight on the previous link are lost.
@@ -208,6 +236,7 @@ impl ShardPort {
     ) -> Option<ShardIn> {
         let CallerCommand { caller, mut ask, reply } = asked;
         let Some(timeout) = time_left(waited, ask.timeout) else {
+            self.wanted = None;
             self.refused += 1;
             self.stats.fail(&Failure::Overloaded);
             self.answer(reply, Err(Failure::Overloaded), 0);
@@ -217,13 +246,27 @@ impl ShardPort {
             && let Some(cached) =
                 cache.begin(now.tick, (caller, &ask), home.links.routing().partitions())
         {
+            self.wanted = None;
             self.stats.cached_reads += 1;
             self.answer(reply, Ok(cached), 0);
             return None;
         }
         ask.timeout = timeout;
-        self.callers.insert(caller, (now.tick, reply));
+        self.callers.insert(caller, (now.tick, Subject::of(&ask), reply));
+        self.untraced -= 1;
+        if self.untraced == 0 {
+            self.begin_trace(now, caller, &ask);
+        }
         Some(ShardIn::Ask { caller, ask })
+    }
+
+    #[cold]
+    fn begin_trace(&mut self, now: Now, caller: CallerId, ask: &Ask) {
+        let wanted = self.wanted.take().unwrap_or_default();
+        self.untraced = self.trace_every;
+        if let Some(tap) = self.tap() {
+            tap.begin(now, (caller, ask), *wanted);
+        }
     }
 
     fn answer(&mut self, reply: ReplyTo, answer: CommandResult, hints: u8) {
@@ -276,12 +319,19 @@ impl NodePort<Shard> for ShardPort {
                 if let Some(cache) = &mut self.cache {
                     cache.end(now.tick, caller, result.as_ref().ok());
                 }
-                let Some((asked_at, reply)) = self.callers.remove(&caller) else {
+                let Some((asked_at, subject, reply)) = self.callers.remove(&caller) else {
                     return;
                 };
+                let took = now.tick.since(asked_at);
                 match &result {
-                    Ok(_) => self.stats.latency.add(now.tick.since(asked_at)),
+                    Ok(_) => self.stats.latency.add(took),
                     Err(failure) => self.stats.fail(failure),
+                }
+                if took >= self.slow_after
+                    && let Some(home) = &self.home
+                {
+                    self.stats.slow += 1;
+                    home.slow.add(now, subject, took, result.as_ref().err());
                 }
                 self.answer(reply, result, hints);
             }
@@ -291,6 +341,10 @@ impl NodePort<Shard> for ShardPort {
     fn admit(&mut self, now: Now, waited: Duration, call: ShardCall) -> Option<ShardIn> {
         match call {
             ShardCall::Ask(asked) => self.admit_command(now, waited, asked),
+            ShardCall::Trace(wanted) => {
+                (self.wanted, self.untraced) = (Some(wanted), 1);
+                None
+            }
             ShardCall::Abandon(caller) => {
                 if let Some(cache) = &mut self.cache {
                     cache.end(now.tick, caller, None);
@@ -299,6 +353,19 @@ impl NodePort<Shard> for ShardPort {
                 Some(ShardIn::Abandon(caller))
             }
         }
+    }
+
+    #[inline]
+    fn is_tapping(&self) -> bool {
+        self.home.as_ref().is_some_and(|home| home.tap.is_on())
+    }
+
+    fn see_input(&mut self, now: Now, input: Option<&ShardIn>) {
+        self.tap().into_iter().for_each(|tap| tap.see_input(now, input));
+    }
+
+    fn see_orders(&mut self, now: Now, shard: &Shard, orders: &Outbox<ShardOut>) {
+        self.tap().into_iter().for_each(|tap| tap.see_outputs(now, shard, orders));
     }
 
     fn look(&mut self, shard: &Shard) {
@@ -352,6 +419,8 @@ impl NodePort<Shard> for ShardPort {
             ShardIn::LinkLost { .. } => "a lost link",
             ShardIn::Repair(_) => "a request for a repair",
             ShardIn::MemoryLimit(_) => "the memory limit",
+            ShardIn::RequestLimits(_) => "the limits of requests",
+            ShardIn::TransferRate(_) => "the rate of transfers",
             ShardIn::Stopping => "the node's end",
             ShardIn::Persisted(_) => "a persistence report",
             ShardIn::Loaded(_) => "values from the disk",

@@ -28,6 +28,7 @@ use crate::host::shard_progress::ShardProgress;
 use crate::links::{Grpc, Links};
 use crate::node::StartError;
 use crate::node::stop::Stopper;
+use crate::trace::{Collector, SlowLog, Tap};
 
 /// The capacity of a shard's mailbox, in batches of inputs.
 const SHARD_MAILBOX: usize = 4_096;
@@ -127,6 +128,8 @@ pub(crate) struct NodeParts {
     pub clock: NodeClock,
     pub stopper: Stopper,
     pub flight: Option<Flight>,
+    pub collector: Arc<Collector>,
+    pub slow: Arc<SlowLog>,
     pub persister: Option<Persister>,
     /// The storage thread. `None` if records are only in memory.
     pub keeper: Option<DiskWriter>,
@@ -193,11 +196,17 @@ impl NodeParts {
         let (ends, progress) = (stopper.clone(), Arc::clone(&all_shards));
         let cache = config.read_cache.map(|cache| cache.share(config.threads));
         let (seat, homes, routes) = (config.name.seat(), shards.clone(), links.clone());
+        let collector = Arc::new(Collector::new(config.name.clone(), &apps, view.clone()));
+        let slow = Arc::new(SlowLog::new(Arc::clone(&collector)));
+        Arc::clone(&collector).serve(&links, shards.clone());
+        let (traces, slow_log) = (Arc::clone(&collector), Arc::clone(&slow));
         let begin = move |actors: Vec<Shard>, desk: Option<WriteQueue>| {
             let with = witnesses.into_iter().zip(places);
             for ((index, shard), (witness, place)) in (0..).zip(actors).zip(with) {
                 let (progress, control) = (Arc::clone(&progress), Arc::clone(&known));
-                let home = Home { seat, shards: homes.clone(), links: routes.clone() };
+                let (tap, slow) =
+                    (Tap::new(seat, Arc::clone(&traces), routes.clone()), Arc::clone(&slow_log));
+                let home = Home { seat, shards: homes.clone(), links: routes.clone(), tap, slow };
                 let port =
                     ShardPort::new(index, progress, control, desk.clone()).at(home).caching(cache);
                 let clock = shard_clock.clone();
@@ -237,6 +246,8 @@ impl NodeParts {
             clock: agreed,
             stopper,
             flight,
+            collector,
+            slow,
             persister,
             records: match given_up {
                 Some(why) => Some(Arc::new(StorageStatus::given_up_at_once(why))),

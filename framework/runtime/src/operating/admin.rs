@@ -26,6 +26,7 @@
 //! need only a [`Handle`] and fit into any axum router. Their bodies are defined in [`api`].
 
 pub mod api;
+mod dashboard;
 mod moving;
 mod operate;
 mod origin;
@@ -44,6 +45,7 @@ use peer_ring_core::ring::{Member, Ring};
 use peer_ring_core::view::{PeerState, View};
 
 use self::api::{ErrorBody, ErrorDetail, KeyOwners, MemberReport, RingReport};
+pub use self::dashboard::dashboard;
 pub use self::operate::refused;
 pub use self::origin::is_cross_origin;
 use crate::handle::Handle;
@@ -163,11 +165,11 @@ fn ring_report(cluster: &str, here: Seat, ring: &Ring, view: &View) -> RingRepor
         owned: load.owned as u64,
         primaries: load.led as u64,
     });
-    let places = |partition| -> Vec<usize> {
-        let owners = primary_first(ring, partition);
+    let places = |owners: &[Seat]| -> Vec<usize> {
         let place = |seat: &Seat| ring.members().iter().position(|m| m.name.seat() == *seat);
         owners.iter().filter_map(place).collect()
     };
+    let targets = |it: PartitionId| Some((it.0, places(ring.targets(it, ring.target_replicas())?)));
     RingReport {
         cluster: cluster.to_owned(),
         stuck: None,
@@ -185,7 +187,8 @@ fn ring_report(cluster: &str, here: Seat, ring: &Ring, view: &View) -> RingRepor
         replicas: ring.replicas().into(),
         members: members.collect(),
         crowded: crowding.into(),
-        owners: ring.partitions().iter().map(places).collect(),
+        owners: ring.partitions().iter().map(|it| places(&primary_first(ring, it))).collect(),
+        targets: ring.partitions().iter().filter_map(targets).collect(),
     }
 }
 

@@ -1,13 +1,9 @@
-//! Sets the memory limit of the shards, and warns when records come near it.
+//! Warns when records come near the memory limit.
 
 use std::convert::Infallible;
-use std::future::pending;
 use std::time::Duration;
 
-use peer_ring_core::wiring::ShardIn;
-
 use crate::handle::HandleState;
-use crate::host::actor_host::Inputs;
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// The percentage of the limit at which the warning begins, and the one below which it ends.
@@ -17,17 +13,9 @@ const WARN_UNTIL: u64 = 75;
 const CACHE_WARN_FROM: u64 = 97;
 
 impl HandleState {
-    /// Gives each shard its share of the limit.
-    pub(crate) fn limit_memory(&self) {
-        let Some(bytes_max) = self.memory_bytes_max else { return };
-        for shard in &self.shards {
-            shard.do_send(Inputs(vec![ShardIn::MemoryLimit(bytes_max / self.shards.len() as u64)]));
-        }
-    }
-
     /// The warning, if records take at least `percent` of the limit.
     async fn memory_warning(&self, percent: u64) -> Option<String> {
-        let bytes_max = self.memory_bytes_max?;
+        let bytes_max = self.tuning.borrow().memory_bytes_max?;
         let table = self.stats().await.shards.table;
         let remedy = match table.tombstones > table.records {
             true => "most are tombstones, which go when all owners are up or evicted",
@@ -64,8 +52,9 @@ impl HandleState {
 
     /// Logs the start and the end of each shortage, for as long as the future is polled.
     pub(crate) async fn watch_memory(&self) -> Infallible {
-        let mut is_short = false;
-        while self.memory_bytes_max.is_some() {
+        let (mut is_short, mut tuning) = (false, self.tuning.subscribe());
+        loop {
+            drop(tuning.wait_for(|it| it.memory_bytes_max.is_some()).await);
             tokio::time::sleep(LOOK_EVERY).await;
             let warning = self.memory_warning(if is_short { WARN_UNTIL } else { WARN_FROM }).await;
             match (std::mem::replace(&mut is_short, warning.is_some()), warning) {
@@ -74,6 +63,5 @@ impl HandleState {
                 (false, None) | (true, Some(_)) => {}
             }
         }
-        pending().await
     }
 }

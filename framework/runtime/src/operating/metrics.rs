@@ -120,6 +120,7 @@ fn encode_counters(encoder: &mut DescriptorEncoder<'_>, stats: &NodeStats) -> fm
         line.encode_counter::<NoLabelSet, _, u64>(&value, None)
     };
     let counts = shards.counters;
+    counter("requests_slow", "Requests that were slow", shards.slow)?;
     counter("reads_cached", "Reads that the read cache answered", shards.cached_reads)?;
     counter("reads_hedged", "Reads that turned to a spare replica", counts.hedged_reads)?;
     counter("reads_repaired", "Reads that updated stale replicas", counts.read_repairs)?;

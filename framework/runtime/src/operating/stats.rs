@@ -24,6 +24,8 @@ pub struct ShardStats {
     pub counters: Counters,
     /// Reads that the read cache answered.
     pub cached_reads: u64,
+    /// Requests that were [slow](crate::Config::slow_after).
+    pub slow: u64,
     /// Requests that were answered, and how fast.
     pub latency: Latencies,
     /// Requests that failed, by the failure's code.
@@ -154,6 +156,7 @@ impl ShardStats {
         self.moved.add(other.moved);
         self.inflight += other.inflight;
         self.cached_reads += other.cached_reads;
+        self.slow += other.slow;
         self.counters.add(other.counters);
         for (sum, more) in self.latency.buckets.iter_mut().zip(&other.latency.buckets) {
             *sum += more;

@@ -11,6 +11,8 @@ use crate::view::Health;
 /// The inputs of the exchange.
 #[derive(Debug)]
 pub enum In {
+    /// From now on so many bytes may be transferred in a second.
+    Rate(u64),
     /// The ring has changed.
     Ring {
         /// The new ring.

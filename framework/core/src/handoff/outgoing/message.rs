@@ -71,6 +71,8 @@ pub enum In {
     LinkLost(Seat),
     /// Whether transfers are throttled because too many commands are in flight.
     ForegroundBusy(bool),
+    /// From now on so many bytes may be transferred in a second.
+    Rate(u64),
 }
 
 /// The outputs of outgoing handoff.

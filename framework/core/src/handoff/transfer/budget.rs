@@ -55,6 +55,14 @@ impl TransferBudget {
         }
     }
 
+    /// Sets the rate. The debt stays the same in bytes, so a higher rate pays it off sooner.
+    pub fn set_rate(&mut self, now: Instant, bytes_per_second: u64) {
+        let owed = self.paid_at.since(now).as_nanos() * u128::from(self.bytes_per_second);
+        self.bytes_per_second = bytes_per_second.max(1);
+        let nanos = u64::try_from(owed / u128::from(self.bytes_per_second)).unwrap_or(u64::MAX);
+        self.paid_at = now + Duration::from_nanos(nanos);
+    }
+
     /// Sets whether transfers are throttled because too many commands are in flight.
     pub fn set_foreground_busy(&mut self, is_busy: bool) {
         self.is_foreground_busy = is_busy;
@@ -94,6 +102,15 @@ impl TransferBudget {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_higher_rate_pays_off_an_old_debt_sooner() {
+        let mut budget =
+            TransferBudget::new(&Settings { bytes_per_second: 1, ..Settings::default() });
+        budget.spend(Instant(0), 1_000);
+        budget.set_rate(Instant(0), 1_000);
+        assert_eq!(budget.paid_at, Instant(0) + Duration::from_secs(1));
+    }
 
     fn gate(bytes_per_second: u64) -> TransferBudget {
         TransferBudget::new(&Settings { bytes_per_second, ..Settings::default() })

@@ -84,6 +84,10 @@ pub enum ShardIn {
     Repair(Option<PartitionId>),
     /// From now on the records of this shard may take so many bytes of memory.
     MemoryLimit(u64),
+    /// From now on the coordinator has these limits.
+    RequestLimits(coordinator::Settings),
+    /// From now on each kind of transfer may take so many bytes in a second.
+    TransferRate(u64),
     /// The node is about to stop, so app ticks end.
     Stopping,
     /// The [`ShardOut::Persist`] with this number and all earlier ones have completed.

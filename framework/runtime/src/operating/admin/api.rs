@@ -46,6 +46,9 @@ pub struct RingReport {
     pub crowded: Crowded,
     /// For each partition, indexes into `members`, the primary first.
     pub owners: Vec<Vec<usize>>,
+    /// The same for the future owners of each partition that moves.
+    #[serde(default)]
+    pub targets: BTreeMap<u16, Vec<usize>>,
 }
 
 /// A member of the ring.

@@ -73,6 +73,8 @@ impl<'a> Follow<'a> {
             | ShardIn::LinkLost { .. }
             | ShardIn::Repair(_)
             | ShardIn::MemoryLimit(_)
+            | ShardIn::RequestLimits(_)
+            | ShardIn::TransferRate(_)
             | ShardIn::Stopping
             | ShardIn::Parcel(_)
             | ShardIn::Persisted(_)

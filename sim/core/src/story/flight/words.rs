@@ -169,6 +169,8 @@ impl<'a> Words<'a> {
             ShardIn::Repair(Some(only)) => {
                 format!("an operator asks for a repair of partition {only}")
             }
+            ShardIn::RequestLimits(limits) => format!("requests have new limits: {limits:?}"),
+            ShardIn::TransferRate(rate) => format!("transfers may take {rate} bytes a second"),
             ShardIn::MemoryLimit(bytes) => format!("records may take {bytes} bytes of memory"),
             ShardIn::Stopping => "the node is about to stop".to_owned(),
             ShardIn::Persisted(number) => format!("kept on disk: all up to {number}"),
