@@ -31,7 +31,7 @@ use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::time::Duration;
 
-use peer_ring::Handle;
+use peer_ring::{Handle, Usage};
 use thiserror::Error;
 use tokio::sync::{Semaphore, watch};
 
@@ -159,6 +159,16 @@ pub async fn serve_with(
     if let Some(socket) = http_socket {
         serving.open_http(&handle, (&config, &security), socket);
     }
+    let (fronts, max) = (serving.metrics.clone(), Some(config.limits.connections_max.into()));
+    handle.add_to_overview(move |overview| {
+        let used = fronts.iter().map(|front| front.connections()).max().unwrap_or(0);
+        overview.limits.push(Usage {
+            name: "Connections to one port".to_owned(),
+            is_bytes: false,
+            used,
+            max,
+        });
+    });
     let shown = Shown(std::mem::take(&mut serving.metrics));
     handle.register(|registry| registry.register_collector(Box::new(shown)));
     let (admin, stopping) = (NamespaceAdmin::new(handle.clone()), handle.stopping());
@@ -286,7 +296,7 @@ impl Serving {
         (config, security): (&FrontConfig, &FrontSecurity),
         (listener, address): Socket,
     ) {
-        let front = http::Front::for_operators(handle, config, security);
+        let front = http::Front::for_operators(handle, config, security, &self.modules);
         self.serve_http(handle, listener, front, [OPERATORS_MAX, 0]);
         self.operate = Some(address);
     }

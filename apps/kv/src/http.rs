@@ -9,6 +9,9 @@
 //! | `GET /v1/kv/{namespace}?after=&limit=` | lists keys, percent-encoded, with a cursor |
 //! | `GET /v1/namespaces` | the namespaces, with their consistency and settings |
 //! | `GET`, `PUT`, `PATCH`, `DELETE /v1/namespaces/{name}` | shows, creates, alters or drops a namespace |
+//! | `GET /` | leads to the [dashboard](peer_ring::admin::dashboard) |
+//!
+//! With `?explain`, a request for a key runs as usual, and is answered with its traces.
 //!
 //! Keys are arbitrary bytes, percent-encoded; a slash needs no encoding. Clients strip `.` and `..`
 //! from paths, so these keys are passed as `/v1/kv/{namespace}?key=..` and listed as `?key=..`. A
@@ -41,6 +44,7 @@ mod query;
 mod queues;
 mod routes;
 mod target;
+mod traces;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -50,7 +54,8 @@ use std::time::Duration;
 use axum::Router;
 use axum::http::{HeaderValue, Request, StatusCode, header};
 use axum::middleware::{from_fn_with_state, map_response};
-use axum::response::{IntoResponse, Response};
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::get;
 use hyper::body::{Body, Incoming};
 use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
@@ -129,7 +134,9 @@ impl Front {
             metrics: Arc::clone(&metrics),
             budget: Budget::new(config.limits.memory_bytes_max),
         };
-        let routes = modules.iter().fold(routes::router(api), |all, it| all.merge(it.http.clone()));
+        let routes = modules.iter().fold(routes::router(api), |all, it| {
+            all.merge(it.http.clone()).merge(it.admin.clone())
+        });
         let modules = modules.iter().map(|it| (format!("/v1/{}/", it.name), it.name)).collect();
         let guard = Guard { orders_at, modules, ..Guard::new(handle, config, security) };
         Self::new(handle, config, security, guard, routes, metrics)
@@ -140,6 +147,7 @@ impl Front {
         handle: &Handle<Kv>,
         config: &FrontConfig,
         security: &FrontSecurity,
+        modules: &[Module],
     ) -> Self {
         let metrics = Arc::new(Metrics::new("operate", Vec::new()));
         Self::new(
@@ -147,7 +155,7 @@ impl Front {
             config,
             security,
             Guard::new(handle, config, security),
-            Router::new(),
+            modules.iter().fold(Router::new(), |all, it| all.merge(it.admin.clone())),
             metrics,
         )
     }
@@ -186,6 +194,8 @@ impl Front {
     ) -> Self {
         let http = config.http_or_default();
         let routes = routes.merge(namespaces::router(NamespaceAdmin::new(handle.clone())));
+        let routes = routes.merge(peer_ring::admin::dashboard(handle.clone()));
+        let routes = routes.route("/", get(async || Redirect::temporary("dashboard")));
         let router = routes::with_fallbacks(routes.merge(peer_ring::admin::router(handle.clone())));
         Self {
             modules: guard.modules.iter().map(|(prefix, _)| prefix.clone()).collect(),

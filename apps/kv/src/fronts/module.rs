@@ -26,6 +26,9 @@ pub struct Module {
     /// Routes for the HTTP front, all under `/v1/NAME/`. A request has its [`Requester`](super::Requester) as
     /// an extension.
     pub http: Router,
+    /// Routes for operators, on the HTTP front and on the port for orders, and not under `/v1/NAME/`. A
+    /// request whose method is not safe is an order.
+    pub admin: Router,
     /// `host:port`, and the gRPC services to offer there. The port has the TLS of the HTTP front.
     pub grpc: Option<(String, Router)>,
 }
@@ -75,7 +78,14 @@ impl Module {
     /// A module that adds nothing yet.
     #[must_use]
     pub fn new(name: &'static str) -> Self {
-        Self { name, redis: Vec::new(), pushes: None, http: Router::new(), grpc: None }
+        Self {
+            name,
+            redis: Vec::new(),
+            pushes: None,
+            http: Router::new(),
+            admin: Router::new(),
+            grpc: None,
+        }
     }
 }
 

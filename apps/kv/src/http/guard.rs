@@ -23,6 +23,7 @@ use tokio::time::timeout;
 
 use super::problem::Problem;
 use super::target::is_about_keys;
+use super::traces;
 use crate::app::Kv;
 use crate::fronts::{FrontConfig, FrontSecurity};
 use crate::namespace::configured_name;
@@ -38,6 +39,7 @@ pub(super) struct Guard {
     pub orders_at: Option<SocketAddr>,
     /// This node's id.
     pub node: String,
+    pub handle: Handle<Kv>,
     pub body_timeout: Duration,
     /// The beginnings of the paths of modules, each with the name of its module.
     pub modules: Vec<(String, &'static str)>,
@@ -82,7 +84,7 @@ pub(super) async fn admit(
         request = guard.admit_order(&requester, request).await?;
     }
     request.extensions_mut().insert(requester);
-    Ok(next.run(request).await)
+    Ok(traces::run(&guard.handle, request, next).await)
 }
 
 impl Guard {
@@ -90,7 +92,14 @@ impl Guard {
     pub fn new(handle: &Handle<Kv>, config: &FrontConfig, security: &FrontSecurity) -> Self {
         let (users, node) = (security.users.clone(), handle.id().to_string());
         let body_timeout = config.http_or_default().body_timeout();
-        Self { users, orders_at: None, node, body_timeout, modules: Vec::new() }
+        Self {
+            users,
+            orders_at: None,
+            node,
+            handle: handle.clone(),
+            body_timeout,
+            modules: Vec::new(),
+        }
     }
 
     fn identify(&self, from: SocketAddr, request: &Request) -> Result<Login, Problem> {

@@ -12,7 +12,7 @@ use peer_ring::admin::{parameter, percent_decoded, query_decoded};
 use super::problem::Problem;
 
 /// The prefix of all key-value paths.
-const PREFIX: &str = "/v1/kv/";
+pub(super) const PREFIX: &str = "/v1/kv/";
 
 /// The query parameter that contains a key.
 pub(super) const KEY: &str = "key";

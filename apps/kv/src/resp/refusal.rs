@@ -111,7 +111,7 @@ pub(super) enum RequestRefusal {
     WithoutMulti { command: &'static str },
     #[error("{command} is not allowed here: set allow_flush in the configuration of this front")]
     FlushNotAllowed { command: &'static str },
-    #[error("CONFIG {given} is not supported: a node is configured by its file, at its start")]
+    #[error("CONFIG {given} is not supported: a node is configured by its file")]
     ConfigIsFixed { given: &'static str },
     #[error("{0}")]
     Tracking(&'static str),
