@@ -13,6 +13,8 @@
 #   peer-ring node --config node.yml --check          validates the file, and checks that this
 #                                                     machine has the addresses and directories
 #   peer-ring node --config node.yml --print-config   prints the effective configuration
+#   peer-ring config reload                           applies this file to a running node, as far as
+#                                                     that is possible; SIGHUP does the same
 
 # The cluster's name. Nodes of another cluster are rejected.
 cluster: peer-ring
@@ -49,7 +51,7 @@ advertise: null
 # How the node finds its peers. Give one block, named after the source.
 discovery:
   # Nodes of the cluster, including this one. A node joins if it lists at least one member, and the
-  # other members then learn of it. SIGHUP reloads this list.
+  # other members then learn of it. A reload applies this list.
   static:
     members:
       - name: n1
@@ -441,14 +443,36 @@ log:
   level: info
   # text for people, json for programs.
   format: text
+  # A request that takes so long is logged, at most one a second, and shown on the dashboard. null
+  # turns that off.
+  slow_ms: 100
+
+# Traces show the way of a request through the cluster. `peer-ring explain` needs no setting.
+traces:
+  # One of so many requests is traced, such as 10000. With null, only those that ask for it are.
+  sample_every: null
+  # The OpenTelemetry collector that gets this node's traces by gRPC, such as http://127.0.0.1:4317.
+  # Requires a build with the feature `otlp`.
+  otlp: null
+
+# Writes keys of its own, and checks that reads at this node and at others return them.
+canary:
+  # The pause between two checks, such as 1s. null turns the canary off.
+  every_ms: null
+  # Where it writes. Create this namespace with the settings that you want checked.
+  namespace: canary
 
 # Records the inputs of the node's actors for `peer-ring flight replay`. Anyone who can read a
 # recording can read everything that clients wrote.
 flight:
   # The directory for recordings, one per node start. null disables recording.
   directory: null
-  # Maximum size of a recording. A replay needs every input since startup, so recording stops at this
-  # size, after about 300,000 small client requests.
+  # The size of a recording's head, which has the first 300,000 or so small client requests.
   bytes_max: 67108864
-  # Maximum number of recordings per node in the directory. The oldest are removed at startup.
+  # Its tail keeps the last inputs: of this time, as far as this size allows. A replay needs every input
+  # since startup, so it ends where the tail has dropped some. With size 0, recording stops at the head.
+  tail_ms: 21600000
+  tail_bytes_max: 268435456
+  # Maximum number of recordings per node in the directory. The oldest are removed at startup,
+  # and before them those that ended within ten seconds.
   recordings_max: 4

@@ -5,8 +5,8 @@ use clap_complete::Shell;
 
 use crate::exit::{self, CommandFailure, Exit};
 use crate::{
-    backup, bench, certs, dev, flight, leave, namespace, node, queue, repair, restore, ring,
-    sidecar, sim, status, transfers, user, wait,
+    backup, bench, certs, dev, explain, flight, leave, namespace, node, queue, repair, restore,
+    ring, settings, sidecar, sim, status, transfers, user, wait,
 };
 
 /// A Dynamo-like key-value store: a server, a whole cluster for a laptop, a load generator, and
@@ -28,6 +28,8 @@ enum CliCommand {
     Namespace(namespace::NamespaceArgs),
     Queue(queue::QueueArgs),
     Transfers(transfers::TransfersArgs),
+    Explain(explain::ExplainArgs),
+    Config(settings::ConfigArgs),
     Repair(repair::RepairArgs),
     Wait(wait::WaitArgs),
     Leave(leave::LeaveArgs),
@@ -65,6 +67,8 @@ impl Cli {
             CliCommand::Namespace(options) => namespace::namespace(&options),
             CliCommand::Queue(options) => queue::queue(&options),
             CliCommand::Transfers(options) => transfers::transfers(&options),
+            CliCommand::Explain(options) => explain::explain(&options),
+            CliCommand::Config(options) => settings::config(&options),
             CliCommand::Repair(options) => repair::repair(options),
             CliCommand::Wait(options) => wait::wait(&options),
             CliCommand::Leave(options) => leave::leave(&options),
@@ -111,6 +115,8 @@ mod tests {
             include_str!("../../kv/README.md"),
             include_str!("../../kv/SECURITY.md"),
             include_str!("../../kv/QUEUES.md"),
+            include_str!("../OBSERVING.md"),
+            include_str!("../SETTINGS.md"),
             include_str!("../../../examples/sidecar/README.md"),
             include_str!("../../../examples/kubernetes/README.md"),
         ];

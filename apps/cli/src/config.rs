@@ -2,7 +2,8 @@
 //!
 //! The structs mirror the blocks of the file, and their fields are documented for operators.
 //! [`check`] validates what the types cannot. [`settings`] converts the configuration into the
-//! settings of the library crates. [`load`] and [`environment`] read the values.
+//! settings of the library crates. [`load`] and [`environment`] read the values, and
+//! [`live`] has them while the node runs.
 
 pub mod address;
 pub mod check;
@@ -13,11 +14,14 @@ pub mod flight;
 pub mod fronts;
 pub mod leftovers;
 pub mod limiter;
+pub mod live;
 pub mod load;
 pub mod log;
 pub mod machine;
 pub mod memory;
 pub mod namespaces;
+pub mod observing;
+pub mod origin;
 pub mod pubsub;
 pub mod reach;
 pub mod requests;
@@ -42,6 +46,7 @@ use fronts::FrontsSection;
 use limiter::LimiterSection;
 use log::LogSection;
 use namespaces::NamespaceSection;
+use observing::{CanarySection, TracesSection};
 use pubsub::PubSubSection;
 use requests::RequestsSection;
 use ring::RingSection;
@@ -90,6 +95,10 @@ pub struct NodeConfig {
     pub stop: StopSection,
     /// Logging to standard error.
     pub log: LogSection,
+    /// Traces of requests.
+    pub traces: TracesSection,
+    /// Checks of consistency while the cluster serves.
+    pub canary: CanarySection,
     /// Whether and where the node records its actors' inputs.
     pub flight: FlightSection,
 }
@@ -156,6 +165,8 @@ impl Default for NodeConfig {
             users: UsersSection::default(),
             stop: StopSection::default(),
             log: LogSection::default(),
+            traces: TracesSection::default(),
+            canary: CanarySection::default(),
             flight: FlightSection::default(),
         }
     }

@@ -246,7 +246,8 @@ impl DevArgs {
              {cli} -p {first} SET a 1\n  \
              {cli} -p {last} GET a\n  \
              curl http://{http}/v1/kv/default/a\n  \
-             peer-ring ring --address {http}\n\n\
+             peer-ring ring --address {http}\n  \
+             http://{http}/dashboard in a browser\n\n\
              It grows and shrinks as you type here:\n{HELP}\n\n\
              Ctrl-C stops it.",
             replicas.min(u8::try_from(nodes).unwrap_or(u8::MAX)),

@@ -1,22 +1,24 @@
-//! `peer-ring flight`: replays a node's recorded inputs.
+//! `peer-ring flight`: replays or lists a node's recorded inputs.
 
 mod find;
 mod show;
+mod tail;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
 use clap::{Args, Subcommand};
+use peer_ring::flight::Parts;
 use peer_ring_core::app::Apps;
 use peer_ring_core::id::ActorId;
 use peer_ring_kv::Kv;
 use peer_ring_proto::flight::Recording;
 use peer_ring_sim::story::flight::{Halt, Replay};
 
-use crate::exit::{CommandFailure, Exit, say};
+use crate::exit::{CommandFailure, Exit, complain, say};
 use show::ReplayPrinter;
 
-/// Replays a node's flight recording.
+/// Replays or lists a node's flight recording.
 #[derive(Clone, Debug, Args)]
 pub struct FlightArgs {
     #[command(subcommand)]
@@ -26,6 +28,7 @@ pub struct FlightArgs {
 #[derive(Clone, Debug, Subcommand)]
 enum FlightCommand {
     Replay(FlightReplayArgs),
+    Tail(tail::TailArgs),
 }
 
 /// Feeds a node's recorded inputs to its actors and prints what they do.
@@ -74,14 +77,18 @@ struct FlightReplayArgs {
 pub fn flight(options: &FlightArgs) -> Result<Exit, CommandFailure> {
     match &options.command {
         FlightCommand::Replay(options) => replay(options),
+        FlightCommand::Tail(options) => tail::tail(options),
     }
 }
 
 fn replay(options: &FlightReplayArgs) -> Result<Exit, CommandFailure> {
-    let path = find::recording(&options.path)?;
-    let name = path.display();
-    let file = std::fs::read(&path).map_err(|error| anyhow!("cannot read {name}: {error}"))?;
-    let recording = Recording::read(file.into()).map_err(|error| anyhow!("{name}: {error}"))?;
+    let (path, recording, end) = read(&options.path)?;
+    if !end.is_empty() {
+        complain(
+            "the recording has a gap, where the replay ends; `peer-ring flight tail` lists what follows",
+        );
+    }
+    drop(end);
     let mut apps = Apps::new();
     // A namespace's settings determine a command's plan before any actor sees the command.
     apps.add(Kv::default()).expect("it is the first");
@@ -99,6 +106,17 @@ fn replay(options: &FlightReplayArgs) -> Result<Exit, CommandFailure> {
         Err(Halt::Diverged(_)) => Exit::Diverged,
         Err(Halt::NoView { .. } | Halt::Unreadable { .. }) => Exit::Failed,
     })
+}
+
+/// The recording that `path` means: its head's path, all up to its first gap, and the records after its last.
+fn read(path: &Path) -> anyhow::Result<(PathBuf, Recording, Vec<u8>)> {
+    let path = find::recording(path)?;
+    let name = path.display();
+    let Parts { beginning, end } =
+        Parts::read(&path).map_err(|error| anyhow!("cannot read {name}: {error}"))?;
+    let recording =
+        Recording::read(beginning.into()).map_err(|error| anyhow!("{name}: {error}"))?;
+    Ok((path, recording, end))
 }
 
 fn run(replay: &mut Replay, show: &mut ReplayPrinter<'_>) -> Result<(), Halt> {

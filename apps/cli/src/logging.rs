@@ -8,10 +8,10 @@ use std::sync::OnceLock;
 
 use anyhow::{Context, anyhow};
 use serde_json::json;
-use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
+use tracing_subscriber::{EnvFilter, reload};
 
 use crate::config::log::{self, LogFormat, LogSection};
 use crate::output::Output;
@@ -28,6 +28,8 @@ const REPEATED: &str = "kube_client=off,zookeeper_client=off";
 /// Where the log goes, once logging has been started.
 static LOG: OnceLock<Output> = OnceLock::new();
 
+static SET_FILTER: OnceLock<Box<dyn Fn(EnvFilter) + Send + Sync>> = OnceLock::new();
+
 /// Initialises logging for the whole process. Call it once.
 ///
 /// # Errors
@@ -42,13 +44,33 @@ pub fn start(log: &LogSection) -> anyhow::Result<()> {
         .with_writer(LogWriter(output.clone()))
         .with_ansi(stderr().is_terminal());
     let started = match format {
-        LogFormat::Text => lines.try_init(),
-        LogFormat::Json => lines.json().flatten_event(true).try_init(),
+        LogFormat::Text => {
+            let lines = lines.with_filter_reloading();
+            keep(lines.reload_handle());
+            lines.try_init()
+        }
+        LogFormat::Json => {
+            let lines = lines.json().flatten_event(true).with_filter_reloading();
+            keep(lines.reload_handle());
+            lines.try_init()
+        }
     };
     started.map_err(|error| anyhow!("logging is already initialized: {error}"))?;
     LOG.get_or_init(|| output);
     std::panic::set_hook(Box::new(log_panic));
     Ok(())
+}
+
+fn keep<S: 'static>(handle: reload::Handle<EnvFilter, S>) {
+    // It fails only when the log is gone.
+    SET_FILTER.get_or_init(|| Box::new(move |filter| drop(handle.reload(filter))));
+}
+
+/// Replaces the filter of the whole process by a [valid](log::filter) one.
+pub fn set_filter(filter: &str) {
+    if let Some(set) = SET_FILTER.get() {
+        set(EnvFilter::new(format!("{REPEATED},{filter}")));
+    }
 }
 
 /// The log filter: from the variable if set, otherwise from the configuration.

@@ -1,8 +1,8 @@
 //! The binary `peer-ring`: a server, a whole cluster for a laptop, a load generator and the
 //! simulator.
 //!
-//! Each command has a file: `dev`, `node`, `sidecar`, `status`, `ring`, `namespace`, `transfers`, `wait`, `leave`,
-//! `backup`, `restore`, `certs`, `user`, `bench`, `sim`, `flight`. They share the configuration (`config`), a
+//! Each command has a file: `dev`, `node`, `sidecar`, `status`, `ring`, `namespace`, `transfers`, `explain`, `wait`, `leave`,
+//! `settings` (for `peer-ring config`), `backup`, `restore`, `certs`, `user`, `bench`, `sim`, `flight`. They share the configuration (`config`), a
 //! node with its fronts (`server`), requests to a running node (`whom`, `http`, `access`), and exit
 //! codes (`exit`).
 
@@ -10,12 +10,14 @@ mod access;
 mod allocator;
 mod backup;
 mod bench;
+mod canary;
 mod certs;
 mod cli;
 mod config;
 mod descriptors;
 mod dev;
 mod exit;
+mod explain;
 mod flight;
 mod http;
 mod leave;
@@ -28,6 +30,7 @@ mod repair;
 mod restore;
 mod ring;
 mod server;
+mod settings;
 mod sidecar;
 mod signals;
 mod sim;

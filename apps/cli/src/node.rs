@@ -1,16 +1,18 @@
 //! `peer-ring node`: runs one node from its configuration.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, anyhow};
+use anyhow::anyhow;
 use clap::Args;
-use peer_ring::Sighting;
 use tokio::sync::watch;
 use tracing::field::display;
 
-use crate::config::discovery::DiscoverySection;
+use crate::config::check::ConfigProblem;
+use crate::config::live::{LiveConfig, Loader};
 use crate::config::load::{self, ProcessEnvironment};
+use crate::config::origin::Loaded;
 use crate::config::{NodeConfig, machine, memory, namespaces, reach, security, yaml};
 use crate::exit::{CommandFailure, Exit, OrExit, complain, say};
 use crate::server::KvServer;
@@ -31,7 +33,7 @@ Environment variables override the file. A field's variable is PEER_RING_ plus i
 case, joined by _: PEER_RING_NAMESPACES_DEFAULT_N sets namespaces.default.n. Strings are taken
 literally. Other values are parsed as YAML.
 
-SIGHUP reloads only discovery.static.members from the file. Certificates and users need no signal.
+SIGHUP reloads the file, as `peer-ring config reload` does. Certificates and users need no signal.
 
 Examples:
   peer-ring node --config node.yml
@@ -72,13 +74,11 @@ pub fn node(options: &NodeArgs) -> Result<Exit, CommandFailure> {
     }
     logging::filter(&config.log).or_exit(Exit::Config)?;
     machine::check(&config).or_exit(Exit::System)?;
-    let files = descriptors::fit(&mut config, descriptors::raise());
-    let memory = memory::limit();
-    let lowered = memory::fit(&mut config, memory);
-    memory::limit_records(&mut config, memory.into_iter().chain(memory::of_machine()).min());
+    let given = config.clone();
+    let (files, lowered) = fit(&mut config);
     let doubts = [
         files,
-        memory::doubts(&config, memory),
+        memory::doubts(&config, memory::limit()),
         reach::doubts(&config),
         namespaces::doubts(&config),
         security::doubts(&config),
@@ -96,22 +96,36 @@ pub fn node(options: &NodeArgs) -> Result<Exit, CommandFailure> {
     logging::start(&config.log).or_exit(Exit::Config)?;
     lowered.iter().for_each(|lowered| tracing::info!("{lowered}"));
     doubts.iter().flatten().for_each(|doubt| tracing::warn!("{doubt}"));
-    actix_rt::System::new().block_on(run(options, &config))
+    let loaded =
+        Loaded::new(config, &load::as_written(file.as_deref()), &surroundings).fitted(&given);
+    let loader = file.map(|file| -> Loader {
+        Box::new(move || {
+            let given = load::load(Some(&file), &surroundings)?;
+            let mut config = given.clone();
+            fit(&mut config);
+            Ok(Loaded::new(config, &load::as_written(Some(&file)), &surroundings).fitted(&given))
+        })
+    });
+    actix_rt::System::new().block_on(run(loaded, loader))
 }
 
-async fn run(options: &NodeArgs, config: &NodeConfig) -> Result<Exit, CommandFailure> {
-    let mut signals = Signals::new()?;
+/// Lowers the limits of `config` to what this machine has. Returns a warning, and a line for the log.
+fn fit(config: &mut NodeConfig) -> (Option<ConfigProblem>, Option<String>) {
+    let (files, memory) = (descriptors::fit(config, descriptors::raise()), memory::limit());
+    let lowered = memory::fit(config, memory);
+    memory::limit_records(config, memory.into_iter().chain(memory::of_machine()).min());
+    (files, lowered)
+}
+
+async fn run(loaded: Loaded, loader: Option<Loader>) -> Result<Exit, CommandFailure> {
+    let (mut signals, hangups, config) = (Signals::new()?, Hangups::new()?, loaded.config.clone());
     let (list, listed) = watch::channel(config.members().or_exit(Exit::Config)?);
-    let again = reread_when_told(options, &list, Hangups::new()?);
-    tokio::select! {
-        biased;
-        server = async { serve(KvServer::launch(config, listed).await?, &mut signals).await } => {
-            let grace = Duration::from_millis(config.stop.grace_ms);
-            let leave = config.ring.leave_on_stop().unwrap_or_default();
-            stop(vec![server?], signals, grace, leave).await
-        }
-        never = again => match never {},
-    }
+    let server = KvServer::launch(&config, listed).await?;
+    server.config().follow(loaded, loader, Some(list));
+    reload_on(hangups, server.config());
+    let server = serve(server, &mut signals).await?;
+    let grace = Duration::from_millis(config.stop.grace_ms);
+    stop(vec![server], signals, grace, config.ring.leave_on_stop().unwrap_or_default()).await
 }
 
 /// Runs a node until it must stop.
@@ -160,44 +174,15 @@ pub async fn serve(server: KvServer, signals: &mut Signals) -> Result<KvServer, 
     }
 }
 
-/// Reloads the member list from the configuration on every SIGHUP.
-async fn reread_when_told(
-    options: &NodeArgs,
-    list: &watch::Sender<Vec<Sighting>>,
-    mut hangups: Hangups,
-) -> std::convert::Infallible {
-    loop {
-        hangups.next().await;
-        match reread(options) {
-            Ok(members) => relist(list, members),
-            Err(error) => tracing::error!("reload failed: {error:#}"),
+/// Reloads the configuration of a node on every SIGHUP, until the process ends.
+pub fn reload_on(mut hangups: Hangups, config: Arc<LiveConfig>) {
+    actix_rt::spawn(async move {
+        loop {
+            hangups.next().await;
+            // The result is in the log.
+            drop(config.reload());
         }
-    }
-}
-
-fn reread(options: &NodeArgs) -> anyhow::Result<Vec<Sighting>> {
-    let file = load::file(options.config.as_deref()).context("there is no file")?;
-    let config = load::load(Some(&file), &ProcessEnvironment::of_this_process()?)?;
-    let listed = config.discovery.as_ref().and_then(DiscoverySection::listed);
-    listed.context("only discovery.static has a list to reload")?;
-    config.members()
-}
-
-fn relist(list: &watch::Sender<Vec<Sighting>>, members: Vec<Sighting>) {
-    let names = |members: &[Sighting]| {
-        let members = members.iter().map(|it| format!("{} at {}", it.name, it.address));
-        members.collect::<Vec<_>>().join(", ")
-    };
-    let (before, now) = (names(&list.borrow()), names(&members));
-    if list.send_if_modified(|known| {
-        let is_news = *known != members;
-        *known = members;
-        is_news
-    }) {
-        tracing::info!(before, now, "discovery.static.members was reloaded");
-    } else {
-        tracing::info!(now, "discovery.static.members was reloaded and has not changed");
-    }
+    });
 }
 
 /// Stops nodes, allowing them the given time to leave. A second signal or a shutdown timeout ends

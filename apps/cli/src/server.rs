@@ -1,6 +1,7 @@
 //! A whole node: the store and the rate limiter on the ring, pub/sub, and their fronts.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::anyhow;
@@ -14,11 +15,12 @@ use peer_ring_limiter::{Budgets, Limiter};
 use peer_ring_pubsub::PubSub;
 use tokio::sync::watch;
 
-use crate::allocator;
 use crate::config::NodeConfig;
+use crate::config::live::{self, LiveConfig};
 use crate::config::security::LoadedSecurity;
 use crate::config::settings::LibrarySettings;
 use crate::exit::{CommandFailure, Exit, OrExit};
+use crate::{allocator, canary};
 
 /// How long a node that stops tries to return its shares of limits, and to send its last messages.
 const SETTLED_WITHIN: Duration = Duration::from_secs(1);
@@ -29,6 +31,7 @@ pub struct KvServer {
     fronts: Serving,
     limiter: Limiter,
     pubsub: PubSub,
+    config: Arc<LiveConfig>,
 }
 
 impl KvServer {
@@ -84,15 +87,23 @@ impl KvServer {
         node.handle().register(|registry| registry.register_collector(Box::new(metrics)));
         let budgets = node.handle_of().expect("the node runs that app");
         let (pubsub, topics) = config.pubsub.start(node.handle());
+        let live = Arc::new(LiveConfig::new(node.handle(), config));
+        config.traces.export(&node.handle());
+        canary::start(&node.handle(), live.canary());
         let serve = async {
             let (limiter, module) =
                 config.limiter.start(budgets, config.listen.grpc).or_exit(Exit::Config)?;
-            let fronts =
-                serve_with(node.handle(), settings.fronts, security, vec![module, topics]).await;
+            let fronts = serve_with(
+                node.handle(),
+                settings.fronts,
+                security,
+                vec![module, topics, live::module(Arc::clone(&live))],
+            )
+            .await;
             Ok((fronts.map_err(|error| no_fronts(error, name.as_str()))?, limiter))
         };
         match serve.await {
-            Ok((fronts, limiter)) => Ok(Self { node, fronts, limiter, pubsub }),
+            Ok((fronts, limiter)) => Ok(Self { node, fronts, limiter, pubsub, config: live }),
             Err(failure) => {
                 // The discovery source may have announced the node already.
                 node.stop_for_a_while().await;
@@ -129,6 +140,11 @@ impl KvServer {
         self.fronts.operate()
     }
 
+    /// The configuration in force.
+    pub fn config(&self) -> Arc<LiveConfig> {
+        Arc::clone(&self.config)
+    }
+
     /// A handle to the node.
     pub fn handle(&self) -> Handle<Kv> {
         self.node.handle()
@@ -153,7 +169,7 @@ impl KvServer {
     /// request to one node may need any other.
     pub async fn stop(servers: Vec<Self>) {
         join_all(servers.iter().map(|server| server.node.hand_over())).await;
-        let close = async |Self { node, fronts, limiter, pubsub }: Self| {
+        let close = async |Self { node, fronts, limiter, pubsub, .. }: Self| {
             pubsub.close();
             fronts.stop().await;
             let _ =

@@ -11,11 +11,13 @@ use peer_ring::{Handle, ReadCacheSettings};
 use peer_ring_kv::Kv;
 
 use crate::config::discovery::{DiscoverySection, StaticMember, StaticSection};
+use crate::config::live::Loader;
 use crate::config::load::{self, ProcessEnvironment};
+use crate::config::origin::Loaded;
 use crate::config::{NodeConfig, address, memory};
 use crate::exit::{CommandFailure, Exit, OrExit, say};
 use crate::server::KvServer;
-use crate::signals::Signals;
+use crate::signals::{Hangups, Signals};
 use crate::{descriptors, logging, node};
 
 /// Serves the store to an app on this host, and forwards each request to an owner of its key.
@@ -68,10 +70,8 @@ pub struct SidecarArgs {
 /// The configuration is invalid, or the sidecar cannot start or stops unexpectedly.
 pub fn sidecar(options: &SidecarArgs) -> Result<Exit, CommandFailure> {
     let surroundings = ProcessEnvironment::of_this_process().or_exit(Exit::Config)?;
-    let amend = |config: &mut _| options.amend(config, surroundings.host.as_deref());
-    let config =
-        load::load_with(load::file(options.config.as_deref()).as_deref(), &surroundings, amend);
-    let mut config = config.or_exit(Exit::Config)?;
+    let (loaded, [lowered, doubt]) = options.load(&surroundings).or_exit(Exit::Config)?;
+    let config = loaded.config.clone();
     if options.check {
         logging::filter(&config.log).or_exit(Exit::Config)?;
         config.load_security().or_exit(Exit::Config)?;
@@ -80,8 +80,8 @@ pub fn sidecar(options: &SidecarArgs) -> Result<Exit, CommandFailure> {
         return Ok(Exit::Ok);
     }
     logging::start(&config.log).or_exit(Exit::Config)?;
-    memory::fit(&mut config, memory::limit()).inspect(|lowered| tracing::info!("{lowered}"));
-    descriptors::fit(&mut config, descriptors::raise()).inspect(|doubt| tracing::warn!("{doubt}"));
+    lowered.inspect(|lowered| tracing::info!("{lowered}"));
+    doubt.inspect(|doubt| tracing::warn!("{doubt}"));
     for open in config.listen.resp.iter().chain(&config.listen.http).chain(&config.listen.grpc) {
         if !open.ip().is_loopback() && config.users.file.is_none() {
             tracing::warn!("{open} is not on loopback: whoever reaches it can use the cluster");
@@ -95,9 +95,16 @@ pub fn sidecar(options: &SidecarArgs) -> Result<Exit, CommandFailure> {
         bytes_max: usize::try_from(options.cache_memory).unwrap_or(usize::MAX),
     });
     actix_rt::System::new().block_on(async {
-        let mut signals = Signals::new()?;
+        let (mut signals, hangups) = (Signals::new()?, Hangups::new()?);
         let server = KvServer::launch_with(&config, settings, Addresses::new(&options.member));
-        let server = server.await?;
+        let (server, again) = (server.await?, options.clone());
+        let loader: Loader = Box::new(move || Ok(again.load(&surroundings)?.0));
+        server.config().follow(
+            loaded,
+            load::file(options.config.as_deref()).and(Some(loader)),
+            None,
+        );
+        node::reload_on(hangups, server.config());
         actix_rt::spawn(check_namespace(server.handle(), config.fronts.resp.namespace.clone()));
         let server = node::serve(server, &mut signals).await?;
         let grace = Duration::from_millis(config.stop.grace_ms);
@@ -118,6 +125,23 @@ async fn check_namespace(node: Handle<Kv>, name: String) {
 }
 
 impl SidecarArgs {
+    /// The configuration, with what the log must say about its memory and its file descriptors.
+    fn load(
+        &self,
+        surroundings: &ProcessEnvironment,
+    ) -> anyhow::Result<(Loaded, [Option<String>; 2])> {
+        let (file, mut given) = (load::file(self.config.as_deref()), NodeConfig::default());
+        let amend = |config: &mut NodeConfig| {
+            given = config.clone();
+            self.amend(config, surroundings.host.as_deref())
+        };
+        let mut config = load::load_with(file.as_deref(), surroundings, amend)?;
+        let lowered = memory::fit(&mut config, memory::limit());
+        let doubt = descriptors::fit(&mut config, descriptors::raise()).map(|it| it.to_string());
+        let loaded = Loaded::new(config, &load::as_written(file.as_deref()), surroundings);
+        Ok((loaded.fitted(&given), [lowered, doubt]))
+    }
+
     /// Applies the options, and replaces what only a member needs.
     fn amend(&self, config: &mut NodeConfig, host: Option<&str>) -> anyhow::Result<()> {
         ensure!(config.data.directory.is_none(), "data.directory: a sidecar stores nothing");

@@ -105,6 +105,13 @@ pub fn check(config: &NodeConfig) -> Result<(), ConfigProblems> {
     if let Err(problem) = log::filter(&config.log.level) {
         found.add("log.level", problem);
     }
+    if let Some(problem) = config.traces.problem() {
+        found.add("traces.otlp", problem);
+    }
+    if config.canary.every_ms == Some(0) {
+        found.add("canary.every_ms", "0 is not above 0; null turns the canary off");
+    }
+    found.name("canary.namespace", &config.canary.namespace);
     found.flight(&config.flight);
     found.leftovers(config);
     if found.0.is_empty() { Ok(()) } else { Err(ConfigProblems(found.0)) }
@@ -321,6 +328,9 @@ impl ProblemCollector {
         if flight.bytes_max < FLIGHT_BYTES_MIN {
             let problem = format!("{} is less than {FLIGHT_BYTES_MIN}", flight.bytes_max);
             self.add("flight.bytes_max", problem);
+        }
+        if flight.tail_ms < 1_000 {
+            self.add("flight.tail_ms", format!("{} is less than 1000", flight.tail_ms));
         }
         self.positive("flight.recordings_max", flight.recordings_max);
     }

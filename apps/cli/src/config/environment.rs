@@ -118,7 +118,7 @@ fn lay(
 }
 
 /// The name of the variable of the field at `path`.
-fn variable(path: &[String]) -> String {
+pub fn variable(path: &[String]) -> String {
     format!("{PREFIX}{}", path.join("_").to_uppercase()).replace(['-', '.'], "_")
 }
 
@@ -208,7 +208,8 @@ fn take(tree: &Value, path: &[String]) -> Value {
     path.iter().fold(tree, |block, name| &block[name.as_str()]).clone()
 }
 
-fn put(tree: &mut Value, path: &[String], value: Value) {
+/// Sets the field at `path`.
+pub fn put(tree: &mut Value, path: &[String], value: Value) {
     let mut place = tree;
     for name in path {
         if !place.is_object() {

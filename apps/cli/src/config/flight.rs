@@ -1,6 +1,7 @@
 //! Whether and where a node records its actors' inputs.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use peer_ring::FlightSettings;
 use serde::{Deserialize, Serialize};
@@ -11,8 +12,12 @@ use serde::{Deserialize, Serialize};
 pub struct FlightSection {
     /// The directory for recordings, one per node start. If unset, nothing is recorded.
     pub directory: Option<PathBuf>,
-    /// The maximum size of a recording in bytes. Recording stops at this size.
+    /// The size of a recording's head: the beginning of a run.
     pub bytes_max: u64,
+    /// The size of its tail. With 0, recording stops when the head is full.
+    pub tail_bytes_max: u64,
+    /// The time that the tail covers, as far as its size allows.
+    pub tail_ms: u64,
     /// The maximum number of recordings per node in the directory. The oldest are removed at
     /// startup.
     pub recordings_max: usize,
@@ -22,16 +27,28 @@ impl FlightSection {
     /// Converts to the node's settings.
     #[must_use]
     pub fn settings(&self) -> Option<FlightSettings> {
-        let Self { directory, bytes_max, recordings_max } = self;
-        let settings = FlightSettings::new(directory.as_ref()?);
-        let (bytes_max, recordings_max) = (*bytes_max, *recordings_max);
-        Some(FlightSettings { bytes_max, recordings_max, ..settings })
+        let Self { directory, bytes_max, tail_bytes_max, tail_ms, recordings_max } = self.clone();
+        let tail_age_max = Duration::from_millis(tail_ms);
+        Some(FlightSettings {
+            directory: directory?,
+            bytes_max,
+            tail_bytes_max,
+            tail_age_max,
+            recordings_max,
+        })
     }
 }
 
 impl Default for FlightSection {
     fn default() -> Self {
-        let FlightSettings { bytes_max, recordings_max, .. } = FlightSettings::new("");
-        Self { directory: None, bytes_max, recordings_max }
+        let FlightSettings { bytes_max, tail_bytes_max, tail_age_max, recordings_max, .. } =
+            FlightSettings::new("");
+        Self {
+            directory: None,
+            bytes_max,
+            tail_bytes_max,
+            tail_ms: peer_ring_core::millis::of(tail_age_max),
+            recordings_max,
+        }
     }
 }

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow, bail};
+use serde_json::Value;
 
 use super::discovery::DiscoverySection;
 use super::{NodeConfig, check, environment, yaml};
@@ -79,14 +80,24 @@ pub fn load_with(
     Ok(config)
 }
 
-fn read(file: &Path) -> anyhow::Result<NodeConfig> {
+/// The content of a valid file as it is written, without defaults.
+pub fn as_written(file: Option<&Path>) -> Value {
+    let text = file.and_then(|file| text_of(file).ok());
+    text.and_then(|text| serde_saphyr::from_str(&text).ok()).unwrap_or_default()
+}
+
+fn text_of(file: &Path) -> anyhow::Result<String> {
     let name = file.display();
     let length = std::fs::metadata(file).with_context(|| format!("cannot read {name}"))?.len();
     if length > FILE_BYTES_MAX {
         bail!("{name}: a configuration of {length} bytes is larger than {FILE_BYTES_MAX}");
     }
     let bytes = std::fs::read(file).with_context(|| format!("cannot read {name}"))?;
-    let text = decode(&bytes).map_err(|problem| anyhow!("{name}: {problem}"))?;
+    Ok(decode(&bytes).map_err(|problem| anyhow!("{name}: {problem}"))?.into_owned())
+}
+
+fn read(file: &Path) -> anyhow::Result<NodeConfig> {
+    let (name, text) = (file.display(), text_of(file)?);
     yaml::parse(&text).map_err(|error| match error.snippet.as_str() {
         "" => anyhow!("{name}: {error}"),
         snippet => anyhow!("{name}: {error}\n{snippet}"),

@@ -14,6 +14,8 @@ pub struct LogSection {
     pub level: String,
     /// The format of log lines.
     pub format: LogFormat,
+    /// A request that takes so long is logged. `None` logs none.
+    pub slow_ms: Option<u64>,
 }
 
 /// The form of log lines.
@@ -84,7 +86,7 @@ fn with_our_levels(text: &str) -> String {
 
 impl Default for LogSection {
     fn default() -> Self {
-        Self { level: "info".to_owned(), format: LogFormat::default() }
+        Self { level: "info".to_owned(), format: LogFormat::default(), slow_ms: Some(100) }
     }
 }
 

@@ -63,6 +63,8 @@ impl NodeConfig {
         node.coordinator = self.requests.coordinator();
         node.timeout = Duration::from_millis(self.requests.timeout_ms);
         node.stop_grace = Duration::from_millis(self.stop.grace_ms);
+        node.slow_after = self.log.slow_ms.map(Duration::from_millis);
+        node.trace_every = self.traces.sample_every;
         node.links = self.links;
         node.flight = self.flight.settings();
         Ok(node)

@@ -4,13 +4,18 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
 
-/// The recording at `path`, or the most recently started recording if `path` is a directory.
+/// The head of the recording that `path` is a file of, or the most recently started recording if `path` is a directory.
 ///
 /// # Errors
 /// No recording is found.
 pub fn recording(path: &Path) -> anyhow::Result<PathBuf> {
     if !path.is_dir() {
-        return Ok(path.to_owned());
+        let is_tail = path.extension().is_some_and(|it| it == "tail");
+        return Ok(if is_tail {
+            path.with_extension("").with_extension("flight")
+        } else {
+            path.to_owned()
+        });
     }
     let name = path.display();
     let mut last: Option<(u64, PathBuf)> = None;

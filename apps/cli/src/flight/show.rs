@@ -172,7 +172,8 @@ impl<'a> ReplayPrinter<'a> {
     }
 }
 
-fn name(actor: ActorId) -> String {
+/// An actor, as options and output name it.
+pub fn name(actor: ActorId) -> String {
     match actor {
         ActorId::Control => "control".to_owned(),
         ActorId::Shard(index) => format!("shard-{index}"),

@@ -84,6 +84,17 @@ impl Cluster {
         self.nodes[at].take().unwrap()
     }
 
+    /// Sends a running node a signal, by its name.
+    pub fn signal(&self, at: usize, name: &str) {
+        self.nodes[at].as_ref().unwrap().signal(name);
+    }
+
+    /// Runs a command against a node. Returns its exit code and output.
+    pub fn command(&self, at: usize, words: &str) -> (Option<i32>, String) {
+        let line = format!("{words} --address {}", self.http_address(at));
+        super::process::run(&line.split(' ').collect::<Vec<_>>())
+    }
+
     /// A running node's output so far.
     pub fn said(&self, at: usize) -> String {
         self.nodes[at].as_ref().map(Process::said).unwrap_or_default()
@@ -121,7 +132,7 @@ impl Cluster {
         self.folder.path().join(format!("n{}.yml", at + 1))
     }
 
-    /// Writes a node's configuration, with `more` appended.
+    /// Writes a node's configuration, with `more` appended. `{own}` in it is a path for this node alone.
     pub fn write_config(&self, at: usize, more: &str) {
         let mut text = format!(
             "cluster: test\nnode: {{name: n{}, threads: 1}}\nlisten: {{peers: '{}', http: '{}', \
@@ -136,17 +147,19 @@ impl Cluster {
             let address = self.address(member);
             writeln!(text, "    - {{name: n{}, address: '{address}'}}", member + 1).unwrap();
         }
-        writeln!(text, "requests: {{timeout_ms: {}}}", TIMEOUT.as_millis()).unwrap();
-        writeln!(
-            text,
-            "membership: {{probe_interval_ms: 100, suspect_after_ms: 300, down_after_ms: {}}}",
-            DOWN_AFTER.as_millis()
-        )
-        .unwrap();
+        if !more.contains("requests:") {
+            writeln!(text, "requests: {{timeout_ms: {}}}", TIMEOUT.as_millis()).unwrap();
+        }
+        if !more.contains("membership:") {
+            let down = DOWN_AFTER.as_millis();
+            writeln!(text, "membership: {{probe_interval_ms: 100, suspect_after_ms: 300, down_after_ms: {down}}}").unwrap();
+        }
         if !more.contains("links:") {
             text += "links: {backoff_max_ms: 200, conflict_timeout_ms: 500}\n";
         }
-        std::fs::write(self.config(at), text + more).unwrap();
+        let own = self.folder.path().join(format!("n{}", at + 1));
+        std::fs::write(self.config(at), text + &more.replace("{own}", own.to_str().unwrap()))
+            .unwrap();
     }
 
     fn address(&self, offset: usize) -> SocketAddr {

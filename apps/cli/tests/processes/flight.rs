@@ -178,6 +178,39 @@ fn a_node_that_evicts_values_is_replayed_with_what_it_read() {
 }
 
 #[test]
+fn a_recording_replays_across_its_files_and_keeps_its_end_when_it_has_a_gap() {
+    let cluster = Cluster::start_with(
+        "flight: {directory: '{own}', bytes_max: 64KiB, tail_bytes_max: 4MiB}\n",
+    );
+    let flight = cluster.config(0).with_extension("");
+    let put = |key: &str, bytes: usize| {
+        let path = format!("/v1/kv/default/{key}");
+        until("it is written", PATIENCE, || {
+            cluster.http(0).put(&path, &"v".repeat(bytes)).unwrap().status == 204
+        });
+    };
+    let tail = |key: &str| run(&["flight", "tail", flight.to_str().unwrap(), "--key", key]).1;
+    put("large", 100_000);
+    put("early", 1);
+    cluster.write_config(0, "flight: {directory: '{own}'}\nrequests: {inflight_max: 99}\ntransfers: {bytes_per_second: 77}\n");
+    cluster.signal(0, "HUP");
+    until("the reload is replayed", PATIENCE, || {
+        replay(&flight, &[]).1.contains("may take 77 bytes a second")
+    });
+    let (code, said) = replay(&flight, &["--key", "early", "--state"]);
+    assert!(code == Some(0) && said.contains(": \"v\", written by "), "{said}");
+
+    (0..60).for_each(|_| put("large", 100_000));
+    put("late", 1);
+    until("the last write is listed", PATIENCE, || tail("late").contains("asks: put late"));
+    assert!(!tail("early").contains("asks: put early"));
+    let files = std::fs::read_dir(&flight).unwrap().filter_map(|file| file.ok()?.metadata().ok());
+    assert!(files.map(|it| it.len()).sum::<u64>() <= (4 << 20) + (64 << 10));
+    let (code, said) = replay(&flight, &["--quiet"]);
+    assert!(code == Some(0) && said.contains("the recording has a gap"), "{said}");
+}
+
+#[test]
 fn what_is_no_recording_is_refused_by_its_name() {
     let directory = tempfile::tempdir().unwrap();
     let (code, said) = replay(directory.path(), &[]);

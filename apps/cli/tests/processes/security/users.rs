@@ -284,3 +284,17 @@ fn a_page_whose_name_points_at_the_node_gives_no_order() {
         page.with_header("authorization: Basic ZGVmYXVsdDphbnk=").post("/v1/leave", "").unwrap();
     assert!(answer.status == 403 && answer.body.contains("cross_origin"), "{answer:?}");
 }
+
+#[test]
+fn settings_are_for_operators_and_explain_needs_the_rights_of_its_request() {
+    let node = Guarded::start();
+    for (password, status) in [(&node.tenant, 403), (&node.admin, 200)] {
+        assert_eq!(node.http(password).get("/v1/config").unwrap().status, status);
+        assert_eq!(node.http(password).post("/v1/config/reload", "").unwrap().status, status);
+    }
+    assert_eq!(node.http(&node.reader).get("/v1/kv/default/a?explain").unwrap().status, 200);
+    assert_eq!(node.http(&node.reader).put("/v1/kv/default/a?explain", "v").unwrap().status, 403);
+    for path in ["/dashboard", "/v1/overview", "/v1/traces"] {
+        assert_eq!(node.cluster.client(0).get(path).unwrap().status, 401, "{path}");
+    }
+}

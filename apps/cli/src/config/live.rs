@@ -1,0 +1,351 @@
+//! The configuration of a running node: what is in force, and what a reload changes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use anyhow::{Context, anyhow};
+use peer_ring::{Handle, Sighting};
+use peer_ring_kv::Kv;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use tokio::sync::watch;
+
+use super::discovery::DiscoverySection;
+use super::environment::{put, tree};
+use super::load::ProcessEnvironment;
+use super::observing::CanarySection;
+use super::origin::{DEFAULT, DERIVED, Loaded, leaves};
+use super::{NodeConfig, log};
+use crate::logging;
+
+mod routes;
+
+pub use routes::{LOG_LEVEL, RELOAD, SHOW, module};
+
+const MEMBERS: &str = "discovery.static.members";
+
+/// The fields and blocks that a reload applies.
+const RELOADED: [&str; 8] = [
+    "canary",
+    "data.memory_bytes_max",
+    MEMBERS,
+    "log.level",
+    "log.slow_ms",
+    "requests",
+    "traces.sample_every",
+    "transfers.bytes_per_second",
+];
+
+/// Those that only found a cluster.
+const FOUNDING: [&str; 4] = ["namespaces", "ring.partitions", "ring.replicas", "ring.strategy"];
+
+/// What puts a new value of a field in force.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Effect {
+    /// A reload.
+    Reload,
+    /// A restart.
+    Restart,
+    /// The founding of another cluster. A running one has the value in its ring.
+    Founding,
+}
+
+/// `GET /v1/config`. Secrets are hidden.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct InForce {
+    /// By their dotted paths.
+    pub fields: BTreeMap<String, Field>,
+    /// What the last reload has read, and what needs a restart.
+    pub pending: Vec<Change>,
+}
+
+/// A field as it is in force.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Field {
+    /// Its value.
+    pub value: Value,
+    /// See [`Loaded::origins`]; or `order`, if an operator has set it.
+    pub origin: String,
+    /// What changes it.
+    pub changes_by: Effect,
+}
+
+/// The result of a reload.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Reloaded {
+    /// The fields that differed from those in force.
+    pub changes: Vec<Change>,
+}
+
+/// A field with a new value.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Change {
+    /// Its dotted path.
+    pub field: String,
+    /// The value that was in force.
+    pub from: Value,
+    /// The new one.
+    pub to: Value,
+    /// What puts that in force.
+    pub changes_by: Effect,
+}
+
+/// Loads a node's configuration again.
+pub type Loader = Box<dyn Fn() -> anyhow::Result<Loaded> + Send>;
+
+/// The configuration of a running node.
+pub struct LiveConfig {
+    node: Handle<Kv>,
+    canary: watch::Sender<CanarySection>,
+    state: Mutex<State>,
+}
+
+struct State {
+    in_force: Loaded,
+    pending: Vec<Change>,
+    loader: Option<Loader>,
+    /// What the source `static` follows.
+    members: Option<watch::Sender<Vec<Sighting>>>,
+}
+
+impl LiveConfig {
+    /// That of a node that has no file to reload.
+    pub fn new(node: Handle<Kv>, config: &NodeConfig) -> Self {
+        let in_force = Loaded::new(config.clone(), &Value::Null, &ProcessEnvironment::default());
+        let state =
+            Mutex::new(State { in_force, pending: Vec::new(), loader: None, members: None });
+        Self { node, canary: watch::Sender::new(config.canary.clone()), state }
+    }
+
+    /// Tells it what the node was started with, and how to load that again.
+    pub fn follow(
+        &self,
+        in_force: Loaded,
+        loader: Option<Loader>,
+        members: Option<watch::Sender<Vec<Sighting>>>,
+    ) {
+        *self.state() = State { in_force, pending: Vec::new(), loader, members };
+    }
+
+    /// The settings of the canary, as they change.
+    pub fn canary(&self) -> watch::Receiver<CanarySection> {
+        self.canary.subscribe()
+    }
+
+    /// The fields in force.
+    pub fn in_force(&self) -> InForce {
+        let state = self.state();
+        let field = |(path, value): (Vec<String>, Value)| {
+            let name = path.join(".");
+            let origin =
+                state.in_force.origins.get(&name).map_or(DEFAULT, String::as_str).to_owned();
+            (name.clone(), Field { value, origin, changes_by: Effect::of(&name) })
+        };
+        InForce {
+            fields: shown(&state.in_force.config).into_iter().map(field).collect(),
+            pending: state.pending.clone(),
+        }
+    }
+
+    /// Loads the configuration again, applies what can change, and logs each difference.
+    ///
+    /// # Errors
+    /// The configuration is invalid. Nothing changes.
+    pub fn reload(&self) -> anyhow::Result<Reloaded> {
+        let mut state = self.state();
+        let loaded = state
+            .loader
+            .as_ref()
+            .context("this node has no configuration file")
+            .and_then(|load| load());
+        let changes = loaded.and_then(|loaded| self.apply(&mut state, &loaded));
+        let changes = changes.inspect_err(|error| tracing::error!("reload failed: {error:#}"))?;
+        state.pending =
+            changes.iter().filter(|it| it.changes_by == Effect::Restart).cloned().collect();
+        if changes.is_empty() {
+            tracing::info!("the configuration was reloaded and has not changed");
+        }
+        Ok(Reloaded { changes })
+    }
+
+    /// Sets `log.level` until the next reload.
+    ///
+    /// # Errors
+    /// The filter is invalid.
+    pub fn set_log_level(&self, level: &str) -> anyhow::Result<Reloaded> {
+        let mut state = self.state();
+        let mut wanted = state.in_force.clone();
+        level.clone_into(&mut wanted.config.log.level);
+        wanted.origins.insert("log.level".to_owned(), "order".to_owned());
+        Ok(Reloaded { changes: self.apply(&mut state, &wanted)? })
+    }
+
+    fn apply(&self, state: &mut State, wanted: &Loaded) -> anyhow::Result<Vec<Change>> {
+        let filter = log::filter(&wanted.config.log.level)
+            .map_err(|problem| anyhow!("log.level: {problem}"))?;
+        let (merged, changes) = merge(&state.in_force, wanted);
+        let members = merged.config.members()?;
+        self.node.reconfigure(&wanted.config.settings()?.node)?;
+        logging::set_filter(&filter);
+        self.canary
+            .send_if_modified(|it| std::mem::replace(it, merged.config.canary.clone()) != *it);
+        if let Some(list) = &state.members {
+            list.send_if_modified(|it| std::mem::replace(it, members) != *it);
+        }
+        state.in_force = merged;
+        for change in &changes {
+            match change.changes_by {
+                Effect::Reload => tracing::info!("{change}"),
+                Effect::Restart | Effect::Founding => tracing::warn!("{change}"),
+            }
+        }
+        Ok(changes)
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// `in_force` with those fields of `wanted` that a reload applies, and all differences between the two.
+fn merge(in_force: &Loaded, wanted: &Loaded) -> (Loaded, Vec<Change>) {
+    let (mut whole, mut origins) = (tree(&in_force.config), in_force.origins.clone());
+    let (old, new) = (leaves(&whole), leaves(&tree(&wanted.config)));
+    let (old_shown, new_shown) = (shown(&in_force.config), shown(&wanted.config));
+    let mut changes = Vec::new();
+    for path in old.keys().chain(new.keys()).collect::<BTreeSet<_>>() {
+        let field = path.join(".");
+        let (changes_by, origin) = match (
+            Effect::of(&field),
+            old.contains_key(path),
+            new.get(path),
+            wanted.origins.get(&field),
+        ) {
+            (Effect::Reload, true, Some(value), Some(origin)) => {
+                put(&mut whole, path, value.clone());
+                origins.insert(field.clone(), origin.clone());
+                (Effect::Reload, None)
+            }
+            // A list of members that comes or goes is another source of discovery.
+            (Effect::Reload, .., origin) => (Effect::Restart, origin),
+            (effect, .., origin) => (effect, origin),
+        };
+        // What follows from another field is no change of its own.
+        let follows =
+            origin.is_some_and(|it| it == DERIVED) && in_force.origins.get(&field) == origin;
+        if old.get(path).unwrap_or(&Value::Null) != new.get(path).unwrap_or(&Value::Null)
+            && !follows
+        {
+            let [from, to] =
+                [&old_shown, &new_shown].map(|it| it.get(path).cloned().unwrap_or_default());
+            changes.push(Change { field, from, to, changes_by });
+        }
+    }
+    let config = serde_json::from_value(whole).expect("every part was a configuration's");
+    (Loaded { config, origins }, changes)
+}
+
+/// The fields of a configuration, without its secrets.
+fn shown(config: &NodeConfig) -> BTreeMap<Vec<String>, Value> {
+    let discovery = config.discovery.clone().map(DiscoverySection::without_secrets);
+    leaves(&tree(&NodeConfig { discovery, ..config.clone() }))
+}
+
+impl Effect {
+    fn of(field: &str) -> Self {
+        let has = |block: &&str| {
+            field.strip_prefix(block).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+        };
+        match (RELOADED.iter().any(has), FOUNDING.iter().any(has)) {
+            (true, _) => Self::Reload,
+            (false, true) => Self::Founding,
+            (false, false) => Self::Restart,
+        }
+    }
+
+    /// Its name.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Reload => "reload",
+            Self::Restart => "restart",
+            Self::Founding => "founding",
+        }
+    }
+}
+
+impl fmt::Display for Change {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { field, from, to, changes_by } = self;
+        let (from, to) = (in_words(from), in_words(to));
+        match changes_by {
+            Effect::Reload => write!(f, "{field} was reloaded: {to}, instead of {from}"),
+            Effect::Restart => write!(f, "{field} stays {from}: {to} needs a restart"),
+            Effect::Founding => write!(
+                f,
+                "{field}: {to} only founds a cluster; see `peer-ring namespace` and `peer-ring ring apply`"
+            ),
+        }
+    }
+}
+
+/// A value as JSON, except that a member is a name and an address.
+fn in_words(value: &Value) -> String {
+    let member = |it: &Value| {
+        let more = ["zone", "weight"].iter().filter(|name| !it[name].is_null());
+        let more: String = more.map(|name| format!(" {name} {}", it[name])).collect();
+        Some(format!("{} at {}{more}", it["name"].as_str()?, it["address"].as_str()?))
+    };
+    let members =
+        value.as_array().and_then(|list| list.iter().map(member).collect::<Option<Vec<_>>>());
+    members.map_or_else(|| value.to_string(), |members| format!("[{}]", members.join(", ")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::{settings::settled, yaml};
+
+    fn loaded(text: &str) -> Loaded {
+        let written = serde_saphyr::from_str(text).unwrap();
+        Loaded::new(settled(yaml::parse(text).unwrap()), &written, &ProcessEnvironment::default())
+    }
+
+    fn changes(before: &str, after: &str) -> Vec<String> {
+        merge(&loaded(before), &loaded(after)).1.iter().map(ToString::to_string).collect()
+    }
+
+    #[test]
+    fn every_listed_field_exists() {
+        let fields = shown(&loaded("discovery: {static: {members: []}}").config);
+        for block in RELOADED.iter().chain(&FOUNDING) {
+            assert!(fields.keys().any(|path| path.join(".").starts_with(block)), "{block}");
+        }
+    }
+
+    #[test]
+    fn a_secret_that_changes_is_reported_and_not_shown() {
+        let said = changes(
+            "discovery: {swim: {keys: [first-secret]}}",
+            "discovery: {swim: {keys: [other-secret]}}",
+        );
+        assert!(
+            matches!(&said[..], [it] if it.starts_with("discovery.swim.keys stays") && !it.contains("-secret")),
+            "{said:?}"
+        );
+    }
+
+    #[test]
+    fn a_longer_list_of_members_is_one_change_and_another_source_needs_a_restart() {
+        let list = |members: &str| format!("discovery: {{static: {{members: [{members}]}}}}");
+        let one = list("{name: a, address: 'a:1'}");
+        let said = changes(&one, &list("{name: a, address: 'a:1'}, {name: b, address: 'b:1'}"));
+        assert!(
+            matches!(&said[..], [it] if it.starts_with("discovery.static.members was reloaded")),
+            "{said:?}"
+        );
+        let said = changes(&one, "discovery: {dns: {srv: x}}");
+        assert!(said.iter().all(|it| it.ends_with("needs a restart")), "{said:?}");
+    }
+}

@@ -1,0 +1,65 @@
+//! The blocks `traces` and `canary`.
+
+use std::num::NonZeroU32;
+
+use peer_ring::Handle;
+use peer_ring_kv::Kv;
+use serde::{Deserialize, Serialize};
+
+/// Which requests are traced, and where their traces go.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct TracesSection {
+    /// One of so many requests is traced.
+    pub sample_every: Option<NonZeroU32>,
+    /// The URL of an OpenTelemetry collector.
+    pub otlp: Option<String>,
+}
+
+/// The check of reads against acknowledged writes.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct CanarySection {
+    /// The pause between two checks. `None` turns them off.
+    pub every_ms: Option<u64>,
+    /// The namespace that it writes to.
+    pub namespace: String,
+}
+
+#[cfg(feature = "otlp")]
+impl TracesSection {
+    /// What is wrong with `otlp`.
+    pub fn problem(&self) -> Option<&'static str> {
+        let is_wrong = peer_ring::trace::otlp::Exporter::to(self.otlp.as_ref()?).is_none();
+        is_wrong.then_some(
+            "give the collector's port for gRPC without TLS, such as http://127.0.0.1:4317",
+        )
+    }
+
+    /// Sends the traces of `node` to the collector, if there is one.
+    pub fn export(&self, node: &Handle<Kv>) {
+        if let Some(exporter) = self.otlp.as_deref().and_then(peer_ring::trace::otlp::Exporter::to)
+        {
+            exporter.start(node);
+        }
+    }
+}
+
+#[cfg(not(feature = "otlp"))]
+impl TracesSection {
+    /// What is wrong with `otlp`.
+    pub fn problem(&self) -> Option<&'static str> {
+        self.otlp
+            .as_ref()
+            .and(Some("this build cannot send traces: build it with `--features otlp`"))
+    }
+
+    /// Does nothing: this build has no exporter.
+    pub fn export(&self, _: &Handle<Kv>) {}
+}
+
+impl Default for CanarySection {
+    fn default() -> Self {
+        Self { every_ms: None, namespace: "canary".to_owned() }
+    }
+}
