@@ -30,3 +30,23 @@ fn every_job_is_done_although_workers_are_killed() {
     assert!(said.starts_with("200 of 200 orders done, in order: true\n"), "{example:?}");
     assert!(said.ends_with("dead after 20 deliveries: no number\n"), "{said}");
 }
+
+#[actix_rt::test]
+async fn the_client_takes_its_order_once() {
+    let mut config = peer_ring::Config::new("n1").unwrap();
+    config.listen = "127.0.0.1:0".parse().unwrap();
+    let node = peer_ring::Node::builder()
+        .config(config)
+        .app(peer_ring_kv::Kv::default())
+        .start()
+        .await
+        .unwrap();
+    node.ready().await;
+    let arguments = ["peer-ring", &node.listens_at().to_string(), "3"];
+    let example = Command::new(env!("CARGO_BIN_EXE_client")).args(arguments).output().unwrap();
+    assert_eq!(
+        String::from_utf8_lossy(&example.stdout),
+        "orders: 1\norders: 1\n3 keys are written and read\n",
+        "{example:?}"
+    );
+}

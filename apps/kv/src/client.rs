@@ -1,4 +1,5 @@
-//! A typed client over a running node, for programs that embed one and for the HTTP front.
+//! A typed client over a running node, for programs that embed one and for the HTTP front. Other Rust
+//! programs get one from a [`Remote`].
 //!
 //! ```no_run
 //! # use std::time::Duration;
@@ -14,6 +15,7 @@
 //! ```
 
 mod queues;
+mod remote;
 mod session;
 mod siblings;
 
@@ -31,6 +33,7 @@ use peer_ring_core::record::Version;
 use thiserror::Error;
 
 pub use queues::{Queue, QueueError, Receive};
+pub use remote::{ConnectError, Remote, RemoteOptions};
 pub use session::Session;
 
 use crate::app::{Action, Command, Expiry, Found, Kv, Quorum, Reply};

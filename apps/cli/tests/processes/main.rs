@@ -22,6 +22,7 @@ mod pubsub;
 mod readme;
 mod recovery;
 mod refusals;
+mod remote;
 mod repair;
 mod reshaping;
 mod ring_changes;

@@ -61,3 +61,11 @@ fn two_nodes_with_the_file_for_two_hosts_form_a_cluster() {
     assert_eq!(client(0).put("/v1/kv/default/greeting", "hello").unwrap().status, 204);
     assert_eq!(client(1).get("/v1/kv/default/greeting").unwrap().body, "hello");
 }
+
+#[test]
+fn the_table_of_errors_has_every_failure() {
+    let (_, errors) = include_str!("../../../kv/README.md").split_once("\n## Errors").unwrap();
+    for code in peer_ring::Failure::CODES {
+        assert!(errors.contains(&format!("`{code}`")), "{code}");
+    }
+}
