@@ -116,6 +116,7 @@ mod tests {
             include_str!("../../kv/SECURITY.md"),
             include_str!("../../kv/QUEUES.md"),
             include_str!("../OBSERVING.md"),
+            include_str!("../OPERATING.md"),
             include_str!("../SETTINGS.md"),
             include_str!("../../../examples/sidecar/README.md"),
             include_str!("../../../examples/kubernetes/README.md"),
