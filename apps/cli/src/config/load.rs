@@ -82,7 +82,8 @@ pub fn load_with(
 
 /// The content of a valid file as it is written, without defaults.
 pub fn as_written(file: Option<&Path>) -> Value {
-    let text = file.and_then(|file| text_of(file).ok());
+    // A pipe cannot be read twice.
+    let text = file.filter(|file| file.is_file()).and_then(|file| text_of(file).ok());
     text.and_then(|text| serde_saphyr::from_str(&text).ok()).unwrap_or_default()
 }
 
