@@ -23,13 +23,11 @@ mod routes;
 
 pub use routes::{LOG_LEVEL, RELOAD, SHOW, module};
 
-const MEMBERS: &str = "discovery.static.members";
-
 /// The fields and blocks that a reload applies.
 const RELOADED: [&str; 8] = [
     "canary",
     "data.memory_bytes_max",
-    MEMBERS,
+    "discovery.static.members",
     "log.level",
     "log.slow_ms",
     "requests",
@@ -346,6 +344,7 @@ mod tests {
             "{said:?}"
         );
         let said = changes(&one, "discovery: {dns: {srv: x}}");
+        assert!(said.iter().any(|it| it.starts_with("discovery.static.members stays")), "{said:?}");
         assert!(said.iter().all(|it| it.ends_with("needs a restart")), "{said:?}");
     }
 }
