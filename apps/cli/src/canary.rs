@@ -1,7 +1,7 @@
 //! The canary: checks on a live cluster that reads return acknowledged writes.
 //!
-//! Each check takes one of this node's keys. It reads the key here, which must show the last acknowledged write,
-//! however long ago that was. It then writes a greater number, and has another node read that. Only this node
+//! Each check takes one of this node's keys. It reads the key here, which must show the last acknowledged write.
+//! It then writes a greater number, and has another node read that. Only this node
 //! writes its keys, so a smaller number, or none, is a stale read. A request that fails proves nothing.
 
 use std::collections::BTreeMap;

@@ -1,6 +1,6 @@
 //! Traces: the way of one command through the cluster, with every request between nodes.
 //!
-//! No message carries a trace. A shard's [`Tap`] watches what goes in and out of the shard. Before
+//! No message carries a trace. A shard's tap watches what goes in and out of the shard. Before
 //! a traced request leaves, a [cast](crate::Casts) on the same link tells the receiver to watch it too. Each
 //! node casts its events to the node where the command began, and that node builds the [`Trace`]. So a trace
 //! changes no decision of an actor, and a node of an earlier release only leaves its part out.

@@ -55,7 +55,7 @@ pub enum Effect {
 pub struct InForce {
     /// By their dotted paths.
     pub fields: BTreeMap<String, Field>,
-    /// What the last reload has read, and what needs a restart.
+    /// The changes of the last reload that need a restart.
     pub pending: Vec<Change>,
 }
 
@@ -109,7 +109,7 @@ struct State {
 }
 
 impl LiveConfig {
-    /// That of a node that has no file to reload.
+    /// The configuration of a node that has no file to reload.
     pub fn new(node: Handle<Kv>, config: &NodeConfig) -> Self {
         let in_force = Loaded::new(config.clone(), &Value::Null, &ProcessEnvironment::default());
         let state =

@@ -22,7 +22,7 @@ const TAIL_FILES: u32 = 8;
 
 /// A recording on disk.
 pub(super) struct File {
-    /// Of the head.
+    /// The path of the head.
     path: PathBuf,
     /// The file that is being written, and the bytes that it still takes.
     file: fs::File,

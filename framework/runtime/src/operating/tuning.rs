@@ -13,7 +13,7 @@ use crate::handle::{Handle, HandleState};
 use crate::host::actor_host::{Adjust, Inputs};
 use crate::host::shard_port::ShardPort;
 
-/// Those fields of a [`Config`].
+/// The fields of a [`Config`] that [`Handle::reconfigure`] applies.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Tuning {
     pub timeout: Duration,

@@ -162,7 +162,7 @@ fn slowest(spans: &[Span]) -> Option<Slowest> {
     };
     let is_needed = |at: usize| {
         let (span, parent) = (&spans[at], &spans[spans[at].parent.unwrap_or(0)]);
-        // Without an answer the command has waited all the same, until it hedged or gave up.
+        // A request that was sent alone held the command up until it hedged, even without an answer.
         let is_only = spans.iter().all(|it| {
             it.parent != span.parent || it.start_us > span.start_us + SLOW_FROM_US || it == span
         });
