@@ -36,10 +36,5 @@ mod names;
 mod perform;
 mod settings;
 
-#[cfg(test)]
-#[allow(dead_code, reason = "the tests of the whole source use the rest")]
-#[path = "../tests/world/dns_server.rs"]
-mod dns_server;
-
 pub use perform::Dns;
 pub use settings::Settings;

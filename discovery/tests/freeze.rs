@@ -9,18 +9,14 @@ use std::time::{Duration, Instant};
 
 use peer_ring_discovery::{Backoff, etcd, zookeeper};
 
-#[allow(dead_code, reason = "each source's tests use a part of it")]
-mod world {
-    pub mod etcd_server;
-    pub mod program;
-    pub mod told;
-    pub mod zookeeper_server;
-}
+#[allow(dead_code, reason = "the other tests use the rest")]
+#[path = "sources/told.rs"]
+mod told;
 
-use world::etcd_server::EtcdServer;
-use world::program::is_there;
-use world::told::{Told, node};
-use world::zookeeper_server::ZooKeeperServer;
+use peer_ring_testkit::servers::etcd::EtcdServer;
+use peer_ring_testkit::servers::is_there;
+use peer_ring_testkit::servers::zookeeper::ZooKeeperServer;
+use told::{Told, node};
 
 /// Suspends this process for `seconds`.
 fn stop_for(seconds: u32) {

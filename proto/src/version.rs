@@ -9,7 +9,7 @@
 //! | 5 | the shape of a ring: its namespaces, and changes of them and of its partitions |
 //! | 6 | casts, which are not sent on older links; logged namespaces |
 //!
-//! Versions 1 to 5 are released, so their fields and field numbers are fixed.
+//! Versions 1 to 6 are released, so their fields and field numbers are fixed.
 //!
 //! A node's hello lists the versions that it supports, and the newest common version is chosen
 //! ([`crate::hello::negotiate`]). A cluster can therefore be upgraded node by node: a link switches

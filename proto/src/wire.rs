@@ -1,4 +1,4 @@
-//! The types that `prost` generates from `proto/peer/v1/peer.proto`. `tests/generated.rs`
+//! The types that `prost` generates from `proto/peer/v1/peer.proto`. `tests/wire/generated.rs`
 //! regenerates them.
 //!
 //! The rest of this crate uses core's types. These types are for code that needs the raw format,

@@ -1,22 +1,14 @@
 //! The source `dns` against faulty servers.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
-
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use peer_ring_discovery::Backoff;
 use peer_ring_discovery::dns::{Dns, Settings};
+use peer_ring_testkit::servers::dns::{Mood, Server, cname, srv};
 use tokio::net::UdpSocket;
 
-#[allow(dead_code, reason = "each source's tests use a part of it")]
-mod world {
-    pub mod dns_server;
-    pub mod told;
-}
-
-use world::dns_server::{Mood, Server, cname, srv};
-use world::told::Told;
+use crate::told::Told;
 
 const SRV: &str = "_peers._tcp.example.org.";
 const ONE: [&str; 1] = ["n1=n1.example.org:7601"];

@@ -1,25 +1,16 @@
 //! The source `etcd` against a real etcd.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
-
 use std::time::Duration;
 
 use etcd_client::{Client, ConnectOptions, Permission, PermissionType};
 use peer_ring_discovery::Backoff;
 use peer_ring_discovery::etcd::{Etcd, Settings};
+use peer_ring_testkit::certificates::Certificates;
+use peer_ring_testkit::ports::free_port;
+use peer_ring_testkit::servers::etcd::EtcdServer;
+use peer_ring_testkit::servers::is_there;
 
-#[allow(dead_code, reason = "each source's tests use a part of it")]
-mod world {
-    pub mod certificates;
-    pub mod etcd_server;
-    pub mod program;
-    pub mod told;
-}
-
-use world::certificates::Certificates;
-use world::etcd_server::EtcdServer;
-use world::program::{free_port, is_there};
-use world::told::{Told, node};
+use crate::told::{Told, node};
 
 fn settings(endpoints: Vec<String>) -> Settings {
     Settings {
@@ -248,7 +239,7 @@ async fn tls_with_certificates_of_both_sides() {
     if !is_there("etcd") {
         return;
     }
-    let ours = Certificates::new();
+    let ours = Certificates::generate();
     let server = EtcdServer::alone(
         "https",
         vec![
@@ -266,7 +257,7 @@ async fn tls_with_certificates_of_both_sides() {
     n1.until(&["n1=h:1"]).await;
 
     let mut foreign = good.clone();
-    let others = Certificates::new();
+    let others = Certificates::generate();
     foreign.ca_file = Some(others.ca.clone());
     let mut n2 = start(&foreign, "n2", "h:2");
     let mut bare = good.clone();

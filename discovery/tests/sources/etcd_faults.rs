@@ -1,27 +1,16 @@
 //! The source `etcd` against a real etcd, under faults and operator mistakes.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
-
 use std::time::Duration;
 
 use etcd_client::{Client, ConnectOptions, Permission, PermissionType};
 use peer_ring_discovery::Backoff;
 use peer_ring_discovery::etcd::{Etcd, Settings};
+use peer_ring_testkit::certificates::Certificates;
+use peer_ring_testkit::servers::etcd::EtcdServer;
+use peer_ring_testkit::servers::is_there;
+use peer_ring_testkit::servers::proxy::Wire;
 
-#[allow(dead_code, reason = "each source's tests use a part of it")]
-mod world {
-    pub mod certificates;
-    pub mod etcd_server;
-    pub mod program;
-    pub mod told;
-    pub mod wire;
-}
-
-use world::certificates::Certificates;
-use world::etcd_server::EtcdServer;
-use world::program::is_there;
-use world::told::{Told, node};
-use world::wire::Wire;
+use crate::told::{Told, node};
 
 fn settings(endpoints: Vec<String>) -> Settings {
     Settings {
@@ -319,7 +308,7 @@ async fn certificates_of_both_sides_may_be_of_another_authority_from_one_day_on(
     if !is_there("etcd") {
         return;
     }
-    let (ours, next) = (Certificates::new(), Certificates::new());
+    let (ours, next) = (Certificates::generate(), Certificates::generate());
     let mut server = EtcdServer::alone(
         "https",
         vec![

@@ -1,24 +1,15 @@
 //! The source `kubernetes` against a double of the API server, over real HTTP and TLS.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
-
 use std::path::PathBuf;
 use std::time::Duration;
 
 use peer_ring_discovery::Backoff;
 use peer_ring_discovery::kubernetes::{Kubernetes, Settings};
+use peer_ring_testkit::certificates::Certificates;
+use peer_ring_testkit::servers::kubernetes::ApiServer;
 use serde_json::{Value, json};
 
-#[allow(dead_code, reason = "each source's tests use a part of it")]
-mod world {
-    pub mod api_server;
-    pub mod certificates;
-    pub mod told;
-}
-
-use world::api_server::ApiServer;
-use world::certificates::Certificates;
-use world::told::{Told, node};
+use crate::told::{Told, node};
 
 const SLICES: &str = "/apis/discovery.k8s.io/v1/namespaces/prod/endpointslices";
 const PODS: &str = "/api/v1/namespaces/prod/pods";
@@ -278,7 +269,7 @@ async fn rights_that_are_missing_at_the_start_end_it_and_later_do_not() {
 #[tokio::test]
 async fn a_server_of_another_authority_is_not_trusted() {
     let world = World::slices().await;
-    let others = Certificates::new();
+    let others = Certificates::generate();
     let mut settings = world.settings();
     settings.ca_file = Some(others.ca.clone());
     let mut n0 = world.start(settings.clone());

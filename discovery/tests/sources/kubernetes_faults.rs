@@ -1,23 +1,14 @@
 //! The source `kubernetes` under API server faults and operator mistakes.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
-
 use std::path::PathBuf;
 use std::time::Duration;
 
 use peer_ring_discovery::Backoff;
 use peer_ring_discovery::kubernetes::{Kubernetes, Settings};
+use peer_ring_testkit::servers::kubernetes::ApiServer;
 use serde_json::{Value, json};
 
-#[allow(dead_code, reason = "each source's tests use a part of it")]
-mod world {
-    pub mod api_server;
-    pub mod certificates;
-    pub mod told;
-}
-
-use world::api_server::ApiServer;
-use world::told::{Told, node};
+use crate::told::{Told, node};
 
 const SLICES: &str = "/apis/discovery.k8s.io/v1/namespaces/prod/endpointslices";
 const OF_RING: &str = "kubernetes.io/service-name=ring";

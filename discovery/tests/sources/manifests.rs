@@ -1,8 +1,6 @@
 //! The manifests of `examples/kubernetes` use only fields that Kubernetes knows, and are
 //! consistent.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
-
 use std::path::Path;
 
 use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};

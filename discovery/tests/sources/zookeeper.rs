@@ -1,22 +1,13 @@
 //! The source `zookeeper` against a real ZooKeeper.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
-
 use std::time::Duration;
 
 use peer_ring_discovery::Backoff;
 use peer_ring_discovery::zookeeper::{Access, Settings, ZooKeeper};
+use peer_ring_testkit::servers::zookeeper::ZooKeeperServer;
 use zookeeper_client::{Client, Error};
 
-#[allow(dead_code, reason = "each source's tests use a part of it")]
-mod world {
-    pub mod program;
-    pub mod told;
-    pub mod zookeeper_server;
-}
-
-use world::told::{Told, node};
-use world::zookeeper_server::ZooKeeperServer;
+use crate::told::{Told, node};
 
 fn settings(server: &ZooKeeperServer) -> Settings {
     Settings {

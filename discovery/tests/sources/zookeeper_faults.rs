@@ -1,25 +1,15 @@
 //! The source `zookeeper` against a real ZooKeeper, under faults and operator mistakes.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
-
 use std::time::Duration;
 
 use futures::future::join_all;
 use peer_ring_discovery::Backoff;
 use peer_ring_discovery::zookeeper::{Access, Settings, ZooKeeper};
+use peer_ring_testkit::servers::proxy::Wire;
+use peer_ring_testkit::servers::zookeeper::ZooKeeperServer;
 use zookeeper_client::{Acl, Acls, AuthId, Client, CreateMode, Permission};
 
-#[allow(dead_code, reason = "each source's tests use a part of it")]
-mod world {
-    pub mod program;
-    pub mod told;
-    pub mod wire;
-    pub mod zookeeper_server;
-}
-
-use world::told::{Told, node};
-use world::wire::Wire;
-use world::zookeeper_server::ZooKeeperServer;
+use crate::told::{Told, node};
 
 fn settings(servers: Vec<String>) -> Settings {
     Settings {

@@ -1,25 +1,27 @@
 //! The CASPaxos example, as processes.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by it")]
-
-use std::io::{Read, Write};
-use std::net::TcpStream;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{scope, sleep};
 use std::time::{Duration, Instant};
 
+use peer_ring_testkit::ports;
+use peer_ring_testkit::process::Process;
+use peer_ring_testkit::{TIMEOUT, until};
 use serde_json::{Value, json};
 
+use crate::harness::Http;
+
 struct Acceptors {
-    /// Below the ports that the system hands out, and different in each test.
+    /// The ports of the acceptors follow this one.
     base: u16,
+    running: Vec<(u16, Process)>,
     folder: tempfile::TempDir,
-    running: Vec<(u16, Child)>,
 }
 
 impl Acceptors {
-    fn three(base: u16) -> Self {
+    fn three() -> Self {
+        let base = ports::free(20);
         let mut acceptors =
             Self { base, folder: tempfile::tempdir().unwrap(), running: Vec::new() };
         acceptors.found();
@@ -29,27 +31,21 @@ impl Acceptors {
     fn found(&mut self) {
         (1..=3).for_each(|number| self.start(number));
         (1..=3).for_each(|number| {
-            until(|| ask(self.base + number, "GET /v1/replicated", &Value::Null).0 == 200)
+            until("it is replicated", TIMEOUT, || {
+                ask(self.base + number, "GET /v1/replicated", &Value::Null).0 == 200
+            })
         });
     }
 
     fn start(&mut self, number: u16) {
         let mut command = Command::new(env!("CARGO_BIN_EXE_caspaxos_http"));
         command.arg(number.to_string()).arg(self.folder.path().join(number.to_string()));
-        command.arg(self.base.to_string()).stdout(Stdio::null()).stderr(Stdio::null());
-        self.running.push((number, command.spawn().unwrap()));
+        command.arg(self.base.to_string());
+        self.running.push((number, Process::start(&mut command)));
     }
 
     fn signal(&self, number: u16, signal: &str) {
-        let (_, child) = self.running.iter().find(|(it, _)| *it == number).unwrap();
-        let kill = format!("kill -{signal} {}", child.id());
-        assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());
-    }
-
-    fn kill_all(&mut self) {
-        for (_, mut child) in self.running.drain(..) {
-            child.kill().and_then(|()| child.wait()).unwrap();
-        }
+        self.running.iter().find(|(it, _)| *it == number).unwrap().1.signal(signal);
     }
 
     fn post(&self, number: u16, path: &str, body: &Value) -> (u16, Value) {
@@ -66,21 +62,7 @@ impl Acceptors {
 
     /// The sum of a metric over the first three nodes.
     fn metric(&self, name: &str) -> u64 {
-        let of = |number| {
-            let (text, prefix) = (self.get(number, "/metrics"), format!("peer_ring_{name} "));
-            text.as_str()
-                .unwrap()
-                .lines()
-                .find_map(|it| it.strip_prefix(&prefix)?.parse::<u64>().ok())
-                .unwrap()
-        };
-        (1..=3).map(of).sum()
-    }
-}
-
-impl Drop for Acceptors {
-    fn drop(&mut self) {
-        self.kill_all();
+        (1..=3).map(|number| client(self.base + number).metric(name)).sum()
     }
 }
 
@@ -93,28 +75,18 @@ fn change(port: u16, name: &str, key: &str, params: Value) -> (u16, Value) {
 
 /// The status, which is zero without a connection, and the body.
 fn ask(port: u16, request: &str, body: &Value) -> (u16, Value) {
-    let Ok(mut stream) = TcpStream::connect(("127.0.0.1", port)) else {
-        return (0, Value::Null);
-    };
-    let (body, mut response) = (body.to_string(), String::new());
-    let head = format!("content-type: application/json\r\ncontent-length: {}", body.len());
-    stream.write_all(format!("{request} HTTP/1.0\r\n{head}\r\n\r\n{body}").as_bytes()).unwrap();
-    stream.read_to_string(&mut response).unwrap();
-    let (_, body) = response.split_once("\r\n\r\n").unwrap();
-    (response[9..12].parse().unwrap(), serde_json::from_str(body).unwrap_or_else(|_| body.into()))
+    let (method, path) = request.split_once(' ').unwrap();
+    let answer = client(port).ask(method, path, body);
+    (answer.status, serde_json::from_str(&answer.body).unwrap_or_else(|_| answer.body.into()))
 }
 
-fn until(holds: impl Fn() -> bool) {
-    let start = Instant::now();
-    while !holds() {
-        assert!(start.elapsed() < Duration::from_secs(90), "it does not come to hold");
-        sleep(Duration::from_millis(50));
-    }
+fn client(port: u16) -> Http {
+    Http::new(format!("127.0.0.1:{port}"))
 }
 
 #[test]
 fn changes_have_their_shapes_and_errors() {
-    let acceptors = Acceptors::three(7920);
+    let acceptors = Acceptors::three();
     let first = || json!({"ver": 0, "val": "a"});
     assert_eq!(acceptors.change(1, "cas", "k", first()), (200, json!({"ver": 1, "val": "a"})));
     assert_eq!(acceptors.change(2, "cas", "k", first()), (400, json!("UpdateError")));
@@ -144,18 +116,20 @@ fn changes_have_their_shapes_and_errors() {
 
 #[test]
 fn a_change_takes_one_round_and_a_delete_leaves_nothing() {
-    let acceptors = Acceptors::three(7940);
+    let acceptors = Acceptors::three();
     (1..=50).for_each(|sum| assert_eq!(acceptors.change(1, "inc", "n", json!(1)).1, sum));
     // A busy machine may make a node give up on the proposer for a moment.
     assert!(acceptors.metric("change_ballots_total") < 10);
     assert_eq!(acceptors.change(2, "delete", "n", Value::Null), (200, Value::Null));
-    until(|| acceptors.metric("records") + acceptors.metric("tombstones") == 0);
+    until("nothing is left", TIMEOUT, || {
+        acceptors.metric("records") + acceptors.metric("tombstones") == 0
+    });
     assert_eq!(acceptors.change(3, "inc", "n", json!(1)).1, 1);
 }
 
 #[test]
 fn one_acceptor_may_hang_and_all_may_die() {
-    let mut acceptors = Acceptors::three(7960);
+    let mut acceptors = Acceptors::three();
     let keys: Vec<_> = (0..6).map(|it| format!("key{it}")).collect();
     let all_at = |acceptors: &Acceptors, node, sum: u64| {
         keys.iter().for_each(|key| {
@@ -175,7 +149,7 @@ fn one_acceptor_may_hang_and_all_may_die() {
     codes.sort_by_key(|code| !code.contains("Concurrent"));
     assert_eq!(codes[0], "\"ConcurrentRequestError\"");
     assert!(["\"PrepareError\"", "\"CommitError\""].contains(&&codes[1][..]), "{codes:?}");
-    acceptors.kill_all();
+    acceptors.running.clear();
     acceptors.found();
     all_at(&acceptors, 1, 4);
 }
@@ -183,7 +157,7 @@ fn one_acceptor_may_hang_and_all_may_die() {
 #[test]
 #[ignore = "it needs a machine that is not busy"]
 fn two_acceptors_never_pause_while_the_third_hangs() {
-    let acceptors = Acceptors::three(7860);
+    let acceptors = Acceptors::three();
     // The longest time between two changes of a client that counts through `node` for three seconds.
     let longest_pause = |node: u16| {
         let (start, mut last, mut longest) = (Instant::now(), Instant::now(), Duration::ZERO);
@@ -209,7 +183,7 @@ fn two_acceptors_never_pause_while_the_third_hangs() {
 
 #[test]
 fn acceptors_come_and_go_under_load() {
-    let mut acceptors = Acceptors::three(7980);
+    let mut acceptors = Acceptors::three();
     acceptors.start(4);
     let (acceptors, is_over) = (&acceptors, AtomicBool::new(false));
     let verb = |path: &str| acceptors.post(2, &format!("/control/{path}"), &Value::Null).0;
@@ -234,7 +208,7 @@ fn acceptors_come_and_go_under_load() {
     scope(|threads| {
         threads.spawn(load);
         assert_eq!([verb("add-prepare/a4"), verb("rm-accept/a1"), verb("wipe")], [400; 3]);
-        until(|| verb("add-accept/a4") == 200);
+        until("a4 is added", TIMEOUT, || verb("add-accept/a4") == 200);
         assert_eq!(["add-accept/a4", "rescan", "add-prepare/a4"].map(verb), [200; 3]);
         assert_eq!(prepare(), 4);
         assert_eq!(

@@ -1,7 +1,5 @@
 //! The example of a source of one's own does what it says.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by it")]
-
 use std::process::Command;
 
 #[test]

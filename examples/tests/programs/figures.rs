@@ -1,15 +1,16 @@
 //! How many requests a second each program serves on its own protocol. These print, and judge no speed:
 //!
-//! `cargo test --release -p peer-ring-examples --test dialects figures -- --ignored --nocapture --test-threads 1`
+//! `cargo test --release -p peer-ring-examples --test programs figures -- --ignored --nocapture --test-threads 1`
 
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::thread::scope;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
+use peer_ring_testkit::process::Process;
 use serde_json::json;
 
-use crate::harness::{Http, Process};
+use crate::harness::Http;
 use crate::{causal_kv, dnd, leaderless_kv, peer_ring_http};
 
 const SPAN: Duration = Duration::from_secs(4);
@@ -120,7 +121,7 @@ fn figures_of_caspaxos_http() {
             command
                 .arg(number.to_string())
                 .args(folder.as_ref().map(|it| it.path().join(number.to_string())));
-            Process::start(command.stdout(Stdio::null()))
+            Process::start(&mut command)
         };
         let (_running, nodes) =
             ([1, 2, 3].map(start), ["127.0.0.1:7901", "127.0.0.1:7902", "127.0.0.1:7903"]);

@@ -1,7 +1,5 @@
-//! The guide shows what the example prints: `UPDATE_GUIDE=1 cargo test -p peer-ring-examples --test
-//! guide` brings it up to date.
-
-#![allow(clippy::unwrap_used, reason = "a test fails by it")]
+//! The guide shows what the example prints: `UPDATE_GUIDE=1 cargo test -p peer-ring-examples guide`
+//! brings it up to date.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -4,16 +4,19 @@ use std::collections::BTreeSet;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use api::cluster_client::ClusterClient;
+use api::node_client::NodeClient;
+use api::*;
 use futures::future::join_all;
+use peer_ring_testkit::ports::ips;
+use peer_ring_testkit::process::Process;
+use peer_ring_testkit::{TIMEOUT, until_async};
 use tonic::Code;
 use tonic::transport::{Channel, Endpoint};
 use tonic_reflection::pb::v1::server_reflection_client::ServerReflectionClient;
 use tonic_reflection::pb::v1::{ServerReflectionRequest, server_reflection_request};
 
-use crate::harness::{Http, Process, ips};
-use api::cluster_client::ClusterClient;
-use api::node_client::NodeClient;
-use api::*;
+use crate::harness::Http;
 
 #[allow(missing_docs, dead_code, clippy::all, reason = "it is generated")]
 pub mod api {
@@ -142,14 +145,6 @@ pub async fn get(channel: &Channel, key: &str) -> Result<String, Code> {
     answer.map(|it| it.into_inner().entry.unwrap().value).map_err(|it| it.code())
 }
 
-async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
-    let start = Instant::now();
-    while !holds().await {
-        assert!(start.elapsed() < Duration::from_secs(90), "never: {what}");
-        tokio::time::sleep(Duration::from_millis(30)).await;
-    }
-}
-
 #[tokio::test]
 async fn six_nodes_keep_each_key_where_the_original_would() {
     let nodes = Nodes::homogeneous(6);
@@ -158,11 +153,14 @@ async fn six_nodes_keep_each_key_where_the_original_would() {
     {
         assert_eq!(set(&nodes.channel(2), key, "v").await, Ok(()));
         for at in 0..6 {
-            until(key, async || nodes.keys(at).await.contains(key) == owners.contains(&at)).await;
+            until_async(key, TIMEOUT, async || {
+                nodes.keys(at).await.contains(key) == owners.contains(&at)
+            })
+            .await;
             assert_eq!(nodes.copy(at, key).await.is_some(), owners.contains(&at));
         }
     }
-    until("no other copy", async || {
+    until_async("no other copy", TIMEOUT, async || {
         (0..6).map(|at| nodes.metrics(at).metric("records")).sum::<u64>() == 12
     })
     .await;
@@ -246,7 +244,7 @@ async fn a_clock_only_advances_and_its_file_serves_one_process() {
         value.ok().and_then(|it| it.into_inner().value).map(|it| (it.epoch, it.clock))
     };
     nodes.start_storage(0);
-    until("it starts", async || now(&nodes).await == Some((1, 1))).await;
+    until_async("it starts", TIMEOUT, async || now(&nodes).await == Some((1, 1))).await;
     for (epoch, clock) in [(12, 7), (12, 3), (4, 99)] {
         let request = ClockSetRequest { value: Some(ClockValue { epoch, clock }) };
         clock_client::ClockClient::new(nodes.channel(0)).set(request).await.unwrap();
@@ -254,42 +252,44 @@ async fn a_clock_only_advances_and_its_file_serves_one_process() {
     }
     let first = nodes.running[0].take();
     nodes.start_storage(0);
-    let second = nodes.running[0].as_mut().unwrap();
-    assert!(!second.ends_well() && second.said().contains("another process has it"));
+    let (code, said) = nodes.running[0].take().unwrap().ended(TIMEOUT);
+    assert!(code != Some(0) && said.contains("another process has it"), "{said}");
     drop(first);
     nodes.start_storage(0);
-    until("the next epoch", async || now(&nodes).await == Some((13, 1))).await;
+    until_async("the next epoch", TIMEOUT, async || now(&nodes).await == Some((13, 1))).await;
 }
 
 #[tokio::test]
 async fn a_coordinator_serves_while_any_one_storage_node_is_away_and_keys_move_to_a_new_one() {
     let mut nodes = Nodes::new(4);
     let at = nodes.start_coordinator(2, 3);
-    let refused = nodes.running[at].as_mut().unwrap();
-    assert!(
-        !refused.ends_well()
-            && refused.said().contains("replication_level is 3, but there are 2 nodes")
-    );
+    let (code, said) = nodes.running[at].take().unwrap().ended(TIMEOUT);
+    assert!(code != Some(0) && said.contains("replication_level is 3, but there are 2 nodes"));
 
     nodes.start_coordinator(3, 3);
     let coordinator = &nodes.channel(at);
     [1, 2].into_iter().for_each(|at| nodes.start_storage(at));
-    until("two nodes serve", async || set(coordinator, "early", "v").await.is_ok()).await;
+    until_async("two nodes serve", TIMEOUT, async || set(coordinator, "early", "v").await.is_ok())
+        .await;
     nodes.start_storage(0);
     nodes.until_replicated(3);
     for away in 0..3 {
         if away == 0 {
             nodes.running[away].as_ref().unwrap().signal("TERM");
-            assert!(nodes.running[away].as_mut().unwrap().ends_well());
+            assert_eq!(nodes.running[away].take().unwrap().ended(TIMEOUT).0, Some(0));
         }
         nodes.running[away] = None;
         for key in (0..10).map(|it| format!("{away}-{it}")) {
-            until("a write", async || set(coordinator, &key, &key).await.is_ok()).await;
+            until_async("a write", TIMEOUT, async || set(coordinator, &key, &key).await.is_ok())
+                .await;
             assert_eq!(get(coordinator, &key).await, Ok(key));
         }
         nodes.start_storage(away);
         nodes.until_replicated(3);
-        until("it has caught up", async || nodes.keys(away).await.len() == 11 + 10 * away).await;
+        until_async("it has caught up", TIMEOUT, async || {
+            nodes.keys(away).await.len() == 11 + 10 * away
+        })
+        .await;
     }
     assert!(nodes.metrics(at).metric("requests_forwarded_total") >= 60);
 
@@ -301,7 +301,7 @@ async fn a_coordinator_serves_while_any_one_storage_node_is_away_and_keys_move_t
     assert!(nodes.keys(3).await.len() > 10);
     let coordinator = &nodes.channel(at);
     for key in &keys {
-        until("the coordinator is back", async || {
+        until_async("the coordinator is back", TIMEOUT, async || {
             get(coordinator, key).await != Err(Code::Unavailable)
         })
         .await;
@@ -331,9 +331,12 @@ async fn all_copies_are_the_same_after_a_minute_of_concurrent_writes() {
 #[ignore = "it takes long"]
 async fn a_value_of_sixty_four_megabytes_comes_back() {
     let (nodes, value) = (Nodes::homogeneous(3), "x".repeat(64_000_000));
-    until("it is written", async || set(&nodes.channel(0), "k", &value).await.is_ok()).await;
+    until_async("it is written", TIMEOUT, async || {
+        set(&nodes.channel(0), "k", &value).await.is_ok()
+    })
+    .await;
     let mut client = ClusterClient::new(nodes.channel(1)).max_decoding_message_size(64 << 20);
-    until("it is read", async || {
+    until_async("it is read", TIMEOUT, async || {
         let answer = client.get(GetRequest { key: "k".into() }).await;
         answer.is_ok_and(|it| it.into_inner().entry.is_some_and(|entry| entry.value == value))
     })

@@ -9,6 +9,7 @@ use axum::routing::get;
 use futures::future::join_all;
 use peer_ring::{Config, Node};
 use peer_ring_limiter::{Budgets, LimitBuilder, LimitLayer, Limiter, Target};
+use peer_ring_testkit::{TIMEOUT, until_async};
 use tower_service::Service;
 
 const WORK: Duration = Duration::from_millis(300);
@@ -19,12 +20,19 @@ async fn requests_wait_their_turn_keep_their_slots_and_fail_as_told() -> anyhow:
     config.listen = "127.0.0.1:0".parse()?;
     let node = Node::builder().config(config).app(Budgets).start().await?;
     // The query is the limit, and its own key.
-    let layer = LimitLayer::new(Limiter::new(node.handle()), |request: &Request| {
-        let query = request.uri().query()?;
+    let target = |query: &str| {
         let settings = query.split('&').filter_map(|pair| pair.split_once('='));
         Some(Target::new(query, LimitBuilder::parse(settings).ok()?))
-    });
-    let routes = Router::new().route("/", get(async || tokio::time::sleep(WORK).await));
+    };
+    let limiter = Limiter::new(node.handle());
+    let layer =
+        LimitLayer::new(limiter.clone(), move |request: &Request| target(request.uri().query()?));
+    let (began_work, mut works) = tokio::sync::watch::channel(0);
+    let work = async move || {
+        began_work.send_modify(|count| *count += 1);
+        tokio::time::sleep(WORK).await;
+    };
+    let routes = Router::new().route("/", get(work));
     let (closed, open) = (routes.clone().layer(layer.clone()), routes.layer(layer.failing_open()));
     let statuses = async |routes: &Router, query: &str, count| {
         let call =
@@ -38,14 +46,16 @@ async fn requests_wait_their_turn_keep_their_slots_and_fail_as_told() -> anyhow:
 
     let slots = "?algorithm=concurrency&limit=2&period=1h";
     assert_eq!(statuses(&closed, slots, 3).await, [200, 200, 429]);
-    tokio::time::sleep(WORK).await;
-    assert!(tokio::time::timeout(WORK / 2, statuses(&closed, slots, 2)).await.is_err());
-    tokio::time::sleep(WORK).await;
-    assert_eq!(
-        statuses(&closed, slots, 2).await,
-        [200, 200],
-        "also an abandoned request releases its slot"
-    );
+    let of_slots = target(&slots[1..]).unwrap();
+    let are_free = async || limiter.peek(&of_slots, 0).await.unwrap().remaining == 2;
+    until_async("the slots are free", TIMEOUT, are_free).await;
+    tokio::select! {
+        biased;
+        _ = works.wait_for(|count| *count == 4) => {}
+        _ = statuses(&closed, slots, 2) => panic!("they were to be abandoned at their work"),
+    }
+    until_async("abandoned requests release their slots", TIMEOUT, are_free).await;
+    assert_eq!(statuses(&closed, slots, 2).await, [200, 200]);
 
     let began = Instant::now();
     assert_eq!(

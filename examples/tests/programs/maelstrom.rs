@@ -10,9 +10,9 @@ use std::thread::{scope, sleep, spawn};
 use std::time::Duration;
 
 use peer_ring_sim::check::linearizable::{self, Action, History, Limit, Operation, Verdict};
+use peer_ring_testkit::process::Process;
+use peer_ring_testkit::{TIMEOUT, until};
 use serde_json::{Value, json};
-
-use crate::harness::{Process, until};
 
 const NODES: [&str; 3] = ["n0", "n1", "n2"];
 
@@ -29,10 +29,9 @@ impl Network {
         let network = Arc::<Self>::default();
         let running = NODES.map(|name| {
             let mut command = Command::new(env!("CARGO_BIN_EXE_maelstrom"));
-            let mut node =
-                Process::start(command.arg(workload).stdin(Stdio::piped()).stdout(Stdio::piped()));
-            let (mut input, output) =
-                (node.child.stdin.take().unwrap(), node.child.stdout.take().unwrap());
+            command.arg(workload).stdin(Stdio::piped()).stdout(Stdio::piped());
+            let mut node = command.stderr(Stdio::piped()).spawn().unwrap();
+            let (mut input, output) = (node.stdin.take().unwrap(), node.stdout.take().unwrap());
             let ((sender, lines), routing) = (channel(), Arc::clone(&network));
             network.inputs.lock().unwrap().insert(name.to_owned(), sender);
             // Lines that wait together are delivered in reverse.
@@ -48,7 +47,7 @@ impl Network {
                     .map_while(Result::ok)
                     .for_each(|line| routing.route(line))
             });
-            node
+            Process::of(node)
         });
         scope(|threads| {
             for name in NODES {
@@ -139,7 +138,7 @@ fn converges(workload: &str, (add, field): (&str, &str), holds: impl Fn(&Value, 
         number
     });
     NODES.iter().for_each(|node| {
-        until(workload, || holds(&network.ask(node, json!({"type": "read"})), &added))
+        until(workload, TIMEOUT, || holds(&network.ask(node, json!({"type": "read"})), &added))
     });
 }
 
@@ -190,7 +189,7 @@ fn registers_are_linearizable_under_a_cut() {
     operations.iter().flatten().for_each(|operation| history.record("1", *operation));
     assert!(operations.iter().flatten().count() > 30);
     assert!(matches!(linearizable::check(&history, Limit::default()), Verdict::Linearizable));
-    until("the node is back", || {
+    until("the node is back", TIMEOUT, || {
         network.ask("n0", json!({"type": "read", "key": 2}))["code"] == 20
     });
 }
@@ -207,7 +206,7 @@ fn transactions_see_prefixes_of_one_order_on_all_keys() {
         done[2][2].as_array().inspect(|list| assert_eq!(list.last(), Some(&json!(number)))).cloned()
     };
     let (lists, mut last) = (network.under_a_cut(|_, node, number| transact(node, number)), None);
-    until("the last one", || {
+    until("the last one", TIMEOUT, || {
         last = transact("n0", network.now());
         last.is_some()
     });

@@ -1,15 +1,20 @@
-//! The programs that speak the dialects of other systems, as processes.
+//! The examples, as processes.
 //!
 //! Ignored tests take long, or need network namespaces: `unshare` and iproute2.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
+mod caspaxos_http;
 mod causal_kv;
+mod discovery;
 mod dnd;
 mod figures;
+mod guide;
 mod harness;
 mod leaderless_kv;
+mod limit_layer;
 mod maelstrom;
 mod namespaces;
 mod parity;
 mod peer_ring_http;
+mod readme;

@@ -1,13 +1,11 @@
 //! The README's app is the example, and does what the README says.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by it")]
-
 use std::process::Command;
 
 #[test]
 fn the_app_of_the_readme_runs_as_it_is_shown() {
-    let (_, program) = include_str!("../first_app.rs").split_once("\n\n").unwrap();
-    let readme = include_str!("../../README.md");
+    let (_, program) = include_str!("../../first_app.rs").split_once("\n\n").unwrap();
+    let readme = include_str!("../../../README.md");
     assert!(readme.contains(&format!("```rust\n{program}```")), "the README shows another program");
     let example = Command::new(env!("CARGO_BIN_EXE_first_app")).output().unwrap();
     assert!(example.status.success(), "{}", String::from_utf8_lossy(&example.stderr));

@@ -7,7 +7,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use peer_ring_core::hlc::Stamp;
@@ -19,6 +19,7 @@ use peer_ring_core::storage::{Change, Load, Order, PersistedPlace};
 use peer_ring_storage::{
     Database, DiskFindings, DiskWriter, Doubt, Durability, Reliance, SYNC_EVERY, WriterReport,
 };
+use peer_ring_testkit::until;
 
 const SOON: Duration = Duration::from_secs(20);
 const NODE: NodeId = NodeId(7);
@@ -57,15 +58,6 @@ fn keeper(directory: &Path, durability: Durability) -> (DiskWriter, Receiver<(u8
 fn keep(keeper: &DiskWriter, numbers: &Receiver<(u8, u64)>, number: u64, changes: Vec<Change>) {
     keeper.desk().put(0, Order { number, changes, is_synced: false });
     while numbers.recv_timeout(SOON).unwrap().1 < number {}
-}
-
-#[track_caller]
-fn until(is_so: impl Fn() -> bool) {
-    let since = Instant::now();
-    while !is_so() {
-        assert!(since.elapsed() < SOON);
-        thread::sleep(Duration::from_millis(10));
-    }
 }
 
 /// The values in a partition, by key; a tombstone is a dash.
@@ -222,7 +214,9 @@ fn a_log_that_was_cut_is_not_believed_whether_the_node_stopped_or_was_killed() {
     for number in 1..=100 {
         keep(&keeper, &numbers, number, vec![record(1, &number.to_string(), Some("value"))]);
     }
-    thread::sleep(SYNC_EVERY * 2);
+    until("the mark has them all", SOON, || {
+        fs::read(stopped.with_extension("mark")).unwrap().first() >= Some(&100)
+    });
     // A copy of a running node's files equals what a killed node leaves, except for the location.
     copy_all(&stopped, &killed);
     fs::copy(stopped.with_extension("mark"), killed.with_extension("mark")).unwrap();
@@ -254,7 +248,7 @@ fn a_directory_that_is_removed_while_the_node_runs_keeps_nothing_any_more() {
     keep(&keeper, &numbers, 1, vec![record(1, "a", Some("1"))]);
     fs::remove_dir_all(&directory).unwrap();
     let waits = || keeper.shown().trouble();
-    until(|| waits().is_some());
+    until("it waits", SOON, || waits().is_some());
     assert!(waits().unwrap().contains("removed while the node ran"), "{:?}", waits());
 }
 
@@ -274,7 +268,7 @@ fn what_is_merged_while_the_node_runs_is_there_once_and_in_order() {
         }
         keep(&keeper, &numbers, number, changes);
     }
-    until(|| !directory.join("1.log").exists());
+    until("the first log is gone", SOON, || !directory.join("1.log").exists());
     drop(keeper);
     let database = open(&directory);
     let expected = (3_500..=3_600).map(|number| ((number % 1_000).to_string(), written(number)));
@@ -313,7 +307,7 @@ fn a_merged_log_gives_its_room_back_though_nothing_is_synced() {
     keep(&keeper, &numbers, 1, vec![large.clone()]);
     assert!(is_open());
     keep(&keeper, &numbers, 2, vec![large; 64]);
-    until(|| !log.exists() && !is_open());
+    until("the log is gone", SOON, || !log.exists() && !is_open());
 }
 
 /// Returns a keeper that also loads values, and a function that loads one from partition 1.
@@ -360,7 +354,7 @@ fn a_load_finds_what_was_ordered_last_in_the_log_and_in_the_tables() {
     assert_eq!(load("large").unwrap().len(), 1 << 20);
     put(&keeper, vec![record(1, "b", Some("third"))]);
     assert_eq!(load("b").unwrap(), "third", "two files have it");
-    until(|| !directory.join("1.log").exists());
+    until("the first log is gone", SOON, || !directory.join("1.log").exists());
     assert_eq!(keys.map(|key| load(key).unwrap()), ["second", "third", "second"]);
     thread::sleep(SYNC_EVERY * 2);
     assert_eq!(keeper.shown().damage(), None);
@@ -380,7 +374,7 @@ fn a_value_that_was_changed_on_the_disk_is_not_loaded_and_is_reported() {
     let shown = keeper.shown();
     assert_eq!((shown.loads(), shown.loads_failed()), (3, 1));
     assert!(shown.unreadable().unwrap().contains("damaged"));
-    until(|| shown.damage().is_some());
+    until("damage shows", SOON, || shown.damage().is_some());
 }
 
 #[test]
@@ -393,7 +387,9 @@ fn a_log_that_is_cut_or_removed_while_the_node_runs_is_reported_and_not_believed
         keep(&keeper, &numbers, 1, vec![record(1, "a", Some("1"))]);
         damage(&directory);
         keep(&keeper, &numbers, 2, vec![record(1, "b", Some(&"v".repeat(1 << 20))); 64]);
-        until(|| keeper.shown().damage().is_some_and(|it| it.contains("1.log")));
+        until("damage shows", SOON, || {
+            keeper.shown().damage().is_some_and(|it| it.contains("1.log"))
+        });
         drop(keeper);
         assert_eq!(open(&directory).found(NODE), DiskFindings::Doubtful(Doubt::Cut));
     }

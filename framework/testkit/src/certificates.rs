@@ -20,7 +20,7 @@ pub struct Certificates {
 
 impl Certificates {
     /// A fresh authority.
-    pub fn new() -> Self {
+    pub fn generate() -> Self {
         let mut authority = CertificateParams::new(Vec::<String>::new()).unwrap();
         authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         authority.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];

@@ -1,11 +1,11 @@
-//! A client of the HTTP front: one connection, as long as it lasts.
+//! An HTTP client that keeps its connection, as long as that lasts.
+
+pub mod raw;
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::time::Duration;
 
-/// The request timeout. It exceeds the nodes' own timeouts and the stalls of a busy machine.
-const PATIENCE: Duration = Duration::from_secs(40);
+use crate::TIMEOUT;
 
 /// A client of one node.
 pub struct Client {
@@ -15,7 +15,7 @@ pub struct Client {
 }
 
 /// An answer.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Answer {
     /// The status code.
     pub status: u16,
@@ -28,6 +28,16 @@ impl Answer {
     /// The value of a header, whose name is given in lower case.
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers.iter().find(|(it, _)| it == name).map(|(_, value)| value.as_str())
+    }
+
+    /// The body as JSON; null if it is none.
+    pub fn json(&self) -> serde_json::Value {
+        serde_json::from_str(&self.body).unwrap_or_default()
+    }
+
+    /// The status code and the body.
+    pub fn pair(&self) -> (u16, &str) {
+        (self.status, &self.body)
     }
 }
 
@@ -72,12 +82,19 @@ impl Client {
         self.ask("PATCH", path, body)
     }
 
+    /// The value of the metric with this name and labels; `None` if it is not reported.
+    pub fn metric(&mut self, name: &str) -> Option<u64> {
+        let value = |line: &str| line.strip_prefix(name)?.strip_prefix(' ')?.trim().parse().ok();
+        self.get("/metrics")?.body.lines().find_map(value)
+    }
+
     /// A raw connection, for sending invalid requests.
     pub fn raw(&self) -> TcpStream {
         TcpStream::connect(self.address).unwrap()
     }
 
-    fn ask(&mut self, method: &str, path: &str, body: &str) -> Option<Answer> {
+    /// Sends a request. Returns `None` if there is no response.
+    pub fn ask(&mut self, method: &str, path: &str, body: &str) -> Option<Answer> {
         let mut connection = match self.connection.take() {
             Some(connection) => connection,
             None => self.connect()?,
@@ -91,8 +108,8 @@ impl Client {
     }
 
     fn connect(&self) -> Option<BufReader<TcpStream>> {
-        let stream = TcpStream::connect_timeout(&self.address, PATIENCE).ok()?;
-        stream.set_read_timeout(Some(PATIENCE)).ok()?;
+        let stream = TcpStream::connect_timeout(&self.address, TIMEOUT).ok()?;
+        stream.set_read_timeout(Some(TIMEOUT)).ok()?;
         stream.set_nodelay(true).ok()?;
         Some(BufReader::new(stream))
     }

@@ -1,5 +1,7 @@
 //! A Redis client that exposes every reply.
 
+pub mod inline;
+
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;

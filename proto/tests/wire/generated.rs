@@ -1,9 +1,9 @@
 //! Checks that `src/generated` matches `proto/peer/v1/peer.proto`, so that no build has to generate
 //! it.
 //!
-//! After a change of the `.proto` file: `UPDATE_GENERATED=1 cargo test -p peer-ring-proto --test generated`.
+//! After a change of the `.proto` file: `UPDATE_GENERATED=1 cargo test -p peer-ring-proto --test wire generated`.
 
-#![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "a test asks its environment")]
+#![allow(clippy::disallowed_methods, reason = "a test asks its environment")]
 
 use std::path::Path;
 use std::{env, fs};

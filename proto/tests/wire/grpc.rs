@@ -1,5 +1,4 @@
 //! The service over a real socket, with the feature `grpc`.
-#![allow(clippy::unwrap_used, reason = "these are tests")]
 
 use std::pin::Pin;
 

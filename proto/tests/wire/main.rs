@@ -6,7 +6,10 @@ mod changes;
 mod checksums;
 mod direct;
 mod flight;
+mod generated;
 mod golden;
+#[cfg(feature = "grpc")]
+mod grpc;
 mod hostile;
 mod hostile_rings;
 mod kept;

@@ -11,13 +11,14 @@ use std::time::Duration;
 use peer_ring_kv::Expiry;
 use peer_ring_kv::backup::Entry;
 use peer_ring_kv::backup::file::{BackupBlock, BackupHeader, BackupReader, BackupWriter};
+use peer_ring_testkit::http::Client;
+use peer_ring_testkit::process::Process;
+use peer_ring_testkit::until;
 use tempfile::TempDir;
 
+use crate::harness::binary;
 use crate::harness::cluster::Cluster;
 use crate::harness::growing::{Growing, PATIENCE};
-use crate::harness::http::Client;
-use crate::harness::process::Process;
-use crate::harness::until;
 
 /// A backup file, alone in its folder.
 struct Backup(TempDir);
@@ -59,7 +60,7 @@ impl Backup {
     fn start(&self, command: &str, node: SocketAddr) -> Process {
         let (path, node) = (self.path(), node.to_string());
         let words = command.split(' ').chain([path.to_str().unwrap(), "--address", &node]);
-        Process::start(&words.collect::<Vec<_>>(), &[])
+        binary::start(&words.collect::<Vec<_>>(), &[])
     }
 
     /// Runs a command on the file, and checks its exit code and a part of its output.

@@ -1,7 +1,7 @@
 //! `peer-ring bench` against a real cluster.
 
+use crate::harness::binary::run;
 use crate::harness::cluster::Cluster;
-use crate::harness::process::run;
 
 #[test]
 fn every_reply_of_a_healthy_cluster_is_right() {

@@ -4,10 +4,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use peer_ring_testkit::http::Client;
+use peer_ring_testkit::until;
+
+use crate::harness::binary::run;
 use crate::harness::growing::{Growing, PATIENCE};
-use crate::harness::http::Client;
-use crate::harness::process::run;
-use crate::harness::until;
 
 const KEYS: usize = 12;
 

@@ -1,11 +1,11 @@
 //! Collections and queues, as an operator meets them: memory, backups, failures and `peer-ring queue`.
 
+use peer_ring_testkit::redis::inline::Redis;
+use peer_ring_testkit::until;
 use serde_json::{Value, json};
 
+use crate::harness::binary::run;
 use crate::harness::growing::{Growing, PATIENCE};
-use crate::harness::process::run;
-use crate::harness::redis::Redis;
-use crate::harness::until;
 use crate::security::add_user;
 
 fn cluster_of(nodes: usize, more: &str) -> Growing {
@@ -41,7 +41,7 @@ fn fill(redis: &mut Redis, form: &str, count: usize) {
 fn the_pages_of_a_collection_go_with_it_however_it_goes() {
     let cluster = cluster_of(1, "fronts: {resp: {allow_flush: true}}");
     let (mut redis, records) =
-        (Redis::of(&cluster, 0), || cluster.metric(0, "peer_ring_records").unwrap());
+        (cluster.redis(0), || cluster.metric(0, "peer_ring_records").unwrap());
     assert_eq!(redis.ask("SELECT 5"), "+OK");
     fill(&mut redis, "RPUSH elsewhere #", 100);
     assert_eq!(redis.ask("SELECT 0"), "+OK");
@@ -67,7 +67,7 @@ fn the_pages_of_a_collection_go_with_it_however_it_goes() {
 #[test]
 fn a_backup_has_collections_and_queues_whole() {
     let (from, to) = (cluster_of(1, ""), cluster_of(1, ""));
-    let mut redis = Redis::of(&from, 0);
+    let mut redis = from.redis(0);
     for form in
         ["LPUSH list #", "HSET hash @ #", "SADD set #", "ZADD sorted @ #", "XADD stream @ field #"]
     {
@@ -85,7 +85,7 @@ fn a_backup_has_collections_and_queues_whole() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("backup").display().to_string();
     order(&from, &format!("backup {file}"));
-    let mut restored = Redis::of(&to, 0);
+    let mut restored = to.redis(0);
     restored.ask("RPUSH list mine");
     to.client(0).put("/v1/queues/default/mine", "{}");
     assert!(order(&to, &format!("restore {file} --only-missing")).contains("restored 7 keys"));
@@ -115,7 +115,7 @@ fn a_backup_does_not_mix_collections_that_swap_their_keys() {
 
 fn back_up_while_swapping(members: usize) {
     let (from, to, folder) = (cluster_of(1, ""), cluster_of(1, ""), tempfile::tempdir().unwrap());
-    let mut redis = Redis::of(&from, 0);
+    let mut redis = from.redis(0);
     fill(&mut redis, "SADD {t}a a#", members);
     fill(&mut redis, "SADD {t}b b#", members);
     assert_eq!(redis.ask("EXPIREAT {t}a 33333333333"), ":1");
@@ -135,7 +135,7 @@ fn back_up_while_swapping(members: usize) {
         return assert!(said.contains("it is replaced too often"), "{said}");
     }
     order(&to, &format!("restore {file}"));
-    let mut restored = Redis::of(&to, 0);
+    let mut restored = to.redis(0);
     for key in ["{t}a", "{t}b"] {
         let all = restored.ask(&format!("SMEMBERS {key}"));
         let counts = ['a', 'b'].map(|it| all.matches(it).count());
@@ -149,17 +149,17 @@ fn back_up_while_swapping(members: usize) {
 fn collections_outlast_a_failover_other_partitions_and_a_restart() {
     let mut cluster = cluster_of(3, "data: {directory: '{folder}/{at}'}");
     let keys = ["a", "b", "c", "d", "e", "f"];
-    keys.iter().for_each(|key| fill(&mut Redis::of(&cluster, 0), &format!("RPUSH {key} #"), 40));
+    keys.iter().for_each(|key| fill(&mut cluster.redis(0), &format!("RPUSH {key} #"), 40));
     order(&cluster, "ring apply --partitions 16");
     cluster.wait_replicated();
-    let mut waiters = keys.map(|key| (Redis::of(&cluster, 1), key));
+    let mut waiters = keys.map(|key| (cluster.redis(1), key));
     waiters.iter_mut().for_each(|(redis, key)| _ = redis.send(&format!("BLPOP {{{key}}}next 0")));
     until("all wait", PATIENCE, || {
-        Redis::of(&cluster, 1).ask("INFO clients").contains("blocked_clients:6")
+        cluster.redis(1).ask("INFO clients").contains("blocked_clients:6")
     });
     cluster.kill(0);
     for (waiter, key) in &mut waiters {
-        Redis::of(&cluster, 2).ask(&format!("LMOVE {key} {{{key}}}next LEFT LEFT"));
+        cluster.redis(2).ask(&format!("LMOVE {key} {{{key}}}next LEFT LEFT"));
         assert_eq!(waiter.next(), format!("*[{{{key}}}next {:0>500}]", 0));
     }
     (1..3).for_each(|at| cluster.kill(at));
@@ -167,20 +167,19 @@ fn collections_outlast_a_failover_other_partitions_and_a_restart() {
     cluster.wait_replicated();
     let wanted =
         format!("*[{}]", Vec::from_iter((1..40).map(|at| format!("{at:0>500}"))).join(" "));
-    keys.iter().for_each(|key| {
-        assert!(Redis::of(&cluster, 0).ask(&format!("LRANGE {key} 0 -1")) == wanted)
-    });
+    keys.iter()
+        .for_each(|key| assert!(cluster.redis(0).ask(&format!("LRANGE {key} 0 -1")) == wanted));
 }
 
 #[test]
 fn a_backup_has_the_collections_of_a_namespace_that_has_become_causal() {
     let (from, to, folder) = (cluster_of(1, ""), cluster_of(1, ""), tempfile::tempdir().unwrap());
-    fill(&mut Redis::of(&from, 0), "RPUSH list #", 600);
+    fill(&mut from.redis(0), "RPUSH list #", 600);
     order(&from, "namespace set default --consistency causal");
     let file = folder.path().join("backup").display().to_string();
     order(&from, &format!("backup {file}"));
     order(&to, &format!("restore {file}"));
-    assert_eq!(Redis::of(&to, 0).ask("LLEN list"), ":600");
+    assert_eq!(to.redis(0).ask("LLEN list"), ":600");
     let (code, said) = run(&["restore", &file, "--address", &from.http(0).to_string()]);
     assert!(code != Some(0) && said.contains(r#"the collection "list" in default"#), "{said}");
 }
@@ -188,10 +187,10 @@ fn a_backup_has_the_collections_of_a_namespace_that_has_become_causal() {
 #[test]
 fn a_pop_waits_through_a_lost_quorum() {
     let mut cluster = cluster_of(3, "");
-    let (others, mut redis) = ([1, 2].map(|at| cluster.take(at)), Redis::of(&cluster, 0));
+    let (others, mut redis) = ([1, 2].map(|at| cluster.take(at)), cluster.redis(0));
     // The quorum may be lost in the middle of an attempt, and that is an error.
     let outlasts = |key| {
-        let mut waiter = Redis::of(&cluster, 0);
+        let mut waiter = cluster.redis(0);
         waiter.send(&format!("BLPOP {key} 0"));
         until("it waits", PATIENCE, || redis.ask("INFO clients").contains("blocked_clients:1"));
         std::thread::sleep(std::time::Duration::from_millis(200));
@@ -216,7 +215,7 @@ fn a_user_that_is_removed_while_it_waits_gets_nothing() {
     std::fs::write(&file, std::fs::read_to_string(&file).unwrap() + open).unwrap();
     let cluster = cluster_of(1, &format!("users: {{file: {}}}", file.display()));
     cluster.client(0).put("/v1/queues/default/q", "{}");
-    let [mut waiter, mut redis] = [0, 0].map(|at| Redis::of(&cluster, at));
+    let [mut waiter, mut redis] = [0, 0].map(|at| cluster.redis(at));
     let log_in = format!("AUTH worker {password}");
     assert_eq!(waiter.ask(&log_in), "+OK");
     waiter.send("BLPOP l 0");
@@ -226,7 +225,7 @@ fn a_user_that_is_removed_while_it_waits_gets_nothing() {
     });
     until("both wait", PATIENCE, || redis.ask("INFO clients").contains("blocked_clients:2"));
     std::fs::write(&file, open).unwrap();
-    until("it is removed", PATIENCE, || Redis::of(&cluster, 0).ask(&log_in) != "+OK");
+    until("it is removed", PATIENCE, || cluster.redis(0).ask(&log_in) != "+OK");
     redis.ask("RPUSH l e");
     post(&cluster, "q/messages", &json!({ "messages": [{ "body": "m" }] }));
     assert_eq!(waiter.next(), "");
@@ -238,7 +237,7 @@ fn a_user_that_is_removed_while_it_waits_gets_nothing() {
 fn a_namespace_at_its_limit_takes_no_more_jobs_and_can_be_drained() {
     let cluster = cluster_of(1, "");
     order(&cluster, "namespace set default --memory 1MiB");
-    let mut redis = Redis::of(&cluster, 0);
+    let mut redis = cluster.redis(0);
     cluster.client(0).put("/v1/queues/default/q", "{}");
     let job = json!({ "messages": [{ "body": "j".repeat(3_000) }] });
     post(&cluster, "q/messages", &job);
@@ -287,7 +286,7 @@ fn an_operator_lists_queues_and_puts_dead_messages_back() {
 fn scripts_publish_and_collections_have_their_notifications() {
     let cluster =
         cluster_of(1, "namespaces: {default: {history_ms: 1h}}\npubsub: {keyspace_events: KA}");
-    let [mut listener, mut redis] = [0, 0].map(|at| Redis::of(&cluster, at));
+    let [mut listener, mut redis] = [0, 0].map(|at| cluster.redis(at));
     listener.send("SUBSCRIBE news __keyspace@0__:l").take(2);
     assert_eq!(redis.ask(r#"EVAL "return redis.call('publish', 'news', ARGV[1])" 0 hello"#), ":0");
     assert_eq!(listener.next(), "*[message news hello]");

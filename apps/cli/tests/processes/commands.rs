@@ -2,10 +2,11 @@
 
 use std::time::{Duration, Instant};
 
+use peer_ring_testkit::ports;
+use peer_ring_testkit::until;
+
+use crate::harness::binary::run;
 use crate::harness::cluster::Cluster;
-use crate::harness::ports;
-use crate::harness::process::run;
-use crate::harness::until;
 
 #[test]
 fn status_and_ring_ask_a_running_node() {
@@ -51,8 +52,6 @@ fn a_node_that_hangs_is_nobody_and_is_waited_for_no_longer_than_is_said() {
     until("n1 answers", Duration::from_secs(10), || client.get("/healthz").is_some());
     let (address, process) = (client.address().to_string(), cluster.take(0));
     process.signal("STOP");
-    // It may still answer for a moment.
-    std::thread::sleep(Duration::from_millis(300));
     let since = Instant::now();
     let (code, said) = run(&["wait", "--safe-to-stop", "--timeout", "1", "--address", &address]);
     assert_eq!(code, Some(69), "{said}");

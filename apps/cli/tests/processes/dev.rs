@@ -5,9 +5,11 @@ use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::process::Command;
 use std::time::Duration;
 
-use crate::harness::http::Client;
-use crate::harness::process::Process;
-use crate::harness::{ports, until};
+use peer_ring_testkit::http::Client;
+use peer_ring_testkit::process::Process;
+use peer_ring_testkit::{ports, until};
+
+use crate::harness::binary;
 
 /// A cluster of three nodes in one process, and the first of its ports for the Redis protocol, for
 /// HTTP and for peers.
@@ -16,7 +18,7 @@ fn start() -> (Process, [u16; 3]) {
     let bases = [first, first + 3, first + 6];
     let [resp, http, peers] = bases.map(|port| port.to_string());
     let arguments = ["dev", "--resp-port", &resp, "--http-port", &http, "--peer-port", &peers];
-    let process = Process::start(&arguments, &[]);
+    let process = binary::start(&arguments, &[]);
     until("the cluster says that it runs", Duration::from_secs(15), || {
         process.said().contains("Ctrl-C stops it.")
     });
@@ -28,7 +30,7 @@ fn start_told() -> (Process, u16) {
     let first = ports::free(12);
     let [resp, http, peers] = [first, first + 4, first + 8].map(|port| port.to_string());
     let arguments = ["dev", "--resp-port", &resp, "--http-port", &http, "--peer-port", &peers];
-    let process = Process::start_told(&arguments);
+    let process = binary::start_told(&arguments);
     said(&process, "Ctrl-C stops it.");
     (process, first + 4)
 }
@@ -166,7 +168,7 @@ fn a_port_in_use_is_named() {
     let [resp, peers, http] = [free.to_string(), (free + 2).to_string(), port.to_string()];
     let arguments =
         ["dev", "--nodes", "1", "--resp-port", &resp, "--http-port", &http, "--peer-port", &peers];
-    let (code, said) = crate::harness::process::run(&arguments);
+    let (code, said) = binary::run(&arguments);
     assert_eq!(code, Some(71), "{said}");
     let expected = format!("peer-ring: node n1: listen.http: cannot listen on 127.0.0.1:{port}: ");
     assert!(said.contains(&expected), "{said}");

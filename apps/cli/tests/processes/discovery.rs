@@ -8,19 +8,20 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::{Duration, Instant};
 
+use peer_ring_testkit::http::Client;
+#[cfg(feature = "etcd")]
+use peer_ring_testkit::servers::is_there;
+use peer_ring_testkit::servers::zookeeper::{ZooKeeperServer, answer};
+use peer_ring_testkit::until;
+
 use crate::harness::finding::{Finding, PATIENCE};
-use crate::harness::http::Client;
 use crate::harness::sources::dns::Dns;
 #[cfg(feature = "etcd")]
 use crate::harness::sources::etcd::Etcd;
 use crate::harness::sources::fixed::Fixed;
 use crate::harness::sources::kubernetes::Kubernetes;
-#[cfg(feature = "etcd")]
-use crate::harness::sources::program::is_there;
 use crate::harness::sources::swim::Swim;
 use crate::harness::sources::zookeeper::ZooKeeper;
-use crate::harness::sources::zookeeper_server::{ZooKeeperServer, answer};
-use crate::harness::until;
 
 const KEYS: usize = 100;
 

@@ -8,10 +8,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use peer_ring_testkit::http::{Answer, Client};
+use peer_ring_testkit::until;
+
+use crate::harness::QUORUM;
+use crate::harness::binary::run;
 use crate::harness::cluster::{Cluster, DOWN_AFTER, TIMEOUT};
-use crate::harness::http::{Answer, Client};
-use crate::harness::process::run;
-use crate::harness::{QUORUM, until};
 
 const PATIENCE: Duration = Duration::from_secs(15);
 

@@ -4,16 +4,14 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use peer_ring_proto::flight::{Recording, record};
+use peer_ring_testkit::process::Process;
+use peer_ring_testkit::until;
 
 use crate::harness::QUORUM;
+use crate::harness::binary::{self, run};
 use crate::harness::cluster::Cluster;
-use crate::harness::process::{Process, run};
-use crate::harness::until;
 
 const PATIENCE: Duration = Duration::from_secs(15);
-
-/// A generous bound on the time a node takes to write its inputs to the recording.
-const WRITTEN: Duration = Duration::from_millis(500);
 
 /// Starts three nodes. The first has a flight recorder, a data directory and several shards, and
 /// its process is returned separately.
@@ -23,7 +21,7 @@ fn recording_cluster(flight: &Path, more: &str) -> (Cluster, Process) {
     record_to(&cluster, flight, more);
     let config = cluster.config(0);
     let arguments = ["node", "--config", config.to_str().unwrap()];
-    let recording = Process::start(&arguments, &[("PEER_RING_NODE_THREADS", "3")]);
+    let recording = binary::start(&arguments, &[("PEER_RING_NODE_THREADS", "3")]);
     (1..3).for_each(|at| cluster.launch(at));
     (0..3).for_each(|at| cluster.wait_ready(at));
     (cluster, recording)
@@ -38,7 +36,8 @@ fn record_to(cluster: &Cluster, flight: &Path, more: &str) {
 }
 
 /// Puts 300 keys at the first node while another one dies and comes back, and kills it.
-fn load_and_kill((mut cluster, recording): (Cluster, Process)) {
+fn load_and_kill(flight: &Path, more: &str) {
+    let (mut cluster, recording) = recording_cluster(flight, more);
     let mut client = cluster.http(0);
     for number in 0..300 {
         match number {
@@ -52,9 +51,22 @@ fn load_and_kill((mut cluster, recording): (Cluster, Process)) {
         assert_eq!(client.get(&path).unwrap().body, format!("value-{number}"));
     }
     cluster.wait_ready(2);
-    std::thread::sleep(WRITTEN);
+    until_recorded(&cluster, flight);
     // As does `kill -9`.
     drop(recording);
+}
+
+/// Waits until the first node's recording has all that the node has taken so far.
+fn until_recorded(cluster: &Cluster, flight: &Path) {
+    let last = "the-last-request";
+    cluster.http(0).get(&format!("/v1/kv/default/{last}")).unwrap();
+    let has_it = |file: PathBuf| {
+        let bytes = std::fs::read(file).unwrap_or_default();
+        bytes.windows(last.len()).any(|it| it == last.as_bytes())
+    };
+    until("it is recorded", PATIENCE, || {
+        flight.read_dir().unwrap().any(|it| has_it(it.unwrap().path()))
+    });
 }
 
 fn replay(path: &Path, more: &[&str]) -> (Option<i32>, String) {
@@ -92,7 +104,7 @@ fn edit(file: &Path, copy: &Path, part: &[u8]) -> usize {
 fn a_node_that_was_killed_is_replayed_to_where_it_was() {
     let directory = tempfile::tempdir().unwrap();
     let flight = directory.path().join("flight");
-    load_and_kill(recording_cluster(&flight, QUORUM));
+    load_and_kill(&flight, QUORUM);
 
     let (code, said) = replay(&flight, &["--key", "key-42", "--state"]);
     assert_eq!(code, Some(0), "{said}");
@@ -148,7 +160,7 @@ fn a_node_that_starts_with_its_records_is_replayed_from_there() {
     cluster.launch(0);
     cluster.wait_ready(0);
     put(&cluster, "key-7", "after");
-    std::thread::sleep(WRITTEN);
+    until_recorded(&cluster, &second);
     cluster.kill(0);
     for (key, value) in [("key-42", "before"), ("key-7", "after")] {
         let (code, said) = replay(&second, &["--key", key, "--state"]);
@@ -170,7 +182,7 @@ fn a_node_that_evicts_values_is_replayed_with_what_it_read() {
     (0..3).for_each(|at| cluster.wait_ready(at));
     assert_eq!(cluster.http(0).put("/v1/kv/default/k?w=3", "value").unwrap().status, 204);
     assert_eq!(cluster.http(0).get("/v1/kv/default/k?r=3").unwrap().body, "value");
-    std::thread::sleep(WRITTEN);
+    until_recorded(&cluster, &flight);
     cluster.kill(0);
     let (code, said) = replay(&flight, &[]);
     assert_eq!(code, Some(0), "{said}");

@@ -1,9 +1,11 @@
 //! Causal sessions and siblings while nodes hang and die, and in a backup.
 
+use peer_ring_testkit::http::{Answer, Client};
+use peer_ring_testkit::process::Process;
+use peer_ring_testkit::until;
+
+use crate::harness::binary::run;
 use crate::harness::growing::{Growing, PATIENCE};
-use crate::harness::http::{Answer, Client};
-use crate::harness::process::{Process, run};
-use crate::harness::until;
 
 const NAMESPACES: &str =
     "namespaces: {feed: {consistency: causal}, carts: {consistency: siblings, r: 1, w: 1}}\n";

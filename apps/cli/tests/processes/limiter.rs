@@ -2,21 +2,18 @@
 
 use std::time::Duration;
 
-use envoy_types::pb::envoy::extensions::common::ratelimit::v3::RateLimitDescriptor;
-use envoy_types::pb::envoy::extensions::common::ratelimit::v3::rate_limit_descriptor::{
-    Entry, RateLimitOverride,
+use peer_ring_limiter::envoy::messages::{
+    Code, Entry, PATH, RateLimitDescriptor, RateLimitOverride, RateLimitRequest, RateLimitResponse,
 };
-use envoy_types::pb::envoy::service::ratelimit::v3::RateLimitRequest;
-use envoy_types::pb::envoy::service::ratelimit::v3::rate_limit_response::Code;
-use envoy_types::pb::envoy::service::ratelimit::v3::rate_limit_service_client::RateLimitServiceClient;
+use peer_ring_testkit::http::Answer;
+use peer_ring_testkit::{ports, until};
 use serde_json::Value;
 use tonic::codegen::Service;
 use tonic::transport::Channel;
+use tonic_prost::ProstCodec;
 
+use crate::harness::binary::{self, run};
 use crate::harness::growing::{Growing, PATIENCE};
-use crate::harness::http::Answer;
-use crate::harness::process::{Process, run};
-use crate::harness::{ports, until};
 use crate::security::add_user;
 use crate::sidecar::{redis, sidecar, three};
 
@@ -58,6 +55,20 @@ fn request(descriptors: &[(&str, &str)], hits_addend: u32) -> RateLimitRequest {
         descriptors: descriptors.iter().map(descriptor).collect(),
         hits_addend,
     }
+}
+
+fn channel(port: u16) -> Channel {
+    Channel::from_shared(format!("http://127.0.0.1:{port}")).unwrap().connect_lazy()
+}
+
+async fn should_rate_limit(
+    channel: &Channel,
+    request: tonic::Request<RateLimitRequest>,
+) -> Result<RateLimitResponse, tonic::Code> {
+    let mut client = tonic::client::Grpc::new(channel.clone());
+    client.ready().await.unwrap();
+    let response = client.unary(request, PATH.parse().unwrap(), ProstCodec::default()).await;
+    response.map(tonic::Response::into_inner).map_err(|status| status.code())
 }
 
 #[test]
@@ -117,13 +128,11 @@ fn a_sidecar_decides_from_its_share_without_owners_and_returns_it_when_it_stops(
     assert_eq!(client.post(path, "").unwrap().status, 503);
     assert_eq!(client.post(&format!("{path}&shadow=true"), "").unwrap().status, 200);
     let asked = tokio::runtime::Runtime::new().unwrap().block_on(async {
-        let mut client =
-            RateLimitServiceClient::connect(format!("http://127.0.0.1:{grpc}")).await.unwrap();
         let mut own = request(&[("user", "ann")], 1);
         own.descriptors[0].limit = Some(RateLimitOverride { requests_per_unit: 9, unit: 6 });
-        client.should_rate_limit(own).await
+        should_rate_limit(&channel(grpc), tonic::Request::new(own)).await
     });
-    assert_eq!(asked.unwrap_err().code(), tonic::Code::Unavailable);
+    assert_eq!(asked.unwrap_err(), tonic::Code::Unavailable);
 }
 
 #[test]
@@ -277,9 +286,7 @@ fn changed_rules_keep_what_was_used_and_wrong_ones_change_nothing() {
     assert_eq!(cluster.metric(0, admitted), Some(2));
     let rules = [("PEER_RING_LIMITER_RULES", file.to_str().unwrap())];
     assert_eq!(
-        Process::start(&["sidecar", "--check", "--member", "127.0.0.1:1"], &rules)
-            .ended(PATIENCE)
-            .0,
+        binary::start(&["sidecar", "--check", "--member", "127.0.0.1:1"], &rules).ended(PATIENCE).0,
         Some(78)
     );
     let (code, said) = run(&["node", "--check", "--config", cluster.config(0).to_str().unwrap()]);
@@ -289,6 +296,7 @@ fn changed_rules_keep_what_was_used_and_wrong_ones_change_nothing() {
     );
 }
 
+#[cfg(feature = "sim")]
 #[test]
 fn the_binary_simulates_it_and_explains_its_schedules() {
     let (code, said) = run(&["sim", "run", "--app", "limiter", "--seeds", "2"]);
@@ -304,11 +312,9 @@ fn the_binary_simulates_it_and_explains_its_schedules() {
 #[tokio::test]
 async fn envoy_is_told_of_each_descriptor() {
     let (mut cluster, port, _folder) = with_rules(|_| String::new());
-    let mut client =
-        RateLimitServiceClient::connect(format!("http://127.0.0.1:{port}")).await.unwrap();
-    let mut ask = async |request| {
-        let response =
-            client.should_rate_limit(request).await.map_err(|status| status.code())?.into_inner();
+    let channel = channel(port);
+    let ask = async |request| {
+        let response = should_rate_limit(&channel, tonic::Request::new(request)).await?;
         let statuses: Vec<_> =
             response.statuses.iter().map(|it| (it.code(), it.limit_remaining)).collect();
         Ok((response.overall_code(), statuses))
@@ -323,8 +329,7 @@ async fn envoy_is_told_of_each_descriptor() {
     let mut own = request(&all[..2], 1);
     own.descriptors[0].limit = Some(RateLimitOverride { requests_per_unit: 9, unit: 6 });
     own.descriptors[1].is_negative_hits = true;
-    own.descriptors[0].hits_addend =
-        Some(envoy_types::pb::google::protobuf::UInt64Value { value: 2 });
+    own.descriptors[0].hits_addend = Some(2);
     assert_eq!(ask(own).await, Ok((fine, vec![(fine, 7), (fine, 3)])));
     assert_eq!(ask(request(&[("user", &"x".repeat(2_000))], 1)).await, Ok((over, vec![(over, 0)])));
     let astray = RateLimitRequest { domain: "shp".into(), ..request(&all, 1) };
@@ -347,8 +352,7 @@ async fn every_front_asks_for_rights_in_the_limiter() {
         );
         format!("users: {{file: {}/users}}\n", folder.display())
     });
-    let mut grpc =
-        RateLimitServiceClient::connect(format!("http://127.0.0.1:{port}")).await.unwrap();
+    let mut channel = channel(port);
     for (user, password, (reply, hit, peek, code)) in [
         ("proxy", &*passwords[0], ("*5", 200, 403, None)),
         ("viewer", &passwords[1], ("-NOPERM", 403, 200, Some(tonic::Code::PermissionDenied))),
@@ -369,14 +373,10 @@ async fn every_front_asks_for_rights_in_the_limiter() {
         request
             .metadata_mut()
             .insert("authorization", format!("Bearer {password}").parse().unwrap());
-        assert_eq!(grpc.should_rate_limit(request).await.err().map(|status| status.code()), code);
+        assert_eq!(should_rate_limit(&channel, request).await.err(), code);
     }
 
-    let mut channel =
-        Channel::from_shared(format!("http://127.0.0.1:{port}")).unwrap().connect_lazy();
-    let get = tonic::codegen::http::Request::get(
-        "/envoy.service.ratelimit.v3.RateLimitService/ShouldRateLimit",
-    );
+    let get = tonic::codegen::http::Request::get(PATH);
     let get = get
         .header("authorization", format!("Bearer {}", passwords[1]))
         .body(tonic::body::Body::empty());

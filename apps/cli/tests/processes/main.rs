@@ -10,8 +10,8 @@ mod commands;
 mod dev;
 mod discovery;
 mod failures;
+#[cfg(feature = "sim")]
 mod flight;
-#[path = "../harness/mod.rs"]
 mod harness;
 mod levels;
 mod limiter;
@@ -22,6 +22,7 @@ mod pubsub;
 mod readme;
 mod recovery;
 mod refusals;
+mod released;
 mod remote;
 mod repair;
 mod reshaping;
@@ -29,5 +30,6 @@ mod ring_changes;
 mod security;
 mod settings;
 mod sidecar;
+#[cfg(feature = "sim")]
 mod sim;
 mod storage;

@@ -1,8 +1,9 @@
 //! Sloppy namespaces take writes while owners are down, and caches make room for new keys.
 
+use peer_ring_testkit::until;
+
+use crate::harness::binary::run;
 use crate::harness::growing::{Growing, PATIENCE};
-use crate::harness::process::run;
-use crate::harness::until;
 
 fn running(nodes: usize, more: &str) -> Growing {
     let mut cluster = Growing::new(more);

@@ -6,11 +6,12 @@ mod otlp;
 use std::time::Duration;
 
 use peer_ring::trace::{SpanKind, Trace};
+use peer_ring_testkit::redis::inline::Redis;
+use peer_ring_testkit::until;
 use serde_json::Value;
 
 use crate::harness::cluster::Cluster;
-use crate::harness::redis::Redis;
-use crate::harness::{QUORUM, TRUSTING, until};
+use crate::harness::{QUORUM, TRUSTING};
 
 const PATIENCE: Duration = Duration::from_secs(20);
 

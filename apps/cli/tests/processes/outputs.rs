@@ -5,9 +5,10 @@ use std::io::{PipeReader, PipeWriter, Write, pipe};
 use std::thread;
 use std::time::Duration;
 
+use peer_ring_testkit::until;
+
+use crate::harness::binary;
 use crate::harness::cluster::{Cluster, DOWN_AFTER};
-use crate::harness::process::Process;
-use crate::harness::until;
 
 const PATIENCE: Duration = Duration::from_secs(15);
 
@@ -62,15 +63,15 @@ fn nodes_serve_and_stop_while_their_logs_cannot_be_written() {
 
 #[test]
 fn a_cluster_on_a_terminal_that_is_held_can_be_stopped() {
-    let port = crate::harness::ports::free(9);
+    let port = peer_ring_testkit::ports::free(9);
     let ports = [0, 3, 6].map(|offset| (port + offset).to_string());
     let [resp, http, peers] = &ports;
     let arguments = ["dev", "--resp-port", resp, "--http-port", http, "--peer-port", peers];
     let (_reader, writer) = stuffed();
     let outputs = [writer.try_clone().unwrap().into(), writer.into()];
-    let process = Process::start_writing_to(&arguments, outputs);
+    let process = binary::start_writing_to(&arguments, outputs);
     let address = ([127, 0, 0, 1], port + 3).into();
-    let mut client = crate::harness::http::Client::new(address);
+    let mut client = peer_ring_testkit::http::Client::new(address);
     until("it is ready", PATIENCE, || {
         client.get("/readyz").is_some_and(|answer| answer.status == 200)
     });
@@ -82,13 +83,13 @@ fn a_cluster_on_a_terminal_that_is_held_can_be_stopped() {
 fn a_command_whose_answer_is_lost_fails_unless_nobody_wants_it() {
     let arguments = ["completions", "bash"];
     let process =
-        Process::start_writing_to(&arguments, [full().into(), std::process::Stdio::piped()]);
+        binary::start_writing_to(&arguments, [full().into(), std::process::Stdio::piped()]);
     let (code, said) = process.ended(PATIENCE);
     assert_eq!(code, Some(71), "{said}");
     assert!(said.starts_with("peer-ring: the standard output: "), "{said}");
     let (reader, writer) = pipe().unwrap();
     drop(reader);
     let process =
-        Process::start_writing_to(&arguments, [writer.into(), std::process::Stdio::piped()]);
+        binary::start_writing_to(&arguments, [writer.into(), std::process::Stdio::piped()]);
     assert_eq!(process.ended(PATIENCE), (Some(0), String::new()));
 }

@@ -6,15 +6,13 @@ mod topics;
 mod watches;
 
 use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{Ipv4Addr, SocketAddr, TcpStream};
-use std::process::{Child, Command, Stdio};
+use std::net::{SocketAddr, TcpStream};
 
+use peer_ring_testkit::redis::inline::{Redis, connect};
 use serde_json::Value;
 
-use crate::harness::growing::{Growing, PATIENCE};
-use crate::harness::process::run;
-use crate::harness::redis::{Redis, connect};
-use crate::harness::{ports, until};
+use crate::harness::binary::run;
+use crate::harness::growing::Growing;
 
 const HISTORY: &str = "namespaces: {default: {history_ms: 1h}}\n";
 
@@ -77,37 +75,7 @@ impl Events {
     }
 }
 
-/// A real Redis, to compare with.
-struct RealRedis(Child, u16);
-
-impl RealRedis {
-    /// `None` if it is not installed, and the test is to be skipped.
-    fn start() -> Option<Self> {
-        let port = ports::free(1);
-        let arguments = ["--port", &port.to_string(), "--bind", "127.0.0.1", "--save", ""];
-        let Ok(child) = Command::new("redis-server").args(arguments).stdout(Stdio::null()).spawn()
-        else {
-            assert!(
-                std::env::var_os("PEER_RING_REQUIRE_SERVERS").is_none(),
-                "redis-server is missing"
-            );
-            eprintln!("skipped: redis-server is not installed");
-            return None;
-        };
-        let redis = Self(child, port);
-        until("Redis listens", PATIENCE, || {
-            TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_ok()
-        });
-        Some(redis)
-    }
-}
-
-impl Drop for RealRedis {
-    fn drop(&mut self) {
-        let _ = (self.0.kill(), self.0.wait());
-    }
-}
-
+#[cfg(feature = "sim")]
 #[test]
 fn the_binary_simulates_it_and_explains_its_schedules() {
     let (code, said) = run(&["sim", "run", "--app", "pubsub", "--seeds", "2"]);

@@ -3,9 +3,10 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use crate::harness::http::Client;
-use crate::harness::process::Process;
-use crate::harness::{ports, until};
+use peer_ring_testkit::http::Client;
+use peer_ring_testkit::{ports, until};
+
+use crate::harness::binary;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 const HOSTS: [&str; 2] = ["host-a", "host-b"];
@@ -23,7 +24,7 @@ fn the_file_for_two_hosts_lets_them_reach_each_other() {
     std::fs::write(&file, two_hosts()).unwrap();
     let arguments = ["node", "--check", "--config", file.path().to_str().unwrap()];
     for host in HOSTS {
-        let check = Process::start(&arguments, &[("PEER_RING_NODE_NAME", host)]);
+        let check = binary::start(&arguments, &[("PEER_RING_NODE_NAME", host)]);
         let (code, said) = check.ended(PATIENCE);
         assert_eq!(code, Some(0), "{said}");
         assert!(!said.contains("only from this machine"), "{said}");
@@ -50,7 +51,7 @@ fn two_nodes_with_the_file_for_two_hosts_form_a_cluster() {
         let file = folder.path().join(host);
         std::fs::write(&file, text).unwrap();
         let arguments = ["node", "--config", file.to_str().unwrap()];
-        nodes.push(Process::start(&arguments, &[("PEER_RING_NODE_NAME", host)]));
+        nodes.push(binary::start(&arguments, &[("PEER_RING_NODE_NAME", host)]));
     }
     let client = |at| Client::new(SocketAddr::from((Ipv4Addr::LOCALHOST, port(2, at))));
     for (at, node) in nodes.iter().enumerate() {

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use peer_ring_testkit::until;
+
+use crate::harness::binary::{self, run};
 use crate::harness::cluster::Cluster;
 use crate::harness::growing::Growing;
-use crate::harness::process::{Process, run};
-use crate::harness::until;
 
 const PATIENCE: Duration = Duration::from_secs(10);
 
@@ -13,7 +14,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 fn intruder(cluster: &Cluster, at: usize, variables: &[(&str, &str)]) -> (Option<i32>, String) {
     let config = cluster.config(at);
     let arguments = ["node", "--config", config.to_str().unwrap()];
-    Process::start(&arguments, variables).ended(PATIENCE)
+    binary::start(&arguments, variables).ended(PATIENCE)
 }
 
 /// The last two of the three nodes, which are a cluster without the first.
@@ -56,7 +57,7 @@ fn who_is_refused_is_told_so_and_not_to_go_on_without_the_others() {
     let cluster = last_two();
     let config = cluster.config(0);
     let arguments = ["node", "--config", config.to_str().unwrap()];
-    let _stranger = Process::start(&arguments, &[("PEER_RING_CLUSTER", "elsewhere")]);
+    let _stranger = binary::start(&arguments, &[("PEER_RING_CLUSTER", "elsewhere")]);
     let mut said = String::new();
     until("it says who refuses it", PATIENCE, || {
         said = cluster.http(0).get("/readyz").map(|answer| answer.body).unwrap_or_default();
@@ -70,7 +71,7 @@ fn a_node_of_another_strategy_joins_and_takes_the_ring_as_it_is() {
     let cluster = last_two();
     let config = cluster.config(0);
     let arguments = ["node", "--config", config.to_str().unwrap()];
-    let _stranger = Process::start(&arguments, &[("PEER_RING_RING_STRATEGY", "tokens")]);
+    let _stranger = binary::start(&arguments, &[("PEER_RING_RING_STRATEGY", "tokens")]);
     until("it is a member", PATIENCE, || {
         let ring = cluster.http(0).get("/v1/ring").map(|answer| answer.body).unwrap_or_default();
         ring.contains("\"name\":\"n1\"") && ring.contains("\"strategy\":\"balanced\"")
@@ -153,7 +154,7 @@ fn a_data_directory_of_another_node_is_refused_with_what_to_do() {
     std::fs::create_dir(&copy).unwrap();
     std::fs::copy(copied, copy.join("node.kept")).unwrap();
     let variables = [("PEER_RING_DATA_DIRECTORY", copy.to_str().unwrap())];
-    let (code, said) = Process::start(&arguments, &variables).ended(PATIENCE);
+    let (code, said) = binary::start(&arguments, &variables).ended(PATIENCE);
     assert_eq!(code, Some(78), "{said}");
     let last = complaint(&said);
     assert!(last.contains("/copy is the directory of n1, and this node is n2"), "{said}");

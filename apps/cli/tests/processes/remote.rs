@@ -7,11 +7,11 @@ use peer_ring::security::{CertificateFiles, PeerTls};
 use peer_ring_kv::Ttl;
 use peer_ring_kv::change::{Change, Edit};
 use peer_ring_kv::client::{ConnectError, Remote};
+use peer_ring_testkit::until;
 use tokio::runtime::Runtime;
 
+use crate::harness::binary::run;
 use crate::harness::growing::{Growing, PATIENCE};
-use crate::harness::process::run;
-use crate::harness::until;
 use crate::sidecar::three;
 
 fn connect(runtime: &Runtime, cluster: &Growing) -> Remote {
@@ -107,7 +107,7 @@ fn a_write_goes_straight_to_its_primary_and_a_request_id_is_that_of_http() {
 
 #[test]
 fn without_a_cluster_it_says_what_to_check() {
-    let options = Remote::to([format!("127.0.0.1:{}", crate::harness::ports::free(1))])
+    let options = Remote::to([format!("127.0.0.1:{}", peer_ring_testkit::ports::free(1))])
         .within(Duration::from_millis(200));
     let error = Runtime::new().unwrap().block_on(options.connect()).err().unwrap();
     assert!(

@@ -1,13 +1,14 @@
 //! Copies heal without reads, and deleted keys leave nothing behind.
 
+use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
-use std::time::Duration;
-use std::{fs, thread};
 
+use peer_ring_testkit::until;
+
+use crate::harness::QUORUM;
+use crate::harness::binary::run;
 use crate::harness::growing::{Growing, PATIENCE};
-use crate::harness::process::run;
-use crate::harness::{QUORUM, until};
 
 fn three(more: &str) -> Growing {
     let mut cluster = Growing::new(more);
@@ -97,10 +98,11 @@ fn an_owner_that_is_back_empty_while_another_is_lost_waits_for_the_operator_and_
     [0, 4].into_iter().for_each(|at| cluster.kill(at));
     fs::remove_dir_all(cluster.config(0).with_extension("")).unwrap();
     cluster.launch(0);
-    thread::sleep(Duration::from_secs(6));
     let address = cluster.http(1).to_string();
-    let (_, said) = run(&["status", "--address", &address]);
-    assert!(said.contains("too few owners left") && said.contains("ring recover"), "{said}");
+    until("the status names the cure", PATIENCE, || {
+        let (_, said) = run(&["status", "--address", &address]);
+        said.contains("too few owners left") && said.contains("ring recover")
+    });
     let (code, said) = run(&["ring", "recover", "--lost", "n5", "--yes", "--address", &address]);
     assert_eq!(code, Some(0), "{said}");
     cluster.wait_replicated();

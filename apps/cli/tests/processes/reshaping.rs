@@ -7,12 +7,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
+use peer_ring_testkit::http::Client;
+use peer_ring_testkit::until;
 use serde_json::Value;
 
+use crate::harness::binary::run;
 use crate::harness::growing::{Growing, PATIENCE};
-use crate::harness::http::Client;
-use crate::harness::process::run;
-use crate::harness::until;
 
 const ON_DISK: &str = "data: {directory: '{folder}/n{at}'}\n";
 

@@ -8,10 +8,11 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use peer_ring_testkit::http::{Answer, Client};
+use peer_ring_testkit::until;
+
+use crate::harness::binary::run;
 use crate::harness::growing::{Growing, PATIENCE};
-use crate::harness::http::{Answer, Client};
-use crate::harness::process::run;
-use crate::harness::until;
 
 const CLIENTS: usize = 4;
 

@@ -5,7 +5,7 @@ mod users;
 
 use std::path::Path;
 
-use crate::harness::process::run;
+use crate::harness::binary::run;
 
 /// Runs a command that must succeed, and returns what it prints. `line` is split at spaces.
 fn succeed(line: &str) -> String {

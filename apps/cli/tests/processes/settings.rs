@@ -2,12 +2,13 @@
 
 use std::time::{Duration, Instant};
 
+use peer_ring_testkit::until;
 use serde_json::{Value, json};
 
+use crate::harness::TRUSTING;
+use crate::harness::binary;
 use crate::harness::cluster::Cluster;
 use crate::harness::growing::Growing;
-use crate::harness::process::Process;
-use crate::harness::{TRUSTING, until};
 
 const PATIENCE: Duration = Duration::from_secs(20);
 
@@ -33,7 +34,7 @@ fn each_value_has_its_origin_and_a_variable_outlasts_a_reload() {
         ("PEER_RING_REQUESTS_INFLIGHT_MAX", "7"),
     ];
     let _node =
-        Process::start(&["node", "--config", cluster.config(0).to_str().unwrap()], &variables);
+        binary::start(&["node", "--config", cluster.config(0).to_str().unwrap()], &variables);
     until("it answers", PATIENCE, || cluster.http(0).get("/healthz").is_some());
     assert_eq!(cluster.command(0, "config reload"), (Some(0), "nothing has changed\n".to_owned()));
     for (name, expected) in [

@@ -3,10 +3,12 @@
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, TcpStream};
 
+use peer_ring_testkit::http::Client;
+use peer_ring_testkit::process::Process;
+use peer_ring_testkit::{ports, until};
+
+use crate::harness::binary::{self, run};
 use crate::harness::growing::{Growing, PATIENCE};
-use crate::harness::http::Client;
-use crate::harness::process::{Process, run};
-use crate::harness::{ports, until};
 
 pub fn three(more: &str) -> Growing {
     let mut cluster =
@@ -23,7 +25,7 @@ pub fn sidecar(cluster: &Growing, flags: &str) -> (Process, Client, u16) {
         "sidecar --cluster test --member {member} --http {port} --resp {} {flags}",
         port + 1
     );
-    let process = Process::start(&line.split_whitespace().collect::<Vec<_>>(), &[]);
+    let process = binary::start(&line.split_whitespace().collect::<Vec<_>>(), &[]);
     let mut client = Client::new((Ipv4Addr::LOCALHOST, port).into());
     until("it is ready", PATIENCE, || client.get("/readyz").is_some_and(|it| it.status == 200));
     (process, client, port + 1)

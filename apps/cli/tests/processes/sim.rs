@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::harness::process::run;
+use crate::harness::binary::run;
 
 /// A put on one side of a partition and a get on the other, by hand.
 const BY_HAND: &str = "\

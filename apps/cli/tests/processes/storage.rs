@@ -6,14 +6,14 @@ use std::thread;
 use std::time::Duration;
 use std::{fs, io};
 
+use peer_ring_testkit::redis::inline::Redis;
+use peer_ring_testkit::until;
 use tempfile::TempDir;
 
 use crate::failures::write;
+use crate::harness::binary::run;
 use crate::harness::cluster::Cluster;
 use crate::harness::growing::Growing;
-use crate::harness::process::run;
-use crate::harness::redis::Redis;
-use crate::harness::until;
 
 const PATIENCE: Duration = Duration::from_secs(15);
 
@@ -108,8 +108,10 @@ fn a_loss_is_reported_also_if_the_lost_logs_had_all_records() {
         cluster.http(0).put("/v1/kv/default/k?w=3", "v");
         (0..3).all(|at| data(&folder, at).join("holds-records").exists())
     });
-    // The mark says within a second how much was written.
-    thread::sleep(Duration::from_secs(2));
+    until("each mark says that something was written", PATIENCE, || {
+        let mark = |at| fs::read(data(&folder, at).join("records.mark")).unwrap_or_default();
+        (0..3).all(|at| mark(at).iter().any(|byte| *byte != 0))
+    });
     (0..3).for_each(|at| cluster.kill(at));
     (0..3).for_each(|at| fs::remove_file(data(&folder, at).join("records/1.log")).unwrap());
     (0..3).for_each(|at| cluster.launch(at));

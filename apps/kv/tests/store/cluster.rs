@@ -5,10 +5,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::world::redis::{Redis, request};
-use crate::world::tools::{cli, has, run};
-use crate::world::{World, fronts};
 use peer_ring_kv::Kv;
+use peer_ring_testkit::redis::{Redis, request};
+use peer_ring_testkit::servers::is_there;
+use peer_ring_testkit::servers::redis::{cli, run};
+
+use crate::world::{World, fronts};
 
 #[test]
 fn what_one_node_is_told_every_node_knows() {
@@ -173,7 +175,7 @@ fn scan_lists_every_key_that_stays_while_others_come_and_go() {
 
 #[test]
 fn redis_tools_work_on_every_node() {
-    if !has("redis-cli") || !has("redis-benchmark") {
+    if !is_there("redis-cli") || !is_there("redis-benchmark") {
         return;
     }
     let world = World::start(3, fronts());
@@ -220,7 +222,8 @@ fn a_request_has_more_time_the_more_it_writes() {
     redis.send(&request(&[b"SET", b"large", &large]));
     assert_eq!(redis.told(), "+OK");
     assert_eq!(
-        crate::world::http::ask(world.http[1], "PUT", "/v1/kv/default/large", &large).status,
+        peer_ring_testkit::http::raw::ask(world.http[1], "PUT", "/v1/kv/default/large", &large)
+            .status,
         204
     );
 }

@@ -11,13 +11,14 @@ use std::net::TcpStream;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use crate::world::http::{ask, get, read, send};
-use crate::world::redis::Redis;
-use crate::world::{World, fronts};
 use peer_ring_kv::fronts::{FrontConfig, HttpConfig, Limits};
 use peer_ring_kv::namespace::Settings;
 use peer_ring_kv::{Kv, Namespace, Namespaces};
+use peer_ring_testkit::http::raw::{ask, get, read, send};
+use peer_ring_testkit::redis::Redis;
 use proptest::prelude::*;
+
+use crate::world::{World, fronts};
 
 #[test]
 fn a_value_is_put_and_got_raw() {

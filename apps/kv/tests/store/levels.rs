@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use peer_ring_kv::siblings::{Merge, SIBLINGS_MAX};
 use peer_ring_kv::{Consistency, Kv, Namespace, Namespaces};
+use peer_ring_testkit::http::raw::{Told, get, send};
+use peer_ring_testkit::redis::Redis;
 
-use crate::world::http::{Told, get, send};
-use crate::world::redis::Redis;
 use crate::world::{World, fronts};
 
 const SESSION: &str = "peer-ring-session";

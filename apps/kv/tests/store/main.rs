@@ -4,6 +4,7 @@
 
 mod client;
 mod cluster;
+mod golden;
 mod http;
 mod levels;
 mod queues;

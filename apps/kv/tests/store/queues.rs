@@ -6,11 +6,12 @@ use peer_ring::Node;
 use peer_ring_kv::Kv;
 use peer_ring_kv::client::{Queue, QueueError, Receive};
 use peer_ring_kv::queue::{Delivery, Message, Origin, Receipt, Refusal, Settings, State, Verdict};
+use peer_ring_testkit::http::raw;
+use peer_ring_testkit::redis::Redis;
 use serde_json::{Value, json};
 
 use crate::client::start;
-use crate::world::redis::Redis;
-use crate::world::{World, http};
+use crate::world::World;
 
 async fn queue_with(settings: Settings) -> (Node<Kv>, Queue) {
     let (node, client) = start().await;
@@ -219,7 +220,7 @@ fn a_nack_over_http_has_its_delay() {
     let world = World::alone();
     let ask = |method, path: &str, body: Value| {
         let path = format!("/v1/queues/default/q{path}");
-        http::ask(world.http[0], method, &path, body.to_string().as_bytes()).json()
+        raw::ask(world.http[0], method, &path, body.to_string().as_bytes()).json()
     };
     ask("PUT", "", json!({}));
     ask("POST", "/messages", json!({ "messages": [{ "body": "x" }] }));
@@ -271,7 +272,7 @@ fn a_queue_is_served_at_any_node_over_http() {
     let world = World::start(3, crate::world::fronts());
     let ask = |node: usize, method, path: &str, body: Value| {
         let body = if body.is_null() { String::new() } else { body.to_string() };
-        http::ask(world.http[node], method, &format!("/v1/queues/default{path}"), body.as_bytes())
+        raw::ask(world.http[node], method, &format!("/v1/queues/default{path}"), body.as_bytes())
     };
     assert_eq!(ask(1, "GET", "/q", Value::Null).code(), "unknown_queue");
     assert_eq!(ask(0, "PUT", "/q", json!({ "shards": 3 })).json()["deliveries_max"], 10);

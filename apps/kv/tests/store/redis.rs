@@ -14,11 +14,13 @@ mod tools;
 use std::thread::sleep;
 use std::time::Duration;
 
-use crate::world::redis::{Redis, request};
-use crate::world::{World, fronts};
 use peer_ring::{Config, Node};
 use peer_ring_kv::Kv;
 use peer_ring_kv::fronts::{FrontConfig, FrontError, serve};
+use peer_ring_testkit::redis::{Redis, request};
+use peer_ring_testkit::{TIMEOUT, until};
+
+use crate::world::{World, fronts};
 
 #[test]
 fn what_is_set_is_got_in_either_language() {
@@ -40,10 +42,14 @@ fn what_has_expired_is_gone() {
     let world = World::alone();
     let mut redis = Redis::to(world.redis[0]);
     redis.ask("SET short v PX 80");
-    redis.ask("SET long v EX 100");
-    redis.ask("SET kept v PX 80");
-    assert_eq!(redis.ask("PERSIST kept"), ":1");
-    assert_eq!(redis.ask("TTL long"), ":100");
+    until("it is persisted before it expires", TIMEOUT, || {
+        redis.ask("SET kept v PX 80");
+        redis.ask("PERSIST kept") == ":1"
+    });
+    until("it is asked within half a second", TIMEOUT, || {
+        redis.ask("SET long v EX 100");
+        redis.ask("TTL long") == ":100"
+    });
     assert_eq!(redis.ask("TTL kept"), ":-1");
     redis.ask("SET touched v");
     assert_eq!(redis.ask("PEXPIRE touched 80"), ":1");
@@ -239,11 +245,7 @@ fn a_client_is_listed_while_it_is_there() {
     assert!(other.ask("CLIENT LIST").contains("name=one "));
     one.ask("QUIT");
     drop(one);
-    let start = std::time::Instant::now();
-    while other.ask("CLIENT LIST").contains("name=one ") {
-        assert!(start.elapsed() < Duration::from_secs(10));
-        sleep(Duration::from_millis(5));
-    }
+    until("it is not listed", TIMEOUT, || !other.ask("CLIENT LIST").contains("name=one "));
 }
 
 #[test]

@@ -1,13 +1,7 @@
 //! In-process nodes with real sockets, for tests that act as clients.
-#![allow(dead_code)]
-
-pub mod http;
-pub mod redis;
-pub mod tools;
 
 use std::any::Any;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::net::SocketAddr;
 use std::sync::{Arc, LazyLock, mpsc};
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -17,6 +11,8 @@ use futures::future::join_all;
 use peer_ring::{Config, Node, NodeName, Sighting};
 use peer_ring_kv::Kv;
 use peer_ring_kv::fronts::{FrontConfig, HttpConfig, RedisConfig, Serving, serve};
+use peer_ring_testkit::http::Client;
+use peer_ring_testkit::ports::free_address;
 use tokio::sync::RwLock;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
@@ -97,6 +93,11 @@ impl World {
         Self { redis, http, orders, thread: Some(thread), _machine }
     }
 
+    /// A metric of one node, by its name and labels.
+    pub fn metric(&self, node: usize, name: &str) -> u64 {
+        Client::new(self.http[node]).metric(&format!("peer_ring_{name}")).unwrap()
+    }
+
     /// Stops one node.
     pub fn stop(&self, node: usize) {
         self.begin_stop(node).recv_timeout(Duration::from_secs(20)).expect("it stops");
@@ -136,16 +137,6 @@ pub fn fronts() -> FrontConfig {
     let redis = RedisConfig { listen: listen.clone(), allow_flush: true, ..RedisConfig::default() };
     let http = HttpConfig { listen, ..HttpConfig::default() };
     FrontConfig { redis: Some(redis), http: Some(http), ..FrontConfig::default() }
-}
-
-/// An unused address.
-pub fn free_address() -> SocketAddr {
-    // Below the ephemeral range, where another test's connection could take the port.
-    static NEXT: AtomicU32 = AtomicU32::new(0);
-    let port =
-        || 12_000 + (std::process::id() * 97 + NEXT.fetch_add(1, Ordering::Relaxed)) % 18_000;
-    let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, u16::try_from(port).ok()?)).ok();
-    std::iter::repeat_with(port).take(1_000).find_map(bind).unwrap().local_addr().unwrap()
 }
 
 type Started = (Vec<SocketAddr>, Vec<SocketAddr>);

@@ -1,5 +1,6 @@
+use peer_ring_testkit::servers::dns::{Server, address};
+
 use super::*;
-use crate::dns::dns_server::{Server, address};
 
 fn asker(server: &Server) -> DnsResolver {
     let settings = Settings { servers: vec![server.at], ..Settings::default() };

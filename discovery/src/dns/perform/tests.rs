@@ -2,12 +2,12 @@
 
 use hickory_resolver::proto::rr::RecordType;
 use peer_ring_core::membership::{Fact, Sighting};
+use peer_ring_testkit::servers::dns::{Mood, Server, address, srv};
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
 use super::*;
 use crate::Backoff;
-use crate::dns::dns_server::{Mood, Server, address, srv};
 use crate::who::town::FakeWhoIs;
 
 const PATIENCE: Duration = Duration::from_secs(60);

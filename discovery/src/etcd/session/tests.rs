@@ -2,23 +2,17 @@
 //! release.
 
 use peer_ring_core::id::NodeName;
+use peer_ring_testkit::servers::etcd::EtcdServer;
+use peer_ring_testkit::servers::is_there;
 use rcgen::KeyPair;
 use tokio::time::sleep;
 
 use super::*;
 
-#[expect(dead_code, reason = "the tests of the whole source use the rest")]
-#[path = "../../../tests/world/etcd_server.rs"]
-mod etcd_server;
-#[path = "../../../tests/world/program.rs"]
-mod program;
-
-use etcd_server::EtcdServer;
-
 /// Newer releases check the token on each lease renewal. This release needs an explicit request.
 #[tokio::test]
 async fn a_token_whose_time_is_over_is_replaced_and_all_is_opened_anew() {
-    if !program::is_there("etcd") {
+    if !is_there("etcd") {
         return;
     }
     let folder = tempfile::tempdir().unwrap();

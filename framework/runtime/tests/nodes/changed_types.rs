@@ -1,17 +1,12 @@
 //! An app whose types change between releases, in a cluster that runs both releases.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by it")]
-
-mod ports;
-
 use std::time::Duration;
 
 use futures::future::join;
 use peer_ring::core::app::{decode, encode};
 use peer_ring::{App, Config, Failure, Key, Node, NodeName, Plan, Records, Sighting};
+use peer_ring_testkit::ports::free_address;
 use serde::{Deserialize, Serialize};
-
-use ports::free_address;
 
 /// The first release: seats are sold.
 mod first {

@@ -1,9 +1,5 @@
 //! Three nodes in one process, with real sockets.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by it")]
-
-mod ports;
-
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::{Arc, Mutex};
@@ -11,9 +7,8 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use peer_ring::{App, Config, Failure, Key, Node, NodeName, Plan, Records, Sighting, WireVersion};
+use peer_ring_testkit::ports::free_address;
 use serde::{Deserialize, Serialize};
-
-use ports::free_address;
 
 #[derive(Clone)]
 struct Notes;

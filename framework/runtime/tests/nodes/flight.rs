@@ -1,7 +1,5 @@
 //! Black-box tests of the flight recorder: what it records, and that it never harms the node.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by it")]
-
 use std::path::Path;
 
 use peer_ring::{App, Config, Failure, FlightSettings, Key, Node, Plan, Records};

@@ -1,7 +1,5 @@
 //! The health that a node reports after it has stopped by itself.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by it")]
-
 use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt};

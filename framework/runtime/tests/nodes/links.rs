@@ -1,7 +1,5 @@
 //! A peer notices when a node abandons a link, during or after the handshake.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by it")]
-
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;

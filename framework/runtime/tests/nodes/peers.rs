@@ -1,9 +1,5 @@
 //! Misbehaving peers: strangers, impostors and senders of invalid data.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by it")]
-
-mod ports;
-
 use std::io::Write;
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
@@ -19,10 +15,9 @@ use peer_ring_proto::hello::{
     Goodbye, Hello, PeerIdentity, Protocols, Purpose, RefusalCode, Welcome,
 };
 use peer_ring_proto::{Frame, RawFrame, WireLimits, WireVersion};
+use peer_ring_testkit::ports::free_address;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
-
-use ports::free_address;
 
 #[derive(Clone)]
 struct Echo;

@@ -1,7 +1,5 @@
 //! A node in a plain tokio program that has no actix system.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by it")]
-
 use peer_ring::{App, Config, Key, Node, Plan, Records};
 
 #[derive(Clone)]

@@ -1,9 +1,5 @@
 //! The ring changes while nodes serve, with real sockets and disks.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by it")]
-
-mod ports;
-
 use std::path::Path;
 use std::time::Duration;
 
@@ -15,9 +11,9 @@ use peer_ring::{
     App, Config, DataError, Key, Node, NodeName, NotYet, OrderError, Plan, Records, Sighting,
     StartError,
 };
+use peer_ring_testkit::ports::free_address;
+use peer_ring_testkit::until_async;
 use serde::{Deserialize, Serialize};
-
-use ports::free_address;
 
 #[derive(Clone)]
 struct Notes;
@@ -81,27 +77,22 @@ async fn start(config: &Config) -> Node<Notes> {
     Node::builder().config(config.clone()).app(Notes).start().await.unwrap()
 }
 
-/// Waits until `is_so` returns `true`.
-async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
-    let wait = async {
-        while !is_so().await {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    let waited = tokio::time::timeout(Duration::from_secs(20), wait).await;
-    assert!(waited.is_ok(), "waited in vain until {what}");
-}
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 async fn replicated(nodes: &[&Node<Notes>], members: usize) {
-    until(&format!("{members} members have all that they are to have"), async || {
-        for node in nodes {
-            let ring = node.handle().view().ring.clone().unwrap();
-            if ring.members().len() != members || node.handle().replicated().await.is_err() {
-                return false;
+    until_async(
+        &format!("{members} members have all that they are to have"),
+        TIMEOUT,
+        async || {
+            for node in nodes {
+                let ring = node.handle().view().ring.clone().unwrap();
+                if ring.members().len() != members || node.handle().replicated().await.is_err() {
+                    return false;
+                }
             }
-        }
-        true
-    })
+            true
+        },
+    )
     .await;
 }
 
@@ -116,7 +107,7 @@ async fn a_node_that_knows_one_member_joins_and_gets_its_share() {
     replicated(&[&one, &two, &three], 3).await;
     let mut copies = 0;
     for node in [&one, &two, &three] {
-        until("nothing stray is left", async || {
+        until_async("nothing stray is left", TIMEOUT, async || {
             node.handle().stats().await.ring.progress.is_some_and(|it| it.strays == 0)
         })
         .await;
@@ -158,7 +149,7 @@ async fn a_node_that_is_to_leave_on_its_stop_does_so_and_the_last_one_just_stops
     let (one, two) = (start(&configs[0]).await, start(&configs[1]).await);
     replicated(&[&one, &two], 2).await;
     two.stop().await;
-    until("the other is a cluster by itself", async || {
+    until_async("the other is a cluster by itself", TIMEOUT, async || {
         one.handle().view().ring.as_ref().unwrap().members().len() == 1
     })
     .await;
@@ -181,7 +172,7 @@ async fn an_operator_plans_a_change_and_makes_it() {
     configs.iter_mut().for_each(|config| config.changes.mode = ChangeMode::Manual);
     let (one, two) = (start(&configs[0]).await, start(&configs[1]).await);
     let (handle, nothing) = (one.handle(), Change::default);
-    until("the other one is seen", async || {
+    until_async("the other one is seen", TIMEOUT, async || {
         handle.plan(nothing()).await.is_ok_and(|plan| plan.join == [name("n2")])
     })
     .await;
@@ -225,7 +216,7 @@ async fn a_node_with_a_data_directory_is_the_same_again_and_without_its_records_
     nodes.remove(0).stop().await;
     std::fs::remove_dir_all(configs[0].data.as_ref().unwrap().join("records")).unwrap();
     nodes.insert(0, start(&configs[0]).await);
-    until("it is a member again, without its data", async || {
+    until_async("it is a member again, without its data", TIMEOUT, async || {
         let (vote_now, id_now) = vote_of(&nodes[0]);
         vote_now == vote && id_now != id && id_now == nodes[0].handle().id()
     })

@@ -4,8 +4,6 @@
 //! here. Each node runs the production actors, hosts, ports and links. Only the carrier is in
 //! memory, and tokio's clock is paused.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by it")]
-
 mod any;
 mod carry;
 mod network;

@@ -1,9 +1,5 @@
 //! Identifying the node at an address, as a discovery source does.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by it")]
-
-mod ports;
-
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -12,10 +8,10 @@ use std::time::{Duration, Instant};
 use futures::future::{BoxFuture, FutureExt, join_all};
 use peer_ring::discovery::{Facts, NoName, Source, SourceError};
 use peer_ring::{App, Config, Fact, Key, Node, NodeName, Plan, Records};
+use peer_ring_testkit::ports::free_address;
+use peer_ring_testkit::until_async;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::timeout;
-
-use ports::free_address;
 
 #[derive(Clone)]
 struct Echo;
@@ -101,13 +97,7 @@ fn is_no_answer(answer: &Answer) -> bool {
     matches!(answer, Err(NoName::NoAnswer { .. }))
 }
 
-async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
-    let since = Instant::now();
-    while !is_so().await {
-        assert!(since.elapsed() < Duration::from_secs(10), "in vain until {what}");
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-}
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 #[actix_rt::test]
 async fn a_node_says_its_name_before_it_has_a_ring_to_one_that_it_does_not_know_and_to_itself() {
@@ -148,9 +138,14 @@ async fn links_that_stand_are_left_as_they_are_by_who_asks() {
         asking.says.send(Fact::Settled).unwrap();
     }
     let [one, two] = &nodes;
-    until("both are ready", async || one.node.handle().is_ready() && two.node.handle().is_ready())
-        .await;
-    until("both lanes stand", async || one.node.handle().stats().await.links.len() == 2).await;
+    until_async("both are ready", TIMEOUT, async || {
+        one.node.handle().is_ready() && two.node.handle().is_ready()
+    })
+    .await;
+    until_async("both lanes stand", TIMEOUT, async || {
+        one.node.handle().stats().await.links.len() == 2
+    })
+    .await;
     let sent = |stats: &peer_ring::NodeStats| stats.links.iter().map(|it| it.sent).sum::<u64>();
     let before = sent(&one.node.handle().stats().await);
     // Also ask under the name of a node that has established links.
@@ -199,7 +194,8 @@ async fn of_many_addresses_few_are_asked_at_once() {
     let mut config = config("n1");
     config.links.connect_timeout = Duration::from_secs(60);
     let _asking = start(&config, vec![at; AT_ONCE_MAX * 2]);
-    until("some are asked", async || taken.load(Ordering::SeqCst) >= AT_ONCE_MAX).await;
+    until_async("some are asked", TIMEOUT, async || taken.load(Ordering::SeqCst) >= AT_ONCE_MAX)
+        .await;
     tokio::time::sleep(Duration::from_millis(200)).await;
     assert_eq!(taken.load(Ordering::SeqCst), AT_ONCE_MAX, "the others wait for their turn");
 }

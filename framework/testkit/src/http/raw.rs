@@ -1,4 +1,4 @@
-//! An HTTP client that exposes the whole response.
+//! HTTP byte by byte, for requests that no client would send, and for bodies that are no text.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -7,8 +7,11 @@ use std::time::Duration;
 /// A response.
 #[derive(Debug)]
 pub struct Told {
+    /// The status code.
     pub status: u16,
+    /// The status line and the headers.
     pub head: String,
+    /// The body.
     pub body: Vec<u8>,
 }
 

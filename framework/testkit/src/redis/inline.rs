@@ -1,13 +1,14 @@
-//! A Redis client that shows each reply or push as one line.
+//! A Redis client that sends inline commands, and shows each reply or push as one line, with its type.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 
-use super::growing::{Growing, PATIENCE};
+use crate::TIMEOUT;
 
+/// A connection whose reads time out.
 pub fn connect(address: SocketAddr) -> BufReader<TcpStream> {
     let stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     BufReader::new(stream)
 }
 
@@ -15,24 +16,24 @@ pub fn connect(address: SocketAddr) -> BufReader<TcpStream> {
 pub struct Redis(pub BufReader<TcpStream>);
 
 impl Redis {
+    /// Connects to a port of 127.0.0.1.
     pub fn at(port: u16) -> Self {
         Self(connect((Ipv4Addr::LOCALHOST, port).into()))
     }
 
-    pub fn of(cluster: &Growing, at: usize) -> Self {
-        Self::at(cluster.resp(at).port())
-    }
-
+    /// Sends commands, one to a line.
     pub fn send(&mut self, lines: &str) -> &mut Self {
         self.0.get_mut().write_all(format!("{lines}\r\n").as_bytes()).unwrap();
         self
     }
 
+    /// Sends a command, and reads the next reply.
     pub fn ask(&mut self, line: &str) -> String {
         self.send(line).next()
     }
 
-    /// Empty when the connection has ended.
+    /// The next reply or push. It is empty when the connection has ended.
+    #[expect(clippy::should_implement_trait, reason = "a connection is no collection")]
     pub fn next(&mut self) -> String {
         let mut line = String::new();
         _ = self
@@ -54,6 +55,7 @@ impl Redis {
         }
     }
 
+    /// The next `count` replies or pushes.
     pub fn take(&mut self, count: usize) -> Vec<String> {
         (0..count).map(|_| self.next()).collect()
     }

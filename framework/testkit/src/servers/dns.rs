@@ -28,11 +28,15 @@ pub enum Mood {
 /// What the server has, how it answers, and what it was asked.
 #[derive(Default)]
 pub struct Zone {
+    /// Its records.
     pub records: Vec<Record>,
+    /// How it answers.
     pub mood: Mood,
     /// The queries that get a server error in any mood.
     pub fails: Vec<(Name, RecordType)>,
+    /// The number of queries over UDP.
     pub asked_by_udp: usize,
+    /// The number of queries over TCP.
     pub asked_by_tcp: usize,
     /// The number of SRV queries over either transport.
     pub asked_for_srv: usize,
@@ -40,11 +44,13 @@ pub struct Zone {
 
 /// A server that runs for as long as its test does.
 pub struct Server {
+    /// Where it listens.
     pub at: SocketAddr,
     zone: Arc<Mutex<Zone>>,
 }
 
 impl Server {
+    /// Starts a server without records.
     pub async fn start() -> Self {
         let (udp, tcp) = sockets().await;
         let at = udp.local_addr().unwrap();
@@ -65,6 +71,7 @@ impl Server {
         timeout(Duration::from_secs(60), is_enough).await.expect("it keeps asking");
     }
 
+    /// Its zone, to read or to change.
     pub fn zone(&self) -> MutexGuard<'_, Zone> {
         self.zone.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -84,10 +91,12 @@ fn name(text: &str) -> Name {
     Name::from_ascii(text).unwrap()
 }
 
+/// An SRV record.
 pub fn srv(owner: &str, target: &str, port: u16, ttl: u32) -> Record {
     Record::from_rdata(name(owner), ttl, RData::SRV(SRV::new(0, 0, port, name(target))))
 }
 
+/// An A or AAAA record.
 pub fn address(owner: &str, ip: &str, ttl: u32) -> Record {
     let data = match ip.parse().unwrap() {
         std::net::IpAddr::V4(ip) => RData::A(ip.into()),
@@ -96,6 +105,7 @@ pub fn address(owner: &str, ip: &str, ttl: u32) -> Record {
     Record::from_rdata(name(owner), ttl, data)
 }
 
+/// A CNAME record.
 pub fn cname(owner: &str, target: &str, ttl: u32) -> Record {
     Record::from_rdata(name(owner), ttl, RData::CNAME(CNAME(name(target))))
 }

@@ -4,12 +4,11 @@ use std::fs::File;
 use std::net::TcpStream;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
 
-use super::program::{folder, free_port, signal};
-
-/// How long a server may take to start.
-const START_MAX: Duration = Duration::from_secs(30);
+use super::folder;
+use crate::ports::free_port;
+use crate::process::signal;
+use crate::{TIMEOUT, until};
 
 /// One member of an etcd cluster.
 pub struct EtcdServer {
@@ -17,6 +16,7 @@ pub struct EtcdServer {
     path: PathBuf,
     scheme: &'static str,
     arguments: Vec<String>,
+    /// Where it takes clients.
     pub port: u16,
     process: Child,
 }
@@ -69,6 +69,7 @@ impl EtcdServer {
         Self { _folder: folder, path, scheme, arguments, port, process }
     }
 
+    /// Its URL.
     pub fn endpoint(&self) -> String {
         format!("{}://127.0.0.1:{}", self.scheme, self.port)
     }
@@ -115,21 +116,19 @@ impl EtcdServer {
 
     /// Suspends the server: connections stay open but get no response.
     pub fn freeze(&self) {
-        signal(&self.process, "-STOP");
+        signal(&self.process, "STOP");
     }
 
     /// Resumes the server.
     pub fn thaw(&self) {
-        signal(&self.process, "-CONT");
+        signal(&self.process, "CONT");
     }
 
     fn wait(&mut self) {
-        let start = Instant::now();
-        while TcpStream::connect(("127.0.0.1", self.port)).is_err() {
+        until("etcd listens", TIMEOUT, || {
             assert!(self.process.try_wait().unwrap().is_none(), "etcd ended: {}", self.log());
-            assert!(start.elapsed() < START_MAX, "etcd does not start: {}", self.log());
-            std::thread::sleep(Duration::from_millis(50));
-        }
+            TcpStream::connect(("127.0.0.1", self.port)).is_ok()
+        });
     }
 
     fn log(&self) -> String {

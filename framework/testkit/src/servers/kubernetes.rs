@@ -18,7 +18,7 @@ use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-use super::certificates::Certificates;
+use crate::certificates::Certificates;
 
 /// How often a watch looks for changes.
 const TICK: Duration = Duration::from_millis(5);
@@ -52,8 +52,9 @@ pub struct State {
     version: u64,
     /// The oldest version at which a watch can start.
     oldest: u64,
-    /// The number of listings, and the starting version of each watch.
+    /// The number of listings.
     pub lists: u64,
+    /// The starting version of each watch.
     pub watches: Vec<u64>,
 }
 
@@ -94,13 +95,17 @@ impl State {
 
 /// The server, until it is dropped.
 pub struct ApiServer {
+    /// What it has and how it behaves.
     pub state: Arc<Mutex<State>>,
+    /// Its certificate and authority.
     pub certificates: Certificates,
+    /// Where it listens.
     pub port: u16,
     serving: JoinHandle<()>,
 }
 
 impl ApiServer {
+    /// Starts a server of one collection.
     pub async fn start(
         path: &'static str,
         of: (&'static str, &'static str),
@@ -124,7 +129,7 @@ impl ApiServer {
             lists: 0,
             watches: Vec::new(),
         }));
-        let certificates = Certificates::new();
+        let certificates = Certificates::generate();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let serving = serve(listener, &certificates, &state);

@@ -20,6 +20,7 @@ struct State {
 
 /// A wire to one server, until it is dropped.
 pub struct Wire {
+    /// Where it listens.
     pub at: SocketAddr,
     state: watch::Sender<State>,
     uses: Arc<AtomicUsize>,

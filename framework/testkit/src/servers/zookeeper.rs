@@ -5,20 +5,21 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use super::program::{folder, free_port, is_there, may_go_on, signal};
+use super::{folder, is_there, may_go_on};
+use crate::ports::free_port;
+use crate::process::signal;
+use crate::{TIMEOUT, until};
 
 /// Where Debian puts it.
 const JAR: &str = "/usr/share/java/zookeeper.jar";
-
-/// How long a server may take to start.
-const START_MAX: Duration = Duration::from_secs(40);
 
 /// A server, of an ensemble or by itself.
 pub struct ZooKeeperServer {
     _folder: tempfile::TempDir,
     path: PathBuf,
+    /// Where it takes clients.
     pub port: u16,
     process: Child,
 }
@@ -71,6 +72,7 @@ impl ZooKeeperServer {
         self.says().is_some_and(|answer| answer.contains("Mode: leader"))
     }
 
+    /// Its host and port.
     pub fn address(&self) -> String {
         format!("127.0.0.1:{}", self.port)
     }
@@ -96,21 +98,19 @@ impl ZooKeeperServer {
 
     /// Suspends the server: connections stay open but get no response.
     pub fn freeze(&self) {
-        signal(&self.process, "-STOP");
+        signal(&self.process, "STOP");
     }
 
     /// Resumes the server.
     pub fn thaw(&self) {
-        signal(&self.process, "-CONT");
+        signal(&self.process, "CONT");
     }
 
     fn wait(&mut self) {
-        let start = Instant::now();
-        while !self.serves() {
+        until("ZooKeeper serves", TIMEOUT, || {
             assert!(self.process.try_wait().unwrap().is_none(), "it ended: {}", self.log());
-            assert!(start.elapsed() < START_MAX, "it does not start: {}", self.log());
-            std::thread::sleep(Duration::from_millis(100));
-        }
+            self.serves()
+        });
     }
 
     fn serves(&self) -> bool {

@@ -7,18 +7,19 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use peer_ring_testkit::http::Client;
+#[cfg(feature = "etcd")]
+use peer_ring_testkit::servers::is_there;
+use peer_ring_testkit::servers::zookeeper::ZooKeeperServer;
+
 use super::{has, together};
 use crate::harness::finding::{Finding, PATIENCE};
-use crate::harness::http::Client;
 use crate::harness::sources::dns::Dns;
 #[cfg(feature = "etcd")]
 use crate::harness::sources::etcd::Etcd;
 use crate::harness::sources::kubernetes::Kubernetes;
-#[cfg(feature = "etcd")]
-use crate::harness::sources::program::is_there;
 use crate::harness::sources::swim::Swim;
 use crate::harness::sources::zookeeper::ZooKeeper;
-use crate::harness::sources::zookeeper_server::ZooKeeperServer;
 use crate::harness::sources::{Backend, Fault};
 
 /// The length of the outage: many times the lease and session timeouts of these tests.

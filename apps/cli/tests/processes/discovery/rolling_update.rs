@@ -7,9 +7,10 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::thread;
 use std::time::Duration;
 
+use peer_ring_testkit::http::Client;
+
 use super::alone;
 use crate::harness::finding::Finding;
-use crate::harness::http::Client;
 use crate::harness::sources::kubernetes::Kubernetes;
 
 /// Shortened versions of the manifest's pre-stop sleep and minimum ready time.

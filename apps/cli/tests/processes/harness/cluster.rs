@@ -6,12 +6,13 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
+use peer_ring_testkit::http::Client;
+use peer_ring_testkit::ports;
+use peer_ring_testkit::process::Process;
+use peer_ring_testkit::until;
 use tempfile::TempDir;
 
-use super::http::Client;
-use super::ports;
-use super::process::Process;
-use super::until;
+use super::binary;
 
 /// How long a node may take to be ready.
 const READY: Duration = Duration::from_secs(15);
@@ -55,7 +56,7 @@ impl Cluster {
     /// Starts a node.
     pub fn launch(&mut self, at: usize) {
         let config = self.config(at);
-        self.nodes[at] = Some(Process::start(&["node", "--config", config.to_str().unwrap()], &[]));
+        self.nodes[at] = Some(binary::start(&["node", "--config", config.to_str().unwrap()], &[]));
     }
 
     /// Starts a node whose log goes elsewhere.
@@ -63,7 +64,7 @@ impl Cluster {
         let config = self.config(at);
         let arguments = ["node", "--config", config.to_str().unwrap()];
         let outputs = [Stdio::null(), log.into()];
-        self.nodes[at] = Some(Process::start_writing_to(&arguments, outputs));
+        self.nodes[at] = Some(binary::start_writing_to(&arguments, outputs));
     }
 
     /// Waits until a node says that it is ready.
@@ -92,7 +93,7 @@ impl Cluster {
     /// Runs a command against a node. Returns its exit code and output.
     pub fn command(&self, at: usize, words: &str) -> (Option<i32>, String) {
         let line = format!("{words} --address {}", self.http_address(at));
-        super::process::run(&line.split(' ').collect::<Vec<_>>())
+        binary::run(&line.split(' ').collect::<Vec<_>>())
     }
 
     /// A running node's output so far.
@@ -122,9 +123,7 @@ impl Cluster {
 
     /// A node's metric without labels, or `None` if it is not reported.
     pub fn metric(&self, at: usize, name: &str) -> Option<u64> {
-        let metrics = self.http(at).get("/metrics")?.body;
-        let prefix = format!("peer_ring_{name} ");
-        metrics.lines().find_map(|line| line.strip_prefix(&prefix)?.trim().parse().ok())
+        self.http(at).metric(&format!("peer_ring_{name}"))
     }
 
     /// A node's configuration.

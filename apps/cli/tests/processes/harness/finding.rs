@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::{Duration, Instant};
 
+use peer_ring_testkit::http::Client;
+use peer_ring_testkit::ports;
+use peer_ring_testkit::process::Process;
+use peer_ring_testkit::until;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use super::http::Client;
-use super::ports;
-use super::process::{Process, run};
+use super::binary::{self, run};
 use super::sources::{Backend, Fault, Place};
-use super::until;
 
 /// The maximum number of nodes.
 const NODES_MAX: u16 = 4;
@@ -73,7 +74,7 @@ impl Finding {
         let config = self.folder.path().join(format!("{}.yml", place.name));
         std::fs::write(&config, self.config(at, &place)).unwrap();
         self.places.insert(at, place);
-        let process = Process::start(&["node", "--config", config.to_str().unwrap()], &[]);
+        let process = binary::start(&["node", "--config", config.to_str().unwrap()], &[]);
         self.nodes.insert(at, process);
     }
 

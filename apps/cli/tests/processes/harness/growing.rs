@@ -6,12 +6,14 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use peer_ring_testkit::http::Client;
+use peer_ring_testkit::ports;
+use peer_ring_testkit::process::Process;
+use peer_ring_testkit::redis::inline::Redis;
+use peer_ring_testkit::until;
 use tempfile::TempDir;
 
-use super::http::Client;
-use super::ports;
-use super::process::Process;
-use super::until;
+use super::binary;
 
 /// The maximum number of nodes.
 pub const NODES_MAX: usize = 5;
@@ -49,7 +51,7 @@ impl Growing {
     /// Starts node `at` with these variables.
     pub fn launch_with(&mut self, at: usize, variables: &[(&str, &str)]) {
         let config = self.write_config(at);
-        let process = Process::start(&["node", "--config", config.to_str().unwrap()], variables);
+        let process = binary::start(&["node", "--config", config.to_str().unwrap()], variables);
         self.nodes.insert(at, process);
     }
 
@@ -93,11 +95,14 @@ impl Growing {
         Client::new(self.http(at))
     }
 
+    /// A client of a node's Redis front.
+    pub fn redis(&self, at: usize) -> Redis {
+        Redis::at(self.resp(at).port())
+    }
+
     /// A node's metric, or `None` if it is not reported.
     pub fn metric(&self, at: usize, name: &str) -> Option<u64> {
-        let metrics = self.client(at).get("/metrics")?.body;
-        let value = |line: &str| line.strip_prefix(name)?.strip_prefix(' ')?.trim().parse().ok();
-        metrics.lines().find_map(value)
+        self.client(at).metric(name)
     }
 
     /// Waits until the members are exactly the running nodes, and all data is replicated.

@@ -9,11 +9,11 @@ use opentelemetry_proto::tonic::collector::trace::v1::{
     ExportTraceServiceRequest, ExportTraceServiceResponse,
 };
 use opentelemetry_proto::tonic::trace::v1::ResourceSpans;
+use peer_ring_testkit::{ports, until};
 use tonic::{Request, Response, Status};
 
 use super::{PATIENCE, key_of_n2};
 use crate::harness::cluster::Cluster;
-use crate::harness::{ports, until};
 
 #[derive(Clone, Default)]
 struct Collector(Arc<Mutex<Vec<ResourceSpans>>>);

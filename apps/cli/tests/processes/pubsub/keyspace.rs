@@ -1,8 +1,11 @@
 //! Keyspace notifications and client-side caching, which rest on a watch.
 
-use super::{HISTORY, RealRedis, Redis, one, order};
+use peer_ring_testkit::servers::is_there;
+use peer_ring_testkit::servers::redis::RealRedis;
+use peer_ring_testkit::until;
+
+use super::{HISTORY, Redis, one, order};
 use crate::harness::growing::PATIENCE;
-use crate::harness::until;
 use crate::sidecar::{sidecar, three};
 
 /// Each request, with the number of its events.
@@ -29,28 +32,32 @@ const WRITES: [(&str, usize); 18] = [
 
 #[test]
 fn the_notifications_of_writes_through_another_node_are_those_of_redis() {
-    let Some(real) = RealRedis::start() else { return };
+    if !is_there("redis-server") {
+        return;
+    }
+    let real = RealRedis::start();
     let cluster = three(&format!("{HISTORY}pubsub: {{watches_max: 0}}\n"));
-    let [theirs, ours] = [[real.1; 2], [0, 1].map(|at| cluster.resp(at).port())].map(|ports| {
-        let [mut subscriber, mut writer] = ports.map(Redis::at);
-        assert_eq!(subscriber.ask("CONFIG SET notify-keyspace-events KEg$xn"), "+OK");
-        subscriber.ask("PSUBSCRIBE __key*");
-        WRITES.map(|(request, count)| {
-            writer.ask(request);
-            let mut events = subscriber.take(2 * count);
-            if request.starts_with("RENAME") {
-                events.sort();
-            }
-            (request, events)
-        })
-    });
+    let [theirs, ours] =
+        [[real.address.port(); 2], [0, 1].map(|at| cluster.resp(at).port())].map(|ports| {
+            let [mut subscriber, mut writer] = ports.map(Redis::at);
+            assert_eq!(subscriber.ask("CONFIG SET notify-keyspace-events KEg$xn"), "+OK");
+            subscriber.ask("PSUBSCRIBE __key*");
+            WRITES.map(|(request, count)| {
+                writer.ask(request);
+                let mut events = subscriber.take(2 * count);
+                if request.starts_with("RENAME") {
+                    events.sort();
+                }
+                (request, events)
+            })
+        });
     theirs.iter().zip(&ours).for_each(|(theirs, ours)| assert_eq!(ours, theirs));
 }
 
 #[test]
 fn a_client_keeps_what_it_has_read_until_it_changes() {
     let cluster = three(&format!("{HISTORY}fronts: {{resp: {{allow_flush: true}}}}\n"));
-    let [mut client, mut writer] = [0, 1].map(|at| Redis::of(&cluster, at));
+    let [mut client, mut writer] = [0, 1].map(|at| cluster.redis(at));
     let invalidated = |key: &str| format!(">[invalidate *[{key}]]");
     client.send("HELLO 3\r\nCLIENT TRACKING ON").take(2);
     assert_eq!(client.send("GET a\r\nMGET b c\r\nPING").take(3), ["_", "*[_ _]", "+PONG"]);
@@ -75,16 +82,16 @@ fn a_client_keeps_what_it_has_read_until_it_changes() {
     writer.send("SET {k}3 2\r\nSET {k}1 2").take(2);
     assert_eq!(client.next(), invalidated("{k}1"));
 
-    let mut other = Redis::of(&cluster, 0);
+    let mut other = cluster.redis(0);
     other.send("HELLO 3\r\nCLIENT TRACKING ON OPTOUT\r\nCLIENT CACHING NO\r\nGET {o}1").take(4);
     for used_up in ["NO\r\nPUBLISH t x", "NO\r\nUNKNOWN", "NO\r\nGET", "YES\r\nCLIENT ID"] {
         other.send(&format!("CLIENT CACHING {used_up}\r\nGET {{o}}2")).take(3);
-        Redis::of(&cluster, 0).send("HELLO 3\r\nCLIENT TRACKING ON\r\nCLIENT TRACKING OFF").take(3);
+        cluster.redis(0).send("HELLO 3\r\nCLIENT TRACKING ON\r\nCLIENT TRACKING OFF").take(3);
         writer.send("SET {o}1 1\r\nSET {o}2 1").take(2);
         assert_eq!(other.next(), invalidated("{o}2"), "{used_up}");
     }
 
-    let [mut listener, mut reader] = [2, 2].map(|at| Redis::of(&cluster, at));
+    let [mut listener, mut reader] = [2, 2].map(|at| cluster.redis(at));
     let redirect =
         format!("CLIENT TRACKING ON BCAST PREFIX b REDIRECT {}", &listener.ask("CLIENT ID")[1..]);
     assert!(reader.ask(&redirect).contains("have subscribed"));
@@ -121,7 +128,7 @@ fn no_client_keeps_what_the_cache_of_a_sidecar_has_answered() {
 #[test]
 fn notifications_end_with_their_subscription() {
     let cluster = one(HISTORY);
-    let [mut gone, mut staying, mut writer] = [0; 3].map(|at| Redis::of(&cluster, at));
+    let [mut gone, mut staying, mut writer] = [0; 3].map(|at| cluster.redis(at));
     writer.ask("CONFIG SET notify-keyspace-events E$");
     gone.send("SUBSCRIBE x\r\nPSUBSCRIBE __key*\r\nPUNSUBSCRIBE").take(3);
     staying.ask("PSUBSCRIBE __key*");
@@ -134,7 +141,7 @@ fn notifications_end_with_their_subscription() {
 #[test]
 fn a_flush_with_a_history_leaves_no_long_key() {
     let cluster = one(&format!("{HISTORY}fronts: {{resp: {{allow_flush: true}}}}\n"));
-    let (mut client, long) = (Redis::of(&cluster, 0), "k".repeat(50_000));
+    let (mut client, long) = (cluster.redis(0), "k".repeat(50_000));
     (0..50).for_each(|at| assert_eq!(client.ask(&format!("SET {{t}}{at}{long} 1")), "+OK"));
     assert_eq!(client.send("FLUSHALL\r\nDBSIZE").take(2), ["+OK", ":0"]);
 }

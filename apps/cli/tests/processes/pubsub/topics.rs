@@ -1,12 +1,15 @@
 //! Topics over Redis's protocol and HTTP.
 
+use std::io::BufRead;
 use std::time::{Duration, Instant};
 
+use peer_ring_testkit::servers::is_there;
+use peer_ring_testkit::servers::redis::RealRedis;
+use peer_ring_testkit::until;
 use serde_json::json;
 
-use super::{Events, RealRedis, Redis, one, one_with};
+use super::{Events, Redis, one, one_with};
 use crate::harness::growing::PATIENCE;
-use crate::harness::until;
 use crate::security::add_user;
 use crate::sidecar::{redis, sidecar, three};
 
@@ -52,24 +55,26 @@ const DIALOGUE: [(usize, &str, usize); 36] = [
 
 #[test]
 fn a_dialogue_through_three_nodes_is_that_with_one_redis() {
-    let Some(real) = RealRedis::start() else { return };
+    if !is_there("redis-server") {
+        return;
+    }
+    let real = RealRedis::start();
     let cluster = three("");
-    let [theirs, ours] = [[real.1; 3], [0, 0, 2].map(|at| cluster.resp(at).port())].map(|ports| {
-        let mut clients = ports.map(Redis::at);
-        clients[2].ask("HELLO 3");
-        DIALOGUE.map(|(client, request, count)| {
-            if !request.is_empty() {
-                clients[client].send(request);
-            }
-            // A message from another node may be overtaken by the next request.
-            std::thread::sleep(Duration::from_millis(if request == "PUBLISH c five" {
-                500
-            } else {
-                0
-            }));
-            (request, clients[client].take(count))
-        })
-    });
+    let [theirs, ours] = [[real.address.port(); 3], [0, 0, 2].map(|at| cluster.resp(at).port())]
+        .map(|ports| {
+            let mut clients = ports.map(Redis::at);
+            clients[2].ask("HELLO 3");
+            DIALOGUE.map(|(client, request, count)| {
+                // A message from another node may be overtaken by the next request.
+                if request == "UNSUBSCRIBE c" {
+                    clients[client].0.fill_buf().unwrap();
+                }
+                if !request.is_empty() {
+                    clients[client].send(request);
+                }
+                (request, clients[client].take(count))
+            })
+        });
     theirs.iter().zip(&ours).for_each(|(theirs, ours)| assert_eq!(ours, theirs));
 }
 
@@ -77,12 +82,12 @@ fn a_dialogue_through_three_nodes_is_that_with_one_redis() {
 fn messages_keep_their_order_through_sidecars_and_go_only_where_they_are_wanted() {
     let mut cluster = three("");
     let ((_one, _, first), (_other, _, second)) = (sidecar(&cluster, ""), sidecar(&cluster, ""));
-    let mut subscriber = Redis::of(&cluster, 1);
+    let mut subscriber = cluster.redis(1);
     subscriber.ask("SUBSCRIBE near");
     assert_eq!(redis(cluster.resp(0).port(), "PUBLISH near 1\r\nPUBLISH far 1"), ":1 :0 +OK ");
     assert_eq!(cluster.metric(0, "peer_ring_pubsub_sent_total"), Some(1));
 
-    let mut subscribers = [Redis::at(second), Redis::of(&cluster, 2)];
+    let mut subscribers = [Redis::at(second), cluster.redis(2)];
     subscribers.iter_mut().for_each(|it| drop(it.ask("SUBSCRIBE far")));
     let payload =
         |at: usize| format!("{at}{}", "x".repeat(if at.is_multiple_of(500) { 60_000 } else { 0 }));
@@ -106,12 +111,12 @@ fn messages_keep_their_order_through_sidecars_and_go_only_where_they_are_wanted(
 #[test]
 fn a_node_that_is_stopped_for_a_while_loses_nothing_and_one_that_restarts_knows_the_subscribers() {
     let mut cluster = three("");
-    let (mut subscriber, mut publisher) = (Redis::of(&cluster, 2), Redis::of(&cluster, 0));
+    let (mut subscriber, mut publisher) = (cluster.redis(2), cluster.redis(0));
     subscriber.ask("SUBSCRIBE a");
     let stopped = cluster.take(2);
     stopped.signal("STOP");
     (0..100).for_each(|at| drop(publisher.ask(&format!("PUBLISH a {at}"))));
-    assert_eq!(Redis::of(&cluster, 0).ask("SUBSCRIBE b"), "*[subscribe b :1]");
+    assert_eq!(cluster.redis(0).ask("SUBSCRIBE b"), "*[subscribe b :1]");
     stopped.signal("CONT");
     assert!((0..100).all(|at| subscriber.next() == format!("*[message a {at}]")));
 
@@ -120,7 +125,7 @@ fn a_node_that_is_stopped_for_a_while_loses_nothing_and_one_that_restarts_knows_
     until("it is ready", PATIENCE, || {
         cluster.client(0).get("/readyz").is_some_and(|it| it.status == 200)
     });
-    until("it has all links", PATIENCE, || Redis::of(&cluster, 0).ask("PUBLISH a back") == ":1");
+    until("it has all links", PATIENCE, || cluster.redis(0).ask("PUBLISH a back") == ":1");
     assert_eq!(subscriber.next(), "*[message a back]");
 }
 
@@ -128,12 +133,11 @@ fn a_node_that_is_stopped_for_a_while_loses_nothing_and_one_that_restarts_knows_
 fn a_subscriber_that_does_not_read_is_dropped_and_one_that_does_is_not() {
     let cluster =
         one("pubsub: {subscriber_bytes_max: 1MiB}\nfronts: {resp: {idle_timeout_ms: 1s}}\n");
-    let (mut slow, mut quick) = (Redis::of(&cluster, 0), Redis::of(&cluster, 0));
+    let (mut slow, mut quick) = (cluster.redis(0), cluster.redis(0));
     [&mut slow, &mut quick].into_iter().for_each(|it| drop(it.ask("SUBSCRIBE a")));
     let mut events = Events::get(cluster.http(0), "topics/a", "");
     std::thread::sleep(Duration::from_secs(2));
-    let (mut publisher, line) =
-        (Redis::of(&cluster, 0), format!("PUBLISH a {}", "x".repeat(60_000)));
+    let (mut publisher, line) = (cluster.redis(0), format!("PUBLISH a {}", "x".repeat(60_000)));
     let began = Instant::now();
     while publisher.ask(&line) != ":1" {
         assert!(quick.next().len() > 60_000 && began.elapsed() < PATIENCE);
@@ -153,7 +157,7 @@ fn http_and_redis_share_their_topics_and_a_stream_does_not_hold_up_the_end() {
     let mut cluster =
         one_with("pubsub: {message_bytes_max: 9}\n", &[("PEER_RING_STOP_GRACE_MS", "20s")]);
     let mut events = Events::get(cluster.http(0), "messages?topic=a%2Fb&pattern=c*", "");
-    let (mut client, mut subscriber) = (cluster.client(0), Redis::of(&cluster, 0));
+    let (mut client, mut subscriber) = (cluster.client(0), cluster.redis(0));
     subscriber.ask("SUBSCRIBE a/b");
     assert_eq!(
         client.post("/v1/pubsub/topics/a/b", "two\nlines").unwrap().body,
@@ -196,7 +200,7 @@ fn every_front_asks_for_rights_and_takes_them_back() {
     });
     let [mut reader, mut writer, mut trusted] =
         [("ann", &ann), ("bob", &bob), ("eve", &eve)].map(|(name, password)| {
-            let mut client = Redis::of(&cluster, 0);
+            let mut client = cluster.redis(0);
             assert_eq!(client.ask(&format!("AUTH {name} {password}")), "+OK");
             client
         });

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use peer_ring_testkit::until;
 use serde_json::json;
 
-use super::{Events, HISTORY, Redis, one, one_with, order};
+use super::{Events, HISTORY, one, one_with, order};
 use crate::harness::growing::{Growing, PATIENCE};
-use crate::harness::until;
 use crate::sidecar::{redis, sidecar, three};
 
 /// Writes a key, and returns the version.
@@ -26,7 +26,7 @@ fn a_watch_misses_nothing_while_its_node_dies_one_joins_and_the_partitions_chang
     let mut cluster = three(HISTORY);
     let mut events = watch(&cluster, "prefix=k");
     assert_eq!(events.next().unwrap().0, "progress");
-    let (is_over, mut writer) = (AtomicBool::new(false), Redis::of(&cluster, 1));
+    let (is_over, mut writer) = (AtomicBool::new(false), cluster.redis(1));
     let acknowledged: BTreeSet<_> = std::thread::scope(|scope| {
         let writing = scope.spawn(|| {
             let numbers = (0..).take_while(|_| !is_over.load(Ordering::Relaxed));
@@ -197,7 +197,7 @@ fn a_full_node_still_deletes_and_a_large_value_is_left_out() {
         &format!("{HISTORY}data: {{memory_bytes_max: 4MiB}}\n"),
         &[("PEER_RING_NODE_THREADS", "1")],
     );
-    let (mut events, mut client) = (watch(&cluster, "key=large"), Redis::of(&cluster, 0));
+    let (mut events, mut client) = (watch(&cluster, "key=large"), cluster.redis(0));
     assert_eq!(client.ask("SETRANGE large 1100000 x"), ":1100001");
     assert_eq!(events.update().unwrap()["value_bytes"], 1_100_001);
     assert!((0..200).any(|at| client.ask(&format!("SETRANGE k{at} 50000 x")).starts_with('-')));

@@ -4,10 +4,11 @@ use std::path::Path;
 use std::time::{Duration, SystemTime};
 use std::{fs, thread};
 
+use peer_ring_testkit::until;
+
 use super::{add_user, fail, succeed};
+use crate::harness::binary;
 use crate::harness::growing::{Growing, PATIENCE};
-use crate::harness::process::Process;
-use crate::harness::until;
 
 const EXPIRY: &str = "peer_ring_certificate_expires_at_seconds";
 
@@ -106,7 +107,7 @@ fn the_authority_the_certificates_and_a_password_rotate_under_load_and_no_reques
         )
     };
     let load = bench(&cluster, &live, &old, "--rate 100 --duration 10s");
-    let load = Process::start(&load.split(' ').collect::<Vec<_>>(), &[]);
+    let load = binary::start(&load.split(' ').collect::<Vec<_>>(), &[]);
     until("the load is connected", PATIENCE, || {
         cluster.metric(0, "peer_ring_kv_connections_opened_total{front=\"redis\"}") >= Some(5)
     });

@@ -4,12 +4,12 @@ use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
 
+use peer_ring_testkit::http::Client;
+use peer_ring_testkit::until;
 use tempfile::TempDir;
 
 use super::{add_user, fail, succeed};
 use crate::harness::growing::{Growing, PATIENCE};
-use crate::harness::http::Client;
-use crate::harness::until;
 
 const ORDERS: [&str; 5] =
     ["/v1/leave", "/v1/ring/apply", "/v1/ring/cancel", "/v1/ring/recover", "/v1/repair"];
@@ -200,7 +200,7 @@ fn the_routes_of_queues_ask_for_their_rights() {
     let node = Guarded::start();
     let queue = "/v1/queues/default/q";
     let users = || [&node.reader, &node.writer, &node.tenant].map(|it| node.http(it));
-    let may = |answer: Option<crate::harness::http::Answer>| answer.unwrap().status != 403;
+    let may = |answer: Option<peer_ring_testkit::http::Answer>| answer.unwrap().status != 403;
     assert_eq!(users().map(|mut it| may(it.put(queue, "{}"))), [false, false, true]);
     for path in ["/v1/queues/default", queue, &format!("{queue}/messages")] {
         assert_eq!(users().map(|mut it| may(it.get(path))), [true, false, true], "{path}");

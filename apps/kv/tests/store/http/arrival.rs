@@ -6,8 +6,8 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use peer_ring_kv::fronts::{FrontConfig, HttpConfig, Limits};
+use peer_ring_testkit::http::raw::{Told, read};
 
-use crate::world::http::{Told, read};
 use crate::world::{World, fronts};
 
 const MIB: usize = 1024 * 1024;

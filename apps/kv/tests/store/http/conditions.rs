@@ -1,7 +1,8 @@
 //! A write's condition is never ignored.
 
+use peer_ring_testkit::http::raw::{Told, ask, get, send};
+
 use crate::world::World;
-use crate::world::http::{Told, ask, get, send};
 
 fn with(world: &World, method: &str, header: &str) -> Told {
     let head = format!("{method} /v1/kv/default/k HTTP/1.1\r\nhost: x\r\nconnection: close\r\n");

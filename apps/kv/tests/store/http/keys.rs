@@ -2,9 +2,10 @@
 
 use std::process::Command;
 
+use peer_ring_testkit::http::raw::{ask, get, send};
+use peer_ring_testkit::redis::Redis;
+
 use crate::world::World;
-use crate::world::http::{ask, get, send};
-use crate::world::redis::Redis;
 
 fn listed(world: &World) -> Vec<String> {
     let page = get(world.http[0], "/v1/kv/default").json();
@@ -37,7 +38,7 @@ fn a_key_that_clients_leave_out_of_a_path_is_reached_as_it_is_listed() {
 
 #[test]
 fn curl_reaches_whatever_is_listed() {
-    if !crate::world::tools::has("curl") {
+    if !peer_ring_testkit::servers::is_there("curl") {
         return;
     }
     let world = World::alone();

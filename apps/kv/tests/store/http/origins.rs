@@ -1,8 +1,9 @@
 //! Cross-origin writes and admin commands from browsers are rejected. Other clients are not
 //! affected.
 
+use peer_ring_testkit::http::raw::{Told, get, send};
+
 use crate::world::World;
-use crate::world::http::{Told, get, send};
 
 #[test]
 fn a_page_of_another_site_cannot_write() {

@@ -4,8 +4,9 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use peer_ring_kv::fronts::{FrontConfig, Limits, RedisConfig};
+use peer_ring_testkit::redis::{Redis, request};
+use peer_ring_testkit::{TIMEOUT, until};
 
-use crate::world::redis::{Redis, request};
 use crate::world::{World, fronts};
 
 fn limited(limits: Limits) -> World {
@@ -13,7 +14,7 @@ fn limited(limits: Limits) -> World {
 }
 
 fn dropped(world: &World) -> String {
-    let text = crate::world::http::get(world.http[0], "/metrics").body;
+    let text = peer_ring_testkit::http::raw::get(world.http[0], "/metrics").body;
     let text = String::from_utf8(text).unwrap();
     let name = "peer_ring_kv_connections_dropped_total{front=\"redis\"} ";
     text.lines().find_map(|line| line.strip_prefix(name)).unwrap().to_owned()
@@ -129,14 +130,16 @@ fn all_clients_together_hold_no_more_than_there_is_room_for() {
     let mut other = Redis::to(world.redis[0]);
     let mut one = Redis::to(world.redis[0]);
     one.send(&half);
-    sleep(Duration::from_millis(200));
+    until("the node has read it", TIMEOUT, || {
+        world.metric(0, r#"kv_bytes_total{front="redis",direction="in"}"#) == half.len() as u64
+    });
     let mut two = Redis::to(world.redis[0]);
     two.send(&half);
     assert!(two.told().starts_with("-OVERLOADED"));
     assert!(two.is_closed());
     assert_eq!(other.ask_bytes(&[b"SET", b"k", &[b'v'; 50_000]]), "+OK", "what is small fits");
     drop(one);
-    sleep(Duration::from_millis(200));
+    until("it is let go", TIMEOUT, || other.ask("INFO clients").contains("connected_clients:1\\r"));
     assert_eq!(other.ask_bytes(&[b"SET", b"k", &[b'v'; 100_000]]), "+OK");
 }
 
@@ -165,9 +168,7 @@ fn half_a_request_holds_up_nobody() {
     assert_eq!(redis.ask("SET a 1"), "+OK");
     assert!(redis.ask("INFO clients").contains("connected_clients:201"));
     drop(halves);
-    let start = Instant::now();
-    while !redis.ask("INFO clients").contains("connected_clients:1\\r") {
-        assert!(start.elapsed() < Duration::from_secs(10), "they are never let go");
-        sleep(Duration::from_millis(10));
-    }
+    until("they are let go", TIMEOUT, || {
+        redis.ask("INFO clients").contains("connected_clients:1\\r")
+    });
 }

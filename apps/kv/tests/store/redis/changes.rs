@@ -1,12 +1,13 @@
 //! Commands that depend on a key's value, and transactions: compared with Redis, and under contention.
 
 use peer_ring_kv::{Consistency, Kv, Namespace, Namespaces};
+use peer_ring_testkit::redis::Redis;
+use peer_ring_testkit::servers::is_there;
+use peer_ring_testkit::servers::redis::RealRedis;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 
-use crate::world::redis::Redis;
-use crate::world::tools::{RealRedis, has};
 use crate::world::{World, fronts};
 
 pub(super) fn world(nodes: usize, consistency: Consistency) -> World {
@@ -93,7 +94,7 @@ fn line() -> impl Strategy<Value = String> {
 
 #[test]
 fn random_commands_get_the_replies_of_redis() {
-    if !has("redis-server") {
+    if !is_there("redis-server") {
         return;
     }
     for consistency in [Consistency::Agreed, Consistency::Quorum] {
@@ -109,7 +110,7 @@ fn random_commands_get_the_replies_of_redis() {
 
 #[test]
 fn odd_commands_get_the_replies_of_redis() {
-    if !has("redis-server") {
+    if !is_there("redis-server") {
         return;
     }
     let lines = "SET k 10|OBJECT ENCODING k|SET k text|OBJECT ENCODING k|OBJECT REFCOUNT k|OBJECT ENCODING none|\

@@ -6,9 +6,11 @@ use std::time::{Duration, Instant};
 use peer_ring_kv::collection::MARK;
 use peer_ring_kv::namespace::Settings;
 use peer_ring_kv::{Kv, Namespace, Namespaces};
+use peer_ring_testkit::http::raw;
+use peer_ring_testkit::redis::{Redis, request};
+use peer_ring_testkit::{TIMEOUT, until};
 
-use crate::world::redis::{Redis, request};
-use crate::world::{World, fronts, http};
+use crate::world::{World, fronts};
 
 fn send(redis: &mut Redis, lines: &str) {
     let one = |line: &str| request(&line.split(' ').map(str::as_bytes).collect::<Vec<_>>());
@@ -23,12 +25,11 @@ fn block(world: &World, node: usize, line: &str, count: usize) -> Redis {
     redis
 }
 
+/// Waits until the node has so many blocked clients, and their first attempts are over.
 fn until_blocked(world: &World, node: usize, count: usize) {
-    let (mut redis, began) = (Redis::to(world.redis[node]), Instant::now());
-    while !redis.ask("INFO clients").contains(&format!("blocked_clients:{count}\\r")) {
-        assert!(began.elapsed() < Duration::from_secs(20));
-        sleep(Duration::from_millis(2));
-    }
+    let (mut redis, line) = (Redis::to(world.redis[node]), format!("blocked_clients:{count}\\r"));
+    until(&line, TIMEOUT, || redis.ask("INFO clients").contains(&line));
+    until("no attempt is under way", TIMEOUT, || world.metric(node, "requests_inflight") == 0);
 }
 
 #[test]
@@ -128,7 +129,6 @@ fn waiters_are_served_in_order_and_one_that_has_left_gets_nothing() {
         [1, 2, 3].map(|count| block(&world, 0, "BLPOP jobs 0|PING", count));
     drop(gone);
     until_blocked(&world, 0, 2);
-    sleep(Duration::from_millis(100));
     let mut pusher = Redis::to(world.redis[0]);
     pusher.ask("RPUSH jobs 1 2 3");
     assert_eq!([first.told(), first.told(), second.told()], ["[jobs 1]", "+PONG", "[jobs 2]"]);
@@ -151,7 +151,6 @@ fn every_reader_of_a_stream_is_woken_and_one_consumer_of_each_group() {
     );
     let mut readers: Vec<_> =
         lines.zip(1..).map(|(line, count)| block(&world, 1, &line, count)).collect();
-    sleep(Duration::from_millis(300));
     redis.ask("XADD s 2 new 1");
     readers[..4].iter_mut().for_each(|it| assert_eq!(it.told(), "[[s [[2-0 [new 1]]]]]"));
     redis.ask("XADD s 3 new 2");
@@ -230,12 +229,12 @@ fn no_string_can_pass_for_a_collection_and_no_collection_for_a_string() {
     ] {
         assert!(redis.ask_bytes(words).contains("mark a collection"), "{words:?}");
     }
-    assert_eq!(http::ask(world.http[0], "PUT", "/v1/kv/default/k", &forged).code(), "reserved");
+    assert_eq!(raw::ask(world.http[0], "PUT", "/v1/kv/default/k", &forged).code(), "reserved");
     redis.ask("RPUSH list a");
-    assert_eq!(http::get(world.http[0], "/v1/kv/default/list").code(), "wrong_type");
+    assert_eq!(raw::get(world.http[0], "/v1/kv/default/list").code(), "wrong_type");
     for function in ["take", "swap", "append", "increment"] {
         let path = format!("/v1/kv/default/list/change?fn={function}");
-        assert_eq!(http::ask(world.http[0], "POST", &path, b"").code(), "wrong_type", "{function}");
+        assert_eq!(raw::ask(world.http[0], "POST", &path, b"").code(), "wrong_type", "{function}");
     }
     assert_eq!(redis.ask("LRANGE list 0 -1"), "[a]");
 }

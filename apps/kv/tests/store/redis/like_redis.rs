@@ -5,12 +5,13 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 
 use peer_ring_kv::Consistency;
+use peer_ring_testkit::redis::request;
+use peer_ring_testkit::servers::is_there;
+use peer_ring_testkit::servers::redis::RealRedis;
 use proptest::prelude::*;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 
 use super::changes::world;
-use crate::world::redis::request;
-use crate::world::tools::{RealRedis, has};
 
 /// In a form, `K` is a key of its family, `M` a member, `N` a number, `S` a score, `R` and `B` the ends of a range by
 /// score and by bytes, and `I` an id. `*` before a form makes it more likely.
@@ -159,7 +160,7 @@ fn draw(rng: &mut TestRng, forms: &[&str], family: &str, is_large: bool) -> Stri
 
 #[test]
 fn random_commands_on_collections_get_the_replies_of_redis() {
-    if !has("redis-server") {
+    if !is_there("redis-server") {
         return;
     }
     let mut rng = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
@@ -201,7 +202,7 @@ fn random_commands_on_collections_get_the_replies_of_redis() {
 
 #[test]
 fn odd_commands_on_collections_get_the_replies_of_redis() {
-    if !has("redis-server") {
+    if !is_there("redis-server") {
         return;
     }
     let (world, real) = (world(1, Consistency::Agreed), RealRedis::start());

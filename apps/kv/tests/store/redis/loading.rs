@@ -5,9 +5,11 @@ use std::net::SocketAddr;
 use peer_ring::{Config, Node, NodeName, Sighting};
 use peer_ring_kv::Kv;
 use peer_ring_kv::fronts::serve;
+use peer_ring_testkit::http::raw;
+use peer_ring_testkit::ports::free_address;
+use peer_ring_testkit::redis::Redis;
 
-use crate::world::redis::Redis;
-use crate::world::{free_address, fronts, http};
+use crate::world::fronts;
 
 #[actix_rt::test]
 async fn a_node_that_waits_for_its_peers_is_loading() {
@@ -25,7 +27,7 @@ async fn a_node_that_waits_for_its_peers_is_loading() {
         assert!(redis.ask("GET k").starts_with("-LOADING not ready"));
         assert_eq!(redis.ask("PING"), "+PONG");
         assert!(redis.ask("INFO persistence").contains("\\r\\nloading:1\\r\\n"));
-        let told = http::get(http, "/v1/kv/default/k");
+        let told = raw::get(http, "/v1/kv/default/k");
         assert_eq!((told.status, &told.code()[..]), (503, "not_ready"));
         assert_eq!(told.header("retry-after"), Some("1"));
     };

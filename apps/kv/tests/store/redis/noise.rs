@@ -2,10 +2,10 @@
 
 use std::sync::OnceLock;
 
+use peer_ring_testkit::redis::{Redis, request};
 use proptest::prelude::*;
 
 use crate::world::World;
-use crate::world::redis::{Redis, request};
 
 fn world() -> &'static World {
     static WORLD: OnceLock<World> = OnceLock::new();

@@ -3,9 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
+use peer_ring_testkit::redis::Redis;
+use peer_ring_testkit::servers::is_there;
+use peer_ring_testkit::servers::redis::RealRedis;
+
 use crate::world::World;
-use crate::world::redis::Redis;
-use crate::world::tools::{RealRedis, has};
 
 fn eval(client: &mut Redis, command: &str, script: &str) -> String {
     client.ask_bytes(&[command, script, "2", "{t}a", "{t}b", "7", "text"].map(str::as_bytes))
@@ -13,7 +15,7 @@ fn eval(client: &mut Redis, command: &str, script: &str) -> String {
 
 #[test]
 fn scripts_get_the_replies_of_redis() {
-    if !has("redis-server") {
+    if !is_there("redis-server") {
         return;
     }
     let scripts = [

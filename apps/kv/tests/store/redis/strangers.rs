@@ -1,8 +1,9 @@
 //! Clients of other protocols that connect to the Redis port by mistake, or on behalf of a web
 //! page.
 
+use peer_ring_testkit::redis::Redis;
+
 use crate::world::World;
-use crate::world::redis::Redis;
 
 #[test]
 fn a_web_page_cannot_write_through_the_redis_port() {

@@ -3,13 +3,15 @@
 use std::io::Write;
 use std::process::{Command, Stdio};
 
+use peer_ring_testkit::redis::Redis;
+use peer_ring_testkit::servers::is_there;
+use peer_ring_testkit::servers::redis::{RealRedis, cli, run};
+
 use crate::world::World;
-use crate::world::redis::Redis;
-use crate::world::tools::{RealRedis, cli, has, run};
 
 #[test]
 fn redis_cli_is_at_home() {
-    if !has("redis-cli") {
+    if !is_there("redis-cli") {
         return;
     }
     let world = World::alone();
@@ -40,7 +42,7 @@ fn redis_cli_is_at_home() {
 
 #[test]
 fn redis_benchmark_runs_without_a_warning() {
-    if !has("redis-benchmark") {
+    if !is_there("redis-benchmark") {
         return;
     }
     let world = World::alone();
@@ -56,7 +58,7 @@ fn redis_benchmark_runs_without_a_warning() {
 
 #[test]
 fn what_redis_has_words_for_is_said_in_redis_words() {
-    if !has("redis-server") {
+    if !is_there("redis-server") {
         return;
     }
     let (world, real) = (World::alone(), RealRedis::start());

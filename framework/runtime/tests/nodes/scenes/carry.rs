@@ -11,7 +11,7 @@ use tokio::time::{Duration, Instant, sleep, sleep_until};
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::Status;
 
-use crate::network::{Network, Stream};
+use super::network::{Network, Stream};
 
 /// The retry interval for an end-of-stream notice that cannot be delivered.
 const NEWS_AGAIN_AFTER: Duration = Duration::from_millis(200);

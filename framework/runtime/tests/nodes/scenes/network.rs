@@ -15,7 +15,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use tonic::Status;
 
-use crate::carry::carry;
+use super::carry::carry;
 
 /// The network of one cluster.
 #[derive(Clone, Default)]

@@ -26,7 +26,7 @@ use peer_ring_sim::world::{Hop, NodeIndex};
 use tokio::runtime::Builder;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::network::Network;
+use super::network::Network;
 
 const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(10);
 /// The number of turns that all tasks get at the end of a wait.

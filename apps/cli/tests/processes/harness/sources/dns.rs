@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 use hickory_resolver::proto::rr::Record;
+use peer_ring_testkit::servers::dns::{Mood, Server, address, srv};
 use tokio::runtime::Runtime;
 
-use super::dns_server::{Mood, Server, address, srv};
 use super::{Backend, Fault, Place, runtime};
 
 const HOST: &str = "peers.example.org.";

@@ -1,6 +1,7 @@
 //! `etcd`: a real server.
 
-use super::etcd_server::EtcdServer;
+use peer_ring_testkit::servers::etcd::EtcdServer;
+
 use super::{Backend, Fault, Place};
 
 /// The server and its injected fault.

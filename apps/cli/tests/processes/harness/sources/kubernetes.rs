@@ -2,10 +2,10 @@
 
 use std::path::PathBuf;
 
+use peer_ring_testkit::servers::kubernetes::ApiServer;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
-use super::api_server::ApiServer;
 use super::{Backend, Fault, Place, runtime};
 
 const PATH: &str = "/apis/discovery.k8s.io/v1/namespaces/prod/endpointslices";

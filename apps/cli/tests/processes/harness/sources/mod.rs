@@ -1,24 +1,5 @@
 //! Discovery backends: real servers or test doubles, with fault injection.
 
-#[allow(dead_code, reason = "the tests of each source use the rest")]
-#[path = "../../../../../discovery/tests/world/api_server.rs"]
-pub mod api_server;
-#[path = "../../../../../discovery/tests/world/certificates.rs"]
-pub mod certificates;
-#[allow(dead_code, reason = "the tests of the source use the rest")]
-#[path = "../../../../../discovery/tests/world/dns_server.rs"]
-pub mod dns_server;
-#[cfg(feature = "etcd")]
-#[allow(dead_code, reason = "the tests of the source use the rest")]
-#[path = "../../../../../discovery/tests/world/etcd_server.rs"]
-pub mod etcd_server;
-#[allow(dead_code, reason = "only some of the servers are asked for")]
-#[path = "../../../../../discovery/tests/world/program.rs"]
-pub mod program;
-#[allow(dead_code, reason = "the tests of the source use the rest")]
-#[path = "../../../../../discovery/tests/world/zookeeper_server.rs"]
-pub mod zookeeper_server;
-
 pub mod dns;
 #[cfg(feature = "etcd")]
 pub mod etcd;

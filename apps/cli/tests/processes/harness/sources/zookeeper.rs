@@ -1,6 +1,7 @@
 //! `zookeeper`: a real server.
 
-use super::zookeeper_server::ZooKeeperServer;
+use peer_ring_testkit::servers::zookeeper::ZooKeeperServer;
+
 use super::{Backend, Fault, Place};
 
 /// The server and its injected fault.

@@ -1,0 +1,43 @@
+//! Starts the binary. Only the peer-ring variables that a test gives are set.
+
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use peer_ring_testkit::process::Process;
+
+/// Starts the binary with `arguments`.
+pub fn start(arguments: &[&str], variables: &[(&str, &str)]) -> Process {
+    Process::start(command(arguments).envs(variables.iter().copied()))
+}
+
+/// Starts the binary with standard output and standard error redirected.
+pub fn start_writing_to(arguments: &[&str], [stdout, stderr]: [Stdio; 2]) -> Process {
+    spawn(arguments, [Stdio::null(), stdout, stderr])
+}
+
+/// Starts the binary with a pipe to its standard input.
+pub fn start_told(arguments: &[&str]) -> Process {
+    spawn(arguments, [Stdio::piped(), Stdio::piped(), Stdio::piped()])
+}
+
+/// Runs the binary to completion, and returns its exit code and output.
+pub fn run(arguments: &[&str]) -> (Option<i32>, String) {
+    // A simulation gets only the cores that other tests leave idle.
+    let timeout_s = if arguments.first() == Some(&"sim") { 600 } else { 30 };
+    start(arguments, &[]).ended(Duration::from_secs(timeout_s))
+}
+
+fn spawn(arguments: &[&str], [stdin, stdout, stderr]: [Stdio; 3]) -> Process {
+    Process::of(command(arguments).stdin(stdin).stdout(stdout).stderr(stderr).spawn().unwrap())
+}
+
+fn command(arguments: &[&str]) -> Command {
+    // A simulation takes every core that it gets, and the nodes of other tests have deadlines.
+    let mut command = Command::new("nice");
+    let niceness = if arguments.first() == Some(&"sim") { "19" } else { "0" };
+    command.args(["-n", niceness, env!("CARGO_BIN_EXE_peer-ring")]).args(arguments);
+    for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("PEER_RING_")) {
+        command.env_remove(name);
+    }
+    command
+}
