@@ -33,7 +33,7 @@ mod user_app;
 
 use std::time::Duration;
 
-use peer_ring_core::app::{App, decode};
+use peer_ring_core::app::App;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::id::CallerId;
 
@@ -177,7 +177,7 @@ impl<A: App> Simulation<A> {
         while let Some(happening) = self.world.next(end) {
             match happening {
                 Happening::Reply { caller, result } if caller == asked => {
-                    return decode(&result?).map_err(|_| Failure::BadCommand);
+                    return A::decode_reply(&result?).map_err(|_| Failure::BadCommand);
                 }
                 Happening::Crashed(crashed) if crashed == node => {
                     return Err(Failure::Stopping { may_have_happened });

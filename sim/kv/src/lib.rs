@@ -228,7 +228,7 @@ impl Subject for Store {
                 counts.into_iter().filter_map(|(name, count)| Some((number(&name)?, count)));
             return Reply::Counts(counts.collect());
         }
-        Reply::Store { key: call.key(), reply: decode(reply).expect(own) }
+        Reply::Store { key: call.key(), reply: Kv::decode_reply(reply).expect(own) }
     }
 
     fn holders(&self, settings: &Settings, replicas: u8) -> u8 {

@@ -6,7 +6,7 @@ use peer_ring_core::id::AppId;
 use peer_ring_kv::causal::Step;
 use peer_ring_kv::change::Edit;
 use peer_ring_kv::siblings::Step as SiblingsStep;
-use peer_ring_kv::{Action, Command, Namespace, Reply, split_record_key};
+use peer_ring_kv::{Action, Command, Kv, Namespace, Reply, split_record_key};
 use peer_ring_sim_core::story::Claims;
 use peer_ring_sim_core::story::words::{Words, plain, quoted};
 
@@ -66,7 +66,7 @@ impl Words for KvWords {
             return decode::<Counts>(bytes)
                 .map_or_else(|_| plain(bytes), |counts| counted(&counts));
         }
-        match decode::<Reply>(bytes) {
+        match Kv::decode_reply(bytes) {
             Ok(Reply::Value(Some(found))) => format!("found {}", self.value(app, &found.value)),
             Ok(Reply::Value(None)) => "found nothing".to_owned(),
             Ok(Reply::Done { .. }) => "done".to_owned(),
@@ -109,7 +109,7 @@ impl Words for KvWords {
         if is_counters(app) {
             return Some(decode::<counters::Command>(bytes).ok()?.counter.into());
         }
-        match decode::<Command>(bytes).ok()?.action {
+        match Kv::decode_command(bytes).ok()?.action {
             Action::Get { key }
             | Action::Put { key, .. }
             | Action::Delete { key }
@@ -136,7 +136,7 @@ impl Words for KvWords {
 impl KvWords {
     /// Formats a store command.
     fn action(self, app: AppId, bytes: &[u8]) -> Option<String> {
-        let Command { namespace, action, .. } = decode(bytes).ok()?;
+        let Command { namespace, action, .. } = Kv::decode_command(bytes).ok()?;
         let of = |key: &[u8]| named(namespace.name(), key);
         let until = |is_expiring: bool| if is_expiring { ", expiring" } else { "" };
         Some(match action {
@@ -225,7 +225,6 @@ fn named(namespace: &str, key: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use peer_ring_core::app::encode;
-    use peer_ring_kv::Kv;
 
     use super::*;
 

@@ -13,7 +13,7 @@ use std::fmt;
 use std::num::NonZeroU8;
 use std::time::Duration;
 
-use peer_ring_core::app::{App, Apps, decode};
+use peer_ring_core::app::{App, Apps};
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::id::AppId;
 use peer_ring_core::ring::{self, Ring};
@@ -225,7 +225,7 @@ impl Subject for Hubs {
     }
 
     fn read_reply(&self, _: &Call, reply: &[u8]) -> Reply {
-        Reply::Store(decode(reply).expect("the app answers in its own encoding"))
+        Reply::Store(Kv::decode_reply(reply).expect("the app answers in its own encoding"))
     }
 
     fn acknowledged(
@@ -291,7 +291,7 @@ impl Subject for Hubs {
 
 impl Words for Hubs {
     fn command(&self, _: AppId, bytes: &[u8]) -> String {
-        match decode::<Command>(bytes).map(|it| it.action) {
+        match Kv::decode_command(bytes).map(|it| it.action) {
             Ok(Action::Put { key, .. }) => format!("set {}", key.escape_ascii()),
             Ok(Action::Delete { key }) => format!("delete {}", key.escape_ascii()),
             Ok(Action::Clear { .. }) => "clear".to_owned(),
@@ -301,7 +301,7 @@ impl Words for Hubs {
     }
 
     fn reply(&self, _: AppId, bytes: &[u8]) -> String {
-        decode::<<Kv as App>::Reply>(bytes).as_ref().map(in_words).unwrap_or_default()
+        Kv::decode_reply(bytes).as_ref().map(in_words).unwrap_or_default()
     }
 
     fn claims(&self) -> Claims {

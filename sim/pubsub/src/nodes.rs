@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use peer_ring_core::actor::Outbox;
-use peer_ring_core::app::decode;
+use peer_ring_core::app::App;
 use peer_ring_core::id::Epoch;
 use peer_ring_core::key::Partitions;
+use peer_ring_kv::Kv;
 use peer_ring_pubsub::hub::{In, Neighbours, Out, SubscriberId, Ticket};
 use peer_ring_pubsub::{Filter, Hub, Space};
 use peer_ring_sim_core::check::Violation;
@@ -113,8 +114,9 @@ impl Nodes {
                 hub.handle(now, In::Announced(&records), &mut self.out)
             }
             ServiceEvent::Reply(number, result) => {
-                let reply =
-                    result.map(|it| decode(&it).expect("the store answers in its own encoding"));
+                let reply = result.map(|it| {
+                    Kv::decode_reply(&it).expect("the store answers in its own encoding")
+                });
                 hub.handle(
                     now,
                     In::Reply(Ticket(number & u64::from(u32::MAX)), reply),

@@ -10,7 +10,7 @@ mod claims;
 use std::fmt;
 use std::num::NonZeroU8;
 
-use peer_ring_core::app::{App, Apps, decode};
+use peer_ring_core::app::{App, Apps};
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::id::AppId;
 use peer_ring_core::ring::Ring;
@@ -271,7 +271,7 @@ impl Subject for Queues {
 
 impl Words for Queues {
     fn command(&self, _: AppId, bytes: &[u8]) -> String {
-        let Ok(Command { action: Action::Collection(call), .. }) = decode(bytes) else {
+        let Ok(Command { action: Action::Collection(call), .. }) = Kv::decode_command(bytes) else {
             return String::new();
         };
         let collection::Call::Queue { step: Step { shard, task, .. }, .. } = *call else {
@@ -297,7 +297,7 @@ impl Words for Queues {
 }
 
 fn read(bytes: &[u8]) -> Option<Reply> {
-    let peer_ring_kv::Reply::Collection(answer) = decode::<<Kv as App>::Reply>(bytes).ok()? else {
+    let peer_ring_kv::Reply::Collection(answer) = Kv::decode_reply(bytes).ok()? else {
         return None;
     };
     if let collection::Answer::Queue(reply) = *answer { Some(reply) } else { None }

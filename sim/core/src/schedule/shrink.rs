@@ -11,6 +11,7 @@
 //! nothing can be removed. Calls are first pinned to the times at which they were actually made, so
 //! removing a call does not shift later calls.
 
+mod erased;
 mod pieces;
 mod reworded;
 mod smaller;
@@ -19,11 +20,11 @@ mod wander;
 
 use crate::check::Violation;
 use crate::plan::Plan;
+use crate::run::Outcomes;
 use crate::run::panics;
-use crate::run::{self, Outcomes, Watched};
+use crate::schedule::shrink::erased::{Draft, ErasedSubject, Trial, Typed};
 use crate::subject::Subject;
 use crate::world::random::Stream;
-use crate::world::trace::Trace;
 
 /// The number of neighbouring plans to try per step before a plan counts as minimal, and the limit
 /// on the total.
@@ -48,28 +49,33 @@ pub struct Shrunk<S: Subject> {
 pub fn shrink<S: Subject>(
     subject: &S,
     plan: &Plan<S>,
-    goes_on: impl FnMut(u64) -> bool,
+    mut goes_on: impl FnMut(u64) -> bool,
 ) -> Option<Shrunk<S>> {
-    panics::quietly(|| shrink_quietly(subject, plan, goes_on))
+    let subject = Typed::new(subject);
+    let draft = subject.draft(plan.clone());
+    let (Shrinker { best, violation, tried, .. }, first) =
+        panics::quietly(|| minimize(&subject, draft, &mut goes_on))?;
+    Some(Shrunk { plan: subject.plan(best), violation, first, tried })
 }
 
-fn shrink_quietly<S: Subject>(
-    subject: &S,
-    plan: &Plan<S>,
-    goes_on: impl FnMut(u64) -> bool,
-) -> Option<Shrunk<S>> {
-    let watched = run::watch(subject, plan, Trace::default());
-    let first = watched.outcomes.violation.clone()?;
+/// The shrinker at its end, and the violation of the original plan.
+fn minimize<'a>(
+    subject: &'a dyn ErasedSubject,
+    plan: Draft,
+    goes_on: &'a mut dyn FnMut(u64) -> bool,
+) -> Option<(Shrinker<'a>, Violation)> {
+    let trial = subject.run(&plan);
+    let first = trial.outcomes.violation.clone()?;
     let mut shrink = Shrinker {
         subject,
-        best: plan.clone(),
+        best: plan,
         violation: first.clone(),
-        cause: watched.outcomes.cause.clone(),
+        cause: trial.outcomes.cause.clone(),
         tried: 0,
         is_over: false,
-        goes_on: Box::new(goes_on),
+        goes_on,
     };
-    shrink.pin(&watched);
+    shrink.pin(&trial);
     loop {
         shrink.settle();
         if shrink.wander() {
@@ -82,35 +88,34 @@ fn shrink_quietly<S: Subject>(
             break;
         }
     }
-    let Shrinker { best, violation, tried, .. } = shrink;
-    Some(Shrunk { plan: best, violation, first, tried })
+    Some((shrink, first))
 }
 
-struct Shrinker<'a, S: Subject> {
-    subject: &'a S,
-    best: Plan<S>,
+struct Shrinker<'a> {
+    subject: &'a dyn ErasedSubject,
+    best: Draft,
     violation: Violation,
     /// The cause that a violation must have to be accepted.
     cause: Option<String>,
     tried: u64,
     is_over: bool,
-    goes_on: Box<dyn FnMut(u64) -> bool + 'a>,
+    goes_on: &'a mut dyn FnMut(u64) -> bool,
 }
 
-impl<S: Subject> Shrinker<'_, S> {
+impl Shrinker<'_> {
     /// Returns the plan's violation if it fails in the same way.
-    fn violation_of(&mut self, plan: &Plan<S>) -> Option<Violation> {
+    fn violation_of(&mut self, plan: &Draft) -> Option<Violation> {
         if self.is_over {
             return None;
         }
         self.tried += 1;
-        let Outcomes { violation, cause, .. } = run::run(self.subject, plan);
+        let Outcomes { violation, cause, .. } = self.subject.run(plan).outcomes;
         self.is_over = !(self.goes_on)(self.tried);
         violation.filter(|it| it.is_like(&self.violation) && cause == self.cause)
     }
 
     /// Makes `plan` the best plan if it fails in the same way. Returns whether it did.
-    fn try_plan(&mut self, mut plan: Plan<S>) -> bool {
+    fn try_plan(&mut self, mut plan: Draft) -> bool {
         // Use the same order as a parsed schedule.
         plan.calls.sort_by_key(|planned| (planned.at, planned.id));
         let Some(violation) = self.violation_of(&plan) else {
@@ -123,19 +128,18 @@ impl<S: Subject> Shrinker<'_, S> {
 
     /// Pins calls to the times at which they were made, and drops calls that were not made before
     /// the violation.
-    fn pin(&mut self, watched: &Watched<S>) {
+    fn pin(&mut self, trial: &Trial) {
         let mut plan = self.best.clone();
         plan.calls.retain_mut(|planned| {
-            let mut entries = watched.journal.entries().iter();
-            let Some(entry) = entries.find(|entry| entry.id == planned.id) else {
+            let Some((_, invoked)) = trial.invoked.iter().find(|(id, _)| *id == planned.id) else {
                 return false;
             };
             if planned.at < plan.heal {
-                planned.at = entry.invoked.at;
+                planned.at = *invoked;
             }
             true
         });
-        plan.faults.retain(|fault| fault.at <= watched.end.at);
+        plan.faults.retain(|fault| fault.at <= trial.end);
         self.try_plan(plan);
     }
 
@@ -166,7 +170,7 @@ impl<S: Subject> Shrinker<'_, S> {
             self.improve(smaller::with_fewer_asked);
             self.improve(|plan| {
                 let simpler = subject.simpler(&plan.calls).into_iter();
-                simpler.map(|calls| Plan { calls, ..plan.clone() }).collect()
+                simpler.map(|calls| Draft { calls, ..plan.clone() }).collect()
             });
             self.improve(smaller::with_plainer_faults);
             self.take_away();
@@ -178,7 +182,7 @@ impl<S: Subject> Shrinker<'_, S> {
 
     /// Repeatedly accepts the first candidate that fails in the same way. Each candidate must be
     /// simpler than the plan it was derived from.
-    fn improve(&mut self, simpler: impl Fn(&Plan<S>) -> Vec<Plan<S>>) {
+    fn improve(&mut self, simpler: impl Fn(&Draft) -> Vec<Draft>) {
         let mut is_better = true;
         while is_better && !self.is_over {
             is_better = false;

@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use peer_ring_core::app::{App, Apps, Kind, decode};
+use peer_ring_core::app::{App, Apps, Kind};
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::ring::Placement;
 use serde::Serialize;
@@ -165,11 +165,11 @@ where
     }
 
     fn can_read(&self, _: &Arc<A::Command>, reply: &[u8]) -> bool {
-        self.former.is_none() || decode::<A::Reply>(reply).is_ok()
+        self.former.is_none() || A::decode_reply(reply).is_ok()
     }
 
     fn read_reply(&self, _: &Arc<A::Command>, reply: &[u8]) -> A::Reply {
-        decode(reply).expect("an app answers in its own encoding")
+        A::decode_reply(reply).expect("an app answers in its own encoding")
     }
 
     fn judge(&self, _: &Same, journal: &JournalOf<Self>) -> Result<(), Violation> {

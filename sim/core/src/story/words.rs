@@ -6,7 +6,7 @@
 use std::marker::PhantomData;
 
 use bytes::Bytes;
-use peer_ring_core::app::{App, decode};
+use peer_ring_core::app::App;
 use peer_ring_core::id::AppId;
 use serde::Serialize;
 
@@ -71,11 +71,11 @@ impl<A> Default for AppWords<A> {
 
 impl<A: App> Words for AppWords<A> {
     fn command(&self, _: AppId, bytes: &[u8]) -> String {
-        json(decode::<A::Command>(bytes), bytes)
+        json(A::decode_command(bytes), bytes)
     }
 
     fn reply(&self, _: AppId, bytes: &[u8]) -> String {
-        json(decode::<A::Reply>(bytes), bytes)
+        json(A::decode_reply(bytes), bytes)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use peer_ring_core::app::{App, encode};
+use peer_ring_core::app::App;
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::id::{AppId, Epoch, NamespaceId};
 
@@ -15,7 +15,7 @@ pub fn of<A: App>(app: &A, command: &A::Command, timeout: Duration) -> Ask {
         plan: app.plan(command),
         namespace: A::namespace(command).map(NamespaceId::of),
         defined_at: Epoch::NONE,
-        command: encode(command),
+        command: A::encode_command(command),
         timeout,
     }
 }

@@ -1,8 +1,8 @@
 //! Formats a node's replies as readable text.
 
-use peer_ring_core::app::decode;
+use peer_ring_core::app::{App, decode};
 use peer_ring_core::failure::Failure;
-use peer_ring_kv::Reply;
+use peer_ring_kv::{Kv, Reply};
 
 use crate::scene::names::Names;
 use crate::scene::stage::Answer;
@@ -16,9 +16,9 @@ pub fn answer(request: &Request, answer: Answer, names: &mut Names) -> String {
     };
     let said = match request {
         Request::Add { .. } => decode::<u64>(&reply).map(|sum| format!("ok, {sum}")),
-        Request::Delete { .. } => decode(&reply).map(|reply| done(reply, true, names)),
+        Request::Delete { .. } => Kv::decode_reply(&reply).map(|reply| done(reply, true, names)),
         Request::Put { .. } | Request::Get { .. } => {
-            decode(&reply).map(|reply| done(reply, false, names))
+            Kv::decode_reply(&reply).map(|reply| done(reply, false, names))
         }
     };
     said.unwrap_or_else(|_| "a reply that cannot be read".to_owned())

@@ -3,17 +3,16 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use peer_ring_core::actor::Wall;
 use peer_ring_core::app;
 use peer_ring_core::coordinator;
 use peer_ring_core::ring::Strategy;
 use peer_ring_proto::hello::Protocols;
 
 use crate::faults::{Crash, Fault, Join, Scheduled, Unsynced};
-use crate::plan::{Plan, Planned};
+use crate::plan::Planned;
 use crate::run::panics;
+use crate::schedule::shrink::erased::{Draft, ErasedSubject};
 use crate::schedule::shrink::reworded::{self, moved};
-use crate::subject::{Asking, Subject};
 use crate::world::NodeIndex;
 use crate::world::cluster::{self, Latency};
 use crate::world::random::Chance;
@@ -21,13 +20,13 @@ use crate::world::source::Source;
 
 /// Variants with one node removed. Its faults are dropped, and its calls go to the preceding node.
 /// Enough replicas remain for a quorum, or the plan would fail for that reason alone.
-pub(super) fn with_fewer_nodes<S: Subject>(subject: &S, plan: &Plan<S>) -> Vec<Plan<S>> {
+pub(super) fn with_fewer_nodes(subject: &dyn ErasedSubject, plan: &Draft) -> Vec<Draft> {
     let nodes = plan.cluster.nodes;
     let had_quorums = has_quorums(subject, plan);
     let all = (0..nodes).rev().map(NodeIndex);
     let without = all.filter(|_| nodes > 1).filter_map(|gone| {
-        let settings = subject.fit(&plan.settings, nodes - 1)?;
-        let mut smaller = Plan { settings, ..plan.clone() };
+        let settings = subject.fit(plan.settings, nodes - 1)?;
+        let mut smaller = Draft { settings, ..plan.clone() };
         smaller.cluster.nodes = nodes - 1;
         let spares = plan.cluster.spares.iter().filter(|spare| **spare != gone);
         smaller.cluster.spares = spares.map(|spare| moved(*spare, gone)).collect();
@@ -49,13 +48,10 @@ pub(super) fn with_fewer_nodes<S: Subject>(subject: &S, plan: &Plan<S>) -> Vec<P
 }
 
 /// Whether every call has enough replicas for its quorum.
-fn has_quorums<S: Subject>(subject: &S, plan: &Plan<S>) -> bool {
-    let Plan { settings, cluster, .. } = plan;
-    let has_quorum = |planned: &Planned<S::Call>| {
-        let (wall, timeout) = (Wall::default(), Duration::ZERO);
-        let asking =
-            Asking { id: planned.id, wall, timeout, told: None, is_former: false, ring: None };
-        let app::Plan { n, need, .. } = subject.ask(settings, &planned.call, asking).plan;
+fn has_quorums(subject: &dyn ErasedSubject, plan: &Draft) -> bool {
+    let Draft { settings, cluster, .. } = plan;
+    let has_quorum = |planned: &Planned<usize>| {
+        let app::Plan { n, need, .. } = subject.plan_of(*settings, planned);
         let replicas = n.min(cluster.ring.replicas);
         need.of(replicas) <= replicas
     };
@@ -64,14 +60,14 @@ fn has_quorums<S: Subject>(subject: &S, plan: &Plan<S>) -> bool {
 }
 
 /// Variants with all clients merged, with two clients merged, and with clients renumbered.
-pub(super) fn with_fewer_clients<S: Subject>(plan: &Plan<S>) -> Vec<Plan<S>> {
+pub(super) fn with_fewer_clients(plan: &Draft) -> Vec<Draft> {
     let clients: BTreeSet<_> = plan.calls.iter().map(|planned| planned.client).collect();
     let renumbered = |number: &dyn Fn(u32) -> u32| {
         let calls = plan.calls.iter().map(|planned| {
             let client = number(planned.client);
             Planned { client, ..planned.clone() }
         });
-        Plan { calls: calls.collect(), ..plan.clone() }
+        Draft { calls: calls.collect(), ..plan.clone() }
     };
     let mut fewer: Vec<_> = merged(&clients)
         .into_iter()
@@ -87,7 +83,7 @@ pub(super) fn with_fewer_clients<S: Subject>(plan: &Plan<S>) -> Vec<Plan<S>> {
 }
 
 /// Variants in which all calls go to one node, or one node's calls go to another.
-pub(super) fn with_fewer_asked<S: Subject>(plan: &Plan<S>) -> Vec<Plan<S>> {
+pub(super) fn with_fewer_asked(plan: &Draft) -> Vec<Draft> {
     let asked: BTreeSet<_> = plan.calls.iter().map(|planned| planned.node.0.into()).collect();
     let fewer = merged(&asked).into_iter().map(|(gone, one)| {
         let mut plan = plan.clone();
@@ -123,14 +119,14 @@ fn merged(numbers: &BTreeSet<u32>) -> Vec<Merger> {
 /// Variants with one simplification each: one shard, one wire version, enough coordinator capacity,
 /// default placement, no disks, instant discovery, no spares, constant latency, no forced rare
 /// branches, or faults that do not wait for an activity.
-pub(super) fn without_extras<S: Subject>(plan: &Plan<S>) -> Vec<Plan<S>> {
+pub(super) fn without_extras(plan: &Draft) -> Vec<Draft> {
     let millisecond = Duration::from_millis(1);
     let even = Latency {
         usual: millisecond..=millisecond,
         slow: Chance::NEVER,
         slow_span: millisecond..=millisecond,
     };
-    let changed = |change: &dyn Fn(&mut Plan<S>)| {
+    let changed = |change: &dyn Fn(&mut Draft)| {
         let mut plan = plan.clone();
         change(&mut plan);
         plan
@@ -212,7 +208,7 @@ pub(super) fn without_extras<S: Subject>(plan: &Plan<S>) -> Vec<Plan<S>> {
 }
 
 /// Variants with one fault simplified.
-pub(super) fn with_plainer_faults<S: Subject>(plan: &Plan<S>) -> Vec<Plan<S>> {
+pub(super) fn with_plainer_faults(plan: &Draft) -> Vec<Draft> {
     let mut plainer = Vec::new();
     for (place, fault) in plan.faults.iter().enumerate() {
         for fault in reworded::plainer(&fault.fault, plan.cluster.nodes) {

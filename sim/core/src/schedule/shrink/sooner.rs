@@ -4,8 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::plan::Plan;
-use crate::subject::Subject;
+use crate::schedule::shrink::erased::Draft;
 use crate::world::time::Time;
 
 /// Steps on a founded cluster are never moved before this time.
@@ -29,7 +28,7 @@ const GRAINS: [u64; 4] = [1_000 * MILLISECOND, 100 * MILLISECOND, 10 * MILLISECO
 
 /// Variants with one pause shortened and all later steps moved earlier by the same amount. Ordered
 /// by earliest pause, then by shortest duration.
-pub(super) fn with_shorter_pauses<S: Subject>(plan: &Plan<S>) -> Vec<Plan<S>> {
+pub(super) fn with_shorter_pauses(plan: &Draft) -> Vec<Draft> {
     let calls = plan.calls.iter().map(|planned| planned.at);
     let faults = plan.faults.iter().map(|fault| fault.at);
     let mut times: BTreeSet<_> = calls.chain(faults).chain([plan.heal]).collect();
@@ -48,7 +47,7 @@ pub(super) fn with_shorter_pauses<S: Subject>(plan: &Plan<S>) -> Vec<Plan<S>> {
 
 /// Variants in which one fault ends sooner. Faults present from the start are part of the
 /// environment and stay unchanged.
-pub(super) fn with_shorter_faults<S: Subject>(plan: &Plan<S>) -> Vec<Plan<S>> {
+pub(super) fn with_shorter_faults(plan: &Draft) -> Vec<Draft> {
     let mut sooner = Vec::new();
     for (place, fault) in plan.faults.iter().enumerate() {
         if fault.at == Time::ZERO {
@@ -79,7 +78,7 @@ fn shorter(span: u64) -> Vec<u64> {
 
 /// Moves all steps from `from` onwards earlier, so that the gap before them is `shorter` instead of
 /// `pause`.
-fn moved<S: Subject>(plan: &Plan<S>, from: Time, pause: u64, shorter: u64) -> Plan<S> {
+fn moved(plan: &Draft, from: Time, pause: u64, shorter: u64) -> Draft {
     let move_up = |at: &mut Time| {
         if *at >= from {
             *at = Time(at.0 - pause + shorter);
@@ -96,10 +95,12 @@ fn moved<S: Subject>(plan: &Plan<S>, from: Time, pause: u64, shorter: u64) -> Pl
 mod tests {
     use super::*;
     use crate::sample;
+    use crate::schedule::shrink::erased::Typed;
 
     #[test]
     fn all_that_comes_after_a_pause_comes_as_much_earlier() {
-        let plan = sample::campaign().plan(4);
+        let campaign = sample::campaign();
+        let plan = Typed::new(&campaign.subject).draft(campaign.plan(4));
         for sooner in with_shorter_pauses(&plan).into_iter().step_by(50) {
             // Rounding may move a step slightly later.
             let pairs = sooner.calls.iter().zip(&plan.calls);

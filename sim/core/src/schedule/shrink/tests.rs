@@ -54,8 +54,9 @@ fn one_failure_is_not_traded_for_another() {
 #[test]
 fn a_cluster_is_not_shrunk_below_its_quorums() {
     let plan = Simulation::new(1).nodes(3).app(Guests).workload(|_| (0, false));
-    let mut smaller = smaller::with_fewer_nodes(&plan.subject, &plan.plan(1));
+    let subject = Typed::new(&plan.subject);
+    let mut smaller = smaller::with_fewer_nodes(&subject, &subject.draft(plan.plan(1)));
     let two = smaller.pop().expect("two nodes are a quorum of three");
     assert_eq!(two.cluster.nodes, 2);
-    assert!(smaller::with_fewer_nodes(&plan.subject, &two).is_empty());
+    assert!(smaller::with_fewer_nodes(&subject, &two).is_empty());
 }

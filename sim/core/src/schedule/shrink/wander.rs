@@ -4,15 +4,14 @@
 //! remaining steps also get different times, nodes or clients. The draws are keyed by the plan's
 //! seed, so shrinking is deterministic.
 
-use crate::plan::Plan;
+use crate::schedule::shrink::erased::Draft;
 use crate::schedule::shrink::reworded;
-use crate::subject::Subject;
 use crate::world::NodeIndex;
 use crate::world::random::Stream;
 use crate::world::time::Time;
 
 /// Changes some steps of the plan and, half of the time, removes one or two.
-pub(super) fn beside<S: Subject>(plan: &Plan<S>, stream: &mut Stream) -> Plan<S> {
+pub(super) fn beside(plan: &Draft, stream: &mut Stream) -> Draft {
     let mut plan = plan.clone();
     for _ in 0..*stream.pick(&[0, 0, 1, 2]) {
         remove(&mut plan, stream);
@@ -24,7 +23,7 @@ pub(super) fn beside<S: Subject>(plan: &Plan<S>, stream: &mut Stream) -> Plan<S>
     plan
 }
 
-fn remove<S: Subject>(plan: &mut Plan<S>, stream: &mut Stream) {
+fn remove(plan: &mut Draft, stream: &mut Stream) {
     if plan.steps() == 0 {
         return;
     }
@@ -34,7 +33,7 @@ fn remove<S: Subject>(plan: &mut Plan<S>, stream: &mut Stream) {
     }
 }
 
-fn change<S: Subject>(plan: &mut Plan<S>, stream: &mut Stream) {
+fn change(plan: &mut Draft, stream: &mut Stream) {
     if plan.steps() == 0 {
         return;
     }
@@ -79,10 +78,12 @@ fn near(at: Time, stream: &mut Stream) -> Time {
 mod tests {
     use super::*;
     use crate::sample;
+    use crate::schedule::shrink::erased::Typed;
 
     #[test]
     fn a_plan_beside_another_one_has_no_more_steps_and_keeps_its_seed_and_order() {
-        let mut plan = sample::campaign().plan(4);
+        let campaign = sample::campaign();
+        let mut plan = Typed::new(&campaign.subject).draft(campaign.plan(4));
         let mut stream = Stream::new(4, "test", &[]);
         for _ in 0..200 {
             let beside = beside(&plan, &mut stream);
