@@ -73,6 +73,8 @@ impl App for Kv {
     const ANNOUNCED: Option<&'static [u8]> = Some(&history::UPDATES);
     const ANNOUNCED_VALUES: Option<&'static [u8]> = Some(&MARK);
 
+    peer_ring_core::compile_codec_once!();
+
     fn key(command: &Command) -> Key {
         match &command.action {
             Action::Get { key }

@@ -37,6 +37,7 @@ pub mod seen;
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -188,6 +189,56 @@ pub trait App: Clone + Send + 'static {
         let _ = command;
         true
     }
+
+    // These four are compiled in each crate that calls them, unless an app overrides them: `compile_codec_once!`.
+
+    #[doc(hidden)]
+    fn encode_command(command: &Self::Command) -> Bytes {
+        encode(command)
+    }
+
+    #[doc(hidden)]
+    fn decode_command(bytes: &[u8]) -> Result<Self::Command, Undecodable> {
+        decode(bytes)
+    }
+
+    #[doc(hidden)]
+    fn encode_reply(reply: &Self::Reply) -> Bytes {
+        encode(reply)
+    }
+
+    #[doc(hidden)]
+    fn decode_reply(bytes: &[u8]) -> Result<Self::Reply, Undecodable> {
+        decode(bytes)
+    }
+}
+
+/// Inside an `impl App`, compiles the codec of its commands and replies in that crate alone. It saves build time if
+/// those types are large and several crates use them. The crate needs `bytes`.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! compile_codec_once {
+    () => {
+        #[inline(never)]
+        fn encode_command(command: &Self::Command) -> bytes::Bytes {
+            $crate::app::encode(command)
+        }
+
+        #[inline(never)]
+        fn decode_command(bytes: &[u8]) -> Result<Self::Command, $crate::app::Undecodable> {
+            $crate::app::decode(bytes)
+        }
+
+        #[inline(never)]
+        fn encode_reply(reply: &Self::Reply) -> bytes::Bytes {
+            $crate::app::encode(reply)
+        }
+
+        #[inline(never)]
+        fn decode_reply(bytes: &[u8]) -> Result<Self::Reply, $crate::app::Undecodable> {
+            $crate::app::decode(bytes)
+        }
+    };
 }
 
 /// A limit on the size of a group of records, on each node. At the limit, commands that would add data

@@ -127,29 +127,42 @@
 
 pub mod actor;
 pub mod app;
+#[doc(hidden)]
 pub mod change;
+#[doc(hidden)]
 pub mod clocks;
+#[doc(hidden)]
 pub mod coordinator;
 pub mod failure;
+#[doc(hidden)]
 pub mod handoff;
 pub mod hlc;
 pub mod id;
+#[doc(hidden)]
 pub mod identity;
 pub mod key;
 pub mod membership;
+#[doc(hidden)]
 pub mod millis;
+#[doc(hidden)]
 pub mod panic;
+#[doc(hidden)]
 pub mod peer;
+#[doc(hidden)]
 pub mod planted;
 pub mod quorum;
+#[doc(hidden)]
 pub mod rare;
 pub mod reconfiguration;
 pub mod record;
+#[doc(hidden)]
 pub mod replica;
 pub mod ring;
 mod short;
+#[doc(hidden)]
 pub mod storage;
 pub mod view;
+#[doc(hidden)]
 pub mod wiring;
 
 #[cfg(test)]

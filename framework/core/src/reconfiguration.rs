@@ -4,7 +4,10 @@
 //! reports ([`node_status`]). The [`policy`] determines the next ring and when to propose it. One
 //! voter then proposes it, and a majority of the voters decides it ([`paxos`]).
 
+#[doc(hidden)]
 pub mod node_status;
+#[doc(hidden)]
 pub mod paxos;
 pub mod policy;
+#[doc(hidden)]
 pub mod reconfigurator;

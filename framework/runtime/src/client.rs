@@ -3,7 +3,7 @@
 use std::time::Duration;
 use std::vec;
 
-use peer_ring_core::app::{App, decode};
+use peer_ring_core::app::App;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::id::{CallerId, Epoch};
 use tokio::sync::mpsc;
@@ -82,7 +82,7 @@ impl<A: App> Client<A> {
     pub async fn next(&mut self) -> (u64, Result<A::Reply, Failure>) {
         loop {
             if let Some((place, answer)) = self.arrived.next() {
-                return (self.under_way.leave(place), decode_reply(answer));
+                return (self.under_way.leave(place), decode_reply::<A>(answer));
             }
             let arrived = self.receiver.recv().await.expect("this client holds a sender");
             self.arrived = arrived.into_iter();
@@ -95,7 +95,7 @@ impl<A: App> Client<A> {
             self.arrived = self.receiver.try_recv().ok()?.into_iter();
         }
         let (place, answer) = self.arrived.next()?;
-        Some((self.under_way.leave(place), decode_reply(answer)))
+        Some((self.under_way.leave(place), decode_reply::<A>(answer)))
     }
 
     /// How many commands were queued and not replied to.
@@ -163,8 +163,6 @@ impl UnderWay {
 }
 
 /// The typed reply of an answer. A reply that cannot be decoded comes from another version.
-pub(crate) fn decode_reply<R: serde::de::DeserializeOwned>(
-    answer: CommandResult,
-) -> Result<R, Failure> {
-    decode(&answer?).map_err(|_| Failure::BadCommand)
+pub(crate) fn decode_reply<A: App>(answer: CommandResult) -> Result<A::Reply, Failure> {
+    A::decode_reply(&answer?).map_err(|_| Failure::BadCommand)
 }

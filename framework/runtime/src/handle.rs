@@ -11,8 +11,8 @@ use actix_rt::ArbiterHandle;
 use futures::channel::oneshot;
 use futures::{StreamExt, TryFutureExt, stream};
 use peer_ring_core::actor::Wall;
+use peer_ring_core::app::App;
 use peer_ring_core::app::AppPanic;
-use peer_ring_core::app::{App, encode};
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::handoff::transfer;
@@ -194,7 +194,7 @@ impl<A: App> Handle<A> {
         let answer = receiver.await;
         waiting.is_over = true;
         let (answer, hints) = answer.map_err(|_| Failure::Stopping { may_have_happened })?;
-        Ok((decode_reply(answer)?, hints))
+        Ok((decode_reply::<A>(answer)?, hints))
     }
 
     /// Creates a client for one connection. A client can have many commands in flight.
@@ -351,7 +351,7 @@ impl<A: App> Handle<A> {
         let namespace = || A::namespace(command).map(NamespaceId::of);
         let planned = || (A::key(command), app.plan(command), namespace());
         let planned = catch_unwind(AssertUnwindSafe(planned));
-        let command = encode(command);
+        let command = A::encode_command(command);
         let (key, plan, namespace) = match planned {
             Ok(planned) => planned,
             Err(panic) => {

@@ -146,7 +146,7 @@ impl<A: App> ErasedApp for A {
     }
 
     fn plan(&self, command: &[u8]) -> Result<Plan, Undecodable> {
-        Ok(App::plan(self, &decode(command)?))
+        Ok(App::plan(self, &A::decode_command(command)?))
     }
 
     fn agreed_namespaces(&self) -> Vec<String> {
@@ -186,31 +186,37 @@ impl<A: App> ErasedApp for A {
     }
 
     fn is_sloppy(&self, command: &[u8]) -> Result<bool, Undecodable> {
-        Ok(App::has_sloppy_writes(self) && App::is_sloppy(self, &decode(command)?))
+        Ok(App::has_sloppy_writes(self) && App::is_sloppy(self, &A::decode_command(command)?))
     }
 
     fn execute(&mut self, records: &mut Records<'_>, command: &[u8]) -> Result<Bytes, Undecodable> {
-        let command = decode(command)?;
+        let command = A::decode_command(command)?;
         // Replies to a read are compared by the records read, unless the app reconciles them.
         if records.wants_seen && records.grant == Grant::Read {
             records.notes_scans = App::plan(self, &command).reconcile == Reconcile::Freshest;
         }
         let reply = self.handle(records, command);
-        Ok(encode(&reply))
+        Ok(A::encode_reply(&reply))
     }
 
     fn tick(&self) -> Option<Tick> {
         let (every, command) = App::tick(self)?;
         let namespace = A::namespace(&command).map(NamespaceId::of);
-        Some(Tick { every, plan: App::plan(self, &command), namespace, command: encode(&command) })
+        Some(Tick {
+            every,
+            plan: App::plan(self, &command),
+            namespace,
+            command: A::encode_command(&command),
+        })
     }
 
     fn reconcile(&self, command: &[u8], answers: Answers<Bytes>) -> Reconciled {
-        let command = decode(command)?;
-        let freshest = decode(&answers.freshest)?;
-        let others: Result<_, _> = answers.others.iter().map(|reply| decode(reply)).collect();
+        let command = A::decode_command(command)?;
+        let freshest = A::decode_reply(&answers.freshest)?;
+        let others: Result<_, _> =
+            answers.others.iter().map(|reply| A::decode_reply(reply)).collect();
         let reply = App::reconcile(self, &command, Answers { freshest, others: others? });
-        Ok(encode(&reply))
+        Ok(A::encode_reply(&reply))
     }
 
     fn fork(&self) -> Box<dyn ErasedApp> {
