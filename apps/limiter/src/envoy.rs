@@ -2,21 +2,20 @@
 //!
 //! Each descriptor of a request is a hit of its own, and counts even if another is refused.
 
-use envoy_types::pb::envoy::extensions::common::ratelimit::v3::RateLimitDescriptor;
-use envoy_types::pb::envoy::service::ratelimit::v3::rate_limit_response::rate_limit::Unit as Shown;
-use envoy_types::pb::envoy::service::ratelimit::v3::rate_limit_response::{
-    Code, DescriptorStatus, RateLimit,
-};
-use envoy_types::pb::envoy::service::ratelimit::v3::rate_limit_service_server::{
-    RateLimitService, RateLimitServiceServer,
-};
-use envoy_types::pb::envoy::service::ratelimit::v3::{RateLimitRequest, RateLimitResponse};
-use envoy_types::pb::envoy::r#type::v3::RateLimitUnit;
-use envoy_types::pb::google::protobuf;
+#[doc(hidden)]
+pub mod messages;
+
 use peer_ring::Failure;
+use tonic::codegen::BoxFuture;
+use tonic::server::{Grpc, UnaryService};
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
+use tonic_prost::ProstCodec;
 
+use self::messages::{
+    Code, DescriptorStatus, PATH, RateLimit, RateLimitDescriptor, RateLimitRequest,
+    RateLimitResponse, Seconds, Unit as Shown,
+};
 use crate::decision::Decision;
 use crate::limit::Limit;
 use crate::limiter::{Limiter, Target};
@@ -28,20 +27,34 @@ const REQUEST_BYTES_MAX: usize = 64 * 1024;
 /// The service. It checks no rights.
 #[must_use]
 pub fn routes(limiter: Limiter) -> Routes {
-    Routes::new(
-        RateLimitServiceServer::new(Service(limiter)).max_decoding_message_size(REQUEST_BYTES_MAX),
-    )
+    let serve = |request: axum::extract::Request| async move {
+        let mut grpc =
+            Grpc::new(ProstCodec::default()).max_decoding_message_size(REQUEST_BYTES_MAX);
+        grpc.unary(Service(limiter), request).await
+    };
+    Routes::default().into_axum_router().route(PATH, axum::routing::any(serve)).into()
 }
 
+#[derive(Clone)]
 struct Service(Limiter);
 
-#[tonic::async_trait]
-impl RateLimitService for Service {
+impl UnaryService<RateLimitRequest> for Service {
+    type Response = RateLimitResponse;
+    type Future = BoxFuture<Response<RateLimitResponse>, Status>;
+
+    fn call(&mut self, request: Request<RateLimitRequest>) -> Self::Future {
+        let service = self.clone();
+        Box::pin(
+            async move { service.should_rate_limit(request.into_inner()).await.map(Response::new) },
+        )
+    }
+}
+
+impl Service {
     async fn should_rate_limit(
         &self,
-        request: Request<RateLimitRequest>,
-    ) -> Result<Response<RateLimitResponse>, Status> {
-        let RateLimitRequest { domain, descriptors, hits_addend } = request.into_inner();
+        RateLimitRequest { domain, descriptors, hits_addend }: RateLimitRequest,
+    ) -> Result<RateLimitResponse, Status> {
         if domain.is_empty() || descriptors.is_empty() {
             return Err(Status::invalid_argument("give a domain and at least one descriptor"));
         }
@@ -51,7 +64,7 @@ impl RateLimitService for Service {
         let (mut statuses, mut hits, mut places) =
             (vec![unlimited; targets.len()], Vec::new(), Vec::new());
         for (place, (descriptor, target)) in descriptors.iter().zip(targets).enumerate() {
-            let cost = descriptor.hits_addend.map_or(hits_addend.max(1).into(), |own| own.value);
+            let cost = descriptor.hits_addend.unwrap_or(hits_addend.max(1).into());
             match target {
                 Some(target) if descriptor.is_negative_hits => {
                     statuses[place] = status(&target, self.0.refund(&target, cost).await)?;
@@ -70,15 +83,9 @@ impl RateLimitService for Service {
         }
         let is_over = statuses.iter().any(|status| status.code() == Code::OverLimit);
         let overall_code = if is_over { Code::OverLimit } else { Code::Ok }.into();
-        Ok(Response::new(RateLimitResponse {
-            overall_code,
-            statuses,
-            ..RateLimitResponse::default()
-        }))
+        Ok(RateLimitResponse { overall_code, statuses })
     }
-}
 
-impl Service {
     /// A descriptor under the limit that it brings, or else under its rule.
     fn target(
         &self,
@@ -95,11 +102,17 @@ impl Service {
                 target => Ok(target),
             };
         };
-        let unit = RateLimitUnit::try_from(own.unit).unwrap_or(RateLimitUnit::Unknown);
-        let limit = unit
-            .as_str_name()
-            .parse()
-            .and_then(|period| Limit::of(own.requests_per_unit.into(), period).build());
+        let unit = match own.unit() {
+            Shown::Second => "second",
+            Shown::Minute => "minute",
+            Shown::Hour => "hour",
+            Shown::Day => "day",
+            Shown::Month => "month",
+            Shown::Year => "year",
+            Shown::Unknown | Shown::Week => "unknown",
+        };
+        let limit =
+            unit.parse().and_then(|period| Limit::of(own.requests_per_unit.into(), period).build());
         let limit =
             limit.or(Err(Status::invalid_argument("a descriptor's limit has no known unit")))?;
         Ok(Some(Target::named(&rules::key_of(domain, pairs), limit, true)))
@@ -136,7 +149,6 @@ fn status(target: &Target, decided: Result<Decision, Failure>) -> Result<Descrip
             unit: unit.into(),
         }),
         limit_remaining: narrow(decision.remaining),
-        duration_until_reset: Some(protobuf::Duration { seconds, nanos: 0 }),
-        quota: None,
+        duration_until_reset: Some(Seconds { seconds }),
     })
 }
