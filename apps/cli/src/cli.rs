@@ -4,9 +4,16 @@ use clap::{CommandFactory, Parser, Subcommand};
 use clap_complete::Shell;
 
 use crate::exit::{self, CommandFailure, Exit};
+#[cfg(not(feature = "sim"))]
+use crate::no_sim::{self, AnyArgs as FlightArgs, AnyArgs as SimArgs};
 use crate::{
-    backup, bench, certs, dev, explain, flight, leave, namespace, node, queue, repair, restore,
-    ring, settings, sidecar, sim, status, transfers, user, wait,
+    backup, bench, certs, dev, explain, leave, namespace, node, queue, repair, restore, ring,
+    settings, sidecar, status, transfers, user, wait,
+};
+#[cfg(feature = "sim")]
+use crate::{
+    flight::{self, FlightArgs},
+    sim::{self, SimArgs},
 };
 
 /// A Dynamo-like key-value store: a server, a whole cluster for a laptop, a load generator, and
@@ -38,8 +45,8 @@ enum CliCommand {
     Certs(certs::CertsArgs),
     User(user::UserArgs),
     Bench(bench::options::BenchArgs),
-    Sim(sim::SimArgs),
-    Flight(flight::FlightArgs),
+    Sim(SimArgs),
+    Flight(FlightArgs),
     /// Prints a shell completion script.
     #[command(after_help = "\
 Examples:
@@ -77,8 +84,12 @@ impl Cli {
             CliCommand::Certs(options) => certs::certs(&options),
             CliCommand::User(options) => user::user(&options),
             CliCommand::Bench(options) => bench::bench(&options),
+            #[cfg(feature = "sim")]
             CliCommand::Sim(options) => sim::sim(&options),
+            #[cfg(feature = "sim")]
             CliCommand::Flight(options) => flight::flight(&options),
+            #[cfg(not(feature = "sim"))]
+            CliCommand::Sim(_) | CliCommand::Flight(_) => no_sim::refuse(),
             CliCommand::Completions { shell } => {
                 let mut command = Self::command();
                 let mut script = Vec::new();

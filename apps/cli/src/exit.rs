@@ -28,6 +28,7 @@ Exit codes:
 
 /// The exit status of the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(not(feature = "sim"), allow(dead_code, reason = "some are the simulator's"))]
 pub enum Exit {
     /// Success.
     Ok,

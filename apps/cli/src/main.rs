@@ -18,14 +18,19 @@ mod descriptors;
 mod dev;
 mod exit;
 mod explain;
+#[cfg(feature = "sim")]
 mod flight;
 mod http;
 mod leave;
 mod logging;
 mod namespace;
+#[cfg(not(feature = "sim"))]
+mod no_sim;
 mod node;
 mod output;
 mod queue;
+#[cfg(test)]
+mod released;
 mod repair;
 mod restore;
 mod ring;
@@ -33,6 +38,7 @@ mod server;
 mod settings;
 mod sidecar;
 mod signals;
+#[cfg(feature = "sim")]
 mod sim;
 mod status;
 mod table;
