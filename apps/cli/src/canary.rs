@@ -246,3 +246,20 @@ impl Counts {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn casts_keep_their_service_and_their_fields() {
+        assert_eq!(SERVICE, "peer-ring.canary");
+        for released in [
+            r#"{"Read":{"number":1,"namespace":"a","key":"b"}}"#,
+            r#"{"Found":{"number":1,"found":2}}"#,
+        ] {
+            let cast: Cast = serde_json::from_str(released).unwrap();
+            assert_eq!(serde_json::to_string(&cast).unwrap(), released);
+        }
+    }
+}

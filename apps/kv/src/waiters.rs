@@ -105,7 +105,7 @@ impl Waiters {
         (state.last_number, state.count) = (state.last_number + 1, state.count + 1);
         let place = (turn.map_or(state.last_number, xxh3_64), state.last_number);
         let add = |key: &Bytes| {
-            let hash = xxh3_64(&record_key(namespace, &long_key::stored_key(key)));
+            let hash = hash_of(namespace, key);
             let new = || Waited {
                 position: long_key::position(key),
                 is_armed: false,
@@ -179,7 +179,7 @@ impl Waiters {
 
     fn cast(&self, to: Seat, kind: u8, hash: u64) {
         if let Some(Some(casts)) = self.casts.get() {
-            casts.send(to, [&[kind][..], &hash.to_be_bytes()].concat().into());
+            casts.send(to, encode(kind, hash));
         }
     }
 
@@ -253,4 +253,26 @@ pub(crate) fn may_pass(failure: &Failure) -> bool {
             | Failure::PrimaryBlank { .. }
             | Failure::WrongEpoch { .. }
     )
+}
+
+fn hash_of(namespace: &Namespace, key: &Bytes) -> u64 {
+    xxh3_64(&record_key(namespace, &long_key::stored_key(key)))
+}
+
+fn encode(kind: u8, hash: u64) -> Bytes {
+    [&[kind][..], &hash.to_be_bytes()].concat().into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn casts_keep_their_service_and_their_bytes() {
+        let hash = hash_of(&Namespace::default(), &Bytes::from("jobs"));
+        let casts =
+            [INTEREST, WRITTEN].map(|kind| peer_ring_testkit::golden::hex(&encode(kind, hash)));
+        assert_eq!(SERVICE, "kv-waiters");
+        assert_eq!(casts, ["00d4e3862e99545d23", "01d4e3862e99545d23"]);
+    }
 }

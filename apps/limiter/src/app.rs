@@ -194,6 +194,7 @@ impl App for Budgets {
 #[cfg(test)]
 mod tests {
     use peer_ring_core::app::encode;
+    use peer_ring_testkit::golden::{self, hex};
 
     use super::*;
     use crate::limit::tests::parse;
@@ -237,16 +238,25 @@ mod tests {
         assert!(command.run(Some(stored), Wall(6)).1.is_none());
     }
 
+    #[test]
+    fn commands_and_replies_keep_their_bytes() {
+        golden::check::<Command>("tests/golden/commands.txt");
+        golden::check::<<Budgets as App>::Reply>("tests/golden/replies.txt");
+    }
+
     /// Later builds must read these.
     #[test]
     fn names_and_records_keep_their_bytes() {
-        let hex = |bytes: Bytes| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
         let stored = |text: &str| {
             let limit = parse(text).unwrap();
             let (mut budget, hit) =
                 (Budget::new(&limit), Action::Hit { cost: 2, want: 1, settled: Vec::new() });
             budget.apply(&limit, &hit, Wall(1_500));
-            format!("{} {}", hex(name_of(&limit, b"k", false)), hex(encode(&Stored::First(budget))))
+            format!(
+                "{} {}",
+                hex(&name_of(&limit, b"k", false)),
+                hex(&encode(&Stored::First(budget)))
+            )
         };
         let found = [
             stored("limit=9 period=1s mode=leased slack=1"),

@@ -73,7 +73,10 @@ impl<'a> Item<'a> {
 
 #[cfg(test)]
 mod tests {
+    use peer_ring_testkit::golden::hex;
+
     use super::*;
+    use crate::message::Message;
 
     #[test]
     fn items_keep_their_form_and_are_read_only_whole() {
@@ -90,5 +93,42 @@ mod tests {
         assert!((0..23).all(|end| Item::read(&mut &stream[..end]).is_none()));
         let mut rest = &stream[..];
         assert_eq!(std::iter::from_fn(|| Item::read(&mut rest)).collect::<Vec<_>>(), items);
+    }
+
+    #[test]
+    fn every_item_keeps_its_bytes() {
+        let interest =
+            |space| Item::Interest { filter: Filter { space, ..Filter::topic("a") }, count: 7 };
+        let items = [
+            (Item::Ping, "00 0000000000000000 0000000000000000 00000000"),
+            (
+                Item::Message { origin: 7, number: 8, encoded: b"a" },
+                "01 0700000000000000 0800000000000000 01000000 61",
+            ),
+            (interest(Space::Topics), "02 0000000000000000 0700000000000000 01000000 61"),
+            (interest(Space::Shards), "02 0100000000000000 0700000000000000 01000000 61"),
+            (interest(Space::Prompts), "02 0200000000000000 0700000000000000 01000000 61"),
+            (Item::Listed, "04 0000000000000000 0000000000000000 00000000"),
+            (Item::Sync(7), "05 0700000000000000 0000000000000000 00000000"),
+            (Item::Synced(7), "06 0700000000000000 0000000000000000 00000000"),
+        ];
+        for (item, golden) in items {
+            let mut bytes = BytesMut::new();
+            item.write(&mut bytes);
+            assert_eq!(
+                (hex(&bytes), Item::read(&mut &bytes[..])),
+                (golden.replace(' ', ""), Some(item))
+            );
+        }
+    }
+
+    #[test]
+    fn a_message_keeps_its_bytes() {
+        for (space, first) in [(Space::Topics, 0), (Space::Shards, 1), (Space::Prompts, 2)] {
+            let mut bytes = Vec::new();
+            Message::encode(&mut bytes, space, b"to", b"text");
+            assert_eq!(bytes, [&[first][..], b"\x02\0\0\0totext"].concat());
+            assert_eq!(Message::decode(&bytes), Some((space, &b"to"[..], &b"text"[..])));
+        }
     }
 }

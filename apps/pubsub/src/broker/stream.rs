@@ -245,4 +245,9 @@ mod tests {
         let mut restarted = Streams::new((3, 0));
         assert!(round_trip(&mut restarted) && restarted.received.is_empty());
     }
+
+    #[test]
+    fn headers_keep_their_bytes() {
+        peer_ring_testkit::golden::check::<Header>("tests/golden/headers.txt");
+    }
 }

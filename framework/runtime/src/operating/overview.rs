@@ -191,3 +191,31 @@ impl HandleState {
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn casts_keep_their_service_and_their_fields() {
+        assert_eq!(SERVICE, "peer-ring.overview");
+        for line in include_str!("../../tests/casts/overview.jsonl").lines() {
+            let cast: Cast = serde_json::from_str(line).unwrap();
+            let (now, released) = (serde_json::to_value(cast).unwrap(), line.parse().unwrap());
+            assert!(contains(&now, &released), "{now} lacks a part of {released}");
+        }
+    }
+
+    /// Whether `now` differs from `released` only by new fields.
+    fn contains(now: &serde_json::Value, released: &serde_json::Value) -> bool {
+        match released {
+            serde_json::Value::Object(fields) => {
+                fields.iter().all(|(name, it)| contains(&now[name], it))
+            }
+            serde_json::Value::Array(all) => {
+                all.iter().enumerate().all(|(at, it)| contains(&now[at], it))
+            }
+            _ => now == released,
+        }
+    }
+}

@@ -136,3 +136,14 @@ fn reason(refusal: Refusal) -> &'static str {
         Refusal::NotReady => "it has no ring yet",
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn casts_keep_their_service_and_their_bytes() {
+        assert_eq!(SERVICE, "peer-ring.trace");
+        peer_ring_testkit::golden::check::<Cast>("tests/casts/trace.txt");
+    }
+}

@@ -1,0 +1,10 @@
+//! Nodes of different releases read each other's commands and replies.
+
+use peer_ring_kv::{Command, Reply};
+use peer_ring_testkit::golden;
+
+#[test]
+fn commands_and_replies_keep_their_bytes() {
+    golden::check::<Command>("tests/golden/commands.txt");
+    golden::check::<Reply>("tests/golden/replies.txt");
+}
