@@ -31,6 +31,7 @@ use remote::{REQUESTS_MAX, RemoteNode};
 #[command(after_help = "\
 The backup holds every write and delete that was acknowledged before it began, in all namespaces.
 It is not a snapshot: later writes may or may not be included. FILE appears only when it is complete.
+It holds only the key-value store: no records of other apps, no rate limits, no namespace settings.
 
 A majority of each partition's owners must answer, and at least n - w + 1 of them. So one of three
 nodes may be down, unless a namespace has w = 1 or fewer than three replicas.
