@@ -50,6 +50,7 @@ struct State {
     interests: HashMap<u64, (SmallVec<[Seat; 4]>, Instant)>,
     last_number: u64,
     count: usize,
+    polled_at: Option<Instant>,
 }
 
 /// A key with waiters.
@@ -158,6 +159,7 @@ impl Waiters {
 
     fn poll(&self, handle: &Handle<Kv>) {
         let mut state = self.lock();
+        state.polled_at = Some(Instant::now());
         state.interests.retain(|_, (_, since)| since.elapsed() < INTEREST_FOR);
         for (hash, waited) in &mut state.waited {
             self.arm(handle, *hash, waited);
@@ -207,6 +209,11 @@ impl Waited {
 }
 
 impl Waiter {
+    /// Whether the waiters have been woken since `then` only because time has passed.
+    pub fn was_polled_since(&self, then: Instant) -> bool {
+        self.all.lock().polled_at > Some(then)
+    }
+
     /// After an attempt that has found nothing, waits until another is worth making. Cancel-safe.
     pub async fn woken(&self, handle: &Handle<Kv>) {
         {

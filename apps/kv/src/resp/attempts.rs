@@ -17,8 +17,8 @@ use crate::redis::command::Name;
 use crate::redis::{CommandError, Op, Program, Shape, Value, Words, position};
 use crate::waiters::{Waiter, Waiters};
 
-/// After so long without an answer, an attempt begins with a read. The owners may be out of reach by then, and
-/// an attempt that fails may have taken an element.
+/// After so long without an answer, or if no write has caused it, an attempt begins with a read. The owners may be out
+/// of reach by then, and an attempt that fails may have taken an element.
 const PROBES_AFTER: Duration = Duration::from_millis(500);
 
 /// A request between its attempts.
@@ -69,12 +69,17 @@ impl Attempts {
     }
 
     /// Tries all keys once. `None` if there is nothing yet.
-    pub async fn round(&mut self, handle: &Handle<Kv>) -> Result<Option<Value>, Failure> {
+    pub async fn round(
+        &mut self,
+        handle: &Handle<Kv>,
+        waiter: Option<&Waiter>,
+    ) -> Result<Option<Value>, Failure> {
         self.fix_ids(handle).await?;
         let has_several_tags = position(self.whole.keys()).is_err();
         let parts = has_several_tags.then(|| one_by_one(self.name, &self.whole)).flatten();
         let (mut streams, mut trouble) = (Vec::new(), None);
-        let probes = self.answered_at.elapsed() > PROBES_AFTER;
+        let probes = self.answered_at.elapsed() > PROBES_AFTER
+            || waiter.is_some_and(|it| it.was_polled_since(self.answered_at));
         for part in parts.unwrap_or_else(|| vec![self.whole.clone()]) {
             match self.attempt(handle, part, probes).await {
                 Ok(Value::Null | Value::NullArray) => {}

@@ -32,7 +32,7 @@ impl RespConnection {
         let deadline = timeout.and_then(|timeout| Instant::now().checked_add(timeout));
         loop {
             let began = Instant::now();
-            let mut result = attempts.round(&handle).await;
+            let mut result = attempts.round(&handle, waiter.as_ref()).await;
             let (took, mut is_stopping) = (began.elapsed(), false);
             let goes_on = result
                 .as_ref()
