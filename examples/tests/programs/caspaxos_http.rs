@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use peer_ring_testkit::ports;
 use peer_ring_testkit::process::Process;
-use peer_ring_testkit::{TIMEOUT, until};
+use peer_ring_testkit::{PATIENCE, until};
 use serde_json::{Value, json};
 
 use crate::harness::Http;
@@ -31,7 +31,7 @@ impl Acceptors {
     fn found(&mut self) {
         (1..=3).for_each(|number| self.start(number));
         (1..=3).for_each(|number| {
-            until("it is replicated", TIMEOUT, || {
+            until("it is replicated", PATIENCE, || {
                 ask(self.base + number, "GET /v1/replicated", &Value::Null).0 == 200
             })
         });
@@ -121,7 +121,7 @@ fn a_change_takes_one_round_and_a_delete_leaves_nothing() {
     // A busy machine may make a node give up on the proposer for a moment.
     assert!(acceptors.metric("change_ballots_total") < 10);
     assert_eq!(acceptors.change(2, "delete", "n", Value::Null), (200, Value::Null));
-    until("nothing is left", TIMEOUT, || {
+    until("nothing is left", PATIENCE, || {
         acceptors.metric("records") + acceptors.metric("tombstones") == 0
     });
     assert_eq!(acceptors.change(3, "inc", "n", json!(1)).1, 1);
@@ -208,7 +208,7 @@ fn acceptors_come_and_go_under_load() {
     scope(|threads| {
         threads.spawn(load);
         assert_eq!([verb("add-prepare/a4"), verb("rm-accept/a1"), verb("wipe")], [400; 3]);
-        until("a4 is added", TIMEOUT, || verb("add-accept/a4") == 200);
+        until("a4 is added", PATIENCE, || verb("add-accept/a4") == 200);
         assert_eq!(["add-accept/a4", "rescan", "add-prepare/a4"].map(verb), [200; 3]);
         assert_eq!(prepare(), 4);
         assert_eq!(

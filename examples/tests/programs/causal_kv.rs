@@ -8,7 +8,7 @@ use std::time::Duration;
 use peer_ring_testkit::http::Answer;
 use peer_ring_testkit::ports::ips;
 use peer_ring_testkit::process::Process;
-use peer_ring_testkit::{TIMEOUT, until};
+use peer_ring_testkit::{PATIENCE, until};
 use serde_json::{Value, json};
 
 use crate::harness::Http;
@@ -111,7 +111,7 @@ impl Client {
     fn write(&mut self, nodes: &mut [Http], numbers: impl Iterator<Item = usize>) {
         for number in numbers {
             let node = &mut nodes[number % nodes.len()];
-            until("a write", TIMEOUT, || {
+            until("a write", PATIENCE, || {
                 self.ask(node, "PUT", &format!("key{number}"), Some(number.into())).0 / 100 == 2
             });
         }
@@ -120,7 +120,7 @@ impl Client {
     fn check(&mut self, nodes: &mut [Http], numbers: impl Iterator<Item = usize>) {
         for number in numbers {
             let (node, mut answer) = (&mut nodes[(number + 1) % nodes.len()], Default::default());
-            until("a read", TIMEOUT, || {
+            until("a read", PATIENCE, || {
                 answer = self.ask(node, "GET", &format!("key{number}"), None);
                 answer.0 != 503
             });
@@ -239,7 +239,7 @@ fn a_dead_node_leaves_every_view_and_comes_back_with_its_keys() {
     client.write(&mut [nodes.http(0)], 0..20);
     nodes.running[3] = None;
     (0..3).for_each(|at| {
-        until("it is gone", TIMEOUT, || nodes.view(at) == json!(nodes.addresses[..3]))
+        until("it is gone", PATIENCE, || nodes.view(at) == json!(nodes.addresses[..3]))
     });
     assert_eq!(nodes.members(0, 1), [json!(nodes.addresses[1])]);
     // The last node of a shard of two serves sessions of up to 16 keys.
@@ -303,9 +303,9 @@ fn grows_and_reshards(ips: Vec<String>, host: impl Fn(usize) -> Command, keys: u
         });
         nodes.start(6, host(6), 7, None);
         (0..7).for_each(|at| {
-            until("all see it", TIMEOUT, || nodes.view(at) == json!(nodes.addresses))
+            until("all see it", PATIENCE, || nodes.view(at) == json!(nodes.addresses))
         });
-        until("it has a ring", TIMEOUT, || nodes.http(6).get("/shard/ids").status == 200);
+        until("it has a ring", PATIENCE, || nodes.http(6).get("/shard/ids").status == 200);
         assert_eq!(nodes.field(6, "/shard/node-shard-id", "node-shard-id"), Value::Null);
         let seventh = &nodes.addresses[6];
         assert_eq!(
@@ -314,7 +314,7 @@ fn grows_and_reshards(ips: Vec<String>, host: impl Fn(usize) -> Command, keys: u
             [404; 2]
         );
         assert_eq!(of(nodes.add_member(6, "s1", seventh)), result(200, "node added to shard"));
-        until("all know", TIMEOUT, || (0..7).all(|at| nodes.members(at, 1).len() == 4));
+        until("all know", PATIENCE, || (0..7).all(|at| nodes.members(at, 1).len() == 4));
         assert!(nodes.http(6).metric("records") > keys as u64 / 3);
         assert_eq!(nodes.reshard(0, 4).status, 400);
         assert_eq!(of(nodes.reshard(0, 3)), result(200, "resharded"));
@@ -327,7 +327,7 @@ fn grows_and_reshards(ips: Vec<String>, host: impl Fn(usize) -> Command, keys: u
     assert_eq!([0, 1, 2].map(|shard| nodes.members(6, shard).len()), [3, 2, 2]);
     let counts = [0, 1, 2].map(|shard| nodes.key_count(5, shard));
     assert_eq!(counts.iter().sum::<u64>(), written as u64);
-    until("each node has just its shard", TIMEOUT, || {
+    until("each node has just its shard", PATIENCE, || {
         (0..7).all(|at| nodes.http(at).metric("records") == counts[at % 3])
     });
 }
@@ -358,7 +358,7 @@ fn a_resharding_goes_on_when_the_node_that_took_it_dies() {
         let order = std::thread::spawn(move || {
             first.ask("PUT", "/shard/reshard", json!({ "shard-count": count }))
         });
-        until("it is decided", TIMEOUT, || {
+        until("it is decided", PATIENCE, || {
             nodes.field(1, "/shard/ids", "shard-ids").as_array().unwrap().len() == count
         });
         sleep(Duration::from_millis(pause_ms));
@@ -390,8 +390,8 @@ fn a_node_that_is_cut_off_serves_the_past_and_refuses_the_future() {
     writer.ask(&mut nodes.http(0), "PUT", &post, Some("old".into()));
     let (mut earlier, mut cut_off) = (writer.clone(), nodes.http(0));
     subnet.cut(2, &[3, 4, 5, 6, 7]);
-    until("it is alone", TIMEOUT, || nodes.view(0) == json!(nodes.addresses[..1]));
-    until("the others know", TIMEOUT, || {
+    until("it is alone", PATIENCE, || nodes.view(0) == json!(nodes.addresses[..1]));
+    until("the others know", PATIENCE, || {
         (1..6).all(|at| nodes.view(at) == json!(nodes.addresses[1..]))
     });
     assert_eq!(writer.ask(&mut nodes.http(2), "PUT", &post, Some("new".into())).0, 200);
@@ -404,7 +404,7 @@ fn a_node_that_is_cut_off_serves_the_past_and_refuses_the_future() {
     assert_eq!(writer.ask(&mut cut_off, "PUT", &post, Some(1.into())), error(503, BEHIND));
     assert_eq!(earlier.ask(&mut cut_off, "GET", &post, None), found("old"));
     subnet.heal(2, &[3, 4, 5, 6, 7]);
-    until("it has caught up", TIMEOUT, || {
+    until("it has caught up", PATIENCE, || {
         reader.ask(&mut cut_off, "GET", &post, None) == found("new")
     });
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use peer_ring_testkit::ports::ips;
 use peer_ring_testkit::process::Process;
-use peer_ring_testkit::{TIMEOUT, until};
+use peer_ring_testkit::{PATIENCE, until};
 use serde_json::json;
 
 use crate::harness::Http;
@@ -40,7 +40,7 @@ pub fn cluster(count: usize, flags: &[&str]) -> (Vec<Process>, Vec<Http>) {
 }
 
 fn until_all_have(nodes: &mut [Http], path: &str, expected: (u16, &str)) {
-    nodes.iter_mut().for_each(|node| until(path, TIMEOUT, || node.get(path).pair() == expected));
+    nodes.iter_mut().for_each(|node| until(path, PATIENCE, || node.get(path).pair() == expected));
 }
 
 #[test]
@@ -77,10 +77,10 @@ fn concurrent_writes_of_equal_number_reach_every_node() {
             });
         }
     });
-    until("each node has all", TIMEOUT, || {
+    until("each node has all", PATIENCE, || {
         nodes.iter_mut().all(|node| node.metric("records") == 61)
     });
-    until("one write wins", TIMEOUT, || {
+    until("one write wins", PATIENCE, || {
         nodes
             .iter_mut()
             .map(|it| it.get("/kv/shared").body)
@@ -100,7 +100,7 @@ fn with_replicas_a_key_is_on_so_many_nodes_and_found_at_all() {
         assert_eq!(nodes[key % 3].ask("POST", &format!("/kv/{key}"), 7).status, 200)
     });
     (0..30).for_each(|key| until_all_have(&mut nodes, &format!("/kv/{key}"), (200, "7")));
-    until("two copies", TIMEOUT, || {
+    until("two copies", PATIENCE, || {
         nodes.iter_mut().map(|node| node.metric("records")).sum::<u64>() == 60
     });
 }
@@ -113,10 +113,10 @@ fn a_dead_peer_is_forgotten_and_brings_no_deleted_key_back() {
     until_all_have(&mut nodes, "/kv/k", (200, "1"));
     running[2].signal("STOP");
     let second = nodes[1].address.replace("6000", "5000");
-    until("it is no peer", TIMEOUT, || nodes[0].get("/peers").json() == json!([second]));
+    until("it is no peer", PATIENCE, || nodes[0].get("/peers").json() == json!([second]));
     assert_eq!(nodes[0].ask("DELETE", "/kv/k", "").pair(), (200, "OK"));
     nodes[0].until_replicated(2);
-    until("the tombstone is gone", TIMEOUT, || nodes[0].metric("tombstones") == 0);
+    until("the tombstone is gone", PATIENCE, || nodes[0].metric("tombstones") == 0);
     running[2].signal("CONT");
     nodes.iter_mut().for_each(|node| node.until_replicated(3));
     assert!(nodes.iter_mut().all(|node| node.get("/kv/k").status == 404));
@@ -129,11 +129,11 @@ fn ten_nodes_with_a_hundred_megabytes_see_a_write_within_two_seconds() {
     let large = format!("\"{}\"", "x".repeat(250_000));
     for key in 0..400 {
         let node = &mut nodes[key % 10];
-        until("a large write", TIMEOUT, || {
+        until("a large write", PATIENCE, || {
             node.ask("POST", &format!("/kv/large{key}"), &large).status == 200
         });
     }
-    until("each node has all", TIMEOUT, || {
+    until("each node has all", PATIENCE, || {
         nodes.iter_mut().all(|node| node.metric("records") == 400)
     });
     for writer in 0..10 {
@@ -153,7 +153,7 @@ fn nodes_that_reach_no_other_take_writes_and_share_them_later() {
     subnet.cut(2, &[3, 4]);
     subnet.cut(3, &[4]);
     let mut count = 0;
-    until("all are alone", TIMEOUT, || {
+    until("all are alone", PATIENCE, || {
         for node in &mut nodes {
             count += 1;
             assert_eq!(node.ask("POST", &format!("/kv/{count}"), count).status, 200);
@@ -164,7 +164,7 @@ fn nodes_that_reach_no_other_take_writes_and_share_them_later() {
     (0..3).for_each(|at| assert_eq!(nodes[at].ask("POST", "/kv/k", at).status, 200));
     subnet.heal(2, &[3, 4]);
     subnet.heal(3, &[4]);
-    until("each node has all", TIMEOUT, || {
+    until("each node has all", PATIENCE, || {
         nodes.iter_mut().all(|node| node.metric("records") == count + 1)
     });
     let winner = nodes[2].get("/kv/k").body;

@@ -1,7 +1,7 @@
 //! A client of the programs' JSON routes.
 
 use peer_ring_testkit::http::{Answer, Client};
-use peer_ring_testkit::{TIMEOUT, until};
+use peer_ring_testkit::{PATIENCE, until};
 
 /// An HTTP client that keeps its connection. The status of an answer is zero if there was none.
 pub struct Http {
@@ -33,7 +33,7 @@ impl Http {
 
     /// Waits until the ring has so many members, and all have their data.
     pub fn until_replicated(&mut self, members: usize) {
-        until(&format!("{} has {members} whole members", self.address), TIMEOUT, || {
+        until(&format!("{} has {members} whole members", self.address), PATIENCE, || {
             self.get("/v1/ring").json()["members"]
                 .as_array()
                 .is_some_and(|all| all.len() == members)

@@ -10,7 +10,7 @@ use api::*;
 use futures::future::join_all;
 use peer_ring_testkit::ports::ips;
 use peer_ring_testkit::process::Process;
-use peer_ring_testkit::{TIMEOUT, until_async};
+use peer_ring_testkit::{PATIENCE, until_async};
 use tonic::Code;
 use tonic::transport::{Channel, Endpoint};
 use tonic_reflection::pb::v1::server_reflection_client::ServerReflectionClient;
@@ -153,14 +153,14 @@ async fn six_nodes_keep_each_key_where_the_original_would() {
     {
         assert_eq!(set(&nodes.channel(2), key, "v").await, Ok(()));
         for at in 0..6 {
-            until_async(key, TIMEOUT, async || {
+            until_async(key, PATIENCE, async || {
                 nodes.keys(at).await.contains(key) == owners.contains(&at)
             })
             .await;
             assert_eq!(nodes.copy(at, key).await.is_some(), owners.contains(&at));
         }
     }
-    until_async("no other copy", TIMEOUT, async || {
+    until_async("no other copy", PATIENCE, async || {
         (0..6).map(|at| nodes.metrics(at).metric("records")).sum::<u64>() == 12
     })
     .await;
@@ -244,7 +244,7 @@ async fn a_clock_only_advances_and_its_file_serves_one_process() {
         value.ok().and_then(|it| it.into_inner().value).map(|it| (it.epoch, it.clock))
     };
     nodes.start_storage(0);
-    until_async("it starts", TIMEOUT, async || now(&nodes).await == Some((1, 1))).await;
+    until_async("it starts", PATIENCE, async || now(&nodes).await == Some((1, 1))).await;
     for (epoch, clock) in [(12, 7), (12, 3), (4, 99)] {
         let request = ClockSetRequest { value: Some(ClockValue { epoch, clock }) };
         clock_client::ClockClient::new(nodes.channel(0)).set(request).await.unwrap();
@@ -252,41 +252,41 @@ async fn a_clock_only_advances_and_its_file_serves_one_process() {
     }
     let first = nodes.running[0].take();
     nodes.start_storage(0);
-    let (code, said) = nodes.running[0].take().unwrap().ended(TIMEOUT);
+    let (code, said) = nodes.running[0].take().unwrap().ended(PATIENCE);
     assert!(code != Some(0) && said.contains("another process has it"), "{said}");
     drop(first);
     nodes.start_storage(0);
-    until_async("the next epoch", TIMEOUT, async || now(&nodes).await == Some((13, 1))).await;
+    until_async("the next epoch", PATIENCE, async || now(&nodes).await == Some((13, 1))).await;
 }
 
 #[tokio::test]
 async fn a_coordinator_serves_while_any_one_storage_node_is_away_and_keys_move_to_a_new_one() {
     let mut nodes = Nodes::new(4);
     let at = nodes.start_coordinator(2, 3);
-    let (code, said) = nodes.running[at].take().unwrap().ended(TIMEOUT);
+    let (code, said) = nodes.running[at].take().unwrap().ended(PATIENCE);
     assert!(code != Some(0) && said.contains("replication_level is 3, but there are 2 nodes"));
 
     nodes.start_coordinator(3, 3);
     let coordinator = &nodes.channel(at);
     [1, 2].into_iter().for_each(|at| nodes.start_storage(at));
-    until_async("two nodes serve", TIMEOUT, async || set(coordinator, "early", "v").await.is_ok())
+    until_async("two nodes serve", PATIENCE, async || set(coordinator, "early", "v").await.is_ok())
         .await;
     nodes.start_storage(0);
     nodes.until_replicated(3);
     for away in 0..3 {
         if away == 0 {
             nodes.running[away].as_ref().unwrap().signal("TERM");
-            assert_eq!(nodes.running[away].take().unwrap().ended(TIMEOUT).0, Some(0));
+            assert_eq!(nodes.running[away].take().unwrap().ended(PATIENCE).0, Some(0));
         }
         nodes.running[away] = None;
         for key in (0..10).map(|it| format!("{away}-{it}")) {
-            until_async("a write", TIMEOUT, async || set(coordinator, &key, &key).await.is_ok())
+            until_async("a write", PATIENCE, async || set(coordinator, &key, &key).await.is_ok())
                 .await;
             assert_eq!(get(coordinator, &key).await, Ok(key));
         }
         nodes.start_storage(away);
         nodes.until_replicated(3);
-        until_async("it has caught up", TIMEOUT, async || {
+        until_async("it has caught up", PATIENCE, async || {
             nodes.keys(away).await.len() == 11 + 10 * away
         })
         .await;
@@ -301,7 +301,7 @@ async fn a_coordinator_serves_while_any_one_storage_node_is_away_and_keys_move_t
     assert!(nodes.keys(3).await.len() > 10);
     let coordinator = &nodes.channel(at);
     for key in &keys {
-        until_async("the coordinator is back", TIMEOUT, async || {
+        until_async("the coordinator is back", PATIENCE, async || {
             get(coordinator, key).await != Err(Code::Unavailable)
         })
         .await;
@@ -331,12 +331,12 @@ async fn all_copies_are_the_same_after_a_minute_of_concurrent_writes() {
 #[ignore = "it takes long"]
 async fn a_value_of_sixty_four_megabytes_comes_back() {
     let (nodes, value) = (Nodes::homogeneous(3), "x".repeat(64_000_000));
-    until_async("it is written", TIMEOUT, async || {
+    until_async("it is written", PATIENCE, async || {
         set(&nodes.channel(0), "k", &value).await.is_ok()
     })
     .await;
     let mut client = ClusterClient::new(nodes.channel(1)).max_decoding_message_size(64 << 20);
-    until_async("it is read", TIMEOUT, async || {
+    until_async("it is read", PATIENCE, async || {
         let answer = client.get(GetRequest { key: "k".into() }).await;
         answer.is_ok_and(|it| it.into_inner().entry.is_some_and(|entry| entry.value == value))
     })

@@ -9,7 +9,7 @@ use axum::routing::get;
 use futures::future::join_all;
 use peer_ring::{Config, Node};
 use peer_ring_limiter::{Budgets, LimitBuilder, LimitLayer, Limiter, Target};
-use peer_ring_testkit::{TIMEOUT, until_async};
+use peer_ring_testkit::{PATIENCE, until_async};
 use tower_service::Service;
 
 const WORK: Duration = Duration::from_millis(300);
@@ -48,13 +48,13 @@ async fn requests_wait_their_turn_keep_their_slots_and_fail_as_told() -> anyhow:
     assert_eq!(statuses(&closed, slots, 3).await, [200, 200, 429]);
     let of_slots = target(&slots[1..]).unwrap();
     let are_free = async || limiter.peek(&of_slots, 0).await.unwrap().remaining == 2;
-    until_async("the slots are free", TIMEOUT, are_free).await;
+    until_async("the slots are free", PATIENCE, are_free).await;
     tokio::select! {
         biased;
         _ = works.wait_for(|count| *count == 4) => {}
         _ = statuses(&closed, slots, 2) => panic!("they were to be abandoned at their work"),
     }
-    until_async("abandoned requests release their slots", TIMEOUT, are_free).await;
+    until_async("abandoned requests release their slots", PATIENCE, are_free).await;
     assert_eq!(statuses(&closed, slots, 2).await, [200, 200]);
 
     let began = Instant::now();

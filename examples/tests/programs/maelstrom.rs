@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use peer_ring_sim::check::linearizable::{self, Action, History, Limit, Operation, Verdict};
 use peer_ring_testkit::process::Process;
-use peer_ring_testkit::{TIMEOUT, until};
+use peer_ring_testkit::{PATIENCE, until};
 use serde_json::{Value, json};
 
 const NODES: [&str; 3] = ["n0", "n1", "n2"];
@@ -138,7 +138,7 @@ fn converges(workload: &str, (add, field): (&str, &str), holds: impl Fn(&Value, 
         number
     });
     NODES.iter().for_each(|node| {
-        until(workload, TIMEOUT, || holds(&network.ask(node, json!({"type": "read"})), &added))
+        until(workload, PATIENCE, || holds(&network.ask(node, json!({"type": "read"})), &added))
     });
 }
 
@@ -189,7 +189,7 @@ fn registers_are_linearizable_under_a_cut() {
     operations.iter().flatten().for_each(|operation| history.record("1", *operation));
     assert!(operations.iter().flatten().count() > 30);
     assert!(matches!(linearizable::check(&history, Limit::default()), Verdict::Linearizable));
-    until("the node is back", TIMEOUT, || {
+    until("the node is back", PATIENCE, || {
         network.ask("n0", json!({"type": "read", "key": 2}))["code"] == 20
     });
 }
@@ -206,7 +206,7 @@ fn transactions_see_prefixes_of_one_order_on_all_keys() {
         done[2][2].as_array().inspect(|list| assert_eq!(list.last(), Some(&json!(number)))).cloned()
     };
     let (lists, mut last) = (network.under_a_cut(|_, node, number| transact(node, number)), None);
-    until("the last one", TIMEOUT, || {
+    until("the last one", PATIENCE, || {
         last = transact("n0", network.now());
         last.is_some()
     });

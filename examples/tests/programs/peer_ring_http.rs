@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use peer_ring_testkit::http::Answer;
 use peer_ring_testkit::ports::ips;
 use peer_ring_testkit::process::Process;
-use peer_ring_testkit::{TIMEOUT, until};
+use peer_ring_testkit::{PATIENCE, until};
 use serde_json::{Value, json};
 
 use crate::harness::Http;
@@ -82,7 +82,7 @@ fn counts(factor: usize, quorum: usize) -> String {
 fn the_routes_answer_byte_for_byte_at_a_node_and_at_a_sidecar() {
     let mut nodes = Nodes::found(1, "");
     nodes.start(1, "--sidecar");
-    until("the sidecar is ready", TIMEOUT, || nodes.http[1].get("/readyz").status == 200);
+    until("the sidecar is ready", PATIENCE, || nodes.http[1].get("/readyz").status == 200);
     for at in 0..2 {
         let whole = |answer: Answer| {
             (
@@ -141,7 +141,7 @@ fn counts_beyond_the_cluster_succeed_unless_the_call_is_strict_and_never_hang() 
     );
     assert!(start.elapsed() < Duration::from_secs(5));
     nodes.running[1] = None;
-    until("it serves alone", TIMEOUT, || nodes.set(0, "k", 4, &counts(2, 2)).status == 201);
+    until("it serves alone", PATIENCE, || nodes.set(0, "k", 4, &counts(2, 2)).status == 201);
     assert_eq!(nodes.http[0].get(&format!("/kv/k{}", counts(2, 2))).body, "4");
     assert_eq!(nodes.set(0, "k", 5, &strict(2)).status, 500);
 }
@@ -152,7 +152,7 @@ fn a_write_reaches_all_its_replicas_and_a_read_repairs_the_others() {
     let (all, mut differed) = (json!([{"value": 1}, {"value": 1}, {"value": 1}]), 0);
     for key in 0..10 {
         nodes.set(key % 3, format!("three{key}"), 1, &counts(3, 1));
-        until("three copies", TIMEOUT, || nodes.copies(&format!("three{key}")) == all);
+        until("three copies", PATIENCE, || nodes.copies(&format!("three{key}")) == all);
     }
     assert!(nodes.sum(&[0, 1, 2], "exchange_records_total") < 10, "the writes made the copies");
     for key in (0..10).map(|it| format!("one{it}")) {
@@ -232,12 +232,12 @@ fn three_hundred_keys_outlive_a_kill_an_eviction_and_a_return() {
             );
         }
     };
-    until("the exchange has filled all owners", TIMEOUT, || {
+    until("the exchange has filled all owners", PATIENCE, || {
         nodes.sum(&[0, 1, 2, 3], "records") == 900
     });
     nodes.running[3] = None;
     (0..3).for_each(|at| {
-        until("it is missed", TIMEOUT, || nodes.http[at].get("/v1/ring").body.contains("\"down\""))
+        until("it is missed", PATIENCE, || nodes.http[at].get("/v1/ring").body.contains("\"down\""))
     });
     check(&mut nodes, "killed");
     nodes.http[..3].iter_mut().for_each(|node| node.until_replicated(3));
@@ -251,10 +251,10 @@ fn three_hundred_keys_outlive_a_kill_an_eviction_and_a_return() {
         (0..300).map(|key| nodes.http[0].get(&format!("/owners/{key}")).body).collect();
     for node in &mut nodes.http[..4] {
         let owned = owners.iter().filter(|owners| owners.contains(&node.address)).count();
-        until("each has just its own keys", TIMEOUT, || node.metric("records") == owned as u64);
+        until("each has just its own keys", PATIENCE, || node.metric("records") == owned as u64);
     }
     (0..300).for_each(|key| drop(nodes.http[0].ask("DELETE", &format!("/kv/{key}"), "")));
-    until("nothing is left", TIMEOUT, || {
+    until("nothing is left", PATIENCE, || {
         nodes.sum(&[0, 1, 2, 3], "records") + nodes.sum(&[0, 1, 2, 3], "tombstones") == 0
     });
 }

@@ -5,7 +5,7 @@ pub mod raw;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 
-use crate::TIMEOUT;
+use crate::PATIENCE;
 
 /// A client of one node.
 pub struct Client {
@@ -108,8 +108,8 @@ impl Client {
     }
 
     fn connect(&self) -> Option<BufReader<TcpStream>> {
-        let stream = TcpStream::connect_timeout(&self.address, TIMEOUT).ok()?;
-        stream.set_read_timeout(Some(TIMEOUT)).ok()?;
+        let stream = TcpStream::connect_timeout(&self.address, PATIENCE).ok()?;
+        stream.set_read_timeout(Some(PATIENCE)).ok()?;
         stream.set_nodelay(true).ok()?;
         Some(BufReader::new(stream))
     }

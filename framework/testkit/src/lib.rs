@@ -15,4 +15,4 @@ pub mod redis;
 pub mod servers;
 mod wait;
 
-pub use wait::{TIMEOUT, until, until_async};
+pub use wait::{PATIENCE, until, until_async};

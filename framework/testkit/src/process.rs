@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
-use crate::{TIMEOUT, until};
+use crate::{PATIENCE, until};
 
 /// A child process. A failing test prints its output.
 pub struct Process {
@@ -45,7 +45,7 @@ impl Process {
     pub fn ended(mut self, timeout: Duration) -> (Option<i32>, String) {
         until("a process ends by itself", timeout, || self.child.try_wait().unwrap().is_some());
         // The last output may still be in the pipe.
-        until("its outputs are closed", TIMEOUT, || Arc::strong_count(&self.said) == 1);
+        until("its outputs are closed", PATIENCE, || Arc::strong_count(&self.said) == 1);
         (self.child.wait().unwrap().code(), self.said())
     }
 
@@ -75,7 +75,7 @@ pub(crate) fn signal(child: &Child, name: &str) {
         stat.rsplit_once(") ").is_some_and(|(_, state)| !state.starts_with(['T', 'Z']))
     };
     let threads = || std::fs::read_dir(format!("/proc/{}/task", child.id())).into_iter().flatten();
-    until("it stands still", TIMEOUT, || name != "STOP" || !threads().flatten().any(runs));
+    until("it stands still", PATIENCE, || name != "STOP" || !threads().flatten().any(runs));
 }
 
 fn capture(output: impl Read + Send + 'static, said: &Arc<Mutex<String>>) {

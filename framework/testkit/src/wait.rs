@@ -3,9 +3,10 @@
 use std::time::{Duration, Instant};
 
 /// A timeout that only a failure reaches, even on a busy machine.
-pub const TIMEOUT: Duration = Duration::from_secs(90);
+pub const PATIENCE: Duration = Duration::from_secs(90);
 
 const POLL_EVERY: Duration = Duration::from_millis(10);
+const PAUSE_MAX: Duration = Duration::from_millis(200);
 
 /// Polls until `holds` returns true.
 ///
@@ -14,9 +15,14 @@ const POLL_EVERY: Duration = Duration::from_millis(10);
 #[track_caller]
 pub fn until(what: &str, timeout: Duration, mut holds: impl FnMut() -> bool) {
     let start = Instant::now();
-    while !holds() {
+    loop {
+        let asked = Instant::now();
+        if holds() {
+            return;
+        }
         assert!(start.elapsed() < timeout, "waited {timeout:?} in vain until {what}");
-        std::thread::sleep(POLL_EVERY);
+        // A costly question, such as for all metrics, must leave the processor to what it waits for.
+        std::thread::sleep((asked.elapsed() * 3).clamp(POLL_EVERY, PAUSE_MAX));
     }
 }
 

@@ -6,19 +6,18 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
-use std::time::Duration;
 
 use peer_ring_kv::Expiry;
 use peer_ring_kv::backup::Entry;
 use peer_ring_kv::backup::file::{BackupBlock, BackupHeader, BackupReader, BackupWriter};
 use peer_ring_testkit::http::Client;
 use peer_ring_testkit::process::Process;
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 use tempfile::TempDir;
 
 use crate::harness::binary;
 use crate::harness::cluster::Cluster;
-use crate::harness::growing::{Growing, PATIENCE};
+use crate::harness::growing::Growing;
 
 /// A backup file, alone in its folder.
 struct Backup(TempDir);
@@ -181,7 +180,7 @@ fn a_write_quorum_of_one_makes_the_backup_wait_for_every_owner() {
     assert_eq!((interrupted.ended(PATIENCE).0, backup.files()), (Some(1), 0));
 
     let waiting = backup.start("backup", node);
-    thread::sleep(Duration::from_millis(300));
+    until("the backup has begun", PATIENCE, || backup.files() == 1);
     cluster.launch(2);
     assert_eq!(waiting.ended(PATIENCE).0, Some(0));
 }

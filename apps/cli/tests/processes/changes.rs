@@ -5,10 +5,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use peer_ring_testkit::http::Client;
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 
 use crate::harness::binary::run;
-use crate::harness::growing::{Growing, PATIENCE};
+use crate::harness::growing::Growing;
 
 const KEYS: usize = 12;
 

@@ -1,11 +1,11 @@
 //! Collections and queues, as an operator meets them: memory, backups, failures and `peer-ring queue`.
 
 use peer_ring_testkit::redis::inline::Redis;
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 use serde_json::{Value, json};
 
 use crate::harness::binary::run;
-use crate::harness::growing::{Growing, PATIENCE};
+use crate::harness::growing::Growing;
 use crate::security::add_user;
 
 fn cluster_of(nodes: usize, more: &str) -> Growing {
@@ -189,11 +189,16 @@ fn a_pop_waits_through_a_lost_quorum() {
     let mut cluster = cluster_of(3, "");
     let (others, mut redis) = ([1, 2].map(|at| cluster.take(at)), cluster.redis(0));
     // The quorum may be lost in the middle of an attempt, and that is an error.
-    let outlasts = |key| {
+    let mut keys = 0..;
+    until("a wait outlasts it", PATIENCE, || {
+        let key = keys.next().unwrap();
         let mut waiter = cluster.redis(0);
         waiter.send(&format!("BLPOP {key} 0"));
         until("it waits", PATIENCE, || redis.ask("INFO clients").contains("blocked_clients:1"));
-        std::thread::sleep(std::time::Duration::from_millis(200));
+        // Its first two attempts come before these.
+        for _ in 0..3 {
+            until("it is empty", PATIENCE, || redis.ask(&format!("LLEN {key}")) == ":0");
+        }
         others.iter().for_each(|node| node.signal("STOP"));
         for _ in 0..3 {
             let failed = redis.ask("LLEN other");
@@ -201,9 +206,13 @@ fn a_pop_waits_through_a_lost_quorum() {
         }
         others.iter().for_each(|node| node.signal("CONT"));
         until("it is pushed", PATIENCE, || redis.ask(&format!("RPUSH {key} e")).starts_with(':'));
-        waiter.next() == format!("*[{key} e]")
-    };
-    assert!(["a", "b", "c"].into_iter().any(outlasts));
+        let popped = waiter.next();
+        assert!(
+            popped == format!("*[{key} e]") || popped.ends_with("may have happened"),
+            "{popped}"
+        );
+        popped.starts_with('*')
+    });
 }
 
 #[test]

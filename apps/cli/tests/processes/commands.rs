@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use peer_ring_testkit::ports;
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 
 use crate::harness::binary::run;
 use crate::harness::cluster::Cluster;
@@ -49,7 +49,7 @@ fn a_node_that_hangs_is_nobody_and_is_waited_for_no_longer_than_is_said() {
     let mut cluster = Cluster::stopped();
     cluster.launch(0);
     let mut client = cluster.http(0);
-    until("n1 answers", Duration::from_secs(10), || client.get("/healthz").is_some());
+    until("n1 answers", PATIENCE, || client.get("/healthz").is_some());
     let (address, process) = (client.address().to_string(), cluster.take(0));
     process.signal("STOP");
     let since = Instant::now();

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use peer_ring_testkit::http::Client;
 use peer_ring_testkit::process::Process;
-use peer_ring_testkit::{ports, until};
+use peer_ring_testkit::{PATIENCE, ports, until};
 
 use crate::harness::binary;
 
@@ -19,7 +19,7 @@ fn start() -> (Process, [u16; 3]) {
     let [resp, http, peers] = bases.map(|port| port.to_string());
     let arguments = ["dev", "--resp-port", &resp, "--http-port", &http, "--peer-port", &peers];
     let process = binary::start(&arguments, &[]);
-    until("the cluster says that it runs", Duration::from_secs(15), || {
+    until("the cluster says that it runs", PATIENCE, || {
         process.said().contains("Ctrl-C stops it.")
     });
     (process, bases)
@@ -36,7 +36,7 @@ fn start_told() -> (Process, u16) {
 }
 
 fn said(process: &Process, what: &str) {
-    until(&format!("it says {what:?}"), Duration::from_secs(20), || process.said().contains(what));
+    until(&format!("it says {what:?}"), PATIENCE, || process.said().contains(what));
 }
 
 fn client(port: u16) -> Client {
@@ -67,20 +67,19 @@ fn it_grows_and_shrinks_as_it_is_told_and_keeps_what_it_holds() {
             assert_eq!((got.status, got.body.as_str()), (200, "v"), "k{key} at {port}");
         }
     };
-    let patience = Duration::from_secs(20);
     process.tell("add");
     said(&process, "n4 runs");
-    until("four have it all", patience, || is_replicated(&[http, http + 1, http + 3], 4));
+    until("four have it all", PATIENCE, || is_replicated(&[http, http + 1, http + 3], 4));
     all_are_there(http + 3);
     process.tell("remove n1");
     said(&process, "n1 has left the ring");
-    until("three have it all", patience, || is_replicated(&[http + 1, http + 2, http + 3], 3));
+    until("three have it all", PATIENCE, || is_replicated(&[http + 1, http + 2, http + 3], 3));
     all_are_there(http + 2);
     process.tell("kill n3");
     said(&process, "n3 is gone");
     process.tell("add n3");
     said(&process, "n3 runs");
-    until("three have it all again", patience, || {
+    until("three have it all again", PATIENCE, || {
         is_replicated(&[http + 1, http + 2, http + 3], 3)
     });
     all_are_there(http + 2);
@@ -89,7 +88,7 @@ fn it_grows_and_shrinks_as_it_is_told_and_keeps_what_it_holds() {
     process.tell("sing");
     said(&process, "\"sing\" is not a valid command");
     process.signal("INT");
-    let (code, said) = process.ended(Duration::from_secs(10));
+    let (code, said) = process.ended(PATIENCE);
     assert_eq!(code, Some(0), "{said}");
 }
 
@@ -119,7 +118,7 @@ fn a_value_set_at_one_node_is_got_from_another_with_redis_cli() {
 fn an_interrupt_stops_the_cluster_and_all_is_well() {
     let (process, _) = start();
     process.signal("INT");
-    let (code, said) = process.ended(Duration::from_secs(10));
+    let (code, said) = process.ended(PATIENCE);
     assert_eq!(code, Some(0), "{said}");
 }
 
@@ -132,7 +131,7 @@ fn what_a_client_has_begun_at_one_node_is_finished_before_any_node_stops() {
     client.write_all(head.as_bytes()).unwrap();
     client.read_exact(&mut [0; b"HTTP/1.1 100 Continue\r\n\r\n".len()]).unwrap();
     process.signal("INT");
-    until("nobody is let in any more", Duration::from_secs(5), || {
+    until("nobody is let in any more", PATIENCE, || {
         TcpStream::connect(("127.0.0.1", http)).is_err()
     });
     // If nodes without clients stopped, they would do so in this time.
@@ -141,7 +140,7 @@ fn what_a_client_has_begun_at_one_node_is_finished_before_any_node_stops() {
     let mut answer = String::new();
     client.read_to_string(&mut answer).unwrap();
     assert!(answer.starts_with("HTTP/1.1 204 "), "{answer}");
-    let (code, said) = process.ended(Duration::from_secs(10));
+    let (code, said) = process.ended(PATIENCE);
     assert_eq!(code, Some(0), "{said}");
 }
 

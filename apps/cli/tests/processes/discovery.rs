@@ -12,9 +12,9 @@ use peer_ring_testkit::http::Client;
 #[cfg(feature = "etcd")]
 use peer_ring_testkit::servers::is_there;
 use peer_ring_testkit::servers::zookeeper::{ZooKeeperServer, answer};
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 
-use crate::harness::finding::{Finding, PATIENCE};
+use crate::harness::finding::Finding;
 use crate::harness::sources::dns::Dns;
 #[cfg(feature = "etcd")]
 use crate::harness::sources::etcd::Etcd;

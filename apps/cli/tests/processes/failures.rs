@@ -9,13 +9,12 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use peer_ring_testkit::http::{Answer, Client};
-use peer_ring_testkit::until;
+use peer_ring_testkit::redis::inline::Redis;
+use peer_ring_testkit::{PATIENCE, until};
 
 use crate::harness::QUORUM;
 use crate::harness::binary::run;
 use crate::harness::cluster::{Cluster, DOWN_AFTER, TIMEOUT};
-
-const PATIENCE: Duration = Duration::from_secs(15);
 
 /// Between the writes of one writer.
 const PAUSE: Duration = Duration::from_millis(2);
@@ -230,21 +229,26 @@ fn records_that_no_owner_has_any_more_are_said_to_be_lost() {
 #[test]
 fn what_a_client_gave_up_on_while_a_node_hung_does_not_come_back() {
     let mut cluster = Cluster::start();
-    let said = |at: usize, cluster: &Cluster, command: &str| {
-        let mut stream = TcpStream::connect(cluster.resp(at)).unwrap();
-        stream.set_read_timeout(Some(Duration::from_millis(300))).unwrap();
-        stream.write_all(command.as_bytes()).unwrap();
-        let mut reply = [0; 64];
-        let count = stream.read(&mut reply).unwrap_or(0);
-        String::from_utf8_lossy(&reply[..count]).into_owned()
-    };
     let hung = cluster.take(0);
+    let downs = || cluster.said(1).matches("n1 is down").count();
+    let before = downs();
     hung.signal("STOP");
-    thread::sleep(Duration::from_secs(1));
-    assert_eq!(said(0, &cluster, "SET k old\r\n"), "", "it hangs");
-    assert_eq!(said(1, &cluster, "SET k new\r\n"), "+OK\r\n");
+    until("n2 misses it", PATIENCE, || downs() > before);
+    TcpStream::connect(cluster.resp(0)).unwrap().write_all(b"SET k old\r\n").unwrap();
+    let ask = |at: usize, line: &str| Redis::at(cluster.resp(at).port()).ask(line);
+    until("the others take a write", PATIENCE, || ask(1, "SET k new") == "+OK");
     hung.signal("CONT");
-    thread::sleep(Duration::from_secs(1));
-    assert_eq!(said(1, &cluster, "GET k\r\n"), "$3\r\nnew\r\n");
-    assert_eq!(said(0, &cluster, "GET k\r\n"), "$3\r\nnew\r\n");
+    let connections =
+        |what: &str| cluster.metric(0, &format!("kv_connections{what}{{front=\"redis\"}}"));
+    until("it is done with that client", PATIENCE, || {
+        connections("_opened_total") == Some(1) && connections("") == Some(0)
+    });
+    for at in [0, 1] {
+        let mut value = String::new();
+        until("it is read", PATIENCE, || {
+            value = ask(at, "GET k");
+            !value.starts_with('-')
+        });
+        assert_eq!(value, "new");
+    }
 }

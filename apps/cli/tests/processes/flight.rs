@@ -1,17 +1,14 @@
 //! The flight recorder: replays the recording of a killed node.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use peer_ring_proto::flight::{Recording, record};
 use peer_ring_testkit::process::Process;
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 
 use crate::harness::QUORUM;
 use crate::harness::binary::{self, run};
 use crate::harness::cluster::Cluster;
-
-const PATIENCE: Duration = Duration::from_secs(15);
 
 /// Starts three nodes. The first has a flight recorder, a data directory and several shards, and
 /// its process is returned separately.

@@ -2,10 +2,10 @@
 
 use peer_ring_testkit::http::{Answer, Client};
 use peer_ring_testkit::process::Process;
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 
 use crate::harness::binary::run;
-use crate::harness::growing::{Growing, PATIENCE};
+use crate::harness::growing::Growing;
 
 const NAMESPACES: &str =
     "namespaces: {feed: {consistency: causal}, carts: {consistency: siblings, r: 1, w: 1}}\n";

@@ -6,14 +6,14 @@ use peer_ring_limiter::envoy::messages::{
     Code, Entry, PATH, RateLimitDescriptor, RateLimitOverride, RateLimitRequest, RateLimitResponse,
 };
 use peer_ring_testkit::http::Answer;
-use peer_ring_testkit::{ports, until};
+use peer_ring_testkit::{PATIENCE, ports, until};
 use serde_json::Value;
 use tonic::codegen::Service;
 use tonic::transport::Channel;
 use tonic_prost::ProstCodec;
 
 use crate::harness::binary::{self, run};
-use crate::harness::growing::{Growing, PATIENCE};
+use crate::harness::growing::Growing;
 use crate::security::add_user;
 use crate::sidecar::{redis, sidecar, three};
 

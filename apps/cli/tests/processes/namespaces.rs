@@ -1,9 +1,9 @@
 //! Sloppy namespaces take writes while owners are down, and caches make room for new keys.
 
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 
 use crate::harness::binary::run;
-use crate::harness::growing::{Growing, PATIENCE};
+use crate::harness::growing::Growing;
 
 fn running(nodes: usize, more: &str) -> Growing {
     let mut cluster = Growing::new(more);

@@ -3,17 +3,13 @@
 #[cfg(feature = "otlp")]
 mod otlp;
 
-use std::time::Duration;
-
 use peer_ring::trace::{SpanKind, Trace};
 use peer_ring_testkit::redis::inline::Redis;
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 use serde_json::Value;
 
 use crate::harness::cluster::Cluster;
 use crate::harness::{QUORUM, TRUSTING};
-
-const PATIENCE: Duration = Duration::from_secs(20);
 
 fn json(cluster: &Cluster, path: &str) -> Value {
     serde_json::from_str(&cluster.http(0).get(path).unwrap().body).unwrap()
@@ -176,7 +172,7 @@ fn the_canary_finds_lost_writes_and_takes_no_outage_for_one() {
     until("that is created", PATIENCE, || {
         cluster.command(0, "namespace create canary").0 == Some(0)
     });
-    until("it has gone round its keys", PATIENCE * 3, || checks(&cluster, "fresh") > 300);
+    until("it has gone round its keys", PATIENCE, || checks(&cluster, "fresh") > 300);
     cluster.signal(1, "STOP");
     cluster.kill(2);
     let failed = checks(&cluster, "failed");
@@ -186,7 +182,7 @@ fn the_canary_finds_lost_writes_and_takes_no_outage_for_one() {
     until("checks succeed again", PATIENCE, || checks(&cluster, "fresh") > fresh + 10);
     assert_eq!(checks(&cluster, "stale"), 0);
 
-    until("it finds a key that was deleted", PATIENCE * 3, || {
+    until("it finds a key that was deleted", PATIENCE, || {
         (0..256)
             .for_each(|at| _ = cluster.http(0).delete(&format!("/v1/kv/canary/canary:n1:{at}")));
         checks(&cluster, "stale") > 0

@@ -3,14 +3,11 @@
 use std::fs::File;
 use std::io::{PipeReader, PipeWriter, Write, pipe};
 use std::thread;
-use std::time::Duration;
 
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 
 use crate::harness::binary;
 use crate::harness::cluster::{Cluster, DOWN_AFTER};
-
-const PATIENCE: Duration = Duration::from_secs(15);
 
 /// A device that rejects all writes, like a full disk.
 fn full() -> File {

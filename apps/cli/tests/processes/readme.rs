@@ -1,14 +1,12 @@
 //! The README's examples work as printed.
 
 use std::net::{Ipv4Addr, SocketAddr};
-use std::time::Duration;
 
 use peer_ring_testkit::http::Client;
-use peer_ring_testkit::{ports, until};
+use peer_ring_testkit::{PATIENCE, ports, until};
 
 use crate::harness::binary;
 
-const PATIENCE: Duration = Duration::from_secs(30);
 const HOSTS: [&str; 2] = ["host-a", "host-b"];
 
 /// The file of the README for two hosts.

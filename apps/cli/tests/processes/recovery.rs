@@ -1,11 +1,11 @@
 //! A cluster that loses its founder or a majority of its votes needs at most one command to
 //! recover, and names that command.
 
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 
 use crate::harness::binary::run;
 use crate::harness::cluster::Cluster;
-use crate::harness::growing::{Growing, PATIENCE};
+use crate::harness::growing::Growing;
 
 /// The reason that a node gives for not being ready.
 fn reason(cluster: &Growing, at: usize) -> String {

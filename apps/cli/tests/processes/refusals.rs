@@ -1,14 +1,10 @@
 //! Misconfigured nodes are rejected with a clear error, and do not affect other nodes.
 
-use std::time::Duration;
-
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 
 use crate::harness::binary::{self, run};
 use crate::harness::cluster::Cluster;
 use crate::harness::growing::Growing;
-
-const PATIENCE: Duration = Duration::from_secs(10);
 
 /// Starts a node that should be rejected, and returns its exit code and output.
 fn intruder(cluster: &Cluster, at: usize, variables: &[(&str, &str)]) -> (Option<i32>, String) {

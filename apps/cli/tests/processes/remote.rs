@@ -7,11 +7,11 @@ use peer_ring::security::{CertificateFiles, PeerTls};
 use peer_ring_kv::Ttl;
 use peer_ring_kv::change::{Change, Edit};
 use peer_ring_kv::client::{ConnectError, Remote};
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 use tokio::runtime::Runtime;
 
 use crate::harness::binary::run;
-use crate::harness::growing::{Growing, PATIENCE};
+use crate::harness::growing::Growing;
 use crate::sidecar::three;
 
 fn connect(runtime: &Runtime, cluster: &Growing) -> Remote {

@@ -4,11 +4,11 @@ use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
 
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 
 use crate::harness::QUORUM;
 use crate::harness::binary::run;
-use crate::harness::growing::{Growing, PATIENCE};
+use crate::harness::growing::Growing;
 
 fn three(more: &str) -> Growing {
     let mut cluster = Growing::new(more);
@@ -101,7 +101,8 @@ fn an_owner_that_is_back_empty_while_another_is_lost_waits_for_the_operator_and_
     let address = cluster.http(1).to_string();
     until("the status names the cure", PATIENCE, || {
         let (_, said) = run(&["status", "--address", &address]);
-        said.contains("too few owners left") && said.contains("ring recover")
+        said.contains("too few owners left to be copied from: n5 is unreachable")
+            && said.contains("ring recover")
     });
     let (code, said) = run(&["ring", "recover", "--lost", "n5", "--yes", "--address", &address]);
     assert_eq!(code, Some(0), "{said}");

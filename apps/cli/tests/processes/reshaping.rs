@@ -8,11 +8,11 @@ use std::thread;
 use std::time::Duration;
 
 use peer_ring_testkit::http::Client;
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 use serde_json::Value;
 
 use crate::harness::binary::run;
-use crate::harness::growing::{Growing, PATIENCE};
+use crate::harness::growing::Growing;
 
 const ON_DISK: &str = "data: {directory: '{folder}/n{at}'}\n";
 

@@ -9,10 +9,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use peer_ring_testkit::http::{Answer, Client};
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 
 use crate::harness::binary::run;
-use crate::harness::growing::{Growing, PATIENCE};
+use crate::harness::growing::Growing;
 
 const CLIENTS: usize = 4;
 
@@ -139,23 +139,19 @@ fn a_cluster_grows_to_five_and_shrinks_to_three_under_load_and_nothing_is_lost()
         cluster.launch(2);
         settle(cluster);
         // On a busy machine, writing this much takes longer than any single response.
-        until("there is something to move", PATIENCE * 4, || {
+        until("there is something to move", PATIENCE * 2, || {
             cluster.metric(0, "peer_ring_records").is_some_and(|records| records > 2_000)
         });
         // A source is killed in mid-transfer, and restarts without data.
         cluster.launch(3);
         cluster.wait_moving(0);
         nodes.set(cluster, &[0, 2]);
-        cluster.kill(1);
-        thread::sleep(Duration::from_millis(500));
-        cluster.launch(1);
+        cluster.restart(1);
         settle(cluster);
         // A target is killed in mid-transfer.
         cluster.launch(4);
         cluster.wait_moving(0);
-        cluster.kill(4);
-        thread::sleep(Duration::from_millis(500));
-        cluster.launch(4);
+        cluster.restart(4);
         settle(cluster);
     });
     all_is_there(&cluster, written, 3);
@@ -296,7 +292,7 @@ fn a_node_that_waits_for_the_others_says_for_whom_and_stops_when_it_is_told() {
     until("it lives", PATIENCE, || run(&["status", "--alive", "--address", &address]).0 == Some(0));
     assert_eq!(run(&["status", "--address", &address]).0, Some(1), "it is not ready");
     let process = cluster.take(0);
-    until("it says what it waits for", Duration::from_secs(20), || {
+    until("it says what it waits for", PATIENCE, || {
         process.said().contains("no ring yet: 1 of 3 nodes seen (n1)")
     });
     process.signal("TERM");
@@ -315,9 +311,7 @@ fn a_list_of_members_is_read_again_on_sighup_and_a_bad_one_changes_nothing() {
     let told = |text: &str, says: &str| {
         std::fs::write(&file, text).unwrap();
         process.signal("HUP");
-        until(&format!("it says {says:?}"), Duration::from_secs(10), || {
-            process.said().contains(says)
-        });
+        until(&format!("it says {says:?}"), PATIENCE, || process.said().contains(says));
     };
     told(&before.replace("cluster:", "clutter:"), "reload failed: ");
     let one = before.find("    - {name: n1").unwrap();
@@ -335,7 +329,7 @@ fn a_second_process_on_one_data_directory_is_refused_with_its_name() {
     cluster.launch(0);
     cluster.wait_replicated();
     cluster.launch(1);
-    let (code, said) = cluster.take(1).ended(Duration::from_secs(10));
+    let (code, said) = cluster.take(1).ended(PATIENCE);
     assert_eq!(code, Some(71), "{said}");
     assert!(said.contains("data.directory: ") && said.contains("another node uses"), "{said}");
 }

@@ -2,15 +2,13 @@
 
 use std::time::{Duration, Instant};
 
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 use serde_json::{Value, json};
 
 use crate::harness::TRUSTING;
 use crate::harness::binary;
 use crate::harness::cluster::Cluster;
 use crate::harness::growing::Growing;
-
-const PATIENCE: Duration = Duration::from_secs(20);
 
 /// The value and the origin of a field.
 fn field(cluster: &Cluster, name: &str) -> Value {

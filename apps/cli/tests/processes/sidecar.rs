@@ -5,10 +5,10 @@ use std::net::{Ipv4Addr, TcpStream};
 
 use peer_ring_testkit::http::Client;
 use peer_ring_testkit::process::Process;
-use peer_ring_testkit::{ports, until};
+use peer_ring_testkit::{PATIENCE, ports, until};
 
 use crate::harness::binary::{self, run};
-use crate::harness::growing::{Growing, PATIENCE};
+use crate::harness::growing::Growing;
 
 pub fn three(more: &str) -> Growing {
     let mut cluster =

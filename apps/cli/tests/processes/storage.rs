@@ -3,19 +3,16 @@
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
-use std::time::Duration;
 use std::{fs, io};
 
 use peer_ring_testkit::redis::inline::Redis;
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 use tempfile::TempDir;
 
 use crate::failures::write;
 use crate::harness::binary::run;
 use crate::harness::cluster::Cluster;
 use crate::harness::growing::Growing;
-
-const PATIENCE: Duration = Duration::from_secs(15);
 
 /// Three nodes that persist their records in `folder`, with the extra settings in `more`.
 fn keeping(folder: &TempDir, more: &str) -> Cluster {

@@ -8,7 +8,7 @@ use peer_ring::{Config, Failure, Node};
 use peer_ring_kv::client::KvClient;
 use peer_ring_kv::cursor::Cursor;
 use peer_ring_kv::{Kv, Ttl};
-use peer_ring_testkit::{TIMEOUT, until_async};
+use peer_ring_testkit::{PATIENCE, until_async};
 
 /// A node, and a client of it.
 pub async fn start() -> (Node<Kv>, KvClient) {
@@ -50,7 +50,7 @@ async fn a_value_expires_when_it_was_said_to() {
     let soon = Ttl::For(Duration::from_millis(60));
     assert!(client.put("k", "v", soon).await.unwrap().expires.is_some());
     client.put("touched", "v", Ttl::Never).await.unwrap();
-    until_async("it is persisted before it expires", TIMEOUT, async || {
+    until_async("it is persisted before it expires", PATIENCE, async || {
         client.put("kept", "v", soon).await.unwrap();
         client.persist("kept").await.unwrap()
     })

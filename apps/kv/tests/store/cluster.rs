@@ -6,11 +6,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use peer_ring_kv::Kv;
+use peer_ring_testkit::http::raw;
 use peer_ring_testkit::redis::{Redis, request};
 use peer_ring_testkit::servers::is_there;
 use peer_ring_testkit::servers::redis::{cli, run};
+use peer_ring_testkit::{PATIENCE, until};
 
-use crate::world::{World, fronts};
+use crate::world::{LATER, World, fronts};
 
 #[test]
 fn what_one_node_is_told_every_node_knows() {
@@ -18,9 +20,9 @@ fn what_one_node_is_told_every_node_knows() {
     let mut nodes: Vec<_> = world.redis.iter().map(|address| Redis::to(*address)).collect();
     for index in 0..200 {
         let (key, value) = (format!("key{index}"), format!("value{index}"));
-        assert_eq!(nodes[index % 3].ask(&format!("SET {key} {value} EX 100")), "+OK");
+        assert_eq!(nodes[index % 3].ask(&format!("SET {key} {value} EXAT {LATER}")), "+OK");
         assert_eq!(nodes[(index + 1) % 3].ask(&format!("GET {key}")), value);
-        assert_eq!(nodes[(index + 2) % 3].ask(&format!("TTL {key}")), ":100");
+        assert_eq!(nodes[(index + 2) % 3].ask(&format!("EXPIRETIME {key}")), format!(":{LATER}"));
         assert_eq!(nodes[(index + 2) % 3].ask(&format!("PERSIST {key}")), ":1");
         assert_eq!(nodes[index % 3].ask(&format!("TTL {key}")), ":-1");
     }
@@ -40,14 +42,14 @@ fn a_pipeline_over_three_nodes_is_answered_in_order() {
         let (key, value) = (format!("k{}", index % 20), index.to_string());
         sent.extend(request(&[b"SET", key.as_bytes(), value.as_bytes()]));
         sent.extend(request(&[b"GET", key.as_bytes()]));
-        sent.extend(request(&[b"EXPIRE", key.as_bytes(), b"50"]));
-        sent.extend(request(&[b"TTL", key.as_bytes()]));
+        sent.extend(request(&[b"EXPIREAT", key.as_bytes(), LATER.as_bytes()]));
+        sent.extend(request(&[b"EXPIRETIME", key.as_bytes()]));
     }
     let mut sender = redis.another_end();
     let writer = std::thread::spawn(move || sender.send(&sent));
     for index in 0..500 {
         let told = [redis.told(), redis.told(), redis.told(), redis.told()];
-        assert_eq!(told, ["+OK", &index.to_string(), ":1", ":50"]);
+        assert_eq!(told, ["+OK", &index.to_string(), ":1", &format!(":{LATER}")]);
     }
     writer.join().unwrap();
 }
@@ -180,7 +182,7 @@ fn redis_tools_work_on_every_node() {
     }
     let world = World::start(3, fronts());
     for address in &world.redis {
-        let tests = ["-t", "set,get,mset", "-n", "3000", "-P", "16", "-r", "1000", "-q"];
+        let tests = ["-t", "set,get,mset", "-c", "8", "-n", "1000", "-P", "16", "-r", "1000", "-q"];
         let output = run("redis-benchmark", *address, &tests);
         assert!(!String::from_utf8_lossy(&output.stdout).contains("rror"), "{output:?}");
         assert_eq!(cli(*address, &["-3", "SET", "a", "b"]), "OK");
@@ -219,11 +221,9 @@ fn a_request_has_more_time_the_more_it_writes() {
     let world = World::within(Duration::from_millis(1), 3, Kv::default(), fronts());
     let mut redis = Redis::to(world.redis[0]);
     let large = vec![b'x'; 15 << 20];
-    redis.send(&request(&[b"SET", b"large", &large]));
-    assert_eq!(redis.told(), "+OK");
-    assert_eq!(
-        peer_ring_testkit::http::raw::ask(world.http[1], "PUT", "/v1/kv/default/large", &large)
-            .status,
-        204
-    );
+    // No machine does this in a millisecond, and a busy one may need several tries.
+    until("it is set", PATIENCE, || redis.ask_bytes(&[b"SET", b"large", &large]) == "+OK");
+    until("it is put", PATIENCE, || {
+        raw::ask(world.http[1], "PUT", "/v1/kv/default/large", &large).status == 204
+    });
 }

@@ -18,9 +18,9 @@ use peer_ring::{Config, Node};
 use peer_ring_kv::Kv;
 use peer_ring_kv::fronts::{FrontConfig, FrontError, serve};
 use peer_ring_testkit::redis::{Redis, request};
-use peer_ring_testkit::{TIMEOUT, until};
+use peer_ring_testkit::{PATIENCE, until};
 
-use crate::world::{World, fronts};
+use crate::world::{LATER, World, fronts};
 
 #[test]
 fn what_is_set_is_got_in_either_language() {
@@ -42,11 +42,11 @@ fn what_has_expired_is_gone() {
     let world = World::alone();
     let mut redis = Redis::to(world.redis[0]);
     redis.ask("SET short v PX 80");
-    until("it is persisted before it expires", TIMEOUT, || {
+    until("it is persisted before it expires", PATIENCE, || {
         redis.ask("SET kept v PX 80");
         redis.ask("PERSIST kept") == ":1"
     });
-    until("it is asked within half a second", TIMEOUT, || {
+    until("it is asked within half a second", PATIENCE, || {
         redis.ask("SET long v EX 100");
         redis.ask("TTL long") == ":100"
     });
@@ -65,9 +65,9 @@ fn what_has_expired_is_gone() {
 fn keepttl_keeps_what_set_would_end() {
     let world = World::alone();
     let mut redis = Redis::to(world.redis[0]);
-    redis.ask("SET k one EX 100");
+    redis.ask(&format!("SET k one EXAT {LATER}"));
     assert_eq!(redis.ask("SET k two KEEPTTL"), "+OK");
-    assert_eq!(redis.ask("TTL k"), ":100");
+    assert_eq!(redis.ask("EXPIRETIME k"), format!(":{LATER}"));
     redis.ask("SET k three");
     assert_eq!(redis.ask("TTL k"), ":-1");
 }
@@ -76,16 +76,16 @@ fn keepttl_keeps_what_set_would_end() {
 fn a_pipeline_is_answered_in_order_and_as_if_one_by_one() {
     let world = World::alone();
     let mut redis = Redis::to(world.redis[0]);
-    let (mut sent, mut wanted) = (Vec::new(), Vec::new());
+    let (mut sent, mut wanted, later) = (Vec::new(), Vec::new(), format!(":{LATER}"));
     for index in 0..2_000 {
         let (key, value) = (format!("k{}", index % 50), format!("v{index}"));
         for (words, told) in [
             (format!("SET {key} {value}"), "+OK"),
             (format!("GET {key}"), &value[..]),
-            (format!("EXPIRE {key} 100"), ":1"),
-            (format!("TTL {key}"), ":100"),
+            (format!("EXPIREAT {key} {LATER}"), ":1"),
+            (format!("EXPIRETIME {key}"), &later),
             (format!("SET {key} {value}x KEEPTTL"), "+OK"),
-            (format!("TTL {key}"), ":100"),
+            (format!("EXPIRETIME {key}"), &later),
             ("ECHO between".to_owned(), "between"),
             (format!("GETDEL {key}"), &format!("{value}x")[..]),
             (format!("EXISTS {key} {key}"), ":0"),
@@ -245,7 +245,7 @@ fn a_client_is_listed_while_it_is_there() {
     assert!(other.ask("CLIENT LIST").contains("name=one "));
     one.ask("QUIT");
     drop(one);
-    until("it is not listed", TIMEOUT, || !other.ask("CLIENT LIST").contains("name=one "));
+    until("it is not listed", PATIENCE, || !other.ask("CLIENT LIST").contains("name=one "));
 }
 
 #[test]

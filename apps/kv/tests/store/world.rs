@@ -11,6 +11,7 @@ use futures::future::join_all;
 use peer_ring::{Config, Node, NodeName, Sighting};
 use peer_ring_kv::Kv;
 use peer_ring_kv::fronts::{FrontConfig, HttpConfig, RedisConfig, Serving, serve};
+use peer_ring_testkit::PATIENCE;
 use peer_ring_testkit::http::Client;
 use peer_ring_testkit::ports::free_address;
 use tokio::sync::RwLock;
@@ -26,6 +27,9 @@ pub struct World {
     thread: Option<JoinHandle<()>>,
     _machine: Box<dyn Any + Send + Sync>,
 }
+
+/// A time of expiry, in seconds since 1970. Unlike the time that is left, it reads the same however slow a test is.
+pub const LATER: &str = "4102444800";
 
 /// The clusters of this process share the machine, unless one needs all of it.
 static MACHINE: LazyLock<Arc<RwLock<()>>> = LazyLock::new(Arc::default);
@@ -88,8 +92,7 @@ impl World {
         let thread = std::thread::spawn(move || {
             System::new().block_on(run(configs(nodes, timeout), kv, fronts, started, received));
         });
-        let patience = Duration::from_secs(30);
-        let (redis, http) = ready.recv_timeout(patience).expect("the nodes start");
+        let (redis, http) = ready.recv_timeout(PATIENCE).expect("the nodes start");
         Self { redis, http, orders, thread: Some(thread), _machine }
     }
 
@@ -100,7 +103,7 @@ impl World {
 
     /// Stops one node.
     pub fn stop(&self, node: usize) {
-        self.begin_stop(node).recv_timeout(Duration::from_secs(20)).expect("it stops");
+        self.begin_stop(node).recv_timeout(PATIENCE).expect("it stops");
     }
 
     /// Starts to stop one node. The receiver signals completion.

@@ -14,13 +14,12 @@ use peer_ring::{App, Config, Key, Node, NodeId, NodeName, Plan, Records, Sightin
 use peer_ring_proto::grpc::{Peer, PeerServer};
 use peer_ring_proto::hello::{PeerIdentity, Protocols, Welcome};
 use peer_ring_proto::{Frame, RawFrame, WireVersion};
+use peer_ring_testkit::PATIENCE;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status, Streaming};
-
-const PATIENCE: Duration = Duration::from_secs(20);
 
 #[derive(Clone)]
 struct Nothing;

@@ -8,7 +8,7 @@ use std::process::{Child, Command, Stdio};
 use super::folder;
 use crate::ports::free_port;
 use crate::process::signal;
-use crate::{TIMEOUT, until};
+use crate::{PATIENCE, until};
 
 /// One member of an etcd cluster.
 pub struct EtcdServer {
@@ -125,7 +125,7 @@ impl EtcdServer {
     }
 
     fn wait(&mut self) {
-        until("etcd listens", TIMEOUT, || {
+        until("etcd listens", PATIENCE, || {
             assert!(self.process.try_wait().unwrap().is_none(), "etcd ended: {}", self.log());
             TcpStream::connect(("127.0.0.1", self.port)).is_ok()
         });

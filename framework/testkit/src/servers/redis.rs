@@ -6,7 +6,7 @@ use std::process::{Command, Output};
 use crate::ports::free_address;
 use crate::process::Process;
 use crate::redis::Redis;
-use crate::{TIMEOUT, until};
+use crate::{PATIENCE, until};
 
 /// Runs `redis-cli` or `redis-benchmark` against a node.
 pub fn run(program: &str, address: SocketAddr, arguments: &[&str]) -> Output {
@@ -37,7 +37,7 @@ impl RealRedis {
         let mut server = Command::new("redis-server");
         server.args(["--port", &port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no"]);
         let _process = Process::start(&mut server);
-        until("Redis listens", TIMEOUT, || TcpStream::connect(address).is_ok());
+        until("Redis listens", PATIENCE, || TcpStream::connect(address).is_ok());
         assert_eq!(Redis::to(address).ask("PING"), "+PONG");
         Self { address, _process }
     }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::{folder, is_there, may_go_on};
 use crate::ports::free_port;
 use crate::process::signal;
-use crate::{TIMEOUT, until};
+use crate::{PATIENCE, until};
 
 /// Where Debian puts it.
 const JAR: &str = "/usr/share/java/zookeeper.jar";
@@ -107,7 +107,7 @@ impl ZooKeeperServer {
     }
 
     fn wait(&mut self) {
-        until("ZooKeeper serves", TIMEOUT, || {
+        until("ZooKeeper serves", PATIENCE, || {
             assert!(self.process.try_wait().unwrap().is_none(), "it ended: {}", self.log());
             self.serves()
         });

@@ -7,13 +7,14 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use peer_ring_testkit::PATIENCE;
 use peer_ring_testkit::http::Client;
 #[cfg(feature = "etcd")]
 use peer_ring_testkit::servers::is_there;
 use peer_ring_testkit::servers::zookeeper::ZooKeeperServer;
 
 use super::{has, together};
-use crate::harness::finding::{Finding, PATIENCE};
+use crate::harness::finding::Finding;
 use crate::harness::sources::dns::Dns;
 #[cfg(feature = "etcd")]
 use crate::harness::sources::etcd::Etcd;

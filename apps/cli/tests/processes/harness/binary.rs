@@ -1,8 +1,8 @@
 //! Starts the binary. Only the peer-ring variables that a test gives are set.
 
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
+use peer_ring_testkit::PATIENCE;
 use peer_ring_testkit::process::Process;
 
 /// Starts the binary with `arguments`.
@@ -23,8 +23,8 @@ pub fn start_told(arguments: &[&str]) -> Process {
 /// Runs the binary to completion, and returns its exit code and output.
 pub fn run(arguments: &[&str]) -> (Option<i32>, String) {
     // A simulation gets only the cores that other tests leave idle.
-    let timeout_s = if arguments.first() == Some(&"sim") { 600 } else { 30 };
-    start(arguments, &[]).ended(Duration::from_secs(timeout_s))
+    let patience = if arguments.first() == Some(&"sim") { PATIENCE * 7 } else { PATIENCE };
+    start(arguments, &[]).ended(patience)
 }
 
 fn spawn(arguments: &[&str], [stdin, stdout, stderr]: [Stdio; 3]) -> Process {

@@ -9,13 +9,10 @@ use std::time::Duration;
 use peer_ring_testkit::http::Client;
 use peer_ring_testkit::ports;
 use peer_ring_testkit::process::Process;
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 use tempfile::TempDir;
 
 use super::binary;
-
-/// How long a node may take to be ready.
-const READY: Duration = Duration::from_secs(15);
 
 /// How long a dead node may go undetected.
 pub const DOWN_AFTER: Duration = Duration::from_millis(1_000);
@@ -70,7 +67,7 @@ impl Cluster {
     /// Waits until a node says that it is ready.
     pub fn wait_ready(&self, at: usize) {
         let mut client = self.http(at);
-        until(&format!("n{} is ready", at + 1), READY, || {
+        until(&format!("n{} is ready", at + 1), PATIENCE, || {
             client.get("/readyz").is_some_and(|answer| answer.status == 200)
         });
     }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use peer_ring_testkit::http::Client;
 use peer_ring_testkit::ports;
 use peer_ring_testkit::process::Process;
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -16,9 +16,6 @@ use super::sources::{Backend, Fault, Place};
 
 /// The maximum number of nodes.
 const NODES_MAX: u16 = 4;
-
-/// How long finding each other, or a change of the ring, may take.
-pub const PATIENCE: Duration = Duration::from_secs(40);
 
 /// Short timeouts, for tests that measure failure detection.
 const EAGER: &str = "requests: {timeout_ms: 5000}\n\

@@ -4,22 +4,18 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
-use std::time::Duration;
 
 use peer_ring_testkit::http::Client;
 use peer_ring_testkit::ports;
 use peer_ring_testkit::process::Process;
 use peer_ring_testkit::redis::inline::Redis;
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 use tempfile::TempDir;
 
 use super::binary;
 
 /// The maximum number of nodes.
 pub const NODES_MAX: usize = 5;
-
-/// How long a change of the ring may take.
-pub const PATIENCE: Duration = Duration::from_secs(30);
 
 /// The nodes of one cluster, some of which may be stopped. Each lists the nodes before it.
 pub struct Growing {
@@ -63,6 +59,14 @@ impl Growing {
     /// Kills a node, as does `kill -9`.
     pub fn kill(&mut self, at: usize) {
         self.nodes.remove(&at);
+    }
+
+    /// Kills a node, and starts it again when the first node has lost its links to it.
+    pub fn restart(&mut self, at: usize) {
+        self.kill(at);
+        let link = format!("peer_ring_link_up{{peer=\"n{}\",lane=\"foreground\"}}", at + 1);
+        until("its link is lost", PATIENCE, || self.metric(0, &link) != Some(1));
+        self.launch(at);
     }
 
     /// Takes a node's process out of the cluster, still running.

@@ -9,10 +9,10 @@ use opentelemetry_proto::tonic::collector::trace::v1::{
     ExportTraceServiceRequest, ExportTraceServiceResponse,
 };
 use opentelemetry_proto::tonic::trace::v1::ResourceSpans;
-use peer_ring_testkit::{ports, until};
+use peer_ring_testkit::{PATIENCE, ports, until};
 use tonic::{Request, Response, Status};
 
-use super::{PATIENCE, key_of_n2};
+use super::key_of_n2;
 use crate::harness::cluster::Cluster;
 
 #[derive(Clone, Default)]

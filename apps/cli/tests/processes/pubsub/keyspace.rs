@@ -2,10 +2,9 @@
 
 use peer_ring_testkit::servers::is_there;
 use peer_ring_testkit::servers::redis::RealRedis;
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 
 use super::{HISTORY, Redis, one, order};
-use crate::harness::growing::PATIENCE;
 use crate::sidecar::{sidecar, three};
 
 /// Each request, with the number of its events.

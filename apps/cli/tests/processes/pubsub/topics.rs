@@ -5,11 +5,10 @@ use std::time::{Duration, Instant};
 
 use peer_ring_testkit::servers::is_there;
 use peer_ring_testkit::servers::redis::RealRedis;
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 use serde_json::json;
 
 use super::{Events, Redis, one, one_with};
-use crate::harness::growing::PATIENCE;
 use crate::security::add_user;
 use crate::sidecar::{redis, sidecar, three};
 

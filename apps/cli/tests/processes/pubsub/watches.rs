@@ -1,14 +1,14 @@
 //! Watches over HTTP.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 use serde_json::json;
 
 use super::{Events, HISTORY, one, one_with, order};
-use crate::harness::growing::{Growing, PATIENCE};
+use crate::harness::growing::Growing;
 use crate::sidecar::{redis, sidecar, three};
 
 /// Writes a key, and returns the version.
@@ -27,6 +27,11 @@ fn a_watch_misses_nothing_while_its_node_dies_one_joins_and_the_partitions_chang
     let mut events = watch(&cluster, "prefix=k");
     assert_eq!(events.next().unwrap().0, "progress");
     let (is_over, mut writer) = (AtomicBool::new(false), cluster.redis(1));
+    let written = AtomicU32::new(0);
+    let write_more = |more: u32| {
+        let wanted = written.load(Ordering::Relaxed) + more;
+        until("more is written", PATIENCE, || written.load(Ordering::Relaxed) >= wanted);
+    };
     let acknowledged: BTreeSet<_> = std::thread::scope(|scope| {
         let writing = scope.spawn(|| {
             let numbers = (0..).take_while(|_| !is_over.load(Ordering::Relaxed));
@@ -34,9 +39,10 @@ fn a_watch_misses_nothing_while_its_node_dies_one_joins_and_the_partitions_chang
                 std::thread::sleep(Duration::from_millis(5));
                 writer.ask(&format!("SET k{} {at}", at % 50)) == "+OK"
             };
-            numbers.filter(set).collect()
+            numbers.filter(set).inspect(|_| _ = written.fetch_add(1, Ordering::Relaxed)).collect()
         });
         let changed = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
+            write_more(50);
             cluster.launch(3);
             cluster.wait_replicated();
             for count in [32, 8] {
@@ -45,7 +51,7 @@ fn a_watch_misses_nothing_while_its_node_dies_one_joins_and_the_partitions_chang
                 cluster.wait_replicated();
             }
             cluster.kill(0);
-            std::thread::sleep(Duration::from_secs(1));
+            write_more(50);
         }));
         is_over.store(true, Ordering::Relaxed);
         changed.unwrap();

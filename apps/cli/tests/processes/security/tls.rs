@@ -4,11 +4,11 @@ use std::path::Path;
 use std::time::{Duration, SystemTime};
 use std::{fs, thread};
 
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 
 use super::{add_user, fail, succeed};
 use crate::harness::binary;
-use crate::harness::growing::{Growing, PATIENCE};
+use crate::harness::growing::Growing;
 
 const EXPIRY: &str = "peer_ring_certificate_expires_at_seconds";
 

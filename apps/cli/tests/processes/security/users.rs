@@ -5,11 +5,11 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
 
 use peer_ring_testkit::http::Client;
-use peer_ring_testkit::until;
+use peer_ring_testkit::{PATIENCE, until};
 use tempfile::TempDir;
 
 use super::{add_user, fail, succeed};
-use crate::harness::growing::{Growing, PATIENCE};
+use crate::harness::growing::Growing;
 
 const ORDERS: [&str; 5] =
     ["/v1/leave", "/v1/ring/apply", "/v1/ring/cancel", "/v1/ring/recover", "/v1/repair"];

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use peer_ring_kv::fronts::{FrontConfig, Limits, RedisConfig};
 use peer_ring_testkit::redis::{Redis, request};
-use peer_ring_testkit::{TIMEOUT, until};
+use peer_ring_testkit::{PATIENCE, until};
 
 use crate::world::{World, fronts};
 
@@ -130,7 +130,7 @@ fn all_clients_together_hold_no_more_than_there_is_room_for() {
     let mut other = Redis::to(world.redis[0]);
     let mut one = Redis::to(world.redis[0]);
     one.send(&half);
-    until("the node has read it", TIMEOUT, || {
+    until("the node has read it", PATIENCE, || {
         world.metric(0, r#"kv_bytes_total{front="redis",direction="in"}"#) == half.len() as u64
     });
     let mut two = Redis::to(world.redis[0]);
@@ -139,7 +139,9 @@ fn all_clients_together_hold_no_more_than_there_is_room_for() {
     assert!(two.is_closed());
     assert_eq!(other.ask_bytes(&[b"SET", b"k", &[b'v'; 50_000]]), "+OK", "what is small fits");
     drop(one);
-    until("it is let go", TIMEOUT, || other.ask("INFO clients").contains("connected_clients:1\\r"));
+    until("it is let go", PATIENCE, || {
+        other.ask("INFO clients").contains("connected_clients:1\\r")
+    });
     assert_eq!(other.ask_bytes(&[b"SET", b"k", &[b'v'; 100_000]]), "+OK");
 }
 
@@ -168,7 +170,7 @@ fn half_a_request_holds_up_nobody() {
     assert_eq!(redis.ask("SET a 1"), "+OK");
     assert!(redis.ask("INFO clients").contains("connected_clients:201"));
     drop(halves);
-    until("they are let go", TIMEOUT, || {
+    until("they are let go", PATIENCE, || {
         redis.ask("INFO clients").contains("connected_clients:1\\r")
     });
 }

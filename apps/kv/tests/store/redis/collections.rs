@@ -8,7 +8,7 @@ use peer_ring_kv::namespace::Settings;
 use peer_ring_kv::{Kv, Namespace, Namespaces};
 use peer_ring_testkit::http::raw;
 use peer_ring_testkit::redis::{Redis, request};
-use peer_ring_testkit::{TIMEOUT, until};
+use peer_ring_testkit::{PATIENCE, until};
 
 use crate::world::{World, fronts};
 
@@ -28,8 +28,8 @@ fn block(world: &World, node: usize, line: &str, count: usize) -> Redis {
 /// Waits until the node has so many blocked clients, and their first attempts are over.
 fn until_blocked(world: &World, node: usize, count: usize) {
     let (mut redis, line) = (Redis::to(world.redis[node]), format!("blocked_clients:{count}\\r"));
-    until(&line, TIMEOUT, || redis.ask("INFO clients").contains(&line));
-    until("no attempt is under way", TIMEOUT, || world.metric(node, "requests_inflight") == 0);
+    until(&line, PATIENCE, || redis.ask("INFO clients").contains(&line));
+    until("no attempt is under way", PATIENCE, || world.metric(node, "requests_inflight") == 0);
 }
 
 #[test]
