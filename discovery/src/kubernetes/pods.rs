@@ -1,15 +1,68 @@
 //! Reads the node out of a pod.
 
-use k8s_openapi::api::core::v1::{Pod, PodSpec, PodStatus};
+use k8s_openapi::NamespaceResourceScope;
+use k8s_openapi::api::core::v1::{ContainerPort, PodCondition};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use peer_ring_core::id::NodeName;
 use peer_ring_core::membership::Sighting;
 use peer_ring_discovery_core::kubernetes::{Candidate, Object, Rank};
+use serde::Deserialize;
 
 use super::settings::{Address, Port};
 use super::slices::{at, mark};
 
 /// The label that holds a pod's zone.
 const ZONE_LABEL: &str = "topology.kubernetes.io/zone";
+
+/// The fields of a pod that are read. A parser for all of them would be a twentieth of the binary.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Pod {
+    metadata: ObjectMeta,
+    spec: Option<PodSpec>,
+    status: Option<PodStatus>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+struct PodSpec {
+    hostname: Option<String>,
+    subdomain: Option<String>,
+    containers: Option<Vec<Container>>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+struct Container {
+    ports: Option<Vec<ContainerPort>>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+struct PodStatus {
+    phase: Option<String>,
+    #[serde(rename = "podIP")]
+    pod_ip: Option<String>,
+    conditions: Option<Vec<PodCondition>>,
+}
+
+impl k8s_openapi::Resource for Pod {
+    const API_VERSION: &'static str = "v1";
+    const GROUP: &'static str = "";
+    const KIND: &'static str = "Pod";
+    const VERSION: &'static str = "v1";
+    const URL_PATH_SEGMENT: &'static str = "pods";
+    type Scope = NamespaceResourceScope;
+}
+
+impl k8s_openapi::Metadata for Pod {
+    type Ty = ObjectMeta;
+
+    fn metadata(&self) -> &ObjectMeta {
+        &self.metadata
+    }
+
+    fn metadata_mut(&mut self) -> &mut ObjectMeta {
+        &mut self.metadata
+    }
+}
 
 /// Extracts the node from a pod.
 pub(super) fn read(pod: &Pod, port: &Port, address: Address) -> Object {
@@ -58,7 +111,7 @@ fn port_of(spec: &PodSpec, wanted: &Port) -> Option<u16> {
         Port::Number(number) => Some(*number),
         Port::Name(name) => {
             let mut ports =
-                spec.containers.iter().flat_map(|it| it.ports.as_deref().unwrap_or_default());
+                spec.containers.iter().flatten().flat_map(|it| it.ports.iter().flatten());
             let found = ports.find(|port| port.name.as_ref() == Some(name))?;
             u16::try_from(found.container_port).ok()
         }

@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt};
-use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::api::{ListParams, WatchEvent, WatchParams};
 use kube::config::AuthInfo;
@@ -20,7 +19,8 @@ use peer_ring_discovery_core::retry::Trouble;
 use tokio::time::timeout;
 
 use super::Settings;
-use super::{pods, slices};
+use super::pods::{self, Pod};
+use super::slices;
 use crate::Facts;
 use crate::backend::{Backend, Health};
 
