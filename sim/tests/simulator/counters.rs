@@ -68,14 +68,24 @@ fn counters(
         .check(no_increment_is_lost_or_counted_twice)
 }
 
-#[test]
-fn no_acknowledged_increment_is_lost_or_doubled_while_members_come_and_go() {
-    let report = counters(3, 3).seeds(300).run();
+fn count(nodes: u8, spares: u8, seeds: u64) {
+    let report = counters(nodes, spares).seeds(seeds).run();
     assert!(report.totals.operations.done > 1_000, "{:?}", report.totals.operations);
 }
 
 #[test]
+fn no_acknowledged_increment_is_lost_or_doubled_while_members_come_and_go() {
+    count(3, 3, 60);
+}
+
+#[test]
 fn no_acknowledged_increment_is_lost_or_doubled_while_members_stay() {
-    let report = counters(5, 0).seeds(200).run();
-    assert!(report.totals.operations.done > 1_000, "{:?}", report.totals.operations);
+    count(5, 0, 40);
+}
+
+#[test]
+#[ignore = "it takes a minute; .ci/long runs it"]
+fn nor_is_one_in_five_hundred_runs() {
+    count(3, 3, 300);
+    count(5, 0, 200);
 }

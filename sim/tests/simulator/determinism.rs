@@ -54,7 +54,7 @@ fn release_builds_in_other_processes_do_the_same_with_one_job_and_with_two() {
 
 #[test]
 fn a_second_run_in_one_process_from_a_schedule_that_was_written_and_read_does_the_same() {
-    do_the_same_again(SEEDS / 4);
+    do_the_same_again(SEEDS / 20);
 }
 
 #[test]

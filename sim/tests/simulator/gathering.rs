@@ -23,7 +23,7 @@ fn breaks_no_claim<S: Subject>(subject: &S, seeds: Range<u64>) {
 
 #[test]
 fn the_store_breaks_no_claim() {
-    breaks_no_claim(&Store::default(), 0..150);
+    breaks_no_claim(&Store::default(), 0..40);
 }
 
 #[test]
@@ -34,7 +34,7 @@ fn queues_break_no_claim() {
 #[test]
 #[ignore = "it takes a minute; .ci/long runs it"]
 fn the_store_breaks_no_claim_in_a_thousand_runs() {
-    breaks_no_claim(&Store::default(), 150..1_000);
+    breaks_no_claim(&Store::default(), 40..1_000);
 }
 
 #[test]
