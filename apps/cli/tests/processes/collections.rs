@@ -189,9 +189,7 @@ fn a_pop_waits_through_a_lost_quorum() {
     let mut cluster = cluster_of(3, "");
     let (others, mut redis) = ([1, 2].map(|at| cluster.take(at)), cluster.redis(0));
     // The quorum may be lost in the middle of an attempt, and that is an error.
-    let mut keys = 0..;
-    until("a wait outlasts it", PATIENCE, || {
-        let key = keys.next().unwrap();
+    let outlasts = |key| {
         let mut waiter = cluster.redis(0);
         waiter.send(&format!("BLPOP {key} 0"));
         until("it waits", PATIENCE, || redis.ask("INFO clients").contains("blocked_clients:1"));
@@ -212,7 +210,8 @@ fn a_pop_waits_through_a_lost_quorum() {
             "{popped}"
         );
         popped.starts_with('*')
-    });
+    };
+    assert!(["a", "b", "c"].into_iter().any(outlasts));
 }
 
 #[test]

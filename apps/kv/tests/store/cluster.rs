@@ -182,7 +182,7 @@ fn redis_tools_work_on_every_node() {
     }
     let world = World::start(3, fronts());
     for address in &world.redis {
-        let tests = ["-t", "set,get,mset", "-c", "8", "-n", "1000", "-P", "16", "-r", "1000", "-q"];
+        let tests = ["-t", "set,get,mset", "-n", "3000", "-P", "16", "-r", "1000", "-q"];
         let output = run("redis-benchmark", *address, &tests);
         assert!(!String::from_utf8_lossy(&output.stdout).contains("rror"), "{output:?}");
         assert_eq!(cli(*address, &["-3", "SET", "a", "b"]), "OK");
