@@ -52,12 +52,7 @@ impl Garden {
             .current_dir(&workspace)
             .env("RUSTFLAGS", "--cfg planted=\"any\"")
             .env("CARGO_TARGET_DIR", &target)
-            // These would add more to the build than they take off the runs.
-            .envs([
-                ("CARGO_PROFILE_RELEASE_LTO", "false"),
-                ("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "16"),
-            ])
-            .args(["build", "--quiet", "--offline", "--locked", "--release"])
+            .args(["build", "--quiet", "--offline", "--locked", "--profile", "quick"])
             .args(["--package", "peer-ring-sim", "--example", "swarm"])
             .output()
             .map_err(|error| format!("cargo cannot be run: {error}"))?;
@@ -65,7 +60,7 @@ impl Garden {
             return Err(String::from_utf8_lossy(&built.stderr).into_owned());
         }
         let name = format!("swarm{}", std::env::consts::EXE_SUFFIX);
-        Ok(Self { swarm: target.join("release").join("examples").join(name) })
+        Ok(Self { swarm: target.join("quick").join("examples").join(name) })
     }
 
     /// Runs the default swarm on one thread from `first_seed` until a run fails, with `bug` enabled
