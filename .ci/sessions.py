@@ -106,7 +106,7 @@ class Session:
             client.close()
         if '"code":"not_ready"' in answer:
             raise Interrupted
-        if response.status not in (200, 429):
+        if response.status not in (200, 429) or answer.startswith('{"error":'):
             raise Failed(f"{response.status} {answer}")
         return json.loads(answer)
 
