@@ -5,11 +5,12 @@ from collections.abc import Callable, Iterator
 from functools import partial
 
 from rustdoc import Item, Json
-from syntax import Syntax, Unnameable, own_arguments
+from syntax import Syntax, Unnameable, angled, own_arguments
 
 # The traits whose implementations users rely on.
 TRAITS = {"Clone", "Copy", "Debug", "Default", "Display", "Eq", "Error", "FromStr", "Hash", "Ord", "PartialEq", "PartialOrd"}
 TRAITS |= {"Send", "Sync", "Serialize", "From", "AsRef", "Iterator", "Stream", "App", "Source", "Subject"}
+TRAITS |= {"Deserialize", "Layer", "Service"}
 
 
 def of(item: Item, with_methods: bool) -> Iterator[Callable[[Syntax], str]]:
@@ -25,8 +26,13 @@ def of(item: Item, with_methods: bool) -> Iterator[Callable[[Syntax], str]]:
         case "struct" | "enum":
             yield partial(shape, item)
             blocks = [it.inner for it in item.crate.items(item.inner["impls"]) if not it.inner["blanket_impl"]]
-            if with_methods and not item.inner["generics"]["params"]:
-                yield partial(traits, item, [it for it in blocks if it["trait"] and not it["is_negative"]])
+            if with_methods:
+                implemented = [it for it in blocks if it["trait"] and not it["is_negative"]]
+                wanted = [it for it in implemented if item.crate.origin(it["trait"]["id"])[-1] in TRAITS]
+                own = [it for it in wanted if it["for"].get("resolved_path", {}).get("id") == item.json["id"]]
+                if not item.inner["generics"]["params"]:
+                    yield partial(traits, item, [it for it in own if not it["generics"]["params"]])
+                yield from (partial(generic_trait, item, it) for it in own if it["generics"]["params"])
             for block in (it for it in blocks if with_methods and not it["trait"]):
                 members = [it for it in item.crate.items(block["items"]) if not it.is_hidden]
                 yield from (partial(call if it.kind == "function" else constant, it, block) for it in members)
@@ -67,10 +73,20 @@ def arm(syntax: Syntax, name: str, item: Item) -> str:
 
 
 def traits(item: Item, blocks: list[Json], syntax: Syntax) -> str:
-    wanted = [it for it in blocks if item.crate.origin(it["trait"]["id"])[-1] in TRAITS and not it["generics"]["params"]]
-    own = [it for it in wanted if it["for"].get("resolved_path", {}).get("id") == item.json["id"]]
-    bounds = " + ".join(sorted(syntax.path(it["trait"]).replace("& ", "&'static ") for it in own))
+    bounds = " + ".join(sorted(syntax.path(it["trait"]).replace("& ", "&'static ") for it in blocks))
     return f"const _: () = {{ fn f<T: {bounds}>() {{}} let _ = f::<{syntax.name(item.json['id'])}>; }};"
+
+
+def generic_trait(item: Item, block: Json, syntax: Syntax) -> str:
+    """Calls for a trait with no more than the bounds of its implementation."""
+    syntax.self_type = syntax.type(block["for"])
+    # Those of an auto trait lack the bounds of the type itself.
+    parts = [item.inner["generics"], block["generics"] | {"params": []}] if block["is_synthetic"] else [block["generics"]]
+    generics = syntax.generics(*parts)
+    clause = f"{generics[1]}, " if generics[1] else " where "
+    argument = f"it: &{syntax.self_type}"
+    needing = f"fn g{generics[0]}({argument}){clause}{syntax.self_type}: {syntax.path(block['trait'])} {{}}"
+    return anonymous(generics, argument, f"{needing} g::{own_arguments(parts[0])}(it);")
 
 
 def constant(member: Item, block: Json, syntax: Syntax) -> str:
@@ -88,20 +104,37 @@ def call(function: Item, block: Json, syntax: Syntax) -> str:
     types = [it["name"] for it in generics["params"] if "lifetime" not in it["kind"] and not it["name"].startswith("impl ")]
     name += f"::<{', '.join(types)}>" * bool(types)
     arguments = [f"a{at}: {syntax.type(type_)}" for at, (_, type_) in enumerate(signature["inputs"])]
-    result = f"{name}({', '.join(it.split(':')[0] for it in arguments)}){'.await' * header['is_async']}"
+    result = f"{name}({', '.join(it.split(':')[0] for it in arguments)})"
     output = syntax.type(signature["output"]) if signature["output"] else "()"
-    body = f"let _{'' if 'impl ' in output or output == '!' else f': {output}'} = {result};"
-    qualifier = "async " * header["is_async"]
-    return anonymous(syntax.generics(*[block["generics"]] if block else [], generics), ", ".join(arguments), body, qualifier)
+    body = f"let _{'' if 'impl ' in output or output == '!' else f': {output}'} = {result}{'.await' * header['is_async']};"
+    parts = [block["generics"], generics] if block else [generics]
+    line = anonymous(syntax.generics(*parts), ", ".join(arguments), body, "async " * header["is_async"])
+    return f"{line}\n{sending(parts, arguments, result, syntax)}" if header["is_async"] else line
+
+
+def sending(generics: list[Json], arguments: list[str], future: str, syntax: Syntax) -> str:
+    """Sends a future to another thread, given arguments that can be sent."""
+    parameters, clause = syntax.generics(*generics)
+    types = [it["name"] for each in generics for it in each["params"] if it["kind"].get("type", {}).get("is_synthetic") is False]
+    clause = (f"{clause}, " if clause else " where ") + "".join(f"{name}: Send + Sync, " for name in types)
+    clause += "A::Command: Sync" * ("A: peer_ring::App" in parameters)
+    sendable = [
+        f"{it} + Send".replace("IntoIterator<", "IntoIterator<IntoIter: Send, ") if ": impl " in it else it for it in arguments
+    ]
+    return anonymous((parameters, clause), ", ".join(sendable), f"let _: &dyn Send = &{future};")
 
 
 def implementation(trait: Item, with_provided: bool, syntax: Syntax) -> str:
-    """Implements a trait, with what it requires or with all that it has."""
-    members = []
+    """Implements a trait, with what it requires or with all that it has.
+
+    The type and its associated types are parameters with the trait's bounds, so they meet no bound that is added later.
+    """
+    members, bounds = [], {"Inner": syntax.bounds(trait.inner["bounds"])}
     for member in (it for it in trait.crate.items(trait.inner["items"]) if not it.is_hidden):
         inner = member.inner
         if member.kind == "assoc_type":
-            members.append(f"type {member.name} = {'tokio::net::TcpStream' if member.name == 'Stream' else 'String'};")
+            bounds[f"Own{member.name}"] = syntax.bounds(inner["bounds"])
+            members.append(f"type {member.name} = Own{member.name};")
         elif member.kind == "assoc_const" and (with_provided or not inner["value"]):
             members.append(f"const {member.name}: {syntax.type(inner['type'])} = panic!();")
         elif member.kind == "function" and (with_provided or not inner["has_body"]):
@@ -111,4 +144,6 @@ def implementation(trait: Item, with_provided: bool, syntax: Syntax) -> str:
             body = "async { panic!() }" if output.startswith(" -> impl std::future") else "panic!()"
             members.append(f"fn {member.name}{parameters}({inputs}){output}{clause} {{ {body} }}")
     name = syntax.name(trait.json["id"])
-    return f"const _: () = {{ #[derive(Clone, Debug)] struct Own; impl {name} for Own {{ {' '.join(members)} }} }};"
+    generics = angled([f"{parameter}: {bound}" for parameter, bound in bounds.items()])
+    own = f"Own<Inner, ({''.join(f'{it}, ' for it in list(bounds)[1:])})>"
+    return f"const _: () = {{ own!(); impl{generics} {name} for {own} {{ {' '.join(members)} }} }};"
