@@ -13,6 +13,9 @@ use std::path::Path;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+/// Ends each failure.
+const ADVICE: &str = "See \"Keep what is released\" in CONTRIBUTING.md.";
+
 /// Checks the postcard encoding of `T` against `file`.
 ///
 /// # Panics
@@ -21,8 +24,8 @@ use serde::de::DeserializeOwned;
 pub fn check<T: Serialize + DeserializeOwned + Debug>(file: impl AsRef<Path>) {
     let file = file.as_ref();
     let pinned = std::fs::read_to_string(file).unwrap_or_default();
-    let changed: Vec<_> = pinned.lines().filter_map(changed::<T>).collect();
-    assert!(changed.is_empty(), "released bytes have changed their meaning:\n{}", changed.concat());
+    let changed: String = pinned.lines().filter_map(changed::<T>).collect();
+    assert!(changed.is_empty(), "released bytes have changed their meaning:\n{changed}{ADVICE}");
     let lines = samples::of::<T>().into_iter().map(|sample| line(&sample) + "\n");
     let missing: String = lines.filter(|line| !pinned.contains(line)).collect();
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
@@ -41,7 +44,7 @@ pub fn check<T: Serialize + DeserializeOwned + Debug>(file: impl AsRef<Path>) {
 pub fn check_offered(file: impl AsRef<Path>, offered: &BTreeSet<String>) {
     let released = std::fs::read_to_string(&file).unwrap();
     let gone: Vec<_> = released.lines().filter(|line| !offered.contains(*line)).collect();
-    assert!(gone.is_empty(), "a release has offered these, and they are gone: {gone:#?}");
+    assert!(gone.is_empty(), "a release has offered these, and they are gone: {gone:#?}\n{ADVICE}");
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         std::fs::write(file, offered.iter().map(|line| format!("{line}\n")).collect::<String>())
             .unwrap();
@@ -63,7 +66,11 @@ fn changed<T: Serialize + DeserializeOwned + Debug>(pinned: &str) -> Option<Stri
     let byte = |at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap();
     let bytes: Vec<_> = (0..digits.len()).step_by(2).map(byte).collect();
     let now = postcard::from_bytes::<T>(&bytes).map_or_else(|it| it.to_string(), |it| line(&it));
-    (now != pinned).then(|| format!("was: {pinned}\nnow: {now}\n"))
+    // A line can be thousands of characters long. Only the place of the first difference is shown.
+    let same = pinned.chars().zip(now.chars()).take_while(|(was, now)| was == now).count();
+    let part =
+        |line: &str| line.chars().skip(same.saturating_sub(60)).take(120).collect::<String>();
+    (now != pinned).then(|| format!("was: {}\nnow: {}\n", part(pinned), part(&now)))
 }
 
 #[cfg(test)]

@@ -1,8 +1,9 @@
-//! A node still has every route, metric and Redis command that a release offered: `tests/released`.
+//! A node still has every route, field, metric and Redis command that a release offered: `tests/released`.
 
 use std::collections::BTreeSet;
 
 use peer_ring_testkit::golden;
+use serde_json::Value;
 
 use crate::harness::binary::run;
 use crate::harness::growing::Growing;
@@ -38,6 +39,30 @@ fn every_released_route_is_served() {
     assert!(gone.is_empty(), "released routes are gone: {gone:?}");
 }
 
+/// A line for each field of `json`, at any depth.
+fn collect_fields(before: &str, json: &Value, lines: &mut BTreeSet<String>) {
+    json.as_array().into_iter().flatten().for_each(|it| collect_fields(before, it, lines));
+    for (name, value) in json.as_object().into_iter().flatten() {
+        let path = format!("{before}.{name}");
+        collect_fields(&path, value, lines);
+        lines.insert(path);
+    }
+}
+
+#[test]
+fn every_released_field_of_a_route_is_taken_or_answered() {
+    let ((cluster, _folder), mut fields) = (nodes(), BTreeSet::new());
+    for line in include_str!("../released/requests.txt").lines() {
+        let (method, rest) = line.split_once(' ').unwrap();
+        let (path, body) = rest.split_once(' ').unwrap_or((rest, ""));
+        let answer = cluster.client(0).ask(method, path, body).expect(line);
+        assert!(answer.status < 300 || answer.status == 404, "{line}: {}", answer.body);
+        let route = path.split('?').next().unwrap();
+        collect_fields(&format!("{method} {route} "), &answer.json(), &mut fields);
+    }
+    golden::check_offered("tests/released/answers.txt", &fields);
+}
+
 #[test]
 fn every_released_metric_has_its_type_and_labels() {
     let (cluster, _folder) = nodes();
@@ -47,8 +72,13 @@ fn every_released_metric_has_its_type_and_labels() {
             shown.insert(name_and_type.to_owned());
         } else if let Some((name, labels)) = line.split_once('{').filter(|_| !line.starts_with('#'))
         {
-            let labels = labels.split("\",").filter_map(|label| label.split_once('='));
-            shown.extend(labels.map(|(label, _)| format!("{name}{{{label}}}")));
+            for (label, value) in labels.split("\",").filter_map(|label| label.split_once("=\"")) {
+                shown.insert(format!("{name}{{{label}}}"));
+                if !["command", "le", "peer", "rule"].contains(&label) {
+                    let value = value.split('"').next().unwrap();
+                    shown.insert(format!("{name}{{{label}={value}}}"));
+                }
+            }
         }
     }
     golden::check_offered("tests/released/metrics.txt", &shown);
