@@ -29,12 +29,13 @@ pub(super) struct Renewal {
 impl Renewal {
     /// This node was declared dead.
     pub(super) fn died(&mut self, now: Instant) {
-        if self.at.is_some() || peer_ring_core::planted!("dead-for-ever") {
+        if self.at.is_some() {
             return;
         }
         let is_quarrel = self.renewed_at.is_some_and(|last| now.since(last) < GOOD_LIFE);
         self.pause = match is_quarrel {
             true => (self.pause * 2).clamp(PAUSE_MIN, PAUSE_MAX),
+            false if peer_ring_core::planted!("dead-for-ever") => Duration::from_secs(86_400),
             false => Duration::ZERO,
         };
         self.at = Some(now + self.pause);
