@@ -127,6 +127,11 @@ impl Streams {
             Ack::Unknown(id) if id == self.id => news.must_restart = true,
             Ack::None | Ack::Upto(..) | Ack::Unknown(_) => {}
         }
+        // A peer that has restarted lacks what its last run has acknowledged. It can say so only once it has heard this
+        // node, and what is published for its new subscribers until then would go with the old stream.
+        if let (Ack::Upto(last, _) | Ack::Unknown(last), Ack::None) = (self.theirs, ack) {
+            news.must_restart = last.0 != stream.0 && self.acked > 0;
+        }
         let mut next = match self.theirs {
             Ack::Upto(id, next) if id == stream => next,
             Ack::Upto(id, _) | Ack::Unknown(id) if id.0 == stream.0 && id.1 > stream.1 => {

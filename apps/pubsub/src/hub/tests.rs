@@ -13,6 +13,8 @@ struct Cluster {
     now: Now,
     /// The hub that gets and sends nothing.
     silent: Option<usize>,
+    /// The hub that gets nothing.
+    deaf: Option<usize>,
     out: Outbox<Out>,
     /// All orders but the casts.
     said: Vec<Out>,
@@ -25,8 +27,14 @@ fn ring() -> Option<(Epoch, Partitions)> {
 impl Cluster {
     fn new(count: u64, settings: Settings) -> Self {
         let hubs = (0..count).map(|at| Hub::new(settings, (at + 1) << 32, false)).collect();
-        let mut cluster =
-            Self { hubs, now: Now::default(), silent: None, out: Outbox::new(), said: Vec::new() };
+        let mut cluster = Self {
+            hubs,
+            now: Now::default(),
+            silent: None,
+            deaf: None,
+            out: Outbox::new(),
+            said: Vec::new(),
+        };
         for (own, hub) in (0..).zip(&mut cluster.hubs) {
             let members: BTreeSet<_> = (0..count).filter(|it| *it != own).map(Seat).collect();
             let neighbours =
@@ -46,6 +54,7 @@ impl Cluster {
                     match order {
                         Out::Cast { to, .. }
                             if self.silent.is_some_and(|it| it == from || it == to.0 as usize) => {}
+                        Out::Cast { to, .. } if self.deaf == Some(to.0 as usize) => {}
                         Out::Cast { to, payload } => {
                             casts += 1;
                             self.hubs[to.0 as usize].handle(
@@ -118,6 +127,22 @@ fn a_silence_loses_nothing_until_the_peer_is_given_up() {
         cluster.run(SECOND);
         assert_eq!((cluster.take(1, id), cluster.hubs[0].counts().lost), (sizes, lost));
     }
+}
+
+#[test]
+fn a_message_for_a_restarted_node_waits_for_the_link_to_it() {
+    let mut cluster = Cluster::new(2, Settings::default());
+    cluster.run(SECOND);
+    let mut restarted = Hub::new(Settings::default(), 9 << 32, false);
+    let members = BTreeSet::from([Seat(0)]);
+    let neighbours = Neighbours { is_member: true, up: members.clone(), members, ring: ring() };
+    restarted.handle(cluster.now, In::Neighbours(neighbours), &mut cluster.out);
+    (cluster.hubs[1], cluster.deaf) = (restarted, Some(1));
+    let id = cluster.subscribe(1, &Filter::topic("a"));
+    assert_eq!(cluster.publish(0, "a", 1), Ok(1));
+    cluster.deaf = None;
+    cluster.run(SECOND);
+    assert_eq!((cluster.take(1, id), cluster.hubs[0].counts().lost), (vec![1], 0));
 }
 
 #[test]
