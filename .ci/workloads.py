@@ -120,11 +120,7 @@ def queues(session: Session, number: int) -> Audit:
 
 
 def topics(session: Session, number: int) -> Audit:
-    """A subscriber at each node. A message that its publisher has counted all of them for must reach them all.
-
-    Released nodes lose what they publish for a restarted node before their link to it is up. So a lost first message
-    counts as a failed request, of which this tree may have none.
-    """
+    """A subscriber at each node. A message that its publisher has counted all of them for must reach them all."""
     topic, messages = f"topic{number}", ["first", "second", "third"]
     with contextlib.ExitStack() as stack:
         try:
@@ -136,11 +132,8 @@ def topics(session: Session, number: int) -> Audit:
         counts = session.at_one_node(*(["PUBLISH", topic, message] for message in messages))
         if counts != [len(subscribers)] * len(messages):
             raise Interrupted
-        for subscriber in subscribers:
-            if subscriber.read() != ["message", topic, messages[0]]:
-                raise Failed("the first message is lost")
-            for message in messages[1:]:
-                expect(topic, subscriber.read(), ["message", topic, message])
+        for subscriber, message in itertools.product(subscribers, messages):
+            expect(topic, subscriber.read(), ["message", topic, message])
     return lambda _: None
 
 
