@@ -78,9 +78,9 @@ def traits(item: Item, blocks: list[Json], syntax: Syntax) -> str:
 
 
 def generic_trait(item: Item, block: Json, syntax: Syntax) -> str:
-    """Calls for a trait with no more than the bounds of its implementation."""
+    """Checks that a type has a trait, given only the bounds of that implementation."""
     syntax.self_type = syntax.type(block["for"])
-    # Those of an auto trait lack the bounds of the type itself.
+    # For an auto trait, rustdoc leaves out the bounds of the type itself.
     parts = [item.inner["generics"], block["generics"] | {"params": []}] if block["is_synthetic"] else [block["generics"]]
     generics = syntax.generics(*parts)
     clause = f"{generics[1]}, " if generics[1] else " where "

@@ -127,8 +127,8 @@ impl Streams {
             Ack::Unknown(id) if id == self.id => news.must_restart = true,
             Ack::None | Ack::Upto(..) | Ack::Unknown(_) => {}
         }
-        // A peer that has restarted lacks what its last run has acknowledged. It can say so only once it has heard this
-        // node, and what is published for its new subscribers until then would go with the old stream.
+        // A restarted peer cannot continue the old stream. Begin a new one now: messages for its new subscribers
+        // would be dropped with the old stream later.
         if let (Ack::Upto(last, _) | Ack::Unknown(last), Ack::None) = (self.theirs, ack) {
             news.must_restart = last.0 != stream.0 && self.acked > 0;
         }
