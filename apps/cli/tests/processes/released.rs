@@ -56,7 +56,9 @@ fn every_released_field_of_a_route_is_taken_or_answered() {
         let (method, rest) = line.split_once(' ').unwrap();
         let (path, body) = rest.split_once(' ').unwrap_or((rest, ""));
         let answer = cluster.client(0).ask(method, path, body).expect(line);
-        assert!(answer.status < 300 || answer.status == 404, "{line}: {}", answer.body);
+        let reads_deleted_key = line == "GET /v1/kv/default/k";
+        let is_right = if reads_deleted_key { answer.status == 404 } else { answer.status < 300 };
+        assert!(is_right, "{line}: {} {}", answer.status, answer.body);
         let route = path.split('?').next().unwrap();
         collect_fields(&format!("{method} {route} "), &answer.json(), &mut fields);
     }
