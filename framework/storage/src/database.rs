@@ -8,7 +8,7 @@ use peer_ring_core::key::Partitions;
 use peer_ring_core::record::RecordRef;
 use peer_ring_core::storage::{Change, PersistedPlace};
 
-use crate::about::{DatabaseMetadata, DiskFindings};
+use crate::about::{DatabaseMetadata, DiskFindings, Doubt};
 use crate::loader::RecordLocation;
 use crate::log::{self, ActiveLog, LogIndex};
 use crate::mark::{Mark, MarkFile};
@@ -31,6 +31,8 @@ pub struct Database {
     about: Option<DatabaseMetadata>,
     /// The number of log frames written.
     written: u64,
+    /// Whether a log was found damaged. The mark, which is up to a second behind, may not show that.
+    has_gap: bool,
     mark: Option<MarkFile>,
     /// Why accepted records were lost, if any were. All later writes fail.
     lost: Option<&'static str>,
@@ -61,6 +63,7 @@ impl Database {
             directory: directory.to_owned(),
             about,
             written: tables.written()?,
+            has_gap: tables.has_gap()?,
             tables: shared,
             merger: None,
             log: ActiveLog::after(directory, partitions, last),
@@ -88,7 +91,10 @@ impl Database {
     pub fn found(&self, id: NodeId) -> DiskFindings {
         let now = DatabaseMetadata::now(id, &self.directory, false);
         let mark = Mark::read(&self.beside("mark"));
-        let judge = |about: DatabaseMetadata| about.judge(&now, mark, self.written);
+        let judge = |about: DatabaseMetadata| match about.judge(&now, mark, self.written) {
+            DiskFindings::Whole if self.has_gap => DiskFindings::Doubtful(Doubt::Cut),
+            found => found,
+        };
         self.about.map_or(DiskFindings::Nothing, judge)
     }
 
@@ -111,6 +117,7 @@ impl Database {
         let about = DatabaseMetadata::now(id, &self.directory, is_synced);
         (self.about, self.log.is_padded) = (Some(about), is_synced);
         self.tables.open()?.begin(about, goes_on)?;
+        self.has_gap &= goes_on;
         self.reserve();
         self.mark(false, true)?;
         self.sync_parent()

@@ -7,6 +7,7 @@
 //! | `places` | a position, 8 bytes, big-endian | the state of that partition's replica |
 //! | `about` | `about` | the node that the records belong to |
 //! | `about` | `written` | the number of the last frame of the log that is in the tables, 8 bytes |
+//! | `about` | `gap` | nothing. It is there from the damage of a log until the records get a new identity |
 //!
 //! The position is the first position of the record's partition. A reader therefore depends on
 //! neither the number of threads nor the number of partitions. Keys of more than 65,535 bytes are

@@ -286,7 +286,8 @@ impl<R: Fn(WriterReport)> WriterState<R> {
             }
             pause = (pause * 2).min(PAUSE_MAX);
         }
-        if self.shown.get().waits.take().is_some() {
+        let has_waited = self.shown.get().waits.take().is_some();
+        if has_waited && self.database.is_some() {
             tracing::info!("records are persisted again");
             (self.report)(WriterReport::Unkept(self.shown.damage().is_some()));
             self.database.iter().for_each(Database::reserve);
@@ -335,6 +336,7 @@ impl<R: Fn(WriterReport)> WriterState<R> {
         self.pending.clear();
         self.must_sync = false;
         self.shown.get().given_up = Some(why.to_owned());
+        (self.report)(WriterReport::Unkept(true));
         true
     }
 }

@@ -18,7 +18,7 @@
 //! ```
 //!
 //! Zeros after the last complete frame are [padding](ActiveLog::pad). Any other bytes there were being written when
-//! the process ended.
+//! the process ended. A frame that is bad or missing before a complete one is [damage](has_frame_after).
 
 mod index;
 
@@ -39,6 +39,8 @@ const EXTENSION: &str = "log";
 /// Version 1 has no removals.
 const VERSION: u8 = 2;
 const HEADER_BYTES: usize = 3 * 8;
+/// After so much work, the search for a frame takes the file for damaged.
+const HASHED_BYTES_MAX: u64 = 16 << 30;
 /// The maximum buffer capacity retained between frames.
 const FRAME_BYTES_KEPT: usize = 4 * 1024 * 1024;
 
@@ -284,6 +286,8 @@ pub(crate) struct LogReadResult {
     pub last: u64,
     /// Whether only padding follows the last whole frame.
     pub is_whole: bool,
+    /// Whether frames were read that come after a missing one.
+    pub skips: bool,
 }
 
 /// Passes the entries of the frames after number `after` to `take`, in order. Returns `None` if a
@@ -293,13 +297,13 @@ pub(crate) fn read<'a>(
     after: u64,
     mut take: impl FnMut(LogEntry<'a>),
 ) -> Option<LogReadResult> {
-    let mut last = after;
+    let (mut last, mut skips) = (after, false);
     let Some((version, mut rest)) = bytes.split_first() else {
-        return Some(LogReadResult { last, is_whole: true });
+        return Some(LogReadResult { last, is_whole: true, skips });
     };
     // After a power failure a file may have its length but not its content.
     if *version == 0 {
-        return Some(LogReadResult { last, is_whole: false });
+        return Some(LogReadResult { last, is_whole: false, skips });
     }
     if *version > VERSION {
         return None;
@@ -315,11 +319,32 @@ pub(crate) fn read<'a>(
             entries = more;
         }
         // After a power failure, earlier frames may be missing while later ones are present.
-        if number == last + 1 {
+        skips |= number != last + 1;
+        if !skips {
             last = number;
         }
     }
-    Some(LogReadResult { last, is_whole: rest.iter().all(|byte| *byte == 0) })
+    Some(LogReadResult { last, is_whole: rest.iter().all(|byte| *byte == 0), skips })
+}
+
+/// Whether a complete frame with a higher number than `last` lies anywhere in a file. The length of a bad frame
+/// cannot be trusted, so each offset is tried.
+pub(crate) fn has_frame_after(bytes: &[u8], last: u64) -> bool {
+    // Values that look like frames could make the search take for ever.
+    let (mut rest, mut hashed) = (bytes.get(1..).unwrap_or_default(), 0);
+    while let Some(header) = rest.first_chunk::<HEADER_BYTES>() {
+        let [length, _, number] = [0, 1, 2].map(|at| u64::from_le_bytes(header.as_chunks().0[at]));
+        let is_plausible =
+            (1..last.saturating_add(1 << 32)).contains(&number) && length <= rest.len() as u64;
+        hashed += if is_plausible { length } else { 0 };
+        rest = match is_plausible.then(|| frame(rest)).flatten() {
+            Some((number, ..)) if number > last => return true,
+            Some((.., more)) => more,
+            None if hashed > HASHED_BYTES_MAX => return true,
+            None => &rest[1..],
+        };
+    }
+    false
 }
 
 /// Returns the first frame's number and content, and the remaining bytes. `None` if the frame is
@@ -359,6 +384,10 @@ mod tests {
         vec![Change::Record { partition: PartitionId(0), key, record }]
     }
 
+    fn up_to(last: u64, is_whole: bool) -> LogReadResult {
+        LogReadResult { last, is_whole, skips: false }
+    }
+
     /// The last letters of the keys in a file, and the result of reading it.
     fn said(bytes: &[u8], after: u64) -> (String, LogReadResult) {
         let mut said = String::new();
@@ -376,16 +405,33 @@ mod tests {
         let path = log.turn().unwrap();
         assert_eq!(files(folder.path()).unwrap(), [(5, path.clone())]);
         let bytes = std::fs::read(path).unwrap();
-        assert_eq!(said(&bytes, 0), ("abc".to_owned(), LogReadResult { last: 3, is_whole: true }));
-        assert_eq!(said(&bytes, 2), ("c".to_owned(), LogReadResult { last: 3, is_whole: true }));
+        assert_eq!(said(&bytes, 0), ("abc".to_owned(), up_to(3, true)));
+        assert_eq!(said(&bytes, 2), ("c".to_owned(), up_to(3, true)));
         let two = said(&bytes[..bytes.len() - 1], 0);
-        assert_eq!(two, ("ab".to_owned(), LogReadResult { last: 2, is_whole: false }));
+        assert_eq!(two, ("ab".to_owned(), up_to(2, false)));
         let mut changed = bytes.clone();
         changed[1 + (bytes.len() - 1) / 3 + HEADER_BYTES] ^= 1;
-        assert_eq!(said(&changed, 0), ("a".to_owned(), LogReadResult { last: 1, is_whole: false }));
+        assert_eq!(said(&changed, 0), ("a".to_owned(), up_to(1, false)));
         changed[0] = VERSION + 1;
         assert_eq!(read(&changed, 0, |_| {}), None);
-        assert_eq!(said(&[0; 100], 7), (String::new(), LogReadResult { last: 7, is_whole: false }));
+        assert_eq!(said(&[0; 100], 7), (String::new(), up_to(7, false)));
+    }
+
+    #[test]
+    fn any_flipped_bit_before_the_last_frame_is_damage_and_a_cut_is_not() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut log = ActiveLog::after(folder.path(), Partitions::default(), 0);
+        (1..=3).for_each(|number| log.append(number, &changes("a")).unwrap());
+        let bytes = std::fs::read(log.turn().unwrap()).unwrap();
+        let is_damaged = |bytes: &[u8]| has_frame_after(bytes, said(bytes, 0).1.last);
+        let last_frame = bytes.len() - (bytes.len() - 1) / 3;
+        for (at, bit) in (1..bytes.len()).flat_map(|at| (0..8).map(move |bit| (at, bit))) {
+            let mut changed = bytes.clone();
+            changed[at] ^= 1 << bit;
+            assert_eq!(is_damaged(&changed), at < last_frame, "byte {at}, bit {bit}");
+            assert!(!is_damaged(&bytes[..at]), "cut at {at}");
+        }
+        assert!(is_damaged(&[&[0], &bytes[1..]].concat()) && !is_damaged(&bytes));
     }
 
     #[test]
@@ -401,7 +447,7 @@ mod tests {
         }
         sizes.dedup();
         assert_eq!(sizes.len(), 3, "{sizes:?}");
-        let whole = ("a".repeat(500), LogReadResult { last: 500, is_whole: true });
+        let whole = ("a".repeat(500), up_to(500, true));
         assert_eq!(said(&bytes(), 0), whole);
         let mut torn = bytes();
         *torn.last_mut().unwrap() = 1;
@@ -418,7 +464,10 @@ mod tests {
             log.append(number, &changes(name)).unwrap();
         }
         let bytes = std::fs::read(log.turn().unwrap()).unwrap();
-        assert_eq!(said(&bytes, 0), ("abd".to_owned(), LogReadResult { last: 2, is_whole: true }));
+        assert_eq!(
+            said(&bytes, 0),
+            ("abd".to_owned(), LogReadResult { skips: true, ..up_to(2, true) })
+        );
     }
 
     #[test]
@@ -435,7 +484,7 @@ mod tests {
         log.file = Some(file);
         log.append(2, &changes("b")).unwrap();
         let bytes = std::fs::read(log.turn().unwrap()).unwrap();
-        assert_eq!(said(&bytes, 0), ("ab".to_owned(), LogReadResult { last: 2, is_whole: true }));
+        assert_eq!(said(&bytes, 0), ("ab".to_owned(), up_to(2, true)));
     }
 
     #[cfg(target_os = "linux")]
@@ -472,6 +521,6 @@ mod tests {
         log.file = Some(file);
         log.append(2, &changes("b")).unwrap();
         let bytes = std::fs::read(log.turn().unwrap()).unwrap();
-        assert_eq!(said(&bytes, 0), ("ab".to_owned(), LogReadResult { last: 2, is_whole: true }));
+        assert_eq!(said(&bytes, 0), ("ab".to_owned(), up_to(2, true)));
     }
 }

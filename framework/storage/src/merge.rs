@@ -11,7 +11,7 @@ use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, unbounded};
 use fjall::PersistMode;
 
 use crate::log::{self, LogEntry, LogEntryKind};
-use crate::tables::{SharedTables, Tables, WRITTEN};
+use crate::tables::{GAP, SharedTables, Tables, WRITTEN};
 use crate::{StorageError, long_key};
 
 /// The delay before a failed merge is retried.
@@ -136,7 +136,8 @@ impl Tables {
             return Err(StorageError::Unreadable { directory: self.directory.clone(), problem });
         };
         outcome.clear();
-        self.take(&outcome, read.last).map_err(|source| self.failed(source))?;
+        let has_gap = read.skips || !read.is_whole && log::has_frame_after(&bytes, read.last);
+        self.take(&outcome, read.last, has_gap).map_err(|source| self.failed(source))?;
         if read.is_whole {
             return fs::remove_file(file).map_err(io);
         }
@@ -146,7 +147,7 @@ impl Tables {
     }
 
     /// Applies the outcome of a log file whose last frame has the number `last`.
-    fn take<'a>(&self, outcome: &NetChanges<'a>, last: u64) -> fjall::Result<()> {
+    fn take<'a>(&self, outcome: &NetChanges<'a>, last: u64, has_gap: bool) -> fjall::Result<()> {
         let NetChanges { records, places, cleared, .. } = outcome;
         let stored = |(key, (_, record)): (&&'a [u8], &(usize, Option<&'a [u8]>))| {
             (long_key::stored_key(key), record.map(|it| long_key::stored_value(key, it)))
@@ -169,10 +170,15 @@ impl Tables {
             }
         }
         ingestion.finish()?;
+        // fjall syncs the files of large values, but not the directory that names them.
+        fs::File::open(self.records.path().join("blobs"))?.sync_all()?;
         // If this batch is not committed, the file is merged again, which is idempotent.
         let mut batch = self.database.batch().durability(Some(PersistMode::SyncAll));
         for (key, value) in places {
             batch.insert(&self.places, *key, *value);
+        }
+        if has_gap {
+            batch.insert(&self.about, GAP, []);
         }
         batch.insert(&self.about, WRITTEN, last.to_le_bytes());
         batch.commit()

@@ -21,6 +21,8 @@ const OPEN_FILES_MAX: usize = 96;
 const MEMTABLE_BYTES: u64 = 2 * 1024 * 1024;
 /// The key that stores the number of merged log frames.
 pub(crate) const WRITTEN: &[u8] = b"written";
+/// The key that is there if a log lacked a frame before a later one.
+pub(crate) const GAP: &[u8] = b"gap";
 
 /// The tables, shared between threads. After a failure they reject writes until they are reopened.
 #[derive(Clone)]
@@ -119,6 +121,11 @@ impl Tables {
         Ok(written.unwrap_or_default())
     }
 
+    /// Whether a log was damaged since the records last got an owner.
+    pub fn has_gap(&self) -> Result<bool, StorageError> {
+        self.about.contains_key(GAP).map_err(|source| self.failed(source))
+    }
+
     /// Reads the metadata on the records' owner, if present.
     pub fn about(&self) -> Result<Option<DatabaseMetadata>, StorageError> {
         let bytes =
@@ -137,6 +144,7 @@ impl Tables {
         let write = || {
             let mut batch = self.database.batch().durability(Some(PersistMode::SyncAll));
             if !goes_on {
+                batch.remove(&self.about, GAP);
                 for place in self.places.iter() {
                     batch.remove(&self.places, place.key()?);
                 }
