@@ -79,6 +79,11 @@ pub trait App: Clone + Send + 'static {
     /// A prefix of values. A record with such a value is [announced](App::ANNOUNCED) too.
     const ANNOUNCED_VALUES: Option<&'static [u8]> = None;
 
+    /// A prefix of the keys that an earlier release of the app has written without a true [`App::POSITION`]. Such
+    /// records are dropped when the number of partitions changes. They may be written only while
+    /// [`Records::has_founding_partitions`].
+    const UNPLACED: Option<&'static [u8]> = None;
+
     /// The command's key, which determines its partition.
     fn key(command: &Self::Command) -> Key;
 

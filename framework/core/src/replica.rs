@@ -97,6 +97,8 @@ pub struct ReplicaStore {
     persisted: PersistedPlace,
     /// Whether the disk keeps its records by other partitions than the ring's.
     is_shelved: bool,
+    /// Whether the position of each write is checked: in debug builds and in the simulator.
+    pub(crate) checks_positions: bool,
     pressure: Pressure,
     /// The groups of records that are at their quota, if any.
     full: Option<Arc<Groups>>,
@@ -152,6 +154,7 @@ impl ReplicaStore {
             changes: None,
             persisted: PersistedPlace::default(),
             is_shelved: false,
+            checks_positions: cfg!(debug_assertions),
             pressure: Pressure::NONE,
             full: None,
             hints: Hints::default(),

@@ -36,6 +36,11 @@ pub trait ErasedApp: Send {
     /// See [`App::POSITION`].
     fn position(&self) -> Option<fn(&[u8]) -> Key>;
 
+    /// See [`App::UNPLACED`].
+    fn unplaced(&self) -> Option<&'static [u8]> {
+        None
+    }
+
     /// See [`App::ANNOUNCED`].
     fn announced(&self) -> Option<&'static [u8]>;
 
@@ -155,6 +160,10 @@ impl<A: App> ErasedApp for A {
 
     fn position(&self) -> Option<fn(&[u8]) -> Key> {
         A::POSITION
+    }
+
+    fn unplaced(&self) -> Option<&'static [u8]> {
+        A::UNPLACED
     }
 
     fn announced(&self) -> Option<&'static [u8]> {
@@ -284,6 +293,15 @@ impl Apps {
         let position = self.get(AppId(u32::from_be_bytes(*app))).and_then(ErasedApp::position);
         let told = position.and_then(|position| catch_unwind(|| position(key)).ok());
         told.unwrap_or_else(|| Key::new(key))
+    }
+
+    /// Whether the record under a table key is [unplaced](App::UNPLACED).
+    #[must_use]
+    pub fn is_unplaced(&self, table_key: &[u8]) -> bool {
+        table_key.split_first_chunk().is_some_and(|(app, key)| {
+            let prefix = self.get(AppId(u32::from_be_bytes(*app))).and_then(ErasedApp::unplaced);
+            prefix.is_some_and(|prefix| key.starts_with(prefix))
+        })
     }
 
     /// The [announced](App::ANNOUNCED) records of each app among `writes`, which are in key order.

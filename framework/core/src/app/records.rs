@@ -310,6 +310,29 @@ impl Records<'_> {
         self.gather(Entry { key: table_key(self.app, key.as_ref()), record }, touched);
     }
 
+    /// Forgets all that this command has written so far.
+    pub fn discard_writes(&mut self) {
+        self.effects.writes.clear();
+        self.effects.retired.clear();
+    }
+
+    /// The keys that this command has written or deleted so far, in order. A scan does not see these writes.
+    pub fn written_keys(&self) -> impl Iterator<Item = &[u8]> {
+        self.effects.writes.iter().map(|entry| &entry.key[size_of::<AppId>()..])
+    }
+
+    /// Whether this is a change in a namespace that is not agreed. Its scans may miss plain writes.
+    #[must_use]
+    pub fn is_beside_plain_writes(&self) -> bool {
+        matches!(self.grant, Grant::Amend(_))
+    }
+
+    /// Whether the number of partitions has never changed.
+    #[must_use]
+    pub fn has_founding_partitions(&self) -> bool {
+        !self.effects.may_be_merged
+    }
+
     /// The version of this command's writes, or of its latest write so far. Those of the changes in
     /// one partition only grow, so a change may use it as a fencing token.
     #[must_use]

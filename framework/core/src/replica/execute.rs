@@ -5,7 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use bytes::Bytes;
 
 use crate::actor::{Now, Outbox};
-use crate::app::{AppPanic, Effects, Grant, Records, seen};
+use crate::app::{AppPanic, Effects, ErasedApp, Grant, Records, seen};
 use crate::hlc::Stamp;
 use crate::id::AppId;
 use crate::panic::text_of;
@@ -120,7 +120,7 @@ impl ReplicaStore {
         self.effects.may_be_merged = self.is_shelved;
         let marks = if self.effects.is_hint { &self.hints.marks } else { &self.collector.marks };
         let handler = self.apps.get_mut(app).ok_or(Refusal::UnknownApp)?;
-        let epoch = self.place.layout_epoch();
+        let (epoch, checks_positions) = (self.place.layout_epoch(), self.checks_positions);
         let mut records = Records {
             table: self.table.as_ref(),
             effects: &mut self.effects,
@@ -135,7 +135,13 @@ impl ReplicaStore {
             marks,
             pending,
         };
-        let outcome = catch_unwind(AssertUnwindSafe(|| handler.execute(&mut records, command)));
+        let outcome = catch_unwind(AssertUnwindSafe(|| {
+            let reply = handler.execute(&mut records, command);
+            if checks_positions {
+                assert_positions(handler, &records);
+            }
+            reply
+        }));
         if let Some(miss) = self.effects.miss.get_mut().take() {
             return Err(self.abandon(app, miss));
         }
@@ -167,5 +173,20 @@ impl ReplicaStore {
     pub(super) fn abandon(&mut self, app: AppId, miss: CacheMiss) -> NotDone {
         self.apps.renew(app, &self.spare_apps);
         NotDone::Missed(miss)
+    }
+}
+
+/// Fails a command whose writes a change of partitions would lose.
+#[cold]
+fn assert_positions(app: &dyn ErasedApp, records: &Records<'_>) {
+    let Some(position) = app.position() else { return };
+    for key in records.written_keys() {
+        let is_unplaced = app.unplaced().is_some_and(|prefix| key.starts_with(prefix));
+        assert!(
+            records.positions().contains(&position(key).position())
+                || is_unplaced && records.has_founding_partitions(),
+            "App::POSITION puts the record \"{}\" outside the partition of its command",
+            key[..key.len().min(100)].escape_ascii()
+        );
     }
 }

@@ -118,6 +118,9 @@ pub struct Shard {
     touched: Vec<PartitionId>,
     /// Whether the replicas were restored from before a restart.
     is_restored: bool,
+    checks_positions: bool,
+    /// The partitions that had records when the node last ran, if that is known.
+    held_before: Option<(Partitions, BTreeSet<PartitionId>)>,
     /// Buffers outputs until the end of the turn.
     from_turn: Outbox<ShardOut>,
 }
@@ -194,6 +197,8 @@ impl Shard {
             answers: Vec::new(),
             touched: Vec::new(),
             is_restored: false,
+            checks_positions: false,
+            held_before: None,
             from_turn: Outbox::new(),
         };
         let store = |it| shard.hosts(it).then(|| shard.new_store(it, MemoryTable::new()));
@@ -210,10 +215,18 @@ impl Shard {
         let mut store = ReplicaStore::new(partition, self.seat, self.node, table, apps);
         store.take_hints_for(self.hint_window());
         store.meter(self.quotas.groups());
+        store.checks_positions |= self.checks_positions;
         if self.valve.is_some() {
             store.note_changes();
         }
         store
+    }
+
+    /// Fails each command that writes a record with a wrong [position](crate::app::App::POSITION), as a debug build
+    /// does anyway.
+    pub fn check_positions(&mut self) {
+        self.checks_positions = true;
+        self.replicas.iter_mut().flatten().for_each(|store| store.checks_positions = true);
     }
 
     /// The number of partitions that its replicas are of.

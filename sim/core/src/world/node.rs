@@ -182,6 +182,7 @@ impl Node {
         };
         let mut shards: Vec<_> =
             (0..cluster.shards).map(|index| Shard::new(settings(index))).collect();
+        shards.iter_mut().for_each(Shard::check_positions);
         if let (Some(disk), true) = (&self.disk, durability.is_some()) {
             let DiskContents { records, places, damaged, .. } = disk.records();
             for shard in &mut shards {

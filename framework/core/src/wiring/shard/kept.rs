@@ -1,8 +1,11 @@
 //! A shard with persistence: restoring its records at startup, and persisting changes after each
 //! turn.
 
+use std::collections::BTreeSet;
+
 use crate::actor::{Now, Outbox};
 use crate::id::PartitionId;
+use crate::key::Partitions;
 use crate::record::RecordRef;
 use crate::storage::PersistedPlace;
 use crate::wiring::ShardOut;
@@ -20,6 +23,17 @@ impl Shard {
                 store.restore(place);
             }
         }
+    }
+
+    /// Notes which of `partitions` had records when the node last ran. No other is reported as lost for being empty.
+    pub fn note_held_before(&mut self, partitions: Partitions, held: BTreeSet<PartitionId>) {
+        self.held_before = Some((partitions, held));
+    }
+
+    pub(super) fn was_empty(&self, partition: PartitionId) -> bool {
+        self.held_before.as_ref().is_some_and(|(partitions, held)| {
+            !partitions.across(self.partitions, partition).any(|it| held.contains(&it))
+        })
     }
 
     /// Loads a persisted record into the replica of `partition`, if that belongs to this shard.

@@ -4,6 +4,9 @@
 //! then holds back its inputs until it has the parcels of all, builds its new replicas, and goes on. No
 //! value is copied, and no record is written to the disk again (`shelves.rs`).
 //!
+//! [Unplaced](crate::app::App::UNPLACED) records are dropped, also from the disk. A node regroups at each start, so
+//! that heals a disk on which an earlier release has misplaced some.
+//!
 //! Every member has reported under the paused ring before the switch. A node that has not seen that
 //! ring was out of the cluster, or has started from a backup. It drops its records: the merged
 //! watermarks could not tell which of them were deleted since.
@@ -125,6 +128,12 @@ impl Shard {
             let (partitions, heritage) = (self.partitions, store.heritage());
             estates.push(Estate { generation, partitions, partition, node: self.node, heritage });
             for record in store.drain() {
+                if self.apps.is_unplaced(record.key()) {
+                    if self.valve.is_some() {
+                        self.shelves.remove(&self.apps, partition, record.key());
+                    }
+                    continue;
+                }
                 let position = match crate::planted!("split-by-the-table-key") {
                     true => crate::key::Key::new(record.key()),
                     false => self.apps.position(record.key()),

@@ -317,7 +317,7 @@ impl Shard {
         if self.incoming.was_forgotten(partition) {
             match replica.stats().is_empty() {
                 // If an owner that never lost its records has none, the partition was empty.
-                true if self.incoming.has_copied(partition) => {}
+                true if self.incoming.has_copied(partition) || self.was_empty(partition) => {}
                 true => self.counters.found_empty += 1,
                 false => self.counters.filled_by_few += 1,
             }

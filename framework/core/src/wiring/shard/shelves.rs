@@ -115,12 +115,15 @@ pub(super) struct Shelves {
     /// What it has found at its start.
     found: Vec<Estate>,
     damaged: Vec<PartitionId>,
+    /// Removals that the disk has still to get.
+    removals: Vec<Change>,
 }
 
 impl Shelves {
     pub fn new(founded: Partitions) -> Self {
         let partitioning = Partitioning { founded, generation: 0, since: Epoch::NONE };
-        Self { partitioning, is_untold: false, found: Vec::new(), damaged: Vec::new() }
+        let (found, damaged, removals) = Default::default();
+        Self { partitioning, is_untold: false, found, damaged, removals }
     }
 
     pub fn partitioning(&self) -> Partitioning {
@@ -154,6 +157,12 @@ impl Shelves {
         if generation == 0 { partition } else { founded.of(apps.position(key)) }
     }
 
+    /// Removes a record that was in `partition`, and is in no replica any more.
+    pub fn remove(&mut self, apps: &Apps, partition: PartitionId, key: &[u8]) {
+        let partition = self.of(apps, partition, key);
+        self.removals.push(Change::Removed { partition, key: Bytes::copy_from_slice(key) });
+    }
+
     /// Moves the changes of a replica to `into`, as the disk is to get them. Returns whether they must be
     /// synced.
     pub fn take_changes(
@@ -165,6 +174,9 @@ impl Shelves {
         let Partitioning { founded, generation, .. } = self.partitioning;
         if std::mem::take(&mut self.is_untold) {
             into.push(Change::Partitions(founded));
+        }
+        if !self.removals.is_empty() {
+            into.extend(std::mem::take(&mut self.removals));
         }
         let (first, must_sync) = (into.len(), store.take_changes(into));
         if generation == 0 {
