@@ -263,9 +263,13 @@ data:
   directory: null
   # When writes are synced to disk: always (before the acknowledgement), interval (within one second)
   # or never (left to the operating system). No mode loses data when only the process dies. null is
-  # like interval, but if the disk stops accepting writes, the node reports it and continues in
-  # memory.
+  # interval.
   durability: null
+  # What the node does when the disk takes no more records. refuse: its copies count for no write until
+  # there is room. memory: it reports that, and goes on in memory; what it acknowledges from then on ends
+  # with its process. null is refuse, except in a directory that release 7cb4d08 has left, while
+  # durability is null too.
+  when_full: null
   # Maximum bytes of values in memory, such as 512MiB. Other values are read from disk on demand. Keys
   # always stay in memory. null keeps all values in memory. A node with this limit never continues
   # without its disk.

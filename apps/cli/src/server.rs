@@ -75,7 +75,10 @@ impl KvServer {
         config.limiter.check().or_exit(Exit::Config)?;
         settings.node.tls.clone_from(&peers);
         let name = settings.node.name.clone();
-        let builder = Node::builder().config(settings.node).app(Kv::new(settings.namespaces));
+        let mut builder = Node::builder().config(settings.node).app(Kv::new(settings.namespaces));
+        if let Some(when_full) = config.data.when_full {
+            builder = builder.when_full(when_full.into());
+        }
         let node = builder
             .also(Budgets)
             .discovery(source)

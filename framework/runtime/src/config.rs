@@ -68,8 +68,7 @@ pub struct Config {
     /// The directory where the node persists its records and votes, so that its identity survives a
     /// restart. Without a directory, every start creates a new node.
     pub data: Option<PathBuf>,
-    /// When writes are synced to disk. If unset, records are synced at intervals, and the node
-    /// continues in memory if the disk fills up.
+    /// When writes are synced to disk. If unset, records are synced at intervals.
     pub durability: Option<Durability>,
     /// The maximum bytes of values in memory. Other values are read from disk on demand. Keys
     /// always stay in memory. If unset, all values stay in memory.

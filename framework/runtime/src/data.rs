@@ -4,8 +4,8 @@
 //! that is rewritten whole: written under another name, synced, then renamed. A crash at any moment
 //! leaves either the old file or the new one. A file that is torn, damaged or from a newer release
 //! is never treated as missing: a node that forgot its votes but kept its identity could help to
-//! reach two conflicting decisions. The directory also holds the records, and an empty marker file
-//! that shows whether there were any.
+//! reach two conflicting decisions. The directory also holds the records, and a marker file
+//! that shows which partitions had any.
 
 pub mod loss;
 mod persister;
@@ -23,6 +23,7 @@ use thiserror::Error;
 
 pub(crate) use persister::{Persister, Slot};
 pub(crate) use records::OpenedDatabase;
+pub use records::WhenFull;
 
 const LOCK: &str = "lock";
 const KEPT: &str = "node.kept";
@@ -102,7 +103,7 @@ impl DataDirectory {
     /// Locks the directory, creating it if needed.
     pub fn open(path: &Path) -> Result<Self, DataError> {
         let failed = |source| DataError::Io { path: path.to_owned(), source };
-        fs::create_dir_all(path).map_err(failed)?;
+        create_durably(path).map_err(failed)?;
         let mut options = OpenOptions::new();
         let lock = options.create(true).truncate(false).write(true).open(path.join(LOCK));
         let lock = lock.map_err(failed)?;
@@ -161,7 +162,15 @@ impl DataDirectory {
     }
 }
 
-/// A flag stored as the presence of a file.
+/// Creates a directory and its parents, so that they outlast a power failure.
+fn create_durably(path: &Path) -> io::Result<()> {
+    let path = std::path::absolute(path)?;
+    let new = path.ancestors().take_while(|it| !it.exists()).count();
+    fs::create_dir_all(&path)?;
+    path.ancestors().skip(1).take(new).try_for_each(|parent| File::open(parent)?.sync_all())
+}
+
+/// A flag stored as the presence of a file, which may have details.
 #[derive(Debug)]
 pub(crate) struct Marker(PathBuf);
 
@@ -171,10 +180,15 @@ impl Marker {
         self.0.exists()
     }
 
-    /// Creates or removes the file.
-    pub fn set(&self, is_set: bool) -> io::Result<()> {
-        if is_set {
-            return File::create(&self.0).map(drop);
+    /// The file's content, if it can be read.
+    pub fn details(&self) -> Option<Vec<u8>> {
+        fs::read(&self.0).ok()
+    }
+
+    /// Writes or removes the file.
+    pub fn set(&self, details: Option<&[u8]>) -> io::Result<()> {
+        if let Some(details) = details {
+            return fs::write(&self.0, details);
         }
         match fs::remove_file(&self.0) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
@@ -220,7 +234,7 @@ mod tests {
         let (_folder, directory) = taken();
         let marker = directory.marker();
         for is_set in [false, true, true, false, false] {
-            marker.set(is_set).unwrap();
+            marker.set(is_set.then_some(&[])).unwrap();
             assert_eq!(directory.marker().is_set(), is_set);
         }
     }

@@ -68,7 +68,7 @@ pub mod trace;
 pub use casts::Casts;
 pub use client::Client;
 pub use config::{ChangeSettings, Config, ConfigError, LinkSettings};
-pub use data::DataError;
+pub use data::{DataError, WhenFull};
 pub use flight::FlightSettings;
 pub use handle::Handle;
 pub use host::read_cache::ReadCacheSettings;

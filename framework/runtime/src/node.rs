@@ -25,7 +25,7 @@ use thiserror::Error;
 use tokio::sync::{oneshot, watch};
 
 use crate::config::{Config, ConfigError};
-use crate::data::{DataError, Persister};
+use crate::data::{DataError, Persister, WhenFull};
 use crate::flight::Flight;
 use crate::handle::{Handle, HandleState};
 use crate::host::actor_host::{Adjust, Inputs};
@@ -106,6 +106,7 @@ pub struct Builder<A> {
     apps: Apps,
     others: Vec<Box<dyn Any + Send + Sync>>,
     duplicate: Option<DuplicateApp>,
+    when_full: Option<WhenFull>,
     app: A,
 }
 
@@ -123,6 +124,7 @@ impl Node {
             apps: Apps::new(),
             others: Vec::new(),
             duplicate: None,
+            when_full: None,
             app: NoApp,
         }
     }
@@ -132,9 +134,10 @@ impl Builder<NoApp> {
     /// Adds the first app, which receives the commands of [`Node::ask`].
     #[must_use]
     pub fn app<A: App + Sync>(self, app: A) -> Builder<A> {
-        let Self { config, source, transport, mut apps, others, mut duplicate, .. } = self;
+        let Self { config, source, transport, mut apps, others, mut duplicate, when_full, .. } =
+            self;
         duplicate = duplicate.or(apps.add(app.clone()).err());
-        Builder { config, source, transport, routes: None, apps, others, duplicate, app }
+        Builder { config, source, transport, routes: None, apps, others, duplicate, when_full, app }
     }
 }
 
@@ -143,6 +146,14 @@ impl<A> Builder<A> {
     #[must_use]
     pub fn config(mut self, config: Config) -> Self {
         self.config = Some(config);
+        self
+    }
+
+    /// What the node does when its disk takes no more records. The default is [`WhenFull::Refuse`], except in a
+    /// directory that release 7cb4d08 has left, while `Config::durability` is unset.
+    #[must_use]
+    pub fn when_full(mut self, when_full: WhenFull) -> Self {
+        self.when_full = Some(when_full);
         self
     }
 
@@ -211,6 +222,10 @@ impl<A: App + Sync> Builder<A> {
         };
         config.check()?;
         config.check_apps(&self.apps)?;
+        if self.when_full == Some(WhenFull::Memory) && config.cache_bytes_max.is_some() {
+            let problem = "a node that keeps values on disk only cannot go on in memory".to_owned();
+            return Err(ConfigError { field: "when_full", problem }.into());
+        }
         if config.is_sidecar {
             config.name = config.sidecar_name();
         }
@@ -220,7 +235,7 @@ impl<A: App + Sync> Builder<A> {
             let members = Some(config.members.clone()).filter(|members| !members.is_empty());
             Box::new(Static::new(members.unwrap_or_else(alone)))
         });
-        let memory = PersistentState::recall(&config)?;
+        let memory = PersistentState::recall(&config, self.when_full)?;
         let (settings, apps, carrier) = (config.clone(), self.apps, Grpc(self.transport));
         let start = move || NodeParts::start(&settings, memory, apps, carrier, listens_at);
         let parts = system::start_in_one(start)??;

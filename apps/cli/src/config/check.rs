@@ -96,6 +96,15 @@ pub fn check(config: &NodeConfig) -> Result<(), ConfigProblems> {
     if config.data.cache_bytes_max.is_some() && config.data.directory.is_none() {
         found.add("data.cache_bytes_max", "there is no data.directory to read values from");
     }
+    match config.data.when_full {
+        Some(_) if config.data.directory.is_none() => {
+            found.add("data.when_full", "there is no data.directory to keep records in");
+        }
+        Some(super::data::WhenFullSetting::Memory) if config.data.cache_bytes_max.is_some() => {
+            found.add("data.when_full", "with data.cache_bytes_max, a node cannot go on in memory");
+        }
+        Some(_) | None => {}
+    }
     if config.data.durability.is_some() && config.data.directory.is_none() {
         found.add("data.durability", "there is no data.directory to keep records in");
     }

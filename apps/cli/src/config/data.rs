@@ -17,6 +17,16 @@ pub enum DurabilitySetting {
     Never,
 }
 
+/// What a node does when its disk takes no more records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum WhenFullSetting {
+    /// Its copies count for no write.
+    Refuse,
+    /// It goes on in memory.
+    Memory,
+}
+
 /// A node's persistence settings.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -25,9 +35,10 @@ pub struct DataSection {
     /// all state is in memory, and the node counts as new at each start.
     pub directory: Option<PathBuf>,
     /// When writes are synced to disk: `always` (before the acknowledgement), `interval` (within
-    /// one second) or `never` (left to the operating system). If unset, the node uses `interval`,
-    /// and continues in memory if the disk stops accepting writes.
+    /// one second) or `never` (left to the operating system). If unset, the node uses `interval`.
     pub durability: Option<DurabilitySetting>,
+    /// What the node does when the disk takes no more records.
+    pub when_full: Option<WhenFullSetting>,
     /// The maximum bytes of values in memory. Other values are read from disk. If unset, all values
     /// are in memory.
     pub cache_bytes_max: Option<u64>,
@@ -42,6 +53,15 @@ impl From<DurabilitySetting> for peer_ring::Durability {
             DurabilitySetting::Always => Self::Always,
             DurabilitySetting::Interval => Self::Interval,
             DurabilitySetting::Never => Self::Never,
+        }
+    }
+}
+
+impl From<WhenFullSetting> for peer_ring::WhenFull {
+    fn from(when_full: WhenFullSetting) -> Self {
+        match when_full {
+            WhenFullSetting::Refuse => Self::Refuse,
+            WhenFullSetting::Memory => Self::Memory,
         }
     }
 }

@@ -1,15 +1,22 @@
 //! Reports data loss: a restarted node logs if no owner has a partition's records any more.
 //!
 //! Records are lost if all owners of a partition lose them at once. If no node has any records, the
-//! cluster may always have been empty. So a node with a data directory notes there whether it held
-//! any.
+//! cluster may always have been empty. So a node with a data directory notes there which partitions
+//! had any: one byte for each, 1 or 0. An empty file, as earlier releases write it, stands for all.
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::future::pending;
 use std::time::Duration;
 
+use peer_ring_core::id::PartitionId;
+use peer_ring_core::key::Partitions;
+use peer_ring_core::wiring::Shard;
+use tokio::sync::oneshot;
+
 use crate::data::Marker;
 use crate::handle::HandleState;
+use crate::host::actor_host::Look;
 
 /// How often the node checks whether it still holds records.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -24,6 +31,15 @@ pub(crate) struct PreviousRun {
     pub marker: Option<Marker>,
     /// Whether the node is known to have held records.
     pub had_records: bool,
+}
+
+impl PreviousRun {
+    /// The partitions of the last run, and those of them that had records, if that is known.
+    pub fn held(&self) -> Option<(Partitions, BTreeSet<PartitionId>)> {
+        let flags = self.marker.as_ref()?.details().filter(|it| it.contains(&1))?;
+        let partitions = Partitions::any(u32::try_from(flags.len()).ok()?)?;
+        Some((partitions, partitions.iter().filter(|it| flags[usize::from(it.0)] == 1).collect()))
+    }
 }
 
 impl HandleState {
@@ -53,12 +69,12 @@ impl HandleState {
         let Some(marker) = &self.past.marker else {
             return pending().await;
         };
-        let (mut is_marked, mut has_failed) = (self.past.had_records, false);
+        let (mut marked, mut has_failed) = (marker.details(), false);
         loop {
-            let has_records = self.stats().await.shards.table.records > 0;
-            if has_records != is_marked {
-                match marker.set(has_records) {
-                    Ok(()) => (is_marked, has_failed) = (has_records, false),
+            let held = self.partitions_with_records().await;
+            if held != marked {
+                match marker.set(held.as_deref()) {
+                    Ok(()) => (marked, has_failed) = (held, false),
                     Err(error) if !has_failed => {
                         has_failed = true;
                         tracing::warn!(%error, "cannot persist whether this node holds records");
@@ -66,8 +82,31 @@ impl HandleState {
                     Err(_) => {}
                 }
             }
-            let is_urgent = !is_marked && !has_failed;
+            let is_urgent = marked.is_none() && !has_failed;
             tokio::time::sleep(if is_urgent { LOOK_FOR_FIRST_EVERY } else { LOOK_EVERY }).await;
         }
+    }
+
+    /// The details of the marker; `None` without any record. It is empty while the shards differ in their partitions.
+    async fn partitions_with_records(&self) -> Option<Vec<u8>> {
+        let mut all: Option<Vec<u8>> = None;
+        for shard in &self.shards {
+            let (sender, receiver) = oneshot::channel();
+            shard.do_send(Look(Box::new(move |shard: &Shard| {
+                let mut flags = vec![0; shard.partitions().count() as usize];
+                shard.replicas().for_each(|(at, it)| {
+                    flags[usize::from(at.0)] = (it.stats().records > 0).into()
+                });
+                _ = sender.send(flags);
+            })));
+            // A shard that has stopped may have had records.
+            let flags = receiver.await.unwrap_or_default();
+            let all = all.get_or_insert_with(|| flags.clone());
+            if all.len() != flags.len() || flags.is_empty() {
+                return Some(Vec::new());
+            }
+            all.iter_mut().zip(flags).for_each(|(all, flag)| *all |= flag);
+        }
+        all.filter(|flags| flags.contains(&1))
     }
 }

@@ -16,9 +16,22 @@ use peer_ring_storage::{
 };
 
 use crate::config::Config;
+use crate::data::Marker;
 use crate::flight::Flight;
 
 const RECORDS: &str = "records";
+/// An empty file: the directory is from a release that kept only votes there, and its disk may be small.
+const RECORDS_OPTIONAL: &str = "records-optional";
+
+/// What a node does when its disk takes no more records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum WhenFull {
+    /// Its copies count for no write until the disk takes them again.
+    Refuse,
+    /// It goes on in memory until it is restarted. What it acknowledges meanwhile ends with its process.
+    Memory,
+}
 
 /// A node's database, before its shards have started.
 pub(crate) struct OpenedDatabase {
@@ -33,15 +46,26 @@ impl OpenedDatabase {
     /// reason for running in memory: the disk accepts no writes, and the configuration does not
     /// require it.
     pub fn open(
-        config: &Config,
+        (config, when_full): (&Config, Option<WhenFull>),
         directory: &Path,
         kept: Option<&(PersistedIdentity, paxos::State)>,
     ) -> Result<Result<Self, String>, StorageError> {
-        let directory = directory.join(RECORDS);
-        let reliance = match (config.cache_bytes_max, config.durability) {
+        let (optional, directory) =
+            (Marker(directory.join(RECORDS_OPTIONAL)), directory.join(RECORDS));
+        let has_ring =
+            kept.is_some_and(|(_, state)| state.ring.as_ref().is_some_and(|it| !it.has_shape()));
+        let never_had_records =
+            has_ring && !directory.exists() && !directory.with_extension("mark").exists();
+        if never_had_records {
+            // A disk that cannot take this takes no records either, so the next start comes here again.
+            let _ = optional.set(Some(&[]));
+        }
+        let is_optional = config.durability.is_none() && (never_had_records || optional.is_set());
+        let reliance = match (config.cache_bytes_max, when_full) {
             (Some(_), _) => Reliance::WritesAndReads,
-            (None, Some(_)) => Reliance::Writes,
-            (None, None) => Reliance::BestEffort,
+            (None, Some(WhenFull::Memory)) => Reliance::BestEffort,
+            (None, None) if is_optional => Reliance::BestEffort,
+            (None, Some(WhenFull::Refuse) | None) => Reliance::Writes,
         };
         let durability = config.durability.unwrap_or(Durability::Interval);
         let shelves = kept.and_then(|(_, state)| state.shelves()).unwrap_or(config.ring.partitions);

@@ -18,7 +18,7 @@ use tokio::sync::watch;
 use crate::clock::{NodeClock, SharedBounds, wall};
 use crate::config::{Config, ConfigError};
 use crate::data::loss::PreviousRun;
-use crate::data::{DataDirectory, DataError, Marker, OpenedDatabase, Persister, Slot};
+use crate::data::{DataDirectory, DataError, Marker, OpenedDatabase, Persister, Slot, WhenFull};
 use crate::flight::Flight;
 use crate::host::actor_host::{ActorHost, Inputs};
 use crate::host::control_port::{ControlHost, ControlPort, PublishedState};
@@ -46,7 +46,7 @@ pub(crate) struct PersistentState {
 
 impl PersistentState {
     /// Loads the node's persisted state. Without a data directory, the node starts fresh.
-    pub fn recall(config: &Config) -> Result<Self, StartError> {
+    pub fn recall(config: &Config, when_full: Option<WhenFull>) -> Result<Self, StartError> {
         let fresh = PersistedIdentity { id: draw_id(), vote: draw_id() };
         let directory = config.data.as_deref().map(DataDirectory::open).transpose()?;
         let kept = directory.as_ref().map(DataDirectory::read).transpose()?.flatten();
@@ -55,7 +55,9 @@ impl PersistentState {
         {
             return Err(anothers(directory, &owner, &config.name).into());
         }
-        let open = |it: &DataDirectory| OpenedDatabase::open(config, it.path(), kept.as_ref());
+        let open = |it: &DataDirectory| {
+            OpenedDatabase::open((config, when_full), it.path(), kept.as_ref())
+        };
         let stored = directory.as_ref().map(open).transpose().map_err(DataError::from)?;
         let (identity, state) = kept.unzip();
         let is_the_same = matches!(&stored, Some(Ok(stored)) if stored.is_the_same());
@@ -218,7 +220,13 @@ impl NodeParts {
             let _ = control_place.send(host);
             begun.send_replace(true);
         };
-        let shard = |index| config.shard(who, (durability, shelves), index, apps.clone());
+        let held = past.held();
+        let shard = |index| {
+            let mut shard = config.shard(who, (durability, shelves), index, apps.clone());
+            held.iter()
+                .for_each(|(partitions, held)| shard.note_held_before(*partitions, held.clone()));
+            shard
+        };
         let actors: Vec<_> = (0..config.threads).map(shard).collect();
         let keeper = match stored {
             Some(stored) => {
@@ -227,6 +235,9 @@ impl NodeParts {
             }
             None => {
                 begin(actors, None);
+                if given_up.is_some() {
+                    control.do_send(Inputs(vec![ControlIn::Unkept(true)]));
+                }
                 None
             }
         };

@@ -201,8 +201,10 @@ impl HandleState {
         let ring = view.ring.as_ref();
         let progress = ring.and_then(|ring| self.all_shards.at(ring.epoch()));
         let (here, id) = (self.name.seat(), self.id);
-        let is_unkept =
-            self.records.as_ref().is_some_and(|it| it.trouble().or(it.damage()).is_some());
+        let is_unkept = self
+            .records
+            .as_ref()
+            .is_some_and(|it| it.trouble().or(it.damage()).or(it.given_up()).is_some());
         ask(&ReadinessSnapshot {
             here,
             id,
