@@ -19,6 +19,7 @@ use smallvec::SmallVec;
 
 pub use command::{Action, Command, Expiry, Found, Publishing, Quorum, Reply};
 
+use crate::change::request_id;
 use crate::collection::{self, MARK};
 use crate::history::{self, Event, Log};
 use crate::keyspace::Keyspace;
@@ -34,7 +35,6 @@ pub(crate) const CLEAR_KEYS_MAX: usize = 1_000;
 const CLEAR_LOGGED_BYTES_MAX: usize = 1 << 20;
 
 /// The fewest keys that a clear has deleted when it stops there.
-#[cfg(feature = "server")]
 pub(crate) const CLEAR_LOGGED_KEYS_MIN: usize = CLEAR_LOGGED_BYTES_MAX / long_key::KEPT_BYTES_MAX;
 
 /// A record key; most keys are short, and so need no allocation.
@@ -70,6 +70,7 @@ impl App for Kv {
             Key::new(split_record_key(key_of_sibling(stored)).map_or(stored, |(_, key)| key))
         })
     });
+    const UNPLACED: Option<&'static [u8]> = Some(&request_id::FORMER_IDS);
     const ANNOUNCED: Option<&'static [u8]> = Some(&history::UPDATES);
     const ANNOUNCED_VALUES: Option<&'static [u8]> = Some(&MARK);
 
@@ -202,6 +203,7 @@ impl App for Kv {
             return Reply::Count(if clears {
                 clear(records, Log::new(None), namespace.databases())
                     + collection::clear_pages(records, namespace)
+                    + request_id::clear(records, namespace)
             } else {
                 0
             });

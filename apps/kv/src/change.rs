@@ -8,6 +8,8 @@
 //! let visit = Change::new(Edit::Increment { by: 1, expires: None }).with_id("request-17");
 //! ```
 
+pub(crate) mod request_id;
+
 use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
@@ -16,20 +18,19 @@ use bytes::Bytes;
 use peer_ring_core::app::encode;
 use peer_ring_core::record::Version;
 use serde::{Deserialize, Serialize};
-use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::app::{Expiry, Found};
 use crate::history::Event;
 use crate::keyspace::Keyspace;
 pub use crate::keyspace::{Sizes, TooLarge};
 use crate::redis::times::integer;
+use request_id::RequestId;
 
 /// How long a [request id](Change::with_id) is remembered.
 pub const ID_KEPT_FOR: Duration = Duration::from_secs(600);
 /// A longer new value is not remembered with a request id.
 const ID_VALUE_BYTES_MAX: usize = 1 << 10;
-/// The start of the record keys of request ids. No namespace has such a name: it is not UTF-8.
-const ID_PREFIX: [u8; 2] = [0xff; 2];
 
 /// An edit of one key, with the conditions under which it is made. It is linearizable.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -198,9 +199,8 @@ impl Change {
         let Some(id) = &self.id else {
             return self.decide(keys, key);
         };
-        let name = xxh3_128(&encode(&(keys.namespace, key, id))).to_be_bytes();
-        let (name, digest) = ([&ID_PREFIX[..], &name].concat(), self.digest());
-        match keys.records.get_as::<(u64, Changed)>(&name) {
+        let (id, digest) = (RequestId::new(keys.namespace, key, id), self.digest());
+        match id.recall(keys.records) {
             Some((first, changed)) if first == digest => changed,
             Some((_, changed)) => Changed { unmet: Some(Unmet::IdReused), found: None, ..changed },
             None => {
@@ -209,8 +209,7 @@ impl Change {
                 let changed = self.decide(keys, key);
                 let mut kept = changed.clone();
                 kept.found.take_if(|found| !is_old && found.value.len() > ID_VALUE_BYTES_MAX);
-                let until = keys.records.wall().after(ID_KEPT_FOR);
-                keys.records.put_as_until(name, &(digest, kept), Some(until));
+                id.remember(keys.records, &(digest, kept));
                 changed
             }
         }

@@ -1,4 +1,4 @@
-//! Classes of commands.
+//! Classes of commands, and of their outcomes.
 
 /// The kind of work that a command causes in the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -11,4 +11,15 @@ pub(crate) enum Class {
     Sweep,
     /// It never leaves the front.
     Local,
+}
+
+/// The outcome of a command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Outcome {
+    /// The command succeeded.
+    Done,
+    /// The request was invalid.
+    Refused,
+    /// The cluster could not execute the command.
+    Failed,
 }

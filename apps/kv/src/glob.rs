@@ -83,6 +83,21 @@ fn one_of(list: &[u8], byte: u8) -> (bool, usize) {
     (is_listed != is_negated, at)
 }
 
+/// How all that matches `pattern` begins, and whether nothing else matches.
+#[cfg(feature = "lua")]
+pub(crate) fn literal_start(mut pattern: &[u8]) -> (Vec<u8>, bool) {
+    let mut literal = Vec::new();
+    loop {
+        match pattern {
+            [] | [b'*' | b'?' | b'[', ..] => return (literal, pattern.is_empty()),
+            [b'\\', byte, rest @ ..] | [byte, rest @ ..] => {
+                literal.push(*byte);
+                pattern = rest;
+            }
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

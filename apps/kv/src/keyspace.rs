@@ -60,6 +60,8 @@ pub(crate) struct Keyspace<'a, 'r> {
     written_bytes: usize,
     /// See [`Keyspace::count_one`].
     counted: u32,
+    /// The bytes that were read and written so far. Scripts are charged for them.
+    pub work_bytes: u64,
 }
 
 impl<'a, 'r> Keyspace<'a, 'r> {
@@ -77,6 +79,7 @@ impl<'a, 'r> Keyspace<'a, 'r> {
             written: BTreeMap::new(),
             written_bytes: 0,
             counted: 0,
+            work_bytes: 0,
         }
     }
 
@@ -85,11 +88,20 @@ impl<'a, 'r> Keyspace<'a, 'r> {
         let record = self.records.record(self.record_key(key))?;
         let value = record.live(wall)?.get(long_key::extra_bytes(key.len())..)?;
         let expires = record.freshness.expiry().map(|at| Expiry(at.0));
+        self.work_bytes += (key.len() + value.len()) as u64;
         Some(Found {
             value: Bytes::copy_from_slice(value),
             version: record.freshness.version,
             expires,
         })
+    }
+
+    /// Has the values of `keys` that are on disk only loaded together.
+    pub fn prefetch(&mut self, keys: &[Bytes]) {
+        if keys.len() > 1 && self.records.has_evicted_values() {
+            let keys: Vec<_> = keys.iter().map(|key| self.record_key(key)).collect();
+            (0..keys.len()).for_each(|at| self.records.prefetch(&keys[at], &keys[at + 1..]));
+        }
     }
 
     pub fn put(
@@ -172,26 +184,47 @@ impl<'a, 'r> Keyspace<'a, 'r> {
         }
     }
 
-    /// The keys at `position` that match a pattern. The scan misses those that this change has created.
-    #[cfg(feature = "scripts")]
-    pub fn matching(&mut self, position: u64, pattern: &[u8]) -> Result<Vec<Bytes>, TooLarge> {
+    /// The keys that begin with `literal` and match `pattern`, in order.
+    #[cfg(feature = "lua")]
+    pub fn matching(&mut self, literal: &[u8], pattern: &[u8]) -> Result<Vec<Bytes>, TooLarge> {
         use std::ops::{Bound, ControlFlow};
-        let literal = pattern.split(|byte| b"*?[\\".contains(byte)).next().unwrap_or_default();
-        let (start, mut found) = (record_key(self.namespace, literal), Vec::new());
-        self.records.scan_keys(Bound::Included(&start), |whole| {
-            if !whole.starts_with(&start) || found.len() > WRITTEN_KEYS_MAX {
-                return ControlFlow::Break(());
-            }
+        /// What a look at a key costs besides its bytes.
+        const VISIT_BYTES: usize = 512;
+        let literal = &literal[..literal.len().min(long_key::PLAIN_BYTES_MAX)];
+        let start = record_key(self.namespace, literal);
+        let (mut found, mut work_bytes) = (std::collections::BTreeSet::new(), 0);
+        let mut visit = |whole: &[u8]| {
             let key = &whole[start.len() - literal.len()..];
-            if long_key::position(key).position() == position && crate::glob::matches(pattern, key)
-            {
-                found.push(Bytes::copy_from_slice(key));
+            work_bytes += VISIT_BYTES + key.len();
+            if long_key::stands_for_longer(key) || crate::glob::matches(pattern, key) {
+                found.insert(Bytes::copy_from_slice(key));
             }
-            ControlFlow::Continue(())
+            found.len() <= WRITTEN_KEYS_MAX
+        };
+        self.records.scan_keys(Bound::Included(&start), |whole| {
+            match whole.starts_with(&start) && visit(whole) {
+                true => ControlFlow::Continue(()),
+                false => ControlFlow::Break(()),
+            }
         });
+        self.records
+            .written_keys()
+            .filter(|it| it.starts_with(&start))
+            .for_each(|it| _ = visit(it));
+        self.work_bytes += work_bytes as u64;
         self.check_change(found.len(), found.iter().map(Bytes::len).sum())?;
-        found.retain(|key| self.get(key).is_some());
-        Ok(found)
+        let whole = |key: Bytes| {
+            let stored = record_key(self.namespace, &key);
+            if !long_key::stands_for_longer(&key) {
+                let (wall, held) = (self.records.wall(), self.records.freshness(stored));
+                return held
+                    .is_some_and(|(it, is_set)| is_set && !it.is_expired(wall))
+                    .then_some(key);
+            }
+            let value = Bytes::copy_from_slice(self.records.get(stored)?);
+            long_key::name(&key, value).filter(|key| crate::glob::matches(pattern, key))
+        };
+        Ok(found.into_iter().filter_map(whole).collect())
     }
 
     /// Whether the namespace has a history.
@@ -233,6 +266,7 @@ impl<'a, 'r> Keyspace<'a, 'r> {
         let total = self.written_bytes - before.unwrap_or(0) + bytes;
         self.check_change(self.written.len() + usize::from(before.is_none()), total)?;
         self.written.insert(hash, bytes);
+        self.work_bytes += bytes as u64;
         self.written_bytes = total;
         Ok(())
     }

@@ -17,6 +17,8 @@ pub mod glob;
 pub mod history;
 mod keyspace;
 pub mod level;
+#[cfg_attr(not(feature = "server"), allow(dead_code, reason = "only the fronts check limits"))]
+mod limits;
 pub mod listing;
 #[cfg_attr(not(feature = "server"), allow(dead_code, reason = "only the fronts take keys apart"))]
 pub mod long_key;
@@ -30,6 +32,8 @@ pub mod queue;
 )]
 pub mod redis;
 pub mod rejection;
+#[cfg_attr(not(feature = "server"), allow(dead_code, reason = "only a session uses all of it"))]
+pub mod resp;
 pub mod siblings;
 pub mod ttl;
 
@@ -43,8 +47,6 @@ pub mod client;
 pub mod fronts;
 #[cfg(feature = "server")]
 mod http;
-#[cfg(feature = "server")]
-pub mod resp;
 #[cfg(feature = "server")]
 pub mod time;
 #[cfg(feature = "server")]

@@ -26,7 +26,7 @@ const LENGTH_BYTES: usize = size_of::<u32>();
 /// The maximum number of bytes that a key of `key_bytes` bytes adds to its value.
 #[must_use]
 pub fn extra_bytes(key_bytes: usize) -> usize {
-    key_bytes.checked_sub(PLAIN_BYTES_MAX).map_or(0, |rest| rest + LENGTH_BYTES)
+    if key_bytes > PLAIN_BYTES_MAX { key_bytes - PLAIN_BYTES_MAX + LENGTH_BYTES } else { 0 }
 }
 
 /// Whether a stored key is the shortened form of a long key.

@@ -12,7 +12,7 @@ mod op;
 pub(crate) mod parse;
 mod query;
 mod run;
-#[cfg(feature = "scripts")]
+#[cfg(feature = "lua")]
 pub(crate) mod script;
 pub(crate) mod times;
 mod together;
@@ -21,6 +21,6 @@ mod value;
 pub(crate) use collections::Words;
 pub(crate) use error::CommandError;
 pub use op::Program;
-pub(crate) use op::{Call, ExpireIf, KeyOp, Op, SetOp, Watched, position};
+pub(crate) use op::{Call, ExpireIf, KeyOp, Op, SetOp, TRANSACTION, Watched, position};
 pub(crate) use query::Query;
 pub use value::{Shape, Value};

@@ -14,172 +14,83 @@
 //! or have siblings. Other fronts can reuse the codec, [`request`] and [`reply`].
 //!
 //! **Differences from Redis.** A command returns after a quorum of replicas has responded, or with
-//! an error that reports whether it may have happened. A multi-key command runs as separate
-//! commands. Only keys with one hash tag change as one, in a transaction or a script.
+//! an error that reports whether it may have happened. Only keys with one hash tag are read and changed as one.
+//! A command on keys of several tags runs as separate commands.
+//!
+//! What interprets requests needs no runtime. The simulator runs it through `lone.rs`.
 
-mod access;
-mod acl;
-mod attempts;
-mod catalogue;
 mod chain;
-mod client;
-mod clients;
-mod connection;
-mod errors;
-mod events;
 mod exec;
 mod flow;
 mod gather;
-mod hello;
-mod help;
-mod info;
 mod job;
 mod key_order;
 mod keys;
-mod kill;
-mod levels;
+#[doc(hidden)]
+pub mod lone;
 mod node;
-mod pace;
 mod parse;
-mod port;
-mod process;
 mod refusal;
 pub mod reply;
 mod reply_format;
 pub mod request;
 mod scripts;
-mod session;
-mod settings;
 mod stranger;
 mod sweep;
 mod tag;
 mod terms;
-mod tracking;
 mod transaction;
 
-use std::net::SocketAddr;
-use std::sync::Arc;
-use std::time::Duration;
+#[cfg(feature = "server")]
+mod access;
+#[cfg(feature = "server")]
+mod acl;
+#[cfg(feature = "server")]
+mod attempts;
+#[cfg(feature = "server")]
+mod catalogue;
+#[cfg(feature = "server")]
+mod client;
+#[cfg(feature = "server")]
+mod clients;
+#[cfg(feature = "server")]
+mod connection;
+#[cfg(feature = "server")]
+mod errors;
+#[cfg(feature = "server")]
+mod events;
+#[cfg(feature = "server")]
+mod front;
+#[cfg(feature = "server")]
+mod hello;
+#[cfg(feature = "server")]
+mod help;
+#[cfg(feature = "server")]
+mod info;
+#[cfg(feature = "server")]
+mod kill;
+#[cfg(feature = "server")]
+mod levels;
+#[cfg(feature = "server")]
+mod pace;
+#[cfg(feature = "server")]
+mod port;
+#[cfg(feature = "server")]
+mod process;
+#[cfg(feature = "server")]
+mod session;
+#[cfg(feature = "server")]
+mod settings;
+#[cfg(feature = "server")]
+mod tracking;
 
-use peer_ring::Handle;
-use peer_ring::security::{FrontTls, Users, Watched};
-
-use crate::app::Kv;
-use crate::fronts::awake::Awake;
-use crate::fronts::budget::Budget;
-use crate::fronts::config::{Limits, RedisConfig};
-use crate::fronts::listener::Arrival;
-use crate::fronts::metrics::{Class, Metrics};
-use crate::fronts::{FrontSecurity, Module, Pushes, RedisCommand};
-use crate::namespace::{Namespace, Namespaces};
-use crate::redis::command::ALL;
-use clients::Clients;
-use errors::Errors;
+#[cfg(feature = "server")]
 pub use events::KeyspaceEvents;
-use pace::Pace;
-use scripts::Scripts;
+#[cfg(feature = "server")]
+pub(crate) use front::{FULL, Front, metrics};
+#[cfg(feature = "server")]
+use front::{MODULES_AT, UNKNOWN_AT};
+#[cfg(feature = "server")]
 pub use session::Replies;
-use terms::NamespaceTerms;
+#[cfg(feature = "server")]
 pub use tracking::{Tracking, TrackingMode};
-
-/// The state that all connections of the Redis front share.
-pub(crate) struct Front {
-    namespace: Namespace,
-    /// As the node is configured.
-    terms: NamespaceTerms,
-    limits: Limits,
-    tls: Option<FrontTls>,
-    users: Watched<Users>,
-    allows_flush: bool,
-    idle_timeout: Option<Duration>,
-    grace: Duration,
-    address: SocketAddr,
-    metrics: Arc<Metrics>,
-    budget: Arc<Budget>,
-    awake: Arc<Awake>,
-    clients: Clients,
-    pace: Pace,
-    errors: Errors,
-    events: Arc<KeyspaceEvents>,
-    scripts: Scripts,
-    /// The commands of modules, each with the name of its module.
-    modules: Vec<(&'static str, Arc<dyn RedisCommand>)>,
-    /// The source of pushes, with the name of its module.
-    pushes: Option<(&'static str, Arc<dyn Pushes>)>,
-}
-
-/// The response to a client above the connection limit.
-pub(crate) const FULL: &[u8] = b"-ERR max number of clients reached\r\n";
-
-/// Counters for this front.
-pub(crate) fn metrics(modules: &[Module]) -> Metrics {
-    let known = ALL.iter().map(|name| (name.row().name, name.row().class));
-    let added = modules.iter().flat_map(|it| &it.redis).map(|it| (it.name(), Class::Write));
-    Metrics::new("redis", known.chain([("unknown", Class::Local)]).chain(added).collect())
-}
-
-/// The index of unknown commands among the counters.
-const UNKNOWN_AT: usize = ALL.len();
-/// The index of the first command of a module.
-const MODULES_AT: usize = UNKNOWN_AT + 1;
-
-impl Front {
-    /// A front of `namespace` that listens at `address`.
-    pub(crate) fn new(
-        config: &RedisConfig,
-        namespace: Namespace,
-        namespaces: &Namespaces,
-        (limits, grace): (Limits, Duration),
-        address: SocketAddr,
-        metrics: Arc<Metrics>,
-    ) -> Self {
-        Self {
-            terms: NamespaceTerms::of(&namespace, namespaces),
-            namespace,
-            limits,
-            tls: None,
-            users: Users::unrestricted(),
-            allows_flush: config.allow_flush,
-            idle_timeout: config.idle_timeout_ms.map(Duration::from_millis),
-            grace,
-            address,
-            metrics,
-            budget: Budget::new(limits.memory_bytes_max),
-            awake: Arc::new(Awake::new()),
-            clients: Clients::default(),
-            pace: Pace::new(),
-            errors: Errors::default(),
-            events: Arc::default(),
-            scripts: Scripts::default(),
-            modules: Vec::new(),
-            pushes: None,
-        }
-    }
-
-    /// The same front with TLS and users.
-    pub(crate) fn secured(self, security: &FrontSecurity) -> Self {
-        Self { tls: security.redis_tls.clone(), users: security.users.clone(), ..self }
-    }
-
-    /// The same front with the commands of modules.
-    pub(crate) fn extended(mut self, modules: &[Module]) -> Self {
-        for module in modules {
-            self.modules.extend(module.redis.iter().map(|it| (module.name, Arc::clone(it))));
-        }
-        self.pushes = modules.iter().find_map(|it| Some((it.name, it.pushes.clone()?)));
-        if let Some((_, pushes)) = &self.pushes {
-            self.events = pushes.events();
-        }
-        self
-    }
-
-    /// Watches for suspensions of the process while this front is running.
-    pub(crate) fn watch(&self) {
-        self.awake.watch();
-    }
-
-    /// Serves a client until either side closes the connection.
-    pub(crate) async fn serve(self: Arc<Self>, handle: Handle<Kv>, arrival: Arrival) {
-        connection::run(self, handle, arrival).await;
-    }
-}

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use futures::stream::{self, TryStreamExt};
 use peer_ring::{Failure, Key};
+use peer_ring_core::id::Epoch;
 use peer_ring_core::ring::Ring;
 
 use super::{Found, NamespaceAdmin};
@@ -41,12 +42,18 @@ impl NamespaceAdmin {
 
     async fn follow_namespaces(&self) -> Infallible {
         let (mut histories, mut must_trim, mut is_busy) = (Vec::new(), false, false);
+        let mut has_seen_ring = false;
         loop {
             tokio::time::sleep(if is_busy { PAUSE } else { LOOK_EVERY }).await;
             let store = self.handle.current_app();
             let now: Vec<_> =
                 store.namespaces().histories().map(|(name, it)| (name.clone(), *it)).collect();
             must_trim |= now != histories;
+            if let Some(ring) = self.handle.view().ring.as_ref().filter(|_| !has_seen_ring) {
+                // A history may have ended before this node started.
+                must_trim |= ring.defined_at() > Epoch::NONE.next();
+                has_seen_ring = true;
+            }
             histories = now;
             let has_work = must_trim || !store.namespaces().dropped().is_empty();
             is_busy = has_work && self.handle.is_primary_of(Key::at(0));

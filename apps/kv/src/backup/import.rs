@@ -7,10 +7,12 @@ use peer_ring::{Failure, Handle};
 use super::latest::Latest;
 use super::{BackupError, Entry, Restored};
 use crate::app::{Action, Command, Kv, Quorum, Reply};
+use crate::change::{Change, Condition, Edit, Shown, Sizes, Unmet};
 use crate::collection::{Answer, Call, Chunk};
 use crate::level::Level;
 use crate::long_key;
 use crate::namespace::Namespace;
+use crate::rejection::Rejection;
 use crate::siblings::Step;
 
 /// The maximum number of writes in flight for one batch.
@@ -27,7 +29,7 @@ pub(crate) async fn batch(
     let (chunks, strings): (Vec<_>, Vec<_>) = entries.into_iter().partition(Entry::is_chunk);
     let mut restored = match only_missing {
         true => missing(handle, namespace, &strings).await?,
-        false => all(handle, namespace, &strings).await?,
+        false => all(handle, namespace, &strings, false).await?,
     };
     let collections: Vec<_> = chunks.chunk_by(|one, next| one.key == next.key).collect();
     for wave in collections.chunks(WRITES_MAX) {
@@ -74,31 +76,39 @@ async fn all(
     handle: &Handle<Kv>,
     namespace: &Namespace,
     entries: &[Entry],
+    only_missing: bool,
 ) -> Result<Restored, Failure> {
     let now = handle.wall();
     let is_live = |entry: &&Entry| entry.expires.is_none_or(|at| at.0 > now.0);
     let live: Vec<_> = entries.iter().filter(is_live).collect();
     let written = live.len() as u64;
-    let restored = Restored { written, expired: entries.len() as u64 - written, present: 0 };
+    let mut restored = Restored { written, expired: entries.len() as u64 - written, present: 0 };
     if let Some(Level::Siblings(_)) = handle.current_app().namespaces().level(namespace) {
         let keys: Vec<_> = live.chunk_by(|one, next| one.key == next.key).collect();
         for wave in keys.chunks(WRITES_MAX) {
-            try_join_all(wave.iter().map(|siblings| put_siblings(handle, namespace, siblings)))
-                .await?;
+            try_join_all(
+                wave.iter().map(|siblings| put_siblings(handle, namespace, siblings, only_missing)),
+            )
+            .await?;
         }
         return Ok(restored);
     }
     for wave in live.chunks(WRITES_MAX) {
-        try_join_all(wave.iter().map(|entry| put(handle, namespace, entry))).await?;
+        let writes = wave.iter().map(|entry| put(handle, namespace, entry, only_missing));
+        let present =
+            try_join_all(writes).await?.into_iter().filter(|is_written| !is_written).count() as u64;
+        (restored.written, restored.present) =
+            (restored.written - present, restored.present + present);
     }
     Ok(restored)
 }
 
-/// Replaces the values of a key by `siblings`, which do not expire.
+/// Replaces the values of a key by `siblings`, which do not expire. With `only_missing`, they replace none.
 async fn put_siblings(
     handle: &Handle<Kv>,
     namespace: &Namespace,
     siblings: &[&Entry],
+    only_missing: bool,
 ) -> Result<(), Failure> {
     let ask = async |step: Step| {
         let action = Action::Siblings { key: stored_key(siblings[0]), step: step.into() };
@@ -109,7 +119,7 @@ async fn put_siblings(
             _ => Err(Failure::BadCommand),
         }
     };
-    let mut context = ask(Step::Get).await?;
+    let mut context = if only_missing { Default::default() } else { ask(Step::Get).await? };
     for Entry { key, value, .. } in siblings {
         let value = long_key::stored_value(key, value.clone());
         ask(Step::Restore(std::mem::take(&mut context), value)).await?;
@@ -117,8 +127,7 @@ async fn put_siblings(
     Ok(())
 }
 
-/// Like [`all`], but skips keys that have a value. A key is read and then written, so a write
-/// between the two steps is overwritten.
+/// Like [`all`], but skips keys that have a value. A read finds most of those, and spares sending their values.
 async fn missing(
     handle: &Handle<Kv>,
     namespace: &Namespace,
@@ -137,18 +146,40 @@ async fn missing(
             }
             done += 1;
         }
-        restored += all(handle, namespace, &missing).await?;
+        restored += all(handle, namespace, &missing, true).await?;
     }
     Ok(restored)
 }
 
-async fn put(handle: &Handle<Kv>, namespace: &Namespace, entry: &Entry) -> Result<(), Failure> {
+/// Returns whether the entry was written.
+async fn put(
+    handle: &Handle<Kv>,
+    namespace: &Namespace,
+    entry: &Entry,
+    only_missing: bool,
+) -> Result<bool, Failure> {
+    let ask = |action| {
+        let command = Command { namespace: namespace.clone(), quorum: Quorum::default(), action };
+        handle.ask_within(command, handle.timeout_for(entry.bytes()))
+    };
     let Entry { key, value, expires } = entry.clone();
+    if only_missing {
+        let put = Change::new(Edit::Put { value: value.clone(), expires });
+        // The front has checked the sizes.
+        let sizes = Sizes { key_bytes_max: u32::MAX, value_bytes_max: u32::MAX };
+        let change = Change { sizes, ..put.only_if(Condition::Absent).showing(Shown::Nothing) };
+        match ask(Action::Change { key: key.clone(), change: change.into() }).await {
+            Ok(Reply::Changed(it)) if matches!(it.unmet, None | Some(Unmet::Condition)) => {
+                return Ok(it.unmet.is_none());
+            }
+            // A causal namespace has no conditions, and nor has the first release.
+            Ok(Reply::Rejected(Rejection::NoChanges)) | Err(Failure::OldWire) => {}
+            other => return other.and(Err(Failure::BadCommand)),
+        }
+    }
     let action = Action::Put { key, value, expires };
-    let action = if long_key::is_long(&action) { long_key::kept(action) } else { action };
-    let command = Command { namespace: namespace.clone(), quorum: Quorum::default(), action };
-    match handle.ask_within(command, handle.timeout_for(entry.bytes())).await? {
-        Reply::Done { .. } => Ok(()),
+    match ask(if long_key::is_long(&action) { long_key::kept(action) } else { action }).await? {
+        Reply::Done { .. } => Ok(true),
         _ => Err(Failure::BadCommand),
     }
 }

@@ -144,7 +144,7 @@ impl Chunk {
     /// Loads it. The first chunk replaces the key's value, unless it must be missing. Any other is loaded only after
     /// the one before it, so it may be sent twice. Returns whether it was loaded.
     pub(super) fn load(
-        self,
+        mut self,
         store: &dyn Store,
         (key, expires): (&Bytes, Option<Expiry>),
         only_missing: bool,
@@ -165,6 +165,10 @@ impl Chunk {
         };
         if !is_due {
             return Ok(false);
+        }
+        if only_missing && matches!(self.kind, Kind::Hash | Kind::SortedSet) {
+            // A client may have written them since the first chunk.
+            self.entries.retain(|(key, _)| collection.contains(key) != Ok(true));
         }
         match self.kind {
             Kind::Queue => queue::load(&mut collection, &self.meta, &self.entries)?,

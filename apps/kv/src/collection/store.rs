@@ -17,6 +17,9 @@ use crate::history::Event;
 use crate::keyspace::Keyspace;
 use crate::long_key;
 
+/// Taking a page apart costs about so many times as much as copying it.
+const PAGE_WORK: u64 = 16;
+
 /// The keys with one hash tag, as a command on collections sees them.
 pub(crate) trait Store {
     /// The collection under `key`, of this kind. If the key has no value, it is empty.
@@ -194,7 +197,9 @@ impl Source for Lent<'_, '_, '_> {
         let mut keys = self.keys.borrow_mut();
         let (namespace, key) = (keys.namespace, page_key(keys.namespace, id, number));
         keys.records.prefetch(&key, others.map(|number| page_key(namespace, id, number)));
-        keys.records.get(key).map(<[u8]>::to_vec)
+        let page = keys.records.get(key)?.to_vec();
+        keys.work_bytes += page.len() as u64 * PAGE_WORK;
+        Some(page)
     }
 
     fn has_evicted(&self) -> bool {

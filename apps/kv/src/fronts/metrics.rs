@@ -11,22 +11,11 @@ use std::time::Duration;
 
 use peer_ring::LATENCY_BOUNDS_US;
 
-pub(crate) use crate::class::Class;
+pub(crate) use crate::class::{Class, Outcome};
 
 pub(crate) use shown::Shown;
 
 const BUCKETS: usize = LATENCY_BOUNDS_US.len() + 1;
-
-/// The outcome of a command.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Outcome {
-    /// The command succeeded.
-    Done,
-    /// The request was invalid.
-    Refused,
-    /// The cluster could not execute the command.
-    Failed,
-}
 
 impl Class {
     /// All classes, in order.

@@ -51,8 +51,12 @@ pub(crate) enum CommandError {
     #[error("Keys in request don't hash to the same slot")]
     CrossSlot,
     #[error("a script may use only keys with the hash tag of those in KEYS")]
-    #[cfg(feature = "scripts")]
+    #[cfg(feature = "lua")]
     ForeignKey,
+    /// The whole error of a script that was stopped.
+    #[error("{}", String::from_utf8_lossy(.0))]
+    #[cfg(feature = "lua")]
+    Stopped(Bytes),
     #[error("Number of keys can't be greater than number of args")]
     TooManyKeys,
     #[error("Number of keys can't be negative")]
@@ -60,7 +64,7 @@ pub(crate) enum CommandError {
     #[error("No matching script. Please use EVAL.")]
     NoScript,
     #[error("this build has no scripts: it lacks the cargo feature `scripts`")]
-    #[cfg(not(feature = "scripts"))]
+    #[cfg(not(feature = "lua"))]
     NoLua,
     #[error("the replies of one transaction or script have at most {0} bytes")]
     ReplyTooLarge(u64),
@@ -88,11 +92,29 @@ impl CommandError {
                 "TOOLARGE"
             }
             Self::Coded(code, _) => code,
-            #[cfg(feature = "scripts")]
+            #[cfg(feature = "lua")]
             Self::ForeignKey => "CROSSSLOT",
             Self::NoScript => "NOSCRIPT",
             Self::TooLarge(_) | Self::ReplyTooLarge(_) => "TOOLARGE",
             _ => "ERR",
+        }
+    }
+
+    /// Whether a single Redis would have run the command. Then nothing that belongs with it may run.
+    pub fn is_a_limit(&self) -> bool {
+        match self {
+            Self::Collection(error) => *error != CollectionError::WrongType,
+            #[cfg(feature = "lua")]
+            Self::ForeignKey | Self::Stopped(_) => true,
+            #[cfg(not(feature = "lua"))]
+            Self::NoLua => true,
+            Self::OtherDatabase
+            | Self::Untracked(_)
+            | Self::CrossSlot
+            | Self::ReplyTooLarge(_)
+            | Self::TooLarge(_)
+            | Self::Reserved => true,
+            _ => false,
         }
     }
 }
@@ -112,6 +134,10 @@ impl From<Unmet> for CommandError {
 
 impl From<CommandError> for Value {
     fn from(error: CommandError) -> Self {
-        Self::Error(Bytes::from(format!("{} {error}", error.code())))
+        Self::Error(match error {
+            #[cfg(feature = "lua")]
+            CommandError::Stopped(text) => text,
+            error => format!("{} {error}", error.code()).into(),
+        })
     }
 }

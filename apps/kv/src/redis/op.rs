@@ -15,6 +15,10 @@ const ENTRY_BYTES: usize = 48;
 /// What the entries of a small program may take beyond the limit.
 const SLACK_BYTES: usize = 4 * 1024;
 
+/// What the first op of a transaction says. That tells it from a pipeline's commands, in a way that earlier releases
+/// can run. If the transaction is aborted, the only reply is the reason.
+pub(crate) const TRANSACTION: Value = Value::Status(Bytes::from_static(b"MULTI"));
+
 /// Redis commands on keys with one hash tag, which run as one change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Program {
@@ -140,7 +144,8 @@ impl Program {
                 matches!(op, KeyOp::Read(_) | KeyOp::GetAndExpire(_) | KeyOp::GetAndDelete)
             }
             Op::Collection(words) => !words.name().is_some_and(Name::is_blind),
-            _ => matches!(op, Op::Values(_) | Op::Eval(_) | Op::Say(_)),
+            Op::Say(value) => *value != TRANSACTION,
+            _ => matches!(op, Op::Values(_) | Op::Eval(_)),
         })
     }
 
@@ -203,7 +208,7 @@ impl Op {
     }
 
     /// Whether it may write.
-    #[cfg(feature = "scripts")]
+    #[cfg(feature = "lua")]
     pub fn writes(&self) -> bool {
         match self {
             Self::Key(_, KeyOp::Read(_)) | Self::Values(_) | Self::Count(_) | Self::Say(_) => false,

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use peer_ring_core::planted;
 
 use crate::app::{Expiry, Found, Publishing, Reply};
 use crate::change::Edit;
@@ -12,7 +13,9 @@ use crate::keyspace::Keyspace;
 use crate::redis::command::Name;
 use crate::redis::op::{ExpireIf, Program};
 use crate::redis::together::OneByOne;
-use crate::redis::{Call, CommandError, KeyOp, Op, SetOp, Value, Watched, float, query};
+use crate::redis::{
+    Call, CommandError, KeyOp, Op, SetOp, TRANSACTION, Value, Watched, float, query,
+};
 
 /// Runs the commands of one program.
 pub(crate) struct Runner<'k, 'a, 'r> {
@@ -28,18 +31,22 @@ pub(crate) struct Runner<'k, 'a, 'r> {
 impl Program {
     /// Runs all commands, unless a watched key has changed.
     ///
-    /// As in Redis, a command that fails does not undo the others.
+    /// As in Redis, a command's own error does not undo the others. One that meets a [limit](CommandError::is_a_limit)
+    /// undoes all, unless they are only neighbours in a pipeline.
     pub(crate) fn run(self, keys: &mut Keyspace<'_, '_>) -> Reply {
         let is_same =
             |it: &Watched| *it == Watched::new(it.key.clone(), keys.get(&it.key).as_ref());
         if !self.watched.iter().all(is_same) {
             return Reply::Redis(None);
         }
+        let is_marked = matches!(self.ops.first(), Some(Op::Say(first)) if *first == TRANSACTION);
         let drains =
             |op: &Op| matches!(op, Op::Collection(words) if words.name().is_some_and(Name::drains));
-        if self.ops.iter().all(drains) {
+        if self.ops[usize::from(is_marked)..].iter().all(drains) {
             keys.records.use_reserve();
         }
+        let count = self.ops.len();
+        let is_pipeline = count > 1 && self.ops.iter().all(|op| matches!(op, Op::Collection(_)));
         let after = |ms| Expiry(keys.records.wall().after(Duration::from_millis(ms)).0);
         let (fresh, position) = (self.ttl_ms.map(after), self.position);
         let mut runner = Runner { keys, position, fresh, published: Vec::new() };
@@ -53,9 +60,20 @@ impl Program {
                     room -= together.iter().map(Value::bytes).sum::<usize>();
                     replies.extend(together);
                 }
-                Err(OneByOne(count)) => {
-                    for op in ops.by_ref().take(count) {
-                        let reply = runner.run(op, room).unwrap_or_else(Value::from);
+                Err(OneByOne(alone)) => {
+                    for op in ops.by_ref().take(alone) {
+                        let reply = match runner.run(op, room) {
+                            Err(error)
+                                if error.is_a_limit()
+                                    && !is_pipeline
+                                    && !planted!("limit-keeps-earlier-writes") =>
+                            {
+                                runner.keys.records.discard_writes();
+                                let wanted = if is_marked { 1 } else { count };
+                                return Reply::Redis(Some(vec![error.into(); wanted]));
+                            }
+                            reply => reply.unwrap_or_else(Value::from),
+                        };
                         room = room.saturating_sub(reply.bytes());
                         replies.push(reply);
                     }
@@ -75,6 +93,9 @@ impl<'a, 'r> Runner<'_, 'a, 'r> {
     /// Runs one command, whose reply may have `room` bytes.
     pub fn run(&mut self, op: Op, room: usize) -> Result<Value, CommandError> {
         let too_large = CommandError::ReplyTooLarge(2 * u64::from(self.keys.sizes.value_bytes_max));
+        if let Op::Values(keys) | Op::Count(keys) | Op::Delete(keys) = &op {
+            self.keys.prefetch(keys);
+        }
         let reply = match op {
             Op::Key(key, op) => self.on_key(&key, op)?,
             Op::Values(keys) => {
@@ -111,7 +132,7 @@ impl<'a, 'r> Runner<'_, 'a, 'r> {
                 }
                 Some(_) | None => Value::Integer(0),
             },
-            Op::Eval(call) => self.eval(&call),
+            Op::Eval(call) => self.eval(&call)?,
             Op::Say(value) => value,
             Op::Collection(words) => words.run(&self.lend().reading_at_most(room))?,
         };
@@ -122,15 +143,15 @@ impl<'a, 'r> Runner<'_, 'a, 'r> {
         Lent::new(self.keys, self.position, self.fresh)
     }
 
-    #[cfg(feature = "scripts")]
-    fn eval(&mut self, call: &Call) -> Value {
+    #[cfg(feature = "lua")]
+    fn eval(&mut self, call: &Call) -> Result<Value, CommandError> {
         crate::redis::script::run(self, call)
     }
 
-    #[cfg(not(feature = "scripts"))]
+    #[cfg(not(feature = "lua"))]
     #[expect(clippy::unused_self, reason = "with the feature, it runs the script")]
-    fn eval(&mut self, _: &Call) -> Value {
-        CommandError::NoLua.into()
+    fn eval(&mut self, _: &Call) -> Result<Value, CommandError> {
+        Err(CommandError::NoLua)
     }
 
     fn on_key(&mut self, key: &[u8], op: KeyOp) -> Result<Value, CommandError> {

@@ -4,27 +4,32 @@
 //! result is the same everywhere. It may be run again before that; only one run counts.
 //!
 //! Each thread has one Lua state. `script/sandbox.lua` decides what a script can see of it, and no
-//! script leaves anything in it. A script stops the thread, so its steps, time and memory are limited.
+//! script leaves anything in it. A script holds up the thread, so its work and memory are limited (`budget.rs`).
+//!
+//! A script that meets a limit is **stopped**: it cannot catch the error, and it writes and publishes nothing.
 
+mod budget;
 mod json;
 mod msgpack;
 mod values;
 
 use std::cell::Cell;
 use std::rc::Rc;
-use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use mlua::{Function, HookTriggers, Lua, LuaOptions, MultiValue, StdLib, Table, VmState};
+use mlua::{
+    FromLuaMulti, Function, HookTriggers, IntoLuaMulti, Lua, LuaOptions, MultiValue, StdLib, Table,
+    VmState,
+};
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::long_key;
 use crate::redis::command::Name;
 use crate::redis::run::Runner;
 use crate::redis::{Call, CommandError, Value, parse, position};
+use budget::{Budget, COPIED_BYTES_A_STEP, PARSED_BYTES_A_STEP, STEPS_MAX};
 
 /// The limits of one run.
-const STEPS_MAX: u64 = 5_000_000;
-const TIME_MAX: Duration = Duration::from_millis(250);
 const MEMORY_BYTES_MAX: usize = 128 << 20;
 const PUBLISHED_MAX: usize = 1_000;
 const PUBLISHED_BYTES_MAX: usize = 1 << 20;
@@ -45,12 +50,6 @@ struct Engine {
     compile: Function,
     run: Function,
     budget: Rc<Budget>,
-}
-
-/// What is left to the current run.
-struct Budget {
-    steps: Cell<u64>,
-    until: Cell<Instant>,
 }
 
 /// The name by which `EVALSHA` calls a script.
@@ -92,19 +91,25 @@ fn may_write(source: &[u8]) -> Result<bool, Value> {
     Ok(may_write)
 }
 
-/// Runs a script. As in Redis, what it has written before an error stays.
-pub(crate) fn run(runner: &mut Runner<'_, '_, '_>, call: &Call) -> Value {
+/// Runs a script. As in Redis, what it has written before an error of its own stays.
+///
+/// # Errors
+/// It was stopped, or has failed after it missed something that Redis has.
+pub(crate) fn run(runner: &mut Runner<'_, '_, '_>, call: &Call) -> Result<Value, CommandError> {
+    let mut is_ours = false;
     let result = with_engine(|engine| {
         let script = engine.compile(&call.source)?;
-        let result = engine.call(script, runner, call, call.may_write && may_write(&call.source)?);
-        match engine.budget.is_spent() {
-            true => Err(error(format_args!(
-                "ERR the script was stopped: it may take {STEPS_MAX} steps, and {TIME_MAX:?}"
-            ))),
-            false => result.map_err(|cause| failure(&cause)),
-        }
+        let may_write = call.may_write && may_write(&call.source)?;
+        let result = engine.budget.guard(engine.call(script, runner, call, may_write));
+        let reply = result.unwrap_or_else(|cause| failure(&cause));
+        let stop = engine.budget.take_stop();
+        is_ours = stop.is_some() || engine.budget.has_missed();
+        Ok(stop.unwrap_or(reply))
     });
-    result.unwrap_or_else(|error| error)
+    match result.unwrap_or_else(|error| error) {
+        Value::Error(text) if is_ours => Err(CommandError::Stopped(text)),
+        reply => Ok(reply),
+    }
 }
 
 fn with_engine<T>(work: impl FnOnce(&Engine) -> Result<T, Value>) -> Result<T, Value> {
@@ -117,29 +122,38 @@ fn with_engine<T>(work: impl FnOnce(&Engine) -> Result<T, Value>) -> Result<T, V
 
 impl Engine {
     fn new() -> mlua::Result<Self> {
-        let lua = Lua::new_with(StdLib::STRING | StdLib::TABLE | StdLib::MATH, LuaOptions::new())?;
+        // A panic must not end in a script's `pcall`: the command that it has interrupted is half done.
+        let options = LuaOptions::new().catch_rust_panics(false);
+        let lua = Lua::new_with(StdLib::STRING | StdLib::TABLE | StdLib::MATH, options)?;
         lua.set_memory_limit(MEMORY_BYTES_MAX)?;
-        let budget =
-            Rc::new(Budget { steps: Cell::new(STEPS_MAX), until: Cell::new(Instant::now()) });
-        let (of_hook, of_sandbox) = (Rc::clone(&budget), Rc::clone(&budget));
-        let host = lua.create_table()?;
-        host.set(
-            "spend",
-            lua.create_function(move |_, steps: f64| of_sandbox.spend(steps as u64))?,
-        )?;
+        let (budget, host) = (Rc::new(Budget::new()), lua.create_table()?);
+        let own = Rc::clone(&budget);
+        host.set("spend", lua.create_function(move |_, steps: f64| own.spend(steps as u64))?)?;
+        let own = Rc::clone(&budget);
+        let stop =
+            move |_: &Lua, why: mlua::String| own.guard::<()>(Err(limit(why.to_string_lossy())));
+        host.set("stop", lua.create_function(stop)?)?;
+        let own = Rc::clone(&budget);
+        let miss = move |_: &Lua, ()| {
+            own.note_missed();
+            Ok(())
+        };
+        host.set("miss", lua.create_function(miss)?)?;
+        host.set("too_much_memory", too_much_memory())?;
         host.set(
             "sha1hex",
-            lua.create_function(|_, text: mlua::String| Ok(digest(&text.as_bytes())))?,
+            charged(&lua, &budget, |_, text: mlua::String| Ok(digest(&text.as_bytes())))?,
         )?;
         host.set("scramble", lua.create_function(|_, seed: f64| Ok(scramble(seed.to_bits())))?)?;
         host.set("steps_max", STEPS_MAX)?;
-        host.set("encode", lua.create_function(json::encode)?)?;
-        host.set("decode", lua.create_function(json::decode)?)?;
-        host.set("pack", lua.create_function(msgpack::pack)?)?;
-        host.set("unpack", lua.create_function(msgpack::unpack)?)?;
+        host.set("encode", charged(&lua, &budget, json::encode)?)?;
+        host.set("decode", charged(&lua, &budget, json::decode)?)?;
+        host.set("pack", charged(&lua, &budget, msgpack::pack)?)?;
+        host.set("unpack", charged(&lua, &budget, msgpack::unpack)?)?;
         host.set("null", mlua::Value::NULL)?;
         let sandbox = lua.load(include_str!("script/sandbox.lua")).set_name("=sandbox");
         let (compile, run) = sandbox.call(host)?;
+        let of_hook = Rc::clone(&budget);
         lua.set_hook(HookTriggers::new().every_nth_instruction(STEPS_A_LOOK), move |_, _| {
             of_hook.spend(STEPS_A_LOOK.into()).map(|()| VmState::Continue)
         })?;
@@ -170,9 +184,10 @@ impl Engine {
         may_write: bool,
     ) -> mlua::Result<Value> {
         let list = |words: &[Bytes]| -> mlua::Result<Table> {
-            let words: mlua::Result<Vec<_>> =
-                words.iter().map(|it| self.lua.create_string(it)).collect();
-            self.lua.create_sequence_from(words?)
+            // One at a time: Lua has room for only some thousand values that Rust refers to.
+            let list = self.lua.create_table_with_capacity(words.len(), 0)?;
+            words.iter().try_for_each(|it| list.raw_push(self.lua.create_string(it)?))?;
+            Ok(list)
         };
         let room = runner.keys.sizes.value_bytes_max as usize;
         let stamp = runner.keys.records.version().map_or(0, |version| version.stamp.0);
@@ -180,9 +195,20 @@ impl Engine {
         let (is_done, result): (bool, mlua::Value) = self.lua.scope(|scope| {
             let command = scope.create_function_mut(|lua, words: MultiValue| {
                 self.budget.spend(STEPS_A_LOOK.into())?;
+                let before = runner.keys.work_bytes;
                 let reply =
                     values::words(words).and_then(|words| command(runner, &words, may_write));
-                values::to_lua(lua, reply.unwrap_or_else(|error| error))
+                let reply = match reply {
+                    Ok(reply) | Err(Failed::Own(reply)) => reply,
+                    Err(Failed::Missed(reply)) => {
+                        self.budget.note_missed();
+                        reply
+                    }
+                    Err(Failed::Limit(reply)) => return Err(self.budget.stop(reply)),
+                };
+                let bytes = runner.keys.work_bytes - before + reply.bytes() as u64;
+                self.budget.spend(bytes / COPIED_BYTES_A_STEP)?;
+                self.budget.guard(values::to_lua(lua, reply))
             })?;
             self.run.call((script, list(&call.keys)?, list(&call.arguments)?, command, seed))
         })?;
@@ -204,20 +230,40 @@ impl Engine {
     }
 }
 
-impl Budget {
-    fn renew(&self) {
-        self.steps.set(STEPS_MAX);
-        self.until.set(Instant::now() + TIME_MAX);
-    }
+/// Makes a function for scripts, which are charged for the strings that it takes and gives.
+fn charged<A: FromLuaMulti, R: IntoLuaMulti>(
+    lua: &Lua,
+    budget: &Rc<Budget>,
+    function: impl Fn(&Lua, A) -> mlua::Result<R> + 'static,
+) -> mlua::Result<Function> {
+    let budget = Rc::clone(budget);
+    lua.create_function(move |lua, arguments: MultiValue| {
+        let charge = |values: &MultiValue| {
+            let strings = values.iter().filter_map(mlua::Value::as_string);
+            budget.spend(
+                strings.map(|it| it.as_bytes().len() as u64).sum::<u64>() / PARSED_BYTES_A_STEP,
+            )
+        };
+        charge(&arguments)?;
+        let results = function(lua, A::from_lua_multi(arguments, lua)?);
+        let results = budget.guard(results.and_then(|it| it.into_lua_multi(lua)))?;
+        charge(&results).map(|()| results)
+    })
+}
 
-    fn spend(&self, steps: u64) -> mlua::Result<()> {
-        let is_late = Instant::now() > self.until.get();
-        self.steps.set(if is_late { 0 } else { self.steps.get().saturating_sub(steps) });
-        if self.is_spent() { Err(mlua::Error::runtime("stopped")) } else { Ok(()) }
-    }
+/// Why a script's command has not run. Each has the error reply.
+enum Failed {
+    /// Redis would refuse it too.
+    Own(Value),
+    /// Redis may have the command. The script may try another.
+    Missed(Value),
+    /// It stops the script.
+    Limit(Value),
+}
 
-    fn is_spent(&self) -> bool {
-        self.steps.get() == 0
+impl From<CommandError> for Failed {
+    fn from(error: CommandError) -> Self {
+        if error.is_a_limit() { Self::Limit(error.into()) } else { Self::Own(error.into()) }
     }
 }
 
@@ -226,27 +272,29 @@ fn command(
     runner: &mut Runner<'_, '_, '_>,
     words: &[Bytes],
     may_write: bool,
-) -> Result<Value, Value> {
+) -> Result<Value, Failed> {
+    runner.keys.work_bytes += words.iter().map(|it| it.len() as u64).sum::<u64>();
     if [&b"PUBLISH"[..], b"SPUBLISH"].iter().any(|name| words[0].eq_ignore_ascii_case(name)) {
         return publish(runner, words, may_write);
     }
     let name = Name::find(&words[0])
-        .ok_or_else(|| error("ERR Unknown Redis command called from script"))?;
+        .ok_or_else(|| Failed::Missed(error("ERR Unknown Redis command called from script")))?;
     if !name.takes(words.len()) {
-        return Err(error("ERR Wrong number of args calling Redis command from script"));
+        return Err(Failed::Own(error(
+            "ERR Wrong number of args calling Redis command from script",
+        )));
     }
     if name == Name::Keys {
-        return Ok(runner
-            .keys
-            .matching(runner.position, &words[1])
-            .map_err(CommandError::from)?
-            .into_iter()
-            .collect());
+        return keys(runner, &words[1]);
     }
     let op = parse::op(name, words, runner.keys.records.wall())?;
-    let op = op.ok_or_else(|| error("ERR This Redis command is not allowed from script"))?;
+    let op = op.ok_or_else(|| {
+        Failed::Missed(error("ERR This Redis command is not allowed from script"))
+    })?;
     if op.writes() && !may_write {
-        return Err(error("ERR Write commands are not allowed from read-only scripts."));
+        return Err(Failed::Own(error(
+            "ERR Write commands are not allowed from read-only scripts.",
+        )));
     }
     if position(op.keys())?.is_some_and(|position| position != runner.position) {
         return Err(CommandError::ForeignKey.into());
@@ -254,23 +302,44 @@ fn command(
     Ok(runner.run(op, 2 * runner.keys.sizes.value_bytes_max as usize)?)
 }
 
+/// `KEYS`, if all keys that can match have the script's hash tag.
+fn keys(runner: &mut Runner<'_, '_, '_>, pattern: &[u8]) -> Result<Value, Failed> {
+    let (literal, is_whole) = crate::glob::literal_start(pattern);
+    let start = &literal[..literal.len().min(long_key::PLAIN_BYTES_MAX)];
+    let after_brace = start.splitn(2, |byte| *byte == b'{').nth(1).unwrap_or_default();
+    let has_tag = after_brace.iter().position(|byte| *byte == b'}').is_some_and(|at| at > 0);
+    if !(has_tag || is_whole) || long_key::position(&literal).position() != runner.position {
+        return Err(Failed::Limit(error(
+            "CROSSSLOT KEYS in a script needs a pattern with the script's hash tag before any wildcard, such as {tag}:*",
+        )));
+    }
+    if runner.keys.records.is_beside_plain_writes() {
+        return Err(Failed::Limit(error("ERR KEYS in a script needs a namespace that is agreed")));
+    }
+    Ok(runner.keys.matching(&literal, pattern).map_err(CommandError::from)?.into_iter().collect())
+}
+
 /// Leaves a message to the front, which publishes it once the change is decided. Its receivers are not known yet.
 fn publish(
     runner: &mut Runner<'_, '_, '_>,
     words: &[Bytes],
     may_write: bool,
-) -> Result<Value, Value> {
+) -> Result<Value, Failed> {
     let bytes = || runner.published.iter().flatten().chain(words).map(Bytes::len).sum::<usize>();
     if words.len() != 3 {
-        return Err(error("ERR Wrong number of args calling Redis command from script"));
+        return Err(Failed::Own(error(
+            "ERR Wrong number of args calling Redis command from script",
+        )));
     }
     if !may_write {
-        return Err(error("ERR Write commands are not allowed from read-only scripts."));
+        return Err(Failed::Own(error(
+            "ERR Write commands are not allowed from read-only scripts.",
+        )));
     }
     if runner.published.len() == PUBLISHED_MAX || bytes() > PUBLISHED_BYTES_MAX {
-        return Err(error(format_args!(
+        return Err(Failed::Limit(error(format_args!(
             "TOOLARGE one change publishes at most {PUBLISHED_MAX} messages, and {PUBLISHED_BYTES_MAX} bytes"
-        )));
+        ))));
     }
     runner.published.push(words.to_vec());
     Ok(Value::Integer(0))
@@ -284,13 +353,19 @@ fn scramble(seed: u64) -> u64 {
 fn failure(cause: &mlua::Error) -> Value {
     match cause {
         mlua::Error::CallbackError { cause, .. } => failure(cause),
-        mlua::Error::MemoryError(_) => error(format_args!(
-            "ERR the script was stopped: it may take {} MiB of memory",
-            MEMORY_BYTES_MAX >> 20
-        )),
+        mlua::Error::MemoryError(_) => error(format_args!("ERR {}", too_much_memory())),
         mlua::Error::RuntimeError(text) => error(format_args!("ERR {text}")),
         other => error(format_args!("ERR {other}")),
     }
+}
+
+fn too_much_memory() -> String {
+    format!("the script was stopped: it may take {} MiB of memory", MEMORY_BYTES_MAX >> 20)
+}
+
+/// An error that [stops](Budget::guard) the script.
+fn limit(text: impl std::fmt::Display) -> mlua::Error {
+    mlua::Error::external(text.to_string())
 }
 
 fn error(text: impl std::fmt::Display) -> Value {

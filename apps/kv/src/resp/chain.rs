@@ -15,8 +15,8 @@ use super::reply::Writer;
 use super::reply_format::{StoreResult, fail, say_reply, say_value};
 use crate::app::{Action, Expiry, Found, Reply};
 use crate::change::{Change, Edit, Shown};
+use crate::class::Outcome;
 use crate::collection::CollectionError;
-use crate::fronts::metrics::Outcome;
 use crate::redis::{CommandError, ExpireIf, KeyOp, Op, SetOp};
 use crate::ttl::PAST;
 

@@ -2,9 +2,12 @@
 //!
 //! If all their keys have one hash tag, they are one change. Otherwise each run of commands with one tag
 //! is a change, and these follow each other in order. A command with keys of several tags is split.
+//!
+//! If we refuse a command that Redis would run, its change has no effect, and no later one is sent.
 
 use std::collections::VecDeque;
 
+use bytes::Bytes;
 use peer_ring_core::failure::Failure;
 
 use super::node::NodeRequests;
@@ -13,8 +16,10 @@ use super::refusal::{self, RequestRefusal};
 use super::reply::Writer;
 use super::reply_format::{StoreResult, fail};
 use crate::app::{Action, Reply};
-use crate::fronts::metrics::Outcome;
-use crate::redis::{CommandError, KeyOp, Op, Program, Query, Value, Watched, position};
+use crate::class::Outcome;
+use crate::redis::{
+    CommandError, KeyOp, Op, Program, Query, TRANSACTION, Value, Watched, position,
+};
 
 /// A transaction in flight.
 pub(super) struct Exec {
@@ -42,11 +47,13 @@ enum Join {
 enum End {
     WatchedChanged,
     Failed(Failure),
+    /// A command has met a limit, with this error.
+    Aborted(Bytes),
 }
 
 impl Exec {
     /// # Errors
-    /// Keys are watched and not all have one hash tag, or a change would be too large.
+    /// Keys are watched or a command cannot be split, and they have several hash tags. Or a change would be too large.
     pub(super) fn new(
         ops: Vec<Op>,
         watched: Vec<Watched>,
@@ -55,9 +62,10 @@ impl Exec {
         let mut runs: Vec<(Option<u64>, Vec<Op>)> = Vec::new();
         if !watched.is_empty() {
             let keys = watched.iter().map(|it| &it.key).chain(ops.iter().flat_map(Op::keys));
-            runs.push((position(keys)?, Vec::new()));
+            runs.push((position(keys)?, vec![Op::Say(TRANSACTION)]));
         }
-        let (joins, parts): (Vec<_>, Vec<_>) = ops.into_iter().map(split).unzip();
+        let (joins, parts): (Vec<_>, Vec<_>) =
+            ops.into_iter().map(split).collect::<Result<_, _>>()?;
         for op in parts.into_iter().flatten() {
             let own = position(op.keys())?;
             match runs.last_mut().filter(|(shared, _)| shared.zip(own).is_none_or(|(a, b)| a == b))
@@ -66,7 +74,7 @@ impl Exec {
                     *shared = shared.or(own);
                     ops.push(op);
                 }
-                None => runs.push((own, vec![op])),
+                None => runs.push((own, vec![Op::Say(TRANSACTION), op])),
             }
         }
         let mut watched = Some(watched);
@@ -98,10 +106,13 @@ impl Exec {
     pub(super) fn answer(&mut self, answer: StoreResult, requests: &mut NodeRequests<'_>) {
         self.is_waiting = false;
         self.end = match answer {
-            Ok(Reply::Redis(Some(replies))) => {
-                replies.into_iter().for_each(|reply| self.keep(reply, requests));
-                return self.ask(requests);
-            }
+            Ok(Reply::Redis(Some(replies))) => match replies.first() {
+                Some(Value::Error(why)) => Some(End::Aborted(why.clone())),
+                Some(_) | None => {
+                    replies.into_iter().skip(1).for_each(|reply| self.keep(reply, requests));
+                    return self.ask(requests);
+                }
+            },
             Ok(Reply::Redis(None)) => Some(End::WatchedChanged),
             Ok(_) => Some(End::Failed(Failure::BadCommand)),
             Err(failure) => Some(End::Failed(failure)),
@@ -145,29 +156,43 @@ impl Exec {
             Some(End::WatchedChanged) => writer.null_array(),
             Some(End::Failed(failure)) if self.replies.is_empty() => return fail(failure, writer),
             Some(End::Failed(failure)) => {
-                let ends = self.joins.iter().scan(0, |parts, join| {
-                    *parts += join.parts();
-                    Some(*parts)
-                });
-                let (done, all) =
-                    (ends.filter(|end| *end <= self.replies.len()).count(), self.joins.len());
-                let text = format_args!("{failure}; the first {done} of {all} commands have run");
-                writer.error(refusal::code(failure), text);
+                writer
+                    .error(refusal::code(failure), format_args!("{failure}; {}", self.progress()));
                 return Outcome::Failed;
+            }
+            Some(End::Aborted(why)) => {
+                let why = String::from_utf8_lossy(why);
+                match self.replies.is_empty() {
+                    true => writer.error(
+                        "EXECABORT",
+                        format_args!("Transaction discarded because of: {why}"),
+                    ),
+                    false => writer.error("ERR", format_args!("{why}; {}", self.progress())),
+                }
+                return Outcome::Refused;
             }
         }
         Outcome::Done
     }
+
+    fn progress(&self) -> String {
+        let ends = self.joins.iter().scan(0, |parts, join| {
+            *parts += join.parts();
+            Some(*parts)
+        });
+        let done = ends.filter(|end| *end <= self.replies.len()).count();
+        format!("the first {done} of {} commands have run", self.joins.len())
+    }
 }
 
 /// Splits a command into parts that each have one hash tag.
-fn split(op: Op) -> (Join, Vec<Op>) {
+fn split(op: Op) -> Result<(Join, Vec<Op>), CommandError> {
     let Err(error) = position(op.keys()) else {
-        return (Join::Whole, vec![op]);
+        return Ok((Join::Whole, vec![op]));
     };
     let count = op.keys().count();
     let exists = |key| Op::Key(key, KeyOp::Read(Query::Exists));
-    match op {
+    Ok(match op {
         Op::Values(keys) => {
             (Join::Array(count), keys.into_iter().map(|key| Op::Values(vec![key])).collect())
         }
@@ -179,8 +204,8 @@ fn split(op: Op) -> (Join, Vec<Op>) {
             let set = |pair| Op::SetAll { pairs: vec![pair], only_new: false };
             (Join::Ok(count), pairs.into_iter().map(set).collect())
         }
-        _ => (Join::Whole, vec![Op::Say(error.into())]),
-    }
+        _ => return Err(error),
+    })
 }
 
 impl Join {

@@ -5,7 +5,7 @@
 //! the maximum value size and falls as smaller replies arrive. Requests that do not fit stay unread
 //! in the socket.
 
-use crate::fronts::config::Limits;
+use crate::limits::Limits;
 
 /// The work in flight on one connection.
 #[derive(Clone, Debug)]

@@ -1,4 +1,5 @@
 //! A multi-key request that runs one command per key: `MGET`, `MSET`, `DEL`, `EXISTS` and `WATCH`.
+//! Keys with one hash tag are one change instead.
 //!
 //! The commands are sent in argument order, as many at once as flow control allows, and complete in
 //! any order. If one fails, no more are sent and the whole request fails. The request is not a
@@ -13,7 +14,7 @@ use super::reply::Writer;
 use super::reply_format::{StoreResult, say_value};
 use super::request::Request;
 use crate::app::{Action, Expiry, Reply};
-use crate::fronts::metrics::Outcome;
+use crate::class::Outcome;
 use crate::redis::parse::Arguments;
 
 /// A multi-key request.

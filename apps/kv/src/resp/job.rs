@@ -12,7 +12,7 @@ use super::reply::{Protocol, Writer};
 use super::reply_format::{ReplyFormat, StoreResult, answer_bytes};
 use super::sweep::{Scan, Sweep};
 use crate::app::Action;
-use crate::fronts::metrics::Outcome;
+use crate::class::Outcome;
 use crate::redis::Value;
 
 /// A parsed request.

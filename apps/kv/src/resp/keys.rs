@@ -10,8 +10,8 @@ use super::node::NodeRequests;
 use super::refusal::RequestRefusal;
 use super::reply::Writer;
 use super::reply_format::{StoreResult, fail, say_value};
+use crate::class::Outcome;
 use crate::cursor::Cursor;
-use crate::fronts::metrics::Outcome;
 use crate::glob;
 use crate::listing::{Listed, Listing};
 

@@ -10,7 +10,7 @@ use super::tag::{ReadKind, Tag};
 use super::terms::NamespaceTerms;
 use super::transaction::Watches;
 use crate::app::{Action, Command, Quorum};
-use crate::fronts::config::Limits;
+use crate::limits::Limits;
 use crate::long_key;
 use crate::namespace::Namespace;
 
@@ -49,6 +49,8 @@ pub(super) struct RequestContext<N> {
     pub order: KeyOrder,
     /// The keys that the next transaction depends on.
     pub watches: Watches,
+    /// Whether the namespace has a history, as far as the node knows.
+    pub has_history: bool,
     /// Reused for every command of the session, to avoid copying the namespace.
     command: Command,
 }
@@ -58,6 +60,7 @@ pub(super) struct NodeRequests<'a> {
     /// The work in flight.
     pub flow: &'a mut FlowControl,
     pub watches: &'a mut Watches,
+    pub has_history: bool,
     node: &'a mut dyn SessionNode,
     order: &'a mut KeyOrder,
     command: &'a mut Command,
@@ -74,6 +77,7 @@ impl<N: SessionNode> RequestContext<N> {
             flow: FlowControl::new(limits),
             order: KeyOrder::new(),
             watches: Watches::default(),
+            has_history: false,
             command,
         }
     }
@@ -94,8 +98,17 @@ impl<N: SessionNode> RequestContext<N> {
     /// The sender for request number `sequence`. `output_bytes` is the size of the unsent output.
     #[inline]
     pub(super) fn for_request(&mut self, sequence: u64, output_bytes: usize) -> NodeRequests<'_> {
-        let Self { node, flow, order, watches, command } = self;
-        NodeRequests { flow, watches, node, order, command, output_bytes, sequence }
+        let Self { node, flow, order, watches, has_history, command } = self;
+        NodeRequests {
+            flow,
+            watches,
+            has_history: *has_history,
+            node,
+            order,
+            command,
+            output_bytes,
+            sequence,
+        }
     }
 
     /// Records the response to the command with `tag`.

@@ -3,8 +3,8 @@
 use peer_ring_core::actor::Wall;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::key::{Key, Partitions};
+use peer_ring_core::planted;
 
-use super::Front;
 use super::chain::Chain;
 use super::gather::{Gather, KeyOperation};
 use super::job::{MultiCommandRequest, RequestPlan};
@@ -13,16 +13,18 @@ use super::node::SessionNode;
 use super::refusal::RequestRefusal;
 use super::reply_format::ReplyFormat;
 use super::request::Request;
+use super::scripts::Scripts;
 use super::sweep::{Scan, Sweep, SweepOperation};
 use super::terms::NamespaceTerms;
 use crate::app::{Action, Expiry};
 use crate::collection::Kind;
 use crate::cursor::Cursor;
-use crate::fronts::config::Limits;
+use crate::limits::Limits;
+use crate::long_key;
 use crate::redis::command::{KeyPositions, Name};
 use crate::redis::parse::{self, Arguments};
 use crate::redis::times::integer;
-use crate::redis::{CommandError, KeyOp, Op, Program, SetOp, Watched, position};
+use crate::redis::{CommandError, KeyOp, Op, Program, SetOp, Value, Watched, position};
 use crate::ttl::Ttl;
 
 /// The maximum `COUNT` of `SCAN`; larger values are clamped to it.
@@ -32,7 +34,9 @@ const SCAN_KEYS: u32 = 512;
 
 /// The context for parsing a request.
 pub(super) struct ParseContext<'a> {
-    pub front: &'a Front,
+    pub limits: &'a Limits,
+    pub scripts: &'a Scripts,
+    pub allows_flush: bool,
     pub namespace: &'a NamespaceTerms,
     pub wall: Wall,
     pub node: &'a dyn SessionNode,
@@ -70,10 +74,15 @@ pub(super) fn parse(
     request: &Request,
     terms: &ParseContext<'_>,
 ) -> Result<Option<RequestPlan>, Obstacle> {
-    check_sizes(name, request, &terms.front.limits)?;
+    check_sizes(name, request, terms.limits)?;
     let gather = |wants| many(MultiCommandRequest::Gather(Gather::new(wants, request.clone())));
     let search = |search| many(MultiCommandRequest::Keys(search));
     Ok(Some(match name {
+        Name::Mget | Name::Mset | Name::Del | Name::Unlink | Name::Exists | Name::Touch
+            if terms.is_one_change(name, request) =>
+        {
+            return Ok(terms.op(name, request)?.map(|op| terms.plan(op)).transpose()?);
+        }
         Name::Mget => gather(KeyOperation::Values),
         Name::Mset if !request.count().is_multiple_of(2) => {
             gather(KeyOperation::Put(terms.fresh()))
@@ -99,7 +108,7 @@ impl ParseContext<'_> {
     /// Parses a command that may be part of a transaction; `None` for any other.
     #[inline]
     pub(super) fn op(&self, name: Name, request: &Request) -> Result<Option<Op>, CommandError> {
-        let scripts = &self.front.scripts;
+        let scripts = self.scripts;
         let call = match name {
             Name::Eval | Name::EvalRo => {
                 let call = parse::call(name, request, || Ok(request.kept(1)))?;
@@ -115,6 +124,27 @@ impl ParseContext<'_> {
             _ => return parse::op(name, request, self.wall),
         };
         Ok(Some(Op::Eval(call.into())))
+    }
+
+    /// Whether a request names several keys that have one hash tag, in a namespace that has changes.
+    fn is_one_change(&self, name: Name, request: &Request) -> bool {
+        let mut positions =
+            name.row().keys.of(request).map(|at| long_key::position(request.word(at)));
+        request.count() > if name == Name::Mset { 3 } else { 2 }
+            && positions.next().is_some_and(|first| positions.all(|other| other == first))
+            && !self.namespace.is_weak
+            && !self.node.has_old_wire()
+            && !planted!("keys-of-a-tag-go-one-by-one")
+    }
+
+    /// Parses a command of a transaction. An error that Redis would have too becomes its reply.
+    pub(super) fn queued_op(&self, name: Name, request: &Request) -> Result<Op, CommandError> {
+        match self.op(name, request) {
+            // Only UNWATCH is no op.
+            Ok(op) => Ok(op.unwrap_or(Op::Say(Value::OK))),
+            Err(error) if error.is_a_limit() => Err(error),
+            Err(error) => Ok(Op::Say(error.into())),
+        }
     }
 
     /// The cheapest way to run `op`.
@@ -158,7 +188,7 @@ impl ParseContext<'_> {
         watched: Vec<Watched>,
     ) -> Result<Program, CommandError> {
         let position = position.unwrap_or_else(|| Key::new(&self.wall.0.to_be_bytes()).position());
-        let (sizes, ttl_ms) = (self.front.limits.sizes(), self.namespace.settings.ttl_ms);
+        let (sizes, ttl_ms) = (self.limits.sizes(), self.namespace.settings.ttl_ms);
         let program = Program { position, watched, ops, sizes, ttl_ms };
         program.check_size()?;
         Ok(program)
@@ -252,14 +282,12 @@ fn flush(name: Name, request: &Request, terms: &ParseContext<'_>) -> Result<Requ
     if request.count() > 2 || !request.get(1).is_none_or(is_known) {
         return Err(RequestRefusal::Syntax.into());
     }
-    if !terms.front.allows_flush {
+    if !terms.allows_flush {
         let command = if name == Name::Flushall { "FLUSHALL" } else { "FLUSHDB" };
         return Err(RequestRefusal::FlushNotAllowed { command }.into());
     }
     // A node of an earlier release knows one database only.
     let is_all = name == Name::Flushall && !terms.node.has_old_wire();
     let what = if is_all { SweepOperation::ClearAll } else { SweepOperation::Clear };
-    let sweep = Sweep::new(partitions(terms)?, what);
-    let sweep = if terms.namespace.has_history { sweep.logged() } else { sweep };
-    Ok(many(MultiCommandRequest::Sweep(sweep)))
+    Ok(many(MultiCommandRequest::Sweep(Sweep::new(partitions(terms)?, what))))
 }

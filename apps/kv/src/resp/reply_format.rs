@@ -6,7 +6,7 @@ use peer_ring_core::failure::Failure;
 use super::refusal;
 use super::reply::Writer;
 use crate::app::Reply;
-use crate::fronts::metrics::Outcome;
+use crate::class::Outcome;
 use crate::redis::{Query, Value};
 
 /// A reply from the store, or a failure.

@@ -33,7 +33,7 @@ impl Scripts {
     }
 
     /// Keeps a script, and returns its digest. The error is the reply that says why it is none.
-    #[cfg(feature = "scripts")]
+    #[cfg(feature = "lua")]
     pub(super) fn add(&self, source: &[u8]) -> Result<String, Value> {
         let digest = crate::redis::script::digest(source);
         if self.find(digest.as_bytes()).is_none() {
@@ -43,7 +43,7 @@ impl Scripts {
         Ok(digest)
     }
 
-    #[cfg(not(feature = "scripts"))]
+    #[cfg(not(feature = "lua"))]
     #[expect(clippy::unused_self, reason = "with the feature, it keeps the script")]
     pub(super) fn add(&self, _: &[u8]) -> Result<String, Value> {
         Err(CommandError::NoLua.into())
@@ -79,7 +79,7 @@ impl Scripts {
 }
 
 impl Known {
-    #[cfg_attr(not(feature = "scripts"), expect(dead_code, reason = "no script is ever kept"))]
+    #[cfg_attr(not(feature = "lua"), expect(dead_code, reason = "no script is ever kept"))]
     fn add(&mut self, digest: &[u8], source: &[u8]) {
         if self.sources.insert(digest.to_vec(), Bytes::copy_from_slice(source)).is_none() {
             self.oldest_first.push_back(digest.to_vec());

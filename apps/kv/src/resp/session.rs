@@ -146,6 +146,7 @@ impl<N: SessionNode> Session<N> {
         if let Some(terms) = self.asking.node.new_terms(&self.front.namespace) {
             self.namespace = terms;
         }
+        self.asking.has_history = self.namespace.has_history;
         self.now = Instant::now();
         self.wall = self.asking.node.wall();
     }
@@ -289,7 +290,9 @@ impl<N: SessionNode> Session<N> {
 
     fn terms(&self) -> ParseContext<'_> {
         ParseContext {
-            front: &self.front,
+            limits: &self.front.limits,
+            scripts: &self.front.scripts,
+            allows_flush: self.front.allows_flush,
             namespace: &self.namespace,
             wall: self.wall,
             node: &self.asking.node,

@@ -9,14 +9,16 @@ use super::node::NodeRequests;
 use super::reply::Writer;
 use super::reply_format::{StoreResult, fail};
 use crate::app::{Action, CLEAR_KEYS_MAX, CLEAR_LOGGED_KEYS_MIN, Reply};
+use crate::class::Outcome;
 use crate::collection::Kind;
 use crate::cursor::Cursor;
-use crate::fronts::metrics::Outcome;
 use crate::glob;
 use crate::listing::Listing;
 
 /// The maximum number of partitions in flight for one request.
 const PARALLEL_MAX: u32 = 32;
+/// See [`Sweep::doubts_left`]: so many for each partition.
+const DOUBTS_MAX: u32 = 16;
 
 /// `SCAN`: lists keys from a cursor, fetching one partition page at a time.
 pub(super) struct Scan {
@@ -33,8 +35,8 @@ pub(super) struct Sweep {
     partitions: Partitions,
     generation: u32,
     what: SweepOperation,
-    /// The fewest keys in a full batch.
-    full_batch: usize,
+    /// How many more batches may be taken for full although this node knows of no history. It may be the last to hear.
+    doubts_left: u32,
     next: u32,
     under_way: u32,
     sum: u64,
@@ -132,22 +134,16 @@ pub(super) fn say_page(next: Option<Cursor>, keys: &[Bytes], writer: &mut Writer
 impl Sweep {
     /// Every partition, from the first one on.
     pub(super) fn new((partitions, generation): (Partitions, u32), what: SweepOperation) -> Self {
-        let full_batch = CLEAR_KEYS_MAX;
         Self {
             partitions,
             generation,
             what,
-            full_batch,
+            doubts_left: DOUBTS_MAX * partitions.count(),
             next: 0,
             under_way: 0,
             sum: 0,
             failure: None,
         }
-    }
-
-    /// The same in a namespace with a history, where a few long keys fill a batch.
-    pub(super) fn logged(self) -> Self {
-        Self { full_batch: CLEAR_LOGGED_KEYS_MIN, ..self }
     }
 
     /// Sends commands to as many partitions as may be in flight.
@@ -174,7 +170,8 @@ impl Sweep {
                 self.sum += count;
                 // A full batch means that more keys may remain. Repeating ends unless other clients
                 // write faster than this deletes.
-                let is_cut = self.what != SweepOperation::Count && count >= self.full_batch as u64;
+                let is_cut = self.what != SweepOperation::Count
+                    && self.may_be_full(count, requests.has_history);
                 if is_cut && self.failure.is_none() {
                     self.ask_one(partition, requests);
                 }
@@ -211,6 +208,13 @@ impl Sweep {
             (None, SweepOperation::Clear | SweepOperation::ClearAll) => writer.simple("OK"),
         }
         Outcome::Done
+    }
+
+    /// Where a clear is logged, a few long keys fill its batch. A history may begin at any time.
+    fn may_be_full(&mut self, count: u64, has_history: bool) -> bool {
+        let is_in_doubt = (CLEAR_LOGGED_KEYS_MIN as u64..CLEAR_KEYS_MAX as u64).contains(&count);
+        self.doubts_left = self.doubts_left.saturating_sub(is_in_doubt.into());
+        count >= CLEAR_KEYS_MAX as u64 || is_in_doubt && (has_history || self.doubts_left > 0)
     }
 
     fn ask_one(&mut self, partition: u32, requests: &mut NodeRequests<'_>) {

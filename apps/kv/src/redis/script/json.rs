@@ -25,7 +25,7 @@ fn check_size(bytes: usize, depth: usize) -> mlua::Result<()> {
     if bytes <= BYTES_MAX && depth <= DEPTH_MAX {
         return Ok(());
     }
-    Err(Error::runtime(format_args!(
+    Err(super::limit(format_args!(
         "cjson takes at most {BYTES_MAX} bytes, nested at most {DEPTH_MAX} deep"
     )))
 }

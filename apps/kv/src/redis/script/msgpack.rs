@@ -23,7 +23,7 @@ pub(super) fn unpack(lua: &Lua, bytes: mlua::String) -> mlua::Result<MultiValue>
     let mut rest = &bytes[..check_size(bytes.len())?];
     while !rest.is_empty() {
         if values.len() == UNPACKED_MAX {
-            return Err(Error::runtime(format_args!(
+            return Err(super::limit(format_args!(
                 "cmsgpack unpacks at most {UNPACKED_MAX} values"
             )));
         }
@@ -34,7 +34,7 @@ pub(super) fn unpack(lua: &Lua, bytes: mlua::String) -> mlua::Result<MultiValue>
 }
 
 fn check_size(bytes: usize) -> mlua::Result<usize> {
-    let too_large = || Error::runtime(format_args!("cmsgpack takes at most {BYTES_MAX} bytes"));
+    let too_large = || super::limit(format_args!("cmsgpack takes at most {BYTES_MAX} bytes"));
     (bytes <= BYTES_MAX).then_some(bytes).ok_or_else(too_large)
 }
 

@@ -4,8 +4,11 @@
 -- the steps of Lua code. A library function that may run for long is charged before it starts.
 
 local host = ...
-local spend, find, rep, sort, insert = host.spend, string.find, string.rep, table.sort, table.insert
+local spend, find, rep = host.spend, string.find, string.rep
+local sort, insert, remove = table.sort, table.insert, table.remove
 
+local BYTES_A_STEP = 32
+local FREE_BYTES = 1024 -- Less work than this is paid for by the steps around it.
 local PATTERN_BYTES_MAX = 1000 -- The matcher recurses on the C stack, once for each item.
 local COMPARISONS_A_STEP = 20
 
@@ -81,11 +84,11 @@ for _, name in ipairs { 'find', 'gmatch', 'gsub', 'match' } do
     if name == 'find' and (select(2, ...) or not find(pattern, '[$%%(*+.?[^-]')) then
       spend(length * (1 + bytes / 32) / COMPARISONS_A_STEP / 8)
     elseif bytes > PATTERN_BYTES_MAX then
-      error('a pattern has at most ' .. PATTERN_BYTES_MAX .. ' bytes', 2)
+      host.stop('a pattern has at most ' .. PATTERN_BYTES_MAX .. ' bytes')
     else
       local steps = comparisons(tostring(pattern), length) / COMPARISONS_A_STEP
       if steps > host.steps_max then
-        error("the pattern '" .. pattern .. "' may take too long on " .. length .. ' bytes', 2)
+        host.stop("the pattern '" .. pattern .. "' may take too long on " .. length .. ' bytes')
       end
       spend(steps)
     end
@@ -99,16 +102,46 @@ function string.rep(text, count)
   return text == '' and '' or rep(text, count)
 end
 
+local function paid(text, ...)
+  if #text > FREE_BYTES then spend(#text / BYTES_A_STEP) end
+  return text, ...
+end
+
+for library, names in pairs {
+  [string] = { 'format', 'gsub', 'lower', 'rep', 'reverse', 'sub', 'upper' }, [table] = { 'concat' },
+} do
+  for _, name in ipairs(names) do
+    local make = library[name]
+    library[name] = function(...) return paid(make(...)) end
+  end
+end
+
 function table.sort(list, ...)
-  spend(#list * 20)
+  local bytes = 0
+  for at = 1, #list do
+    if type(list[at]) == 'string' then bytes = bytes + #list[at] end
+  end
+  spend(#list * 20 + bytes * math.log(#list + 1) / BYTES_A_STEP)
   return sort(list, ...)
 end
 
+-- Charges for the elements that move if one is put in or taken out at `at`.
+local function shift(list, at)
+  if #list - at > FREE_BYTES then spend((#list - at) / BYTES_A_STEP) end
+end
+
 function table.insert(list, ...)
-  if select('#', ...) == 2 and tonumber((...)) and not (tonumber((...)) >= 0 and tonumber((...)) < 2 ^ 31) then
+  local at = select('#', ...) == 2 and tonumber((...))
+  if at and not (at >= 0 and at < 2 ^ 31) then
     error("bad argument #2 to 'insert' (position out of bounds)", 2)
   end
+  if at then shift(list, at) end
   return insert(list, ...)
+end
+
+function table.remove(list, at)
+  if tonumber(at) and tonumber(at) > 0 then shift(list, at) end
+  return remove(list, at)
 end
 
 string.dump, string.gfind = nil, nil
@@ -119,6 +152,7 @@ local function caught(is_done, ...)
   if is_done then return true, ... end
   spend(0)
   local thrown = ...
+  if thrown == 'not enough memory' then host.stop(host.too_much_memory) end
   if type(thrown) == 'userdata' then thrown = tostring(thrown) end
   return false, type(thrown) == 'table' and rawget(thrown, 'err') or thrown
 end
@@ -168,7 +202,7 @@ local globals = {
   math = read_only(math), string = read_only(string), table = read_only(table),
   cjson = read_only { encode = host.encode, decode = host.decode, null = host.null },
   cmsgpack = read_only { pack = host.pack, unpack = host.unpack },
-  redis = read_only {
+  redis = read_only(setmetatable({
     call = function(...)
       local reply = command(...)
       if type(reply) == 'table' and reply.err then error(reply) end
@@ -185,12 +219,19 @@ local globals = {
     log = function() end,
     REDIS_VERSION = '7.0.0', REDIS_VERSION_NUM = 0x070000,
     LOG_DEBUG = 0, LOG_VERBOSE = 1, LOG_NOTICE = 2, LOG_WARNING = 3,
-  },
+  }, { __index = function() host.miss() end })),
+}
+
+-- Redis has these. A script that fails after it has asked for one writes nothing.
+local MISSING = {
+  bit = true, collectgarbage = true, coroutine = true, gcinfo = true, load = true, loadstring = true,
+  os = true, struct = true,
 }
 
 local of_globals = {
   __metatable = false,
   __index = function(_, name)
+    if MISSING[name] then host.miss() end
     return globals[name]
       or error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'", 2)
   end,

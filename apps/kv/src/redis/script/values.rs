@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use mlua::{Lua, MultiValue, Table};
 
-use super::error;
+use super::{Failed, error, limit};
 use crate::redis::Value;
 
 /// The deepest nesting of a script's reply.
@@ -12,21 +12,27 @@ const DEPTH_MAX: usize = 32;
 const ELEMENT_BYTES: usize = 32;
 
 /// The words of a command that a script calls. There is at least one.
-pub(super) fn words(values: MultiValue) -> Result<Vec<Bytes>, Value> {
+pub(super) fn words(values: MultiValue) -> Result<Vec<Bytes>, Failed> {
     if values.is_empty() {
-        return Err(error("ERR Please specify at least one argument for this redis lib call"));
+        return Err(Failed::Own(error(
+            "ERR Please specify at least one argument for this redis lib call",
+        )));
     }
     let mut bytes = 0;
     let word = |value| match value {
         // One long string may be passed many times.
-        _ if bytes > super::MEMORY_BYTES_MAX => Err(error("TOOLARGE the command is too large")),
+        _ if bytes > super::MEMORY_BYTES_MAX => {
+            Err(Failed::Limit(error("TOOLARGE the command is too large")))
+        }
         mlua::Value::String(text) => {
             bytes += text.as_bytes().len();
             Ok(Bytes::copy_from_slice(&text.as_bytes()))
         }
         mlua::Value::Integer(number) => Ok(number.to_string().into()),
         mlua::Value::Number(number) => Ok(number.to_string().into()),
-        _ => Err(error("ERR Lua redis lib command arguments must be strings or integers")),
+        _ => Err(Failed::Own(error(
+            "ERR Lua redis lib command arguments must be strings or integers",
+        ))),
     };
     values.into_iter().map(word).collect()
 }
@@ -54,8 +60,7 @@ pub(super) fn from_lua(value: &mlua::Value, room: usize) -> mlua::Result<Value> 
 }
 
 fn convert(value: &mlua::Value, depth: usize, room: &mut usize) -> mlua::Result<Value> {
-    let too_large =
-        || mlua::Error::runtime("the script's reply is too large, or nested too deeply");
+    let too_large = || limit("the script's reply is too large, or nested too deeply");
     let mut take = |bytes: &[u8]| {
         *room = room.checked_sub(bytes.len() + ELEMENT_BYTES).ok_or_else(too_large)?;
         Ok::<_, mlua::Error>(Bytes::copy_from_slice(bytes))

@@ -3,8 +3,8 @@
 use super::Session;
 use crate::fronts::Deferred;
 use crate::fronts::metrics::{Class, Outcome};
+use crate::redis::Op;
 use crate::redis::command::{KeyPositions, Name};
-use crate::redis::{Op, Value};
 use crate::resp::exec::Exec;
 use crate::resp::job::{MultiCommandRequest, RequestPlan};
 use crate::resp::node::SessionNode;
@@ -93,9 +93,7 @@ impl<N: SessionNode> Session<N> {
             };
             // The user may have lost a right meanwhile.
             self.access.check(*name, request)?;
-            let op = terms.op(*name, request).unwrap_or_else(|error| Some(Op::Say(error.into())));
-            // Only UNWATCH is no op.
-            ops.push(op.unwrap_or(Op::Say(Value::OK)));
+            ops.push(terms.queued_op(*name, request)?);
         }
         match watched {
             Some(watched) => {

@@ -274,6 +274,20 @@ fn flushing_is_for_those_who_may() {
 }
 
 #[test]
+fn a_flush_goes_on_after_a_batch_that_a_new_history_has_cut() {
+    let config = RedisConfig { allow_flush: true, ..RedisConfig::default() };
+    let mut world = World::with(roomy(), config, Settings::default());
+    world.types("FLUSHALL").answers(0, Ok(Reply::Count(crate::app::CLEAR_LOGGED_KEYS_MIN as u64)));
+    assert_eq!(world.asked().len(), 4);
+    for _ in 0..1_000 {
+        if !world.asked().is_empty() {
+            world.answers(0, Ok(Reply::Count(100)));
+        }
+    }
+    assert_eq!(world.told(), "+OK ", "writers do not keep it from ending");
+}
+
+#[test]
 fn without_a_ring_there_is_nothing_to_go_through() {
     let mut world = World::new();
     world.session.asking.node.partitions = None;

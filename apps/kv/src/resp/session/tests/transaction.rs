@@ -2,18 +2,20 @@
 //! `tests/store`.
 
 use super::*;
-use crate::redis::Value;
+use crate::redis::{TRANSACTION, Value};
 
 const ABORTED: &str = "-EXECABORT Transaction discarded because of previous errors. ";
 
 fn ran(replies: &[i64]) -> StoreResult {
-    Ok(Reply::Redis(Some(replies.iter().copied().map(Value::Integer).collect())))
+    Ok(Reply::Redis(Some(
+        [TRANSACTION].into_iter().chain(replies.iter().copied().map(Value::Integer)).collect(),
+    )))
 }
 
 /// For each program in flight, how many commands it has and how many keys it watches.
 fn programs(world: &mut World) -> Vec<(usize, usize)> {
     let sizes = |action| match action {
-        Action::Redis(program) => (program.ops.len(), program.watched.len()),
+        Action::Redis(program) => (program.ops.len() - 1, program.watched.len()),
         other => panic!("{other:?}"),
     };
     world.asked().into_iter().map(sizes).collect()
@@ -40,6 +42,16 @@ fn several_tags_run_one_after_the_other_and_a_failure_says_how_far() {
         told.starts_with("-NOQUORUM") && told.ends_with("first 2 of 3 commands have run "),
         "{told}"
     );
+}
+
+#[test]
+fn nothing_is_sent_after_a_part_that_has_met_a_limit() {
+    let mut world = World::with_changes();
+    world.types("MULTI").types("INCR a").types("INCR b").types("DEL c").told();
+    world.types("EXEC").answers(0, ran(&[1]));
+    world.answers(0, Ok(Reply::Redis(Some(vec![Value::Error("TOOLARGE it".into())]))));
+    assert!(world.asked().is_empty());
+    assert_eq!(world.told(), "-ERR TOOLARGE it; the first 1 of 3 commands have run ");
 }
 
 #[test]

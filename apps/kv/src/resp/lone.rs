@@ -1,0 +1,161 @@
+//! One request or transaction, run as a session runs it, but without a connection or a runtime. It is for the simulator.
+
+use bytes::{Bytes, BytesMut};
+use peer_ring_core::actor::Wall;
+use peer_ring_core::failure::Failure;
+use peer_ring_core::key::Partitions;
+
+use super::exec::Exec;
+use super::job::{Job, MultiCommandRequest, RequestPlan};
+use super::node::{RequestContext, SessionNode};
+use super::parse::{Obstacle, ParseContext, parse};
+use super::reply::{Protocol, Writer};
+use super::reply_format::{fail, say_reply};
+use super::request::Request;
+use super::scripts::Scripts;
+use super::tag::Tag;
+use super::terms::NamespaceTerms;
+use crate::app::{Command, Reply};
+use crate::limits::Limits;
+use crate::namespace::{Namespace, Namespaces};
+use crate::redis::command::Name;
+
+/// What the node knows at one moment.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct NodeState {
+    wall: Wall,
+    partitions: Option<(Partitions, u32)>,
+}
+
+impl NodeState {
+    /// `partitions` has those of the node's ring, and their generation.
+    #[must_use]
+    pub fn new(wall: Wall, partitions: Option<(Partitions, u32)>) -> Self {
+        Self { wall, partitions }
+    }
+}
+
+/// A request in flight.
+pub struct LoneRequest {
+    asking: RequestContext<Node>,
+    job: Job,
+}
+
+struct Node {
+    state: NodeState,
+    asked: Vec<(u64, Command)>,
+}
+
+impl LoneRequest {
+    /// Begins one command, or several as a transaction.
+    ///
+    /// # Panics
+    /// If a command is unknown, or does not involve the store.
+    #[must_use]
+    pub fn begin(
+        commands: &[Vec<Bytes>],
+        (namespace, namespaces): (&Namespace, &Namespaces),
+        state: NodeState,
+    ) -> Self {
+        let (limits, scripts) = (Limits::default(), Scripts::default());
+        let node = Node { state, asked: Vec::new() };
+        let terms = NamespaceTerms::of(namespace, namespaces);
+        let context = ParseContext {
+            limits: &limits,
+            scripts: &scripts,
+            allows_flush: true,
+            namespace: &terms,
+            wall: state.wall,
+            node: &node,
+        };
+        let plan = plan(commands, &context);
+        let mut asking = RequestContext::new(node, namespace.clone(), limits);
+        asking.has_history = terms.has_history;
+        let (mut requests, mut output) = (asking.for_request(0, 0), BytesMut::new());
+        let writer = &mut Writer::new(&mut output, Protocol::default());
+        let job = match plan {
+            Ok(RequestPlan::Single(format, action)) => {
+                requests.ask(0, action);
+                Some(Job::Single(format, None))
+            }
+            Ok(RequestPlan::Many(mut many)) => {
+                many.ask(&mut requests);
+                Some(Job::Many(many))
+            }
+            Ok(RequestPlan::Known(reply)) => {
+                say_reply(&reply, writer);
+                None
+            }
+            Err(Obstacle::Failed(failure)) => {
+                fail(&failure, writer);
+                None
+            }
+            Err(Obstacle::Refused(refusal)) => {
+                writer.error(refusal.code(), &refusal);
+                None
+            }
+        };
+        Self { asking, job: job.unwrap_or_else(|| Job::Answered(output.freeze())) }
+    }
+
+    /// The commands that are to be sent now, each with its tag.
+    pub fn take_commands(&mut self) -> Vec<(u64, Command)> {
+        std::mem::take(&mut self.asking.node.asked)
+    }
+
+    /// Handles the answer to a command.
+    pub fn answer(&mut self, tag: u64, answer: Result<Reply, Failure>, state: NodeState) {
+        self.asking.node.state = state;
+        self.asking.answered(Tag(tag), &answer);
+        self.job.answer(Tag(tag).part(), answer, &mut self.asking.for_request(0, 0));
+    }
+
+    /// Takes the reply, in RESP2, once it is ready.
+    pub fn take_reply(&mut self) -> Option<Bytes> {
+        let job = self
+            .job
+            .is_done()
+            .then(|| std::mem::replace(&mut self.job, Job::Answered(Bytes::new())))?;
+        let mut output = BytesMut::new();
+        job.say(self.asking.node.wall(), Protocol::default(), &mut output);
+        Some(output.freeze())
+    }
+}
+
+fn plan(commands: &[Vec<Bytes>], context: &ParseContext<'_>) -> Result<RequestPlan, Obstacle> {
+    let read = |words: &Vec<Bytes>| {
+        let request = Request::of(words).expect("a command has a name");
+        (Name::find(request.name()).expect("the command is known"), request)
+    };
+    match &commands.iter().map(read).collect::<Vec<_>>()[..] {
+        [(name, request)] => Ok(parse(*name, request, context)?.expect("it involves the store")),
+        several => {
+            let ops = several.iter().map(|(name, request)| context.queued_op(*name, request));
+            let exec = Exec::new(ops.collect::<Result<_, _>>()?, Vec::new(), context)?;
+            Ok(RequestPlan::Many(MultiCommandRequest::Exec(exec).into()))
+        }
+    }
+}
+
+impl SessionNode for Node {
+    fn ask(&mut self, tag: Tag, command: &Command) {
+        self.asked.push((tag.0, command.clone()));
+    }
+
+    fn wall(&self) -> Wall {
+        self.state.wall
+    }
+
+    fn partitions(&self) -> Option<Partitions> {
+        self.state.partitions.map(|(partitions, _)| partitions)
+    }
+
+    fn generation(&self) -> u32 {
+        self.state.partitions.map_or(0, |(_, generation)| generation)
+    }
+
+    fn has_old_wire(&self) -> bool {
+        false
+    }
+}
