@@ -134,6 +134,7 @@ impl Digested for ControlOut {
                 into.push(10);
                 put_shown(into, format_args!("{bounds:?}"));
             }
+            Self::DeclaredLost { .. } => into.push(11),
         }
     }
 }

@@ -444,6 +444,7 @@ impl World {
             NodeEvent::Discover { start, word } => self.discover_at_node(node, start, word),
             NodeEvent::Leave { start } => self.order_leave(node, start),
             NodeEvent::Stop { start } => self.stop(node, start),
+            NodeEvent::StartEmpty { start } => self.start_empty(node, start),
             NodeEvent::Dial { start, peer, lane, attempt } => {
                 self.dial(node, start, peer, lane, attempt);
             }

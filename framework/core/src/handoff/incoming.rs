@@ -23,6 +23,10 @@
 //!   a majority quorum tolerates. Even then, surviving data is not discarded: the replica waits a
 //!   while for an owner that has not responded yet.
 //!
+//! Where [changes](crate::change) are persisted, it waits for that owner until it responds, or until an operator
+//! removes it. The owner may return with batches that the others have lost. If they had gone on meanwhile, the
+//! records of two histories would be merged one by one, into a state that never was.
+//!
 //! Apps may store records on fewer than all owners, as set by the `n` of a command's plan. So the
 //! rule applies to each N separately ([`ReplicaCounts`]). A recovering or joining replica copies
 //! until it is complete for every N. If an owner stays silent for a while, it only needs to be
@@ -79,6 +83,8 @@ pub struct IncomingHandoff {
     timeout: Duration,
     /// The replica counts known to be in use.
     known: ReplicaCounts,
+    /// Whether a silent owner may return with changes on its disk, and so is never taken for lost.
+    expects_owners: bool,
     ring: Option<Arc<Ring>>,
     works: BTreeMap<PartitionId, Work>,
     /// The requested pages and their results.
@@ -112,6 +118,7 @@ impl IncomingHandoff {
             node,
             timeout: settings.timeout,
             known: known.into_iter().chain([REPLICAS_MAX]).collect(),
+            expects_owners: false,
             ring: None,
             works: BTreeMap::new(),
             pages: Pages::new(RequestIds::new(actor, node), settings),
@@ -123,6 +130,11 @@ impl IncomingHandoff {
     /// Replaces the replica counts that are known to be in use, from the next layout on.
     pub fn know(&mut self, known: impl IntoIterator<Item = u8>) {
         self.known = known.into_iter().chain([REPLICAS_MAX]).collect();
+    }
+
+    /// Notes that owners persist changes. From now on no silent owner is taken for lost.
+    pub fn expect_owners(&mut self) {
+        self.expects_owners = !crate::planted!("goes-on-without-a-late-owner");
     }
 
     /// The number of page requests in flight.
@@ -290,7 +302,7 @@ impl IncomingHandoff {
                 continue;
             }
             let waited = match now.tick.since(work.began_at) {
-                span if span >= self.timeout * LOST_AFTER => Waited::Long,
+                span if span >= self.timeout * LOST_AFTER && !self.expects_owners => Waited::Long,
                 span if span >= self.timeout => Waited::Enough,
                 _ => Waited::Little,
             };

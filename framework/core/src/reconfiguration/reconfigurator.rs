@@ -209,6 +209,9 @@ impl Reconfigurator {
     fn learn(&mut self, now: Now, ring: &Arc<Ring>, out: &mut Outbox<Out>) {
         let (before, ring) = (self.ring().cloned(), &self.ring.adopt(ring));
         let is_foreign = before.as_ref().is_some_and(|it| it.cluster() != ring.cluster());
+        if !is_foreign && self.was_declared_lost(ring) {
+            return out.push(Out::DeclaredLost { by: ring.members()[0].name.clone() });
+        }
         if is_foreign || !self.voter.learn(Arc::clone(ring)) {
             return;
         }
@@ -218,6 +221,19 @@ impl Reconfigurator {
         self.keep(out);
         self.learnt += 1;
         self.enter(now, ring, before.as_deref(), out);
+    }
+
+    /// Whether `ring` has gone on without the agreed records of this node. They may be of batches that no other node
+    /// has, and must not be merged with those that were decided since.
+    fn was_declared_lost(&self, ring: &Ring) -> bool {
+        let id_in = |ring: &Ring| ring.member(self.seat).map(|member| member.id);
+        self.ring().is_some_and(|known| {
+            !known.agreed().is_empty()
+                && ring.is_recovered_since(known)
+                && id_in(known).is_some()
+                && ![id_in(known), Some(self.known.own().member.id)].contains(&id_in(ring))
+                && !crate::planted!("the-lost-bring-their-records")
+        })
     }
 
     /// Resumes with the ring persisted before a restart, regardless of discovery.

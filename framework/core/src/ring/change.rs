@@ -289,6 +289,13 @@ impl Ring {
         self.with(parts)
     }
 
+    /// Whether a recovery is known to lie between `earlier` and this ring. One that a majority of the voters has
+    /// decided shows only until the next ring.
+    pub(crate) fn is_recovered_since(&self, earlier: &Self) -> bool {
+        let ahead = self.epoch().0.saturating_sub(earlier.epoch().0);
+        ahead >= RECOVERY_EPOCHS || ahead > 0 && self.reason() == Reason::Recovered
+    }
+
     /// The number of owners per partition in the target layout, or in the current one if settled.
     #[must_use]
     pub fn target_replicas(&self) -> u8 {

@@ -105,6 +105,11 @@ pub enum ControlOut {
     },
     /// This node is no longer a member and holds no records that others lack. It may stop.
     Left,
+    /// The cluster has gone on without this node's agreed records. The node must stop, and may return only without them.
+    DeclaredLost {
+        /// A member of that cluster.
+        by: NodeName,
+    },
     /// No ring can be formed. The node must stop and report why.
     Impossible(NoRing),
 }
@@ -323,6 +328,7 @@ impl Control {
                 out.push(ControlOut::Answer { caller, result });
             }
             reconfigurator::Out::Left => out.push(ControlOut::Left),
+            reconfigurator::Out::DeclaredLost { by } => out.push(ControlOut::DeclaredLost { by }),
             reconfigurator::Out::Impossible(why) => out.push(ControlOut::Impossible(why)),
         }
         false

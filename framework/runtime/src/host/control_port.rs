@@ -161,6 +161,12 @@ impl NodePort<Control> for ControlPort {
             ControlOut::Left => {
                 self.shown.has_left.send_replace(true);
             }
+            ControlOut::DeclaredLost { by } => {
+                let reason = "`ring recover` has gone on without this node, and its records may contradict what \
+                    was agreed since; move its data directory away, and it joins again without them";
+                self.stopper
+                    .fail(crate::NodeFailure::Refused { peer: by, reason: reason.to_owned() });
+            }
             ControlOut::Impossible(why) => self.stopper.fail(why.into()),
         }
     }

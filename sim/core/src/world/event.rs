@@ -174,6 +174,11 @@ pub enum NodeEvent {
         /// The node's start number.
         start: u32,
     },
+    /// The node was declared lost and stops. An operator starts it with an empty disk.
+    StartEmpty {
+        /// The node's start number.
+        start: u32,
+    },
     /// The node dials a peer.
     Dial {
         /// The node's start number.

@@ -54,6 +54,14 @@ impl World {
         self.go_down(node, true);
     }
 
+    pub(super) fn start_empty(&mut self, node: NodeIndex, start: u32) {
+        if self.nodes[node.at()].life_of(start).is_some() {
+            self.crash(node);
+            self.wipe(node);
+            self.start(node);
+        }
+    }
+
     /// Takes a node down, for any reason.
     pub(super) fn go_down(&mut self, node: NodeIndex, said_goodbye: bool) {
         self.note_collected(node);

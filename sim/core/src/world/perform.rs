@@ -63,6 +63,9 @@ impl World {
                 ControlOut::Keep { number, state } => self.keep(node, number, state),
                 ControlOut::Answer { caller, result } => self.take_answer(node, caller, &result),
                 ControlOut::Left => self.enter(node, |start| NodeEvent::Stop { start }),
+                ControlOut::DeclaredLost { .. } => {
+                    self.enter(node, |start| NodeEvent::StartEmpty { start })
+                }
                 ControlOut::Impossible(why) => panic!("{node} cannot found a ring: {why}"),
             }
         }
@@ -317,6 +320,7 @@ impl World {
             NodeEvent::Discover { start, word } => (28, (*start).into(), word.bytes()),
             NodeEvent::Leave { .. } => (29, 0, &[]),
             NodeEvent::Stop { .. } => (30, 0, &[]),
+            NodeEvent::StartEmpty { .. } => (30, 1, &[]),
             NodeEvent::Dial { peer, .. } => (20, peer.0.into(), &[]),
             NodeEvent::Hello { peer, .. } => (21, peer.0.into(), &[]),
             NodeEvent::Welcome { peer, .. } => (22, peer.0.into(), &[]),

@@ -68,6 +68,7 @@ impl World {
             | NodeEvent::Discover { .. }
             | NodeEvent::Leave { .. }
             | NodeEvent::Stop { .. }
+            | NodeEvent::StartEmpty { .. }
             | NodeEvent::Abandon(_)
             | NodeEvent::Dial { .. }
             | NodeEvent::Hello { .. }

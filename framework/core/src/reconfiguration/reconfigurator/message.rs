@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use thiserror::Error;
 
-use crate::id::{CallerId, Epoch, Seat};
+use crate::id::{CallerId, Epoch, NodeName, Seat};
 use crate::key::Partitions;
 use crate::membership::Fact;
 use crate::peer::Body;
@@ -113,6 +113,11 @@ pub enum Out {
     },
     /// This node is no longer a member and holds no data that others lack.
     Left,
+    /// The cluster has gone on without this node's agreed records. The node must stop, and may return only without them.
+    DeclaredLost {
+        /// A member of that cluster.
+        by: NodeName,
+    },
     /// No ring is possible. The node must stop and report the error.
     Impossible(NoRing),
 }

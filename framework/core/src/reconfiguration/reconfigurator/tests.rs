@@ -228,6 +228,7 @@ impl Nodes {
                 ControlOut::Left => {
                     self.left.insert(at);
                 }
+                ControlOut::DeclaredLost { .. } => unreachable!("no namespace is agreed"),
                 ControlOut::Impossible(why) => self.impossible = Some(why),
                 ControlOut::Connect { .. }
                 | ControlOut::Disconnect { .. }

@@ -36,6 +36,14 @@ impl Shard {
         })
     }
 
+    /// Whether the owners of `partition` may have changes on their disks, if they are configured like this node.
+    pub(super) fn persists_changes(&self, partition: PartitionId) -> bool {
+        let replica = self.replicas[usize::from(partition.0)].as_ref();
+        let has_registers = replica.is_some_and(|it| !it.registers().0.is_empty());
+        let is_agreed = self.ring().is_some_and(|ring| !ring.agreed().is_empty());
+        self.valve.is_some() && (has_registers || is_agreed)
+    }
+
     /// Loads a persisted record into the replica of `partition`, if that belongs to this shard.
     pub fn load(&mut self, partition: PartitionId, key: &[u8], record: RecordRef<'_>) {
         if let Some(Some(store)) = self.replicas.get_mut(usize::from(partition.0))

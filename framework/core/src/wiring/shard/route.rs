@@ -250,6 +250,9 @@ impl Shard {
                 }
                 replica::Out::Panicked(panic) => out.push(ShardOut::AppPanicked(panic)),
                 replica::Out::Wants(wants) => {
+                    if self.persists_changes(partition) {
+                        self.incoming.expect_owners();
+                    }
                     let input = incoming::In::Wants { partition, wants };
                     self.steps.push_back(Step::IncomingHandoff(input));
                 }

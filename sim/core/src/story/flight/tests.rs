@@ -110,6 +110,7 @@ impl Recorded {
                 | ControlOut::Clocks(_)
                 | ControlOut::Answer { .. }
                 | ControlOut::Left
+                | ControlOut::DeclaredLost { .. }
                 | ControlOut::Impossible(_) => {}
             }
         }

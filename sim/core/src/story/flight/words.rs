@@ -196,6 +196,9 @@ impl<'a> Words<'a> {
                 format!("answer operator {}: refused, {why}", caller.0)
             }
             ControlOut::Left => "the node has left, and may stop".to_owned(),
+            ControlOut::DeclaredLost { .. } => {
+                "the node was declared lost, and must stop".to_owned()
+            }
             ControlOut::Impossible(why) => format!("there can be no ring: {why}"),
         }
     }
