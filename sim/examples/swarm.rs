@@ -1,15 +1,17 @@
 //! The swarm by itself, without the rest of the binary:
-//! `swarm FIRST COUNT [--weak] [--changes] [--levels] [--reshapes] [--limiter | --pubsub | --queue] [--nodes N] [--hashes] [--jobs N] [--planted NAME] [--report [--keep
+//! `swarm FIRST COUNT [--weak] [--changes] [--levels] [--reshapes] [--all | --limiter | --pubsub | --queue] [--nodes N] [--hashes] [--jobs N] [--planted NAME] [--report [--keep
 //! DIR]]`, or
-//! `swarm --replay FILE [--planted NAME]`, or `swarm --events SEED|FILE`, or
+//! `swarm --replay FILE [--planted NAME]`, or `swarm FIRST COUNT --forks [--planted NAME]`, or `swarm --events SEED|FILE`, or
 //! `swarm --explain SEED|FILE [--planted NAME] [--draw FILE.svg]`.
 //!
 //! Prints the failures or each run's hash, and exits with 1 on a violation. With `--nodes`, every
 //! cluster has N nodes, three replicas and majority quorums. With `--changes`, nearly every run
 //! has changes. With `--levels`, most are causal, or have siblings or a quorum clock. With `--reshapes`,
-//! nearly all change their partitions or their namespace. With `--limiter`, `--pubsub` or `--queue`, that app runs instead of the
+//! nearly all change their partitions or their namespace. With `--all`, `--limiter`, `--pubsub` or `--queue`, that subject runs instead of the
 //! store. `--planted` enables the named bug in a
 //! build with `--cfg planted="any"`.
+//!
+//! `--forks` tells the stories in which a majority loses its last writes.
 //!
 //! `--report` prints one machine-readable line: runs, nanoseconds, and for the first failure its
 //! seed, checker, class, steps after shrinking and nanoseconds spent shrinking. Missing fields are
@@ -23,6 +25,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
+use peer_ring_sim::all::{self, Product};
 use peer_ring_sim::check::Violation;
 use peer_ring_sim::limiter::{self, Limits};
 use peer_ring_sim::plan::{Plan, Swarm};
@@ -83,11 +86,20 @@ fn look(arguments: &Arguments) -> Result<bool, String> {
         None => Profile::Default,
     };
     match () {
+        () if arguments.has("--forks") => Ok(tell_forks(arguments)),
+        () if arguments.has("--all") => look_at(&Product::default(), arguments),
         () if arguments.has("--limiter") => look_at(&Limits, arguments),
         () if arguments.has("--pubsub") => look_at(&Hubs, arguments),
         () if arguments.has("--queue") => look_at(&Queues, arguments),
         () => look_at(&Store { profile, ..Store::default() }, arguments),
     }
+}
+
+fn tell_forks(arguments: &Arguments) -> bool {
+    let (first, count) = (arguments.number(0).unwrap_or(0), arguments.number(1).unwrap_or(100));
+    let failure = (first..first + count)
+        .find_map(|seed| all::STORIES.iter().find_map(|(_, tell)| Some((seed, tell(seed).err()?))));
+    failure.inspect(|(seed, it)| println!("seed {seed}: {}: {}", it.checker, it.text)).is_none()
 }
 
 fn look_at(subject: &impl Subject, arguments: &Arguments) -> Result<bool, String> {
@@ -125,8 +137,8 @@ fn look_at(subject: &impl Subject, arguments: &Arguments) -> Result<bool, String
 
 /// Enables the planted bug `name`.
 fn plant(name: &str) -> Result<(), String> {
-    if !limiter::BUGS.iter().chain(pubsub::BUGS).chain(queue::BUGS).any(|(known, _)| *known == name)
-    {
+    let bugs = [all::BUGS, limiter::BUGS, pubsub::BUGS, queue::BUGS].concat();
+    if !bugs.iter().map(|it| it.0).chain(all::STORIES.map(|it| it.0)).any(|known| known == name) {
         let bug = planted::find(name).map_err(|why| why.to_string())?;
         return choose(bug.name);
     }

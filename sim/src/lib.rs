@@ -13,6 +13,7 @@ mod former;
 #[doc(hidden)]
 #[allow(deprecated, reason = "they are kept for those who use them")]
 pub use former::*;
+pub use peer_ring_sim_all as all;
 #[doc(inline)]
 pub use peer_ring_sim_core::{
     Kind, Seen, Simulation, Stream, Swarm, faults, plan, run, schedule, simulation, subject, world,

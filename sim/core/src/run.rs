@@ -130,6 +130,7 @@ fn finish<S: Subject>(mut run: Runner<'_, S>) -> (Watched<S>, World) {
     let broken = panics::catch(|| run.acts()).unwrap_or_else(|panic| Err(panic.into())).err();
     let (violation, cause) = broken.map(|broken| (broken.violation, broken.cause)).unzip();
     rare::choose(Chances::default());
+    run.subject.tally(run.plan, run.clients.journal(), run.timetable.spans());
     let end = run.world.now();
     let outcomes = Outcomes {
         hash: run.world.trace().hash(),
@@ -492,12 +493,13 @@ fn check_prompt<S: Subject>(
     over: &FinishedCall<'_, S>,
     failure: Option<&Failure>,
 ) -> Result<(), Violation> {
-    let FinishedCall { entry, key, plan: asked } = *over;
+    let FinishedCall { entry, key, plan: asked, has_one_request } = *over;
     let (node, invoked) = (entry.node, entry.invoked.at);
     let is_soon = world.now().at.since(invoked) <= prompt::ENDS_WITHIN;
     // A forced rare branch may delay a command or make it fail.
     let is_calm = plan.switches.is_empty();
-    if is_soon && failure.is_none() || !is_calm || subject.may_wait(&entry.call) {
+    let may_wait = !has_one_request || subject.may_wait(&entry.call);
+    if is_soon && failure.is_none() || !is_calm || may_wait {
         return Ok(());
     }
     let timeout = plan.patience.timeout;

@@ -5,10 +5,12 @@
 //! becomes one by [`crate::Simulation`].
 
 pub mod ask;
+pub mod dialogue;
 pub mod journal;
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use peer_ring_core::actor::Wall;
@@ -18,11 +20,13 @@ use peer_ring_core::ring::{Placement, Ring};
 
 use crate::check::Violation;
 use crate::faults::{Alteration, Kind};
-use crate::plan::Planned;
+use crate::plan::{Plan, Planned};
 use crate::story::Words;
+use crate::subject::dialogue::Dialogue;
 use crate::subject::journal::{Entry, Journal};
 use crate::world::random::{Chance, Stream};
 use crate::world::reshape::Alterer;
+use crate::world::time::Time;
 use crate::world::{NodeIndex, ServiceEvent, World};
 
 /// The system under test.
@@ -57,6 +61,9 @@ pub trait Subject: Sync + Sized {
         settings: &'a Self::Settings,
         stream: &mut Stream,
     ) -> Caller<'a, Self::Call>;
+
+    /// Adds to a drawn plan what only this subject draws.
+    fn adapt(&self, _: &mut Plan<Self>, _: &mut Stream) {}
 
     /// The function that places partitions, instead of a drawn strategy.
     fn placement(&self) -> Option<Placement> {
@@ -142,6 +149,15 @@ pub trait Subject: Sync + Sized {
         _step: u32,
     ) -> Result<Option<Duration>, Violation> {
         Ok(None)
+    }
+
+    /// Begins a call that may take several requests. For any other, [`Subject::ask`] makes the one request.
+    fn dialogue(
+        &self,
+        _: &Self::Settings,
+        _: &Self::Call,
+    ) -> Option<Box<dyn Dialogue<Self::Reply>>> {
+        None
     }
 
     /// Converts a call into a request to a node.
@@ -231,6 +247,9 @@ pub trait Subject: Sync + Sized {
     /// # Errors
     /// The first violation.
     fn judge(&self, settings: &Self::Settings, journal: &JournalOf<Self>) -> Result<(), Violation>;
+
+    /// Sees each run when it is over, with the faults that have begun and their times.
+    fn tally(&self, _: &Plan<Self>, _: &JournalOf<Self>, _: &[(Kind, RangeInclusive<Time>)]) {}
 
     /// Formats a call for a schedule, on one line.
     fn write_call(&self, call: &Self::Call) -> String;

@@ -3,6 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by it")]
 
+mod all;
 mod authors;
 mod changes;
 mod clocks;

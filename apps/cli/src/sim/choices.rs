@@ -21,6 +21,8 @@ pub(super) enum SimulatedApp {
     Pubsub,
     /// Queues.
     Queue,
+    /// The store through its Redis commands, with queues and limits, all at once.
+    All,
 }
 
 /// Which clusters, clients and faults a seed draws from.

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use clap::Args;
+use peer_ring_sim::all::Product;
 use peer_ring_sim::limiter::Limits;
 use peer_ring_sim::plan::Plan;
 use peer_ring_sim::pubsub::Hubs;
@@ -33,6 +34,7 @@ pub(super) fn draw(options: &DrawArgs) -> Result<Exit, CommandFailure> {
         SimulatedApp::Limiter => options.schedule(&Limits),
         SimulatedApp::Pubsub => options.schedule(&Hubs),
         SimulatedApp::Queue => options.schedule(&Queues),
+        SimulatedApp::All => options.schedule(&Product::default()),
     };
     match &options.out {
         None => say(text.trim_end()),

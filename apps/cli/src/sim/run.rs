@@ -6,6 +6,7 @@ use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use peer_ring_sim::all::{Coverage, Product};
 use peer_ring_sim::limiter::Limits;
 use peer_ring_sim::plan::Plan;
 use peer_ring_sim::pubsub::Hubs;
@@ -34,6 +35,7 @@ const SAVED_MAX: usize = 3;
 Examples:
   peer-ring sim run --seeds 2000
   peer-ring sim run --app limiter
+  peer-ring sim run --app all
   peer-ring sim run --seed 4711 --seeds 1
   peer-ring sim run --seeds 100000 --until-failure --time-limit 10m --json
   peer-ring sim run --faults crash,partition --topology nodes=5,n=3,r=2,w=2 --workload hot-key")]
@@ -78,14 +80,19 @@ pub(super) struct SavedFailure {
 
 pub(super) fn run(swarm: &SwarmArgs) -> Result<Exit, CommandFailure> {
     match swarm.choices.app()? {
-        SimulatedApp::Kv => run_of(&swarm.choices.store(), swarm),
-        SimulatedApp::Limiter => run_of(&Limits, swarm),
-        SimulatedApp::Pubsub => run_of(&Hubs, swarm),
-        SimulatedApp::Queue => run_of(&Queues, swarm),
+        SimulatedApp::Kv => run_of(&swarm.choices.store(), swarm, |_| None),
+        SimulatedApp::Limiter => run_of(&Limits, swarm, |_| None),
+        SimulatedApp::Pubsub => run_of(&Hubs, swarm, |_| None),
+        SimulatedApp::Queue => run_of(&Queues, swarm, |_| None),
+        SimulatedApp::All => run_of(&Product::default(), swarm, |it| Some(it.coverage())),
     }
 }
 
-fn run_of(subject: &impl Subject, swarm: &SwarmArgs) -> Result<Exit, CommandFailure> {
+fn run_of<S: Subject>(
+    subject: &S,
+    swarm: &SwarmArgs,
+    coverage: fn(&S) -> Option<Coverage>,
+) -> Result<Exit, CommandFailure> {
     let cores = available_parallelism().unwrap_or(NonZeroUsize::MIN);
     let options = swarm::Options {
         first_seed: swarm.seed,
@@ -104,8 +111,10 @@ fn run_of(subject: &impl Subject, swarm: &SwarmArgs) -> Result<Exit, CommandFail
     let mut shown = SwarmProgressBar::new(swarm.seeds);
     let report = swarm::run(subject, &options, |progress| shown.show(progress));
     shown.finish();
+    // Shrinking makes further runs.
+    let coverage = coverage(subject);
     let saved = save(swarm, subject, &report)?;
-    let summary = SwarmSummary::new(&report, options.jobs, &saved);
+    let summary = SwarmSummary::new(&report, options.jobs, &saved, coverage.as_ref());
     if swarm.json {
         say(serde_json::to_string_pretty(&summary)?);
     } else {

@@ -5,6 +5,7 @@ use std::fmt;
 use std::num::NonZeroUsize;
 
 use peer_ring_core::rare::Mark;
+use peer_ring_sim::all::Coverage;
 use peer_ring_sim::run::Operations;
 use peer_ring_sim::run::swarm::Report;
 use serde::Serialize;
@@ -36,6 +37,8 @@ pub(super) struct SwarmSummary {
     marks: BTreeMap<&'static str, u64>,
     /// Rare branches that no run took.
     marks_missed: Vec<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pairs: Option<Pairs>,
     /// The trace hash, if there was only one run.
     hash: Option<String>,
     failures: Vec<FailedRun>,
@@ -71,8 +74,58 @@ struct ShrunkSchedule {
     picture: String,
 }
 
+/// Which features have met which faults.
+#[derive(Clone, Debug, Serialize)]
+struct Pairs {
+    /// For each feature and fault, the runs in which they met.
+    reached: BTreeMap<&'static str, BTreeMap<&'static str, u64>>,
+    /// For each fault, the features that it has not met.
+    missed: BTreeMap<&'static str, Vec<&'static str>>,
+    /// The groups of keys whose calls had too many possible orders to be checked.
+    undecided: u64,
+}
+
+impl Pairs {
+    fn new(coverage: &Coverage) -> Self {
+        let (reached, missed) = Default::default();
+        let mut pairs = Self { reached, missed, undecided: coverage.undecided };
+        for ((feature, fault), runs) in &coverage.pairs {
+            pairs.reached.entry(feature).or_default().insert(fault, *runs);
+        }
+        for (feature, fault) in coverage.missed() {
+            pairs.missed.entry(fault).or_default().push(feature);
+        }
+        pairs
+    }
+}
+
+impl fmt::Display for Pairs {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let reached: usize = self.reached.values().map(BTreeMap::len).sum();
+        let all = reached + self.missed.values().map(Vec::len).sum::<usize>();
+        writeln!(f, "{reached} of {all} pairs of feature and fault reached")?;
+        for (fault, features) in &self.missed {
+            match self.reached.values().any(|faults| faults.contains_key(fault)) {
+                true => writeln!(f, "  {fault} has not met {}", features.join(", "))?,
+                false => writeln!(f, "  {fault} has met no feature")?,
+            }
+        }
+        match self.undecided {
+            0 => Ok(()),
+            count => {
+                writeln!(f, "{count} groups of keys had too many calls in doubt to be checked")
+            }
+        }
+    }
+}
+
 impl SwarmSummary {
-    pub(super) fn new(report: &Report, jobs: NonZeroUsize, saved: &[SavedFailure]) -> Self {
+    pub(super) fn new(
+        report: &Report,
+        jobs: NonZeroUsize,
+        saved: &[SavedFailure],
+        coverage: Option<&Coverage>,
+    ) -> Self {
         let totals = &report.totals;
         let Operations { done, failed, unknown } = totals.operations;
         let mut saved: BTreeMap<_, _> =
@@ -100,6 +153,7 @@ impl SwarmSummary {
                 .filter(|mark| !totals.marks.contains_key(mark))
                 .map(|mark| mark.name())
                 .collect(),
+            pairs: coverage.map(Pairs::new),
             hash: match &report.hashes[..] {
                 [(_, hash)] => Some(format!("{hash:016x}")),
                 _ => None,
@@ -152,6 +206,7 @@ impl fmt::Display for SwarmSummary {
             1..=MISSED_SHOWN_MAX => writeln!(f, ", not {}", missed.join(", "))?,
             _ => writeln!(f)?,
         }
+        self.pairs.iter().try_for_each(|pairs| write!(f, "{pairs}"))?;
         let speed = thousands(self.simulated_seconds_per_second.round() as u64);
         let (runs, jobs) = (thousands(self.runs), self.jobs);
         writeln!(f, "{runs} runs in {:.1} s by {jobs} jobs, {speed} simulated s/s", self.seconds)?;

@@ -20,6 +20,9 @@ use crate::limits::Limits;
 use crate::namespace::{Namespace, Namespaces};
 use crate::redis::command::Name;
 
+/// Whether this build runs scripts.
+pub const HAS_SCRIPTS: bool = cfg!(feature = "lua");
+
 /// What the node knows at one moment.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]

@@ -1,9 +1,11 @@
 //! The timetable: begins a run's faults, and ends them, when their time has come.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use crate::faults::{Begun, Kind, Scheduled};
 use crate::world::cluster::Cluster;
+use crate::world::time::Time;
 use crate::world::{Activity, World};
 
 /// The faults of a run and their states.
@@ -12,6 +14,7 @@ pub struct Timetable {
     states: Vec<FaultState>,
     /// The number of its first alarm.
     first: u64,
+    spans: Vec<(Kind, RangeInclusive<Time>)>,
 }
 
 /// A fault is **due** until its start time. Some faults then **wait** for an activity. A fault is
@@ -32,7 +35,7 @@ impl Timetable {
     #[must_use]
     pub fn new(faults: Vec<Scheduled>) -> Self {
         let states = vec![FaultState::Due; faults.len()];
-        Self { faults, states, first: 0 }
+        Self { faults, states, first: 0, spans: Vec::new() }
     }
 
     /// Sets the alarms for the start and end of each fault.
@@ -99,6 +102,12 @@ impl Timetable {
         begun
     }
 
+    /// The faults that have begun, each with its start and its planned end.
+    #[must_use]
+    pub fn spans(&self) -> &[(Kind, RangeInclusive<Time>)] {
+        &self.spans
+    }
+
     /// Whether a replica may have missed a write because of a fault that has begun. A node that is
     /// considered down is sent no more writes. A node whose disk does not return a value in time
     /// rejects the write.
@@ -128,6 +137,7 @@ impl Timetable {
             Begun::Yes => {
                 let end = self.first + 2 * at as u64 + 1;
                 world.set_alarm(world.now().at + *lasts, end);
+                self.spans.push((fault.kind(), world.now().at..=world.now().at + *lasts));
                 FaultState::There
             }
             Begun::OverBudget => FaultState::OverBudget,

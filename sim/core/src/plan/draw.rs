@@ -131,6 +131,7 @@ pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S>
     if !is_lasting {
         reshaping::add(subject, &mut plan, swarm, turmoil);
     }
+    subject.adapt(&mut plan, &mut Stream::new(seed, "adapt", &[]));
     plan
 }
 

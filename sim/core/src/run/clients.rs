@@ -4,7 +4,7 @@
 //! A client that times out gives up with an unknown outcome. If its node dies, the client notices
 //! immediately, and the outcome is also unknown.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -12,8 +12,10 @@ use peer_ring_core::app;
 use peer_ring_core::failure::Failure;
 use peer_ring_core::id::CallerId;
 use peer_ring_core::key::Key;
+use peer_ring_core::quorum::Need;
 
 use crate::plan::{Patience, Plan, Planned};
+use crate::subject::dialogue::{Dialogue, Turn};
 use crate::subject::journal::{Entry, Outcome};
 use crate::subject::{Asking, EntryOf, JournalOf, Subject};
 use crate::world::random::Stream;
@@ -35,8 +37,10 @@ pub struct Clients<'a, S: Subject> {
     plan: &'a Plan<S>,
     clients: Vec<SimClient>,
     journal: JournalOf<S>,
-    /// The key and plan of each call in the journal.
-    asked: Vec<(Key, app::Plan)>,
+    /// The key and plan of each call in the journal, and whether that was its only request.
+    asked: Vec<(Key, app::Plan, bool)>,
+    /// The calls in flight that may make further requests, by their journal index.
+    dialogues: BTreeMap<usize, Box<dyn Dialogue<S::Reply>>>,
     patience: Patience,
     phase: ClientsPhase,
 }
@@ -61,6 +65,8 @@ pub struct FinishedCall<'a, S: Subject> {
     pub key: Key,
     /// The call's execution plan.
     pub plan: app::Plan,
+    /// Whether it has made exactly one request. Otherwise the key and the plan are those of its last.
+    pub has_one_request: bool,
 }
 
 impl<S: Subject> FinishedCall<'_, S> {
@@ -123,6 +129,7 @@ impl<'a, S: Subject> Clients<'a, S> {
             clients,
             journal: JournalOf::<S>::default(),
             asked: Vec::new(),
+            dialogues: BTreeMap::new(),
             patience: plan.patience,
             phase: ClientsPhase::Idle,
         }
@@ -212,37 +219,39 @@ impl<'a, S: Subject> Clients<'a, S> {
         if client < OPENER && !self.waits_for(client, place) {
             return None;
         }
-        let (returned, latest_wall) = (world.now(), world.agreed_wall());
-        let earliest_wall = world.earliest_wall(self.journal.get(place).invoked.at);
-        let outcome = match result {
-            Ok(reply) if !self.subject.can_read(&self.journal.get(place).call, reply) => {
-                Outcome::Unknown
+        let Entry { id, node, ref call, invoked, .. } = *self.journal.get(place);
+        let turn = match (self.dialogues.get_mut(&place), result) {
+            (Some(dialogue), _) => {
+                dialogue.turn(Some(result), asking(id, node, self.patience, None, world))
             }
-            Ok(reply) => {
-                let reply = self.subject.read_reply(&self.journal.get(place).call, reply);
-                if let Some(client) = self.clients.get_mut(client as usize) {
-                    client.told = Some(place);
-                }
-                Outcome::Done { returned, earliest_wall, latest_wall, reply }
-            }
-            Err(failure) if failure.may_have_happened() => {
-                // A call that fails earlier because of a lost link may still have time left.
-                if let Failure::TimedOut { .. } = failure {
-                    let since = self.journal.get(place).invoked.at;
-                    self.journal.give_up(place, world.last_stamp(since));
-                }
-                Outcome::Unknown
-            }
-            Err(failure) => Outcome::Failed { returned, failure: Some(failure.clone()) },
+            (None, Ok(reply)) if !self.subject.can_read(call, reply) => Turn::InDoubt,
+            (None, Ok(reply)) => Turn::Done(self.subject.read_reply(call, reply)),
+            (None, Err(failure)) if failure.may_have_happened() => Turn::InDoubt,
+            (None, Err(failure)) => Turn::Failed(failure.clone()),
         };
+        if let Turn::Ask(ask) = turn {
+            self.asked[place] = (ask.key, ask.plan, false);
+            // If the node has died since its answer, the client is about to hear that.
+            let _ = world.ask(node, caller, ask);
+            return None;
+        }
+        self.dialogues.remove(&place);
+        // A call that fails earlier because of a lost link may still have time left.
+        if let (Turn::InDoubt, Err(Failure::TimedOut { .. })) = (&turn, result) {
+            self.journal.give_up(place, world.last_stamp(invoked.at));
+        }
+        if let (Turn::Done(_), Some(client)) = (&turn, self.clients.get_mut(client as usize)) {
+            client.told = Some(place);
+        }
+        let outcome = outcome(turn, invoked.at, world);
         self.journal.end(place, outcome);
         self.release(client, world);
         Some(self.over(place))
     }
 
     pub(super) fn over(&self, place: usize) -> FinishedCall<'_, S> {
-        let (key, plan) = self.asked[place];
-        FinishedCall { entry: self.journal.get(place), key, plan }
+        let (key, plan, has_one_request) = self.asked[place];
+        FinishedCall { entry: self.journal.get(place), key, plan, has_one_request }
     }
 
     /// Tells the clients of a node that it has died.
@@ -346,24 +355,24 @@ impl<'a, S: Subject> Clients<'a, S> {
         let memory = memory.filter(|_| world.is_up(*node));
         let reply =
             memory.and_then(|it| self.subject.intercept(settings, it, (world, *node), &mut call));
-        let (told, is_former) = (told.and_then(Entry::reply), world.is_former(*node));
-        let ring = world.view(*node).and_then(|view| view.ring.as_deref());
-        let asking =
-            Asking { id: *id, wall, timeout: self.patience.timeout, told, is_former, ring };
-        let ask = self.subject.ask(settings, &call, asking);
-        self.asked.push((ask.key, ask.plan));
-        let caller = CallerId(self.journal.entries().len() as u64);
-        let asked = if reply.is_none() { world.ask(*node, caller, ask) } else { Ok(()) };
-        let invoked = world.now();
-        let outcome = match (asked, reply) {
-            (Ok(()), None) => Outcome::Unknown,
-            (Ok(()), Some(reply)) => {
-                let (earliest_wall, latest_wall) =
-                    (world.earliest_wall(invoked.at), world.agreed_wall());
-                Outcome::Done { returned: invoked, earliest_wall, latest_wall, reply }
-            }
-            (Err(_), _) => Outcome::Failed { returned: invoked, failure: None },
+        let asking = asking(*id, *node, self.patience, told.and_then(Entry::reply), world);
+        let place = self.journal.entries().len();
+        let turn = match self.subject.dialogue(settings, &call) {
+            Some(dialogue) => self.dialogues.entry(place).or_insert(dialogue).turn(None, asking),
+            None => Turn::Ask(self.subject.ask(settings, &call, asking)),
         };
+        self.asked.push(match &turn {
+            Turn::Ask(ask) => (ask.key, ask.plan, true),
+            _ => (Key::at(0), app::Plan::new(app::Kind::Read, 1, Need::Majority), false),
+        });
+        let outcome = match reply.map_or(turn, Turn::Done) {
+            Turn::Ask(ask) => match world.ask(*node, CallerId(place as u64), ask) {
+                Ok(()) => Outcome::Unknown,
+                Err(_) => Outcome::Failed { returned: world.now(), failure: None },
+            },
+            end => outcome(end, world.now().at, world),
+        };
+        let invoked = world.now();
         let (id, client, node) = (*id, *client, *node);
         self.journal.begin(Entry { id, client, node, call, wall, invoked, outcome, given_up: None })
     }
@@ -378,6 +387,31 @@ impl<'a, S: Subject> Clients<'a, S> {
             client.waits_for = None;
             self.set_alarm(number, world);
         }
+    }
+}
+
+fn asking<'a, R>(
+    id: u32,
+    node: NodeIndex,
+    Patience { timeout, .. }: Patience,
+    told: Option<&'a R>,
+    world: &'a World,
+) -> Asking<'a, R> {
+    let ring = world.view(node).and_then(|view| view.ring.as_deref());
+    let (wall, is_former) = (world.clock(node).wall, world.is_former(node));
+    Asking { id, wall, timeout, told, is_former, ring }
+}
+
+/// The outcome of a call after its last turn so far.
+fn outcome<R>(turn: Turn<R>, invoked: Time, world: &World) -> Outcome<R> {
+    let returned = world.now();
+    match turn {
+        Turn::Done(reply) => {
+            let (earliest_wall, latest_wall) = (world.earliest_wall(invoked), world.agreed_wall());
+            Outcome::Done { returned, earliest_wall, latest_wall, reply }
+        }
+        Turn::Failed(failure) => Outcome::Failed { returned, failure: Some(failure) },
+        Turn::Ask(_) | Turn::InDoubt => Outcome::Unknown,
     }
 }
 

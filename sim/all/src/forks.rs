@@ -1,0 +1,144 @@
+//! A majority loses what it has acknowledged. The last writes may be lost, but two histories are never merged.
+//!
+//! The swarm keeps within its budget of faults, so these stories drive the world themselves.
+
+use std::time::Duration;
+
+use peer_ring_core::id::CallerId;
+use peer_ring_core::storage::Durability;
+use peer_ring_sim_core::check::Violation;
+use peer_ring_sim_core::subject::dialogue::Turn;
+use peer_ring_sim_core::subject::{Asking, Subject};
+use peer_ring_sim_core::world::cluster::Cluster;
+use peer_ring_sim_core::world::trace::Trace;
+use peer_ring_sim_core::world::{Happening, NodeIndex, World};
+
+use crate::{Call, Product, Reply, Settings, Told};
+
+/// Each story, which takes a seed, with the planted bug that it shows.
+pub const STORIES: [(&str, Tell); 2] = [
+    ("goes-on-without-a-late-owner", boots_late),
+    ("the-lost-bring-their-records", returns_after_recovery),
+];
+
+type Tell = fn(u64) -> Result<(), Violation>;
+
+const SETTINGS: &str = "replicas=3 tags=1 value_bytes=400 history=0 | replicas=3 mixed=0 shards=1 groups=1 \
+    visibility_ms=20 deliveries_max=0 dedup_ms=1000 body_bytes=1 | algorithm=gcra limit=4 period=300ms";
+const NODES: [NodeIndex; 3] = [NodeIndex(0), NodeIndex(1), NodeIndex(2)];
+const TIMEOUT: Duration = Duration::from_secs(2);
+/// Longer than a node without a disk waits for an owner.
+const LONG: Duration = Duration::from_secs(70);
+const OLD_FIELDS: u32 = 40;
+
+/// All lose power, and the one with the last writes boots late.
+fn boots_late(seed: u64) -> Result<(), Violation> {
+    let mut story = Story::forked(seed);
+    story.pass(LONG);
+    story.add("a", 3);
+    story.end()
+}
+
+/// An operator gives up two nodes, and the one with the last writes returns with its disk.
+fn returns_after_recovery(seed: u64) -> Result<(), Violation> {
+    let mut story = Story::forked(seed);
+    story.world.crash(NODES[1]);
+    story.world.wipe(NODES[1]);
+    story.world.go_on_without(NODES[0], NODES[1..].into());
+    story.pass(Duration::from_secs(20));
+    assert!(story.add("a", 3), "the survivor goes on");
+    story.world.start(NODES[1]);
+    story.end()
+}
+
+struct Story {
+    world: World,
+    settings: Settings,
+    calls: u32,
+}
+
+impl Story {
+    /// All three have the old fields of a hash on their disks. The last one is down, and has more than the others
+    /// have kept through a power failure.
+    fn forked(seed: u64) -> Self {
+        let settings = Product::default().read_settings(SETTINGS).expect("they are valid");
+        let (apps, mut cluster) = (Product::default().apps(&settings), Cluster::new(3, 3));
+        cluster.agreed = apps.agreed_namespaces();
+        cluster.disk = Some(Duration::from_millis(1)..=Duration::from_millis(2));
+        cluster.records = Some(Durability::Written);
+        cluster.transfers.exchange_every = Duration::from_secs(5);
+        let world = World::new(seed, cluster, apps, Trace::default());
+        let mut story = Self { world, settings, calls: 0 };
+        story.world.found();
+        story.pass(Duration::from_secs(2));
+        assert!(story.add("m", OLD_FIELDS), "nothing is wrong yet");
+        // Their operating systems write all out.
+        for node in NODES {
+            story.world.crash(node);
+            story.world.start(node);
+            story.pass(Duration::from_secs(2));
+        }
+        assert!(story.add("m1", 20), "all are back");
+        story.world.crash(NODES[2]);
+        story.world.black_out();
+        story.world.end_blackout();
+        story
+    }
+
+    fn pass(&mut self, span: Duration) {
+        let end = self.world.now().at + span;
+        while self.world.next(end).is_some() {}
+    }
+
+    /// Adds fields that begin with `start`. Returns whether that has succeeded.
+    fn add(&mut self, start: &str, count: u32) -> bool {
+        (0..count).all(|at| self.ask(&format!("HSET {{0}}h {start}-{at} #*")).is_some())
+    }
+
+    fn ask(&mut self, text: &str) -> Option<Told> {
+        let call = Call::Store(text.to_owned());
+        let mut dialogue = Product::default().dialogue(&self.settings, &call)?;
+        let mut answer = None;
+        loop {
+            self.calls += 1;
+            let (id, wall) = (self.calls, self.world.clock(NODES[0]).wall);
+            let ring = self.world.view(NODES[0]).and_then(|view| view.ring.as_deref());
+            let asking = Asking { id, wall, timeout: TIMEOUT, told: None, is_former: false, ring };
+            match dialogue.turn(answer.as_ref(), asking) {
+                Turn::Ask(ask) => self.world.ask(NODES[0], CallerId(id.into()), ask).ok()?,
+                Turn::Done(Reply::Store(told)) => return Some(told),
+                _ => return None,
+            }
+            let end = self.world.now().at + 2 * TIMEOUT;
+            answer = loop {
+                if let Happening::Reply { result, .. } = self.world.next(end)? {
+                    break Some(result);
+                }
+            };
+        }
+    }
+
+    /// The late node returns. The hash must then have its old fields, and know its length.
+    fn end(mut self) -> Result<(), Violation> {
+        let torn = |text| Err(Violation::new("fork", text));
+        self.world.start(NODES[2]);
+        self.pass(Duration::from_secs(20));
+        if let Some(unfinished) = self.world.is_unfinished() {
+            return Err(Violation::of_liveness("fork", unfinished));
+        }
+        match (self.ask("HLEN {0}h"), self.ask("HGETALL {0}h")) {
+            (Some(count), Some(Told::List(all))) if count == Told::word(all.len() / 2) => {}
+            (count, Some(Told::List(all))) => {
+                return torn(format!(
+                    "the hash has {} fields, and HLEN is {count:?}",
+                    all.len() / 2
+                ));
+            }
+            (_, other) => return torn(format!("HGETALL is {other:?}")),
+        }
+        (0..OLD_FIELDS).try_for_each(|at| match self.ask(&format!("HGET {{0}}h m-{at}")) {
+            Some(Told::Word(_)) => Ok(()),
+            other => torn(format!("the old field m-{at} is {other:?}")),
+        })
+    }
+}

@@ -1,0 +1,84 @@
+//! The settings of a run.
+
+use std::fmt;
+use std::num::NonZeroU8;
+
+use peer_ring_kv::namespace::{Definition, Patch};
+use peer_ring_kv::{Consistency, Kv, Namespace, Namespaces};
+use peer_ring_sim_core::Stream;
+use peer_ring_sim_core::subject::{Sizes, Subject};
+use peer_ring_sim_limiter::{self as limiter, Limits};
+use peer_ring_sim_queue::{self as queue, Queues};
+
+/// Longer than any run.
+const HISTORY_MS: u64 = 3_600_000;
+
+/// The settings of a run: its own, then those of its queue and of its limit, with `|` between them.
+#[derive(Clone, Debug)]
+pub struct Settings {
+    pub(crate) replicas: u8,
+    /// How many hash tags the keys have.
+    pub(crate) tags: u8,
+    /// The length of a word that ends with `*`.
+    pub(crate) value_bytes: usize,
+    pub(crate) has_history: bool,
+    pub(crate) queue: queue::Settings,
+    pub(crate) limit: limiter::Settings,
+}
+
+impl Settings {
+    pub(crate) fn draw(stream: &mut Stream) -> (Sizes, Self) {
+        let (sizes, queue) = Queues.draw(stream);
+        let queue = Queues.read_settings(&queue.to_string().replace("mixed=1", "mixed=0"));
+        let settings = Self {
+            replicas: sizes.replicas,
+            tags: *stream.pick(&[1, 2, 4]),
+            value_bytes: *stream.pick(&[8, 400, 900]),
+            has_history: stream.below(2) == 0,
+            queue: queue.expect("a queue runs in an agreed namespace"),
+            limit: Limits.draw(stream).1,
+        };
+        (sizes, settings)
+    }
+
+    pub(crate) fn read(words: &str) -> Result<Self, String> {
+        let [own, queue, limit] = words.split('|').map(str::trim).collect::<Vec<_>>()[..] else {
+            return Err("give three groups of settings, with | between them".to_owned());
+        };
+        let number = |name: &str, least: usize, most: usize| {
+            let value = own.split(' ').find_map(|word| word.strip_prefix(name)?.strip_prefix('='));
+            let number = value.and_then(|it| it.parse().ok());
+            let number = number.filter(|it| (least..=most).contains(it));
+            number.ok_or(format!("{name}: give a number from {least} to {most}"))
+        };
+        Ok(Self {
+            replicas: number("replicas", 1, 16)? as u8,
+            tags: number("tags", 1, 16)? as u8,
+            value_bytes: number("value_bytes", 8, 1 << 16)?,
+            has_history: number("history", 0, 1)? == 1,
+            queue: Queues.read_settings(queue)?,
+            limit: Limits.read_settings(limit)?,
+        })
+    }
+
+    pub(crate) fn store(&self) -> Kv {
+        let definition = Definition::default().patched(Patch {
+            consistency: Some(Consistency::Agreed),
+            n: NonZeroU8::new(self.replicas),
+            history_ms: Some(self.has_history.then_some(HISTORY_MS)),
+            ..Patch::default()
+        });
+        let mut namespaces = Namespaces::default();
+        namespaces.insert(Namespace::default(), definition);
+        Kv::new(namespaces)
+    }
+}
+
+impl fmt::Display for Settings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { replicas, tags, value_bytes, has_history, queue, limit } = self;
+        let history = u8::from(*has_history);
+        write!(f, "replicas={replicas} tags={tags} value_bytes={value_bytes} history={history}")?;
+        write!(f, " | {queue} | {limit}")
+    }
+}
