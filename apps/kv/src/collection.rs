@@ -21,11 +21,13 @@
 //! numbers in keys have eight bytes. All are big-endian.
 
 mod call;
+mod check;
 mod dump;
 pub(crate) mod entries;
 mod kept_open;
 mod orphans;
 mod page;
+pub(crate) mod rules;
 mod store;
 pub(crate) mod tree;
 
@@ -38,6 +40,9 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 pub use call::{Answer, Call};
+pub(crate) use check::Damage;
+#[doc(hidden)]
+pub use check::damaged_keys;
 pub use dump::{Chunk, Dumped, Progress};
 pub(crate) use kept_open::KeptOpen;
 pub(crate) use orphans::clear_pages;
@@ -181,10 +186,7 @@ impl Collection<'_> {
 
     /// What its kind keeps besides entries; the default in a new collection.
     pub fn meta<T: Default + for<'de> Deserialize<'de>>(&self) -> Result<T, CollectionError> {
-        match self.head.meta[..] {
-            [] => Ok(T::default()),
-            _ => entries::decode(&self.head.meta),
-        }
+        self.head.meta()
     }
 
     pub fn set_meta(&mut self, meta: &impl Serialize) {
@@ -235,6 +237,13 @@ impl Head {
     fn read(value: &[u8]) -> Result<(Self, &[u8]), CollectionError> {
         let fields = value.strip_prefix(&MARK).ok_or(CollectionError::WrongType)?;
         postcard::take_from_bytes(fields).or(Err(CollectionError::Damaged))
+    }
+
+    fn meta<T: Default + for<'de> Deserialize<'de>>(&self) -> Result<T, CollectionError> {
+        match self.meta[..] {
+            [] => Ok(T::default()),
+            _ => entries::decode(&self.meta),
+        }
     }
 
     fn write(&self, root: &Page) -> Vec<u8> {

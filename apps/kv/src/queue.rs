@@ -18,6 +18,7 @@
 //!
 //! Of the messages with one key, only one is delayed, ready or leased at a time. That keeps their order.
 
+mod rules;
 mod shard;
 mod stored;
 
@@ -31,6 +32,7 @@ use peer_ring_core::id::check_name;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
+pub(crate) use rules::QueueRules;
 pub(crate) use stored::{MESSAGES, add_states, load};
 
 use crate::collection::CollectionError;

@@ -85,6 +85,13 @@ impl Page {
         })
     }
 
+    /// Whether all its bytes are entries, and those of a branch name pages that hold something.
+    pub fn is_well_formed(&self) -> bool {
+        let is_child = |it: Entry<'_>| it.child().number > 0 && it.child().weight.count > 0;
+        self.entries().last().map_or(1, |it| it.span.end) == self.end()
+            && (self.height() == 0 || !self.is_empty() && self.entries().all(is_child))
+    }
+
     pub fn weight(&self) -> Weight {
         if self.height() == 0 {
             let bytes = self.end().saturating_sub(1) as u64;

@@ -18,7 +18,7 @@ use super::page::{LEAF_BYTES_MAX, Page, Weight};
 use descent::Spot;
 
 /// An evicted page is loaded with its siblings up to this size. In a larger tree, the first way down is loaded alone.
-const PREFETCHED_BYTES_MAX: u64 = 64 << 10;
+pub(super) const PREFETCHED_BYTES_MAX: u64 = 64 << 10;
 /// What an entry that was read takes besides its bytes.
 const ENTRY_OVERHEAD_BYTES: u64 = 16;
 

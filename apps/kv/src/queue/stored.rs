@@ -32,7 +32,7 @@ pub(super) const READY: u8 = b'r';
 pub(super) const DELAYED: u8 = b'd';
 pub(super) const LEASED: u8 = b'l';
 pub(super) const DEAD: u8 = b'x';
-const KEYED: u8 = b'k';
+pub(super) const KEYED: u8 = b'k';
 
 type Result<T> = std::result::Result<T, CollectionError>;
 
@@ -75,7 +75,7 @@ pub(super) struct Copies<'c, 's> {
 
 impl Copies<'_, '_> {
     pub fn get(&mut self, id: Stamp) -> Result<Option<GroupCopy>> {
-        self.tree.get(&key(COPIES, self.group, &[], id))?.map(|it| decode(&it)).transpose()
+        self.tree.get(&copy_key(self.group, id))?.map(|it| decode(&it)).transpose()
     }
 
     /// The first message in an index, and the number before its id there.
@@ -112,7 +112,7 @@ impl Copies<'_, '_> {
     /// Removes a copy.
     pub fn remove(&mut self, id: Stamp, copy: &GroupCopy) -> Result<()> {
         self.unindex(id, copy)?;
-        self.tree.remove(&key(COPIES, self.group, &[], id))?;
+        self.tree.remove(&copy_key(self.group, id))?;
         self.leave_line(id, copy, copy.state)
     }
 
@@ -151,7 +151,7 @@ impl Copies<'_, '_> {
         if let Some(key) = copy.key_in_index(self.group, id) {
             self.tree.put(&key, b"")?;
         }
-        self.tree.put(&key(COPIES, self.group, &[], id), &encode(copy)).map(drop)
+        self.tree.put(&copy_key(self.group, id), &encode(copy)).map(drop)
     }
 
     fn unindex(&mut self, id: Stamp, copy: &GroupCopy) -> Result<()> {
@@ -160,6 +160,14 @@ impl Copies<'_, '_> {
 }
 
 impl GroupCopy {
+    /// The keys of all entries that follow from it.
+    pub fn keys_in_indexes(&self, group: u8, id: Stamp) -> impl Iterator<Item = EntryKey> + use<> {
+        let is_in_line = !self.key.is_empty() && self.state != State::Dead;
+        self.key_in_index(group, id)
+            .into_iter()
+            .chain(is_in_line.then(|| self.key_in_line(group, id)))
+    }
+
     fn key_in_index(&self, group: u8, id: Stamp) -> Option<EntryKey> {
         Some(match self.state {
             State::Behind => return None,
@@ -177,6 +185,10 @@ impl GroupCopy {
 
 fn key(index: u8, group: u8, between: &[u8], id: Stamp) -> EntryKey {
     key_of(&[&[index, group], between, &id.0.to_be_bytes()])
+}
+
+pub(super) fn copy_key(group: u8, id: Stamp) -> EntryKey {
+    key(COPIES, group, &[], id)
 }
 
 pub(super) fn key_with_id(section: &[u8], id: Stamp) -> EntryKey {

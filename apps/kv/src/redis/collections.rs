@@ -14,11 +14,14 @@ mod range;
 mod set;
 mod sorted;
 mod stream;
+mod stream_rules;
 
 use std::ops::Range;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+
+pub(crate) use stream_rules::StreamRules;
 
 use crate::class::Class;
 use crate::collection::{Collection, Kind, Store};

@@ -1,0 +1,154 @@
+//! Checks a collection for **damage**: pages that are missing, or of different histories.
+//!
+//! A check is a series of steps of bounded size, and clients may write between them. So a step judges only what it
+//! sees itself: the pages on its way (`check/walk.rs`), and whether their entries follow the [`Rules`] of their kind.
+//!
+//! Pages carry no checksum of their children. A leaf of another age passes if it has the same number of entries and
+//! bytes, its keys are within its bounds, and no other entry contradicts it.
+
+mod replica;
+mod walk;
+
+use std::ops::ControlFlow;
+
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+use xxhash_rust::xxh3::xxh3_64;
+
+pub use replica::damaged_keys;
+
+use super::entries::{ListMeta, decode};
+use super::page::Page;
+use super::rules::{self, Rules};
+use super::tree::{Entry, Source, Tree};
+use super::{CollectionError, Head, Kind};
+use walk::{Start, Walk};
+
+/// A step ends when it has so many entries, or has read so many bytes for them.
+const STEP_ENTRIES: usize = 1_000;
+const STEP_BYTES: usize = 256 << 10;
+
+/// The first thing that a check has found wrong. Pages are named by their numbers, and the root has zero.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+pub(crate) enum Damage {
+    #[error("its head is unreadable")]
+    Head,
+    #[error("the record that ties its pages to its key is missing, or names another key")]
+    Anchor,
+    #[error("page {0} is missing")]
+    Missing(u64),
+    #[error("page {0} is unreadable")]
+    Unreadable(u64),
+    #[error("page {0} does not belong where the tree names it")]
+    Misplaced(u64),
+    #[error("the keys of page {0} are out of order, or outside its bounds")]
+    Disordered(u64),
+    #[error("page {page} has {found} entries, and its parent counts {counted}")]
+    Count { page: u64, found: u64, counted: u64 },
+    #[error("page {page} has {found} bytes, and its parent counts {counted}")]
+    Bytes { page: u64, found: u64, counted: u64 },
+    #[error("a page is missing, or does not match its parent")]
+    LookUp,
+    /// An entry breaks this one of the [`Rules`].
+    #[error("{0}")]
+    Rule(&'static str),
+}
+
+/// Where a check goes on. The default is its beginning.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Cursor {
+    /// The lowest key that is not checked yet.
+    key: Vec<u8>,
+    /// In a list, the next [place](ListMeta).
+    place: Option<i64>,
+    /// The hash of the head, and the sum of [`Rules::share`] so far. `None` once the head has changed.
+    sum: Option<(u64, u64)>,
+}
+
+/// A collection as it is stored.
+#[derive(Clone, Copy)]
+pub(super) struct Stored<'s> {
+    pub source: &'s dyn Source,
+    pub database: u8,
+    pub key: &'s [u8],
+    /// The value of its head.
+    pub head: &'s [u8],
+}
+
+impl Stored<'_> {
+    /// Checks all of it at once.
+    pub fn check_all(self) -> Result<(), Damage> {
+        let mut next = Some(Cursor::default());
+        while let Some(cursor) = next {
+            next = self.check(&cursor)?;
+        }
+        Ok(())
+    }
+
+    /// Does one step. Returns where the check goes on; `None` at its end.
+    pub fn check(self, from: &Cursor) -> Result<Option<Cursor>, Damage> {
+        let (head, root) = Head::read(self.head).or(Err(Damage::Head))?;
+        let root = Page::from(root.to_vec());
+        let rules = rules::of(&head).or(Err(Damage::Head))?;
+        self.check_anchor(&head)?;
+        let first = match head.kind {
+            Kind::List => head.meta::<ListMeta>().or(Err(Damage::Head))?.first,
+            _ => 0,
+        };
+        let start = match head.kind {
+            Kind::List => Start::Rank(
+                from.place.map_or(0, |at| at.wrapping_sub(first).max(0).cast_unsigned()),
+            ),
+            _ => Start::Key(&from.key),
+        };
+        let (mut entries, mut bytes, mut next) = (Vec::<Entry>::new(), 0, None);
+        Walk::new(self.source, head.pages, start).run(&root, &mut |rank, key, value| {
+            if let Some((last, _)) = entries.last()
+                && (entries.len() >= STEP_ENTRIES || bytes >= STEP_BYTES)
+            {
+                let shared = key.iter().zip(last).take_while(|(one, other)| one == other).count();
+                next = Some((key[..key.len().min(shared + 1)].to_vec(), rank));
+                return ControlFlow::Break(());
+            }
+            bytes += key.len() + value.len() + rules.related_bytes(key, value);
+            entries.push((key.to_vec(), value.to_vec()));
+            ControlFlow::Continue(())
+        })?;
+        let mut tree = Tree::new(self.source, root, head.pages);
+        check_entries(&*rules, &mut tree, &entries)?;
+
+        let hash = xxh3_64(self.head);
+        let before = if *from == Cursor::default() { Some((hash, 0)) } else { from.sum };
+        let more: u64 = entries.iter().map(|(key, value)| rules.share(key, value)).sum();
+        let sum = before.filter(|it| it.0 == hash).map(|(_, sum)| sum.saturating_add(more));
+        let Some((key, rank)) = next else {
+            return rules.check_totals(&mut tree, sum).map(|()| None);
+        };
+        let place = Some(first.wrapping_add_unsigned(rank));
+        Ok(Some(Cursor { key, place, sum: sum.map(|sum| (hash, sum)) }))
+    }
+
+    /// Without its anchor, the sweep takes the pages for orphans.
+    fn check_anchor(self, head: &Head) -> Result<(), Damage> {
+        let Some((id, _)) = head.pages else { return Ok(()) };
+        let anchor = self.source.page(&id, 0, &mut std::iter::empty()).ok_or(Damage::Anchor)?;
+        let is_own = decode::<(u8, &[u8])>(&anchor) == Ok((self.database, self.key));
+        if is_own { Ok(()) } else { Err(Damage::Anchor) }
+    }
+}
+
+impl From<CollectionError> for Damage {
+    fn from(_: CollectionError) -> Self {
+        Self::LookUp
+    }
+}
+
+fn check_entries(rules: &dyn Rules, tree: &mut Tree<'_>, entries: &[Entry]) -> Result<(), Damage> {
+    let related: Vec<_> = entries.iter().map(|(key, value)| rules.related(key, value)).collect();
+    tree.prefetch(Vec::from_iter(related.iter().flatten()).into_iter())?;
+    for ((key, value), related) in entries.iter().zip(&related) {
+        let found: Vec<_> = related.iter().map(|key| tree.get(key)).collect::<Result<_, _>>()?;
+        rules.check(key, value, &found)?;
+    }
+    Ok(())
+}
