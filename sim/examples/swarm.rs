@@ -87,7 +87,17 @@ fn look(arguments: &Arguments) -> Result<bool, String> {
     };
     match () {
         () if arguments.has("--forks") => Ok(tell_forks(arguments)),
-        () if arguments.has("--all") => look_at(&Product::default(), arguments),
+        () if arguments.has("--all") => {
+            let product = Product::default();
+            let is_silent = look_at(&product, arguments);
+            let coverage = product.coverage();
+            eprintln!(
+                "{} pairs missed, {} objects undecided",
+                coverage.missed().len(),
+                coverage.undecided
+            );
+            is_silent
+        }
         () if arguments.has("--limiter") => look_at(&Limits, arguments),
         () if arguments.has("--pubsub") => look_at(&Hubs, arguments),
         () if arguments.has("--queue") => look_at(&Queues, arguments),

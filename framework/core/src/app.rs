@@ -121,7 +121,8 @@ pub trait App: Clone + Send + 'static {
         None
     }
 
-    /// Merges the replicas' replies into one, for plans that are [`Plan::reconciled_by_app`].
+    /// Merges the replicas' replies into one, for plans that are [`Plan::reconciled_by_app`]. If they differ in an
+    /// agreed namespace, the read runs again as a change, and this gets that one reply.
     fn reconcile(&self, command: &Self::Command, answers: Answers<Self::Reply>) -> Self::Reply {
         let _ = command;
         answers.freshest

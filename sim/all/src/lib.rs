@@ -14,6 +14,7 @@ mod model;
 mod search;
 mod settings;
 mod told;
+mod trees;
 
 use std::ops::RangeInclusive;
 use std::sync::{MutexGuard, PoisonError};
@@ -51,6 +52,7 @@ pub const BUGS: &[(&str, &[&str])] = &[
     ("request-id-has-no-position", &[MODEL, "shape"]),
     ("keys-of-a-tag-go-one-by-one", &[MODEL]),
     ("limit-keeps-earlier-writes", &[MODEL]),
+    ("listings-are-merged", &[MODEL]),
 ];
 
 /// The product as a subject. It counts what its runs reach.
@@ -187,6 +189,10 @@ impl Subject for Product {
             .map_or(Ok(()), |it| Limits.acknowledged(&settings.limit, holders, world, &it))
     }
 
+    fn quiet(&self, _: &Settings, _: &Holders, world: &World) -> Result<(), Violation> {
+        trees::check(world)
+    }
+
     fn judge(&self, settings: &Settings, journal: &JournalOf<Self>) -> Result<(), Violation> {
         let undecided = claims::check(journal)?;
         self.counts().undecided += undecided;
@@ -253,7 +259,13 @@ impl Words for Product {
     }
 
     fn claims(&self) -> Claims {
-        &[(MODEL, "the keys of one hash tag behave as in one copy of the store")]
+        &[
+            (MODEL, "the keys of one hash tag behave as in one copy of the store"),
+            (
+                trees::NAME,
+                "the pages of a collection or a queue make one tree, and its counts are right",
+            ),
+        ]
     }
 }
 

@@ -44,15 +44,17 @@ impl Model {
         }
     }
 
-    /// The earliest expiry time.
-    pub fn next_expiry(&self) -> Option<u64> {
-        self.expiries.values().min().copied()
+    /// The earliest expiry time of the named keys.
+    pub fn next_expiry(&self, is_named: impl Fn(&str) -> bool) -> Option<u64> {
+        self.expiries.iter().filter(|(key, _)| is_named(key)).map(|(_, at)| *at).min()
     }
 
-    /// Deletes the keys that expire at `wall_ms` or before.
-    pub fn expire(&mut self, wall_ms: u64) {
-        for (key, _) in self.expiries.clone().iter().filter(|(_, at)| **at <= wall_ms) {
-            self.delete(key);
+    /// Deletes the named keys that expire at `wall_ms` or before.
+    pub fn expire(&mut self, wall_ms: u64, is_named: impl Fn(&str) -> bool) {
+        for (key, at) in self.expiries.clone() {
+            if at <= wall_ms && is_named(&key) {
+                self.delete(&key);
+            }
         }
     }
 

@@ -2,14 +2,14 @@
 //!
 //! A call comes after those that had returned when it began. A call in doubt comes at any time after it began, or never.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use crate::model::Model;
 use crate::told::Told;
 
 /// The search is exponential in the calls in doubt. It gives up after so many states.
-const STATES_MAX: usize = 20_000;
+const STATES_MAX: usize = 10_000;
 
 /// A call that may have had an effect, or has a reply.
 #[derive(Clone, Debug)]
@@ -38,7 +38,8 @@ pub(crate) enum Verdict {
 #[derive(Clone)]
 struct State {
     ended: Vec<bool>,
-    doubted: BTreeSet<usize>,
+    /// One bit for each call in doubt.
+    doubted: u128,
     model: Model,
 }
 
@@ -63,45 +64,41 @@ pub(crate) fn search(operations: &[Operation]) -> Verdict {
 }
 
 fn explore(ended: &[&Operation], doubted: &[&Operation]) -> Verdict {
-    let first = State {
-        ended: vec![false; ended.len()],
-        doubted: BTreeSet::new(),
-        model: Model::default(),
-    };
-    let (mut stack, mut seen) = (vec![first], BTreeMap::<_, Vec<BTreeSet<usize>>>::new());
-    let (mut furthest, mut states) = ((0, Verdict::Undecided), 0);
-    while let Some(state) = stack.pop() {
+    if doubted.len() > u128::BITS as usize {
+        return Verdict::Undecided;
+    }
+    let first = State { ended: vec![false; ended.len()], doubted: 0, model: Model::default() };
+    let (mut stack, mut seen) = (vec![first], BTreeMap::<_, Vec<u128>>::new());
+    let mut furthest = (0, Verdict::Undecided);
+    for _ in 0..STATES_MAX {
+        let Some(state) = stack.pop() else { return furthest.1 };
         let left = || (0..ended.len()).filter(|at| !state.ended[*at]);
         let Some(horizon) = left().filter_map(|at| ended[at].events.1).min() else {
             return Verdict::Linearizable;
         };
         // With fewer calls in doubt used up, all the same is possible.
         let before = seen.entry((state.ended.clone(), state.model.clone())).or_default();
-        if before.iter().any(|it| it.is_subset(&state.doubted)) {
+        if before.iter().any(|used| used & !state.doubted == 0) {
             continue;
         }
-        before.push(state.doubted.clone());
-        states += 1;
-        if states > STATES_MAX {
-            return Verdict::Undecided;
-        }
+        before.push(state.doubted);
         let may_come = |it: &Operation| it.events.0 <= horizon;
-        for at in (0..doubted.len()).rev() {
-            if may_come(doubted[at]) && !state.doubted.contains(&at) {
-                for (model, _) in outcomes(&state.model, doubted[at]) {
-                    let mut next =
-                        State { model, ended: state.ended.clone(), doubted: state.doubted.clone() };
-                    next.doubted.insert(at);
-                    stack.push(next);
-                }
-            }
+        let is_open = |at: &usize| may_come(doubted[*at]) && state.doubted & 1 << at == 0;
+        for at in (0..doubted.len()).rev().filter(is_open) {
+            let models = outcomes(&state.model, doubted[at]).into_iter().map(|(model, _)| model);
+            let next = |model| State {
+                ended: state.ended.clone(),
+                doubted: state.doubted | 1 << at,
+                model,
+            };
+            stack.extend(models.filter(|model| *model != state.model).map(next));
         }
         let depth = ended.len() - left().count() + 1;
         for at in left().filter(|at| may_come(ended[*at])).rev() {
             for (model, told) in outcomes(&state.model, ended[at]) {
                 if ended[at].told.as_ref().is_none_or(|it| *it == told) {
                     let mut next =
-                        State { model, ended: state.ended.clone(), doubted: state.doubted.clone() };
+                        State { ended: state.ended.clone(), doubted: state.doubted, model };
                     next.ended[at] = true;
                     stack.push(next);
                 } else if depth > furthest.0 && ended[at].events.1 == Some(horizon) {
@@ -110,19 +107,21 @@ fn explore(ended: &[&Operation], doubted: &[&Operation]) -> Verdict {
             }
         }
     }
-    furthest.1
+    Verdict::Undecided
 }
 
-/// Runs a call at each time that makes a difference.
+/// Runs a call at each time that makes a difference. Clocks differ, so a key is gone for good only once a call that
+/// took it for expired has written it.
 fn outcomes(model: &Model, operation: &Operation) -> Vec<(Model, Told)> {
-    let (mut model, mut all) = (model.clone(), Vec::new());
-    model.expire(*operation.walls.start());
+    let (mut seen, mut all) = (model.clone(), Vec::new());
+    let is_named = |key: &str| operation.commands.iter().flatten().any(|word| word == key);
+    seen.expire(*operation.walls.start(), is_named);
     loop {
-        let mut after = model.clone();
+        let mut after = seen.clone();
         let told = after.run(&operation.commands);
-        all.push((after, told));
-        match model.next_expiry().filter(|at| at <= operation.walls.end()) {
-            Some(at) => model.expire(at),
+        all.push((if after == seen { model.clone() } else { after }, told));
+        match seen.next_expiry(is_named).filter(|at| at <= operation.walls.end()) {
+            Some(at) => seen.expire(at, is_named),
             None => return all,
         }
     }

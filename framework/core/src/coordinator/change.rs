@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::actor::{Actor, Now, Outbox};
-use crate::app::{Kind, Plan};
+use crate::app::{Answers, Kind, Plan};
 use crate::change::{Command, Relayed, Ticket};
 use crate::coordinator::op::{Again, Client, Op, Stage};
 use crate::coordinator::proposers::{self, Outcome, RegisterId, Waiting};
@@ -27,8 +27,7 @@ pub struct Change {
     pub relayed: Relayed,
     /// The owners that could not get it decided in this attempt.
     pub tried: Replicas,
-    /// Whether a read of this node follows.
-    pub is_before_read: bool,
+    pub purpose: Purpose,
     /// The first owner that was given up as late, and the id of that request. Later requests have the
     /// same id, so that its answer still counts.
     pub late: Option<(Seat, RequestId)>,
@@ -36,12 +35,23 @@ pub struct Change {
     pub has_run: bool,
 }
 
+/// Why a change is made.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    /// The command asks for it.
+    Command,
+    /// An empty batch is decided, and a read of this node follows.
+    BeforeRead,
+    /// It answers a read of this node, on which the replicas disagree.
+    Read,
+}
+
 impl From<Relayed> for Change {
     fn from(relayed: Relayed) -> Self {
         Self {
             relayed,
             tried: Replicas::default(),
-            is_before_read: false,
+            purpose: Purpose::Command,
             late: None,
             has_run: false,
         }
@@ -65,7 +75,7 @@ impl Tickets {
 
     /// Notes that `op` has ended.
     pub fn end(&mut self, op: &Op) {
-        if let (Client::Caller(_), Some(ticket)) = (op.client, op.ticket()) {
+        if let Some(ticket) = op.ticket().filter(|_| !op.is_relayed()) {
             self.open.remove(&(ticket.origin, ticket.number));
         }
     }
@@ -121,8 +131,36 @@ impl Coordinator {
     pub(super) fn settle_for_read(op: &mut Op) -> Verdict {
         reached(Mark::ReadSettles);
         let change = Relayed { ticket: None, detours: 0 }.into();
-        op.change = Some(Change { is_before_read: true, ..change });
+        op.change = Some(Change { purpose: Purpose::BeforeRead, ..change });
         Verdict::BeginAnew
+    }
+
+    /// Has a read run by the proposer, whose records are complete.
+    pub(super) fn read_as_change(&mut self, op: &mut Op) -> Verdict {
+        let ticket = Some(self.tickets.draw(self.origin_in(op.partition)));
+        let change = Relayed { ticket, detours: 0 }.into();
+        op.change = Some(Change { purpose: Purpose::Read, ..change });
+        Verdict::BeginAnew
+    }
+
+    /// Ends the change that was to answer a read. If its reply was lost, the read starts again.
+    pub(super) fn end_read_as_change(
+        &mut self,
+        op: &mut Op,
+        result: Result<Bytes, Failure>,
+    ) -> Verdict {
+        self.tickets.end(op);
+        op.change = None;
+        match result {
+            Ok(freshest) => {
+                let reply = self.reconcile(op, Answers { freshest, others: Vec::new() });
+                Verdict::End(reply.map_err(|refusal| op.refused(refusal)))
+            }
+            Err(failure) if failure.may_have_happened() => {
+                Verdict::Park(Again::Start, op.not_met(false))
+            }
+            Err(failure) => Verdict::End(Err(failure)),
+        }
     }
 
     /// Has an empty batch decided for the local acceptor, which holds an undecided one.
@@ -256,7 +294,12 @@ impl Op {
 
     /// Whether it is a change that a peer has handed over.
     pub fn is_relayed(&self) -> bool {
-        matches!(self.client, Client::Peer(..)) && self.change.is_some_and(|it| !it.is_before_read)
+        matches!(self.client, Client::Peer(..)) && self.is_for(Purpose::Command)
+    }
+
+    /// Whether it is a change with this purpose.
+    pub fn is_for(&self, purpose: Purpose) -> bool {
+        self.change.is_some_and(|it| it.purpose == purpose)
     }
 
     /// Whether it is a change whose plan asks for more than a majority, and than `accepted`.

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use crate::actor::{Now, Outbox};
+use crate::coordinator::change::Purpose;
 use crate::coordinator::op::{Again, Op, Stage};
 use crate::coordinator::{Coordinator, Out, owner, proposers, repair, seal};
 use crate::failure::Failure;
@@ -159,9 +160,13 @@ impl Coordinator {
                 self.bound_silence(now, id, &mut op);
                 self.keep(id, op);
             }
-            Verdict::End(Ok(_)) if op.change.is_some_and(|change| change.is_before_read) => {
+            Verdict::End(Ok(_)) if op.is_for(Purpose::BeforeRead) => {
                 (op.change, op.is_settled) = (None, true);
                 self.retry(now, op, Again::Start, out);
+            }
+            Verdict::End(result) if op.is_for(Purpose::Read) => {
+                let verdict = self.end_read_as_change(&mut op, result);
+                self.settle(now, id, op, verdict, out);
             }
             Verdict::End(result) => {
                 if result.is_ok() {

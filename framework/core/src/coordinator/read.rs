@@ -220,6 +220,9 @@ impl Coordinator {
         answers: &[ReplicaAnswer],
         out: &mut Outbox<Out>,
     ) -> Verdict {
+        if self.needs_the_proposer(op, answers) {
+            return self.read_as_change(op);
+        }
         let reply = match self.one_reply(op, answers) {
             Ok(reply) => reply,
             Err(refusal) => return Verdict::End(Err(op.refused(refusal))),
@@ -254,10 +257,25 @@ impl Coordinator {
                 let others = answers.iter().enumerate().filter(|(at, _)| *at != best);
                 let others = others.map(|(_, answer)| answer.reply.clone()).collect();
                 let freshest = answers[best].reply.clone();
-                let reply = self.apps.reconcile(op.app, &op.command, Answers { freshest, others });
-                reply.map_err(|no| no.refusal(|panic| self.panics.push(panic)))
+                self.reconcile(op, Answers { freshest, others })
             }
         }
+    }
+
+    pub(super) fn reconcile(&mut self, op: &Op, answers: Answers<Bytes>) -> Result<Bytes, Refusal> {
+        let reply = self.apps.reconcile(op.app, &op.command, answers);
+        reply.map_err(|no| no.refusal(|panic| self.panics.push(panic)))
+    }
+
+    /// Whether replies that the app would merge differ in an agreed namespace. A scan does not report the
+    /// tombstones that it passes, so no merge could tell a key that one replica lacks from one that it has deleted.
+    fn needs_the_proposer(&self, op: &Op, answers: &[ReplicaAnswer]) -> bool {
+        let is_agreed = |it| self.view.ring.as_ref().is_some_and(|ring| ring.is_agreed(it));
+        op.plan.reconcile == Reconcile::App
+            && op.namespace.is_some_and(is_agreed)
+            && op.quorums.reach_majority()
+            && answers.windows(2).any(|pair| pair[0].reply != pair[1].reply)
+            && !crate::planted!("listings-are-merged")
     }
 }
 

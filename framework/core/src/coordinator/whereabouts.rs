@@ -1,6 +1,7 @@
 //! Where a command is, for whoever traces it. Asking changes nothing.
 
 use crate::coordinator::Coordinator;
+use crate::coordinator::change::Purpose;
 use crate::coordinator::op::{Client, Stage};
 use crate::id::RequestId;
 
@@ -25,7 +26,7 @@ impl Coordinator {
             Stage::Repair(_) => Some("repairs stale replicas"),
             Stage::Seal(_) => Some("waits until the owners know the ring"),
             Stage::Parked(_) => Some("waits for another ring, or for a retry"),
-            _ if op.change.is_some_and(|it| it.is_before_read) => {
+            _ if op.is_for(Purpose::BeforeRead) => {
                 Some("waits until an undecided change is settled")
             }
             Stage::Read(_)

@@ -96,6 +96,8 @@ struct SimClient {
     todo: VecDeque<usize>,
     /// The journal index of the call in flight.
     waits_for: Option<usize>,
+    /// When it gives up on that call. Each request of a dialogue has the whole time.
+    gives_up_at: Option<Time>,
     /// The index of the last successful call.
     told: Option<usize>,
     /// The time of the alarm for the next turn. Alarms set earlier are ignored.
@@ -197,7 +199,8 @@ impl<'a, S: Subject> Clients<'a, S> {
             }
             Alarm::Patience(place) => {
                 let Entry { client, node, .. } = *self.journal.get(place);
-                if !self.waits_for(client, place) {
+                let is_due = |it: &SimClient| it.gives_up_at <= Some(world.now().at);
+                if !self.waits_for(client, place) || !is_due(&self.clients[client as usize]) {
                     return None;
                 }
                 world.abandon(node, CallerId(place as u64));
@@ -233,6 +236,7 @@ impl<'a, S: Subject> Clients<'a, S> {
             self.asked[place] = (ask.key, ask.plan, false);
             // If the node has died since its answer, the client is about to hear that.
             let _ = world.ask(node, caller, ask);
+            self.wait_for(client, place, world);
             return None;
         }
         self.dialogues.remove(&place);
@@ -331,9 +335,7 @@ impl<'a, S: Subject> Clients<'a, S> {
         }
         let place = self.begin(&planned, Some(memory), world);
         if self.journal.get(place).returned().is_none() {
-            self.clients[number as usize].waits_for = Some(place);
-            let alarm = Alarm::Patience(place).encode();
-            world.set_alarm(world.now().at + self.patience.patience, alarm);
+            self.wait_for(number, place, world);
         } else {
             self.release(number, world);
         }
@@ -375,6 +377,14 @@ impl<'a, S: Subject> Clients<'a, S> {
         let invoked = world.now();
         let (id, client, node) = (*id, *client, *node);
         self.journal.begin(Entry { id, client, node, call, wall, invoked, outcome, given_up: None })
+    }
+
+    fn wait_for(&mut self, number: u32, place: usize, world: &mut World) {
+        if let Some(client) = self.clients.get_mut(number as usize) {
+            let end = world.now().at + self.patience.patience;
+            (client.waits_for, client.gives_up_at) = (Some(place), Some(end));
+            world.set_alarm(end, Alarm::Patience(place).encode());
+        }
     }
 
     fn waits_for(&self, client: u32, place: usize) -> bool {
