@@ -49,11 +49,13 @@ pub use told::Told;
 
 /// The planted bugs that need several features, each with the claims that may find it. See `peer_ring_sim::planted`.
 pub const BUGS: &[(&str, &[&str])] = &[
-    ("request-id-has-no-position", &[MODEL, "shape"]),
+    ("request-id-has-no-position", &["panic"]),
     ("keys-of-a-tag-go-one-by-one", &[MODEL]),
     ("limit-keeps-earlier-writes", &[MODEL]),
     ("listings-are-merged", &[MODEL]),
 ];
+
+const LOAD_MAX: Duration = Duration::from_millis(10);
 
 /// The product as a subject. It counts what its runs reach.
 #[derive(Debug, Default)]
@@ -108,6 +110,10 @@ impl Subject for Product {
 
     fn adapt(&self, plan: &mut Plan<Self>, stream: &mut Stream) {
         plan.cluster.gathers_for = Duration::from_micros(*stream.pick(&[0, 0, 50, 1_000]));
+        // The last calls come at once. Where each page is loaded, a slower disk could not answer them in time.
+        if let (Some(disk), Some(_)) = (&mut plan.cluster.disk, plan.cluster.cache_bytes_max) {
+            *disk = (*disk.start()).min(LOAD_MAX)..=(*disk.end()).min(LOAD_MAX);
+        }
     }
 
     fn apps(&self, settings: &Settings) -> Apps {
