@@ -11,7 +11,7 @@
 //! store. `--planted` enables the named bug in a
 //! build with `--cfg planted="any"`.
 //!
-//! `--forks` tells the stories in which a majority loses its last writes.
+//! `--forks` tells the stories in which nodes lose what they have acknowledged.
 //!
 //! `--report` prints one machine-readable line: runs, nanoseconds, and for the first failure its
 //! seed, checker, class, steps after shrinking and nanoseconds spent shrinking. Missing fields are

@@ -76,6 +76,10 @@ impl Digested for ShardOut {
                 into.push(8);
                 put_shown(into, format_args!("{load:?}"));
             }
+            Self::RolledBack(partition) => {
+                into.push(11);
+                put_u64(into, partition.0.into());
+            }
             Self::Parcel { to, .. } => into.extend([9, *to]),
             Self::Announce { records, .. } => {
                 into.push(10);

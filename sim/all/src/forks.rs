@@ -1,4 +1,4 @@
-//! A majority loses what it has acknowledged. The last writes may be lost, but two histories are never merged.
+//! Nodes lose what they have acknowledged. The last writes may be lost, but two histories are never merged.
 //!
 //! The swarm keeps within its budget of faults, so these stories drive the world themselves.
 
@@ -16,9 +16,10 @@ use peer_ring_sim_core::world::{Happening, NodeIndex, World};
 use crate::{Call, Product, Reply, Settings, Told};
 
 /// Each story, which takes a seed, with the planted bug that it shows.
-pub const STORIES: [(&str, Tell); 2] = [
+pub const STORIES: [(&str, Tell); 3] = [
     ("goes-on-without-a-late-owner", boots_late),
     ("the-lost-bring-their-records", returns_after_recovery),
+    ("rolled-back-disk-counts", is_rolled_back),
 ];
 
 type Tell = fn(u64) -> Result<(), Violation>;
@@ -51,6 +52,25 @@ fn returns_after_recovery(seed: u64) -> Result<(), Violation> {
     story.end()
 }
 
+/// A hash is deleted, and its tombstones are collected. Then one node gets its earlier disk back.
+fn is_rolled_back(seed: u64) -> Result<(), Violation> {
+    let (mut story, node) = (Story::new(seed), NODES[(seed % 3) as usize]);
+    story.world.crash(node);
+    let snapshot = story.world.copy_disk(node);
+    story.world.start(node);
+    story.pass(Duration::from_secs(2));
+    assert_eq!(story.ask("DEL {0}h"), Some(Told::word(1)));
+    story.pass(LONG);
+    story.world.crash(node);
+    story.world.roll_disk_back(node, snapshot);
+    story.world.start(node);
+    story.pass(Duration::from_secs(20));
+    match (story.world.is_unfinished(), story.ask("HLEN {0}h")) {
+        (None, Some(count)) if count == Told::word(0) && story.world.bytes() == 0 => Ok(()),
+        other => Err(Violation::new("fork", format!("the deleted hash is back: {other:?}"))),
+    }
+}
+
 struct Story {
     world: World,
     settings: Settings,
@@ -58,9 +78,8 @@ struct Story {
 }
 
 impl Story {
-    /// All three have the old fields of a hash on their disks. The last one is down, and has more than the others
-    /// have kept through a power failure.
-    fn forked(seed: u64) -> Self {
+    /// All three have the old fields of a hash on their disks.
+    fn new(seed: u64) -> Self {
         let settings = Product::default().read_settings(SETTINGS).expect("they are valid");
         let (apps, mut cluster) = (Product::default().apps(&settings), Cluster::new(3, 3));
         cluster.agreed = apps.agreed_namespaces();
@@ -78,6 +97,12 @@ impl Story {
             story.world.start(node);
             story.pass(Duration::from_secs(2));
         }
+        story
+    }
+
+    /// The last one is down, and has more fields than the others have kept through a power failure.
+    fn forked(seed: u64) -> Self {
+        let mut story = Self::new(seed);
         assert!(story.add("m1", 20), "all are back");
         story.world.crash(NODES[2]);
         story.world.black_out();

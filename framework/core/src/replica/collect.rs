@@ -27,6 +27,9 @@
 //! has accepted one neither adopts that fence nor becomes complete until the change is decided. If it
 //! drops the change without learning its fate, it waits until it has pulled from all others again.
 //!
+//! An owner's fence is on its disk before anything is collected up to there. So one whose fence is below what another
+//! has collected runs on an earlier state of its disk. It recovers, and so removes what was deleted since.
+//!
 //! Owners that have caught up never remove a live record because another one lacks it.
 
 use std::collections::BTreeMap;
@@ -188,6 +191,27 @@ impl ReplicaStore {
         let is_adopted = theirs.fence > own.fence && !self.holds_back(theirs.fence);
         let fence = if is_adopted { theirs.fence } else { own.fence.max(collected) };
         self.set_marks(now, Watermarks { fence, collected, ..own }, out);
+    }
+
+    /// Whether another owner's watermarks show that this replica has lost part of its past. It then begins to recover.
+    pub(super) fn is_rolled_back(
+        &mut self,
+        now: Now,
+        theirs: Watermarks,
+        out: &mut Outbox<Out>,
+    ) -> bool {
+        if theirs.collected <= self.collector.marks.fence
+            || crate::planted!("rolled-back-disk-counts")
+        {
+            return false;
+        }
+        self.place.distrust();
+        self.pulls.clear();
+        self.restart_collector(now, out);
+        out.push(Out::RolledBack);
+        out.push(Out::CopyAnew);
+        out.push(Out::Wants(self.place.wants()));
+        true
     }
 
     /// Whether an undecided change may bring a record below `fence`. If so, notes that it waits.

@@ -250,6 +250,8 @@ pub enum Out {
     CacheMiss(Box<In>, CacheMiss),
     /// An app panicked.
     Panicked(AppPanic),
+    /// The replica has found that it runs on an earlier state of its disk, and recovers.
+    RolledBack,
     /// The data that the replica must copy has changed, or the ring has.
     Wants(Wants),
     /// Whether the replica holds records that the ring assigns only to other nodes.

@@ -344,6 +344,13 @@ impl ReplicaPlace {
         }
     }
 
+    /// Notes that the replica lacks records that it has acknowledged under this identity.
+    pub fn distrust(&mut self) {
+        self.is_restored = true;
+        (self.caught_up, self.leads) = (ReplicaCounts::NONE, ReplicaCounts::NONE);
+        (self.to_count, self.to_lead) = (ReplicaCounts::NONE, ReplicaCounts::NONE);
+    }
+
     /// Records that the replica has recovered for `counts`.
     pub fn set_caught_up(&mut self, counts: ReplicaCounts) {
         if matches!(self.role, Role::Owner { .. }) {

@@ -67,7 +67,7 @@ impl ReplicaStore {
         request: &Summarize,
         out: &mut Outbox<Out>,
     ) -> Response {
-        if !self.place.has_caught_up() {
+        if !self.place.has_caught_up() || self.is_rolled_back(now, request.marks, out) {
             return Response::Refused(Refusal::Recovering);
         }
         self.learn(now, request.marks, out);
@@ -91,6 +91,7 @@ impl ReplicaStore {
             return PullState::Failed;
         };
         let taken = match response {
+            Response::Summarized(it) if self.is_rolled_back(now, it.marks, out) => None,
             Response::Summarized(summarized) => {
                 self.learn(now, summarized.marks, out);
                 pull.theirs.get_or_insert(summarized.marks);

@@ -309,6 +309,10 @@ impl NodePort<Shard> for ShardPort {
             ShardOut::Send { to, message } => self.send(to, message, echo),
             ShardOut::Report(report) => self.tell(report),
             ShardOut::AppPanicked(panic) => self.panics.tell(now, &panic),
+            ShardOut::RolledBack(partition) => tracing::warn!(
+                %partition,
+                "the records are older than the other owners know them, as after a disk was rolled back: recovering"
+            ),
             ShardOut::Announce { app, records } => {
                 self.home.iter().for_each(|home| home.links.listeners().announce(app, &records));
             }

@@ -142,6 +142,19 @@ impl World {
         machine.disk.iter_mut().for_each(change);
     }
 
+    /// A snapshot of the disk of a node that is down.
+    #[must_use]
+    pub fn copy_disk(&self, node: NodeIndex) -> Option<Disk> {
+        self.nodes[node.at()].disk.clone()
+    }
+
+    /// Puts an earlier snapshot in place of the disk of a node that is down.
+    pub fn roll_disk_back(&mut self, node: NodeIndex, snapshot: Option<Disk>) {
+        self.count([42, node.0.into(), 1], &[], format_args!("the disk of {node} is rolled back"));
+        let machine = &mut self.nodes[node.at()];
+        (machine.disk, machine.is_rolled_back) = (snapshot, true);
+    }
+
     /// Damages something on the disk of a node that is down.
     pub fn damage_disk(&mut self, node: NodeIndex) {
         self.count([42, node.0.into(), 0], &[], format_args!("the disk of {node} is damaged"));

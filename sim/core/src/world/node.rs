@@ -70,6 +70,8 @@ pub struct Node {
     pub unkept: Option<Vec<NodeEvent>>,
     /// When the disk last resumed accepting writes.
     pub kept_again_at: Option<Time>,
+    /// Whether its disk was ever put back to a snapshot.
+    pub is_rolled_back: bool,
     /// Until when its memory was full, if it ever was.
     pub full_until: Option<Time>,
     /// The node itself, while it is up.
@@ -135,6 +137,7 @@ impl Node {
             paused: None,
             unkept: None,
             kept_again_at: None,
+            is_rolled_back: false,
             full_until: None,
             resumed_at: None,
             recovering_at: Time::ZERO,

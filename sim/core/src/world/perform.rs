@@ -101,6 +101,10 @@ impl World {
                     self.enter(node, |start| NodeEvent::Report { start, index, report });
                 }
                 // The panic was already printed where it happened.
+                ShardOut::RolledBack(partition) => assert!(
+                    self.nodes[node.at()].is_rolled_back,
+                    "{node} takes partition {partition} for rolled back"
+                ),
                 ShardOut::AppPanicked(AppPanic { app, message, .. }) => {
                     resume_unwind(Box::new(format!("the app {app} panicked: {message}")));
                 }

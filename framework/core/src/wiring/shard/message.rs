@@ -115,6 +115,8 @@ pub enum ShardOut {
     Report(Report),
     /// Log that an app panicked.
     AppPanicked(AppPanic),
+    /// A replica has found that it runs on an earlier state of its disk, and recovers.
+    RolledBack(PartitionId),
     /// Show [announced](crate::app::App::ANNOUNCED) records to their app's listener, if it has one.
     Announce {
         /// Their app.

@@ -249,6 +249,7 @@ impl Shard {
                     self.begin_load(partition, *input, miss, out)
                 }
                 replica::Out::Panicked(panic) => out.push(ShardOut::AppPanicked(panic)),
+                replica::Out::RolledBack => out.push(ShardOut::RolledBack(partition)),
                 replica::Out::Wants(wants) => {
                     if self.persists_changes(partition) {
                         self.incoming.expect_owners();

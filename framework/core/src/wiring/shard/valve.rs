@@ -171,6 +171,7 @@ fn waits_for(word: &Word) -> WaitsFor {
             | ShardOut::Reply { .. }
             | ShardOut::Report(Report::OtherRing(_))
             | ShardOut::AppPanicked(_)
+            | ShardOut::RolledBack(_)
             | ShardOut::Persist(_)
             | ShardOut::Parcel { .. }
             | ShardOut::Announce { .. }

@@ -74,7 +74,9 @@ impl World {
                     self.replies.push(result.map(|it| decode(&it).unwrap()))
                 }
                 ShardOut::Report(_) => {}
-                ShardOut::Send { .. } | ShardOut::AppPanicked(_) => panic!("{order:?}"),
+                ShardOut::Send { .. } | ShardOut::AppPanicked(_) | ShardOut::RolledBack(_) => {
+                    panic!("{order:?}")
+                }
             }
         }
         if let Some(number) = persisted.filter(|_| !self.is_disk_full) {

@@ -105,6 +105,7 @@ impl<'a> Follow<'a> {
             ShardOut::Reply { caller, .. } => self.callers.contains(caller),
             ShardOut::Report(_)
             | ShardOut::AppPanicked(_)
+            | ShardOut::RolledBack(_)
             | ShardOut::Persist(_)
             | ShardOut::Parcel { .. }
             | ShardOut::Announce { .. }

@@ -206,6 +206,9 @@ impl<'a> Words<'a> {
     fn shard_order(&self, order: &ShardOut) -> String {
         match order {
             ShardOut::Send { to, message } => self.said(*to, message),
+            ShardOut::RolledBack(partition) => {
+                format!("partition {partition} was rolled back, and recovers")
+            }
             ShardOut::AppPanicked(AppPanic { app, message, .. }) => {
                 format!("say that the app {app} panicked: {message}")
             }
