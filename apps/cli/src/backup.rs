@@ -4,6 +4,7 @@ mod draft;
 pub mod progress;
 pub mod remote;
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::io::{BufWriter, Write};
 use std::path::PathBuf;
@@ -23,7 +24,7 @@ use crate::exit::{CommandFailure, Exit, OrExit, complain, say};
 use crate::signals::Signals;
 use crate::whom::runtime;
 use draft::DraftFile;
-use progress::{BackupProgress, keys};
+use progress::{BackupProgress, key_in, keys};
 use remote::{REQUESTS_MAX, RemoteNode};
 
 /// Copies the keys of a running cluster into a file.
@@ -32,6 +33,10 @@ use remote::{REQUESTS_MAX, RemoteNode};
 The backup holds every write and delete that was acknowledged before it began, in all namespaces.
 It is not a snapshot: later writes may or may not be included. FILE appears only when it is complete.
 It holds only the key-value store: no records of other apps, no rate limits, no namespace settings.
+
+A damaged collection or queue shard is named and left out, and the exit code is then 1. The file has
+all other keys, and can be restored. If FILE exists, it stays, and the new one is FILE.incomplete.
+See `peer-ring check`.
 
 A majority of each partition's owners must answer, and at least n - w + 1 of them. So one of three
 nodes may be down, unless a namespace has w = 1 or fewer than three replicas.
@@ -67,7 +72,7 @@ pub fn is_among(namespace: &str, names: &[String]) -> bool {
 /// Makes a backup.
 ///
 /// # Errors
-/// A partition cannot be read, or the file cannot be written.
+/// A partition cannot be read, the file cannot be written, or it lacks damaged keys.
 pub fn backup(options: &BackupArgs) -> Result<Exit, CommandFailure> {
     runtime()?.block_on(async {
         // An unhandled signal would leave the temporary file behind.
@@ -96,7 +101,7 @@ async fn run(
         let written = write(draft.file(), &header, blocks).await;
         written.with_context(|| format!("cannot write {}", file.display())).or_exit(Exit::System)
     };
-    let ((), counts) =
+    let (damaged, counts) =
         futures::try_join!(read(remote, &partitions, skip_namespace, sender), writing)?;
     let after = remote.ring().await?;
     if after.generation != ring.generation {
@@ -109,6 +114,11 @@ async fn run(
             anyhow!("the node now belongs to another cluster; no backup was written").into()
         );
     }
+    // The earlier backup may have the only whole copy of a damaged key.
+    let mut beside = file.clone();
+    beside.as_mut_os_string().push(".incomplete");
+    let draft = if damaged > 0 { draft.sparing(&beside) } else { draft };
+    let file = draft.path();
     let size = ByteSize(draft.publish()?);
 
     let (total, time) = (keys(counts.values().sum()), began.elapsed());
@@ -121,6 +131,10 @@ async fn run(
                 "namespace {name} is not configured, so it was read with the n and w of default"
             ));
         }
+    }
+    if damaged > 0 {
+        let (file, damaged) = (file.display(), keys(damaged));
+        return Err(anyhow!("{damaged} damaged, and not in {file}; see `peer-ring check`").into());
     }
     Ok(Exit::Ok)
 }
@@ -137,19 +151,20 @@ fn partitions(ring: &RingReport, node: Option<&str>) -> anyhow::Result<Vec<usize
     Ok(all.filter(|partition| ring.owners[*partition].contains(&member)).collect())
 }
 
-/// Reads the partitions, several at a time.
+/// Reads the partitions, several at a time. Returns the number of damaged keys, which it names.
 async fn read(
     remote: &RemoteNode,
     partitions: &[usize],
     skipped: &[String],
     to: mpsc::Sender<BackupBlock>,
-) -> Result<(), CommandFailure> {
+) -> Result<u64, CommandFailure> {
+    let damaged = Cell::new(0);
     let progress = BackupProgress::new(partitions.len() as u64, "partitions");
     let each = async |partition: &usize| {
         for namespace in remote.namespaces(*partition).await? {
             let mut from = (!is_among(&namespace, skipped)).then_some(0);
             while let Some(slot) = from {
-                let Page { entries, next } = remote.page(*partition, &namespace, slot).await?;
+                let Page { mut entries, next } = remote.page(*partition, &namespace, slot).await?;
                 if entries.iter().any(Entry::is_bare_head) {
                     let cause = anyhow!(
                         "namespace {namespace} has collections, which this node's release cannot read; \
@@ -157,6 +172,13 @@ async fn read(
                     );
                     return Err(cause.into());
                 }
+                entries.retain(|entry| {
+                    let Some(reason) = entry.damage() else { return true };
+                    let key = key_in(&namespace, &entry.key);
+                    progress.say(format_args!("damaged, and left out: {key}: {reason}"));
+                    damaged.update(|count| count + 1);
+                    false
+                });
                 if !entries.is_empty() {
                     to.send(BackupBlock { namespace: namespace.clone(), entries }).await?;
                 }
@@ -164,9 +186,10 @@ async fn read(
             }
         }
         progress.advance(1);
-        Ok(())
+        Ok::<_, CommandFailure>(())
     };
-    stream::iter(partitions.iter().map(Ok)).try_for_each_concurrent(REQUESTS_MAX, each).await
+    stream::iter(partitions.iter().map(Ok)).try_for_each_concurrent(REQUESTS_MAX, each).await?;
+    Ok(damaged.get())
 }
 
 async fn write(

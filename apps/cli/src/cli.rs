@@ -7,8 +7,8 @@ use crate::exit::{self, CommandFailure, Exit};
 #[cfg(not(feature = "sim"))]
 use crate::no_sim::{self, AnyArgs as FlightArgs, AnyArgs as SimArgs};
 use crate::{
-    backup, bench, certs, dev, explain, leave, namespace, node, queue, repair, restore, ring,
-    settings, sidecar, status, transfers, user, wait,
+    backup, bench, certs, check, dev, explain, leave, namespace, node, queue, repair, restore,
+    ring, settings, sidecar, status, transfers, user, wait,
 };
 #[cfg(feature = "sim")]
 use crate::{
@@ -42,6 +42,7 @@ enum CliCommand {
     Leave(leave::LeaveArgs),
     Backup(backup::BackupArgs),
     Restore(restore::RestoreArgs),
+    Check(check::CheckArgs),
     Certs(certs::CertsArgs),
     User(user::UserArgs),
     Bench(bench::options::BenchArgs),
@@ -81,6 +82,7 @@ impl Cli {
             CliCommand::Leave(options) => leave::leave(&options),
             CliCommand::Backup(options) => backup::backup(&options),
             CliCommand::Restore(options) => restore::restore(&options),
+            CliCommand::Check(options) => check::check(&options),
             CliCommand::Certs(options) => certs::certs(&options),
             CliCommand::User(options) => user::user(&options),
             CliCommand::Bench(options) => bench::bench(&options),

@@ -2,7 +2,7 @@
 //! simulator.
 //!
 //! Each command has a file: `dev`, `node`, `sidecar`, `status`, `ring`, `namespace`, `transfers`, `explain`, `wait`, `leave`,
-//! `settings` (for `peer-ring config`), `backup`, `restore`, `certs`, `user`, `bench`, `sim`, `flight`. They share the configuration (`config`), a
+//! `settings` (for `peer-ring config`), `backup`, `restore`, `check`, `certs`, `user`, `bench`, `sim`, `flight`. They share the configuration (`config`), a
 //! node with its fronts (`server`), requests to a running node (`whom`, `http`, `access`), and exit
 //! codes (`exit`).
 
@@ -12,6 +12,7 @@ mod backup;
 mod bench;
 mod canary;
 mod certs;
+mod check;
 mod cli;
 mod config;
 mod descriptors;

@@ -219,8 +219,11 @@ impl App for Kv {
         {
             return Reply::Rejected(Rejection::Reserved);
         }
-        let skips_level =
-            matches!(&command.action, Action::Collection(call) if call.runs_at_any_level());
+        let skips_level = match &command.action {
+            Action::Collection(call) => call.runs_at_any_level(),
+            Action::Redis(program) => program.only_checks(),
+            _ => false,
+        };
         if let Some(level) = self.namespaces.level(namespace).filter(|_| !skips_level) {
             let n = self.namespaces.settings(namespace).n.get();
             return level

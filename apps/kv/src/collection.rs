@@ -11,6 +11,9 @@
 //! A head may be deleted, overwritten, evicted or expire without regard to its pages. These are then **orphans**,
 //! which a sweep finds and deletes (`orphans.rs`).
 //!
+//! When a majority loses writes, a tree may be left with pages of different histories. `check.rs` finds that, and
+//! `repair.rs` rebuilds the tree.
+//!
 //! | record | key | value |
 //! |---|---|---|
 //! | head | that of a string | [`MARK`], the fields of `Head` in postcard, the root page |
@@ -24,9 +27,11 @@ mod call;
 mod check;
 mod dump;
 pub(crate) mod entries;
+mod inspection;
 mod kept_open;
 mod orphans;
 mod page;
+mod repair;
 pub(crate) mod rules;
 mod store;
 pub(crate) mod tree;
@@ -41,9 +46,14 @@ use thiserror::Error;
 
 pub use call::{Answer, Call};
 pub(crate) use check::Damage;
+#[cfg(feature = "server")]
+pub(crate) use check::damage_of_lone_head;
 #[doc(hidden)]
 pub use check::damaged_keys;
 pub use dump::{Chunk, Dumped, Progress};
+#[cfg(feature = "server")]
+pub(crate) use inspection::Finding;
+pub(crate) use inspection::Inspection;
 pub(crate) use kept_open::KeptOpen;
 pub(crate) use orphans::clear_pages;
 pub use orphans::{Orphan, Orphans};
@@ -88,8 +98,8 @@ pub enum CollectionError {
     /// The key has a value of another type.
     #[error("Operation against a key holding the wrong kind of value")]
     WrongType,
-    /// A page is missing or unreadable. That takes the loss of acknowledged writes.
-    #[error("a part of this collection is lost; delete it, or restore it from a backup")]
+    /// A page is missing, or is not what its parent says. That takes the loss of acknowledged writes.
+    #[error("this collection is damaged; see `peer-ring check`, or delete the key")]
     Damaged,
     /// The command writes too much.
     #[error(transparent)]

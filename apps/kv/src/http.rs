@@ -34,6 +34,7 @@
 
 mod backup;
 mod change;
+mod check;
 mod conditions;
 mod grpc;
 mod guard;

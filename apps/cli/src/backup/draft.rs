@@ -41,6 +41,16 @@ impl<'a> DraftFile<'a> {
         self.temporary.as_file()
     }
 
+    /// The same draft, to be published beside its destination if that exists. An earlier file at `beside` is replaced.
+    pub fn sparing(self, beside: &'a Path) -> Self {
+        if self.may_overwrite && self.path.exists() { Self { path: beside, ..self } } else { self }
+    }
+
+    /// Its destination.
+    pub fn path(&self) -> &'a Path {
+        self.path
+    }
+
     /// Syncs the file, renames it, and syncs its directory. Returns the file's size in bytes.
     pub fn publish(self) -> Result<u64, CommandFailure> {
         let path = self.path.display();

@@ -1,15 +1,18 @@
-//! Progress of a backup or a restore: a bar in a terminal, periodic lines otherwise.
+//! Progress of a backup, a restore or a check: a bar in a terminal, periodic lines otherwise.
 
 use std::cell::Cell;
+use std::fmt::Display;
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
 
-use crate::exit::complain;
+use crate::exit::{complain, say};
 use crate::table::thousands;
 
 /// How often a line is written where there is no terminal.
 const LINE_EVERY: Duration = Duration::from_secs(10);
+
+const SHOWN_KEY_BYTES_MAX: usize = 1_024;
 
 /// A progress display on standard error. Dropping it clears the bar.
 pub struct BackupProgress {
@@ -28,6 +31,11 @@ impl BackupProgress {
         Self { bar, goal, last_line: Cell::new(Instant::now()) }
     }
 
+    /// Writes a line to standard output, above the bar.
+    pub fn say(&self, line: impl Display) {
+        self.bar.suspend(|| say(line));
+    }
+
     /// Counts `more` units as done.
     pub fn advance(&self, more: u64) {
         self.bar.inc(more);
@@ -41,4 +49,11 @@ impl BackupProgress {
 /// A number of keys in words: `1 key`, `2,000 keys`.
 pub fn keys(count: u64) -> String {
     format!("{} {}", thousands(count), if count == 1 { "key" } else { "keys" })
+}
+
+/// A key in words, escaped as `redis-cli` reads it: `"users" in default`. A very long one is cut.
+pub fn key_in(namespace: &str, key: &[u8]) -> String {
+    let shown = &key[..key.len().min(SHOWN_KEY_BYTES_MAX)];
+    let cut = if shown.len() < key.len() { "..." } else { "" };
+    format!("\"{}\"{cut} in {namespace}", shown.escape_ascii())
 }

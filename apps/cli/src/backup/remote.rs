@@ -1,4 +1,4 @@
-//! The requests of a backup or a restore, retried after transient errors.
+//! The requests of a backup, a restore or a check, retried after transient errors.
 
 use std::time::{Duration, Instant};
 
@@ -7,8 +7,10 @@ use bytes::Bytes;
 use clap::Args;
 use peer_ring::admin::api::{ErrorBody, RingReport};
 use peer_ring_kv::backup::{Page, Restored, StoreSettings};
+use peer_ring_kv::check::{CheckedPage, KeyRequest, KeyStatus};
 use serde::de::DeserializeOwned;
 
+use super::progress::key_in;
 use crate::exit::CommandFailure;
 use crate::http::{AskError, NodeAnswer, segment};
 use crate::whom::{NodeAddressArgs, read};
@@ -22,6 +24,9 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 
 /// The status codes of errors that may pass.
 const TRANSIENT: [u16; 5] = [408, 429, 502, 503, 504];
+
+/// How the routes of a check begin.
+const CHECK: &str = "/v1/check";
 
 /// The node through which the cluster is read or written.
 #[derive(Clone, Debug, Args)]
@@ -65,7 +70,7 @@ impl RemoteNode {
         namespace: &str,
         slot: u64,
     ) -> Result<Page, CommandFailure> {
-        let path = format!("/v1/backup/{partition}/{}/{slot}", segment(namespace));
+        let path = format!("/v1/backup/{partition}/{}/{slot}?name_damaged", segment(namespace));
         self.ask("GET", &path, &[], Page::decode).await.map_err(|failure| {
             failure
                 .context(format!("cannot back up namespace {namespace} in partition {partition}"))
@@ -81,6 +86,42 @@ impl RemoteNode {
     ) -> Result<Restored, CommandFailure> {
         let keys = if only_missing { "missing" } else { "all" };
         self.ask("POST", &format!("/v1/restore/{}/{keys}", segment(namespace)), batch, json).await
+    }
+
+    /// The namespaces to check in a partition.
+    pub async fn namespaces_to_check(
+        &self,
+        partition: usize,
+    ) -> Result<Vec<String>, CommandFailure> {
+        let names = self.ask("GET", &format!("{CHECK}/{partition}"), &[], json).await;
+        names.map_err(|failure| failure.context(format!("cannot check partition {partition}")))
+    }
+
+    /// Checks the page that starts at `slot`.
+    pub async fn check_page(
+        &self,
+        partition: usize,
+        namespace: &str,
+        slot: u64,
+    ) -> Result<CheckedPage, CommandFailure> {
+        let path = format!("{CHECK}/{partition}/{}/{slot}", segment(namespace));
+        self.ask("GET", &path, &[], json).await.map_err(|failure| {
+            failure.context(format!("cannot check namespace {namespace} in partition {partition}"))
+        })
+    }
+
+    /// Does a part of the check or the repair of one key.
+    pub async fn check_key(
+        &self,
+        namespace: &str,
+        request: &KeyRequest,
+        repairs: bool,
+    ) -> Result<KeyStatus, CommandFailure> {
+        let verb = if repairs { "repair" } else { "verify" };
+        let path = format!("{CHECK}/{verb}/{}", segment(namespace));
+        self.ask("POST", &path, &serde_json::to_vec(request)?, json).await.map_err(|failure| {
+            failure.context(format!("cannot {verb} {}", key_in(namespace, &request.key)))
+        })
     }
 
     async fn ask<T>(
@@ -101,6 +142,14 @@ impl RemoteNode {
                 Ok(NodeAnswer { status, body }) if TRANSIENT.contains(&status) => {
                     rejection(status, &body)
                 }
+                Ok(NodeAnswer { status: 404, body })
+                    if path.starts_with(CHECK) && is_unknown_route(&body) =>
+                {
+                    let cause = anyhow!(
+                        "{address} runs a release that cannot check collections; upgrade all nodes first"
+                    );
+                    return Err(cause.into());
+                }
                 Ok(NodeAnswer { status, body }) => return Err(rejection(status, &body)),
                 Err(error @ AskError::Refused(_)) => return Err(error.into_failure()),
                 Err(error) => error.into_failure(),
@@ -117,6 +166,10 @@ impl RemoteNode {
 
 fn json<T: DeserializeOwned>(body: Bytes) -> Option<T> {
     serde_json::from_slice(&body).ok()
+}
+
+fn is_unknown_route(body: &[u8]) -> bool {
+    serde_json::from_slice(body).is_ok_and(|ErrorBody { error }| error.code == "unknown_route")
 }
 
 fn rejection(status: u16, body: &[u8]) -> CommandFailure {

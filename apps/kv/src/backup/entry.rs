@@ -7,13 +7,16 @@
 use bytes::{Buf, BufMut, Bytes};
 
 use crate::app::Expiry;
-use crate::collection::{Chunk, Kind};
+use crate::collection::{Chunk, Kind, MARK};
 
 /// The maximum size of the entries in a batch. A larger entry is a batch by itself.
 pub(crate) const BATCH_BYTES_MAX: usize = 1024 * 1024;
 
 /// The size of an entry's expiry time and two lengths.
 const NUMBERS_BYTES: usize = 16;
+
+/// It follows the mark in an entry that names a damaged collection. A head has its kind there.
+const DAMAGED: u8 = 254;
 
 /// A key and its value, as a client sees them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,6 +39,18 @@ pub struct Page {
 }
 
 impl Entry {
+    /// What a page has in place of a damaged collection. It is never part of a file.
+    pub(super) fn damaged(key: Bytes, reason: &str) -> Self {
+        let value = [&MARK[..], &[DAMAGED], reason.as_bytes()].concat().into();
+        Self { key, value, expires: None }
+    }
+
+    /// What is wrong with the collection under its key, if it stands in for a damaged one.
+    #[must_use]
+    pub fn damage(&self) -> Option<&str> {
+        str::from_utf8(self.value.strip_prefix(&MARK)?.strip_prefix(&[DAMAGED])?).ok()
+    }
+
     /// Whether it is a chunk of a collection.
     #[must_use]
     pub fn is_chunk(&self) -> bool {

@@ -10,16 +10,18 @@ use super::BackupError;
 use super::entry::{Entry, Page};
 use super::latest::Latest;
 use crate::app::{Action, Command, Found, Kv, Quorum, Reply};
-use crate::collection::{Answer, Call, Dumped, Kind, Progress};
-use crate::long_key;
+use crate::collection::{
+    Answer, Call, CollectionError, Dumped, Kind, Progress, bytes_of, position_of_pages,
+};
 use crate::namespace::{Namespace, Settings, configured_name};
 use crate::page::slot;
+use crate::{check, long_key};
 
 /// The number of keys after which a page ends.
 const PAGE_KEYS_MAX: u32 = 2_048;
 
 /// Bytes of entries after which a page ends.
-const PAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
+const PAGE_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
 /// How often the reading of one collection may start.
 const STARTS_MAX: u32 = 10;
@@ -50,13 +52,50 @@ pub(crate) async fn namespaces(handle: &Handle<Kv>, start: Key) -> Result<Vec<St
     Ok(names)
 }
 
-/// The page from slot `from` on, in the partition that starts at `start`.
+/// The page from slot `from` on, in the partition that starts at `start`. A damaged collection is an error, unless the
+/// page is to [name](Entry::damage) it.
 pub(crate) async fn page(
+    handle: &Handle<Kv>,
+    namespace: &Namespace,
+    (start, from): (Key, u64),
+    names_damaged: bool,
+) -> Result<Page, BackupError> {
+    let stored = stored(handle, namespace, start, from).await?;
+    let mut entries = Vec::new();
+    for entry in stored.entries {
+        let Some(kind) = Kind::of(&entry.value) else {
+            entries.push(entry);
+            continue;
+        };
+        let damage = match check::damage_of(handle, namespace, &entry).await {
+            // An owner of an earlier release notices only missing pages, while it dumps.
+            Err(Failure::BadCommand) => None,
+            damage => damage?,
+        };
+        let whole = match damage {
+            None => chunks(handle, namespace, entry.key.clone(), kind).await?,
+            Some(_) => None,
+        };
+        let reason = damage.as_deref().unwrap_or("a page is missing or unreadable");
+        match whole {
+            Some(chunks) => entries.extend(chunks),
+            None if names_damaged => entries.push(Entry::damaged(entry.key, reason)),
+            None => {
+                let why = format!("{reason}; see `peer-ring check`");
+                return Err(BackupError::about(namespace, &entry.key, &why));
+            }
+        }
+    }
+    Ok(Page { entries, next: stored.next })
+}
+
+/// The same page, with only the head of each collection.
+pub(crate) async fn stored(
     handle: &Handle<Kv>,
     namespace: &Namespace,
     start: Key,
     from: u64,
-) -> Result<Page, BackupError> {
+) -> Result<Page, Failure> {
     let mut latest = Latest::new(handle, namespace);
     let listed = latest.keys(start, from, PAGE_KEYS_MAX).await?;
     let mut unread = &listed.keys[..];
@@ -66,12 +105,9 @@ pub(crate) async fn page(
             let key = unread.split_off_first().expect("each value has a key");
             for found in found {
                 let entry = entry(key.clone(), found).ok_or(Failure::UnreadableRecord)?;
-                let whole = match Kind::of(&entry.value) {
-                    Some(kind) => chunks(handle, namespace, entry.key, kind).await?,
-                    None => vec![entry],
-                };
-                bytes += whole.iter().map(Entry::bytes).sum::<usize>();
-                entries.extend(whole);
+                let below = position_of_pages(&entry.value).map_or(0, |_| bytes_of(&entry.value));
+                bytes = below.saturating_add(bytes + entry.bytes() as u64).min(PAGE_BYTES_MAX);
+                entries.push(entry);
             }
             // A page can end only between two slots.
             if bytes >= PAGE_BYTES_MAX && unread.first().is_some_and(|next| slot(next) > slot(key))
@@ -83,13 +119,13 @@ pub(crate) async fn page(
     Ok(Page { entries, next: listed.next })
 }
 
-/// Reads the collection under `key`.
+/// Reads the collection under `key`; `None` if it is damaged.
 async fn chunks(
     handle: &Handle<Kv>,
     namespace: &Namespace,
     key: Bytes,
     kind: Kind,
-) -> Result<Vec<Entry>, BackupError> {
+) -> Result<Option<Vec<Entry>>, BackupError> {
     let (mut all, mut next, mut starts) = (Vec::new(), Some(Progress::start(kind)), 0);
     let refused = |why: &dyn std::fmt::Display| BackupError::about(namespace, &key, why);
     while let Some(progress) = next {
@@ -102,6 +138,7 @@ async fn chunks(
             Answer::Dumped(Dumped { chunk, expires, next }) => {
                 (Entry { key: key.clone(), value: chunk.encode(), expires }, next)
             }
+            Answer::Refused(CollectionError::Damaged) => return Ok(None),
             Answer::Refused(why) => return Err(refused(&why)),
             _ => return Err(Failure::BadCommand.into()),
         };
@@ -115,7 +152,7 @@ async fn chunks(
         all.push(chunk);
         next = rest;
     }
-    Ok(all)
+    Ok(Some(all))
 }
 
 /// Converts a stored record to an entry; `None` if the record of a long key is malformed.

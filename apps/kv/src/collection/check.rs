@@ -15,10 +15,13 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use xxhash_rust::xxh3::xxh3_64;
 
+#[cfg(feature = "server")]
+pub(crate) use replica::damage_of_lone_head;
 pub use replica::damaged_keys;
 
 use super::entries::{ListMeta, decode};
 use super::page::Page;
+use super::repair::Rebuild;
 use super::rules::{self, Rules};
 use super::tree::{Entry, Source, Tree};
 use super::{CollectionError, Head, Kind};
@@ -33,6 +36,8 @@ const STEP_BYTES: usize = 256 << 10;
 pub(crate) enum Damage {
     #[error("its head is unreadable")]
     Head,
+    #[error("its repair has not ended")]
+    Repairing,
     #[error("the record that ties its pages to its key is missing, or names another key")]
     Anchor,
     #[error("page {0} is missing")]
@@ -89,6 +94,9 @@ impl Stored<'_> {
     pub fn check(self, from: &Cursor) -> Result<Option<Cursor>, Damage> {
         let (head, root) = Head::read(self.head).or(Err(Damage::Head))?;
         let root = Page::from(root.to_vec());
+        if Rebuild::behind(&root).is_some() {
+            return Err(Damage::Repairing);
+        }
         let rules = rules::of(&head).or(Err(Damage::Head))?;
         self.check_anchor(&head)?;
         let first = match head.kind {

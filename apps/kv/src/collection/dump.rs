@@ -18,6 +18,7 @@ use super::{CollectionError, Id, Kind, MARK, Store};
 use crate::app::Expiry;
 use crate::history::Event;
 use crate::queue;
+use crate::redis::collections::StreamRules;
 
 /// A chunk ends with the entry at which it has so many bytes, or so many entries.
 const CHUNK_BYTES: usize = 256 << 10;
@@ -175,7 +176,11 @@ impl Chunk {
             Kind::SortedSet => self.entries.iter().try_for_each(|(key, score)| {
                 collection.set_score(split_member_key(key).1, decode_score(score))
             })?,
-            Kind::List | Kind::Hash | Kind::Set | Kind::Stream => {
+            Kind::Stream => self
+                .entries
+                .iter()
+                .try_for_each(|(key, value)| StreamRules::load(&mut collection, key, value))?,
+            Kind::List | Kind::Hash | Kind::Set => {
                 self.entries.iter().try_for_each(|(key, value)| collection.load(key, value))?;
             }
         }

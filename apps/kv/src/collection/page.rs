@@ -92,6 +92,14 @@ impl Page {
             && (self.height() == 0 || !self.is_empty() && self.entries().all(is_child))
     }
 
+    /// Whether it has this weight. The entries of a leaf are not counted, since every command asks this.
+    pub fn has_size(&self, weight: Weight) -> bool {
+        match self.height() {
+            0 => self.end() as u64 - 1 == weight.bytes,
+            _ => self.weight() == weight,
+        }
+    }
+
     pub fn weight(&self) -> Weight {
         if self.height() == 0 {
             let bytes = self.end().saturating_sub(1) as u64;

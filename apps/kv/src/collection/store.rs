@@ -1,6 +1,7 @@
 //! Opens collections in a change, and writes them back.
 
 use std::cell::RefCell;
+use std::ops::{Bound, ControlFlow, Range};
 
 use bytes::Bytes;
 use peer_ring_core::actor::Wall;
@@ -10,12 +11,14 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::entries::{encode, key_of};
 use super::page::Page;
+use super::repair::RawStore;
 use super::tree::{Source, Tree, Writes};
-use super::{Collection, CollectionError, Head, Id, Kind, page_key};
+use super::{Collection, CollectionError, Head, Id, Kind, page_key, split_page_key};
 use crate::app::{Expiry, Found, RecordKey};
 use crate::history::Event;
 use crate::keyspace::Keyspace;
 use crate::long_key;
+use crate::namespace::Namespace;
 
 /// Taking a page apart costs about so many times as much as copying it.
 const PAGE_WORK: u64 = 16;
@@ -65,13 +68,13 @@ pub(crate) struct Lent<'k, 'a, 'r> {
 }
 
 /// The records that a collection has become.
-struct Written {
-    key: Bytes,
+pub(super) struct Written {
+    pub key: Bytes,
     event: Event,
     /// `None` deletes the key.
-    head: Option<Vec<u8>>,
+    pub head: Option<Vec<u8>>,
     expires: Option<Expiry>,
-    pages: Vec<(RecordKey, Option<Vec<u8>>)>,
+    pub pages: Vec<(RecordKey, Option<Vec<u8>>)>,
 }
 
 impl<'k, 'a, 'r> Lent<'k, 'a, 'r> {
@@ -102,14 +105,28 @@ impl<'k, 'a, 'r> Lent<'k, 'a, 'r> {
         }
     }
 
-    fn encode(&self, collection: Collection<'_>) -> Option<Written> {
+    fn new_id(&self) -> Id {
+        let (stamp, count) = (self.stamp(), self.keys.borrow_mut().count_one());
+        let parts =
+            key_of(&[&self.position.to_be_bytes(), &stamp.0.to_be_bytes(), &count.to_be_bytes()]);
+        parts[..].try_into().expect("they have twenty bytes")
+    }
+}
+
+impl Written {
+    /// `None` if nothing is to be written. `new_id` names the pages of a collection that has had none.
+    pub fn of(
+        collection: Collection<'_>,
+        namespace: &Namespace,
+        stamp: Stamp,
+        new_id: impl FnOnce() -> Id,
+    ) -> Option<Self> {
         let is_gone = collection.is_gone();
         let Collection { key, mut head, tree, expires, written_in, event, has_moved } = collection;
         let event = event.filter(|_| !is_gone || written_in.is_some())?;
-        let (Writes { root, pages, next_number }, stamp) = (tree.into_writes(), self.stamp());
+        let Writes { root, pages, next_number } = tree.into_writes();
         let (had_pages, has_pages) = (head.pages.is_some(), root.height() > 0);
-        let id = head.pages.map(|(id, _)| id).or_else(|| has_pages.then(|| self.new_id()));
-        let namespace = self.keys.borrow().namespace;
+        let id = head.pages.map(|(id, _)| id).or_else(|| has_pages.then(new_id));
         let anchor = match (had_pages, has_pages) {
             (true, false) => Some((0, None)),
             (_, true) if has_moved || !had_pages => {
@@ -122,14 +139,7 @@ impl<'k, 'a, 'r> Lent<'k, 'a, 'r> {
         let pages = anchor.into_iter().chain(pages).filter_map(keyed).collect();
         (head.revision, head.pages) =
             (stamp.0, id.filter(|_| has_pages).map(|id| (id, next_number)));
-        Some(Written { key, event, head: (!is_gone).then(|| head.write(&root)), expires, pages })
-    }
-
-    fn new_id(&self) -> Id {
-        let (stamp, count) = (self.stamp(), self.keys.borrow_mut().count_one());
-        let parts =
-            key_of(&[&self.position.to_be_bytes(), &stamp.0.to_be_bytes(), &count.to_be_bytes()]);
-        parts[..].try_into().expect("they have twenty bytes")
+        Some(Self { key, event, head: (!is_gone).then(|| head.write(&root)), expires, pages })
     }
 }
 
@@ -159,7 +169,9 @@ impl Store for Lent<'_, '_, '_> {
         &self,
         all: &mut dyn Iterator<Item = Collection<'_>>,
     ) -> Result<(), CollectionError> {
-        let all: Vec<_> = all.filter_map(|collection| self.encode(collection)).collect();
+        let (namespace, stamp) = (self.keys.borrow().namespace, self.stamp());
+        let all: Vec<_> =
+            all.filter_map(|it| Written::of(it, namespace, stamp, || self.new_id())).collect();
         let size = |value: &Option<Vec<u8>>| value.as_ref().map_or(0, Vec::len);
         let heads = all.iter().map(|it| (&it.key[..], size(&it.head)));
         let pages = all.iter().flat_map(|it| &it.pages).map(|(key, page)| (&key[..], size(page)));
@@ -217,5 +229,28 @@ impl Source for Lent<'_, '_, '_> {
 
     fn read_bytes_max(&self) -> u64 {
         self.read_bytes_max
+    }
+}
+
+impl RawStore for Lent<'_, '_, '_> {
+    fn database(&self) -> u8 {
+        self.keys.borrow().namespace.number()
+    }
+
+    fn value(&self, key: &[u8]) -> Option<Bytes> {
+        Some(self.find(key).ok()??.value)
+    }
+
+    fn page_numbers(&self, id: &Id, numbers: Range<u64>, count: usize) -> Vec<u64> {
+        let (keys, mut found) = (self.keys.borrow(), Vec::new());
+        let [first, end] = [numbers.start, numbers.end].map(|it| page_key(keys.namespace, id, it));
+        keys.records.scan_keys(Bound::Included(&first), |key| {
+            if *key >= end[..] || found.len() == count {
+                return ControlFlow::Break(());
+            }
+            found.extend(split_page_key(key).map(|(_, _, number)| number));
+            ControlFlow::Continue(())
+        });
+        found
     }
 }

@@ -253,13 +253,31 @@ impl<'s> Tree<'s> {
                 [only]
                     if self.root.height() > 1 || only.weight.bytes < LEAF_BYTES_MAX as u64 / 2 =>
                 {
-                    self.root = self.pages.take(only.number, &self.root)?.0;
+                    self.root = self.pages.take(only, &self.root)?.0;
                     self.pages.free(only.number);
                 }
                 _ => break,
             }
         }
         Ok(())
+    }
+
+    pub(super) fn root(&self) -> &Page {
+        &self.root
+    }
+
+    /// Puts another root in place of its own, and returns that. No page is freed.
+    pub(super) fn replace_root(&mut self, root: Page) -> Page {
+        self.len = root.weight().count;
+        std::mem::replace(&mut self.root, root)
+    }
+
+    /// Writes or deletes a page that is not under its root.
+    pub(super) fn overwrite(&mut self, number: u64, page: Option<Page>) {
+        match page {
+            Some(page) => drop(self.pages.held.insert(number, (page, true))),
+            None => self.pages.free(number),
+        }
     }
 
     pub(super) fn into_writes(self) -> Writes {

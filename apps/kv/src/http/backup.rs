@@ -5,6 +5,7 @@
 //! | `GET /v1/backup` | [`StoreSettings`] |
 //! | `GET /v1/backup/{partition}` | the names of the namespaces to read there |
 //! | `GET /v1/backup/{partition}/{namespace}/{slot}` | a [page](crate::backup::Page) |
+//! | the same with `?name_damaged` | a page that [names](crate::backup::Entry::damage) damaged collections, where the other fails |
 //! | `POST /v1/restore/{namespace}/all`, or `/missing`, with a batch | [`Restored`] |
 
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
-use axum::http::HeaderMap;
+use axum::http::{HeaderMap, Uri};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use peer_ring::security::Rights;
@@ -28,7 +29,7 @@ use crate::client::UnknownNamespace;
 use crate::namespace::Namespace;
 
 /// The variable parts of a path, if they are valid.
-type PathParams<T> = Result<Path<T>, PathRejection>;
+pub(super) type PathParams<T> = Result<Path<T>, PathRejection>;
 
 /// Which keys of a batch are written.
 #[derive(Clone, Copy, Deserialize)]
@@ -70,11 +71,16 @@ async fn page(
     State(api): State<Arc<Api>>,
     by: By,
     path: PathParams<(usize, String, u64)>,
+    uri: Uri,
 ) -> Result<Vec<u8>, Problem> {
     let Path((partition, name, slot)) = path.or(Err(Problem::NoSuchRoute))?;
     by.require(Rights::READ, &name)?;
     let namespace = Namespace::new(&name).or(Err(UnknownNamespace { name }))?;
-    let page = export::page(&api.handle, &namespace, start_of(&api, partition)?, slot).await;
+    // A command of an earlier release would save such a name as a value.
+    let names_damaged = uri.query() == Some("name_damaged");
+    let page =
+        export::page(&api.handle, &namespace, (start_of(&api, partition)?, slot), names_damaged)
+            .await;
     Ok(page.map_err(|error| problem(error, Problem::Failed))?.encode())
 }
 
@@ -114,7 +120,7 @@ fn problem(error: BackupError, failed: fn(Failure) -> Problem) -> Problem {
 }
 
 /// The first position of a partition.
-fn start_of(api: &Api, partition: usize) -> Result<Key, Problem> {
+pub(super) fn start_of(api: &Api, partition: usize) -> Result<Key, Problem> {
     let partitions = api.handle.view().ring.as_ref().ok_or(Failure::NotReady)?.partitions();
     Ok(partitions.start(partitions.iter().nth(partition).ok_or(Problem::NoSuchRoute)?))
 }

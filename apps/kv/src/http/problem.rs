@@ -84,6 +84,10 @@ pub(super) enum Problem {
     },
     /// The body of a restore is not a list of entries.
     BadBatch,
+    /// The body of a check or a repair is malformed.
+    BadKeyRequest,
+    /// An owner lacks the command that checks collections.
+    OldOwner,
     /// The cluster failed during a batch, so some entries may have been written.
     BatchFailed(Failure),
     /// The connection limit is reached.
@@ -110,6 +114,7 @@ impl Problem {
             | Self::KeyNamedTwice
             | Self::BadKeyHeader
             | Self::BadBatch
+            | Self::BadKeyRequest
             | Self::ConditionFailed
             | Self::Unmet(_)
             | Self::BadRequestId { .. }
@@ -126,6 +131,7 @@ impl Problem {
             Self::Queue(error) => of_queue(error).0.is_client_error(),
             Self::TooManyConnections
             | Self::OfCollection(_)
+            | Self::OldOwner
             | Self::BatchFailed(_)
             | Self::Failed(_) => false,
         }
@@ -153,6 +159,7 @@ impl Problem {
             | Self::KeyNamedTwice
             | Self::BadKeyHeader
             | Self::BadBatch
+            | Self::BadKeyRequest
             | Self::BadRequestId { .. }
             | Self::PartialWrite => StatusCode::BAD_REQUEST,
             Self::NotLoggedIn | Self::NoRight { has_password: false, .. } => {
@@ -170,7 +177,7 @@ impl Problem {
             }
             Self::Unmet(Unmet::Reserved) => StatusCode::BAD_REQUEST,
             Self::Queue(error) => of_queue(error).0,
-            Self::OfCollection(_) => StatusCode::CONFLICT,
+            Self::OfCollection(_) | Self::OldOwner => StatusCode::CONFLICT,
             Self::Unmet(Unmet::TooLarge(_)) => StatusCode::PAYLOAD_TOO_LARGE,
             Self::Unmet(Unmet::IdReused) => StatusCode::UNPROCESSABLE_ENTITY,
             Self::Rejected(rejection) => rejected(*rejection).0,
@@ -189,6 +196,8 @@ impl Problem {
             Self::NoSuchMethod => "unknown_method",
             Self::BadPath => "bad_path",
             Self::BadBatch => "bad_batch",
+            Self::BadKeyRequest => "bad_key_request",
+            Self::OldOwner => "old_owner",
             Self::BadParameter { .. } => "bad_parameter",
             Self::KeyNamedTwice => "key_named_twice",
             Self::BadKeyHeader => "bad_key_header",
@@ -223,6 +232,8 @@ impl Problem {
             Self::NoSuchRoute => "there is no such route".to_owned(),
             Self::NoSuchMethod => "this route does not support this method".to_owned(),
             Self::BadBatch => "nothing was written: the body is not a list of entries".to_owned(),
+            Self::BadKeyRequest => "the body must be JSON, with a key in Base64 and perhaps a cursor".to_owned(),
+            Self::OldOwner => "a node of this cluster runs a release that cannot check collections; upgrade all nodes first".to_owned(),
             Self::BadPath => "the path is not correctly percent-encoded".to_owned(),
             Self::BadParameter { name, problem } => format!("query parameter {name:?}: {problem}"),
             Self::KeyNamedTwice => {
@@ -268,7 +279,7 @@ impl Problem {
 
     fn may_have_happened(&self) -> bool {
         match self {
-            Self::BatchFailed(_) | Self::OfCollection(_) => true,
+            Self::BatchFailed(_) | Self::OfCollection(_) | Self::OldOwner => true,
             Self::Queue(error) => error.may_have_happened(),
             Self::Failed(failure) => failure.may_have_happened(),
             Self::NoSuchKey
@@ -281,6 +292,7 @@ impl Problem {
             | Self::KeyNamedTwice
             | Self::BadKeyHeader
             | Self::BadBatch
+            | Self::BadKeyRequest
             | Self::ConditionFailed
             | Self::Unmet(_)
             | Self::BadRequestId { .. }

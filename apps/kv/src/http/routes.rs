@@ -25,7 +25,7 @@ use super::levels::{self, BEHIND, Verb};
 use super::problem::Problem;
 use super::query::{KEYS, Query};
 use super::target::{KEY, KEY_IN, Target, in_url, names_key, without_suffix};
-use super::{backup, conditions, queues};
+use super::{backup, check, conditions, queues};
 use crate::app::{Expiry, Kv};
 use crate::change::{Change, Edit, Shown, Tag, Unmet};
 use crate::client::{KvClient, Written};
@@ -87,6 +87,7 @@ pub(super) fn router(api: Api) -> Router {
         .route("/v1/kv/{namespace}/", of_a_key.clone())
         .route("/v1/kv/{namespace}/{*key}", of_a_key.post(post))
         .merge(backup::router())
+        .merge(check::router())
         .merge(queues::router())
         .with_state(Arc::new(api))
 }

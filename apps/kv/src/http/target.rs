@@ -59,7 +59,7 @@ pub(super) fn without_suffix(uri: &Uri, suffix: &str) -> Option<Uri> {
 
 /// Whether a path belongs to the key-value store.
 pub(super) fn is_about_keys(uri: &Uri) -> bool {
-    [PREFIX, "/v1/backup/", "/v1/restore/", super::queues::PREFIX]
+    [PREFIX, "/v1/backup/", "/v1/check/", "/v1/restore/", super::queues::PREFIX]
         .iter()
         .any(|prefix| uri.path().starts_with(prefix))
 }

@@ -1,16 +1,21 @@
-//! What the entries of a [shard](super::stored) must be.
+//! What the entries of a [shard](super::stored) must be, and how a repair makes them so.
+//!
+//! A repair saves the bodies and each group's copies, and derives the indexes. As in a restore, leases end and origins
+//! are forgotten. A message whose state is lost is delivered again.
 
+use peer_ring_core::actor::Wall;
+use peer_ring_core::hlc::Stamp;
 use serde::Deserialize;
 
 use super::State;
 use super::stored::{
-    COPIES, DEAD, DELAYED, GroupCopy, KEYED, LEASED, MESSAGES, Meta, ORIGINS, ORIGINS_BY_AGE,
-    READY, copy_key, id_in, key_with_id,
+    COPIES, Copies, DEAD, DELAYED, GroupCopy, KEYED, LEASED, MESSAGES, Meta, ORIGINS,
+    ORIGINS_BY_AGE, READY, copy_key, id_in, key_with_id,
 };
-use crate::collection::Damage;
 use crate::collection::entries::{EntryKey, decode};
-use crate::collection::rules::{Rules, require};
+use crate::collection::rules::{Fate, Rules, add_new, require};
 use crate::collection::tree::Tree;
+use crate::collection::{Collection, CollectionError, Damage};
 
 /// The rules of a shard with this head.
 #[derive(Default, Deserialize)]
@@ -105,5 +110,79 @@ impl Rules for QueueRules {
     fn check_totals(&self, _: &mut Tree<'_>, sum: Option<u64>) -> Result<(), Damage> {
         let agrees = sum.is_none_or(|sum| sum == self.0.bytes);
         require(agrees, "its messages have more or fewer bytes than it counts")
+    }
+
+    fn salvage(
+        &self,
+        new: &mut Collection<'_>,
+        key: &[u8],
+        value: &[u8],
+    ) -> Result<Fate, CollectionError> {
+        match self.role(key) {
+            Role::Message => add_new(new, key, value),
+            Role::Copy(_) if new.get(key)?.is_some_and(|it| !it.is_empty()) => Ok(Fate::Skipped),
+            Role::Copy(_) => new.put(key, value).map(|_| Fate::Kept),
+            // An empty copy says that the group has not acknowledged the message.
+            Role::Index(group) => add_new(new, &copy_key(group, id_in(key)), b""),
+            Role::Origin | Role::OriginByAge => Ok(Fate::Skipped),
+            Role::Unknown => Ok(Fate::Dropped),
+        }
+    }
+
+    fn settle(
+        &self,
+        new: &mut Collection<'_>,
+        key: &[u8],
+        value: &[u8],
+    ) -> Result<Fate, CollectionError> {
+        let id = id_in(key);
+        match self.role(key) {
+            Role::Copy(group) => {
+                let Some(body) = new.get(&key_with_id(MESSAGES, id))? else {
+                    return new.remove(key).map(|_| Fate::Dropped);
+                };
+                let copy =
+                    decode::<GroupCopy>(value).ok().filter(|it| it.bytes as usize == body.len());
+                let fate = if copy.is_some() { Fate::Kept } else { Fate::Reset };
+                let copy = copy.unwrap_or_else(|| plain_copy(&body));
+                Copies { tree: new, group, now: id.wall() }.restore(id, copy).map(|()| fate)
+            }
+            Role::Message => {
+                for copy in self.related(key, value) {
+                    if new.contains(&copy)? {
+                        return Ok(Fate::Kept);
+                    }
+                }
+                for (group, _) in self.0.groups.iter().filter(|(_, name)| !name.is_empty()) {
+                    Copies { tree: new, group: *group, now: id.wall() }
+                        .restore(id, plain_copy(value))?;
+                }
+                Ok(Fate::Reset)
+            }
+            Role::Index(_) | Role::Origin | Role::OriginByAge | Role::Unknown => Ok(Fate::Skipped),
+        }
+    }
+
+    fn finish(&self, new: &mut Collection<'_>, bytes: u64) -> Result<u64, CollectionError> {
+        let (messages, mut last) = (new.ranks_of(MESSAGES)?, self.0.last);
+        if !messages.is_empty() {
+            last = last.max(id_in(&new.at(messages.end - 1)?.0));
+        }
+        new.set_meta(&Meta { last, bytes, ..self.0.clone() });
+        Ok(messages.end - messages.start)
+    }
+}
+
+/// The copy of a message without key, priority or delay, that was never delivered.
+fn plain_copy(body: &[u8]) -> GroupCopy {
+    GroupCopy {
+        state: State::Ready,
+        key: bytes::Bytes::new(),
+        priority: 0,
+        bytes: body.len() as u32,
+        not_before: Wall(0),
+        deliveries: 0,
+        forgiven: 0,
+        died: Stamp::ZERO,
     }
 }

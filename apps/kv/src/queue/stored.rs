@@ -101,6 +101,11 @@ impl Copies<'_, '_> {
         self.write(id, &copy)
     }
 
+    /// Adds a copy that was saved without its index entries. Its lease has ended.
+    pub fn restore(&mut self, id: Stamp, copy: GroupCopy) -> Result<()> {
+        if copy.state == State::Dead { self.write(id, &copy) } else { self.enter(id, copy) }
+    }
+
     /// Moves a copy to another state.
     pub fn set(&mut self, id: Stamp, copy: &mut GroupCopy, state: State) -> Result<()> {
         self.unindex(id, copy)?;
@@ -232,13 +237,8 @@ pub(crate) fn load(
         let mut bytes = None;
         for (name, copy) in copies {
             let Some((group, _)) = meta.groups.iter().find(|it| it.1 == name) else { continue };
-            let mut copies = Copies { tree, group: *group, now: id.wall() };
             bytes = Some(copy.bytes);
-            if copy.state == State::Dead {
-                copies.write(id, &copy)
-            } else {
-                copies.enter(id, copy)
-            }?;
+            Copies { tree, group: *group, now: id.wall() }.restore(id, copy)?;
         }
         if let Some(bytes) = bytes {
             tree.put(&key_with_id(MESSAGES, id), body)?;

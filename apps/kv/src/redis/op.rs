@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::app::{Expiry, Found};
 use crate::change::{Sizes, Tag, TooLarge};
+use crate::collection::Inspection;
 use crate::long_key;
 use crate::redis::command::Name;
 use crate::redis::{CommandError, Query, Value, Words};
@@ -62,6 +63,8 @@ pub(crate) enum Op {
     Say(Value),
     /// A command on collections.
     Collection(Box<Words>),
+    /// A step of `peer-ring check`. No Redis client sends it.
+    Inspect(Box<Inspection>),
 }
 
 /// A command on one key.
@@ -136,6 +139,11 @@ impl Program {
         self.ops.iter().flat_map(Op::keys).chain(self.watched.iter().map(|it| &it.key))
     }
 
+    /// Whether it only checks a collection, and so runs in a namespace of any level.
+    pub(crate) fn only_checks(&self) -> bool {
+        matches!(&self.ops[..], [Op::Inspect(step)] if !step.repairs)
+    }
+
     /// Whether its replies may be large.
     pub(crate) fn shows_values(&self) -> bool {
         self.ops.iter().any(|op| match op {
@@ -198,6 +206,7 @@ impl Op {
             Self::Eval(call) => list = &call.keys,
             Self::SetAll { pairs: all, .. } => pairs = all,
             Self::Collection(own) => words = Some(own.keys()),
+            Self::Inspect(step) => two = [step.key.as_ref(), None],
             Self::Say(_) => {}
         }
         let pairs = pairs.iter().map(|(key, _)| key);

@@ -7,6 +7,7 @@ use peer_ring_core::planted;
 
 use crate::app::{Expiry, Found, Publishing, Reply};
 use crate::change::Edit;
+use crate::collection::entries::encode;
 use crate::collection::{CollectionError, Lent, Store};
 use crate::history::Event;
 use crate::keyspace::Keyspace;
@@ -134,6 +135,11 @@ impl<'a, 'r> Runner<'_, 'a, 'r> {
             },
             Op::Eval(call) => self.eval(&call)?,
             Op::Say(value) => value,
+            Op::Inspect(step) => {
+                // A repair frees about as much as it writes.
+                self.keys.records.use_reserve();
+                Value::Bulk(encode(&step.run(&self.lend())).into())
+            }
             Op::Collection(words) => words.run(&self.lend().reading_at_most(room))?,
         };
         if reply.bytes() > room { Err(too_large) } else { Ok(reply) }

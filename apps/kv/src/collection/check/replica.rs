@@ -1,4 +1,4 @@
-//! Checks all collections among the records of one replica, without a node.
+//! Checks collections among records that are at hand, such as those of one replica, without a node.
 
 use std::collections::BTreeMap;
 
@@ -38,6 +38,13 @@ pub fn damaged_keys(records: &BTreeMap<Vec<u8>, Vec<u8>>) -> BTreeMap<Vec<u8>, S
         Some((record_key.clone(), damage.to_string()))
     };
     records.iter().filter_map(damage).collect()
+}
+
+/// What is wrong with a collection that has no pages, and so is all in `head`.
+#[cfg(feature = "server")]
+pub(crate) fn damage_of_lone_head(head: &[u8]) -> Option<String> {
+    let source = &Pages { records: &BTreeMap::new(), namespace: &Namespace::default() };
+    Some(Stored { source, database: 0, key: &[], head }.check_all().err()?.to_string())
 }
 
 impl Source for Pages<'_> {

@@ -45,7 +45,7 @@ impl Pages<'_> {
             return Ok(before);
         }
         let Way { child, at, before, .. } = Way::find(page, at)?;
-        let below = self.take(child.number, page)?;
+        let below = self.take(child, page)?;
         let rank = self.look(&below.0, at, found)?;
         self.held.insert(child.number, below);
         Ok(before.saturating_add(rank))
@@ -74,7 +74,7 @@ impl Pages<'_> {
             parts.reverse();
         }
         for (child, ranks, _) in parts {
-            let below = self.take(child.number, page)?;
+            let below = self.take(child, page)?;
             let flow = self.walk(&below.0, ranks, is_backwards, visit)?;
             if below.1 || below.0.height() > 0 || self.held.len() < HELD_PAGES_MAX {
                 self.held.insert(child.number, below);
@@ -101,7 +101,7 @@ impl Pages<'_> {
             return Ok((old, page.replace(span, write.key, write.value)));
         }
         let Way { child, span, at, .. } = Way::find(page, at)?;
-        let (mut below, has_changed) = self.take(child.number, page)?;
+        let (mut below, has_changed) = self.take(child, page)?;
         let is_full = below.is_full(child.weight.count, write.bytes());
         // An entry at either end of a full leaf begins a new one. So a queue leaves full pages behind.
         if let Some(is_last) =
@@ -142,7 +142,7 @@ impl Pages<'_> {
         for (child, ranks, span) in overlaps(page, ranks).into_iter().rev() {
             let is_whole = ranks == (0..child.weight.count);
             if !is_whole || page.height() > 1 {
-                let (mut below, _) = self.take(child.number, page)?;
+                let (mut below, _) = self.take(child, page)?;
                 self.remove(&mut below, ranks)?;
                 page.set_child(span.end, Child { weight: below.weight(), ..child });
                 self.held.insert(child.number, (below, true));
@@ -156,7 +156,10 @@ impl Pages<'_> {
     }
 
     /// Takes a child of `branch` out of the pages that are held, or reads it.
-    pub(super) fn take(&mut self, number: u64, branch: &Page) -> Result<(Page, bool)> {
+    ///
+    /// A page of another size than its parent says is damage. A write to it would correct the parent, and hide the loss.
+    pub(super) fn take(&mut self, child: Child, branch: &Page) -> Result<(Page, bool)> {
+        let number = child.number;
         let page = self.held.remove(&number).or_else(|| {
             self.reads = self.reads.saturating_add(1);
             let is_alone = self.lone_reads > 0;
@@ -165,7 +168,8 @@ impl Pages<'_> {
             let is_small =
                 |it: &Child| branch.height() > 1 || it.weight.bytes <= PREFETCHED_BYTES_MAX;
             let mut others = children.filter(is_small).map(|it| it.number);
-            Some((self.source.page(&self.id, number, &mut others)?.into(), false))
+            let page = Page::from(self.source.page(&self.id, number, &mut others)?);
+            page.has_size(child.weight).then_some((page, false))
         });
         let fits =
             |page: &Page| number > 0 && page.height() == branch.height() - 1 && !page.is_empty();

@@ -90,7 +90,7 @@ impl Pages<'_> {
             if branch.height() == height + 1 {
                 numbers.push(child.number);
             } else {
-                let below = self.take(child.number, branch)?;
+                let below = self.take(child, branch)?;
                 self.find_needed(&below.0, needed, height, numbers)?;
                 self.held.insert(child.number, below);
             }

@@ -1,4 +1,4 @@
-//! What the entries of a [stream](super::stream) must be.
+//! What the entries of a [stream](super::stream) must be, and how a repair makes them so.
 //!
 //! A pending entry may lack its consumer, and a consumer its group: a backup of a large stream is no snapshot.
 
@@ -7,14 +7,24 @@ use serde::Deserialize;
 use super::group::Group;
 use super::pending::Pending;
 use super::stream::{Id, Meta};
-use crate::collection::Damage;
 use crate::collection::entries::{EntryKey, decode, key_of};
-use crate::collection::rules::{Rules, require};
+use crate::collection::rules::{Fate, Rules, add_new, require};
 use crate::collection::tree::Tree;
+use crate::collection::{Collection, CollectionError, Damage};
 
 /// The rules of a stream with this head.
 #[derive(Default, Deserialize)]
 pub(crate) struct StreamRules(Meta);
+
+impl StreamRules {
+    /// Adds an entry of a dump. A group that was created during the dump may have left only pending entries in it.
+    pub fn load(stream: &mut Tree<'_>, key: &[u8], value: &[u8]) -> Result<(), CollectionError> {
+        match key.starts_with(b"p") && lacks_group(stream, key)? {
+            true => Ok(()),
+            false => stream.put(key, value).map(drop),
+        }
+    }
+}
 
 impl Rules for StreamRules {
     fn related(&self, key: &[u8], _: &[u8]) -> Vec<EntryKey> {
@@ -32,6 +42,38 @@ impl Rules for StreamRules {
         let length = tree.len().saturating_sub(tree.rank(b"x")?);
         require(length <= self.0.added, "it has more entries than were ever added")
     }
+
+    fn salvage(
+        &self,
+        new: &mut Collection<'_>,
+        key: &[u8],
+        value: &[u8],
+    ) -> Result<Fate, CollectionError> {
+        if is_readable(key, value) { add_new(new, key, value) } else { Ok(Fate::Dropped) }
+    }
+
+    fn settle(
+        &self,
+        new: &mut Collection<'_>,
+        key: &[u8],
+        _: &[u8],
+    ) -> Result<Fate, CollectionError> {
+        if lacks_group(new, key)? { new.remove(key).map(|_| Fate::Dropped) } else { Ok(Fate::Kept) }
+    }
+
+    fn finish(&self, new: &mut Collection<'_>, _: u64) -> Result<u64, CollectionError> {
+        let (entries, mut meta) = (new.ranks_of(b"x")?, self.0);
+        if !entries.is_empty() {
+            meta.last = meta.last.max(Id::in_key(&new.at(entries.end - 1)?.0));
+        }
+        meta.added = meta.added.max(entries.end - entries.start);
+        new.set_meta(&meta);
+        Ok(entries.end - entries.start)
+    }
+}
+
+fn lacks_group(stream: &mut Tree<'_>, key: &[u8]) -> Result<bool, CollectionError> {
+    group_of(key).map_or(Ok(false), |group| stream.contains(&group).map(|is_there| !is_there))
 }
 
 /// The key of the group that a consumer or a pending entry is of.

@@ -1,0 +1,142 @@
+//! A store in a map, in which the real commands build collections and a test can tear them.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use bytes::Bytes;
+use peer_ring_core::actor::Wall;
+use peer_ring_core::hlc::Stamp;
+use peer_ring_core::id::Epoch;
+
+use crate::app::record_key;
+use crate::collection::page::Page;
+use crate::collection::repair::RawStore;
+use crate::collection::store::Written;
+use crate::collection::tree::{Source, Tree};
+use crate::collection::{
+    Collection, CollectionError, Head, Id, Kind, Store, page_key, split_page_key,
+};
+use crate::namespace::Namespace;
+
+pub type Records = BTreeMap<Vec<u8>, Vec<u8>>;
+
+#[derive(Clone, Default)]
+pub struct Memory {
+    pub records: RefCell<Records>,
+    /// The bytes of the pages that were read or written.
+    pub work_bytes: Cell<usize>,
+    commits: Cell<u64>,
+}
+
+impl Memory {
+    fn collection(&self, key: &Bytes, head: Head, root: Page) -> Collection<'_> {
+        let (tree, written_in) =
+            (Tree::new(self, root, head.pages), self.value(key).map(|_| Epoch(1)));
+        Collection {
+            key: key.clone(),
+            head,
+            tree,
+            expires: None,
+            written_in,
+            event: None,
+            has_moved: false,
+        }
+    }
+
+    fn write(&self, key: &[u8], value: Option<Vec<u8>>) {
+        self.work_bytes.update(|bytes| bytes + value.as_ref().map_or(0, Vec::len));
+        match value {
+            Some(value) => self.records.borrow_mut().insert(key.to_vec(), value),
+            None => self.records.borrow_mut().remove(key),
+        };
+    }
+}
+
+impl Store for Memory {
+    fn open(&self, key: &Bytes, kind: Kind) -> Result<Collection<'_>, CollectionError> {
+        let Some(value) = self.value(key) else { return self.replace(key, kind) };
+        let (head, root) = Head::read(&value)?;
+        Ok(self.collection(key, head, root.to_vec().into()))
+    }
+
+    fn replace(&self, key: &Bytes, kind: Kind) -> Result<Collection<'_>, CollectionError> {
+        let head = Head { kind, revision: 0, pages: None, loading: None, meta: Vec::new() };
+        Ok(self.collection(key, head, Page::empty(0)))
+    }
+
+    fn commit_all(
+        &self,
+        all: &mut dyn Iterator<Item = Collection<'_>>,
+    ) -> Result<(), CollectionError> {
+        let namespace = &Namespace::default();
+        for collection in all {
+            self.commits.update(|commits| commits + 1);
+            let mut id = Id::default();
+            id[12..].copy_from_slice(&self.commits.get().to_be_bytes());
+            let Some(written) = Written::of(collection, namespace, self.stamp(), || id) else {
+                continue;
+            };
+            written.pages.into_iter().for_each(|(key, page)| self.write(&key, page));
+            self.write(&record_key(namespace, &written.key), written.head);
+        }
+        Ok(())
+    }
+
+    fn stamp(&self) -> Stamp {
+        Stamp::at(Wall(1_000_000 + self.commits.get()))
+    }
+
+    fn seed(&self) -> u64 {
+        self.commits.get()
+    }
+
+    fn epoch(&self) -> Epoch {
+        Epoch(1)
+    }
+}
+
+impl Source for Memory {
+    fn page(&self, id: &Id, number: u64, _: &mut dyn Iterator<Item = u64>) -> Option<Vec<u8>> {
+        let page =
+            self.records.borrow().get(&page_key(&Namespace::default(), id, number)[..])?.clone();
+        self.work_bytes.update(|bytes| bytes + page.len());
+        Some(page)
+    }
+
+    /// So the code that prefetches runs too.
+    fn has_evicted(&self) -> bool {
+        self.commits.get() % 2 == 1
+    }
+
+    fn prefetch(&self, _: &Id, _: &[u64]) {}
+
+    fn read_bytes_max(&self) -> u64 {
+        u64::MAX
+    }
+}
+
+impl RawStore for Memory {
+    fn database(&self) -> u8 {
+        0
+    }
+
+    fn value(&self, key: &[u8]) -> Option<Bytes> {
+        self.records
+            .borrow()
+            .get(&record_key(&Namespace::default(), key)[..])
+            .cloned()
+            .map(Bytes::from)
+    }
+
+    fn page_numbers(&self, id: &Id, numbers: Range<u64>, count: usize) -> Vec<u64> {
+        let [first, end] =
+            [numbers.start, numbers.end].map(|it| page_key(&Namespace::default(), id, it).to_vec());
+        let records = self.records.borrow();
+        records
+            .range(first..end)
+            .take(count)
+            .map(|(key, _)| split_page_key(key).unwrap().2)
+            .collect()
+    }
+}
