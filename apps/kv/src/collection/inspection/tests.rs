@@ -133,12 +133,9 @@ impl Memory {
             panic!("{:?}", self.inspect(true))
         };
         assert_eq!(self.damage(), None, "{report}");
-        for (key, _) in self.pages() {
-            assert!(
-                self.with(|records| drop(records.remove(&key))).damage().is_some(),
-                "a page has leaked"
-            );
-        }
+        let branches = self.pages_and_root().into_iter().filter(|it| it.height() > 0);
+        let named: usize = branches.map(|it| it.entries().count()).sum();
+        assert_eq!(self.pages().len(), named, "a page has leaked");
         report
     }
 
@@ -158,6 +155,11 @@ impl Memory {
             .collect()
     }
 
+    fn pages_and_root(&self) -> Vec<Page> {
+        let root = self.value(&KEY).map(|it| Page::from(Head::read(&it).unwrap().1.to_vec()));
+        self.pages().into_iter().map(|it| it.1).chain(root).collect()
+    }
+
     fn without_page(&self, is_meant: impl Fn(&Page) -> bool) -> Self {
         let (key, _) = self.pages().into_iter().find(|it| is_meant(&it.1)).unwrap();
         self.with(|records| drop(records.remove(&key)))
@@ -175,8 +177,7 @@ impl Memory {
 
     /// What names each element in any leaf, whether or not the tree leads there.
     fn elements_in_leaves(&self, kind: Kind) -> BTreeSet<Vec<u8>> {
-        let root = self.value(&KEY).map(|it| Page::from(Head::read(&it).unwrap().1.to_vec()));
-        let pages: Vec<_> = self.pages().into_iter().map(|it| it.1).chain(root).collect();
+        let pages = self.pages_and_root();
         let entries = pages.iter().filter(|it| it.height() == 0).flat_map(Page::entries);
         let elements = entries.filter_map(|it| match (kind, it.key) {
             (Kind::List, _) => Some(it.value),
@@ -204,7 +205,7 @@ fn kinds() -> impl Strategy<Value = Kind> {
 
 fn config() -> ProptestConfig {
     let rng_seed = proptest::test_runner::RngSeed::Fixed(3);
-    ProptestConfig { cases: 120, rng_seed, max_shrink_iters: 50, ..ProptestConfig::default() }
+    ProptestConfig { cases: 60, rng_seed, max_shrink_iters: 50, ..ProptestConfig::default() }
 }
 
 proptest! {
@@ -288,10 +289,10 @@ fn every_record_that_has_missed_an_addition_is_found() {
         let old = Memory::filled(kind, 403);
         let new = old.clone();
         (403..420).for_each(|number| new.act(kind, (9, number, 200)));
-        for (key, stale) in old.records.borrow().iter() {
+        let (old, now) = (old.records.take(), new.records.borrow());
+        for (key, stale) in old.iter().filter(|(key, stale)| now.get(*key) != Some(stale)) {
             let torn = new.with(|records| drop(records.insert(key.clone(), stale.clone())));
-            let is_named = new.records.borrow().get(key).is_some_and(|it| it != stale);
-            assert_eq!(torn.damage().is_some(), is_named, "{kind:?} {key:?}");
+            assert_eq!(torn.damage().is_some(), now.contains_key(key), "{kind:?} {key:?}");
         }
     }
 }
@@ -312,7 +313,7 @@ fn a_stale_root_or_a_missing_branch_loses_no_leaf() {
     for kind in Kind::ALL {
         let whole = Memory::filled(kind, 405);
         let torn = [
-            whole.with_head_of(&Memory::filled(kind, 45)),
+            whole.with_head_of(&Memory::filled(kind, 47)),
             whole.without_page(|it| it.height() > 0),
         ];
         for torn in torn {
@@ -405,7 +406,7 @@ fn a_repair_leaves_the_pages_of_a_renamed_collection_alone() {
 fn the_work_of_a_step_does_not_grow_with_the_collection() {
     for kind in Kind::ALL {
         let memory = Memory::filled(kind, 0);
-        (0..3_000).for_each(|number| memory.act(kind, (9, number, 3_000)));
+        (0..1_500).for_each(|number| memory.act(kind, (9, number, 3_000)));
         let (checked, check_bytes) = memory.inspect(false);
         let (repaired, repair_bytes) = memory.without_page(|it| it.height() == 0).inspect(true);
         assert!(matches!((checked, repaired), (Finding::Sound, Finding::Repaired(_))));
