@@ -61,13 +61,16 @@ fn is_rolled_back(seed: u64) -> Result<(), Violation> {
     story.pass(Duration::from_secs(2));
     assert_eq!(story.ask("DEL {0}h"), Some(Told::word(1)));
     story.pass(LONG);
+    let bytes = story.world.bytes();
     story.world.crash(node);
     story.world.roll_disk_back(node, snapshot);
     story.world.start(node);
     story.pass(Duration::from_secs(20));
-    match (story.world.is_unfinished(), story.ask("HLEN {0}h")) {
-        (None, Some(count)) if count == Told::word(0) && story.world.bytes() == 0 => Ok(()),
-        other => Err(Violation::new("fork", format!("the deleted hash is back: {other:?}"))),
+    match (story.world.is_unfinished(), story.ask("HLEN {0}h"), story.world.bytes()) {
+        (None, Some(count), now) if count == Told::word(0) && now == bytes => Ok(()),
+        other => {
+            Err(Violation::new("fork", format!("there were {bytes} bytes, and now {other:?}")))
+        }
     }
 }
 
