@@ -11,7 +11,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 pub use merge::Merge;
 
-use crate::app::{Found, Reply};
+use crate::app::{Expiry, Found, Reply};
 use crate::namespace::Namespace;
 use crate::opaque;
 use crate::redis::times::integer;
@@ -124,7 +124,12 @@ fn read(Siblings { values, context }: Siblings, merge: Option<Merge>) -> Answer 
         [_, .., last] => merge.and_then(|it| it.apply(&values)).map(|it| found(it, last.version())),
         [] | [_] => None,
     };
-    let each = || values.iter().map(|it| found(it.value.clone(), it.version())).collect();
+    let one = |it: &Sibling| Found {
+        value: it.value.clone(),
+        version: it.version(),
+        expires: it.expires().map(|at| Expiry(at.0)),
+    };
+    let each = || values.iter().map(one).collect();
     Answer { values: merged.map_or_else(each, |one| vec![one]), context, ..Answer::default() }
 }
 

@@ -103,6 +103,19 @@ fn a_namespace_keeps_its_values_when_it_becomes_causal_or_gets_siblings() {
 }
 
 #[test]
+fn a_value_shows_its_expiry_after_a_change_to_siblings_until_it_is_replaced() {
+    let cluster = cluster(3, "");
+    let mut redis = cluster.redis(1);
+    assert_eq!(redis.ask("SET k plain EXAT 4102444800"), "+OK");
+    command(&cluster, "namespace set default --consistency siblings");
+    until("n2 knows it", PATIENCE, || redis.ask("SIBLINGS k").ends_with(" plain]"));
+    assert_eq!(redis.ask("EXPIRETIME k"), ":4102444800");
+    let read = cluster.client(1).get("/v1/kv/default/k").unwrap();
+    assert_eq!(read.header("peer-ring-expires"), Some("4102444800000"));
+    assert_eq!([redis.ask("SET k sibling"), redis.ask("TTL k")], ["+OK", ":-1"]);
+}
+
+#[test]
 fn a_backup_has_every_sibling_and_no_deleted_value() {
     let (from, to) = (cluster(1, NAMESPACES), cluster(1, NAMESPACES));
     let mut beside = from.client(0).with_header("peer-ring-context:");

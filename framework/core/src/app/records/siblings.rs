@@ -18,6 +18,9 @@
 //!    the successor. If one misses it, the next write of the key retires them.
 //! 5. **A vector forgets a dot** once that dot's tombstone is collected.
 
+mod wire;
+
+use std::fmt;
 use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
@@ -25,6 +28,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::actor::Wall;
 use crate::app::{Grant, Records, table_key};
 use crate::hlc::Stamp;
 use crate::id::{AppId, Epoch, NodeId};
@@ -40,6 +44,7 @@ const PLAIN: u8 = u8::MAX;
 
 /// The values of a key that no other one replaces.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "wire::Siblings", into = "wire::Siblings")]
 pub struct Siblings {
     /// In the order of their versions.
     pub values: Vec<Sibling>,
@@ -48,7 +53,7 @@ pub struct Siblings {
 }
 
 /// One of the values of a key.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sibling {
     /// The value.
     pub value: Bytes,
@@ -56,6 +61,9 @@ pub struct Sibling {
     /// replica has a later value in its place.
     pub is_own: bool,
     dot: Dot,
+    /// It travels only as a part of [`Siblings`].
+    #[serde(skip)]
+    expires: Option<Wall>,
 }
 
 /// The writes of one key that a client has seen. An empty context replaces nothing.
@@ -89,6 +97,7 @@ struct Held {
     touched: Stamp,
     replaces: Context,
     value: Option<Bytes>,
+    expires: Option<Wall>,
 }
 
 impl Dot {
@@ -109,6 +118,11 @@ impl Siblings {
         let Self { mut values, context } = other;
         self.values
             .retain(|own| !context.covers(own.dot) || values.iter().any(|it| it.dot == own.dot));
+        for own in &mut self.values {
+            // A value is gone once it has expired at one replica.
+            let theirs = values.iter().filter(|it| it.dot == own.dot).filter_map(Sibling::expires);
+            own.expires = theirs.chain(own.expires).min();
+        }
         values.retain(|it| !self.context.covers(it.dot));
         self.values.append(&mut values);
         self.values.sort_by_key(Sibling::version);
@@ -123,10 +137,28 @@ impl Sibling {
         self.dot.version
     }
 
+    /// When it expires. Only a value that a plain write has left can.
+    #[must_use]
+    pub fn expires(&self) -> Option<Wall> {
+        self.expires
+    }
+
     /// The context of a write that replaces this sibling alone.
     #[must_use]
     pub fn context(&self) -> Context {
         Context(vec![self.dot])
+    }
+}
+
+impl fmt::Debug for Sibling {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { value, is_own, dot, expires } = self;
+        let mut fields = f.debug_struct("Sibling");
+        fields.field("value", value).field("is_own", is_own).field("dot", dot);
+        if let Some(at) = expires {
+            fields.field("expires", at);
+        }
+        fields.finish()
     }
 }
 
@@ -161,10 +193,15 @@ impl Records<'_> {
         let mut context = Context::default();
         held.iter().for_each(|it| context.join(&it.replaces));
         let writer = self.version().map(|by| (by.epoch, by.node));
-        let sibling = |Held { dot, value, .. }: &Held| {
+        let sibling = |Held { dot, value, expires, .. }: &Held| {
             let (epoch, node, _) = dot.place();
             let value = value.clone().filter(|_| !context.covers(*dot))?;
-            Some(Sibling { value, is_own: writer == Some((epoch, node)), dot: *dot })
+            Some(Sibling {
+                value,
+                is_own: writer == Some((epoch, node)),
+                dot: *dot,
+                expires: *expires,
+            })
         };
         let mut values: Vec<_> = held.iter().filter_map(sibling).collect();
         values.sort_by_key(Sibling::version);
@@ -298,6 +335,7 @@ impl Records<'_> {
         let wall = self.wall;
         let record = self.record(record_key)?;
         let Freshness { version, touched, .. } = record.freshness;
+        let expires = record.freshness.expiry();
         let (replaces, value) = match record.live(wall) {
             Some(stored) if index != PLAIN => match postcard::take_from_bytes(stored) {
                 Ok((replaces, value)) => (replaces, Some(value)),
@@ -309,7 +347,7 @@ impl Records<'_> {
             value => (Context::default(), value),
         };
         let value = value.map(Bytes::copy_from_slice);
-        Some(Held { dot: Dot { version, index }, touched, replaces, value })
+        Some(Held { dot: Dot { version, index }, touched, replaces, value, expires })
     }
 }
 
