@@ -193,27 +193,29 @@ impl StatusRow {
     /// Warnings about the records and the files, one per line.
     fn warnings(&self) -> Vec<String> {
         let Self { address, partitions_under_replicated: under, partitions_lost: lost, .. } = self;
+        let partitions =
+            |count| format!("{} partition{}", thousands(count), if count == 1 { "" } else { "s" });
         let mut lines = Vec::new();
         if *under > 0 {
             lines.push(format!(
-                "under-replicated: {} partitions, according to {address}: an owner may lack \
+                "under-replicated: {}, according to {address}: an owner may lack \
                  writes that were acknowledged without it",
-                thousands(*under)
+                partitions(*under)
             ));
         }
         if *lost > 0 {
             lines.push(format!(
-                "lost: the data in {} partitions of {address}: no owner still had it when the \
+                "lost: the data in {} of {address}: no owner still had it when the \
                  node came back",
-                thousands(*lost)
+                partitions(*lost)
             ));
         }
         if self.partitions_in_doubt > 0 {
             lines.push(format!(
-                "in doubt: {} partitions of {address}: a majority of the owners had no records \
+                "in doubt: {} of {address}: a majority of the owners had no records \
                  left when the node came back; writes that the others had missed are lost, if \
                  there were any",
-                thousands(self.partitions_in_doubt)
+                partitions(self.partitions_in_doubt)
             ));
         }
         let soon = (UNIX_EPOCH.elapsed().unwrap_or_default() + EXPIRY_WARNING).as_secs();

@@ -219,11 +219,11 @@ fn records_that_no_owner_has_any_more_are_said_to_be_lost() {
     restart(&mut cluster);
     for at in 0..3 {
         until("it says so", PATIENCE, || cluster.said(at).contains("records are lost"));
-        assert_eq!(lost(&cluster, at), "256");
+        assert_eq!(lost(&cluster, at), "1", "the other partitions were empty");
     }
     let address = cluster.http(0).address().to_string();
     let (code, said) = run(&["status", "--address", &address]);
-    assert!(code == Some(0) && said.contains("\nlost: the data in 256 partitions"), "{said}");
+    assert!(code == Some(0) && said.contains("\nlost: the data in 1 partition of"), "{said}");
 }
 
 #[test]

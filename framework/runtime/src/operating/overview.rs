@@ -153,16 +153,15 @@ impl HandleState {
             ("Writes held for absent owners", true, shards.table.hint_bytes, Some(hints_max)),
         ];
         let losses = [
-            (stats.partitions_lost, "found no owner with their records"),
+            (stats.partitions_lost, "found no owner with records"),
             (stats.partitions_in_doubt, "may have lost writes"),
         ];
         let losses = losses.into_iter().filter(|(count, _)| *count > 0);
         let mut troubles = self.disk_troubles();
-        troubles.extend(
-            losses.map(|(count, what)| {
-                format!("when {} started, {count} partitions {what}", self.name)
-            }),
-        );
+        troubles.extend(losses.map(|(count, what)| {
+            let plural = if count == 1 { "" } else { "s" };
+            format!("when {} started, {count} partition{plural} {what}", self.name)
+        }));
         troubles.extend(self.hint_trouble().await.into_iter().chain(self.memory_trouble().await));
         let mut overview = NodeOverview {
             name: self.name.to_string(),
