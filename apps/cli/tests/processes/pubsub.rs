@@ -104,3 +104,21 @@ fn the_page_lists_every_metric() {
         13
     );
 }
+
+#[test]
+fn a_script_publishes_before_an_error_of_its_own_but_not_if_it_is_stopped() {
+    let cluster = one("");
+    let [mut listener, mut redis] = [0, 0].map(|at| cluster.redis(at));
+    listener.ask("SUBSCRIBE news");
+    for (message, end) in [
+        ("steps", "while true do end"),
+        ("memory", "pcall(string.rep, 'x', 2 ^ 27 + 1)"),
+        ("foreign", "redis.pcall('GET', 'other')"),
+        ("large", "redis.pcall('SETRANGE', KEYS[1], 2 ^ 26, 'x')"),
+        ("own", "error('no')"),
+    ] {
+        let line = format!(r#"EVAL "redis.call('PUBLISH', 'news', '{message}') {end}" 1 k"#);
+        assert!(redis.ask(&line).starts_with('-'), "{end}");
+    }
+    assert_eq!(listener.next(), "*[message news own]");
+}

@@ -1,5 +1,6 @@
 //! One node's Redis front, from the other end of a socket.
 
+mod atomic;
 mod bounds;
 mod changes;
 mod collections;

@@ -174,3 +174,30 @@ fn half_a_request_holds_up_nobody() {
         redis.ask("INFO clients").contains("connected_clients:1\\r")
     });
 }
+
+#[test]
+fn every_type_works_under_keys_around_the_length_at_which_they_are_shortened() {
+    let world = World::alone();
+    let mut redis = Redis::to(world.redis[0]);
+    let types = [
+        ("string", "SET K v", "GET K", "v"),
+        ("string", "APPEND K v", "GETRANGE K 0 -1", "v"),
+        ("list", "RPUSH K v", "LRANGE K 0 -1", "[v]"),
+        ("hash", "HSET K f v", "HGETALL K", "[f v]"),
+        ("set", "SADD K v", "SMEMBERS K", "[v]"),
+        ("zset", "ZADD K 1 v", "ZRANGE K 0 -1", "[v]"),
+        ("stream", "XADD K 1 f v", "XRANGE K - +", "[[1-0 [f v]]]"),
+    ];
+    for bytes in [65_535, 65_536, 65_537] {
+        let key = "k".repeat(bytes);
+        let mut ask = |line: &str| redis.ask(&line.replace(" K", &format!(" {key}")));
+        for (kind, write, read, wanted) in types {
+            ask(write);
+            assert_eq!(ask("EXPIRE K 1000"), ":1", "{bytes}: {write}");
+            assert_eq!(ask("TYPE K"), format!("+{kind}"), "{bytes}: {write}");
+            assert_eq!(ask(read), wanted, "{bytes}: {write}");
+            assert!(ask("KEYS *") == format!("[{key}]"), "{bytes}: {write}");
+            assert_eq!(ask("DEL K"), ":1", "{bytes}: {write}");
+        }
+    }
+}

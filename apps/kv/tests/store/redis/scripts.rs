@@ -3,10 +3,13 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
+use peer_ring_kv::Consistency;
 use peer_ring_testkit::redis::Redis;
 use peer_ring_testkit::servers::is_there;
 use peer_ring_testkit::servers::redis::RealRedis;
 
+use super::atomic::cramped;
+use super::changes::world;
 use crate::world::World;
 
 fn eval(client: &mut Redis, command: &str, script: &str) -> String {
@@ -122,4 +125,119 @@ fn a_script_that_goes_too_far_gets_an_error_and_the_node_serves_on() {
     }
     assert_eq!(eval(&mut client, "EVAL", "rawset(_G, 'left', 1) return left"), ":1");
     assert!(eval(&mut client, "EVAL", "return left").contains(missing));
+}
+
+/// Replaces a string, and makes a list.
+const WRITES: &str = "redis.call('SET', KEYS[1], 'new') redis.call('RPUSH', KEYS[2], 'new')";
+
+#[test]
+fn a_script_that_is_stopped_writes_nothing_and_cannot_catch_that() {
+    let world = cramped();
+    let mut client = Redis::to(world.redis[0]);
+    client.ask("SET {t}a old");
+    for (excess, wanted) in [
+        ("while true do end", "steps"),
+        ("local it = ('x'):rep(2 ^ 27 + 1)", "stopped"),
+        (
+            "local it, all = ('x'):rep(2 ^ 23), {} for at = 1, 20 do all[at] = it .. at end",
+            "stopped",
+        ),
+        ("redis.call('GET', 'foreign')", "-CROSSSLOT"),
+        ("redis.pcall('SET', 'foreign', 1)", "-CROSSSLOT"),
+        ("redis.pcall('KEYS', '*')", "-CROSSSLOT"),
+        ("redis.pcall('SETRANGE', KEYS[1], 1000, 'x')", "-TOOLARGE"),
+        ("for at = 1, 1001 do redis.pcall('PUBLISH', 'topic', at) end", "-TOOLARGE"),
+        ("cjson.encode(('x'):rep(2 ^ 22 + 1))", "cjson takes at most"),
+        ("string.find(('a'):rep(10000), '.-.-.-.-x')", "may take too long"),
+    ] {
+        for form in ["@", "pcall(function() @ end)", "xpcall(function() @ end, function() end)"] {
+            let script = format!("{WRITES} {} return 1", form.replace('@', excess));
+            let told = eval(&mut client, "EVAL", &script);
+            assert!(told.starts_with('-') && told.contains(wanted), "{script}: {told}");
+            assert_eq!([client.ask("GET {t}a"), client.ask("DBSIZE")], ["old", ":1"], "{script}");
+        }
+    }
+}
+
+#[test]
+fn a_script_that_fails_for_what_only_redis_has_writes_nothing() {
+    let world = cramped();
+    let mut client = Redis::to(world.redis[0]);
+    for end in ["redis.call('NOSUCH')", "bit.band(1, 1)", "return ('x'):rep(5000)"] {
+        assert!(eval(&mut client, "EVAL", &format!("{WRITES} {end}")).starts_with('-'), "{end}");
+        assert_eq!(client.ask("DBSIZE"), ":0", "{end}");
+    }
+    assert_eq!(eval(&mut client, "EVAL", &format!("redis.pcall('NOSUCH') {WRITES}")), "nil");
+    assert_eq!(client.ask("DBSIZE"), ":2");
+}
+
+#[test]
+fn a_script_keeps_what_it_wrote_before_an_error_of_its_own() {
+    let world = World::alone();
+    let mut client = Redis::to(world.redis[0]);
+    for end in ["error('no')", "return {err = 'NO'}", "redis.call('INCR', KEYS[2])", "return x"] {
+        assert!(eval(&mut client, "EVAL", &format!("{WRITES} {end}")).starts_with('-'), "{end}");
+        assert_eq!(client.ask("DEL {t}a {t}b"), ":2", "{end}");
+    }
+}
+
+#[test]
+fn a_script_that_is_stopped_aborts_its_transaction() {
+    let world = World::alone();
+    let mut client = Redis::to(world.redis[0]);
+    client.ask("MULTI");
+    client.ask("SET {t}before 1");
+    eval(&mut client, "EVAL", "while true do end");
+    client.ask("SET {t}after 1");
+    assert!(client.ask("EXEC").starts_with("-EXECABORT"));
+    assert_eq!(client.ask("DBSIZE"), ":0");
+}
+
+#[test]
+fn keys_lists_all_of_the_hash_tag_as_the_script_has_left_it() {
+    let world = World::alone();
+    let mut client = Redis::to(world.redis[0]);
+    client.ask("MSET {t}kept 1 {t}deleted 1 x{t}y 1 {other}a 1");
+    let script =
+        format!("{WRITES} redis.call('DEL', '{{t}}deleted') return redis.call('KEYS', '{{t}}*')");
+    assert_eq!(eval(&mut client, "EVAL", &script), "[{t}a {t}b {t}kept]");
+    for (pattern, wanted) in [("x{t}?", "[x{t}y]"), ("{t}[ab]", "[{t}a {t}b]"), ("t", "[]")] {
+        let script = format!("return redis.call('KEYS', '{pattern}')");
+        assert_eq!(eval(&mut client, "EVAL_RO", &script), wanted, "{pattern}");
+    }
+}
+
+#[test]
+fn keys_stops_a_script_where_it_could_miss_some() {
+    let keys = |world: &World, pattern: &str| {
+        let script = format!("return {{pcall(redis.pcall, 'KEYS', '{pattern}')}}");
+        eval(&mut Redis::to(world.redis[0]), "EVAL", &script)
+    };
+    let agreed = World::alone();
+    for pattern in ["*", "t*", "*{t}a", "?{t}a", "{t*", "{[t]}a", "{}{t}*", "{other}*"] {
+        assert!(keys(&agreed, pattern).starts_with("-CROSSSLOT KEYS in a script"), "{pattern}");
+    }
+    assert!(keys(&world(1, Consistency::Quorum), "{t}*").ends_with("a namespace that is agreed"));
+}
+
+#[test]
+fn cjson_decodes_each_float_to_the_nearest_number() {
+    let world = World::alone();
+    let mut client = Redis::to(world.redis[0]);
+    // Floats of every magnitude, with all their digits.
+    let floats = (1..2_000_u64).map(|at| f64::from_bits(at.wrapping_mul(0x9e37_79b9_7f4a_7c15)));
+    for float in floats.filter(|it| it.is_finite()) {
+        let script = format!("return string.format('%.17e', cjson.decode('[{float:e}]')[1])");
+        assert_eq!(eval(&mut client, "EVAL", &script).parse(), Ok(float));
+    }
+}
+
+#[test]
+fn a_script_takes_ten_thousand_keys_and_as_many_arguments() {
+    let world = World::alone();
+    let words: Vec<_> = (0..20_000).map(|at| format!("{{t}}{at}")).collect();
+    let head = ["EVAL", "return {#KEYS, #ARGV, KEYS[#KEYS], ARGV[#ARGV]}", "10000"];
+    let words = head.into_iter().chain(words.iter().map(String::as_str));
+    let told = Redis::to(world.redis[0]).ask_bytes(&words.map(str::as_bytes).collect::<Vec<_>>());
+    assert_eq!(told, "[:10000 :10000 {t}9999 {t}19999]");
 }
