@@ -3,8 +3,11 @@
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
+use std::time::Duration;
 use std::{fs, io};
 
+use peer_ring_core::key::Partitions;
+use peer_ring_storage::Database;
 use peer_ring_testkit::redis::inline::Redis;
 use peer_ring_testkit::{PATIENCE, until};
 use tempfile::TempDir;
@@ -15,7 +18,7 @@ use crate::harness::cluster::Cluster;
 use crate::harness::growing::Growing;
 
 /// Three nodes that persist their records in `folder`, with the extra settings in `more`.
-fn keeping(folder: &TempDir, more: &str) -> Cluster {
+pub fn keeping(folder: &TempDir, more: &str) -> Cluster {
     let mut cluster = Cluster::stopped();
     for at in 0..3 {
         let data = format!("data: {{directory: '{}'{more}}}\n", data(folder, at).display());
@@ -26,7 +29,7 @@ fn keeping(folder: &TempDir, more: &str) -> Cluster {
     cluster
 }
 
-fn data(folder: &TempDir, at: usize) -> PathBuf {
+pub fn data(folder: &TempDir, at: usize) -> PathBuf {
     folder.path().join(format!("n{}", at + 1))
 }
 
@@ -232,7 +235,12 @@ fn what_earlier_releases_stored_opens_whole() {
         assert_eq!(value("deleted"), None, "{}", release.display());
         // Later directories say how many records they have, since no URL can name their longest key.
         if let Some(records) = value("records") {
-            assert_eq!(cluster.records(0), records.parse().ok(), "{}", release.display());
+            // Request ids are there for the first ten minutes of a directory.
+            let (records, ids) = (records.parse().unwrap(), value("ids"));
+            let with_ids = records + ids.as_ref().map_or(0, |ids| ids.parse().unwrap());
+            let is_right = || [Some(records), Some(with_ids)].contains(&cluster.records(0));
+            let patience = if ids.is_some() { PATIENCE } else { Duration::ZERO };
+            until(&format!("{} has {records} records", release.display()), patience, is_right);
         }
         let has_budgets = value("budgets").is_some();
         let has_collections = value("collections").is_some();
@@ -273,6 +281,45 @@ fn what_earlier_releases_stored_opens_whole() {
             assert!(answer.contains(&format!(r#""remaining":{left},"#)), "{answer}");
         }
     }
+}
+
+#[test]
+fn request_ids_that_an_earlier_release_has_misplaced_leave_the_disk_and_harm_nothing() {
+    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/81d00dc-ids");
+    let folder = tempfile::tempdir().unwrap();
+    // Counting opens a database, and merges its log. The node is to find it untouched.
+    (0..2).for_each(|at| copy(&golden, &data(&folder, at)).unwrap());
+    assert_eq!(former_ids(&data(&folder, 1)), 40);
+    fs::remove_dir_all(data(&folder, 1)).unwrap();
+    let directory = folder.path().join("n{at}");
+    let mut cluster = Growing::new(&format!(
+        "data: {{directory: '{}', cache_bytes_max: 0}}\n",
+        directory.display()
+    ));
+    for at in 0..2 {
+        cluster.launch_with(at, &[("PEER_RING_CLUSTER", "ci")]);
+        cluster.wait_replicated();
+    }
+    for at in 0..2 {
+        let metrics = ["records", "records_damaged", "cache_loads_failed_total"];
+        let metrics = metrics.map(|name| cluster.metric(at, &format!("peer_ring_{name}")));
+        assert_eq!(metrics, [72, 0, 0].map(Some), "n{}", at + 1);
+    }
+    assert_eq!(cluster.client(1).get("/v1/kv/default/table:7").unwrap().body, "value 7");
+    (0..2).for_each(|at| cluster.kill(at));
+    assert_eq!([0, 1].map(|at| former_ids(&data(&folder, at))), [0, 0]);
+}
+
+/// How many request ids a data directory has in the form of release 81d00dc.
+fn former_ids(data: &Path) -> usize {
+    let (partitions, mut count) = (Partitions::default(), 0);
+    let database = Database::open(&data.join("records"), partitions).unwrap();
+    for partition in partitions.iter() {
+        // The first four bytes name the app.
+        let is_id = |key: &[u8]| key.get(4..6) == Some(&[0xff; 2]);
+        database.read(partition, |key, _| count += usize::from(is_id(key))).unwrap();
+    }
+    count
 }
 
 fn copy(from: &Path, to: &Path) -> io::Result<()> {
