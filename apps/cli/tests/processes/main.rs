@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "all of it is tests")]
 
 mod backup;
+mod bad_disks;
 mod bench;
 mod changes;
 mod check;
@@ -26,6 +27,7 @@ mod refusals;
 mod released;
 mod remote;
 mod repair;
+mod request_ids;
 mod reshaping;
 mod ring_changes;
 mod security;

@@ -17,7 +17,7 @@ use crate::harness::growing::Growing;
 const ON_DISK: &str = "data: {directory: '{folder}/n{at}'}\n";
 
 /// Starts a node with two shards. A starved machine must not make its requests fail.
-fn launch(cluster: &mut Growing, at: usize) {
+pub fn launch(cluster: &mut Growing, at: usize) {
     let variables = [
         ("PEER_RING_NODE_THREADS", "2"),
         ("PEER_RING_REQUESTS_TIMEOUT_MS", "20000"),
@@ -27,7 +27,7 @@ fn launch(cluster: &mut Growing, at: usize) {
     cluster.launch_with(at, &variables);
 }
 
-fn running(nodes: usize, more: &str) -> Growing {
+pub fn running(nodes: usize, more: &str) -> Growing {
     let ring = format!("ring: {{bootstrap_expect: {nodes}, partitions: 8}}\n");
     let mut cluster = Growing::new(&format!("{ring}{ON_DISK}{more}"));
     (0..nodes).for_each(|at| launch(&mut cluster, at));
@@ -40,7 +40,7 @@ fn try_order(cluster: &Growing, words: &str) -> (Option<i32>, String) {
     run(&words.split(' ').chain(["--address", &address]).collect::<Vec<_>>())
 }
 
-fn order(cluster: &Growing, words: &str) -> String {
+pub fn order(cluster: &Growing, words: &str) -> String {
     let (code, said) = try_order(cluster, words);
     assert_eq!(code, Some(0), "{words}: {said}");
     said
@@ -231,6 +231,24 @@ fn a_dropped_namespace_is_empty_when_it_is_created_again_though_an_owner_was_awa
         assert_eq!(http.get(&format!("/v1/kv/{key}?r=3")).unwrap().status, status, "{key}");
     }
     assert_eq!(order(&cluster, "namespace drop carts --yes").trim(), "carts is dropped");
+}
+
+#[test]
+fn a_history_that_ends_just_before_a_crash_is_trimmed_after_it() {
+    let mut cluster = running(1, "namespaces: {default: {history_ms: 1h}}\n");
+    let records = |cluster: &Growing| cluster.metric(0, "peer_ring_records");
+    let mut http = cluster.client(0);
+    (0..20).for_each(|_| assert_eq!(http.put("/v1/kv/default/k", "v").unwrap().status, 204));
+    assert!(records(&cluster) > Some(20));
+    assert_eq!(
+        http.patch("/v1/namespaces/default", r#"{"history_ms": null}"#).unwrap().status,
+        200
+    );
+    // The node looks for ended histories once a second.
+    cluster.kill(0);
+    launch(&mut cluster, 0);
+    cluster.wait_replicated();
+    until("only the key is left", PATIENCE, || records(&cluster) == Some(1));
 }
 
 #[test]
