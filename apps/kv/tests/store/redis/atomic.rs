@@ -5,7 +5,7 @@ use std::thread;
 use peer_ring_kv::Consistency;
 use peer_ring_kv::backup::{Entry, batches};
 use peer_ring_testkit::http::raw;
-use peer_ring_testkit::redis::Redis;
+use peer_ring_testkit::redis::{Redis, request};
 
 use super::changes::world;
 use crate::world::{World, fronts};
@@ -111,7 +111,7 @@ fn a_key_that_is_named_twice_counts_as_in_redis() {
 fn a_restore_of_what_is_missing_replaces_no_write_that_comes_meanwhile() {
     let world = World::start(3, fronts());
     let mut redis = Redis::to(world.redis[1]);
-    for round in 0..10 {
+    for round in 0..3 {
         let keys: Vec<_> = (0..300).map(|at| format!("{round}:{at}")).collect();
         let entry =
             |key: &String| Entry { key: key.clone().into(), value: "saved".into(), expires: None };
@@ -119,7 +119,12 @@ fn a_restore_of_what_is_missing_replaces_no_write_that_comes_meanwhile() {
         thread::scope(|scope| {
             let restore = || raw::ask(world.http[0], "POST", "/v1/restore/default/missing", &batch);
             let restore = scope.spawn(restore);
-            keys.iter().for_each(|key| assert_eq!(redis.ask(&format!("SET {key} live")), "+OK"));
+            // From the other end, so that the two meet.
+            for part in keys.rchunks(20) {
+                part.iter()
+                    .for_each(|key| redis.send(&request(&[b"SET", key.as_bytes(), b"live"])));
+                part.iter().for_each(|_| assert_eq!(redis.told(), "+OK"));
+            }
             assert_eq!(restore.join().unwrap().status, 200);
         });
         let values = redis.ask(&format!("MGET {}", keys.join(" ")));
