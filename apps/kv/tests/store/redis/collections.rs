@@ -200,7 +200,7 @@ fn a_command_that_exceeds_a_limit_changes_nothing() {
             .map(|line| redis.ask(line))
             .last()
             .unwrap()
-            .starts_with("[:1 :2 -TOOLARGE")
+            .starts_with("-EXECABORT Transaction discarded because of: TOOLARGE")
     );
     for line in [
         "LPOP {t}a 6",
@@ -212,7 +212,7 @@ fn a_command_that_exceeds_a_limit_changes_nothing() {
     }
     assert_eq!(
         [redis.ask("LLEN {t}a"), redis.ask("LLEN {t}b"), redis.ask("EXISTS {t}c")],
-        [":6", ":2", ":0"]
+        [":6", ":0", ":0"]
     );
 }
 
@@ -287,9 +287,14 @@ fn commands_that_are_too_large_together_are_written_or_refused() {
     let mut redis = Redis::to(world.redis[0]);
     // Small in the request, but each touches another page.
     (0..200).for_each(|at| _ = redis.ask(&format!("HSET h {at} {}", "v".repeat(900))));
+    let lines: Vec<_> = (0..40).map(|at| format!("HSET h {}x v", at * 5)).collect();
     redis.ask("MULTI");
-    (0..40).for_each(|at| _ = redis.ask(&format!("HSET h {}x v", at * 5)));
-    let replies = redis.ask("EXEC");
+    lines.iter().for_each(|line| _ = redis.ask(line));
+    assert!(redis.ask("EXEC").starts_with("-EXECABORT Transaction discarded because of: TOOLARGE"));
+    assert_eq!(redis.ask("HLEN h"), ":200");
+    // In a pipeline, each stands for itself.
+    redis.send((lines.join("\r\n") + "\r\n").as_bytes());
+    let replies: String = lines.iter().map(|_| redis.told() + " ").collect();
     let added = replies.matches(":1").count();
     assert!(added > 0 && replies.contains("TOOLARGE") || added == 40, "{replies}");
     assert_eq!(redis.ask("HLEN h"), format!(":{}", 200 + added));
