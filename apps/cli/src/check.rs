@@ -12,7 +12,7 @@ use peer_ring_kv::check::{KeyRequest, KeyStatus, ListedKey};
 use crate::backup::is_among;
 use crate::backup::progress::{BackupProgress, key_in, keys};
 use crate::backup::remote::{REQUESTS_MAX, RemoteNode};
-use crate::exit::{CommandFailure, Exit, say};
+use crate::exit::{CommandFailure, Exit, OrExit, say};
 use crate::table::thousands;
 use crate::whom::runtime;
 
@@ -21,8 +21,8 @@ use crate::whom::runtime;
 #[command(after_help = "\
 A list, hash, set, sorted set, stream or queue can be damaged when a majority of its owners has lost
 writes: after a power failure, or after `ring recover`. Each damaged key is named, with the reason,
-and the exit code is 1 if any is left. Clients are served meanwhile. Without --repair, nothing is
-written.
+and the exit code is 65 if any is left; 1 means that the check has failed. Clients are served
+meanwhile. Without --repair, nothing is written.
 
 --repair rebuilds each damaged key from the pages that are left, and says what it could not save. The
 result may lack elements, and may have some that were removed. It cannot be undone: if a backup has
@@ -90,7 +90,7 @@ async fn run(CheckArgs { namespace, repair, remote }: &CheckArgs) -> Result<Exit
     };
     match left {
         0 => Ok(Exit::Ok),
-        _ => Err(anyhow!("{} damaged; {advice}", keys(left)).into()),
+        _ => Err(anyhow!("{} damaged; {advice}", keys(left))).or_exit(Exit::Data),
     }
 }
 

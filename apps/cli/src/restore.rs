@@ -38,8 +38,8 @@ Examples:
 pub struct RestoreArgs {
     /// A file that `peer-ring backup` wrote.
     file: PathBuf,
-    /// Write only keys that have no value. This is not atomic: a key is read and then written, and
-    /// a client's write between the two steps is overwritten.
+    /// Write only keys that have no value. A damaged key has one. In a causal namespace, a
+    /// client's concurrent write may be overwritten.
     #[arg(long)]
     only_missing: bool,
     /// Leave out this namespace. May be repeated.

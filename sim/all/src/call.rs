@@ -182,7 +182,9 @@ impl Call {
             _ if templates().chain(AUDITS).any(|it| fits(words, it)) || is_loose_read(words) => {
                 Ok(Self::Store(words.to_owned()))
             }
-            _ => Err(format!("'{words}' is no call that the model knows")),
+            _ => Err(format!(
+                "'{words}' is not among the forms of calls that runs draw; `sim draw` shows those"
+            )),
         }
     }
 

@@ -257,6 +257,9 @@ impl Subject for Queues {
             dedup_ms,
             body_bytes,
         };
+        if groups > call::GROUPS.len() as u64 {
+            return Err(format!("groups: a run has at most {}", call::GROUPS.len()));
+        }
         settings.of_queue().check().map(|()| settings).map_err(|why| why.to_string())
     }
 

@@ -54,3 +54,11 @@ fn seven_hundred_seeds_are_silent_but_for_a_known_one() {
     }
     assert_eq!(said(&["123", "1"])[..2], ["seed 123", "prompt"], "QUEUES.md lists it");
 }
+
+#[test]
+fn more_groups_than_a_run_has_are_refused() {
+    let text = std::fs::read_to_string(kept(BUGS[0].0)).unwrap();
+    let text = text.replace("groups=1", "groups=3").replace("groups=2", "groups=3");
+    let mistake = schedule::read(&Queues, &text).err().unwrap().to_string();
+    assert!(mistake.contains("groups: a run has at most 2"), "{mistake}");
+}

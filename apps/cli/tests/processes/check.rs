@@ -124,8 +124,8 @@ fn damaged_keys_are_named_left_out_of_a_backup_and_repaired() {
         "\"elsewhere\" in default:3",
         "6 keys damaged",
     ];
-    expect(&cluster, "check", 1, &named);
-    expect(&cluster, "check --namespace default:3", 1, &["checked: 1,", "1 key damaged"]);
+    expect(&cluster, "check", 65, &named);
+    expect(&cluster, "check --namespace default:3", 65, &["checked: 1,", "1 key damaged"]);
     expect(&cluster, "check --namespace other", 1, &["there is no namespace other"]);
 
     let whole = std::fs::read(&file).unwrap();
