@@ -65,6 +65,9 @@ fn is_rolled_back(seed: u64) -> Result<(), Violation> {
     story.world.crash(node);
     story.world.roll_disk_back(node, snapshot);
     story.world.start(node);
+    // A change tells the owners the fence, before they compare their records.
+    story.pass(Duration::from_millis(500));
+    story.ask("DEL {0}s1");
     story.pass(Duration::from_secs(20));
     match (story.world.is_unfinished(), story.ask("HLEN {0}h"), story.world.bytes()) {
         (None, Some(count), now) if count == Told::word(0) && now == bytes => Ok(()),

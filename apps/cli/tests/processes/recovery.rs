@@ -201,3 +201,29 @@ fn a_peers_address_that_is_another_port_of_it_is_suspected() {
     (0..2).for_each(|at| cluster.launch(at));
     until("the port is suspected", PATIENCE, || cluster.said(0).contains("(listen.peers)?"));
 }
+
+#[test]
+fn a_node_that_was_declared_lost_stops_and_brings_nothing_back() {
+    let mut cluster = Growing::new(
+        "ring: {bootstrap_expect: 3, partitions: 4}\ndata: {directory: '{folder}/{at}'}",
+    );
+    (0..3).for_each(|at| cluster.launch(at));
+    cluster.wait_replicated();
+    cluster.kill(0);
+    until("the two others take a write", PATIENCE, || {
+        cluster.client(1).put("/v1/kv/default/lost", "v").is_some_and(|it| it.status == 204)
+    });
+    (1..3).for_each(|at| cluster.kill(at));
+    cluster.launch(0);
+    let order = format!("ring recover --lost n2 n3 --yes --address {}", cluster.http(0));
+    until("the order is taken", PATIENCE, || {
+        run(&order.split(' ').collect::<Vec<_>>()).0 == Some(0)
+    });
+    cluster.launch(1);
+    until("it says why it stops", PATIENCE, || {
+        cluster.said(1).contains("`ring recover` has gone on without this node")
+    });
+    cluster.kill(1);
+    cluster.wait_replicated();
+    assert_eq!(cluster.client(0).get("/v1/kv/default/lost").unwrap().status, 404);
+}

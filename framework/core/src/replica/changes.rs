@@ -29,6 +29,7 @@ impl ReplicaStore {
             self.table.put(key, record);
         } else {
             self.collector.marks = record.value.and_then(Watermarks::decode).unwrap_or_default();
+            self.collector.first_fence = self.collector.marks.fence;
             self.acceptor.registers = record.value.map(Registers::decode).unwrap_or_default();
         }
     }

@@ -27,8 +27,8 @@
 //! has accepted one neither adopts that fence nor becomes complete until the change is decided. If it
 //! drops the change without learning its fate, it waits until it has pulled from all others again.
 //!
-//! An owner's fence is on its disk before anything is collected up to there. So one whose fence is below what another
-//! has collected runs on an earlier state of its disk. It recovers, and so removes what was deleted since.
+//! Nothing is collected until every owner's disk says that it is complete. So an owner that began below what another has
+//! collected, and has not been complete since, runs on an earlier state of its disk. It recovers, and so removes what was deleted since.
 //!
 //! Owners that have caught up never remove a live record because another one lacks it.
 
@@ -56,6 +56,8 @@ const GRACE_UNDER_PRESSURE: Duration = Duration::from_millis(250);
 #[derive(Default)]
 pub(super) struct Collector {
     pub marks: Watermarks,
+    /// The fence when the records were loaded, inherited or copied. A later one says nothing about them.
+    pub first_fence: Watermark,
     /// The number of tombstones removed.
     pub removed: u64,
     /// Whether the watermarks have changed since the last order to persist.
@@ -200,9 +202,8 @@ impl ReplicaStore {
         theirs: Watermarks,
         out: &mut Outbox<Out>,
     ) -> bool {
-        if theirs.collected <= self.collector.marks.fence
-            || crate::planted!("rolled-back-disk-counts")
-        {
+        let vouched = self.collector.first_fence.max(self.collector.marks.complete);
+        if theirs.collected <= vouched || crate::planted!("rolled-back-disk-counts") {
             return false;
         }
         self.place.distrust();
@@ -261,6 +262,7 @@ impl ReplicaStore {
     /// Notes that this replica has recovered or joined.
     pub(super) fn note_filled(&mut self, now: Now, out: &mut Outbox<Out>) {
         let Collector { marks, copied, .. } = self.collector;
+        self.collector.first_fence = marks.fence;
         self.set_marks(now, Watermarks { complete: marks.complete.max(copied), ..marks }, out);
         self.remove_tombstones(now, b"");
         self.advance(now, out);

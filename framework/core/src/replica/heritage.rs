@@ -70,6 +70,7 @@ impl ReplicaStore {
         self.is_shelved = true;
         self.place.inherit(place);
         (self.collector.marks, self.acceptor.registers) = (marks, registers);
+        self.collector.first_fence = marks.fence;
         self.table.scan_tombstones(b"", &mut |_, tombstone| {
             self.collector.want(Watermark::past(tombstone.freshness));
             ControlFlow::Continue(())

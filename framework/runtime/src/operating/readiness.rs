@@ -181,7 +181,10 @@ impl ReadinessSnapshot<'_> {
     /// Whether no node knows of acknowledged writes that an owner may miss.
     fn is_fully_replicated(&self, statuses: &[NodeStatus]) -> Result<(), NotYet> {
         let own = self.progress.map_or(0, |progress| progress.under_replicated);
-        let others = statuses.iter().map(|status| status.under_replicated);
+        // Members are alive by now. The last status of another node that has gone would count for ever.
+        let is_there =
+            |it: &&NodeStatus| self.view.health.state(it.member.seat()) != PeerState::Down;
+        let others = statuses.iter().filter(is_there).map(|status| status.under_replicated);
         // Two nodes may know of the same partition.
         match others.fold(own, u32::max) {
             0 => Ok(()),

@@ -54,6 +54,15 @@ pub fn marked_complete(node: NodeIndex, partition: PartitionId) -> Violation {
     )
 }
 
+/// The violation of a replica that finds itself behind what was collected, on a disk that was never rolled back.
+#[must_use]
+pub fn counted(node: NodeIndex, partition: PartitionId) -> Violation {
+    let text = format!(
+        "{node} has counted in partition {partition}, and finds that it lacks part of its past"
+    );
+    Violation::new(NAME, text)
+}
+
 #[cfg(test)]
 mod tests {
     use peer_ring_core::id::AppId;

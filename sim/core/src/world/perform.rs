@@ -100,11 +100,12 @@ impl World {
                 ShardOut::Report(report) => {
                     self.enter(node, |start| NodeEvent::Report { start, index, report });
                 }
+                ShardOut::RolledBack(_) if self.nodes[node.at()].is_rolled_back => {}
+                ShardOut::RolledBack(partition) => {
+                    self.wrong_step
+                        .get_or_insert(crate::check::recovering::counted(node, partition));
+                }
                 // The panic was already printed where it happened.
-                ShardOut::RolledBack(partition) => assert!(
-                    self.nodes[node.at()].is_rolled_back,
-                    "{node} takes partition {partition} for rolled back"
-                ),
                 ShardOut::AppPanicked(AppPanic { app, message, .. }) => {
                     resume_unwind(Box::new(format!("the app {app} panicked: {message}")));
                 }

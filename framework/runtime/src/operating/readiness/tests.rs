@@ -241,3 +241,14 @@ fn a_node_with_hints_is_not_safe_to_stop() {
     let answer = seen.asked(|sight, statuses| sight.safe_to_stop(statuses));
     assert_eq!(answer, Err(NotYet::UnderReplicated { partitions: 2 }));
 }
+
+#[test]
+fn the_last_status_of_a_stranger_counts_only_while_it_is_there() {
+    let (mut seen, stranger) = (Seen::calm(3, 3), member(3));
+    let (seat, id) = (stranger.seat(), Some(stranger.id));
+    seen.health.push(PeerHealth { seat, state: PeerState::Alive, id });
+    seen.statuses.push(NodeStatus { under_replicated: 8, ..NodeStatus::new(stranger, 3) });
+    assert_eq!(seen.replicated(), Err(NotYet::UnderReplicated { partitions: 8 }));
+    seen.health[2].state = PeerState::Down;
+    assert_eq!((seen.replicated(), seen.safe()), (Ok(()), Ok(())));
+}
