@@ -30,6 +30,14 @@ macro_rules! planted {
     };
 }
 
+/// Whether any bug was chosen. A second line of defence is then off, so that it hides no fault of the first.
+pub(crate) fn is_any_chosen() -> bool {
+    #[cfg(planted = "any")]
+    return CHOSEN.get().is_some_and(|chosen| !chosen.is_empty());
+    #[cfg(not(planted = "any"))]
+    false
+}
+
 /// Enables the bug called `name` for the whole process.
 ///
 /// # Panics

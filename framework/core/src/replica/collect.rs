@@ -203,7 +203,8 @@ impl ReplicaStore {
         out: &mut Outbox<Out>,
     ) -> bool {
         let vouched = self.collector.first_fence.max(self.collector.marks.complete);
-        if theirs.collected <= vouched || crate::planted!("rolled-back-disk-counts") {
+        let is_off = crate::planted!("rolled-back-disk-counts") || crate::planted::is_any_chosen();
+        if theirs.collected <= vouched || is_off {
             return false;
         }
         self.place.distrust();
