@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use peer_ring_sim::all::{BUGS, Product, STORIES};
+use peer_ring_sim::check::Class;
 use peer_ring_sim::plan::{Plan, Swarm};
 use peer_ring_sim::run::swarm::{self, Options};
 use peer_ring_sim::schedule::Schedule;
@@ -73,5 +74,20 @@ fn two_histories_are_never_merged() {
 fn each_story_shows_its_bug() {
     for (bug, _) in STORIES {
         assert_eq!(said(&["0", "10", "--forks", "--planted", bug])[1], "fork", "{bug}");
+    }
+}
+
+#[test]
+fn the_runs_that_are_kept_as_slow_still_are() {
+    let (product, folder) = (Product::default(), Path::new(env!("CARGO_MANIFEST_DIR")));
+    for file in std::fs::read_dir(folder.join("schedules/slow")).unwrap() {
+        let path = file.unwrap().path();
+        let plan = schedule::read(&product, &std::fs::read_to_string(&path).unwrap()).unwrap().plan;
+        let class = run::run(&product, &plan).violation.map(|it| it.class);
+        assert_eq!(
+            class,
+            Some(Class::Liveness),
+            "if {path:?} is silent, keep it among the silent ones"
+        );
     }
 }
