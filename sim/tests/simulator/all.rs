@@ -44,7 +44,7 @@ fn a_schedule_gives_the_run_of_its_seed() {
 #[test]
 fn the_schedule_of_each_bug_is_silent_without_it() {
     let product = Product::default();
-    for (bug, _) in BUGS {
+    for bug in BUGS.iter().map(|it| it.0).chain(["recovery-while-an-owner-is-only-cut-off"]) {
         let text = std::fs::read_to_string(kept(bug)).unwrap();
         let (watched, _) = run::record(&product, &schedule::read(&product, &text).unwrap().plan);
         assert_eq!(watched.outcomes.violation, None, "{bug}");

@@ -201,7 +201,10 @@ pub fn can_evict(ring: &Ring, gone: &[Seat]) -> bool {
 /// for ever.
 #[must_use]
 pub fn starves_without(ring: &Ring, known: &PeerStatuses, gone: &[Seat]) -> bool {
-    let (there, sources) = (has_data(ring, known), sources(ring, known));
+    let (there, mut sources) = (has_data(ring, known), sources(ring, known));
+    // A member that is only away may return with its records.
+    let is_away = |seat: &Seat| known.present(*seat).is_none() && !gone.contains(seat);
+    sources.extend(ring.members().iter().map(Member::seat).filter(is_away));
     let recovers = |seat: &Seat| there.contains(seat) && !sources.contains(seat);
     ring.partitions().iter().map(|it| ring.owners(it, ring.replicas())).any(|owners| {
         owners.iter().any(recovers)
