@@ -72,7 +72,7 @@ use work::{Waited, Work};
 
 /// If a majority of the owners have lost their records, a silent owner is assumed to have lost its
 /// records too after this many page timeouts. A node that hangs or starts slowly may have the only
-/// copy.
+/// copy. It does not apply after [`IncomingHandoff::expect_owners`].
 const LOST_AFTER: u32 = 30;
 
 /// Copies the records that one shard's replicas need from other nodes.

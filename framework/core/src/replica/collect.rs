@@ -27,8 +27,8 @@
 //! has accepted one neither adopts that fence nor becomes complete until the change is decided. If it
 //! drops the change without learning its fate, it waits until it has pulled from all others again.
 //!
-//! Nothing is collected until every owner's disk says that it is complete. So an owner that began below what another has
-//! collected, and has not been complete since, runs on an earlier state of its disk. It recovers, and so removes what was deleted since.
+//! Step 3 needs every owner. So if another owner has collected further than this one has ever been, this one's disk
+//! was rolled back. It then recovers, which removes the records that were deleted since.
 //!
 //! Owners that have caught up never remove a live record because another one lacks it.
 
