@@ -48,7 +48,7 @@ use std::fmt;
 use peer_ring_core::change;
 use peer_ring_core::id::{ClusterId, Epoch, NodeId, NodeName};
 use peer_ring_core::peer::Lane;
-use peer_ring_core::ring::{LOG_WIRE_MIN, Ring, SHAPE_WIRE_MIN};
+use peer_ring_core::ring::{FEATURE_LEVEL, LOG_WIRE_MIN, Ring, SHAPE_WIRE_MIN};
 
 use crate::version::WireVersion;
 
@@ -96,9 +96,21 @@ pub struct Protocols {
 }
 
 impl Protocols {
-    /// The protocols that this version of peer-ring supports.
+    /// The protocols that this version of peer-ring supports: the [wire versions](Self::OURS), and its feature level.
+    pub const WITH_LEVEL: Self = Self { max: FEATURE_LEVEL, ..Self::OURS };
+    /// The protocols that are [wire versions](WireVersion).
     pub const OURS: Self =
         Self { min: WireVersion::V1.number(), max: WireVersion::NEWEST.number() };
+
+    /// Those of a node that speaks up to `newest`. The newest wire version comes with the feature level.
+    #[must_use]
+    pub fn up_to(newest: WireVersion) -> Self {
+        if newest == WireVersion::NEWEST {
+            Self::WITH_LEVEL
+        } else {
+            Self::OURS.at_most(newest.number())
+        }
+    }
 
     /// The newest protocol in both ranges.
     #[must_use]
@@ -114,13 +126,14 @@ impl Protocols {
     }
 
     /// The range that a node with `ring` offers. A ring with an agreed namespace needs changes, so a
-    /// node that lacks them is not let in. Neither is one that could not read the ring's shape, or would not log changes.
+    /// node that lacks them is not let in. Neither is one that could not read the ring's shape, would not log changes,
+    /// or lacks the ring's feature level.
     #[must_use]
     pub fn under(self, ring: &Ring) -> Self {
         let min = if ring.agreed().is_empty() { Self::OURS.min } else { change::WIRE_MIN };
         let min = if ring.has_shape() { SHAPE_WIRE_MIN } else { min };
         let min = if ring.has_logs() { LOG_WIRE_MIN } else { min };
-        Self { min: min.min(self.max), ..self }
+        Self { min: min.max(ring.lineage().level).min(self.max), ..self }
     }
 
     /// Whether `protocol` is one of them.

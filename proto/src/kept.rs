@@ -4,7 +4,7 @@
 //!
 //! ```text
 //! "peer-ring kept"     14 bytes
-//! version              1    3 if a ring has a logged namespace, 2 if it has a shape, else 1
+//! version              1    4 if a ring has a feature level, 3 with a logged namespace, 2 with a shape, else 1
 //! length               4    of the content; numbers are little-endian
 //! content                   `Kept` in peer.proto
 //! checksum             8    XXH3-64 of everything before it
@@ -43,9 +43,11 @@ use crate::limits::WireLimits;
 use crate::message::{paxos, ring};
 use crate::wire;
 
-/// The newest version of the format. It is written when a ring has a logged namespace, and differs in nothing
-/// else. An older build must not start with such a ring: it would not log.
-pub const VERSION: u8 = 3;
+/// The newest version of the format. It is written when a ring has a feature level, and differs in nothing
+/// else. An older build must not start with such a ring: it would merge records across generations.
+pub const VERSION: u8 = 4;
+/// The same for a ring with a logged namespace: an older build would not log.
+const LOG_VERSION: u8 = 3;
 /// The same for a ring with a shape: an older build would look for records in the wrong places.
 const SHAPE_VERSION: u8 = 2;
 /// The version that is written otherwise.
@@ -101,7 +103,8 @@ pub fn encode(who: PersistedIdentity, state: &State) -> Bytes {
     file.extend_from_slice(MAGIC);
     let rings = state.ring.iter().chain(state.accepted.iter().map(|(_, ring)| ring));
     let versions = rings.map(|ring| match (ring.has_logs(), ring.has_shape()) {
-        (true, _) => VERSION,
+        _ if ring.is_finalized() => VERSION,
+        (true, _) => LOG_VERSION,
         (false, true) => SHAPE_VERSION,
         (false, false) => FIRST_VERSION,
     });

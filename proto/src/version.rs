@@ -9,7 +9,9 @@
 //! | 5 | the shape of a ring: its namespaces, and changes of them and of its partitions |
 //! | 6 | casts, which are not sent on older links; logged namespaces |
 //!
-//! Versions 1 to 6 are released, so their fields and field numbers are fixed.
+//! Versions 1 to 6 are released, so their fields and field numbers are fixed. Protocol 7 is a
+//! [feature level](peer_ring_core::ring::FEATURE_LEVEL): it has the frames of version 6, and fields that are set only
+//! under a ring with that level.
 //!
 //! A node's hello lists the versions that it supports, and the newest common version is chosen
 //! ([`crate::hello::negotiate`]). A cluster can therefore be upgraded node by node: a link switches
@@ -19,19 +21,13 @@
 //! The handshake happens before a version is agreed, and is encoded as in version 1. A node that
 //! supports version 2 adds the checksum, which older nodes skip like any unknown field.
 //!
-//! **To add version 7**: add a variant here, and make its number the end of [`Protocols::OURS`].
-//! Give new fields new numbers, and remove them for older peers in `WireVersion::leave_out` unless
-//! those peers can safely skip them. Never send new kinds of messages on older versions; the sender
-//! must state what it does instead. Released versions keep their golden files byte for byte, and
-//! `golden/v7` holds the differences. Remove the oldest version only after a release in which it
-//! was the second oldest. Then raise the start of `OURS`, delete the variant and its golden files,
-//! and make the fields that it lacked required.
-//!
-//! [`Protocols::OURS`]: crate::hello::Protocols::OURS
+//! **To add a field or a message**: give it a new number, and use it only under a ring whose feature level has it.
+//! Released versions keep their golden files byte for byte.
 
 use std::fmt;
 
 use peer_ring_core::hlc::Stamp;
+use peer_ring_core::ring::FEATURE_LEVEL;
 
 use crate::wire::forwarded::Outcome;
 use crate::wire::message::Body;
@@ -65,6 +61,12 @@ impl WireVersion {
     #[must_use]
     pub fn of(protocol: u32) -> Option<Self> {
         Self::ALL.into_iter().find(|version| version.number() == protocol)
+    }
+
+    /// The version of the frames of a link that has agreed on `protocol`, which may be a feature level.
+    #[must_use]
+    pub fn under(protocol: u32) -> Option<Self> {
+        Self::of(protocol).or((protocol == FEATURE_LEVEL).then_some(Self::NEWEST))
     }
 
     /// Its protocol number, as in a handshake.

@@ -92,9 +92,11 @@ fn look(arguments: &Arguments) -> Result<bool, String> {
             let is_silent = look_at(&product, arguments);
             let coverage = product.coverage();
             eprintln!(
-                "{} pairs missed, {} objects undecided",
+                "{} pairs missed, {} objects undecided, {} runs with a generation, {} of them unchecked",
                 coverage.missed().len(),
-                coverage.undecided
+                coverage.undecided,
+                coverage.renewed,
+                coverage.unchecked
             );
             is_silent
         }

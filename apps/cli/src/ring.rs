@@ -46,6 +46,7 @@ enum RingCommand {
     Plan(plan::PlanArgs),
     Apply(change::ApplyArgs),
     Cancel(change::CancelArgs),
+    Finalize(change::FinalizeArgs),
     Recover(change::RecoverArgs),
     History(history::HistoryArgs),
 }
@@ -81,6 +82,7 @@ pub fn ring(options: &RingArgs) -> Result<Exit, CommandFailure> {
         Some(RingCommand::Plan(options)) => runtime.block_on(plan::plan(options)),
         Some(RingCommand::Apply(options)) => runtime.block_on(change::apply(options)),
         Some(RingCommand::Cancel(options)) => runtime.block_on(change::cancel(options)),
+        Some(RingCommand::Finalize(options)) => runtime.block_on(change::finalize(options)),
         Some(RingCommand::Recover(options)) => runtime.block_on(change::recover(options)),
         Some(RingCommand::History(options)) => runtime.block_on(history::history(options)),
     }

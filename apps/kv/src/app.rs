@@ -99,6 +99,18 @@ impl App for Kv {
         Some(command.namespace.configured_name())
     }
 
+    fn namespace_of_record(key: &[u8]) -> Option<&str> {
+        if key.starts_with(&request_id::FORMER_IDS) {
+            return Some(namespace::DEFAULT);
+        }
+        // A request id has two marks before its namespace, and a page or a record of a history has one.
+        let mut key = key;
+        while let [0xff, _, rest @ ..] = key {
+            key = rest;
+        }
+        split_record_key(key).map(|(name, _)| namespace::configured_name(name))
+    }
+
     fn definitions(&self) -> Definitions {
         self.namespaces
             .definitions()

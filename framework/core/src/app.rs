@@ -139,6 +139,16 @@ pub trait App: Clone + Send + 'static {
         None
     }
 
+    /// The [namespace](App::namespace) of a record, by the key that it is stored under. `None` stands for the app's
+    /// own name.
+    ///
+    /// When a majority of a partition's owners is lost, the records of agreed namespaces go back to a state that they
+    /// once had. All others are merged one by one, from every copy that is left or returns.
+    fn namespace_of_record(key: &[u8]) -> Option<&str> {
+        let _ = key;
+        None
+    }
+
     /// The [namespaces](App::namespace) that are agreed when a cluster is founded. The app's own name
     /// stands for its [`Plan::primary`] commands without a namespace.
     fn agreed_namespaces(&self) -> Vec<String> {

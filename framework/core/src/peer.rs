@@ -266,6 +266,8 @@ pub struct Summarized {
     pub summary: Summary,
     /// The responder's watermarks.
     pub marks: Watermarks,
+    /// Whether the responder is known to have no undecided batch.
+    pub is_settled: bool,
 }
 
 /// What the receiver of a page learns besides its records: which of its own are obsolete, and what

@@ -10,6 +10,7 @@
 
 mod accept;
 mod changes;
+mod checkpoint;
 mod close;
 mod collect;
 mod compute;
@@ -17,6 +18,7 @@ mod counts;
 mod digest;
 mod eviction;
 mod execute;
+mod generation;
 mod groups;
 mod heritage;
 mod hints;
@@ -38,13 +40,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+pub use checkpoint::{Checkpoint, Provenance, imaged_key};
 pub use counts::ReplicaCounts;
 pub use digest::digest;
+pub use generation::Loss;
 pub use groups::Groups;
 pub use heritage::Heritage;
 pub use memory::{MemoryTable, Packed};
 pub use message::{
-    ExecutedAndReplicated, In, Leader, Origin, Out, PageSource, TransferRequest, Wants,
+    ExecutedAndReplicated, Generation, In, Leader, Origin, Out, PageSource, TransferRequest, Wants,
 };
 pub use page::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX, bytes_in};
 pub use pull::PullState;
@@ -65,6 +69,7 @@ use crate::record::RecordRef;
 use crate::ring::Ring;
 use crate::storage::{Change, PersistedPlace};
 use accept::Acceptor;
+use checkpoint::Checkpointer;
 use collect::Collector;
 use hints::Hints;
 use page::Page;
@@ -105,6 +110,7 @@ pub struct ReplicaStore {
     hints: Hints,
     collector: Collector,
     acceptor: Acceptor,
+    checkpointer: Checkpointer,
     /// The pulls in progress, by the owner that they are from.
     pulls: BTreeMap<Seat, Pull>,
 }
@@ -160,6 +166,7 @@ impl ReplicaStore {
             hints: Hints::default(),
             collector: Collector::default(),
             acceptor: Acceptor::default(),
+            checkpointer: Checkpointer::default(),
             pulls: BTreeMap::new(),
         }
     }
@@ -195,7 +202,12 @@ impl ReplicaStore {
     /// Whether the replica still lacks data that this ring assigns to it, or has a register to close.
     #[must_use]
     pub fn is_pending(&self) -> bool {
-        self.place.is_pending() || self.open_registers().next().is_some()
+        // Checkpoints do not outlive a merge of partitions.
+        let is_regrouped = |ring: &Ring| ring.is_paused() && !ring.is_moving();
+        let has_checkpoint = !self.checkpointer.is_whole() && self.place.has_caught_up();
+        self.place.is_pending()
+            || self.open_registers().next().is_some()
+            || has_checkpoint && self.place.ring().is_some_and(is_regrouped)
     }
 
     /// Whether the replica holds records that this ring assigns only to other nodes.
@@ -238,7 +250,7 @@ impl ReplicaStore {
                     return Err(Refusal::NotPrimary.into());
                 }
                 self.check_room(records, Room::Reserve)?;
-                self.merge(records, self.ignored_below(from))?;
+                self.repair(records, self.ignored_below(from))?;
                 let mut epochs = records.iter().map(|it| it.record.freshness.version.epoch);
                 let counts = epochs.all(|epoch| self.place.counts_for(epoch));
                 self.answer_if(counts, Response::Applied)
@@ -335,7 +347,13 @@ impl ReplicaStore {
     fn set_ring(&mut self, now: Now, ring: Arc<Ring>, out: &mut Outbox<Out>) {
         let was_orphaned = self.is_orphaned();
         self.restart_poll();
-        if self.place.set_ring(ring, self.may_hold_obsolete()) {
+        let before = self.place.shared_ring();
+        if self.place.set_ring(Arc::clone(&ring), self.may_hold_obsolete()) {
+            if before.is_none() {
+                self.resume_checkpoint();
+            }
+            self.checkpointer.restart();
+            self.follow_generation(&ring, before.as_deref(), out);
             if self.hints.since.is_some() && crate::planted!("hint-dropped-at-replacement") {
                 self.clear();
             }
@@ -441,6 +459,9 @@ impl Actor for ReplicaStore {
             In::Polled(fence) => self.end_poll(now, fence, out),
             In::Drop => self.drop_all(out),
         }
+        if !self.checkpointer.is_whole() {
+            self.review_checkpoint(now, out);
+        }
         self.plan_fence(now);
         self.acceptor.watch(now);
         self.sweep_at = self.sweep_at.or_else(|| self.next_sweep(now));
@@ -449,7 +470,8 @@ impl Actor for ReplicaStore {
 
     fn deadline(&self) -> Option<Instant> {
         let (collector, acceptor) = (self.collector.deadline(), self.acceptor.deadline());
-        earliest([collector, acceptor, self.sweep_at, self.listings_end_at])
+        let checkpointer = self.checkpointer.ask.map(|(at, _)| at);
+        earliest([collector, acceptor, checkpointer, self.sweep_at, self.listings_end_at])
     }
 
     fn wake(&mut self, now: Now, out: &mut Outbox<Out>) {
@@ -465,6 +487,7 @@ impl Actor for ReplicaStore {
         if self.acceptor.close_at.is_some_and(|at| at <= now.tick) {
             self.close_registers(now, out);
         }
+        self.wake_checkpointer(now, out);
         self.wake_collector(now, out);
         self.plan_fence(now);
     }

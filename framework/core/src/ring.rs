@@ -12,6 +12,7 @@
 //! ring settles with the new lists. A cancelled move settles with the old ones.
 //!
 //! A ring also has a [`Shape`]: its namespaces and its number of partitions. `reshape.rs` changes that.
+//! Its [`Lineage`] holds the feature level, and the generations of the partitions.
 
 pub mod balanced;
 mod blueprint;
@@ -25,6 +26,7 @@ pub mod full;
 #[cfg(test)]
 mod laws;
 mod layout;
+mod lineage;
 mod list;
 mod member;
 pub mod modulo;
@@ -53,6 +55,7 @@ pub use change::Reason;
 pub use custom::{Placement, Placing};
 pub use error::RingError;
 pub use layout::Layout;
+pub use lineage::{FEATURE_LEVEL, Lineage};
 pub use member::{Member, Tenure};
 pub use parts::Parts;
 pub use shape::{
@@ -65,6 +68,7 @@ pub use strategy::Strategy;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ring {
     parts: Parts,
+    lineage: Lineage,
     /// The ids of the agreed namespaces, sorted.
     agreed: Vec<NamespaceId>,
     /// Each member's index in the member list, sorted by seat.

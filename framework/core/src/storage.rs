@@ -44,6 +44,24 @@ pub enum Change {
         /// Its table key.
         key: Bytes,
     },
+    /// The record that is persisted under one key is also put under another. Only a shard that evicts values asks for it.
+    Copied {
+        /// The record's partition.
+        partition: PartitionId,
+        /// The key that it is read from.
+        from: Bytes,
+        /// The key that it is written to.
+        to: Bytes,
+    },
+    /// A record that a new generation does without is added to a file for the operator. Its key stays as it is.
+    SetAside {
+        /// The record's partition.
+        partition: PartitionId,
+        /// Its table key.
+        key: Bytes,
+        /// The record; `None` if it is evicted, and must be read.
+        record: Option<Record>,
+    },
     /// The partition's replica holds nothing any more.
     Cleared(PartitionId),
     /// The replica's role in the ring.

@@ -299,7 +299,7 @@ impl Links {
 
 /// The wire version for a negotiated protocol number.
 fn spoken(protocol: u32) -> WireVersion {
-    WireVersion::of(protocol).expect("one of those that this node says it speaks")
+    WireVersion::under(protocol).expect("one of those that this node says it speaks")
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {

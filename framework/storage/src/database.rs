@@ -5,7 +5,7 @@ use std::{fs, io};
 
 use peer_ring_core::id::{NodeId, PartitionId};
 use peer_ring_core::key::Partitions;
-use peer_ring_core::record::RecordRef;
+use peer_ring_core::record::{Record, RecordRef};
 use peer_ring_core::storage::{Change, PersistedPlace};
 
 use crate::about::{DatabaseMetadata, DiskFindings, Doubt};
@@ -99,7 +99,7 @@ impl Database {
     }
 
     /// A file beside the directory.
-    fn beside(&self, extension: &str) -> PathBuf {
+    pub(crate) fn beside(&self, extension: &str) -> PathBuf {
         self.directory.with_extension(extension)
     }
 
@@ -219,6 +219,14 @@ impl Database {
         let key = [&format::position(self.log.partitions(), partition)[..], key].concat();
         let extent = self.log.index.as_ref().and_then(|index| index.find(&key));
         RecordLocation { key: key.into(), extent }
+    }
+
+    /// Reads the latest record for this table key, if the log is indexed.
+    pub(crate) fn fetch(&self, partition: PartitionId, key: &[u8]) -> Option<Record> {
+        self.locate(partition, key)
+            .read(&self.tables)
+            .inspect_err(|it| self.tables.note_damage(it))
+            .ok()
     }
 
     /// Writes all these changes, or none.

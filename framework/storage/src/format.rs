@@ -12,7 +12,8 @@
 //! The position is the first position of the record's partition. A reader therefore depends on
 //! neither the number of threads nor the number of partitions. Keys of more than 65,535 bytes are
 //! stored as described in `long_key.rs`. The record with an empty table key holds the partition's
-//! [watermarks](peer_ring_core::replica::Watermarks::encode).
+//! [watermarks](peer_ring_core::replica::Watermarks::encode). Those whose table keys begin with four zeros are the
+//! [images](peer_ring_core::replica::imaged_key) of a checkpoint.
 //!
 //! Every other value starts with a one-byte format version and ends with a 4-byte checksum of its
 //! key and itself. Other numbers are little-endian. A **record**:

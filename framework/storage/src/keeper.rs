@@ -12,7 +12,7 @@ use peer_ring_core::storage::{Load, Loaded, Order};
 
 use crate::loader::Loader;
 use crate::pending::PendingBatch;
-use crate::{Database, Durability, SYNC_EVERY, StorageError, StorageStatus};
+use crate::{Database, Durability, SYNC_EVERY, StorageError, StorageStatus, aside};
 
 /// The limit on orders written in one batch.
 const TOGETHER_MAX: usize = 4_096;
@@ -226,7 +226,10 @@ impl<R: Fn(WriterReport)> WriterState<R> {
             WriterJob::Keep(shard, order) | WriterJob::KeepSoon(shard, order) => {
                 self.numbers.insert(shard, order.number);
                 self.must_sync |= order.is_synced;
-                self.pending.take(order.changes);
+                if let Some(database) = &self.database {
+                    let changes = aside::resolve(database, self.pending.changes(), order.changes);
+                    self.pending.take(changes);
+                }
             }
             WriterJob::Load(shard, load) => self.loads.push((shard, load)),
             WriterJob::Hurry => {}

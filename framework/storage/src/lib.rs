@@ -12,6 +12,7 @@
 //! other owners.
 
 mod about;
+mod aside;
 mod database;
 pub mod format;
 mod intact;

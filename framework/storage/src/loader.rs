@@ -81,7 +81,7 @@ impl Drop for Loader {
 }
 
 impl RecordLocation {
-    fn read(&self, tables: &SharedTables) -> Result<Record, StorageError> {
+    pub fn read(&self, tables: &SharedTables) -> Result<Record, StorageError> {
         let directory = || tables.directory().to_owned();
         let logged = self.extent.as_ref().map_or(Ok(None), Extent::read);
         let record =

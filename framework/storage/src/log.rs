@@ -265,6 +265,9 @@ fn put(out: &mut Vec<u8>, count: &mut Partitions, change: &Change) {
             out.extend(format::end(partitions, *partition).into_iter().flatten());
             (LogEntryKind::Cleared, value)
         }
+        Change::Copied { .. } | Change::SetAside { .. } => {
+            unreachable!("the writer resolves these")
+        }
         // Entries name positions, so the log needs no entry for this.
         Change::Partitions(partitions) => {
             *count = *partitions;

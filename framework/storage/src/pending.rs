@@ -43,7 +43,7 @@ impl PendingBatch {
             }
             Change::Place(partition, _) => places.insert(*partition),
             Change::Cleared(partition) => cleared.insert(*partition),
-            Change::Partitions(_) => true,
+            Change::Partitions(_) | Change::Copied { .. } | Change::SetAside { .. } => true,
         });
         self.changes.reverse();
         self.left = self.changes.len();

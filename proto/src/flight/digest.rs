@@ -9,7 +9,7 @@ use peer_ring_core::wiring::{ControlOut, ShardOut};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::flight::cursor::{put_bytes, put_u64};
-use crate::flight::input::{put_message, put_progress};
+use crate::flight::input::{put_message, put_progress, put_stranded};
 
 /// How many orders an actor gave in one turn, and a hash of them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -79,6 +79,14 @@ impl Digested for ShardOut {
             Self::RolledBack(partition) => {
                 into.push(11);
                 put_u64(into, partition.0.into());
+            }
+            Self::Report(Report::Stranded(stranded)) => {
+                into.push(12);
+                put_stranded(into, stranded);
+            }
+            Self::Lost(partition, loss) => {
+                into.push(13);
+                put_shown(into, format_args!("{partition} {loss:?}"));
             }
             Self::Parcel { to, .. } => into.extend([9, *to]),
             Self::Announce { records, .. } => {

@@ -11,7 +11,7 @@ use peer_ring_core::id::{
 use peer_ring_core::key::Key;
 use peer_ring_core::membership::{Fact, Sighting};
 use peer_ring_core::peer::{Lane, Message};
-use peer_ring_core::reconfiguration::node_status::{Progress, Report};
+use peer_ring_core::reconfiguration::node_status::{Progress, Report, Stranded};
 use peer_ring_core::storage::Loaded;
 use peer_ring_core::wiring::{ControlIn, ShardIn};
 use prost::Message as _;
@@ -53,6 +53,8 @@ mod kind {
     pub(super) const PARCEL: u8 = 23;
     pub(super) const REQUEST_LIMITS: u8 = 24;
     pub(super) const TRANSFER_RATE: u8 = 25;
+    pub(super) const STRANDED: u8 = 26;
+    pub(super) const FINALIZE: u8 = 27;
 }
 
 /// An input that can be recorded.
@@ -94,6 +96,14 @@ impl Recorded for ControlIn {
                 into.push(kind::OTHER_RING);
                 into.push(*index);
                 put_u64(into, seat.0);
+            }
+            Self::Shard { index, report: Report::Stranded(stranded) } => {
+                into.extend([kind::STRANDED, *index]);
+                put_stranded(into, stranded);
+            }
+            Self::Finalize { caller } => {
+                into.push(kind::FINALIZE);
+                put_u64(into, caller.0);
             }
             Self::Order { caller, order } => {
                 into.push(kind::ORDER);
@@ -255,6 +265,25 @@ fn take_progress(cursor: &mut Cursor) -> Result<Progress, FlightError> {
     })
 }
 
+pub(super) fn put_stranded(
+    into: &mut Vec<u8>,
+    Stranded { partition, layout_epoch, absent }: &Stranded,
+) {
+    put_u32(into, partition.0.into());
+    put_u64(into, layout_epoch.0);
+    put_u64(into, absent.len() as u64);
+    absent.iter().for_each(|seat| put_u64(into, seat.0));
+}
+
+fn take_stranded(cursor: &mut Cursor) -> Result<Stranded, FlightError> {
+    let Ok(partition) = cursor.u32("partition")?.try_into().map(PartitionId) else {
+        return cursor.wrong("partition");
+    };
+    let (layout_epoch, count) = (Epoch(cursor.u64("layout")?), cursor.u64("seats")?);
+    let absent = (0..count).map(|_| cursor.u64("seat").map(Seat)).collect::<Result<_, _>>()?;
+    Ok(Stranded { partition, layout_epoch, absent })
+}
+
 fn put_ask(into: &mut Vec<u8>, ask: &Ask) {
     let Ask { app, key, plan, namespace, defined_at, command, timeout } = ask;
     into.extend_from_slice(&app.0.to_le_bytes());
@@ -327,6 +356,11 @@ fn take_control(cursor: &mut Cursor, kind: u8) -> Result<ControlIn, FlightError>
             let index = cursor.u8("shard")?;
             ControlIn::Shard { index, report: Report::OtherRing(Seat(cursor.u64("seat")?)) }
         }
+        kind::STRANDED => {
+            let index = cursor.u8("shard")?;
+            ControlIn::Shard { index, report: Report::Stranded(take_stranded(cursor)?) }
+        }
+        kind::FINALIZE => ControlIn::Finalize { caller: CallerId(cursor.u64("caller")?) },
         kind::ORDER => {
             let caller = CallerId(cursor.u64("caller")?);
             ControlIn::Order { caller, order: order::take(cursor)? }

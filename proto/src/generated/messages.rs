@@ -421,6 +421,8 @@ pub struct Compared {
     /// If it differs and has few: those records.
     #[prost(message, repeated, tag = "4")]
     pub held: ::prost::alloc::vec::Vec<Held>,
+    #[prost(bool, tag = "5")]
+    pub is_settled: bool,
 }
 /// To Offer: the keys under which this replica holds nothing, or something older.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -871,6 +873,12 @@ pub struct Ring {
     /// From protocol 5 on. A ring that has one is sent on no older protocol.
     #[prost(message, optional, tag = "16")]
     pub shape: ::core::option::Option<Shape>,
+    #[prost(uint32, tag = "17")]
+    pub level: u32,
+    #[prost(bytes = "bytes", tag = "18")]
+    pub generations: ::prost::bytes::Bytes,
+    #[prost(bytes = "bytes", tag = "19")]
+    pub absent: ::prost::bytes::Bytes,
 }
 /// The namespaces of a ring, and how far a change of them or of its partitions is.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -34,8 +34,8 @@ pub(super) fn summarize(
 }
 
 impl From<Summarized> for wire::Compared {
-    fn from(Summarized { summary, marks }: Summarized) -> Self {
-        let rest = Self { watermarks: marks.encode(), ..Self::default() };
+    fn from(Summarized { summary, marks, is_settled }: Summarized) -> Self {
+        let rest = Self { watermarks: marks.encode(), is_settled, ..Self::default() };
         match summary {
             Summary::Same => Self { is_same: true, ..rest },
             Summary::Children(hashes) => {
@@ -50,7 +50,7 @@ impl TryFrom<wire::Compared> for Response {
     type Error = WireError;
 
     fn try_from(compared: wire::Compared) -> Result<Self, WireError> {
-        let wire::Compared { is_same, watermarks: marks, children, held } = compared;
+        let wire::Compared { is_same, watermarks: marks, children, held, is_settled } = compared;
         if marks.is_empty() {
             return Ok(Self::Compared { is_same });
         }
@@ -64,7 +64,7 @@ impl TryFrom<wire::Compared> for Response {
             let hashes = children.as_chunks().0.first_chunk().ok_or(WireError::Missing { what })?;
             Summary::Children(hashes.map(u64::from_le_bytes).into())
         };
-        Ok(Self::Summarized(Summarized { summary, marks: watermarks(&marks)? }.into()))
+        Ok(Self::Summarized(Summarized { summary, marks: watermarks(&marks)?, is_settled }.into()))
     }
 }
 

@@ -12,7 +12,7 @@ use peer_ring_core::actor::Wall;
 use peer_ring_core::id::{ClusterId, Epoch, Seat};
 use peer_ring_core::key::Partitions;
 use peer_ring_core::quorum::REPLICAS_MAX;
-use peer_ring_core::ring::{Layout, Member, Parts, Reason, Ring, Shape, Strategy};
+use peer_ring_core::ring::{Layout, Lineage, Member, Parts, Reason, Ring, Shape, Strategy};
 use prost::Message as _;
 use prost::encoding::{decode_varint, encode_varint};
 
@@ -32,16 +32,35 @@ const AGREED_MAX: usize = 1 << 16;
 
 /// Encodes a ring.
 pub(crate) fn encode(ring: &Ring) -> Bytes {
-    wire::Ring::from(ring.to_parts()).encode_to_vec().into()
+    let Lineage { level, generations, absent, .. } = ring.lineage();
+    let absent = absent.iter().flat_map(|(seat, epoch)| [seat.0, epoch.0]);
+    let ring = wire::Ring {
+        level: *level,
+        generations: from_since(ring.epoch(), generations),
+        absent: absent.flat_map(u64::to_le_bytes).collect(),
+        ..ring.to_parts().into()
+    };
+    ring.encode_to_vec().into()
 }
 
 /// Decodes a ring.
 pub(crate) fn decode(bytes: Bytes, limits: &WireLimits) -> Result<Ring, WireError> {
     count_members(&bytes, limits)?;
     let ring = wire::Ring::decode(bytes).map_err(|error| WireError::malformed("a ring", &error))?;
-    let parts = Parts::try_from(ring)?;
+    let (level, generations, mut absent) =
+        (ring.level, ring.generations.clone(), ring.absent.clone());
+    let (parts, mut lineage) = (Parts::try_from(ring)?, Lineage::default());
+    lineage.level = level;
+    if !generations.is_empty() {
+        lineage.generations = to_since(parts.epoch, parts.partitions, generations)?;
+    }
+    check_count("absent members of a ring", absent.len() / 16, parts.members.len())?;
+    while let (Ok(seat), Ok(epoch)) = (absent.try_get_u64_le(), absent.try_get_u64_le()) {
+        lineage.absent.insert(Seat(seat), Epoch(epoch));
+    }
     let malformed = |detail| WireError::Malformed { what: "a ring", detail };
-    Ring::from_parts(parts).map_err(|error| malformed(error.to_string()))
+    let ring = Ring::from_parts(parts).and_then(|ring| ring.with_lineage(lineage));
+    ring.map_err(|error| malformed(error.to_string()))
 }
 
 /// Refuses a ring with more members than `limits` allow, before they take memory.
@@ -88,6 +107,7 @@ impl From<Parts> for wire::Ring {
             reason: wire::Reason::from(parts.reason).into(),
             decided_at: parts.decided_at.0,
             members: parts.members.into_iter().map(Into::into).collect(),
+            ..Self::default()
         }
     }
 }

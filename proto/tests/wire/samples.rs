@@ -210,7 +210,9 @@ pub fn since_version_3() -> Vec<Sample> {
         marks,
         asks_back: true,
     };
-    let summarized = |summary| response(Response::Summarized(Summarized { summary, marks }.into()));
+    let summarized = |summary| {
+        response(Response::Summarized(Summarized { summary, marks, is_settled: false }.into()))
+    };
     let keys = entries().into_iter().map(|entry| (entry.key, entry.record.freshness));
     let page_marks = Some(PageMarks { marks, is_same: true, registers: Vec::new() }.into());
     vec![

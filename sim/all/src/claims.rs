@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use peer_ring_core::key::Key;
 use peer_ring_sim_core::check::Violation;
 use peer_ring_sim_core::story;
 use peer_ring_sim_core::subject::journal::Outcome;
@@ -23,7 +24,13 @@ pub(crate) fn check(journal: &JournalOf<Product>) -> Result<u64, Violation> {
         }
     }
     let mut undecided = 0;
-    for (object, operations) in objects {
+    for (object, mut operations) in objects {
+        let renewals = journal.renewals().iter().filter(|it| it.has(Key::new(object.as_bytes())));
+        if renewals.clone().any(|it| !it.is_checked) {
+            continue;
+        }
+        operations.extend(renewals.map(|it| Operation::renewal(it.at.event)));
+        operations.sort_by_key(|it| it.events.0);
         match search(&operations) {
             Verdict::Linearizable => {}
             Verdict::Undecided => undecided += 1,

@@ -22,6 +22,10 @@ pub struct Coverage {
     pub pairs: BTreeMap<(&'static str, &'static str), u64>,
     /// The objects whose calls had too many possible orders to be checked.
     pub undecided: u64,
+    /// The runs in which a generation began.
+    pub renewed: u64,
+    /// Those of them in which a node reported that it had no checkpoint. Its partition is not checked.
+    pub unchecked: u64,
 }
 
 impl Coverage {

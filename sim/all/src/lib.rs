@@ -10,6 +10,7 @@ mod claims;
 mod coverage;
 mod forks;
 mod front;
+mod losses;
 mod model;
 mod search;
 mod settings;
@@ -25,6 +26,7 @@ use peer_ring_core::coordinator::Ask;
 use peer_ring_core::id::AppId;
 use peer_ring_kv::Kv;
 use peer_ring_limiter::Budgets;
+use peer_ring_proto::hello::Protocols;
 use peer_ring_sim_core::check::Violation;
 use peer_ring_sim_core::faults::Alteration;
 use peer_ring_sim_core::plan::{Plan, Planned};
@@ -53,6 +55,10 @@ pub const BUGS: &[(&str, &[&str])] = &[
     ("keys-of-a-tag-go-one-by-one", &[MODEL]),
     ("limit-keeps-earlier-writes", &[MODEL]),
     ("listings-are-merged", &[MODEL]),
+    ("earlier-generation-is-merged", &[MODEL, trees::NAME]),
+    ("one-page-is-salvaged", &[MODEL, trees::NAME]),
+    ("no-checkpoint-is-kept", &[MODEL, trees::NAME]),
+    ("checkpoint-ends-at-once", &[MODEL, trees::NAME]),
 ];
 
 const LOAD_MAX: Duration = Duration::from_millis(10);
@@ -110,6 +116,10 @@ impl Subject for Product {
 
     fn adapt(&self, plan: &mut Plan<Self>, stream: &mut Stream) {
         plan.cluster.gathers_for = Duration::from_micros(*stream.pick(&[0, 0, 50, 1_000]));
+        plan.cluster.wire = vec![Protocols::WITH_LEVEL; plan.cluster.nodes.into()];
+        if plan.settings.has_losses {
+            losses::add(plan, stream);
+        }
         // The last calls come at once. Where each page is loaded, a slower disk could not answer them in time.
         if let (Some(disk), Some(_)) = (&mut plan.cluster.disk, plan.cluster.cache_bytes_max) {
             *disk = (*disk.start()).min(LOAD_MAX)..=(*disk.end()).min(LOAD_MAX);
@@ -124,6 +134,10 @@ impl Subject for Product {
 
     fn needs_newest_wire(&self, _: &Settings) -> bool {
         true
+    }
+
+    fn allows_losses(&self, settings: &Settings) -> bool {
+        settings.has_losses
     }
 
     fn reshapes(&self) -> Chance {
@@ -192,6 +206,7 @@ impl Subject for Product {
         entry: &EntryOf<Self>,
     ) -> Result<(), Violation> {
         of_limit(entry)
+            .filter(|_| world.renewals().is_empty())
             .map_or(Ok(()), |it| Limits.acknowledged(&settings.limit, holders, world, &it))
     }
 
@@ -202,6 +217,13 @@ impl Subject for Product {
     fn judge(&self, settings: &Settings, journal: &JournalOf<Self>) -> Result<(), Violation> {
         let undecided = claims::check(journal)?;
         self.counts().undecided += undecided;
+        // Queues and limits have no model that could go back. Their trees are checked.
+        if !journal.renewals().is_empty() {
+            let mut counts = self.counts();
+            counts.renewed += 1;
+            counts.unchecked += u64::from(journal.renewals().iter().any(|it| !it.is_checked));
+            return Ok(());
+        }
         let (mut queue, mut limit) =
             (JournalOf::<Queues>::default(), JournalOf::<Limits>::default());
         journal.entries().iter().filter_map(of_queue).for_each(|it| _ = queue.begin(it));

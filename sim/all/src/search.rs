@@ -1,8 +1,9 @@
 //! Looks for an order of an object's calls in which the model gives their replies (Wing and Gong, with Lowe's memo).
 //!
 //! A call comes after those that had returned when it began. A call in doubt comes at any time after it began, or never.
+//! At a renewal the object may go back to any state that the search has met before it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use crate::model::Model;
@@ -23,6 +24,23 @@ pub(crate) struct Operation {
     pub told: Option<Told>,
     /// What expires up to the first of these times has expired. What expires after the last has not.
     pub walls: RangeInclusive<u64>,
+}
+
+impl Operation {
+    /// The beginning of a generation, at this event.
+    pub fn renewal(event: u64) -> Self {
+        Self {
+            id: u32::MAX,
+            commands: Vec::new(),
+            events: (event, Some(event)),
+            told: None,
+            walls: 0..=0,
+        }
+    }
+
+    fn is_renewal(&self) -> bool {
+        self.commands.is_empty()
+    }
 }
 
 /// What the search has found.
@@ -63,7 +81,24 @@ pub(crate) fn search(operations: &[Operation]) -> Verdict {
     }
 }
 
+/// Searches again for as long as that finds more states to go back to.
 fn explore(ended: &[&Operation], doubted: &[&Operation]) -> Verdict {
+    let mut past = vec![BTreeSet::new(); ended.iter().filter(|it| it.is_renewal()).count()];
+    loop {
+        let before = past.clone();
+        let verdict = explore_once(ended, doubted, &mut past);
+        if !matches!(verdict, Verdict::Not(..)) || past == before {
+            return verdict;
+        }
+    }
+}
+
+/// `past` has the states that were met before each renewal, and after the one before it.
+fn explore_once(
+    ended: &[&Operation],
+    doubted: &[&Operation],
+    past: &mut [BTreeSet<Model>],
+) -> Verdict {
     if doubted.len() > u128::BITS as usize {
         return Verdict::Undecided;
     }
@@ -82,6 +117,10 @@ fn explore(ended: &[&Operation], doubted: &[&Operation]) -> Verdict {
             continue;
         }
         before.push(state.doubted);
+        let renewed = past.len() - left().filter(|at| ended[*at].is_renewal()).count();
+        if let Some(states) = past.get_mut(renewed) {
+            states.insert(state.model.clone());
+        }
         let may_come = |it: &Operation| it.events.0 <= horizon;
         let is_open = |at: &usize| may_come(doubted[*at]) && state.doubted & 1 << at == 0;
         for at in (0..doubted.len()).rev().filter(is_open) {
@@ -95,7 +134,14 @@ fn explore(ended: &[&Operation], doubted: &[&Operation]) -> Verdict {
         }
         let depth = ended.len() - left().count() + 1;
         for at in left().filter(|at| may_come(ended[*at])).rev() {
-            for (model, told) in outcomes(&state.model, ended[at]) {
+            let outcomes = match ended[at].is_renewal() {
+                true => {
+                    let states = past[..=renewed].iter().flatten().chain([&state.model]);
+                    states.map(|model| (model.clone(), Told::Nil)).collect()
+                }
+                false => outcomes(&state.model, ended[at]),
+            };
+            for (model, told) in outcomes {
                 if ended[at].told.as_ref().is_none_or(|it| *it == told) {
                     let mut next =
                         State { ended: state.ended.clone(), doubted: state.doubted, model };
@@ -139,7 +185,16 @@ mod tests {
             let told = (!reply.is_empty()).then(|| Told::read(&mut reply.split(' '), 0));
             let (event, wall) = (2 * u64::from(id), 100 * u64::from(id));
             let events = (event, told.as_ref().map(|_| event + 1));
-            Operation { id, commands: commands(text, id, wall), events, told, walls: wall..=wall }
+            match text {
+                "renewal" => Operation::renewal(event),
+                _ => Operation {
+                    id,
+                    commands: commands(text, id, wall),
+                    events,
+                    told,
+                    walls: wall..=wall,
+                },
+            }
         };
         search(&(0..).zip(calls).map(operation).collect::<Vec<_>>()) == Verdict::Linearizable
     }
@@ -162,6 +217,17 @@ mod tests {
         assert!(is_linearizable(&["HSET h a # b #", "HLEN h = :2"]));
         assert!(!is_linearizable(&["HSET h a # b #", "HLEN h = :1"]));
         assert!(!is_linearizable(&["HSET h a # = :1", "HGET h a = $-1"]));
+    }
+
+    #[test]
+    fn a_renewal_goes_back_to_a_state_that_was_and_only_once() {
+        let after = |calls: &[&str]| {
+            let before = ["MSET a 1 b 1 = +OK", "MSET a 2 b 2 = +OK", "renewal"];
+            is_linearizable(&[&before, calls].concat())
+        };
+        assert!(after(&["MGET a b = *2 +1 +1"]) && after(&["MGET a b = *2 +2 +2"]));
+        assert!(!after(&["MGET a b = *2 +1 +2"]));
+        assert!(!after(&["GET a = +1", "GET a = +2"]));
     }
 
     #[test]

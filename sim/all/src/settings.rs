@@ -22,6 +22,8 @@ pub struct Settings {
     /// The length of a word that ends with `*`.
     pub(crate) value_bytes: usize,
     pub(crate) has_history: bool,
+    /// Whether a majority loses what it has acknowledged.
+    pub(crate) has_losses: bool,
     pub(crate) queue: queue::Settings,
     pub(crate) limit: limiter::Settings,
 }
@@ -37,6 +39,7 @@ impl Settings {
             has_history: stream.below(2) == 0,
             queue: queue.expect("a queue runs in an agreed namespace"),
             limit: Limits.draw(stream).1,
+            has_losses: stream.below(4) == 0,
         };
         (sizes, settings)
     }
@@ -56,6 +59,7 @@ impl Settings {
             tags: number("tags", 1, 16)? as u8,
             value_bytes: number("value_bytes", 8, 1 << 16)?,
             has_history: number("history", 0, 1)? == 1,
+            has_losses: own.contains("losses") && number("losses", 0, 1)? == 1,
             queue: Queues.read_settings(queue)?,
             limit: Limits.read_settings(limit)?,
         })
@@ -76,9 +80,9 @@ impl Settings {
 
 impl fmt::Display for Settings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { replicas, tags, value_bytes, has_history, queue, limit } = self;
+        let Self { replicas, tags, value_bytes, has_history, has_losses, queue, limit } = self;
         let history = u8::from(*has_history);
         write!(f, "replicas={replicas} tags={tags} value_bytes={value_bytes} history={history}")?;
-        write!(f, " | {queue} | {limit}")
+        write!(f, " losses={} | {queue} | {limit}", u8::from(*has_losses))
     }
 }

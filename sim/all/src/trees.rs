@@ -15,7 +15,11 @@ pub const NAME: &str = "trees";
 
 /// Checks the newest records of each partition. One owner alone may lack some, until it is repaired.
 pub(crate) fn check(world: &World) -> Result<(), Violation> {
-    for partition in world.partitions().iter() {
+    let is_reported = |partition| {
+        let mut unchecked = world.renewals().iter().filter(|it| !it.is_checked);
+        unchecked.any(|it| it.overlaps(world.partitions(), partition))
+    };
+    for partition in world.partitions().iter().filter(|it| !is_reported(*it)) {
         if let Some((key, why)) = damaged_keys(&newest(world, partition)).pop_first() {
             return Err(Violation::new(NAME, format!("{} is damaged: {why}", key.escape_ascii())));
         }

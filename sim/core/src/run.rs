@@ -183,6 +183,9 @@ impl<'a, S: Subject> Runner<'a, S> {
         let apps = subject.apps(&plan.settings);
         let mut world = World::new(plan.seed, plan.cluster.clone(), apps, trace);
         world.set_former_apps(subject.former_apps(&plan.settings));
+        if subject.allows_losses(&plan.settings) {
+            world.allow_losses();
+        }
         if let Some(alter) =
             S::ALTER.filter(|_| plan.faults.iter().any(|it| it.fault.kind() == Kind::Alter))
         {
@@ -213,6 +216,7 @@ impl<'a, S: Subject> Runner<'a, S> {
         self.look_at_all()?;
         self.world.rings().check()?;
         links::check(&self.world)?;
+        self.clients.note_renewals(&self.world);
         self.subject.judge(&self.plan.settings, self.clients.journal())?;
         Ok(())
     }

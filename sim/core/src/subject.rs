@@ -182,6 +182,12 @@ pub trait Subject: Sync + Sized {
         false
     }
 
+    /// Whether a majority [may lose](World::allow_losses) what it has acknowledged. The claims must then allow for the
+    /// [renewals](journal::Journal::renewals).
+    fn allows_losses(&self, _: &Self::Settings) -> bool {
+        false
+    }
+
     /// Whether the guarantees under these settings exclude a kind of fault.
     fn rules_out(&self, _: &Self::Settings, _: Kind) -> bool {
         false

@@ -33,6 +33,7 @@ mod latency;
 mod lifecycle;
 mod linking;
 mod loading;
+pub mod losses;
 pub mod network;
 pub mod node;
 mod operator;
@@ -127,6 +128,8 @@ pub struct World {
     /// By the last switch of shape.
     proposed: BTreeMap<Epoch, Proposed>,
     reshaping: Reshaping,
+    /// `None` unless losses are allowed.
+    renewals: Option<Vec<losses::Renewal>>,
     /// The inputs that a shard has for the shards of its own node.
     local: VecDeque<(u8, ShardIn)>,
     dropped: Dropped,
@@ -218,6 +221,7 @@ impl World {
             votes: Votes::default(),
             proposed: BTreeMap::new(),
             reshaping: Reshaping::default(),
+            renewals: None,
             local: VecDeque::new(),
             dropped: Dropped::default(),
             happened: VecDeque::new(),

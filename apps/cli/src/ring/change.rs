@@ -1,4 +1,4 @@
-//! `peer-ring ring apply`, `cancel` and `recover`: commands that change the ring.
+//! `peer-ring ring apply`, `cancel`, `finalize` and `recover`: commands that change the ring.
 
 use std::io::{BufRead, IsTerminal, Write};
 
@@ -41,6 +41,15 @@ pub struct CancelArgs {
     whom: NodeQueryArgs,
 }
 
+/// Finalizes an upgrade: turns on what older nodes cannot take part in. No node can be rolled back afterwards.
+///
+/// All members must be up, and run this release. A cluster that this release has founded needs no such step.
+#[derive(Clone, Debug, Args)]
+pub struct FinalizeArgs {
+    #[command(flatten)]
+    whom: NodeQueryArgs,
+}
+
 /// Continues without permanently lost members, when too few voters or copies remain.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
@@ -51,8 +60,8 @@ members the voters, on the sole authority of the node that receives it.
 It also helps when a majority of some partition's owners is lost, so that no eviction can finish.
 
 Recovery may lose:
-  - ring changes that only the lost nodes knew of. If a lost node turns out to be alive, you must
-    empty its data directory before it contacts the cluster again.
+  - ring changes that only the lost nodes knew of. Lost nodes that are alive must not serve clients
+    until they have reached the cluster again. They then set their agreed records aside.
   - records whose copies were all on the lost nodes, and acknowledged writes whose quorum had its
     last copies there. Those copies no longer count.
 The lost nodes are removed from the ring, and other members take their places and copy what is
@@ -96,6 +105,14 @@ pub async fn cancel(CancelArgs { whom }: &CancelArgs) -> Result<Exit, CommandFai
         None => "cancelled; automatic changes are paused until `peer-ring ring apply`".to_owned(),
     };
     order(whom, "/v1/ring/cancel", "", &done).await
+}
+
+/// Finalizes an upgrade.
+///
+/// # Errors
+/// The node does not respond, or rejects the request.
+pub async fn finalize(FinalizeArgs { whom }: &FinalizeArgs) -> Result<Exit, CommandFailure> {
+    order(whom, "/v1/ring/finalize", "", "the upgrade is final").await
 }
 
 /// Continues without the lost voters.

@@ -41,6 +41,11 @@ pub trait ErasedApp: Send {
         None
     }
 
+    /// See [`App::namespace_of_record`].
+    fn namespace_of_record<'k>(&self, _: &'k [u8]) -> Option<&'k str> {
+        None
+    }
+
     /// See [`App::ANNOUNCED`].
     fn announced(&self) -> Option<&'static [u8]>;
 
@@ -164,6 +169,10 @@ impl<A: App> ErasedApp for A {
 
     fn unplaced(&self) -> Option<&'static [u8]> {
         A::UNPLACED
+    }
+
+    fn namespace_of_record<'k>(&self, key: &'k [u8]) -> Option<&'k str> {
+        A::namespace_of_record(key)
     }
 
     fn announced(&self) -> Option<&'static [u8]> {
@@ -302,6 +311,14 @@ impl Apps {
             let prefix = self.get(AppId(u32::from_be_bytes(*app))).and_then(ErasedApp::unplaced);
             prefix.is_some_and(|prefix| key.starts_with(prefix))
         })
+    }
+
+    /// The namespace of the record under a table key, and whether its app has [told](App::namespace_of_record) it.
+    pub(crate) fn namespace_of(&self, table_key: &[u8]) -> Option<(NamespaceId, bool)> {
+        let (app, key) = table_key.split_first_chunk()?;
+        let app = self.get(AppId(u32::from_be_bytes(*app)))?;
+        let told = catch_unwind(AssertUnwindSafe(|| app.namespace_of_record(key))).ok().flatten();
+        Some((NamespaceId::of(told.unwrap_or(app.name())), told.is_some()))
     }
 
     /// The [announced](App::ANNOUNCED) records of each app among `writes`, which are in key order.

@@ -8,6 +8,7 @@ use crate::actor::Instant;
 use crate::change::{Ballot, Batch, Previous, Receipts, Slot};
 use crate::hlc::Stamp;
 use crate::id::RequestId;
+use crate::replica::Provenance;
 use crate::short::ShortBytes;
 
 /// The first byte of persisted registers.
@@ -174,23 +175,28 @@ impl Registers {
         self.0.iter().filter_map(|it| Some((it.slot, it.undecided.as_deref()?)))
     }
 
-    /// Appends them to `bytes`: nothing if there are none, else a format byte and their postcard.
-    pub(crate) fn encode(&self, mut bytes: Vec<u8>) -> Vec<u8> {
-        if self.0.is_empty() {
+    /// Appends them to `bytes`: a format byte, their postcard, and that of `provenance`. Defaults at the end are left out.
+    pub(crate) fn encode(&self, mut bytes: Vec<u8>, provenance: Provenance) -> Vec<u8> {
+        let is_usual = provenance == Provenance::default();
+        if self.0.is_empty() && is_usual {
             return bytes;
         }
         bytes.reserve(USUAL_BYTES);
         bytes.push(FORMAT);
-        postcard::to_extend(&self.0, bytes).expect("a derived Serialize does not fail")
+        let bytes = postcard::to_extend(&self.0, bytes);
+        let bytes = bytes
+            .and_then(|it| if is_usual { Ok(it) } else { postcard::to_extend(&provenance, it) });
+        bytes.expect("a derived Serialize does not fail")
     }
 
     /// Decodes what is persisted after the [watermarks](crate::replica::Watermarks::encode) in `value`.
     #[must_use]
-    pub fn decode(value: &[u8]) -> Self {
-        match value.get(crate::replica::Watermarks::BYTES..) {
-            Some([FORMAT, rest @ ..]) => Self(postcard::from_bytes(rest).unwrap_or_default()),
-            Some(_) | None => Self::default(),
-        }
+    pub fn decode(value: &[u8]) -> (Self, Provenance) {
+        let Some([FORMAT, rest @ ..]) = value.get(crate::replica::Watermarks::BYTES..) else {
+            return Default::default();
+        };
+        let (registers, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        (Self(registers), postcard::from_bytes(rest).unwrap_or_default())
     }
 }
 
@@ -205,7 +211,7 @@ mod tests {
     use crate::id::{Epoch, NodeId};
     use crate::peer::Entry;
     use crate::record::{Freshness, Record, Version};
-    use crate::replica::Watermarks;
+    use crate::replica::{Checkpoint, Watermarks};
 
     fn slot(ballot: u64, number: u64) -> Slot {
         Slot { ballot: Ballot(ballot), number }
@@ -257,12 +263,24 @@ mod tests {
         let register = registers.entry(3);
         register.note_applied(Instant(0), &batch());
         register.accept(slot(11, 12), Some(batch()));
-        let value = registers.encode(Watermarks::NONE.encode().into());
+        let value = registers.encode(Watermarks::NONE.encode().into(), Provenance::default());
         let write = [1, b'k', 1, 2, 3, 4, 5, 1, 1, b'v'];
         let undecided = [&[1, 1][..], &write, &[1, 6, 8, 7, 1, 1, b'r', 0x88, 0x27, 9]].concat();
         let applied = [1, 1, b'k', 1, 6, 7, 1, 8, 1, 1, b'r', 0x88, 0x27, 9];
         let expected = [&[FORMAT, 1, 3, 11, 11, 12][..], &undecided, &[0, 0], &applied].concat();
         assert_eq!(value[Watermarks::BYTES..], expected);
-        assert_eq!(Registers::decode(&value).encode(Vec::new()), expected);
+        let (registers, provenance) = Registers::decode(&value);
+        assert_eq!(registers.encode(Vec::new(), provenance), expected);
+    }
+
+    #[test]
+    fn a_provenance_is_persisted_after_the_registers() {
+        let of = |checkpoint| Provenance { generation: Epoch(5), checkpoint };
+        let all = [Checkpoint::Whole, Checkpoint::Upto(Stamp(9)), Checkpoint::Unknown].map(of);
+        for (provenance, end) in all.into_iter().zip([&[0][..], &[1, 9], &[2]]) {
+            let value = Registers::default().encode(Watermarks::NONE.encode().into(), provenance);
+            assert_eq!(value[Watermarks::BYTES..], [&[FORMAT, 0, 5], end].concat());
+            assert_eq!(Registers::decode(&value).1, provenance);
+        }
     }
 }

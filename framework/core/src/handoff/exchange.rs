@@ -4,6 +4,8 @@
 //! hash trees and fetches the records that it lacks. Equal replicas need one request and one
 //! response. This actor schedules the pulls; the [replica](crate::replica) carries them out.
 //!
+//! While the ring moves there are no rounds, and only a replica that is not whole pulls.
+//!
 //! A pull is **overdue** if none has succeeded for two rounds, or if an operator has asked for a
 //! repair. A partition with an overdue pull from a live owner counts as under-replicated.
 
@@ -44,6 +46,7 @@ pub struct Exchange {
     /// The requests in flight, with their deadlines.
     inflight: BTreeMap<RequestId, (Source, Instant)>,
     budget: TransferBudget,
+    is_moving: bool,
     round_at: Option<Instant>,
     retry_at: Option<Instant>,
     counters: Counters,
@@ -101,6 +104,7 @@ impl Exchange {
             queue: VecDeque::new(),
             inflight: BTreeMap::new(),
             budget: TransferBudget::new(settings),
+            is_moving: false,
             round_at: None,
             retry_at: None,
             counters: Counters::default(),
@@ -122,7 +126,12 @@ impl Exchange {
     /// The partitions that are exchanged.
     #[must_use]
     pub fn partitions(&self) -> BTreeSet<PartitionId> {
-        self.pulls.keys().map(|(partition, _)| *partition).collect()
+        self.pulls.keys().filter(|_| !self.is_moving).map(|(partition, _)| *partition).collect()
+    }
+
+    /// `partition` with each owner that it is pulled from.
+    pub fn sources(&self, partition: PartitionId) -> impl Iterator<Item = (PartitionId, Seat)> {
+        self.pulls.range((partition, Seat(0))..=(partition, Seat(u64::MAX))).map(|(it, _)| *it)
     }
 
     /// The partitions with an overdue pull from a live owner, each with that owner.
@@ -133,6 +142,9 @@ impl Exchange {
 
     fn set_ring(&mut self, now: Now, ring: &Ring, partitions: Vec<PartitionId>) {
         let mut before = std::mem::take(&mut self.pulls);
+        if std::mem::replace(&mut self.is_moving, ring.is_moving()) != self.is_moving {
+            before.clear();
+        }
         for partition in partitions {
             let layout_epoch = ring.layout_epoch(partition);
             let owners = ring.owners(partition, ring.replicas()).iter();
@@ -151,7 +163,7 @@ impl Exchange {
         self.queue.retain(is_on);
         self.inflight.retain(|_, (source, _)| is_on(source));
         let round_at = self.round_at.unwrap_or(now.tick + self.settings.exchange_every);
-        self.round_at = (!self.pulls.is_empty()).then_some(round_at);
+        self.round_at = (!self.pulls.is_empty() && !self.is_moving).then_some(round_at);
         self.queue_wanted();
     }
 
@@ -302,7 +314,11 @@ impl Actor for Exchange {
                 self.queue_wanted();
                 out.push(Out::Progress);
             }
-            In::WatermarksMoved(it) => self.want((it, first), (it, last), Cause::Routine),
+            In::WatermarksMoved(_) | In::AskedBack { .. } if self.is_moving => {}
+            In::Repair(_) if self.is_moving => out.push(Out::Progress),
+            In::WatermarksMoved(it) | In::Wanted(it) => {
+                self.want((it, first), (it, last), Cause::Routine)
+            }
             In::Repair(only) => {
                 let [from, to] = [0, u16::MAX].map(|end| only.unwrap_or(PartitionId(end)));
                 self.want((from, first), (to, last), Cause::Operator);

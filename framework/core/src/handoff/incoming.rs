@@ -19,13 +19,15 @@
 //! - it has copied N - M + 1 other owners that are not recovering, one of which must hold the
 //!   write; or
 //! - M owners, including itself, have been recovering since it started, and it has copied every
-//!   other owner that has data. Either the cluster is new, or more replicas were lost at once than
-//!   a majority quorum tolerates. Even then, surviving data is not discarded: the replica waits a
+//!   other owner, also those that are recovering. Either the cluster is new, or more replicas were lost at once
+//!   than a majority quorum tolerates. Even then, surviving data is not discarded: the replica waits a
 //!   while for an owner that has not responded yet.
 //!
 //! Where [changes](crate::change) are persisted, it waits for that owner until it responds, or until an operator
-//! removes it. The owner may return with batches that the others have lost. If they had gone on meanwhile, the
-//! records of two histories would be merged one by one, into a state that never was.
+//! removes it. The owner may return with batches that the others have lost.
+//!
+//! In the second case the partition is **stranded**. If the ring has [generations](Ring::generation), the replica
+//! reports that, and its copy counts only under the layout with which the next one begins.
 //!
 //! Apps may store records on fewer than all owners, as set by the `n` of a command's plan. So the
 //! rule applies to each N separately ([`ReplicaCounts`]). A recovering or joining replica copies
@@ -209,6 +211,9 @@ impl IncomingHandoff {
         };
         while let Some((kind, counts)) = work.fulfil(waited) {
             out.push(Out::Done(partition, kind, counts));
+        }
+        if let Some(stranded) = work.take_stranded(waited) {
+            out.push(Out::Stranded(stranded));
         }
     }
 

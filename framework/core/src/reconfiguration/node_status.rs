@@ -1,6 +1,6 @@
 //! The status that a node sends to every peer, on each change and periodically.
 
-use crate::id::{ClusterId, Epoch, Seat};
+use crate::id::{ClusterId, Epoch, PartitionId, Seat};
 use crate::ring::Member;
 
 /// A node's self-reported status.
@@ -80,6 +80,19 @@ pub enum Report {
     Progress(Progress),
     /// This peer has a different ring, so one side must learn the other's.
     OtherRing(Seat),
+    /// A partition cannot go on without a new generation.
+    Stranded(Stranded),
+}
+
+/// A partition of which a majority of the owners is recovering.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Stranded {
+    /// Which partition.
+    pub partition: PartitionId,
+    /// The layout under which the owners have said so.
+    pub layout_epoch: Epoch,
+    /// The owners that are no longer waited for.
+    pub absent: Vec<Seat>,
 }
 
 /// The handoff progress of a shard's replicas.

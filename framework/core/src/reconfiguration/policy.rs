@@ -19,6 +19,7 @@ mod stuck;
 
 pub use history::History;
 pub use known::PeerStatuses;
+pub(crate) use next::stranded_without;
 pub use next::{Next, Target, can_evict, deposed, starves_without, target};
 pub use order::{Change, Define, Order, OrderRefused, Past, Plan};
 pub use plan::{MEMBER_DOWN, has_left, ordered, plan, plan_goal, waits};

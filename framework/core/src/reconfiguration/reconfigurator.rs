@@ -25,11 +25,11 @@ use xxhash_rust::xxh3::xxh3_64;
 pub use message::{Counters, In, NoRing, Out, Settings};
 
 use crate::actor::{Actor, Instant, Now, Outbox};
-use crate::id::{ClusterId, Epoch, NodeId, NodeName, Seat};
+use crate::id::{ClusterId, Epoch, NodeId, NodeName, PartitionId, Seat};
 use crate::membership::Fact;
 use crate::peer::Body;
 use crate::rare::{Mark, reached};
-use crate::reconfiguration::node_status::{NodeStatus, Progress, Report, Wants};
+use crate::reconfiguration::node_status::{NodeStatus, Progress, Report, Stranded, Wants};
 use crate::reconfiguration::paxos::{self, Progress as Proposed, Proposer, Voter};
 use crate::reconfiguration::policy::{
     self, Change, History, OrderRefused, Past, PeerStatuses, Plan,
@@ -59,6 +59,8 @@ pub struct Reconfigurator {
     known: PeerStatuses,
     /// The handoff progress of each shard.
     progress: Vec<Progress>,
+    /// The partitions that wait for a generation, each with the shard that has said so.
+    stranded: BTreeMap<PartitionId, (u8, Stranded)>,
     /// The targets of the partitions that are moving in the current ring.
     targets: BTreeSet<Seat>,
     /// Since when each member has been unreachable for a majority of the voters.
@@ -111,6 +113,7 @@ impl Reconfigurator {
             proposer: Proposer::new(seat, start_of(founding, me.id)),
             known,
             progress: vec![Progress::default(); usize::from(shards)],
+            stranded: BTreeMap::new(),
             targets: BTreeSet::new(),
             down_since: BTreeMap::new(),
             watched_at: Instant::default(),
@@ -224,11 +227,12 @@ impl Reconfigurator {
     }
 
     /// Whether `ring` has gone on without the agreed records of this node. They may be of batches that no other node
-    /// has, and must not be merged with those that were decided since.
+    /// has, and must not be merged with those that were decided since. With generations, its replicas see to that.
     fn was_declared_lost(&self, ring: &Ring) -> bool {
         let id_in = |ring: &Ring| ring.member(self.seat).map(|member| member.id);
         self.ring().is_some_and(|known| {
             !known.agreed().is_empty()
+                && !ring.has_generations()
                 && ring.is_recovered_since(known)
                 && id_in(known).is_some()
                 && ![id_in(known), Some(self.known.own().member.id)].contains(&id_in(ring))
@@ -252,6 +256,7 @@ impl Reconfigurator {
         self.noticed = None;
         (self.adopted, self.gone) = Default::default();
         self.targets = ring.target_seats();
+        self.stranded.retain(|_, (_, it)| is_current(it, ring));
         self.history.add(ring, before);
         if before.is_some_and(|before| ring.deposed().len() > before.deposed().len()) {
             reached(Mark::PrimaryDeposed);
@@ -331,7 +336,13 @@ impl Reconfigurator {
         match report {
             Report::Progress(progress) => {
                 self.progress[usize::from(index)] = progress;
+                self.stranded.retain(|_, (shard, _)| *shard != index || progress.pending > 0);
                 self.refresh(now, out);
+            }
+            Report::Stranded(stranded) => {
+                if self.ring().is_some_and(|ring| is_current(&stranded, ring)) {
+                    self.stranded.insert(stranded.partition, (index, stranded));
+                }
             }
             Report::OtherRing(peer) => self.compare_rings(now, peer, out),
         }
@@ -382,6 +393,10 @@ impl Reconfigurator {
     }
 }
 
+fn is_current(Stranded { partition, layout_epoch, .. }: &Stranded, ring: &Ring) -> bool {
+    ring.partitioning().since <= *layout_epoch && ring.layout_epoch(*partition) == *layout_epoch
+}
+
 /// A number unique to this run of the node: `founding` is drawn afresh at each start.
 #[expect(clippy::cast_possible_truncation, reason = "the low half of a hash is one, too")]
 fn start_of(founding: ClusterId, node: NodeId) -> u32 {
@@ -408,6 +423,7 @@ impl Actor for Reconfigurator {
             In::Paxos { from, word } => self.hear(now, from, word, out),
             In::Shard { index, report } => self.report(now, index, report, out),
             In::Order { caller, order } => self.order(now, caller, order, out),
+            In::Finalize { caller } => self.finalize(now, caller, out),
             In::Persisted(number) => self.kept(now, number, out),
             In::Unkept(is_unkept) => {
                 self.known.own_mut().is_unkept = is_unkept;

@@ -11,7 +11,7 @@ use crate::change::{
     Snapshot, Step, Vote, Voted,
 };
 use crate::id::{Epoch, RequestId};
-use crate::peer::{Refusal, Response};
+use crate::peer::{Entry, Refusal, Response};
 use crate::rare::{Mark, reached};
 use crate::replica::page::Page;
 use crate::replica::{
@@ -219,7 +219,15 @@ impl ReplicaStore {
             }
             Previous::Slot(_) => self.apply_undecided(now, n, out),
             Previous::Batch(_) if crate::planted!("previous-is-not-applied") => {}
-            Previous::Batch(previous) => self.apply(now, n, previous)?,
+            Previous::Batch(previous) => {
+                self.note_jump(n, previous);
+                // A promise has the present records under the batch's keys, which may be of later batches.
+                let later = |it: &&Entry| it.record.freshness.version.stamp > previous.latest;
+                self.note_repair(
+                    &previous.writes.iter().filter(later).cloned().collect::<Vec<_>>(),
+                );
+                self.apply(now, n, previous)?;
+            }
         }
         if self.acceptor.change(n).accept(slot, Some(Arc::clone(batch))) {
             reached(Mark::UndecidedDropped);
@@ -305,6 +313,7 @@ impl ReplicaStore {
         }
         theirs.undecided.iter().try_for_each(|it| changes::check_credible(&it.writes))?;
         let own = self.acceptor.registers.entry(n).slot;
+        self.note_copied_batch(n, &theirs.decided);
         if theirs.slot > own {
             self.apply(now, n, &theirs.decided)?;
             let slot =

@@ -2,18 +2,27 @@
 
 use bytes::Bytes;
 
-use crate::change::Registers;
+use crate::hlc::Stamp;
+use crate::id::Epoch;
 use crate::peer::{Entry, Refusal};
 use crate::rare::{Mark, reached};
 use crate::record::{Freshness, Record, RecordRef};
 use crate::replica::accept::Acceptor;
-use crate::replica::{ReplicaStore, Watermark, Watermarks, replaces};
+use crate::replica::checkpoint::stamp_of;
+use crate::replica::{
+    Checkpoint, Heritage, ReplicaStore, Watermark, Watermarks, imaged_key, replaces,
+};
 use crate::storage::{Change, PersistedPlace};
 
 impl ReplicaStore {
     /// Starts tracking changes for [`ReplicaStore::take_changes`].
     pub fn note_changes(&mut self) {
         self.changes = Some(Vec::new());
+    }
+
+    /// Notes that its shard evicts values, and can read them from the disk.
+    pub fn note_eviction(&mut self) {
+        self.checkpointer.evicts = true;
     }
 
     /// Restores the persisted place, before the first ring arrives.
@@ -24,13 +33,13 @@ impl ReplicaStore {
 
     /// Loads a persisted record.
     pub fn load(&mut self, key: &[u8], record: RecordRef<'_>) {
-        if key != Watermarks::KEY {
-            self.collector.see(record);
-            self.table.put(key, record);
+        if key == Watermarks::KEY {
+            self.take_state(record.value.and_then(Heritage::decode).unwrap_or_default());
+        } else if imaged_key(key).is_some() {
+            self.checkpointer.keep(key, record.into());
         } else {
-            self.collector.marks = record.value.and_then(Watermarks::decode).unwrap_or_default();
-            self.collector.first_fence = self.collector.marks.fence;
-            self.acceptor.registers = record.value.map(Registers::decode).unwrap_or_default();
+            self.see(record);
+            self.table.put(key, record);
         }
     }
 
@@ -74,7 +83,8 @@ impl ReplicaStore {
     pub(super) fn note_marks_and_registers(&mut self) {
         self.acceptor.is_dirty = false;
         if self.changes.is_some() {
-            let value = self.acceptor.registers.encode(self.collector.marks.encode().into());
+            let (marks, provenance) = (self.collector.marks, self.checkpointer.provenance);
+            let value = self.acceptor.registers.encode(marks.encode().into(), provenance);
             let record = Record { freshness: Freshness::NONE, value: Some(value.into()) };
             self.note(|| Entry { key: Bytes::from_static(Watermarks::KEY), record });
         }
@@ -82,6 +92,9 @@ impl ReplicaStore {
 
     /// Removes a record, and leaves no tombstone.
     pub(super) fn remove(&mut self, key: Bytes) {
+        if !self.checkpointer.is_whole() {
+            self.preserve(&key, None);
+        }
         self.table.remove(&key);
         if let Some(changes) = &mut self.changes {
             changes.push(Change::Removed { partition: self.partition, key });
@@ -91,7 +104,10 @@ impl ReplicaStore {
     pub(super) fn clear(&mut self) {
         self.collector.marks = Watermarks::NONE;
         self.hints.since = None;
+        self.set_checkpoint(Checkpoint::Whole);
+        self.checkpointer.newest = Stamp::ZERO;
         self.acceptor = Acceptor::default();
+        self.acceptor.is_dirty = self.checkpointer.provenance.generation != Epoch::NONE;
         let partition = self.partition;
         match &mut self.changes {
             Some(changes) if self.is_shelved => {
@@ -105,6 +121,16 @@ impl ReplicaStore {
                 changes.iter_mut().for_each(|it| it.push(Change::Cleared(partition)));
             }
         }
+    }
+
+    /// Merges `records` that another replica has, whichever batches they are of.
+    pub(super) fn repair(
+        &mut self,
+        records: &[Entry],
+        obsolete: Watermark,
+    ) -> Result<usize, Refusal> {
+        self.note_repair(records);
+        self.merge(records, obsolete)
     }
 
     /// Stores the `records` that are fresher than the table's, and returns their number. Stores
@@ -123,6 +149,9 @@ impl ReplicaStore {
                 reached(Mark::ObsoleteIgnored);
                 continue;
             }
+            if !self.checkpointer.is_whole() {
+                self.preserve(&entry.key, Some(freshness));
+            }
             if !self.table.put_if(&entry.key, entry.record.view(), replaces) {
                 reached(Mark::OlderIgnored);
                 if crate::planted!("older-on-the-disk") {
@@ -135,10 +164,17 @@ impl ReplicaStore {
                 continue;
             }
             news += 1;
-            self.collector.see(entry.record.view());
+            self.see(entry.record.view());
             self.note(|| entry.clone());
         }
         Ok(news)
+    }
+
+    /// Notes a record that is put into the table.
+    #[inline]
+    fn see(&mut self, record: RecordRef<'_>) {
+        self.collector.see(record);
+        self.checkpointer.newest = self.checkpointer.newest.max(stamp_of(record.freshness));
     }
 
     /// Tracks a changed record.
@@ -152,7 +188,8 @@ impl ReplicaStore {
 
 /// Refuses records that no correct node writes.
 pub(super) fn check_credible(records: &[Entry]) -> Result<(), Refusal> {
-    if records.iter().all(|it| it.record.freshness.is_credible() && it.key != Watermarks::KEY) {
+    let is_of_an_app = |key: &[u8]| key != Watermarks::KEY && imaged_key(key).is_none();
+    if records.iter().all(|it| it.record.freshness.is_credible() && is_of_an_app(&it.key)) {
         return Ok(());
     }
     reached(Mark::NotCredible);

@@ -43,7 +43,9 @@ use crate::id::Seat;
 use crate::peer::{Entry, Refusal};
 use crate::rare::{Mark, reached};
 use crate::record::RecordRef;
-use crate::replica::{Origin, Out, PageSource, ReplicaStore, Watermark, Watermarks};
+use crate::replica::{
+    Generation, Origin, Out, PageSource, ReplicaStore, Wants, Watermark, Watermarks,
+};
 
 /// The number of tombstones examined in one step of a removal, and the pause between steps.
 const STEP_RECORDS_MAX: usize = 4096;
@@ -93,6 +95,11 @@ impl Collector {
     /// Has the watermarks raised to `mark`, if this replica starts collections.
     pub fn want(&mut self, mark: Watermark) {
         self.wanted = self.wanted.join(mark);
+    }
+
+    /// Whether the owners exchange their records.
+    pub fn is_on(&self) -> bool {
+        self.grace.is_some()
     }
 
     /// Whether the table still has tombstones that other owners have removed.
@@ -255,6 +262,9 @@ impl ReplicaStore {
         theirs: Watermarks,
         out: &mut Outbox<Out>,
     ) {
+        if self.place.ring().is_some_and(|ring| ring.is_moving() && ring.has_generations()) {
+            return;
+        }
         self.collector.pulled.insert(owner, theirs);
         self.resume_collection(now, out);
         self.advance(now, out);
@@ -262,6 +272,7 @@ impl ReplicaStore {
 
     /// Notes that this replica has recovered or joined.
     pub(super) fn note_filled(&mut self, now: Now, out: &mut Outbox<Out>) {
+        self.note_filled_checkpoint();
         let Collector { marks, copied, .. } = self.collector;
         self.collector.first_fence = marks.fence;
         self.set_marks(now, Watermarks { complete: marks.complete.max(copied), ..marks }, out);
@@ -291,11 +302,18 @@ impl ReplicaStore {
             self.adopt(now, *n, register, out)?;
         }
         if source.is_recovering {
-            return self.merge(records, self.collector.marks.collected);
+            let (own, theirs) = (self.collector.marks, source.marks.as_ref().map(|it| it.marks));
+            // An heir may lack any record. One that has known the last collection has none that is obsolete.
+            let Wants { recover, generation, .. } = self.place.wants();
+            let is_heir = recover && generation == Generation::Beginning;
+            let theirs = theirs.filter(|it| is_heir && it.fence >= own.collected);
+            theirs.into_iter().for_each(|theirs| self.learn(now, theirs, out));
+            return self.repair(records, theirs.map_or(own.collected, |_| Watermark::NONE));
         }
         if self.place.has_caught_up() {
-            return self.merge(records, self.collector.marks.obsolete_below());
+            return self.repair(records, self.collector.marks.obsolete_below());
         }
+        self.note_repair(records);
         if let Some(theirs) = &source.marks {
             self.learn(now, theirs.marks, out);
             if !theirs.is_same || crate::planted!("same-page-is-empty") {
@@ -335,9 +353,11 @@ impl ReplicaStore {
     }
 
     /// Raises the watermarks as far as the completed pulls prove.
-    fn advance(&mut self, now: Now, out: &mut Outbox<Out>) {
+    pub(super) fn advance(&mut self, now: Now, out: &mut Outbox<Out>) {
         let own = self.collector.marks;
-        if own.complete < own.fence && self.holds_back(own.fence) {
+        // A checkpoint may have the values that the tombstones replace.
+        if own.complete < own.fence && (!self.checkpointer.is_whole() || self.holds_back(own.fence))
+        {
             return;
         }
         let Some(others) = self.place.other_settled_owners() else {

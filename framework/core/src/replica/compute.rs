@@ -50,7 +50,9 @@ impl ReplicaStore {
         if !self.acceptor.registers.get(n).is_some_and(|it| it.rests_at(job.previous)) {
             return Err(Refusal::NotPrimary.into());
         }
-        self.merge(&job.newer, self.ignored_below(Origin::Here))?;
+        if !job.newer.is_empty() {
+            self.repair(&job.newer, self.ignored_below(Origin::Here))?;
+        }
         if job.is_after_failure {
             self.apps = self.spare_apps.clone();
         }

@@ -6,11 +6,14 @@
 //! caught up with the fence, it cannot tell whether a key without a record was deleted. A touch of such a
 //! key waits.
 
-use std::ops::ControlFlow;
+use std::ops::{Bound, ControlFlow};
 
 use crate::actor::Now;
 use crate::change::Registers;
-use crate::replica::{Packed, ReplicaCounts, ReplicaStore, Watermark, Watermarks};
+use crate::replica::checkpoint::stamp_of;
+use crate::replica::{
+    Checkpoint, HeldRecord, Packed, Provenance, ReplicaCounts, ReplicaStore, Watermark, Watermarks,
+};
 use crate::storage::PersistedPlace;
 
 /// The state of a replica apart from its records.
@@ -22,9 +25,19 @@ pub struct Heritage {
     pub marks: Watermarks,
     /// Its registers.
     pub registers: Registers,
+    /// Its generation and its checkpoint.
+    pub provenance: Provenance,
 }
 
 impl Heritage {
+    /// Decodes the value under [`Watermarks::KEY`], which has all but the place.
+    #[must_use]
+    pub fn decode(value: &[u8]) -> Option<Self> {
+        let (marks, (registers, provenance)) =
+            (Watermarks::decode(value)?, Registers::decode(value));
+        Some(Self { place: PersistedPlace::default(), marks, registers, provenance })
+    }
+
     /// What a replica gets from `parts`, which cover its positions; nothing if there are none.
     #[must_use]
     pub fn of(now: Now, parts: &[&Self]) -> Self {
@@ -34,7 +47,12 @@ impl Heritage {
         let (mut place, mut marks, mut registers) =
             (first.place, first.marks, Registers::default());
         let both = |one: ReplicaCounts, other| one.without(one.without(other));
+        let mut provenance = first.provenance;
         for part in parts {
+            provenance.generation = provenance.generation.max(part.provenance.generation);
+            if parts.len() > 1 && part.provenance.checkpoint != Checkpoint::Whole {
+                provenance.checkpoint = Checkpoint::Unknown;
+            }
             place.is_owner &= part.place.is_owner;
             place.caught_up = both(place.caught_up, part.place.caught_up);
             place.joined = both(place.joined, part.place.joined);
@@ -47,7 +65,7 @@ impl Heritage {
                 }
             }
         }
-        Self { place, marks, registers }
+        Self { place, marks, registers, provenance }
     }
 }
 
@@ -56,26 +74,40 @@ impl ReplicaStore {
     #[must_use]
     pub fn heritage(&self) -> Heritage {
         let (place, marks) = (self.place.persisted(), self.collector.marks);
-        Heritage { place, marks, registers: self.acceptor.registers.clone() }
+        Heritage {
+            place,
+            marks,
+            registers: self.acceptor.registers.clone(),
+            provenance: self.provenance(),
+        }
     }
 
-    /// Takes all its records out. The disk keeps them.
-    pub fn drain(&mut self) -> Vec<Packed> {
-        self.table.drain()
+    /// Takes all its records and images out. The disk keeps them.
+    pub fn drain(&mut self) -> impl Iterator<Item = Packed> + use<> {
+        self.table.drain().into_iter().chain(self.checkpointer.take_images().into_values())
     }
 
-    /// Makes a new replica the heir of the records in its table, and of `heritage`. From now on the disk
+    /// Makes a new replica the heir of the records in its table, of `images`, and of `heritage`. From now on the disk
     /// keeps its records by other partitions.
-    pub fn inherit(&mut self, Heritage { place, marks, registers }: Heritage) {
+    pub fn inherit(&mut self, heritage: Heritage, images: &[Packed]) {
         self.is_shelved = true;
-        self.place.inherit(place);
-        (self.collector.marks, self.acceptor.registers) = (marks, registers);
-        self.collector.first_fence = marks.fence;
-        self.table.scan_tombstones(b"", &mut |_, tombstone| {
-            self.collector.want(Watermark::past(tombstone.freshness));
+        self.place.inherit(heritage.place);
+        self.take_state(heritage);
+        images.iter().for_each(|image| self.checkpointer.keep(image.key(), image.record()));
+        self.table.scan(Bound::Unbounded, &mut |_, HeldRecord { freshness, value }| {
+            self.checkpointer.newest = self.checkpointer.newest.max(stamp_of(freshness));
+            if value.is_none() {
+                self.collector.want(Watermark::past(freshness));
+            }
             ControlFlow::Continue(())
         });
         self.note_marks_and_registers();
+    }
+
+    /// Takes all of `heritage` but the place.
+    pub(super) fn take_state(&mut self, Heritage { marks, registers, provenance, .. }: Heritage) {
+        (self.collector.marks, self.collector.first_fence) = (marks, marks.fence);
+        (self.acceptor.registers, self.checkpointer.provenance) = (registers, provenance);
     }
 
     /// Drops all that it has inherited.

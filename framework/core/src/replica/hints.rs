@@ -118,7 +118,10 @@ impl ReplicaStore {
         if !crate::planted!("hint-below-the-fence") {
             self.agree_to(fence);
         }
-        Response::Summarized(Summarized { summary: Summary::Same, marks: Watermarks::NONE }.into())
+        Response::Summarized(
+            Summarized { summary: Summary::Same, marks: Watermarks::NONE, is_settled: false }
+                .into(),
+        )
     }
 
     fn agree_to(&mut self, fence: Watermark) {

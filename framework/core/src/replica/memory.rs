@@ -277,6 +277,11 @@ impl Table for MemoryTable {
         std::mem::replace(self, emptied).blocks.into_iter().flat_map(Block::into_records).collect()
     }
 
+    fn fill(&mut self, records: Vec<Packed>) {
+        *self = Self { meter: std::mem::take(&mut self.meter), ..Self::of(records) };
+        self.meter_all(1);
+    }
+
     fn meter(&mut self, groups: &Arc<Groups>) {
         let groups = groups.prefixes().next().is_some().then(|| Arc::clone(groups));
         self.meter = Meter { groups, growth: Vec::new() };

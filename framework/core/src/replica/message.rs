@@ -10,7 +10,7 @@ use crate::hlc::Stamp;
 use crate::id::{AppId, Epoch, NodeId, RequestId, Seat};
 use crate::peer::{Entry, PageMarks, Refusal, Request, Response};
 use crate::record::Version;
-use crate::replica::{CacheMiss, PullState, ReplicaCounts, Watermark};
+use crate::replica::{CacheMiss, Loss, PullState, ReplicaCounts, Watermark};
 use crate::ring::Ring;
 
 /// The sender of a request.
@@ -168,6 +168,20 @@ pub struct Wants {
     pub lead: ReplicaCounts,
     /// Whether its own records count as an owner's copy.
     pub has_caught_up: bool,
+    /// Whether it may recover if a majority of the owners has lost its records.
+    pub generation: Generation,
+}
+
+/// How a layout stands to the [generations](crate::ring::Ring::generation) of its partition.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Generation {
+    /// The ring has none.
+    #[default]
+    Unused,
+    /// The present one is under way, so going on without a majority takes a new one.
+    Running,
+    /// One begins with this layout.
+    Beginning,
 }
 
 /// A replica store's outputs.
@@ -252,6 +266,10 @@ pub enum Out {
     Panicked(AppPanic),
     /// The replica has found that it runs on an earlier state of its disk, and recovers.
     RolledBack,
+    /// A new generation has cost the replica records.
+    Lost(Loss),
+    /// The replica may have a part of some batch, and needs pulls from the other owners.
+    WantsPulls,
     /// The data that the replica must copy has changed, or the ring has.
     Wants(Wants),
     /// Whether the replica holds records that the ring assigns only to other nodes.

@@ -24,7 +24,7 @@ use crate::id::{Epoch, NodeId, PartitionId, Seat};
 use crate::key::Partitions;
 use crate::peer::Refusal;
 use crate::rare::{Mark, reached};
-use crate::replica::{ReplicaCounts, Wants};
+use crate::replica::{Generation, ReplicaCounts, Wants};
 use crate::ring::{Reason, Ring};
 use crate::storage::PersistedPlace;
 
@@ -50,6 +50,8 @@ pub(super) struct ReplicaPlace {
     is_restored: bool,
     /// Whether it is a target that may hold obsolete records from an earlier time as an owner.
     has_leftovers: bool,
+    /// Whether the replica has entered a generation that begins with this layout.
+    begins_generation: bool,
     ring: Option<Arc<Ring>>,
     role: Role,
     caught_up: ReplicaCounts,
@@ -69,6 +71,7 @@ impl ReplicaPlace {
             node,
             is_restored: false,
             has_leftovers: false,
+            begins_generation: false,
             ring: None,
             role: Role::Outsider,
             caught_up: ReplicaCounts::NONE,
@@ -119,6 +122,7 @@ impl ReplicaPlace {
             return false;
         }
         let was = self.role;
+        self.begins_generation = false;
         // No tombstone is collected while the partition moves.
         let has_moved_throughout = was == Role::Target
             && self.counts()
@@ -214,6 +218,27 @@ impl ReplicaPlace {
     /// Its ring.
     pub fn ring(&self) -> Option<&Ring> {
         self.ring.as_deref()
+    }
+
+    /// The same, to keep.
+    pub fn shared_ring(&self) -> Option<Arc<Ring>> {
+        self.ring.clone()
+    }
+
+    /// Notes that the replica has entered the generation of its ring.
+    pub fn begin_generation(&mut self) {
+        let generation = self.ring().map(|ring| ring.generation(self.partition));
+        self.begins_generation = generation == Some(self.layout_epoch());
+    }
+
+    /// Whether it is an owner or a target under its own identity.
+    pub fn is_named(&self) -> bool {
+        matches!(self.role, Role::Owner { .. } | Role::Target)
+    }
+
+    /// Whether it has caught up or joined.
+    pub fn is_filled(&self) -> bool {
+        self.has_caught_up() || !self.joined.is_none()
     }
 
     /// Whether its ring is paused.
@@ -341,13 +366,18 @@ impl ReplicaPlace {
             count: self.to_count,
             lead: self.to_lead,
             has_caught_up: self.has_caught_up(),
+            generation: match self.ring().is_some_and(Ring::has_generations) {
+                true if self.begins_generation => Generation::Beginning,
+                true => Generation::Running,
+                false => Generation::Unused,
+            },
         }
     }
 
     /// Notes that the replica lacks records that it has acknowledged under this identity.
     pub fn distrust(&mut self) {
         self.is_restored = true;
-        (self.caught_up, self.leads) = (ReplicaCounts::NONE, ReplicaCounts::NONE);
+        (self.caught_up, self.joined, self.leads) = Default::default();
         (self.to_count, self.to_lead) = (ReplicaCounts::NONE, ReplicaCounts::NONE);
     }
 

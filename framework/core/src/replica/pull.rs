@@ -10,6 +10,7 @@ use crate::actor::{Now, Outbox};
 use crate::id::Seat;
 use crate::peer::{Entry, Refusal, Request, Response, Summarize, Summarized};
 use crate::rare::{Mark, reached};
+use crate::replica::checkpoint::Proof;
 use crate::replica::{Branch, Out, ReplicaStore, Room, Summary, Watermark, Watermarks, tree};
 
 /// The state of a pull after a response.
@@ -37,6 +38,8 @@ pub(super) struct Pull {
     collected: Watermark,
     /// Whether records were skipped for lack of memory.
     is_partial: bool,
+    /// What it will have shown about the replica being whole.
+    pub proof: Proof,
 }
 
 impl ReplicaStore {
@@ -49,6 +52,7 @@ impl ReplicaStore {
             keys: Vec::new(),
             collected: Watermark::NONE,
             is_partial: false,
+            proof: Proof::Quiet,
         });
         pull.collected = marks.collected;
         match pull.branches.last() {
@@ -75,7 +79,9 @@ impl ReplicaStore {
             return Response::Refused(Refusal::Overloaded);
         }
         let summary = tree::summarize(self.table.as_ref(), request.branch, request.hash);
-        Response::Summarized(Summarized { summary, marks: self.collector.marks }.into())
+        let is_settled =
+            self.place.ring().is_some_and(|it| it.has_generations()) && self.is_settled();
+        Response::Summarized(Summarized { summary, marks: self.collector.marks, is_settled }.into())
     }
 
     /// Handles the response of `owner` to the last request of a pull.
@@ -94,6 +100,9 @@ impl ReplicaStore {
             Response::Summarized(it) if self.is_rolled_back(now, it.marks, out) => None,
             Response::Summarized(summarized) => {
                 self.learn(now, summarized.marks, out);
+                if pull.theirs.is_none() && !summarized.is_settled {
+                    pull.proof = pull.proof.min(Proof::Covered);
+                }
                 pull.theirs.get_or_insert(summarized.marks);
                 self.take_summary(now, &mut pull, summarized.summary)
             }
@@ -105,6 +114,7 @@ impl ReplicaStore {
             None => PullState::Failed,
             Some(_) if has_ended && pull.is_partial => PullState::Partial,
             Some(theirs) if has_ended => {
+                self.note_proof(owner, pull.proof);
                 self.note_pull(now, owner, theirs, out);
                 PullState::Done
             }
@@ -160,6 +170,9 @@ impl ReplicaStore {
         if self.pressure.room == Room::Full {
             let grows = |entry: &mut Entry| self.would_grow(std::slice::from_ref(entry));
             pull.is_partial |= records.extract_if(.., grows).count() > 0;
+        }
+        if self.note_repair(&records) {
+            pull.proof = pull.proof.min(Proof::Covered);
         }
         if self.merge(&records, Watermark::NONE).ok()? > 0 {
             reached(Mark::RecordPulled);

@@ -26,12 +26,18 @@ pub struct Pressure {
     pub are_hints_full: bool,
     /// Whether tombstones take so much of the limit that their grace period is cut short.
     pub has_many_tombstones: bool,
+    /// Whether checkpoints may grow.
+    pub has_room_for_images: bool,
 }
 
 impl Pressure {
     /// There is enough memory.
-    pub const NONE: Self =
-        Self { room: Room::Free, are_hints_full: false, has_many_tombstones: false };
+    pub const NONE: Self = Self {
+        room: Room::Free,
+        are_hints_full: false,
+        has_many_tombstones: false,
+        has_room_for_images: true,
+    };
 }
 
 impl ReplicaStore {

@@ -78,6 +78,9 @@ pub trait Table: Send {
     /// Takes all records out, in the order of their keys.
     fn drain(&mut self) -> Vec<Packed>;
 
+    /// Puts `records` into this empty table. Their values may be evicted.
+    fn fill(&mut self, records: Vec<Packed>);
+
     /// Starts counting the bytes of the records in these groups, with those that it has.
     fn meter(&mut self, groups: &Arc<Groups>);
 

@@ -72,9 +72,10 @@ impl Ring {
         place((strategy, self.placement.as_ref()), partitions, replicas, members, Some(self))
     }
 
-    /// The ring of `parts`, with this one's placement.
+    /// The ring of `parts`, with this one's placement and lineage.
     pub(super) fn with(&self, parts: Parts) -> Self {
-        Self::of(parts).placed_by(self.placement.as_ref())
+        let lineage = self.lineage.carried(self.partitions(), &parts);
+        Self::of(parts).descended(lineage).placed_by(self.placement.as_ref())
     }
 }
 

@@ -244,8 +244,8 @@ impl Ring {
     /// The settled ring without the members `gone`, which hand nothing over. A move is abandoned.
     ///
     /// Every other owner keeps its partitions. New owners take the free places, and recover from
-    /// the owners that are left. Members that are `away` are chosen last: they may not know yet that
-    /// an earlier move took the partition from them.
+    /// the owners that are left. Its targets are chosen first: they may have its last copy. Members that are `away`
+    /// are chosen last: they may not know yet that an earlier move took the partition from them.
     ///
     /// # Errors
     /// [`RingError`] when the remaining members make no ring.
@@ -258,7 +258,9 @@ impl Ring {
         let list = |partition| {
             let owners = self.owners(partition, self.replicas());
             let new = placed.preference(partition).iter().filter(|seat| !owners.contains(seat));
-            let (last, first): (Vec<_>, Vec<_>) = new.partition(|seat| away.contains(seat));
+            let (last, mut first): (Vec<&Seat>, Vec<_>) = new.partition(|seat| away.contains(seat));
+            first
+                .sort_by_key(|seat| self.has_generations() && !self.has_replica(partition, **seat));
             let staying = owners.iter().filter(|seat| !gone.contains(seat));
             let length = placed.preference(partition).len().max(staying.clone().count());
             staying.chain(first).chain(last).take(length).copied().collect()

@@ -8,9 +8,9 @@ use crate::actor::Wall;
 use crate::id::{ClusterId, Epoch, NamespaceId, Seat, check_name};
 use crate::key::Partitions;
 use crate::ring::blueprint::check_seats;
-use crate::ring::{Layout, Member, Reason, Ring, RingError, Shape, Strategy};
+use crate::ring::{Layout, Lineage, Member, Reason, Ring, RingError, Shape, Strategy};
 
-/// All fields of a ring, as sent to peers and persisted.
+/// The fields of a ring, as sent to peers and persisted, but for its [`Lineage`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Parts {
     /// The cluster that the ring belongs to.
@@ -57,7 +57,7 @@ impl Ring {
         Ok(Self::of(parts))
     }
 
-    /// A copy of all the ring's fields.
+    /// A copy of the ring's fields.
     #[must_use]
     pub fn to_parts(&self) -> Parts {
         self.parts.clone()
@@ -70,7 +70,9 @@ impl Ring {
         places.sort_unstable();
         let mut agreed: Vec<_> = parts.agreed.iter().map(|name| NamespaceId::of(name)).collect();
         agreed.sort_unstable();
-        Self { fingerprint: parts.fingerprint(), agreed, places, parts, placement: None }
+        let lineage = Lineage::default();
+        let fingerprint = parts.fingerprint(&lineage);
+        Self { fingerprint, agreed, places, parts, lineage, placement: None }
     }
 }
 
@@ -126,7 +128,7 @@ impl Parts {
         Ok(())
     }
 
-    fn fingerprint(&self) -> u64 {
+    pub(super) fn fingerprint(&self, lineage: &Lineage) -> u64 {
         let mut hash = Xxh3::new();
         let mut say = |bytes: &[u8]| {
             hash.update(&(bytes.len() as u64).to_le_bytes());
@@ -159,6 +161,7 @@ impl Parts {
         }
         self.agreed.iter().for_each(|name| say(name.as_bytes()));
         self.shape.describe(&mut say);
+        lineage.describe(&mut say);
         hash.digest()
     }
 }

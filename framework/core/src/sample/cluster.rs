@@ -340,6 +340,7 @@ impl Cluster {
                 }
                 ShardOut::Announce { .. } => unreachable!("its apps announce nothing"),
                 ShardOut::Parcel { .. } => unreachable!("a node has one shard"),
+                ShardOut::Lost(partition, loss) => panic!("{partition} has lost records: {loss:?}"),
                 ShardOut::RolledBack(partition) => panic!("{partition} is rolled back"),
                 ShardOut::AppPanicked(panic) => panic!("{panic:?}"),
                 ShardOut::Reply { caller, result, hints } => {

@@ -56,6 +56,11 @@ pub enum ControlIn {
         /// The order.
         order: Order,
     },
+    /// An operator's order to raise the ring to this release's [feature level](crate::ring::FEATURE_LEVEL).
+    Finalize {
+        /// The caller to reply to.
+        caller: CallerId,
+    },
     /// The [`ControlOut::Keep`] with this number and all earlier ones have completed.
     Persisted(u64),
     /// Whether this node's disk fails to persist records, so that its copies do not count.
@@ -386,6 +391,9 @@ impl Actor for Control {
             }
             ControlIn::Order { caller, order } => {
                 self.tell_reconfigurator(now, reconfigurator::In::Order { caller, order });
+            }
+            ControlIn::Finalize { caller } => {
+                self.tell_reconfigurator(now, reconfigurator::In::Finalize { caller });
             }
             ControlIn::Persisted(number) => {
                 self.tell_reconfigurator(now, reconfigurator::In::Persisted(number))

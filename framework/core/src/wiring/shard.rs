@@ -219,6 +219,9 @@ impl Shard {
         if self.valve.is_some() {
             store.note_changes();
         }
+        if self.cache.is_some() {
+            store.note_eviction();
+        }
         store
     }
 
@@ -448,7 +451,7 @@ impl Shard {
         self.coordinator.wake(now, &mut self.from_coordinator);
         self.route_coordinator(out);
         self.incoming.wake(now, &mut self.from_incoming);
-        self.route_incoming();
+        self.route_incoming(out);
         self.outgoing.wake(now, &mut self.from_outgoing);
         self.route_outgoing();
         self.exchange.wake(now, &mut self.from_exchange);

@@ -30,8 +30,8 @@ const ORDERS_MAX: usize = 64;
 
 /// An operator's order, and where its answer goes.
 pub struct OperatorOrder {
-    /// The order.
-    pub order: Order,
+    /// The order; `None` finalises an upgrade.
+    pub order: Option<Order>,
     /// The reply channel. It is closed without an answer if too many orders are waiting.
     pub reply: oneshot::Sender<OrderResult>,
 }
@@ -179,7 +179,10 @@ impl NodePort<Control> for ControlPort {
         if self.operators.len() < ORDERS_MAX {
             self.operators.insert(caller, reply);
         }
-        Some(ControlIn::Order { caller, order })
+        Some(
+            order
+                .map_or(ControlIn::Finalize { caller }, |order| ControlIn::Order { caller, order }),
+        )
     }
 
     fn look(&mut self, _: &Control) {}
@@ -194,7 +197,7 @@ impl NodePort<Control> for ControlPort {
             ControlIn::Peer { message, .. } => message.kind(),
             ControlIn::Leave => "the node's stop",
             ControlIn::Shard { .. } => "a shard's report",
-            ControlIn::Order { .. } => "an operator's order",
+            ControlIn::Order { .. } | ControlIn::Finalize { .. } => "an operator's order",
             ControlIn::Persisted(_) => "a persistence confirmation",
             ControlIn::Unkept(_) => "a disk failure or recovery",
         }

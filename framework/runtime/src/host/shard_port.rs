@@ -10,9 +10,11 @@ use futures::channel::oneshot;
 use peer_ring_core::actor::{Instant, Now, Outbox};
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::failure::Failure;
+use peer_ring_core::id::PartitionId;
 use peer_ring_core::id::{ActorId, CallerId, Seat};
 use peer_ring_core::peer::{Body, Lane, Message};
 use peer_ring_core::reconfiguration::node_status::{Progress, Report};
+use peer_ring_core::replica::Loss;
 use peer_ring_core::storage::{Load, Order};
 use peer_ring_core::wiring::{ControlIn, Shard, ShardIn, ShardOut, actor_of};
 use peer_ring_storage::WriteQueue;
@@ -290,11 +292,32 @@ impl ShardPort {
     fn tell(&mut self, report: Report) {
         match &report {
             Report::Progress(progress) => self.progress = Some(*progress),
-            Report::OtherRing(_) => {}
+            Report::OtherRing(_) | Report::Stranded(_) => {}
         }
         if let Some(control) = self.control.get() {
             control.do_send(Inputs(vec![ControlIn::Shard { index: self.index, report }]));
         }
+    }
+}
+
+fn log_loss(partition: PartitionId, loss: Loss) {
+    match loss {
+        Loss::Undone(values) => tracing::error!(
+            %partition,
+            values,
+            "a majority of the owners is lost while this node was catching up: it goes back to its last whole state. \
+             With a data directory, the later values are in `records.set-aside`"
+        ),
+        Loss::Superseded(values) => tracing::error!(
+            %partition,
+            values,
+            "the partition has gone on without this node's agreed records, so they are dropped here. With a data \
+             directory, their values are in `records.set-aside`"
+        ),
+        Loss::Unchecked => tracing::error!(
+            %partition,
+            "a majority of the owners is lost while this node had only a part of some changes: run `peer-ring check`"
+        ),
     }
 }
 
@@ -313,6 +336,7 @@ impl NodePort<Shard> for ShardPort {
                 %partition,
                 "the records are older than the other owners know them, as after a disk was rolled back: recovering"
             ),
+            ShardOut::Lost(partition, loss) => log_loss(partition, loss),
             ShardOut::Announce { app, records } => {
                 self.home.iter().for_each(|home| home.links.listeners().announce(app, &records));
             }

@@ -219,6 +219,7 @@ impl Acceptor {
         let version = spoken(accepted.protocol);
         let (outbound, frames) =
             Outbound::new(welcome, version, &shared.limits, shared.settings.room());
+        outbound.speak(protocol);
         let number = links.up(&peer, lane, MadeBy::Peer, &outbound);
         tokio::spawn(async move {
             let stopped = links.0.stopper.reached(ShutdownPhase::Stopped);

@@ -267,7 +267,7 @@ async fn shake_hands(
     if links.0.is_sidecar && welcome.identity.cluster_id == ClusterId::default() {
         return Err(DialError::WeRefuse("that node has no ring yet".to_owned()));
     }
-    made.outbound.speak(spoken(accepted.protocol));
+    made.outbound.speak(accepted.protocol);
     Ok(made)
 }
 

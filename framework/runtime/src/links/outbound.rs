@@ -28,6 +28,8 @@ struct Queue {
     first: Vec<RawFrame>,
     packer: Packer,
     version: WireVersion,
+    /// The protocol that both sides have agreed on, which may be a feature level.
+    protocol: u32,
     waker: Option<Waker>,
     is_closed: bool,
     sent: u64,
@@ -48,6 +50,7 @@ impl Outbound {
             first: vec![first.encode(version)],
             packer: Packer::new(limits, version, room),
             version,
+            protocol: version.number(),
             waker: None,
             is_closed: false,
             sent: 0,
@@ -57,10 +60,16 @@ impl Outbound {
     }
 
     /// Switches to the negotiated version. Only the handshake has been queued at this point.
-    pub fn speak(&self, version: WireVersion) {
-        let mut queue = lock(&self.0);
+    pub fn speak(&self, protocol: u32) {
+        let (mut queue, version) = (lock(&self.0), super::spoken(protocol));
         queue.packer.speak(version);
-        queue.version = version;
+        (queue.version, queue.protocol) = (version, protocol);
+    }
+
+    /// The protocol in use.
+    #[must_use]
+    pub fn protocol(&self) -> u32 {
+        lock(&self.0).protocol
     }
 
     /// The wire version in use.
@@ -75,7 +84,8 @@ impl Outbound {
     pub fn send(&self, message: Message) -> bool {
         let mut queue = lock(&self.0);
         // An older sidecar would take it for another ring. Its link is about to be closed.
-        let is_too_new = matches!(&message.body, Body::Ring(ring) if queue.version.number() < LOG_WIRE_MIN && ring.has_logs());
+        let is_too_new = matches!(&message.body, Body::Ring(ring)
+            if queue.protocol < LOG_WIRE_MIN && ring.has_logs() || queue.protocol < ring.lineage().level);
         if queue.is_closed || is_too_new {
             return false;
         }

@@ -100,7 +100,7 @@ impl LinkTable {
     pub fn close_foreign(&self, ours: ClusterId, wire_min: u32) {
         let is_foreign = |link: &&Link| {
             link.cluster != ClusterId::default() && link.cluster != ours
-                || link.outbound.version().number() < wire_min
+                || link.outbound.protocol() < wire_min
         };
         self.links.values().filter(is_foreign).for_each(|link| link.outbound.close());
     }

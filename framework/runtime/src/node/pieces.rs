@@ -24,7 +24,7 @@ impl Config {
             name: self.name.clone(),
             node: who.id,
             incarnation: incarnation.0,
-            protocols: Protocols::OURS.at_most(self.links.wire_max.number()),
+            protocols: Protocols::up_to(self.links.wire_max),
             capabilities: BTreeSet::new(),
             ring_epoch: Epoch::default(),
             ring_fingerprint: 0,
@@ -81,7 +81,7 @@ impl Config {
             agreed: apps.agreed_namespaces(),
             definitions: apps.definitions(),
             policy: self.policy(),
-            wire: self.links.wire_max.number(),
+            wire: Protocols::up_to(self.links.wire_max).max,
             shards: self.threads,
             kept,
         }

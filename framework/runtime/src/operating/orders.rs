@@ -51,6 +51,15 @@ impl<A> Handle<A> {
         self.shared.order(order).await
     }
 
+    /// Finalises an upgrade: the ring gets this release's [feature level](peer_ring_core::ring::FEATURE_LEVEL). No node
+    /// can be rolled back afterwards.
+    ///
+    /// # Errors
+    /// [`OrderError`] if a member is older or unreachable, the ring has that level already, or the outcome is unknown.
+    pub async fn finalize_upgrade(&self) -> Result<Epoch, OrderError> {
+        self.shared.submit(None).await
+    }
+
     /// Computes what `change` would do to the ring, together with the changes already due.
     ///
     /// # Errors
@@ -225,6 +234,10 @@ impl HandleState {
         if matches!(order, Order::Repartition { .. }) {
             self.check_positions()?;
         }
+        self.submit(Some(order)).await
+    }
+
+    async fn submit(&self, order: Option<Order>) -> Result<Epoch, OrderError> {
         let (reply, answer) = oneshot::channel();
         let call = Calls::new(vec![OperatorOrder { order, reply }]);
         self.control.try_send(call).map_err(|_| OrderError::Stopping)?;

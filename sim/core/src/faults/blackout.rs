@@ -34,7 +34,9 @@ impl Blackout {
 
 impl FaultEffect for Blackout {
     fn begin(&self, world: &mut World) -> Begun {
-        if !world.keeps_records() || world.cluster().records != Some(Durability::Synced) {
+        let is_synced =
+            world.keeps_records() && world.cluster().records == Some(Durability::Synced);
+        if !is_synced && !world.allows_losses() {
             return Begun::OverBudget;
         }
         world.black_out();

@@ -16,6 +16,8 @@
 //! successor. The first ring is decided by all its members: until it exists, at most half of the
 //! founders may have lost their votes.
 //!
+//! A subject may [allow losses](World::allow_losses). Power failures and `ring recover` then ignore the limit on data.
+//!
 //! A leave loses no data if the remaining members are at least as many as the replica count.
 //!
 //! Lost messages cost no budget: a write that did not reach w owners was not acknowledged. Neither

@@ -4,6 +4,9 @@
 //! ring can then be decided without the order. Later, the loss is limited to what the cluster can
 //! tolerate, and the order is needed only when one of two is lost. The machines restart with empty
 //! disks when the fault ends.
+//!
+//! Where losses are allowed, any nodes may be lost, and the first returns with its disk. More of them, or a sole owner,
+//! would serve their old records until they hear of the order.
 
 use std::fmt;
 
@@ -50,12 +53,15 @@ impl Recover {
 
 impl FaultEffect for Recover {
     fn begin(&self, world: &mut World) -> Begun {
-        let may_lose_all = budget::allows_loss_of_most(world, &self.lost);
+        let may_lose_all = world.allows_losses() || budget::allows_loss_of_most(world, &self.lost);
+        let keeps_a_disk = world.allows_losses() && world.holders() > 1;
         let mut gone = Vec::new();
         for node in self.lost.iter().copied() {
             if may_lose_all || budget::allows_wipe(world, node) {
                 world.crash(node);
-                world.wipe(node);
+                if !(keeps_a_disk && gone.is_empty()) {
+                    world.wipe(node);
+                }
                 gone.push(node);
             }
         }

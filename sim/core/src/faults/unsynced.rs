@@ -20,7 +20,7 @@ impl FaultEffect for Unsynced {
             Some(Durability::Synced) => budget::allows_crash(world, self.node),
             Some(Durability::Written) | None => budget::allows_loss_of_records(world, self.node),
         };
-        if !allows {
+        if !(allows || world.allows_losses() && world.is_up(self.node)) {
             return Begun::OverBudget;
         }
         world.lose_power(self.node);

@@ -132,6 +132,7 @@ pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S>
         reshaping::add(subject, &mut plan, swarm, turmoil);
     }
     subject.adapt(&mut plan, &mut Stream::new(seed, "adapt", &[]));
+    plan.faults.retain(|it| swarm.has(it.fault.kind()) || !subject.allows_losses(&plan.settings));
     plan
 }
 

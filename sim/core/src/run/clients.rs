@@ -143,6 +143,11 @@ impl<'a, S: Subject> Clients<'a, S> {
         &self.journal
     }
 
+    /// Adds the generations that have begun to the journal.
+    pub(super) fn note_renewals(&mut self, world: &World) {
+        self.journal.renewals = world.renewals().to_vec();
+    }
+
     /// The final journal of calls and outcomes.
     #[must_use]
     pub fn into_journal(self) -> JournalOf<S> {

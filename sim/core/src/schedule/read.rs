@@ -7,6 +7,7 @@ use std::time::Duration;
 use peer_ring_core::handoff::transfer;
 use peer_ring_core::rare::Mark;
 use peer_ring_core::reconfiguration::policy;
+use peer_ring_core::ring::FEATURE_LEVEL;
 use peer_ring_core::ring::Strategy;
 use peer_ring_core::ring::strategy::UnknownStrategy;
 use peer_ring_core::storage::Durability;
@@ -382,7 +383,10 @@ fn wire(mut words: Words<'_>) -> Result<(NodeIndex, Protocols), Wrong> {
     let node = words.node()?;
     let min = words.wire()?.number();
     words.the("to")?;
-    let max = last(words, |words| words.wire())?.number();
+    let max = last(words, |words| match words.clone().the(&FEATURE_LEVEL.to_string()) {
+        Ok(()) => words.the(&FEATURE_LEVEL.to_string()).map(|()| FEATURE_LEVEL),
+        Err(_) => words.wire().map(WireVersion::number),
+    })?;
     if min > max {
         return Err(Wrong(format!("{min} to {max} is no range")));
     }

@@ -189,7 +189,11 @@ impl Replay {
                     shards[usize::from(index)].load(partition, &key, record.view());
                 }
                 Change::Place(partition, place) => places.push((partition, place)),
-                Change::Removed { .. } | Change::Cleared(_) | Change::Partitions(_) => {}
+                Change::Removed { .. }
+                | Change::Copied { .. }
+                | Change::SetAside { .. }
+                | Change::Cleared(_)
+                | Change::Partitions(_) => {}
             }
         }
         if header.has_records {

@@ -8,11 +8,15 @@ use peer_ring_core::actor::Wall;
 use peer_ring_core::failure::Failure;
 
 use crate::world::NodeIndex;
+use crate::world::losses::Renewal;
 use crate::world::time::Moment;
 
 /// The calls of a run, in invocation order.
 #[derive(Clone, Debug)]
-pub struct Journal<C, R>(Vec<Entry<C, R>>);
+pub struct Journal<C, R> {
+    entries: Vec<Entry<C, R>>,
+    pub(crate) renewals: Vec<Renewal>,
+}
 
 /// One call of one client.
 #[derive(Clone, Debug)]
@@ -64,20 +68,20 @@ pub enum Outcome<R> {
 
 impl<C, R> Default for Journal<C, R> {
     fn default() -> Self {
-        Self(Vec::new())
+        Self { entries: Vec::new(), renewals: Vec::new() }
     }
 }
 
 impl<C, R> Journal<C, R> {
     /// Adds a call and returns its index.
     pub fn begin(&mut self, entry: Entry<C, R>) -> usize {
-        self.0.push(entry);
-        self.0.len() - 1
+        self.entries.push(entry);
+        self.entries.len() - 1
     }
 
     /// Sets a call's outcome, unless it is already set.
     pub fn end(&mut self, place: usize, outcome: Outcome<R>) {
-        let entry = &mut self.0[place];
+        let entry = &mut self.entries[place];
         match entry.outcome {
             Outcome::Unknown => entry.outcome = outcome,
             Outcome::Done { .. } | Outcome::Failed { .. } => {}
@@ -86,24 +90,30 @@ impl<C, R> Journal<C, R> {
 
     /// Records that a node gave up on a call, and the latest stamp the call can have.
     pub fn give_up(&mut self, place: usize, last_stamp: Option<Wall>) {
-        self.0[place].given_up = last_stamp;
+        self.entries[place].given_up = last_stamp;
     }
 
     /// The call at this index.
     #[must_use]
     pub fn get(&self, place: usize) -> &Entry<C, R> {
-        &self.0[place]
+        &self.entries[place]
     }
 
     /// All calls, in the order in which they were made.
     #[must_use]
     pub fn entries(&self) -> &[Entry<C, R>] {
-        &self.0
+        &self.entries
+    }
+
+    /// The generations that have begun during the run, if it allows losses.
+    #[must_use]
+    pub fn renewals(&self) -> &[Renewal] {
+        &self.renewals
     }
 
     /// The successful calls with their replies.
     pub fn done(&self) -> impl Iterator<Item = (&Entry<C, R>, &R)> {
-        self.0.iter().filter_map(|entry| Some((entry, entry.reply()?)))
+        self.entries.iter().filter_map(|entry| Some((entry, entry.reply()?)))
     }
 }
 

@@ -16,6 +16,7 @@ impl World {
         else {
             return;
         };
+        self.note_renewals(&before, ring);
         // The steps to a goal follow each other at once. The checker of liveness sees if they never end.
         if before.goal().or(ring.goal()).is_none() {
             self.rings.decided(self.now.at, ring.epoch());

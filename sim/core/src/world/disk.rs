@@ -79,6 +79,11 @@ impl Disk {
         self.records.damage(&mut self.stream);
     }
 
+    /// From now on a crash leaves each order whole, or nothing of it.
+    pub fn keep_orders_whole(&mut self) {
+        self.records.are_orders_whole = true;
+    }
+
     /// Forgets the damage, which its node has repaired.
     pub fn mend(&mut self) {
         self.records.mend();
@@ -207,7 +212,7 @@ impl Disk {
     pub fn wipe(&mut self) {
         (self.identity, self.state) = (None, State::default());
         self.under_way.clear();
-        self.records = DiskRecords::default();
+        self.records.wipe();
     }
 }
 

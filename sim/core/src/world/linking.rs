@@ -139,7 +139,7 @@ impl World {
         let (identity, purpose) = (self.identity(dialled.from)?, Purpose::Link(lane));
         let hello = Hello { identity, purpose, expects };
         let accepted = hello::negotiate(&self.identity(node)?, &hello).ok()?;
-        WireVersion::of(accepted.protocol)
+        WireVersion::under(accepted.protocol)
     }
 
     /// The identity that a running node presents.

@@ -47,7 +47,7 @@ impl World {
                 value(estate.shelf, &estate.key).and_then(|value| estate.registers(value))
             }
             None => {
-                value(self.cluster.ring.partitions.of(key), b"").map(|it| Registers::decode(it))
+                value(self.cluster.ring.partitions.of(key), b"").map(|it| Registers::decode(it).0)
             }
         };
         registers.unwrap_or_default()

@@ -7,6 +7,7 @@ use peer_ring_core::actor::Actor;
 use peer_ring_core::app::AppPanic;
 use peer_ring_core::id::{ActorId, RequestId, Seat};
 use peer_ring_core::peer::{Body, Message, Request, Response};
+use peer_ring_core::replica::Loss;
 use peer_ring_core::ring::Ring;
 use peer_ring_core::view::View;
 use peer_ring_core::wiring::{ControlIn, ControlOut, Shard, ShardIn, ShardOut, actor_of};
@@ -100,6 +101,8 @@ impl World {
                 ShardOut::Report(report) => {
                     self.enter(node, |start| NodeEvent::Report { start, index, report });
                 }
+                ShardOut::Lost(partition, Loss::Unchecked) => self.note_unchecked(partition),
+                ShardOut::Lost(..) => {}
                 ShardOut::RolledBack(_) if self.nodes[node.at()].is_rolled_back => {}
                 ShardOut::RolledBack(partition) => {
                     self.wrong_step
@@ -190,6 +193,7 @@ impl World {
     /// Records a shard's state after it has handled an event.
     pub(super) fn look_at_shard(&mut self, node: NodeIndex, index: u8) {
         self.record_progress(node);
+        let has_lost = !self.renewals().is_empty();
         let machine = &mut self.nodes[node.at()];
         let Some(life) = &machine.life else {
             return;
@@ -204,7 +208,7 @@ impl World {
         if self.has_sloppy_writes {
             self.dropped.see_hints(node, shard.replicas());
         }
-        if !self.dropped.watches(node) {
+        if !self.dropped.watches(node) || has_lost {
             return;
         }
         let gone = self.dropped.take(node, shard.replicas());

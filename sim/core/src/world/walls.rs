@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use peer_ring_core::actor::Wall;
-use peer_ring_proto::hello::Protocols;
 
 use crate::world::node::Node;
 use crate::world::time::Time;
@@ -29,7 +28,7 @@ impl World {
     /// clock may have been trusted.
     #[must_use]
     pub fn agreed_wall(&self) -> Wall {
-        let tells_time = |node: &Node| node.starts == 1 && node.wire == Protocols::OURS;
+        let tells_time = |node: &Node| node.starts == 1 && !node.is_former();
         if !self.nodes.iter().all(tells_time) {
             return self.latest_wall();
         }

@@ -91,7 +91,11 @@ impl World {
                     .then(|| self.persisted_registers(node, *partition).promised(*n));
                 // A target may vote before it has copied anything, since the owners' majority is needed too.
                 let is_owner = self.first_owners(*partition, *n).any(|owner| owner == node);
-                let blank_at = if is_owner { self.blank_at(node) } else { Moment::default() };
+                let blank_at = if is_owner && self.renewals().is_empty() {
+                    self.blank_at(node)
+                } else {
+                    Moment::default()
+                };
                 self.proposed.entry(switch).or_default().check_promise(
                     (node, blank_at),
                     (*partition, *n),

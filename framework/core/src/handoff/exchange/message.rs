@@ -24,6 +24,8 @@ pub enum In {
     Health(Arc<Health>),
     /// A replica's watermarks have moved, and the other owners should learn that soon.
     WatermarksMoved(PartitionId),
+    /// A replica may have a part of some batch.
+    Wanted(PartitionId),
     /// An operator asks for a repair of this partition, or of all.
     Repair(Option<PartitionId>),
     /// An operator has asked another owner for a repair.

@@ -109,6 +109,10 @@ impl IncomingHandoff {
             return;
         };
         work.end_page(from);
+        if work.salvage(from, &after, is_recovering.then_some(&upto)) {
+            self.fulfil(partition, Waited::Little, out);
+            return self.go_on(now, partition, Some(from), out);
+        }
         let mut walk = match work.source(from) {
             Some(Source::Walking(walk)) => walk.clone(),
             Some(Source::Unknown | Source::Recovering | Source::Copied) | None => Scan::default(),

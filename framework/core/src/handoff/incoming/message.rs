@@ -5,6 +5,7 @@ use std::sync::Arc;
 use crate::handoff::transfer::Kind;
 use crate::id::{NodeId, PartitionId, RequestId, Seat};
 use crate::peer::{Entry, Response};
+use crate::reconfiguration::node_status::Stranded;
 use crate::replica::{PageSource, ReplicaCounts, TransferRequest, Wants};
 use crate::ring::Ring;
 
@@ -87,4 +88,6 @@ pub enum Out {
     },
     /// The replica of this partition has completed this kind of copy for these replica counts.
     Done(PartitionId, Kind, ReplicaCounts),
+    /// A partition needs a new generation.
+    Stranded(Stranded),
 }

@@ -14,6 +14,7 @@ use crate::sample::{self, entry};
 const SILENCE_MAX: Duration = Duration::from_secs(2);
 const GONE_AFTER: Duration = Duration::from_secs(2 * LOST_AFTER as u64);
 const FILL: Wants = Wants {
+    generation: crate::replica::Generation::Unused,
     recover: true,
     join: false,
     count: ReplicaCounts::NONE,

@@ -8,7 +8,8 @@ use crate::actor::Instant;
 use crate::handoff::transfer::{Asking, Kind, Transfer, TransferBudget, Waits};
 use crate::id::{Epoch, NodeId, PartitionId, Seat};
 use crate::rare::{Mark, reached};
-use crate::replica::{ReplicaCounts, Wants};
+use crate::reconfiguration::node_status::Stranded;
+use crate::replica::{Generation, ReplicaCounts, Wants};
 use crate::ring::Ring;
 
 /// How long the replica has waited for owners that have not responded.
@@ -42,6 +43,8 @@ pub(super) struct Work {
     /// The replica counts known to be in use. A complete copy must cover them all.
     known: ReplicaCounts,
     others: Vec<Other>,
+    /// Whether it was reported as stranded.
+    is_reported: bool,
     pub records: u64,
     pub bytes: u64,
     pub waits: Option<Waits>,
@@ -53,7 +56,10 @@ struct Other {
     place: usize,
     /// Whether the ring has deposed it: most likely it was down.
     is_deposed: bool,
+    /// Whether the generation that begins with this layout does not wait for it.
+    is_absent: bool,
     source: Source,
+    salvage: Salvage,
     /// Whether it was recovering at some time since this replica was, before it was copied.
     was_recovering: bool,
     /// The last node on that seat whose own request reported that it is recovering.
@@ -72,6 +78,14 @@ pub(super) enum Source {
     Recovering,
     Walking(Scan),
     Copied,
+}
+
+/// The pass over a source that is recovering itself. It is needed only if a majority is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Salvage {
+    /// It goes on after this key.
+    After(Option<Bytes>),
+    Done,
 }
 
 /// A pass over a source.
@@ -102,9 +116,8 @@ impl Work {
         let place = owners.iter().position(|owner| *owner == seat);
         let targets = ring.targets(partition, ring.target_replicas()).unwrap_or_default();
         let others = owners.iter().enumerate().filter(|(_, owner)| **owner != seat);
-        let is_deposed = |owner: &Seat| ring.deposed().binary_search(owner).is_ok();
         let others =
-            others.map(|(place, owner)| Other::new(*owner, place, is_deposed(owner), before));
+            others.map(|(place, owner)| Other::new((*owner, place), partition, ring, before));
         let target_place = targets.iter().position(|target| *target == seat);
         Self {
             partition,
@@ -118,6 +131,7 @@ impl Work {
             known,
             is_primary: ring.is_a_primary(partition, seat),
             others: others.collect(),
+            is_reported: false,
             records: 0,
             bytes: 0,
             waits: None,
@@ -133,6 +147,7 @@ impl Work {
     pub fn forget_copies(&mut self) {
         for other in &mut self.others {
             (other.source, other.asking) = (Source::Unknown, Asking::new());
+            other.salvage = Salvage::After(None);
         }
     }
 
@@ -247,11 +262,61 @@ impl Work {
         let others = self.others.iter_mut().filter(may_be_asked);
         let other = others.min_by_key(rank)?;
         other.asking.begin(now);
-        let after = match &other.source {
-            Source::Walking(walk) => walk.after.clone(),
-            Source::Unknown | Source::Recovering | Source::Copied => None,
+        let after = match (&other.source, &other.salvage) {
+            (Source::Walking(Scan { after, .. }), _)
+            | (Source::Recovering, Salvage::After(after)) => after.clone(),
+            (Source::Unknown | Source::Recovering | Source::Copied, _) => None,
         };
         Some((other.owner, after))
+    }
+
+    /// Notes the page of `owner` that begins `after` a key. If the owner is recovering, `upto` is the page's end.
+    /// Returns whether the page is of a salvage that goes on.
+    pub fn salvage(
+        &mut self,
+        owner: Seat,
+        after: &Option<Bytes>,
+        upto: Option<&Option<Bytes>>,
+    ) -> bool {
+        let Some(other) = self.other(owner).filter(|it| it.source != Source::Copied) else {
+            return false;
+        };
+        match upto {
+            None => other.salvage = Salvage::After(None),
+            Some(_) if other.salvage != Salvage::After(after.clone()) => {}
+            Some(None) => other.salvage = Salvage::Done,
+            Some(upto) if upto > after => {
+                self.learn(owner, Source::Recovering);
+                if self.salvages() {
+                    self.other(owner).expect("it was found").salvage = Salvage::After(upto.clone());
+                    return true;
+                }
+            }
+            Some(_) => {}
+        }
+        false
+    }
+
+    /// The partition, once, if it needs a generation to go on.
+    pub fn take_stranded(&mut self, waited: Waited) -> Option<Stranded> {
+        let recovering = self.others.iter().filter(|it| it.source == Source::Recovering).count();
+        let silent = self.others.iter().filter(|it| it.source == Source::Unknown);
+        let is_due = match self.wants.generation {
+            Generation::Unused => false,
+            _ if silent.clone().any(|it| !it.is_absent) => waited == Waited::Long,
+            Generation::Running => true,
+            Generation::Beginning => false,
+        };
+        let is_stranded = self.wants.recover && 1 + recovering > self.owners / 2;
+        if !is_due || !is_stranded || std::mem::replace(&mut self.is_reported, true) {
+            return None;
+        }
+        let absent = silent.map(|it| it.owner).collect();
+        Some(Stranded { partition: self.partition, layout_epoch: self.layout_epoch, absent })
+    }
+
+    fn salvages(&self) -> bool {
+        self.wants.recover && self.was_forgotten() && !crate::planted!("one-page-is-salvaged")
     }
 
     /// Whether no page request in flight is younger than `span`.
@@ -335,9 +400,18 @@ impl Work {
         let count = |wanted: fn(&Other) -> bool| others.clone().filter(|it| wanted(it)).count();
         let copied = count(|it| it.source == Source::Copied);
         let copying = count(|it| matches!(it.source, Source::Walking(_)));
-        let unknown = count(|it| it.source == Source::Unknown);
+        let unread = count(|it| it.source == Source::Recovering && it.salvage != Salvage::Done);
+        let unknown = count(|it| it.source == Source::Unknown && !it.is_absent);
         let lost = 1 + count(|it| it.was_recovering);
-        let is_new = lost >= majority && copying == 0 && (unknown == 0 || waited == Waited::Long);
+        let has_waited = match self.wants.generation {
+            Generation::Running if owners == self.owners => false,
+            Generation::Beginning if owners == self.owners => unknown == 0,
+            Generation::Unused | Generation::Running | Generation::Beginning => {
+                unknown == 0 || waited == Waited::Long
+            }
+        };
+        let is_new =
+            lost >= majority && copying == 0 && (unread == 0 || !self.salvages()) && has_waited;
         let missing = usize::from(crate::planted!("fill-one-short"));
         if copied + missing > owners - majority {
             return true;
@@ -380,14 +454,21 @@ impl Work {
 }
 
 impl Other {
-    fn new(owner: Seat, place: usize, is_deposed: bool, before: Option<&Work>) -> Self {
+    fn new(
+        (owner, place): (Seat, usize),
+        partition: PartitionId,
+        ring: &Ring,
+        before: Option<&Work>,
+    ) -> Self {
         let known = before.and_then(|work| work.others.iter().find(|it| it.owner == owner));
         let was_trusted = before.is_some_and(|work| work.wants.has_caught_up);
         Self {
             owner,
             place,
-            is_deposed,
+            is_deposed: ring.deposed().binary_search(&owner).is_ok(),
+            is_absent: ring.absent_at(owner) == ring.layout_epoch(partition),
             source: Source::Unknown,
+            salvage: Salvage::After(None),
             was_recovering: known.is_some_and(|it| it.was_recovering) && !was_trusted,
             heard_recovering: known.and_then(|it| it.heard_recovering),
             asking: Asking::new(),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::actor::Wall;
-use crate::id::Seat;
+use crate::id::{PartitionId, Seat};
 use crate::reconfiguration::node_status::NodeStatus;
 use crate::reconfiguration::policy::PeerStatuses;
 use crate::ring::{Member, Ring, RingError, Tenure};
@@ -201,14 +201,34 @@ pub fn can_evict(ring: &Ring, gone: &[Seat]) -> bool {
 /// for ever.
 #[must_use]
 pub fn starves_without(ring: &Ring, known: &PeerStatuses, gone: &[Seat]) -> bool {
-    let (there, mut sources) = (has_data(ring, known), sources(ring, known));
-    // A member that is only away may return with its records.
-    let is_away = |seat: &Seat| known.present(*seat).is_none() && !gone.contains(seat);
-    sources.extend(ring.members().iter().map(Member::seat).filter(is_away));
+    let (there, sources) = (has_data(ring, known), sources_without(ring, known, gone));
     let recovers = |seat: &Seat| there.contains(seat) && !sources.contains(seat);
     ring.partitions().iter().map(|it| ring.owners(it, ring.replicas())).any(|owners| {
         owners.iter().any(recovers)
             && owners.iter().any(|seat| gone.contains(seat))
             && !can_be_copied(owners, &sources)
     })
+}
+
+/// The partitions in which a majority may have acknowledged what only the members `gone` still have.
+pub(crate) fn stranded_without(
+    ring: &Ring,
+    known: &PeerStatuses,
+    gone: &[Seat],
+) -> Vec<PartitionId> {
+    let sources = sources_without(ring, known, gone);
+    let agreed = ring.agreed().iter().filter_map(|name| Some(ring.definitions()?.get(name)?.n));
+    let counts: BTreeSet<_> = agreed.chain([ring.replicas()]).collect();
+    let is_stranded = |partition: &PartitionId| {
+        let mut lists = counts.iter().map(|n| ring.owners(*partition, ring.replicas().min(*n)));
+        lists.any(|it| it.iter().any(|seat| gone.contains(seat)) && !can_be_copied(it, &sources))
+    };
+    ring.partitions().iter().filter(is_stranded).collect()
+}
+
+fn sources_without(ring: &Ring, known: &PeerStatuses, gone: &[Seat]) -> BTreeSet<Seat> {
+    // A member that is only away may return with its records.
+    let is_away = |seat: &Seat| known.present(*seat).is_none() && !gone.contains(seat);
+    let away = ring.members().iter().map(Member::seat).filter(is_away);
+    sources(ring, known).into_iter().chain(away).collect()
 }

@@ -15,7 +15,9 @@ use crate::id::{ClusterId, Epoch, NodeName};
 use crate::reconfiguration::node_status::Wants;
 use crate::reconfiguration::policy::{OrderRefused, Stuck};
 use crate::reconfiguration::reconfigurator::{Out, Reconfigurator};
-use crate::ring::{Blueprint, LOG_WIRE_MIN, Member, Ring, RingError, SHAPE_WIRE_MIN, Strategy};
+use crate::ring::{
+    Blueprint, FEATURE_LEVEL, LOG_WIRE_MIN, Member, Ring, RingError, SHAPE_WIRE_MIN, Strategy,
+};
 
 /// How long to wait for a minority of discovered nodes that do not respond, before founding a
 /// cluster without them. They may have a ring.
@@ -93,7 +95,9 @@ impl Reconfigurator {
         let may_log = self.known.with_wire_below(&ring, LOG_WIRE_MIN).next().is_none();
         let configured =
             if may_log { self.definitions.clone() } else { ring.adopted(&self.definitions) };
-        Ok(if defines { ring.founded_as(&configured) } else { ring })
+        let ring = if defines { ring.founded_as(&configured) } else { ring };
+        let has_level = self.known.with_wire_below(&ring, FEATURE_LEVEL).next().is_none();
+        Ok(if has_level { ring.finalized() } else { ring })
     }
 
     /// Retries or gives up after an attempt times out. Records which members of an adopted first

@@ -79,6 +79,11 @@ pub enum In {
         /// The order.
         order: Order,
     },
+    /// An operator's order to raise the ring to this release's feature level.
+    Finalize {
+        /// The caller to reply to.
+        caller: CallerId,
+    },
     /// All state up to this number is persisted.
     Persisted(u64),
     /// Whether this node is unable to write records to disk.

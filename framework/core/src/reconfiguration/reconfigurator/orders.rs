@@ -8,7 +8,7 @@ use crate::id::{CallerId, Epoch, NodeName, Seat, check_name};
 use crate::reconfiguration::node_status::Wants;
 use crate::reconfiguration::policy::{self, Change, Order, OrderRefused};
 use crate::reconfiguration::reconfigurator::{Out, Reconfigurator};
-use crate::ring::{Goal, Ring, RingError};
+use crate::ring::{FEATURE_LEVEL, Goal, Ring, RingError};
 
 /// An operator waiting for a proposal to be decided.
 #[derive(Debug)]
@@ -62,6 +62,26 @@ impl Reconfigurator {
                 Err(refused) => Err(refused),
             },
         };
+        self.propose_for(now, caller, result, out);
+    }
+
+    pub(super) fn finalize(&mut self, now: Now, caller: CallerId, out: &mut Outbox<Out>) {
+        let result = self.known_ring().and_then(|ring| match ring.is_finalized() {
+            _ if self.is_sidecar() => Err(OrderRefused::Sidecar),
+            true => Err(OrderRefused::Nothing),
+            false if ring.is_paused() => Err(OrderRefused::Busy),
+            false => self.check_wire(ring, FEATURE_LEVEL).map(|()| ring.finalize(now.wall).into()),
+        });
+        self.propose_for(now, caller, result, out);
+    }
+
+    fn propose_for(
+        &mut self,
+        now: Now,
+        caller: CallerId,
+        result: Result<Arc<Ring>, OrderRefused>,
+        out: &mut Outbox<Out>,
+    ) {
         match result {
             Err(refused) => out.push(Out::Answer { caller, result: Err(refused) }),
             Ok(ring) => {
@@ -197,6 +217,7 @@ impl Reconfigurator {
         let gone: Vec<_> =
             seats.iter().copied().filter(|it| self.known.present(*it).is_none()).collect();
         let away = self.known.unreachable(ring.members().iter().map(|it| it.seat()));
+        let stranded = policy::stranded_without(&ring, &self.known, &gone);
         let voters = ring.voters();
         let left = voters.iter().filter(|seat| !seats.contains(seat)).count();
         if left * 2 > voters.len() && !crate::planted!("recovers-without-need") {
@@ -205,7 +226,8 @@ impl Reconfigurator {
             {
                 return Err(OrderRefused::NotNeeded);
             }
-            return Ok(Recovery::Proposed(ring.without(now.wall, &gone, &away)?.into()));
+            let next = ring.without(now.wall, &gone, &away)?;
+            return Ok(Recovery::Proposed(next.renewed(&stranded, &[]).into()));
         }
         let ring = match left {
             // No voter remains, so the members that have returned become the voters.
@@ -223,6 +245,7 @@ impl Reconfigurator {
         }
         let all_stay = gone.is_empty() || crate::planted!("the-lost-go-on-voting");
         let ring = if all_stay { ring } else { ring.without(now.wall, &gone, &away)?.into() };
-        Ok(Recovery::Imposed(ring.recover(now.wall, &seats, self.seat).into()))
+        let next = ring.recover(now.wall, &seats, self.seat);
+        Ok(Recovery::Imposed(next.renewed(&stranded, &[]).into()))
     }
 }

@@ -15,6 +15,8 @@ use crate::ring::{Member, Ring, Tenure};
 
 /// How long to wait for a joining node that went down, capped by `evict_after`.
 const JOINER_PATIENCE: Duration = Duration::from_secs(30);
+/// How long the reports of stranded partitions are gathered for one ring.
+const STRANDED_DELAY: Duration = Duration::from_millis(50);
 
 /// A change that is waiting to be proposed.
 #[derive(Debug)]
@@ -32,6 +34,8 @@ enum What {
     Found(Vec<Member>),
     /// The next ring.
     Next(Next),
+    /// A generation for each stranded partition.
+    Renew,
 }
 
 impl Reconfigurator {
@@ -46,9 +50,9 @@ impl Reconfigurator {
             Some(noticed) if noticed.what == what => noticed.since,
             Some(_) | None => now.tick,
         };
-        // Clients wait for the end of a pause.
-        let is_paused = self.ring().is_some_and(|ring| ring.is_paused());
-        let patience = self.settings.patience / if is_paused { 8 } else { 1 };
+        // Clients wait for the end of a pause, and for a generation.
+        let is_awaited = self.ring().is_some_and(|ring| ring.is_paused()) || what == What::Renew;
+        let patience = self.settings.patience / if is_awaited { 8 } else { 1 };
         let due = since + delay + patience * self.turn(&what);
         self.noticed = Some(PendingChange { what, since, due });
         if due <= now.tick && !self.proposer.is_busy() {
@@ -129,6 +133,9 @@ impl Reconfigurator {
         let deposed = policy::deposed(ring, &self.known, &down);
         if let Some((seats, true)) = deposed {
             return next(Next::Depose(seats), Duration::ZERO);
+        }
+        if !self.stranded.is_empty() {
+            return Some((What::Renew, STRANDED_DELAY));
         }
         if ring.is_moving() {
             if ring.is_altering() && step.is_some() {
@@ -231,14 +238,14 @@ impl Reconfigurator {
         let before = |name: &NodeName| *name < own;
         let count = match (what, self.ring()) {
             (What::Found(founders), _) => founders.iter().filter(|it| before(&it.name)).count(),
-            (What::Next(_), Some(ring)) => {
+            (What::Next(_) | What::Renew, Some(ring)) => {
                 let is_voter = ring.voters().contains(&self.seat);
                 let voters = ring.voters().iter().filter(|seat| self.known.is_there(**seat));
                 let names = voters.filter_map(|seat| ring.member(*seat)).map(|it| &it.name);
                 // Non-voters come after all voters.
                 names.filter(|name| !is_voter || before(name)).count()
             }
-            (What::Next(_), None) => 0,
+            (What::Next(_) | What::Renew, None) => 0,
         };
         u32::try_from(count).unwrap_or(u32::MAX)
     }
@@ -249,6 +256,12 @@ impl Reconfigurator {
         };
         let proposed = match &noticed.what {
             What::Found(founders) => self.first_ring(now, founders),
+            What::Renew => {
+                let partitions: Vec<_> = self.stranded.keys().copied().collect();
+                let absent = self.stranded.values().flat_map(|(_, it)| it.absent.iter().copied());
+                let ring = self.ring().expect("its partitions are stranded");
+                Ok(ring.renew(now.wall, &partitions, &absent.collect::<Vec<_>>()))
+            }
             What::Next(next) => {
                 let ring = self.ring().expect("something comes next");
                 match next {

@@ -28,6 +28,18 @@ impl Packed {
         Self(packed.into_boxed_slice())
     }
 
+    /// Packs `record` under `key`, with or without its value.
+    pub(in crate::replica) fn of(key: &[u8], record: HeldRecord<'_>) -> Self {
+        let Some(HeldValue::Evicted(bytes)) = record.value else {
+            return Self::new(key, record.cached().expect("it is not evicted"));
+        };
+        let length = bytes.to_le_bytes();
+        let mut packed =
+            Self::new(key, RecordRef { freshness: record.freshness, value: Some(&length) });
+        packed.0[0] |= IS_EVICTED;
+        packed
+    }
+
     /// The key.
     #[must_use]
     pub fn key(&self) -> &[u8] {

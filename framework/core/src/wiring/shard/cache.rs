@@ -119,6 +119,8 @@ impl Cache {
                 key.len() + record.value.as_ref().map_or(0, Bytes::len)
             }
             Change::Removed { .. }
+            | Change::Copied { .. }
+            | Change::SetAside { .. }
             | Change::Cleared(_)
             | Change::Place(..)
             | Change::Partitions(_) => 0,

@@ -6,6 +6,8 @@
 //!
 //! Caches evict keys earlier, at three quarters of the limit. The rest is for the tombstones of those
 //! keys.
+//!
+//! The images of checkpoints take no room from records. They may take a quarter of the limit beyond it.
 
 use crate::id::PartitionId;
 use crate::replica::{Pressure, ReplicaStore, Room};
@@ -18,6 +20,8 @@ const LIVE_PERCENT_MAX: u64 = 75;
 const ALL_PERCENT_MAX: u64 = 95;
 /// Tombstones are many when they take more than this percentage of the limit.
 const TOMBSTONES_PERCENT_MANY: u64 = 5;
+/// Records and images stay below this percentage of the limit.
+const WITH_IMAGES_PERCENT_MAX: u64 = 125;
 
 /// The memory that each replica uses, and the limit on the sum.
 pub(super) struct MemoryUse {
@@ -34,6 +38,8 @@ struct Share {
     dead_bytes: u64,
     /// The memory that hints take.
     hint_bytes: u64,
+    /// The memory that images take, besides `bytes`.
+    image_bytes: u64,
 }
 
 impl MemoryUse {
@@ -58,7 +64,9 @@ impl MemoryUse {
         let bytes = stats.memory_bytes() - if has_cache { stats.cached_bytes } else { 0 };
         let (dead_bytes, hint_bytes) = (stats.tombstone_bytes(), stats.hint_bytes);
         let share = &mut self.by_partition[usize::from(partition.0)];
-        let before = std::mem::replace(share, Share { bytes, dead_bytes, hint_bytes });
+        let image_bytes = store.checkpoint_bytes();
+        let before = std::mem::replace(share, Share { bytes, dead_bytes, hint_bytes, image_bytes });
+        self.sum.image_bytes = self.sum.image_bytes + image_bytes - before.image_bytes;
         self.sum.bytes = self.sum.bytes + bytes - before.bytes;
         self.sum.dead_bytes = self.sum.dead_bytes + dead_bytes - before.dead_bytes;
         self.sum.hint_bytes = self.sum.hint_bytes + hint_bytes - before.hint_bytes;
@@ -68,7 +76,14 @@ impl MemoryUse {
     pub fn pressure(&self, cached_bytes: u64) -> Pressure {
         let are_hints_full = self.sum.hint_bytes >= self.hint_bytes_max;
         let has_many_tombstones = self.sum.dead_bytes > self.part(TOMBSTONES_PERCENT_MANY);
-        Pressure { room: self.room(cached_bytes), are_hints_full, has_many_tombstones }
+        let all = self.sum.bytes + self.sum.image_bytes + cached_bytes;
+        let has_room_for_images = all / WITH_IMAGES_PERCENT_MAX <= self.bytes_max / 100;
+        Pressure {
+            room: self.room(cached_bytes),
+            are_hints_full,
+            has_many_tombstones,
+            has_room_for_images,
+        }
     }
 
     /// The bytes that caches must evict.

@@ -11,6 +11,7 @@ use crate::id::{AppId, CallerId, NodeId, PartitionId, RequestId, Seat};
 use crate::key::Partitions;
 use crate::peer::{Entry, Lane, Message};
 use crate::reconfiguration::node_status::Report;
+use crate::replica::Loss;
 use crate::storage::{self, Durability};
 use crate::view::View;
 use crate::wiring::Parcel;
@@ -117,6 +118,8 @@ pub enum ShardOut {
     AppPanicked(AppPanic),
     /// A replica has found that it runs on an earlier state of its disk, and recovers.
     RolledBack(PartitionId),
+    /// A new generation has cost a replica records.
+    Lost(PartitionId, Loss),
     /// Show [announced](crate::app::App::ANNOUNCED) records to their app's listener, if it has one.
     Announce {
         /// Their app.

@@ -89,10 +89,14 @@ impl Shard {
         transfers
     }
 
-    /// The partitions with overdue pulls, except those that outgoing handoff repairs anyway.
+    /// The partitions with overdue pulls or a gap, except those that outgoing handoff repairs anyway.
     fn overdue_pulls(&self) -> Vec<Transfer> {
-        let overdue = self.exchange.overdue().filter(|(it, _)| !self.outgoing.repairs(*it));
-        let overdue: Vec<_> = overdue.collect();
+        let with_gaps = self.replicas().filter(|(_, replica)| replica.has_gap());
+        let closing = with_gaps.flat_map(|(partition, _)| self.exchange.sources(partition));
+        let mut overdue: Vec<_> = self.exchange.overdue().chain(closing).collect();
+        overdue.retain(|(it, _)| !self.outgoing.repairs(*it));
+        overdue.sort_unstable();
+        overdue.dedup();
         let describe = |pulls: &[(PartitionId, Seat)]| Transfer {
             partition: pulls[0].0,
             kind: Kind::Repair,

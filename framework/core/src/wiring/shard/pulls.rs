@@ -28,7 +28,8 @@ impl Shard {
                 if ring.fills_all_owners() { &BTreeSet::new() } else { &self.replica_counts };
             let is_on = self.transfers.exchanges(owners.len(), counts);
             store.collect_after(is_on.then_some(self.transfers.tombstone_grace));
-            if is_on && !ring.is_moving() && owners.contains(&self.seat) {
+            if is_on && (!ring.is_moving() || ring.has_generations()) && owners.contains(&self.seat)
+            {
                 partitions.push(partition);
             }
         }

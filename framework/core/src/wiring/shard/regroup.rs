@@ -21,7 +21,7 @@ use crate::handoff::outgoing::OutgoingHandoff;
 use crate::handoff::poll::HintPoll;
 use crate::id::{ActorId, Epoch, NodeId, PartitionId};
 use crate::rare::{Mark, reached};
-use crate::replica::{Heritage, MemoryTable, Packed, TableStats};
+use crate::replica::{Heritage, MemoryTable, Packed, TableStats, imaged_key};
 use crate::ring::{Ring, Tenure};
 use crate::storage::PersistedPlace;
 use crate::wiring::shard::quotas::Quotas;
@@ -128,7 +128,8 @@ impl Shard {
             let (partitions, heritage) = (self.partitions, store.heritage());
             estates.push(Estate { generation, partitions, partition, node: self.node, heritage });
             for record in store.drain() {
-                if self.apps.is_unplaced(record.key()) {
+                let key = imaged_key(record.key()).unwrap_or(record.key());
+                if self.apps.is_unplaced(key) {
                     if self.valve.is_some() {
                         self.shelves.remove(&self.apps, partition, record.key());
                     }
@@ -136,7 +137,7 @@ impl Shard {
                 }
                 let position = match crate::planted!("split-by-the-table-key") {
                     true => crate::key::Key::new(record.key()),
-                    false => self.apps.position(record.key()),
+                    false => self.apps.position(key),
                 };
                 let heir = ring.partition(position);
                 records[usize::from(shard_of(heir, self.shards))]
@@ -169,19 +170,21 @@ impl Shard {
                 continue;
             }
             let records = parcels.iter_mut().filter_map(|it| it.records.remove(&partition));
-            let mut store = self.new_store(partition, MemoryTable::of(records.flatten().collect()));
+            let (images, records): (Vec<_>, _) =
+                records.flatten().partition(|it| imaged_key(it.key()).is_some());
+            let mut store = self.new_store(partition, MemoryTable::of(records));
             if self.is_restored {
                 store.restore(PersistedPlace::default());
             }
             if ring.partitioning().generation > 0 {
                 let own = estates.own(partition);
-                let Heritage { place, marks, registers } = match own {
+                let heritage = match own {
                     Some(estate) => estate.heritage.clone(),
                     None => Heritage::of(now, &estates.before(partition)),
                 };
                 let is_trusted = has_place && estates.are_trusted(partition, self.node);
-                let place = if is_trusted { place } else { PersistedPlace::default() };
-                store.inherit(Heritage { place, marks, registers });
+                let place = if is_trusted { heritage.place } else { PersistedPlace::default() };
+                store.inherit(Heritage { place, ..heritage }, &images);
                 if own.is_none() && self.has_missed_the_pause(ring) {
                     store.disinherit();
                 }

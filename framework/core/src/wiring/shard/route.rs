@@ -10,6 +10,7 @@ use crate::handoff::transfer::Kind;
 use crate::id::{CallerId, PartitionId, RequestId, Seat};
 use crate::peer::{Refusal, Request, Response};
 use crate::rare::{Mark, reached};
+use crate::reconfiguration::node_status::Report;
 use crate::replica::{self, Origin, Room, bytes_in};
 use crate::wiring::ShardOut;
 use crate::wiring::shard::cache::Cache;
@@ -41,7 +42,7 @@ impl Shard {
             Step::Replica(partition, input) => self.tell_replica(now, partition, input, out),
             Step::IncomingHandoff(input) => {
                 self.incoming.handle(now, input, &mut self.from_incoming);
-                self.route_incoming();
+                self.route_incoming(out);
             }
             Step::Exchange(input) => {
                 self.exchange.handle(now, input, &mut self.from_exchange);
@@ -250,6 +251,10 @@ impl Shard {
                 }
                 replica::Out::Panicked(panic) => out.push(ShardOut::AppPanicked(panic)),
                 replica::Out::RolledBack => out.push(ShardOut::RolledBack(partition)),
+                replica::Out::Lost(loss) => out.push(ShardOut::Lost(partition, loss)),
+                replica::Out::WantsPulls => {
+                    self.steps.push_back(Step::Exchange(exchange::In::Wanted(partition)));
+                }
                 replica::Out::Wants(wants) => {
                     if self.persists_changes(partition) {
                         self.incoming.expect_owners();
@@ -328,9 +333,13 @@ impl Shard {
         }
     }
 
-    pub(super) fn route_incoming(&mut self) {
+    pub(super) fn route_incoming(&mut self, out: &mut Outbox<ShardOut>) {
         while let Some(order) = self.from_incoming.pop() {
             let (partition, input) = match order {
+                incoming::Out::Stranded(stranded) => {
+                    out.push(ShardOut::Report(Report::Stranded(stranded)));
+                    continue;
+                }
                 incoming::Out::Ask { to, id, partition, wanted } => {
                     (partition, replica::In::TransferRequest { to, id, wanted })
                 }

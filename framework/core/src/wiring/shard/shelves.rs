@@ -11,7 +11,7 @@
 //!          4    their number
 //!          8    the identity of the node's data
 //!          9    the place: whether it is an owner, and the counts caught up and joined
-//!               the watermarks and the registers, as under `Watermarks::KEY`
+//!               the watermarks, the registers and the provenance, as under `Watermarks::KEY`
 //! ```
 //!
 //! Numbers are little-endian. The estates of the generation before stay, so a node that is killed amid a
@@ -27,7 +27,7 @@ use crate::change::Registers;
 use crate::id::{Epoch, NodeId, PartitionId};
 use crate::key::Partitions;
 use crate::record::{Freshness, Record};
-use crate::replica::{Heritage, ReplicaCounts, ReplicaStore, Watermarks};
+use crate::replica::{Heritage, ReplicaCounts, ReplicaStore, Watermarks, imaged_key};
 use crate::ring::{Partitioning, Ring};
 use crate::storage::{Change, PersistedPlace};
 
@@ -81,7 +81,7 @@ impl ShelfKey {
 
 impl Estate {
     fn encode(&self) -> Bytes {
-        let Heritage { place, marks, registers } = &self.heritage;
+        let Heritage { place, marks, registers, provenance } = &self.heritage;
         let mut value = vec![FORMAT];
         value.put_u32_le(self.generation);
         value.put_u32_le(self.partitions.count());
@@ -90,7 +90,7 @@ impl Estate {
         value.put_u32_le(place.caught_up.bits());
         value.put_u32_le(place.joined.bits());
         value.put(marks.encode());
-        registers.encode(value).into()
+        registers.encode(value, *provenance).into()
     }
 
     fn decode(mut key: &[u8], value: &[u8]) -> Option<Self> {
@@ -101,8 +101,7 @@ impl Estate {
         let (node, is_owner) = (NodeId(rest.try_get_u64_le().ok()?), rest.try_get_u8().ok()? == 1);
         let mut counts = || rest.try_get_u32_le().ok().map(ReplicaCounts::of_bits);
         let place = PersistedPlace { is_owner, caught_up: counts()?, joined: counts()? };
-        let (marks, registers) = (Watermarks::decode(rest)?, Registers::decode(rest));
-        let heritage = Heritage { place, marks, registers };
+        let heritage = Heritage { place, ..Heritage::decode(rest)? };
         Some(Self { generation, partitions, partition, node, heritage })
     }
 }
@@ -154,7 +153,11 @@ impl Shelves {
     /// The shelf of a record of `partition`.
     pub fn of(&self, apps: &Apps, partition: PartitionId, key: &[u8]) -> PartitionId {
         let Partitioning { founded, generation, .. } = self.partitioning;
-        if generation == 0 { partition } else { founded.of(apps.position(key)) }
+        if generation == 0 {
+            partition
+        } else {
+            founded.of(apps.position(imaged_key(key).unwrap_or(key)))
+        }
     }
 
     /// Removes a record that was in `partition`, and is in no replica any more.
@@ -184,7 +187,10 @@ impl Shelves {
         }
         let is_of_estate = |change: &mut Change| match change {
             Change::Record { key, .. } if key == Watermarks::KEY => true,
-            Change::Record { partition, key, .. } | Change::Removed { partition, key } => {
+            Change::Record { partition, key, .. }
+            | Change::Removed { partition, key }
+            | Change::Copied { partition, to: key, .. }
+            | Change::SetAside { partition, key, .. } => {
                 *partition = match crate::planted!("shelved-with-its-partition") {
                     true => founded.of(partitions.start(*partition)),
                     false => self.of(apps, *partition, key),

@@ -165,11 +165,12 @@ fn waits_for(word: &Word) -> WaitsFor {
             message: Message { body: Body::Request { request: Request::Summarize(_), .. }, .. },
             ..
         }) => WaitsFor::Kept,
-        Word::Out(ShardOut::Report(Report::Progress(_))) => WaitsFor::Synced,
+        Word::Out(ShardOut::Report(Report::Progress(_) | Report::Stranded(_))) => WaitsFor::Synced,
         Word::Out(
             ShardOut::Send { .. }
             | ShardOut::Reply { .. }
             | ShardOut::Report(Report::OtherRing(_))
+            | ShardOut::Lost(..)
             | ShardOut::AppPanicked(_)
             | ShardOut::RolledBack(_)
             | ShardOut::Persist(_)

@@ -74,7 +74,10 @@ impl World {
                     self.replies.push(result.map(|it| decode(&it).unwrap()))
                 }
                 ShardOut::Report(_) => {}
-                ShardOut::Send { .. } | ShardOut::AppPanicked(_) | ShardOut::RolledBack(_) => {
+                ShardOut::Send { .. }
+                | ShardOut::AppPanicked(_)
+                | ShardOut::RolledBack(_)
+                | ShardOut::Lost(..) => {
                     panic!("{order:?}")
                 }
             }

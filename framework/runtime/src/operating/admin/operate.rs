@@ -49,6 +49,7 @@ pub(super) fn router<A: App + Sync>() -> axum::Router<Handle<A>> {
         .route("/v1/ring/plan", get(plan))
         .route("/v1/ring/apply", post(apply))
         .route("/v1/ring/cancel", post(cancel))
+        .route("/v1/ring/finalize", post(finalize))
         .route("/v1/ring/recover", post(recover))
         .route("/v1/ring/consistency", post(set_consistency))
         .route("/v1/ring/history", get(history))
@@ -120,6 +121,10 @@ async fn cancel<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
     ordered(&handle, Order::Cancel).await
 }
 
+async fn finalize<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
+    ensure(&handle, || handle.finalize_upgrade()).await
+}
+
 async fn recover<A: App + Sync>(State(handle): State<Handle<A>>, body: Bytes) -> Response {
     let lost = match serde_json::from_slice(&body) {
         Ok(RecoverOrder { lost }) => names(lost.iter()),
@@ -149,15 +154,21 @@ async fn set_consistency<A: App + Sync>(State(handle): State<Handle<A>>, body: B
         Err(why) if is_agreed || !is_listed => {
             refuse(StatusCode::CONFLICT, "cannot_be_agreed", &why)
         }
-        Ok(()) | Err(_) => ensure(&handle, Order::SetAgreed { namespace, is_agreed }).await,
+        Ok(()) | Err(_) => {
+            let order = Order::SetAgreed { namespace, is_agreed };
+            ensure(&handle, || handle.order(order.clone())).await
+        }
     }
 }
 
 /// Submits an order that names a state. It may hold already, and it needs no particular ring.
-async fn ensure<A: App + Sync>(handle: &Handle<A>, order: Order) -> Response {
+async fn ensure<A: App + Sync, F: Future<Output = Result<Epoch, OrderError>>>(
+    handle: &Handle<A>,
+    submit: impl Fn() -> F,
+) -> Response {
     let mut attempts = 1..ATTEMPTS_MAX;
     loop {
-        let epoch = match handle.order(order.clone()).await {
+        let epoch = match submit().await {
             Ok(epoch) => epoch,
             Err(OrderError::Refused(OrderRefused::Nothing)) => {
                 handle.view().ring.as_ref().map_or(Epoch::NONE, |ring| ring.epoch())

@@ -146,7 +146,7 @@ pub(super) fn without_extras(plan: &Draft) -> Vec<Draft> {
     if plan.cluster.shards > 1 {
         smaller.push(changed(&|plan| plan.cluster.shards = 1));
     }
-    if plan.cluster.wire.iter().any(|wire| *wire != Protocols::OURS) {
+    if plan.cluster.wire.iter().any(|wire| wire.max < Protocols::OURS.max) {
         smaller.push(changed(&|plan| plan.cluster.wire.clear()));
     }
     if plan.cluster.ring.strategy != Strategy::default() {

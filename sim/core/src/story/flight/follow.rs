@@ -45,7 +45,9 @@ impl<'a> Follow<'a> {
             TurnInput::Control(ControlIn::Peer { .. } | ControlIn::Fact(_))
             | TurnInput::Control(ControlIn::LinkUp { .. } | ControlIn::LinkDown { .. })
             | TurnInput::Control(ControlIn::Leave | ControlIn::Shard { .. })
-            | TurnInput::Control(ControlIn::Order { .. } | ControlIn::Persisted(_))
+            | TurnInput::Control(
+                ControlIn::Order { .. } | ControlIn::Finalize { .. } | ControlIn::Persisted(_),
+            )
             | TurnInput::Control(ControlIn::Unkept(_))
             | TurnInput::NextView(_)
             | TurnInput::Wake(_) => false,
@@ -106,6 +108,7 @@ impl<'a> Follow<'a> {
             ShardOut::Report(_)
             | ShardOut::AppPanicked(_)
             | ShardOut::RolledBack(_)
+            | ShardOut::Lost(..)
             | ShardOut::Persist(_)
             | ShardOut::Parcel { .. }
             | ShardOut::Announce { .. }

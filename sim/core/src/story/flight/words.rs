@@ -135,6 +135,9 @@ impl<'a> Words<'a> {
             ControlIn::Shard { index, report } => {
                 format!("shard {index} reports {}", self.report(report))
             }
+            ControlIn::Finalize { caller } => {
+                format!("operator {} finalizes the upgrade", caller.0)
+            }
             ControlIn::Order { caller, order } => {
                 format!("operator {} orders: {order:?}", caller.0)
             }
@@ -209,6 +212,9 @@ impl<'a> Words<'a> {
             ShardOut::RolledBack(partition) => {
                 format!("partition {partition} was rolled back, and recovers")
             }
+            ShardOut::Lost(partition, loss) => {
+                format!("partition {partition} begins a generation: {loss:?}")
+            }
             ShardOut::AppPanicked(AppPanic { app, message, .. }) => {
                 format!("say that the app {app} panicked: {message}")
             }
@@ -260,6 +266,7 @@ impl<'a> Words<'a> {
                      bytes, {under_replicated} partitions under-replicated"
                 )
             }
+            Report::Stranded(it) => format!("that partition {} needs a generation", it.partition),
             Report::OtherRing(peer) => format!("that {} knows another ring", self.name(*peer)),
         }
     }

@@ -23,6 +23,10 @@ pub struct DiskRecords {
     synced: DiskContents,
     /// Changes written to the operating system but not synced, oldest first.
     written: Vec<Change>,
+    /// How many of them each order has.
+    written_orders: Vec<usize>,
+    /// Whether a crash leaves no part of an order.
+    pub are_orders_whole: bool,
     /// Orders in flight, oldest first, each with its shard.
     under_way: VecDeque<(u8, Order)>,
     /// When the last sync begins, and when it ends.
@@ -58,8 +62,8 @@ impl DiskContents {
             Change::Place(partition, place) => {
                 self.places.insert(partition, place);
             }
-            // All simulated nodes are configured alike.
-            Change::Partitions(_) => {}
+            // All simulated nodes are configured alike, and copies are resolved when they are ordered.
+            Change::Partitions(_) | Change::Copied { .. } | Change::SetAside { .. } => {}
         }
     }
 }
@@ -71,10 +75,20 @@ impl DiskRecords {
         &mut self,
         now: Time,
         shard: u8,
-        order: Order,
+        mut order: Order,
         write: Duration,
         sync: Duration,
     ) -> Time {
+        for at in 0..order.changes.len() {
+            if let Change::Copied { partition, from, to: key } = order.changes[at].clone() {
+                let under_way = self.under_way.iter().flat_map(|(_, order)| &order.changes);
+                let earlier = self.written.iter().chain(under_way).chain(&order.changes[..at]);
+                order.changes[at] = match self.after(earlier, partition, &from).cloned() {
+                    Some(record) => Change::Record { partition, key, record },
+                    None => Change::Removed { partition, key },
+                };
+            }
+        }
         let mut done = now.max(self.busy_until) + write;
         if order.is_synced {
             let last = self.last_sync;
@@ -98,8 +112,10 @@ impl DiskRecords {
             return;
         };
         for (_, order) in self.under_way.drain(..=at) {
+            self.written_orders.push(order.changes.len());
             self.written.extend(order.changes);
             if order.is_synced {
+                self.written_orders.clear();
                 self.written.drain(..).for_each(|change| self.synced.take(change));
             }
         }
@@ -107,13 +123,21 @@ impl DiskRecords {
 
     /// Simulates a process crash or a power loss. Only synced data is sure to survive a power loss.
     pub fn crash(&mut self, has_lost_power: bool, stream: &mut Stream) {
+        let mut orders = std::mem::take(&mut self.written_orders);
+        orders.retain(|_| has_lost_power);
+        orders.extend(self.under_way.iter().map(|(_, order)| order.changes.len()));
         let under_way = self.under_way.drain(..).flat_map(|(_, order)| order.changes);
         let unsure: Vec<_> = match has_lost_power {
             true => self.written.drain(..).chain(under_way).collect(),
             false => under_way.collect(),
         };
         let survive = stream.below(unsure.len() as u64 + 1);
-        let survive = usize::try_from(survive).expect("a length in memory");
+        let mut survive = usize::try_from(survive).expect("a length in memory");
+        if self.are_orders_whole {
+            let ends =
+                orders.iter().scan(0, |end, length| Some(*end + length).inspect(|it| *end = *it));
+            survive = ends.take_while(|end| *end <= survive).last().unwrap_or(0);
+        }
         self.written.extend(unsure.into_iter().take(survive));
         self.written.drain(..).for_each(|change| self.synced.take(change));
         (self.last_sync, self.busy_until) = Default::default();
@@ -164,10 +188,17 @@ impl DiskRecords {
                 | Change::Removed { .. }
                 | Change::Cleared(_)
                 | Change::Partitions(_)
+                | Change::Copied { .. }
+                | Change::SetAside { .. }
                 | Change::Place(..) => {}
             }
         }
         self.synced.records.get(&(partition, Bytes::copy_from_slice(key)))
+    }
+
+    /// Erases all.
+    pub fn wipe(&mut self) {
+        *self = Self { are_orders_whole: self.are_orders_whole, ..Self::default() };
     }
 
     /// The contents after a crash.

@@ -1,0 +1,134 @@
+//! What a replica does when its partition begins a new [generation](crate::ring::Ring::generation).
+//!
+//! An owner that the generation waits for is an **heir**. It goes back to its [checkpoint](super::checkpoint), so each
+//! heir has a state that the partition once had. A recovering heir then copies all the others. Of such states the
+//! latest wins in every record, so the generation begins with that one.
+//!
+//! Any other replica may have batches that no heir has, which contradict what is agreed from now on. It **sets aside**
+//! all its agreed records. Its other records are merged as ever.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+
+use crate::actor::Outbox;
+use crate::hlc::Stamp;
+use crate::quorum::REPLICAS_MAX;
+use crate::record::Freshness;
+use crate::replica::accept::Acceptor;
+use crate::replica::checkpoint::{image_key, stamp_of};
+use crate::replica::{Checkpoint, Out, Packed, ReplicaStore, Watermarks};
+use crate::ring::Ring;
+use crate::storage::Change;
+
+/// What a new generation has cost a replica.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Loss {
+    /// It went back to its checkpoint, and has set aside so many later values.
+    Undone(usize),
+    /// The generation began without it, so it has set aside so many agreed values.
+    Superseded(usize),
+    /// It has no checkpoint, and may have a part of some batches.
+    Unchecked,
+}
+
+impl ReplicaStore {
+    /// Adopts the generation of its ring, which follows the one `before`.
+    pub(super) fn follow_generation(
+        &mut self,
+        ring: &Ring,
+        before: Option<&Ring>,
+        out: &mut Outbox<Out>,
+    ) {
+        let (own, generation) = (self.provenance().generation, ring.generation(self.partition));
+        if own == generation {
+            return;
+        }
+        self.place.begin_generation();
+        let owners = ring.owners(self.partition, ring.replicas());
+        let id_in = |ring: &Ring| ring.member(self.seat).map(|member| member.id);
+        // Another node may have had this seat when the generation began.
+        let has_its_seat =
+            before.is_none_or(|it| id_in(it) == id_in(ring)) || self.place.is_named();
+        let was_awaited = ring.absent_at(self.seat) <= before.map_or(own, Ring::epoch);
+        let is_heir = owners.contains(&self.seat) && has_its_seat && was_awaited;
+        let loss = match self.provenance().checkpoint {
+            _ if !is_heir && !crate::planted!("earlier-generation-is-merged") => {
+                let count = self.go_back_to(Stamp::ZERO, BTreeMap::new(), true);
+                self.acceptor = Acceptor::default();
+                self.collector.marks = Watermarks::NONE;
+                Some(Loss::Superseded(count))
+            }
+            Checkpoint::Upto(stamp) => {
+                // What a recovering owner has copied is copied again, unless its source is gone.
+                let has_lost_owners = before.is_none_or(|before| {
+                    let mut were = before.owners(self.partition, before.replicas()).iter();
+                    were.any(|it| !owners.contains(it) || ring.absent_at(*it) == generation)
+                });
+                let sets_aside = self.place.has_caught_up() || has_lost_owners;
+                let images = self.checkpointer.take_images();
+                Some(Loss::Undone(self.go_back_to(stamp, images, sets_aside)))
+            }
+            Checkpoint::Unknown => Some(Loss::Unchecked),
+            Checkpoint::Whole => None,
+        };
+        (self.checkpointer.provenance.generation, self.acceptor.is_dirty) = (generation, true);
+        let has_gone_back = matches!(loss, Some(Loss::Undone(_) | Loss::Superseded(_)));
+        if has_gone_back {
+            self.set_checkpoint(Checkpoint::Whole);
+            for register in &mut self.acceptor.registers.0 {
+                (register.undecided, register.decided_keys) = (None, Vec::new());
+            }
+        }
+        // With fewer owners than before, heirs that differ could be a majority.
+        let has_shrunk = owners.len() < ring.register(REPLICAS_MAX).into();
+        if (has_gone_back || has_shrunk) && self.place.is_filled() {
+            self.place.distrust();
+            self.collector.marks.complete = Default::default();
+        }
+        if let Some(loss) = loss.filter(|it| !matches!(it, Loss::Undone(0) | Loss::Superseded(0))) {
+            out.push(Out::Lost(loss));
+        }
+    }
+
+    /// Removes the agreed records that are later than `stamp`, and puts their `images` in their place. Returns the
+    /// number of values that it `sets_aside`.
+    fn go_back_to(
+        &mut self,
+        stamp: Stamp,
+        images: BTreeMap<Bytes, Packed>,
+        sets_aside: bool,
+    ) -> usize {
+        let (partition, mut changes, mut count) = (self.partition, Vec::new(), 0);
+        let mut records = self.table.drain();
+        let is_later = |it: &mut Packed| {
+            (stamp_of(it.record().freshness) > stamp || images.contains_key(it.key()))
+                && self.is_agreed(it.key())
+        };
+        for later in records.extract_if(.., is_later) {
+            let (key, held) = (Bytes::copy_from_slice(later.key()), later.record());
+            if sets_aside && held.value.is_some() {
+                count += 1;
+                let record = held.cached().map(|it| it.to_record());
+                changes.push(Change::SetAside { partition, key: key.clone(), record });
+            }
+            changes.push(Change::Removed { partition, key });
+        }
+        for (key, image) in images {
+            let (from, image) = (image_key(&key), image.record());
+            if image.freshness != Freshness::NONE && self.is_agreed(&key) {
+                records.push(Packed::of(&key, image));
+                changes.push(match image.cached() {
+                    Some(record) => Change::Record { partition, key, record: record.to_record() },
+                    None => Change::Copied { partition, from: from.clone(), to: key },
+                });
+            }
+            changes.push(Change::Removed { partition, key: from });
+        }
+        let stamps = records.iter().map(|it| stamp_of(it.record().freshness));
+        self.checkpointer.newest = stamps.max().unwrap_or_default();
+        self.table.fill(records);
+        self.changes.iter_mut().for_each(|all| all.append(&mut changes));
+        count
+    }
+}

@@ -1,0 +1,167 @@
+//! A ring's **feature level**, and the **generations** of its partitions.
+//!
+//! What older nodes could not take part in starts at a feature level. A level is a protocol number that every
+//! member speaks. A new cluster has it from the start, and an upgraded one when the operator finalises the upgrade.
+//!
+//! A partition gets a new generation when it goes on although a majority of its owners has lost what it
+//! acknowledged. Its history then continues from an earlier state. Records of the part that was cut off must never be
+//! merged with what is agreed afterwards (`replica/generation.rs`).
+
+use std::collections::BTreeMap;
+
+use crate::actor::Wall;
+use crate::id::{Epoch, PartitionId, Seat};
+use crate::key::Partitions;
+use crate::ring::{Parts, Reason, Ring, RingError};
+
+/// The feature level of this release. It brings generations and checkpoints.
+pub const FEATURE_LEVEL: u32 = 7;
+
+/// The fields of a ring besides its [`Parts`]. The default is that of a ring without a feature level.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Lineage {
+    /// The protocol that every node must speak; zero if there is no such level.
+    pub level: u32,
+    /// By partition, the epoch at which its generation began. Empty while all are in their first.
+    pub generations: Vec<Epoch>,
+    /// For a member, the last generation that began without waiting for it.
+    pub absent: BTreeMap<Seat, Epoch>,
+}
+
+impl Lineage {
+    /// This lineage of `before` partitions, for a ring of `parts`.
+    pub(super) fn carried(&self, before: Partitions, parts: &Parts) -> Self {
+        let mut next = self.clone();
+        next.absent.retain(|seat, _| parts.members.iter().any(|member| member.seat() == *seat));
+        if before != parts.partitions && !self.generations.is_empty() {
+            let of = |part: PartitionId| self.generations[usize::from(part.0)];
+            let latest = |it| before.across(parts.partitions, it).map(of).max().unwrap_or_default();
+            next.generations = parts.partitions.iter().map(latest).collect();
+        }
+        next
+    }
+
+    /// Passes all its fields to `say`, for a fingerprint. The default passes nothing.
+    pub(super) fn describe(&self, say: &mut impl FnMut(&[u8])) {
+        let absent = self.absent.iter().flat_map(|(seat, epoch)| [seat.0, epoch.0]);
+        let level = Some(u64::from(self.level)).filter(|_| *self != Self::default());
+        let numbers = level.into_iter().chain(self.generations.iter().map(|it| it.0)).chain(absent);
+        numbers.for_each(|number| say(&number.to_le_bytes()));
+    }
+}
+
+impl Ring {
+    /// Its feature level and generations.
+    #[must_use]
+    pub fn lineage(&self) -> &Lineage {
+        &self.lineage
+    }
+
+    /// This ring with a lineage that was received from a peer, or read from disk.
+    ///
+    /// # Errors
+    /// [`RingError::Malformed`] when `lineage` does not fit.
+    pub fn with_lineage(self, lineage: Lineage) -> Result<Self, RingError> {
+        let Lineage { generations, .. } = &lineage;
+        let is_whole =
+            generations.is_empty() || generations.len() == self.parts.layout_epochs.len();
+        if !is_whole || generations.iter().zip(&self.parts.layout_epochs).any(|(it, at)| it > at) {
+            return Err(RingError::Malformed { what: "its generations do not fit its layouts" });
+        }
+        Ok(self.descended(lineage))
+    }
+
+    /// Whether it has this release's [feature level](FEATURE_LEVEL).
+    #[must_use]
+    pub fn is_finalized(&self) -> bool {
+        self.lineage.level >= FEATURE_LEVEL
+    }
+
+    /// The epoch at which the generation of `partition` began; [`Epoch::NONE`] for its first.
+    #[must_use]
+    pub fn generation(&self, partition: PartitionId) -> Epoch {
+        self.lineage.generations.get(usize::from(partition.0)).copied().unwrap_or_default()
+    }
+
+    /// Whether its partitions get generations. Without agreed records there is no history to fork.
+    pub(crate) fn has_generations(&self) -> bool {
+        self.is_finalized() && !self.agreed().is_empty()
+    }
+
+    /// The last generation that began without waiting for the member on `seat`.
+    pub(crate) fn absent_at(&self, seat: Seat) -> Epoch {
+        self.lineage.absent.get(&seat).copied().unwrap_or_default()
+    }
+
+    /// This undecided ring, at this release's feature level.
+    pub(crate) fn finalized(self) -> Self {
+        let lineage = Lineage { level: FEATURE_LEVEL, ..self.lineage.clone() };
+        self.descended(lineage)
+    }
+
+    /// The next ring, which has this release's feature level.
+    pub(crate) fn finalize(&self, now: Wall) -> Self {
+        self.succeed(now, Parts { reason: Reason::Reshaped, ..self.to_parts() }).finalized()
+    }
+
+    /// The next ring, in which `partitions` begin a generation without the owners that are `absent`.
+    pub(crate) fn renew(&self, now: Wall, partitions: &[PartitionId], absent: &[Seat]) -> Self {
+        let next = self.succeed(now, Parts { reason: Reason::Recovered, ..self.to_parts() });
+        next.renewed(partitions, absent)
+    }
+
+    /// The same for this undecided ring itself.
+    pub(crate) fn renewed(mut self, partitions: &[PartitionId], absent: &[Seat]) -> Self {
+        if !self.has_generations() || partitions.is_empty() {
+            return self;
+        }
+        let (epoch, mut lineage) = (self.epoch(), self.lineage.clone());
+        lineage.generations.resize(self.parts.layout_epochs.len(), Epoch::NONE);
+        for at in partitions.iter().map(|partition| usize::from(partition.0)) {
+            (lineage.generations[at], self.parts.layout_epochs[at]) = (epoch, epoch);
+        }
+        lineage.absent.extend(absent.iter().map(|seat| (*seat, epoch)));
+        self.descended(lineage)
+    }
+
+    pub(super) fn descended(self, lineage: Lineage) -> Self {
+        if lineage == Lineage::default() {
+            return self;
+        }
+        Self { fingerprint: self.parts.fingerprint(&lineage), lineage, ..self }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ring::tests::ring_by;
+    use crate::ring::{Member, Strategy};
+
+    fn ring() -> Ring {
+        let members = ["a", "b", "c"].map(|name| Member::new(name.parse().unwrap()));
+        ring_by(Strategy::Balanced, &members, 4, 3, None).founded_with(["n".to_owned()].into())
+    }
+
+    #[test]
+    fn a_generation_needs_the_feature_level_and_ends_the_layout_of_its_partition_alone() {
+        let (old, renewed) = (ring(), [PartitionId(1)]);
+        assert_eq!(old.renew(Wall(1), &renewed, &[]).generation(renewed[0]), Epoch::NONE);
+        let next = old.finalize(Wall(1)).renew(Wall(2), &renewed, &[]);
+        let of = |it| (next.generation(PartitionId(it)), next.layout_epoch(PartitionId(it)));
+        assert_eq!([of(0), of(1)], [(Epoch::NONE, old.epoch()), (next.epoch(), next.epoch())]);
+        assert_ne!(next.fingerprint(), Ring::from_parts(next.to_parts()).unwrap().fingerprint());
+    }
+
+    #[test]
+    fn generations_outlive_a_split_and_a_merge() {
+        let ring = ring().finalized().renew(Wall(1), &[PartitionId(1)], &[]);
+        let (began, none) = (ring.epoch(), Epoch::NONE);
+        for (count, wanted) in [(8, &[none, none, began, began][..]), (2, &[began, none])] {
+            let parts = Parts { partitions: Partitions::new(count).unwrap(), ..ring.to_parts() };
+            let carried = ring.lineage().carried(ring.partitions(), &parts);
+            assert_eq!(carried.generations[..wanted.len()], *wanted);
+        }
+    }
+}

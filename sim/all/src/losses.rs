@@ -1,0 +1,55 @@
+//! The faults of a run in which a majority loses what it has acknowledged.
+
+use std::time::Duration;
+
+use peer_ring_core::rare::Mark;
+use peer_ring_core::storage::Durability;
+use peer_ring_sim_core::faults::{Crash, Fault, Recover, Scheduled, Unsynced};
+use peer_ring_sim_core::plan::Plan;
+use peer_ring_sim_core::world::time::Time;
+use peer_ring_sim_core::{Kind, Stream};
+
+use crate::Product;
+
+/// An operator needs this long to see that nodes are gone.
+const RECOVERED_WITHIN: Duration = Duration::from_secs(2);
+
+/// Most nodes lose power, and boot at different times. Or they are lost, and an operator goes on without them. In every
+/// other run, a node that is spared has been down until just before.
+pub(crate) fn add(plan: &mut Plan<Product>, stream: &mut Stream) {
+    let cluster = &mut plan.cluster;
+    cluster.disk.get_or_insert(Duration::from_millis(1)..=Duration::from_millis(2));
+    cluster.records = Some(cluster.records.unwrap_or(Durability::Written));
+    if cluster.transfers.exchange_every.is_zero() {
+        cluster.transfers.exchange_every = Duration::from_secs(5);
+    }
+    plan.switches.extend((stream.below(2) == 0).then_some((Mark::PageCutShort, 500)));
+    // No generation mends damage, and none is begun for a namespace on fewer than all owners.
+    plan.faults.retain(|it| ![Kind::BitRot, Kind::Alter, Kind::Recover].contains(&it.fault.kind()));
+    let mut nodes: Vec<_> = cluster.founders().collect();
+    stream.shuffle(&mut nodes);
+    let millis = |most: u64, stream: &mut Stream| Duration::from_millis(stream.below(most));
+    let latest = plan.heal.since(Time::ZERO).saturating_sub(RECOVERED_WITHIN);
+    let at = Time::ZERO + stream.span(&(latest * 2 / 3..=latest)).max(RECOVERED_WITHIN);
+    let (spared, mut faults) = (nodes[0], Vec::new());
+    if stream.below(2) == 0 {
+        let down = Time::ZERO + Duration::from_secs(1);
+        let before = millis(*stream.pick(&[20, 100, 500]), stream);
+        faults.push((down, at.since(down) - before, Fault::Crash(Crash { node: spared })));
+    }
+    let lost = nodes.split_off(1 + stream.index(nodes.len().div_ceil(2)).min(nodes.len() - 1));
+    if stream.below(2) == 0 && !lost.is_empty() {
+        let lasts = RECOVERED_WITHIN + millis(2_000, stream);
+        faults.push((at, lasts, Fault::Recover(Recover { lost, at: spared })));
+    } else {
+        cluster.records = Some(Durability::Written);
+        let others = nodes.into_iter().filter(|_| stream.below(2) == 0);
+        for node in others.collect::<Vec<_>>().into_iter().chain(lost) {
+            let lasts = millis(*stream.pick(&[50, 2_000]), stream);
+            faults.push((at + millis(5, stream), lasts, Fault::Unsynced(Unsynced { node })));
+        }
+    }
+    let first = plan.faults.iter().map(|it| it.id + 1).max().unwrap_or(0);
+    let scheduled = |(id, (at, lasts, fault))| Scheduled { id, at, during: None, lasts, fault };
+    plan.faults.extend((first..).zip(faults).map(scheduled));
+}
