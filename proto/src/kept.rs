@@ -31,9 +31,11 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use peer_ring_core::app;
 use peer_ring_core::id::NodeId;
 use peer_ring_core::identity::PersistedIdentity;
 use peer_ring_core::reconfiguration::paxos::State;
+use peer_ring_core::reconfiguration::witness::Ledger;
 use prost::Message as _;
 use thiserror::Error;
 use xxhash_rust::xxh3::xxh3_64;
@@ -160,21 +162,24 @@ fn opened(mut file: Bytes) -> Result<(u8, Bytes), KeptError> {
 }
 
 pub(crate) fn to_content(who: PersistedIdentity, state: &State) -> wire::PersistedIdentity {
-    let State { ring, promised, accepted } = state;
+    let State { ring, promised, accepted, ledger } = state;
     wire::PersistedIdentity {
         id: who.id.0,
         vote: who.vote.0,
         ring: ring.as_deref().map(ring::encode),
         promised: Some((*promised).into()),
         accepted: accepted.as_ref().map(|(ballot, ring)| paxos::from_proposal(*ballot, ring)),
+        ledger: if *ledger == Ledger::default() { Bytes::new() } else { app::encode(ledger) },
     }
 }
 
 pub(crate) fn to_state(content: wire::PersistedIdentity) -> Result<State, WireError> {
     // Persisted state was already checked against the limits on receipt.
     let limits = WireLimits { members_max: usize::MAX, ..WireLimits::default() };
-    let wire::PersistedIdentity { ring, promised, accepted, .. } = content;
+    let wire::PersistedIdentity { ring, promised, accepted, ledger, .. } = content;
+    let ledger = if ledger.is_empty() { Ok(Ledger::default()) } else { app::decode(&ledger) };
+    let ledger = ledger.or(Err(WireError::Missing { what: "a valid ledger" }))?;
     let ring = ring.map(|ring| ring::decode(ring, &limits)).transpose()?;
     let accepted = accepted.map(|accepted| paxos::to_proposal(accepted, &limits)).transpose()?;
-    Ok(State { ring: ring.map(Arc::new), promised: paxos::to_ballot(promised)?, accepted })
+    Ok(State { ring: ring.map(Arc::new), promised: paxos::to_ballot(promised)?, accepted, ledger })
 }

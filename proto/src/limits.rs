@@ -103,7 +103,7 @@ impl WireLimits {
         match body {
             Body::Request { request, .. } => self.check_request(request),
             Body::Response { response, .. } => self.check_response(response),
-            Body::Leaving | Body::Cast { .. } => Ok(()),
+            Body::Leaving | Body::Testimony(_) | Body::Cast { .. } => Ok(()),
             Body::NodeStatus(status) => self.check_status(status),
             Body::Ring(ring) => self.check_ring(ring),
             Body::Paxos(word) => self.check_word(word),
@@ -272,6 +272,7 @@ pub(crate) fn records_of(message: &Message) -> usize {
             | Response::Refused(_) => 0,
         },
         Body::Leaving
+        | Body::Testimony(_)
         | Body::Cast { .. }
         | Body::NodeStatus(_)
         | Body::Ring(_)

@@ -23,6 +23,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use peer_ring_core::actor::{Instant, Wall};
+use peer_ring_core::app;
 use peer_ring_core::id::{AppId, Epoch, RequestId};
 use peer_ring_core::peer::{Body, Message, Request, Response};
 use prost::Message as _;
@@ -136,6 +137,7 @@ impl From<Message> for wire::Message {
             }
             Body::Leaving => (0, WireBody::Leaving(wire::Leaving {})),
             Body::NodeStatus(status) => (0, WireBody::NodeStatus(Box::new((&*status).into()))),
+            Body::Testimony(testimony) => (0, WireBody::Testimony(app::encode(&testimony))),
             Body::Ring(ring) => (0, WireBody::Ring(ring::encode(&ring))),
             Body::Paxos(word) => (0, WireBody::Paxos(word.into())),
         };
@@ -179,6 +181,9 @@ fn from_wire(message: wire::Message, limits: &WireLimits) -> Result<Message, Wir
             Body::Cast { service: AppId(service), payload }
         }
         WireBody::NodeStatus(status) => Body::NodeStatus(Arc::new((*status).try_into()?)),
+        WireBody::Testimony(bytes) => Body::Testimony(
+            app::decode(&bytes).or(Err(WireError::Missing { what: "a valid testimony" }))?,
+        ),
         WireBody::Ring(ring) => Body::Ring(Arc::new(ring::decode(ring, limits)?)),
         WireBody::Paxos(said) => Body::Paxos(paxos::to_word(said, limits)?),
     };

@@ -292,6 +292,7 @@ fn answered(message: &Message) -> Option<RequestId> {
         Body::Request { .. }
         | Body::Response { .. }
         | Body::Leaving
+        | Body::Testimony(_)
         | Body::Cast { .. }
         | Body::NodeStatus(_)
         | Body::Ring(_)

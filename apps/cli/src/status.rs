@@ -79,6 +79,8 @@ struct StatusRow {
     certificate_expires_at: Option<u64>,
     /// Whether a file of certificates or users failed to reload.
     has_invalid_files: bool,
+    /// Whether its ring lacks the feature level of its release.
+    is_unfinalized: bool,
     /// The wire protocol versions in use with peers, oldest first.
     wire: Vec<u64>,
 }
@@ -184,6 +186,7 @@ async fn ask(node: NodeClient<'_>) -> Result<StatusRow, CommandFailure> {
         partitions_in_doubt: count("peer_ring_partitions_in_doubt"),
         certificate_expires_at: Some(count("peer_ring_certificate_expires_at_seconds"))
             .filter(|at| *at > 0),
+        is_unfinalized: count("peer_ring_upgrade_unfinalized") > 0,
         has_invalid_files: count("peer_ring_security_files_invalid") > 0,
         wire: values(&metrics.body, "peer_ring_link_wire_version"),
     })
@@ -222,6 +225,11 @@ impl StatusRow {
         if let Some(at) = self.certificate_expires_at.filter(|at| *at < soon) {
             let at = Utc(Wall(at * 1_000));
             lines.push(format!("certificate: renew that of {address}, which is valid until {at}"));
+        }
+        if self.is_unfinalized {
+            lines.push(format!(
+                "upgrade: not final at {address}; once no rollback is wanted, run `peer-ring ring finalize`"
+            ));
         }
         if self.has_invalid_files {
             lines.push(format!(
@@ -352,6 +360,7 @@ peer_ring_link_wire_version{peer=\"n3\",lane=\"foreground\"} 1
             partitions_lost: 1_024,
             partitions_in_doubt: 7,
             certificate_expires_at: None,
+            is_unfinalized: false,
             has_invalid_files: false,
             wire: vec![1, 2],
         };

@@ -433,6 +433,15 @@ mod tests {
     use super::*;
 
     #[test]
+    fn every_kind_of_record_tells_its_namespace() {
+        let key = record_key(&Namespace::new("a:3").unwrap(), b"\xff\xfc");
+        for mark in [&[][..], &history::UPDATES, &[0xff, 0xfc], &[0xff, 0xfc, 0xff, 0xff]] {
+            assert_eq!(Kv::namespace_of_record(&[mark, &key].concat()), Some("a"));
+            assert_eq!(Kv::namespace_of_record(&[mark, b"\0key"].concat()), Some("default"));
+        }
+    }
+
+    #[test]
     fn a_record_key_is_split_into_what_it_was_made_of() {
         for (name, key) in [("default", "a"), ("sessions", ""), ("x", "default")] {
             let whole = record_key(&Namespace::new(name).unwrap(), key.as_bytes());

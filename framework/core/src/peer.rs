@@ -19,6 +19,7 @@ use crate::id::{AppId, Epoch, NamespaceId, NodeId, PartitionId, RequestId};
 use crate::key::Key;
 use crate::reconfiguration::node_status::NodeStatus;
 use crate::reconfiguration::paxos;
+use crate::reconfiguration::witness::Testimony;
 use crate::record::{Freshness, Record, Version};
 use crate::replica::{Branch, Summary, Watermarks};
 use crate::ring::Ring;
@@ -55,6 +56,7 @@ impl Message {
             Body::Request { .. }
             | Body::Response { .. }
             | Body::Leaving
+            | Body::Testimony(_)
             | Body::Cast { .. }
             | Body::NodeStatus(_)
             | Body::Ring(_)
@@ -83,6 +85,7 @@ impl Message {
             Body::Leaving => "a peer's leave notice",
             Body::Cast { .. } => "a peer's cast",
             Body::NodeStatus(_) => "a peer's status",
+            Body::Testimony(_) => "a peer's testimony",
             Body::Ring(_) => "a peer's ring",
             Body::Paxos(_) => "a Paxos message",
         }
@@ -110,6 +113,8 @@ pub enum Body {
     Leaving,
     /// The sender's status.
     NodeStatus(Arc<NodeStatus>),
+    /// How far the sender's disk has come, and the receiver's. Sent only under a ring with a feature level.
+    Testimony(Box<Testimony>),
     /// This ring has been decided.
     Ring(Arc<Ring>),
     /// A Paxos message for deciding the next ring.

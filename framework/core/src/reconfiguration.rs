@@ -11,3 +11,5 @@ pub mod paxos;
 pub mod policy;
 #[doc(hidden)]
 pub mod reconfigurator;
+#[doc(hidden)]
+pub mod witness;

@@ -457,6 +457,8 @@ impl Actor for ReplicaStore {
             }
             In::Leads(counts) => self.place.set_leads(counts),
             In::Polled(fence) => self.end_poll(now, fence, out),
+            In::RolledBack if self.place.is_filled() => self.recover_anew(now, out),
+            In::RolledBack => {}
             In::Drop => self.drop_all(out),
         }
         if !self.checkpointer.is_whole() {

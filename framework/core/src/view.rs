@@ -5,6 +5,7 @@ use std::sync::Arc;
 use crate::actor::Instant;
 use crate::clocks::TickOffset;
 use crate::id::{NodeId, Seat};
+use crate::reconfiguration::witness::Verdict;
 use crate::ring::Ring;
 
 /// The ring and the health of its members.
@@ -23,6 +24,7 @@ pub struct Health {
     /// The clock offsets of the peers that have reported their time, in the same order.
     clocks: Vec<(Seat, TickOffset)>,
     has_old_wire: bool,
+    verdict: Verdict,
 }
 
 /// What is known of one peer.
@@ -72,7 +74,7 @@ impl Health {
     #[must_use]
     pub fn new(mut peers: Vec<PeerHealth>) -> Self {
         peers.sort_by_key(|peer| peer.seat);
-        Self { peers, clocks: Vec::new(), has_old_wire: false }
+        Self { peers, clocks: Vec::new(), has_old_wire: false, verdict: Verdict::Trusted }
     }
 
     /// Adds the known offsets of the peers' monotonic clocks.
@@ -94,6 +96,15 @@ impl Health {
     #[must_use]
     pub fn has_old_wire(&self) -> bool {
         self.has_old_wire
+    }
+
+    /// Notes whether this node may rely on its disk.
+    pub(crate) fn with_verdict(self, verdict: Verdict) -> Self {
+        Self { verdict, ..self }
+    }
+
+    pub(crate) fn verdict(&self) -> Verdict {
+        self.verdict
     }
 
     /// The state of the peer on `seat`; down when it is not known.

@@ -38,6 +38,7 @@ pub fn actor_of(message: &Message, partitions: Partitions, shards: u8) -> ActorI
             actor => actor,
         },
         Body::Leaving
+        | Body::Testimony(_)
         | Body::Cast { .. }
         | Body::NodeStatus(_)
         | Body::Ring(_)

@@ -320,6 +320,7 @@ impl<A: App> Handle<A> {
     /// All metrics, as OpenMetrics text.
     pub async fn render_metrics(&self) -> String {
         let stats = self.shared.stats().await;
+        self.shared.metrics.note_ring(self.view().ring.as_deref());
         self.shared.metrics.render(stats)
     }
 

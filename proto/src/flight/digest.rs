@@ -84,6 +84,7 @@ impl Digested for ShardOut {
                 into.push(12);
                 put_stranded(into, stranded);
             }
+            Self::Report(Report::Written) => into.push(14),
             Self::Lost(partition, loss) => {
                 into.push(13);
                 put_shown(into, format_args!("{partition} {loss:?}"));
@@ -164,7 +165,7 @@ fn put_view(into: &mut Vec<u8>, view: &View) {
 }
 
 fn put_state(into: &mut Vec<u8>, state: &State) {
-    let State { ring, promised, accepted } = state;
+    let State { ring, promised, accepted, .. } = state;
     put_u64(into, ring.as_ref().map_or(0, |ring| ring.fingerprint()));
     let (ballot, ring) = accepted
         .as_ref()

@@ -55,6 +55,7 @@ mod kind {
     pub(super) const TRANSFER_RATE: u8 = 25;
     pub(super) const STRANDED: u8 = 26;
     pub(super) const FINALIZE: u8 = 27;
+    pub(super) const WRITTEN: u8 = 28;
 }
 
 /// An input that can be recorded.
@@ -101,6 +102,7 @@ impl Recorded for ControlIn {
                 into.extend([kind::STRANDED, *index]);
                 put_stranded(into, stranded);
             }
+            Self::Shard { index, report: Report::Written } => into.extend([kind::WRITTEN, *index]),
             Self::Finalize { caller } => {
                 into.push(kind::FINALIZE);
                 put_u64(into, caller.0);
@@ -360,6 +362,7 @@ fn take_control(cursor: &mut Cursor, kind: u8) -> Result<ControlIn, FlightError>
             let index = cursor.u8("shard")?;
             ControlIn::Shard { index, report: Report::Stranded(take_stranded(cursor)?) }
         }
+        kind::WRITTEN => ControlIn::Shard { index: cursor.u8("shard")?, report: Report::Written },
         kind::FINALIZE => ControlIn::Finalize { caller: CallerId(cursor.u64("caller")?) },
         kind::ORDER => {
             let caller = CallerId(cursor.u64("caller")?);

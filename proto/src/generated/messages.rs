@@ -121,7 +121,7 @@ pub struct Message {
     pub request_id: u64,
     #[prost(
         oneof = "message::Body",
-        tags = "3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 64, 65, 66, 67"
+        tags = "3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 64, 65, 66, 67, 68"
     )]
     pub body: ::core::option::Option<message::Body>,
 }
@@ -186,6 +186,8 @@ pub mod message {
         Ring(::prost::bytes::Bytes),
         #[prost(message, tag = "67")]
         Paxos(super::Paxos),
+        #[prost(bytes, tag = "68")]
+        Testimony(::prost::bytes::Bytes),
     }
 }
 /// Run an app's command on this replica's records.
@@ -604,6 +606,8 @@ pub struct PersistedIdentity {
     pub promised: ::core::option::Option<Ballot>,
     #[prost(message, optional, tag = "5")]
     pub accepted: ::core::option::Option<Proposal>,
+    #[prost(bytes = "bytes", tag = "6")]
+    pub ledger: ::prost::bytes::Bytes,
 }
 /// A proposer's request to an acceptor. A ballot is the layout epoch (32 bits), a round (27) and the owner's
 /// position (5).

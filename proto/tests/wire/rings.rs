@@ -144,7 +144,7 @@ fn chain() -> Vec<(&'static str, PaxosMessage)> {
 /// The persisted state of a voter that has accepted a proposal.
 pub fn state() -> State {
     let accepted = Some((BALLOT, settled(Reason::Founded, Strategy::Balanced)));
-    State { ring: Some(moving()), promised: BALLOT, accepted }
+    State { ring: Some(moving()), promised: BALLOT, accepted, ..State::default() }
 }
 
 /// Messages with descriptive labels.

@@ -37,6 +37,7 @@ pub fn kind(message: &Message) -> &'static str {
     match &message.body {
         Body::Leaving => "leaving",
         Body::Cast { .. } => "cast",
+        Body::Testimony(_) => "testimony",
         Body::NodeStatus(_) => "node_status",
         Body::Ring(_) => "ring",
         Body::Paxos(word) => match word {

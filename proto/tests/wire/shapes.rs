@@ -8,9 +8,11 @@ use peer_ring_core::identity::PersistedIdentity;
 use peer_ring_core::key::Partitions;
 use peer_ring_core::peer::{Body, Message};
 use peer_ring_core::reconfiguration::paxos::State;
+use peer_ring_core::reconfiguration::witness::{Ledger, Reading, Testimony};
 use peer_ring_core::ring::{
     Definition, Definitions, Goal, Partitioning, Parts, Reason, Ring, Shape,
 };
+use peer_ring_core::ring::{FEATURE_LEVEL, Lineage};
 use peer_ring_proto::hello::Protocols;
 use peer_ring_proto::{WireLimits, WireVersion, decode, encode, kept};
 
@@ -118,4 +120,28 @@ fn a_damaged_shape_is_refused_or_is_a_valid_ring() {
             }
         }
     }
+}
+
+#[test]
+fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
+    let Body::Ring(ring) = shaped(Reason::Recovered, None).body else { unreachable!() };
+    let mut lineage = Lineage::default();
+    lineage.level = FEATURE_LEVEL;
+    lineage.generations = ring.partitions().iter().map(|it| ring.layout_epoch(it)).collect();
+    lineage.absent.insert(ring.members()[0].seat(), Epoch(3));
+    let ring = Arc::new(Ring::clone(&ring).with_lineage(lineage).unwrap());
+    assert_eq!(Protocols::WITH_LEVEL.under(&ring).common(Protocols::OURS), None);
+    let own = Reading { vote: 1, run: 2, began: 3, count: 4 };
+    let testimony = word(Body::Testimony(Testimony { own, yours: Some(own), asks: true }.into()));
+    let ledger = Ledger { count: 5, vote: Some(6), readings: [(7, own)].into() };
+    let (who, state) = (
+        PersistedIdentity { id: NodeId(1), vote: NodeId(2) },
+        State { ring: Some(ring), ledger, ..State::default() },
+    );
+    let samples =
+        [("testimony", encode(&testimony, WireVersion::V6)), ("kept", kept::encode(who, &state))];
+    let golden = crate::golden::file("level", &samples);
+    assert_eq!(golden, samples.map(|(word, bytes)| (word.to_owned(), bytes)));
+    assert_eq!(decode(golden[0].1.clone(), &WireLimits::default()), Ok(testimony));
+    assert_eq!((golden[1].1[14], kept::decode(golden[1].1.clone())), (4, Ok((who, state))));
 }

@@ -39,7 +39,7 @@ pub enum Call {
 }
 
 /// The calls to the store, by feature. `@` is a hash tag, and `?` a small number.
-pub(crate) const FEATURES: [(&str, &[&str]); 11] = [
+pub(crate) const FEATURES: [(&str, &[&str]); 12] = [
     ("strings", &["SET @s1 #*", "SET @s2 #", "GET @s1", "GET @s2", "GETSET @s1 #", "SETNX @s2 #"]),
     (
         "several keys",
@@ -122,6 +122,17 @@ pub(crate) const FEATURES: [(&str, &[&str]); 11] = [
         ],
     ),
     ("request ids", &["ONCE @n ?", "ONCE @n ?", "ONCE @n #", "GET @n"]),
+    (
+        "quotas",
+        &[
+            "MSET @q1 #* @q2 #*",
+            "MGET @q1 @q2",
+            "RPUSH @q3 a#* b#* ; SET @q1 #",
+            "LPOP @q3",
+            "GET @q1 ; LLEN @q3 ; LRANGE @q3 0 -1",
+            "DEL @q1 @q2 @q3",
+        ],
+    ),
     ("histories", &["INCR @n", "HISTORY @n"]),
     (
         "listings",
@@ -151,6 +162,7 @@ impl Call {
         stream.shuffle(&mut features);
         features.retain(|at| match FEATURES.get(*at) {
             Some(("histories", _)) => settings.has_history,
+            Some(("quotas", _)) => settings.quota_bytes > 0,
             Some(("scripts", _)) => HAS_SCRIPTS,
             Some(_) | None => true,
         });
@@ -216,6 +228,11 @@ pub(crate) fn object(text: &str) -> Option<&str> {
         (Some(open), Some(close)) => text.get(open..close + 2),
         _ => text.split(' ').nth(1).filter(|key| LOOSE_KEYS.contains(key)),
     }
+}
+
+/// Whether a call is for the namespace with a quota.
+pub(crate) fn is_limited(text: &str) -> bool {
+    text.contains("}q")
 }
 
 fn with_tag(template: &str, tag: u64) -> String {

@@ -1,11 +1,13 @@
 //! Nodes lose what they have acknowledged. The last writes may be lost, but two histories are never merged.
 //!
-//! The swarm keeps within its budget of faults, so these stories drive the world themselves.
+//! These stories drive the world themselves. They check what the swarm does not: that old data survives, and what holds
+//! before an upgrade is finalised.
 
 use std::time::Duration;
 
 use peer_ring_core::id::CallerId;
 use peer_ring_core::storage::Durability;
+use peer_ring_proto::hello::Protocols;
 use peer_ring_sim_core::check::Violation;
 use peer_ring_sim_core::subject::dialogue::Turn;
 use peer_ring_sim_core::subject::{Asking, Subject};
@@ -16,9 +18,16 @@ use peer_ring_sim_core::world::{Happening, NodeIndex, World};
 use crate::{Call, Product, Reply, Settings, Told};
 
 /// Each story, which takes a seed, with the planted bug that it shows.
-pub const STORIES: [(&str, Tell); 3] = [
-    ("goes-on-without-a-late-owner", boots_late),
-    ("the-lost-bring-their-records", returns_after_recovery),
+pub const STORIES: [(&str, Tell); 6] = [
+    ("goes-on-without-a-late-owner", |seed| boots_late(Story::forked(seed, Protocols::OURS))),
+    ("goes-on-without-a-late-owner", |seed| boots_late(Story::forked(seed, Protocols::WITH_LEVEL))),
+    ("the-lost-bring-their-records", |seed| {
+        returns_after_recovery(Story::forked(seed, Protocols::OURS))
+    }),
+    ("earlier-generation-is-merged", |seed| {
+        returns_after_recovery(Story::forked(seed, Protocols::WITH_LEVEL))
+    }),
+    ("no-checkpoint-is-kept", survives_amid_repair),
     ("rolled-back-disk-counts", is_rolled_back),
 ];
 
@@ -33,16 +42,14 @@ const LONG: Duration = Duration::from_secs(70);
 const OLD_FIELDS: u32 = 40;
 
 /// All lose power, and the one with the last writes boots late.
-fn boots_late(seed: u64) -> Result<(), Violation> {
-    let mut story = Story::forked(seed);
+fn boots_late(mut story: Story) -> Result<(), Violation> {
     story.pass(LONG);
     story.add("a", 3);
     story.end()
 }
 
 /// An operator gives up two nodes, and the one with the last writes returns with its disk.
-fn returns_after_recovery(seed: u64) -> Result<(), Violation> {
-    let mut story = Story::forked(seed);
+fn returns_after_recovery(mut story: Story) -> Result<(), Violation> {
     story.world.crash(NODES[1]);
     story.world.wipe(NODES[1]);
     story.world.go_on_without(NODES[0], NODES[1..].into());
@@ -52,9 +59,32 @@ fn returns_after_recovery(seed: u64) -> Result<(), Violation> {
     story.end()
 }
 
+/// A node has missed many batches, and has accepted one more, when the two others are lost.
+fn survives_amid_repair(seed: u64) -> Result<(), Violation> {
+    let mut story = Story::new(seed, Protocols::WITH_LEVEL);
+    story.world.crash(NODES[0]);
+    story.pass(Duration::from_secs(2));
+    story.at = NODES[1];
+    assert!(story.add("m1", 40), "two are a majority");
+    // No repair can come from the node that knows of the missed writes.
+    story.world.crash(NODES[1]);
+    story.world.start(NODES[0]);
+    story.at = NODES[2];
+    story.add("m2", 1);
+    for node in &NODES[1..] {
+        story.world.crash(*node);
+        story.world.wipe(*node);
+    }
+    story.at = NODES[0];
+    story.world.go_on_without(NODES[0], NODES[1..].into());
+    story.pass(Duration::from_secs(20));
+    story.world.start(NODES[1]);
+    story.end()
+}
+
 /// A hash is deleted, and its tombstones are collected. Then one node gets its earlier disk back.
 fn is_rolled_back(seed: u64) -> Result<(), Violation> {
-    let (mut story, node) = (Story::new(seed), NODES[(seed % 3) as usize]);
+    let (mut story, node) = (Story::new(seed, Protocols::OURS), NODES[(seed % 3) as usize]);
     story.world.crash(node);
     let snapshot = story.world.copy_disk(node);
     story.world.start(node);
@@ -81,19 +111,22 @@ struct Story {
     world: World,
     settings: Settings,
     calls: u32,
+    /// The node that is asked.
+    at: NodeIndex,
 }
 
 impl Story {
     /// All three have the old fields of a hash on their disks.
-    fn new(seed: u64) -> Self {
+    fn new(seed: u64, wire: Protocols) -> Self {
         let settings = Product::default().read_settings(SETTINGS).expect("they are valid");
         let (apps, mut cluster) = (Product::default().apps(&settings), Cluster::new(3, 3));
+        cluster.wire = vec![wire; NODES.len()];
         cluster.agreed = apps.agreed_namespaces();
         cluster.disk = Some(Duration::from_millis(1)..=Duration::from_millis(2));
         cluster.records = Some(Durability::Written);
         cluster.transfers.exchange_every = Duration::from_secs(5);
         let world = World::new(seed, cluster, apps, Trace::default());
-        let mut story = Self { world, settings, calls: 0 };
+        let mut story = Self { world, settings, calls: 0, at: NODES[0] };
         story.world.found();
         story.pass(Duration::from_secs(2));
         assert!(story.add("m", OLD_FIELDS), "nothing is wrong yet");
@@ -107,8 +140,8 @@ impl Story {
     }
 
     /// The last one is down, and has more fields than the others have kept through a power failure.
-    fn forked(seed: u64) -> Self {
-        let mut story = Self::new(seed);
+    fn forked(seed: u64, wire: Protocols) -> Self {
+        let mut story = Self::new(seed, wire);
         assert!(story.add("m1", 20), "all are back");
         story.world.crash(NODES[2]);
         story.world.black_out();
@@ -132,11 +165,11 @@ impl Story {
         let mut answer = None;
         loop {
             self.calls += 1;
-            let (id, wall) = (self.calls, self.world.clock(NODES[0]).wall);
-            let ring = self.world.view(NODES[0]).and_then(|view| view.ring.as_deref());
+            let (id, wall) = (self.calls, self.world.clock(self.at).wall);
+            let ring = self.world.view(self.at).and_then(|view| view.ring.as_deref());
             let asking = Asking { id, wall, timeout: TIMEOUT, told: None, is_former: false, ring };
             match dialogue.turn(answer.as_ref(), asking) {
-                Turn::Ask(ask) => self.world.ask(NODES[0], CallerId(id.into()), ask).ok()?,
+                Turn::Ask(ask) => self.world.ask(self.at, CallerId(id.into()), ask).ok()?,
                 Turn::Done(Reply::Store(told)) => return Some(told),
                 _ => return None,
             }

@@ -15,6 +15,7 @@ use peer_ring_kv::{Action, Command, Kv, Namespace};
 use peer_ring_sim_core::subject::dialogue::{Dialogue, Turn};
 use peer_ring_sim_core::subject::{Asking, ask};
 
+use crate::settings::limited;
 use crate::told::{FILLER, Told};
 use crate::{Reply, Settings, call};
 
@@ -51,7 +52,8 @@ impl StoreCall {
     fn begin(&mut self, asking: &Asking<'_, Reply>) {
         let commands = call::commands(&self.text, asking.id, asking.wall.0);
         let database = u8::from(!self.text.contains('{'));
-        let namespace = Namespace::default().database(database).expect("there are sixteen");
+        let namespace = if call::is_limited(&self.text) { limited() } else { Namespace::default() };
+        let namespace = namespace.database(database).expect("there are sixteen");
         let action = match &commands[0][..] {
             [name, key, id] if name == "ONCE" => {
                 let change = Change::new(Edit::Increment { by: 1, expires: None });
@@ -102,6 +104,9 @@ impl StoreCall {
         match failure {
             None => Turn::Done(Reply::Store(told)),
             Some(it) if self.may_have_written || it.may_have_happened() => Turn::InDoubt,
+            Some(Failure::OutOfMemory { .. }) if call::is_limited(&self.text) => {
+                Turn::Done(Reply::Refused)
+            }
             Some(it) => Turn::Failed(it),
         }
     }

@@ -58,6 +58,7 @@ pub const BUGS: &[(&str, &[&str])] = &[
     ("earlier-generation-is-merged", &[MODEL, trees::NAME]),
     ("one-page-is-salvaged", &[MODEL, trees::NAME]),
     ("no-checkpoint-is-kept", &[MODEL, trees::NAME]),
+    ("witnesses-are-not-heard", &[MODEL, trees::NAME, "registers", "votes"]),
     ("checkpoint-ends-at-once", &[MODEL, trees::NAME]),
 ];
 
@@ -74,6 +75,8 @@ pub struct Product(std::sync::Mutex<Coverage>);
 pub enum Reply {
     /// That of the store.
     Store(Told),
+    /// The store has refused the call for a quota, and says that it had no effect.
+    Refused,
     /// That of a queue.
     Queue(queue::Reply),
     /// That of a limit.
@@ -117,8 +120,12 @@ impl Subject for Product {
     fn adapt(&self, plan: &mut Plan<Self>, stream: &mut Stream) {
         plan.cluster.gathers_for = Duration::from_micros(*stream.pick(&[0, 0, 50, 1_000]));
         plan.cluster.wire = vec![Protocols::WITH_LEVEL; plan.cluster.nodes.into()];
+        // The checkers of every run follow the replica count of one namespace.
+        plan.faults.retain(|it| plan.settings.quota_bytes == 0 || it.fault.kind() != Kind::Alter);
         if plan.settings.has_losses {
             losses::add(plan, stream);
+        } else if plan.cluster.records.is_some() && stream.below(4) == 0 {
+            losses::add_rollback(plan, stream);
         }
         // The last calls come at once. Where each page is loaded, a slower disk could not answer them in time.
         if let (Some(disk), Some(_)) = (&mut plan.cluster.disk, plan.cluster.cache_bytes_max) {
@@ -257,6 +264,7 @@ impl Subject for Product {
     fn write_reply(&self, reply: &Reply) -> String {
         match reply {
             Reply::Store(told) => told.to_string(),
+            Reply::Refused => "over the quota".to_owned(),
             Reply::Queue(reply) => Queues.write_reply(reply),
             Reply::Limit(reply) => Limits.write_reply(reply),
         }

@@ -1,10 +1,10 @@
-//! The faults of a run in which a majority loses what it has acknowledged.
+//! Faults by which nodes lose what they have acknowledged.
 
 use std::time::Duration;
 
 use peer_ring_core::rare::Mark;
 use peer_ring_core::storage::Durability;
-use peer_ring_sim_core::faults::{Crash, Fault, Recover, Scheduled, Unsynced};
+use peer_ring_sim_core::faults::{BitRot, Crash, Fault, Recover, Scheduled, Unsynced};
 use peer_ring_sim_core::plan::Plan;
 use peer_ring_sim_core::world::time::Time;
 use peer_ring_sim_core::{Kind, Stream};
@@ -22,10 +22,13 @@ pub(crate) fn add(plan: &mut Plan<Product>, stream: &mut Stream) {
     cluster.records = Some(cluster.records.unwrap_or(Durability::Written));
     if cluster.transfers.exchange_every.is_zero() {
         cluster.transfers.exchange_every = Duration::from_secs(5);
+        cluster.transfers.tombstone_grace = Duration::from_millis(200);
     }
     plan.switches.extend((stream.below(2) == 0).then_some((Mark::PageCutShort, 500)));
     // No generation mends damage, and none is begun for a namespace on fewer than all owners.
-    plan.faults.retain(|it| ![Kind::BitRot, Kind::Alter, Kind::Recover].contains(&it.fault.kind()));
+    // The operator knows only of the nodes that are lost here.
+    let left_out = [Kind::BitRot, Kind::Alter, Kind::Recover, Kind::Replace, Kind::Evict];
+    plan.faults.retain(|it| !left_out.contains(&it.fault.kind()));
     let mut nodes: Vec<_> = cluster.founders().collect();
     stream.shuffle(&mut nodes);
     let millis = |most: u64, stream: &mut Stream| Duration::from_millis(stream.below(most));
@@ -49,7 +52,26 @@ pub(crate) fn add(plan: &mut Plan<Product>, stream: &mut Stream) {
             faults.push((at + millis(5, stream), lasts, Fault::Unsynced(Unsynced { node })));
         }
     }
-    let first = plan.faults.iter().map(|it| it.id + 1).max().unwrap_or(0);
+    let first = next_id(plan);
     let scheduled = |(id, (at, lasts, fault))| Scheduled { id, at, during: None, lasts, fault };
     plan.faults.extend((first..).zip(faults).map(scheduled));
+}
+
+/// A disk is put back to a snapshot, late enough for the witnesses to know better. No majority loses anything.
+pub(crate) fn add_rollback(plan: &mut Plan<Product>, stream: &mut Stream) {
+    let end = plan.heal.since(Time::ZERO);
+    let at = Time::ZERO + stream.span(&(end * 3 / 5..=end));
+    let node = *stream.pick(&plan.cluster.founders().collect::<Vec<_>>());
+    let (id, lasts) = (next_id(plan), Duration::from_millis(stream.below(300)));
+    plan.faults.push(Scheduled {
+        id,
+        at,
+        during: None,
+        lasts,
+        fault: Fault::BitRot(BitRot { node }),
+    });
+}
+
+fn next_id(plan: &Plan<Product>) -> u32 {
+    plan.faults.iter().map(|it| it.id + 1).max().unwrap_or(0)
 }

@@ -24,6 +24,8 @@ pub struct Settings {
     pub(crate) has_history: bool,
     /// Whether a majority loses what it has acknowledged.
     pub(crate) has_losses: bool,
+    /// The quota of a second namespace, which has the keys with the letter `q`; zero without one.
+    pub(crate) quota_bytes: u64,
     pub(crate) queue: queue::Settings,
     pub(crate) limit: limiter::Settings,
 }
@@ -40,6 +42,7 @@ impl Settings {
             queue: queue.expect("a queue runs in an agreed namespace"),
             limit: Limits.draw(stream).1,
             has_losses: stream.below(4) == 0,
+            quota_bytes: *stream.pick(&[0, 0, 0, 0, 1_000, 5_000]),
         };
         (sizes, settings)
     }
@@ -60,6 +63,11 @@ impl Settings {
             value_bytes: number("value_bytes", 8, 1 << 16)?,
             has_history: number("history", 0, 1)? == 1,
             has_losses: own.contains("losses") && number("losses", 0, 1)? == 1,
+            quota_bytes: if own.contains("quota") {
+                number("quota", 0, 1 << 20)? as u64
+            } else {
+                0
+            },
             queue: Queues.read_settings(queue)?,
             limit: Limits.read_settings(limit)?,
         })
@@ -74,15 +82,36 @@ impl Settings {
         });
         let mut namespaces = Namespaces::default();
         namespaces.insert(Namespace::default(), definition);
+        if self.quota_bytes > 0 {
+            let memory_bytes_max = Some(Some(self.quota_bytes));
+            namespaces.insert(
+                limited(),
+                definition.patched(Patch { memory_bytes_max, ..Patch::default() }),
+            );
+        }
         Kv::new(namespaces)
     }
 }
 
 impl fmt::Display for Settings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { replicas, tags, value_bytes, has_history, has_losses, queue, limit } = self;
+        let Self {
+            replicas,
+            tags,
+            value_bytes,
+            has_history,
+            has_losses,
+            quota_bytes,
+            queue,
+            limit,
+        } = self;
         let history = u8::from(*has_history);
         write!(f, "replicas={replicas} tags={tags} value_bytes={value_bytes} history={history}")?;
-        write!(f, " losses={} | {queue} | {limit}", u8::from(*has_losses))
+        write!(f, " losses={} quota={quota_bytes} | {queue} | {limit}", u8::from(*has_losses))
     }
+}
+
+/// The namespace with a quota.
+pub(crate) fn limited() -> Namespace {
+    Namespace::new("limited").expect("that is a name")
 }

@@ -268,6 +268,9 @@ impl<'a, S: Subject> Runner<'a, S> {
     fn run_under_faults(&mut self) -> Result<(), ViolationWithCause> {
         self.switch_on(|_| true);
         self.world.set_intensity(self.plan.intensity);
+        if self.world.ring().is_some_and(|ring| ring.is_finalized()) {
+            self.world.snapshot_disks();
+        }
         self.clients.run_under_faults(&mut self.world);
         let left = self.plan.heal.since(self.world.now().at);
         self.drive_for(left)

@@ -83,12 +83,16 @@ struct Pairs {
     missed: BTreeMap<&'static str, Vec<&'static str>>,
     /// The groups of keys whose calls had too many possible orders to be checked.
     undecided: u64,
+    /// The runs in which a majority was lost, and those of them in which a node had no checkpoint.
+    renewed: u64,
+    unchecked: u64,
 }
 
 impl Pairs {
     fn new(coverage: &Coverage) -> Self {
         let (reached, missed) = Default::default();
-        let mut pairs = Self { reached, missed, undecided: coverage.undecided };
+        let Coverage { undecided, renewed, unchecked, .. } = *coverage;
+        let mut pairs = Self { reached, missed, undecided, renewed, unchecked };
         for ((feature, fault), runs) in &coverage.pairs {
             pairs.reached.entry(feature).or_default().insert(fault, *runs);
         }
@@ -109,6 +113,12 @@ impl fmt::Display for Pairs {
                 true => writeln!(f, "  {fault} has not met {}", features.join(", "))?,
                 false => writeln!(f, "  {fault} has met no feature")?,
             }
+        }
+        if let Self { renewed: renewed @ 1.., unchecked, .. } = self {
+            writeln!(
+                f,
+                "{renewed} runs lost a majority; in {unchecked} of them a node reported that it had no checkpoint"
+            )?;
         }
         match self.undecided {
             0 => Ok(()),

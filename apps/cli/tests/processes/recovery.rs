@@ -202,28 +202,148 @@ fn a_peers_address_that_is_another_port_of_it_is_suspected() {
     until("the port is suspected", PATIENCE, || cluster.said(0).contains("(listen.peers)?"));
 }
 
-#[test]
-fn a_node_that_was_declared_lost_stops_and_brings_nothing_back() {
-    let mut cluster = Growing::new(
-        "ring: {bootstrap_expect: 3, partitions: 4}\ndata: {directory: '{folder}/{at}'}",
-    );
-    (0..3).for_each(|at| cluster.launch(at));
+const ON_DISK: &str =
+    "ring: {bootstrap_expect: 3, partitions: 4}\ndata: {directory: '{folder}/{at}'}\n";
+const OLDER: &[(&str, &str)] = &[("PEER_RING_LINKS_WIRE_MAX", "5")];
+
+fn order(cluster: &Growing, words: &str) -> (Option<i32>, String) {
+    run(&format!("{words} --address {}", cluster.http(0)).split(' ').collect::<Vec<_>>())
+}
+
+fn recover_alone(cluster: &mut Growing) {
+    (1..3).for_each(|at| cluster.kill(at));
+    until("the order is taken", PATIENCE, || {
+        order(cluster, "ring recover --lost n2 n3 --yes").0 == Some(0)
+    });
+}
+
+/// Only n2 and n3 have the key `lost`, and n1 goes on without them. Then n2 returns.
+fn return_after_a_recovery(variables: &[(&str, &str)]) -> Growing {
+    let mut cluster = Growing::new(ON_DISK);
+    (0..3).for_each(|at| cluster.launch_with(at, variables));
     cluster.wait_replicated();
     cluster.kill(0);
     until("the two others take a write", PATIENCE, || {
-        cluster.client(1).put("/v1/kv/default/lost", "v").is_some_and(|it| it.status == 204)
+        cluster.client(1).put("/v1/kv/default/lost", "its value").is_some_and(|it| it.status == 204)
     });
+    // Until its decision is logged, the write is not among the records.
+    assert_eq!(cluster.client(1).put("/v1/kv/default/lost", "its value").unwrap().status, 204);
     (1..3).for_each(|at| cluster.kill(at));
-    cluster.launch(0);
-    let order = format!("ring recover --lost n2 n3 --yes --address {}", cluster.http(0));
-    until("the order is taken", PATIENCE, || {
-        run(&order.split(' ').collect::<Vec<_>>()).0 == Some(0)
-    });
-    cluster.launch(1);
+    cluster.launch_with(0, variables);
+    recover_alone(&mut cluster);
+    cluster.launch_with(1, variables);
+    cluster
+}
+
+#[test]
+fn a_node_that_was_declared_lost_sets_its_records_aside_and_joins_again() {
+    let cluster = return_after_a_recovery(&[]);
+    until("it is a member", PATIENCE, || order(&cluster, "ring").1.contains("n2"));
+    cluster.wait_replicated();
+    assert_eq!(cluster.client(1).get("/v1/kv/default/lost").unwrap().status, 404);
+    assert!(cluster.said(1).contains("records.set-aside"), "{}", cluster.said(1));
+    let aside =
+        std::fs::read_to_string(cluster.config(1).with_file_name("2/records.set-aside")).unwrap();
+    assert!(aside.ends_with("lost\tits value\n") && aside.lines().count() == 1, "{aside}");
+}
+
+#[test]
+fn before_an_upgrade_is_final_a_node_that_was_declared_lost_stops_and_brings_nothing_back() {
+    let mut cluster = return_after_a_recovery(OLDER);
     until("it says why it stops", PATIENCE, || {
         cluster.said(1).contains("`ring recover` has gone on without this node")
     });
     cluster.kill(1);
     cluster.wait_replicated();
     assert_eq!(cluster.client(0).get("/v1/kv/default/lost").unwrap().status, 404);
+}
+
+#[test]
+fn a_survivor_amid_a_repair_goes_back_to_its_checkpoint_also_after_a_restart() {
+    let in_memory = "directory: '{folder}/{at}'";
+    for data in [in_memory, "cache_bytes_max: 0, directory: '{folder}/{at}'"] {
+        let slow = "transfers: {bytes_per_second: 20000}";
+        let mut cluster = Growing::new(&(ON_DISK.replace(in_memory, data) + slow));
+        (0..3).for_each(|at| cluster.launch(at));
+        cluster.wait_replicated();
+        let fill = |cluster: &Growing, value: &str| {
+            for first in (0..6_000).step_by(200) {
+                let pairs: String =
+                    (first..first + 200).map(|at| format!(" {{t}}{at} {value}")).collect();
+                until("it is written", PATIENCE, || {
+                    cluster.redis(1).ask(&format!("MSET{pairs}")).contains("OK")
+                });
+            }
+        };
+        fill(&cluster, "old");
+        cluster.wait_replicated();
+        cluster.kill(0);
+        fill(&cluster, &"new".repeat(30));
+        cluster.launch(0);
+        until("a read repairs one key", PATIENCE, || {
+            cluster
+                .client(0)
+                .get("/v1/kv/default/%7Bt%7D5999")
+                .is_some_and(|it| it.body.starts_with("new"))
+        });
+        (0..3).for_each(|at| cluster.kill(at));
+        cluster.launch(0);
+        recover_alone(&mut cluster);
+        cluster.wait_replicated();
+        let keys: String = (0..6_000).step_by(7).map(|at| format!(" {{t}}{at}")).collect();
+        let values = cluster.redis(0).ask(&format!("MGET{keys}"));
+        assert_eq!(values.matches("old").count(), 858, "{data}: {}", cluster.said(0));
+        assert!(cluster.said(0).contains("goes back to its last whole state"));
+    }
+}
+
+#[test]
+fn a_disk_that_is_put_back_in_place_is_refuted_by_witnesses() {
+    let mut cluster = Growing::new(ON_DISK);
+    (0..3).for_each(|at| cluster.launch(at));
+    cluster.wait_replicated();
+    cluster.kill(2);
+    let (data, snapshot) = ["3", "snapshot"].map(|it| cluster.config(2).with_file_name(it)).into();
+    let shell = |line: &str| {
+        let status =
+            std::process::Command::new("sh").args(["-c", line]).args([&data, &snapshot]).status();
+        assert!(status.unwrap().success());
+    };
+    shell(r#"cp -r "$0" "$1""#);
+    cluster.launch(2);
+    cluster.wait_replicated();
+    cluster.kill(1);
+    until("n1 and n3 take a write", PATIENCE, || {
+        cluster.client(0).put("/v1/kv/default/k", "v").is_some_and(|it| it.status == 204)
+    });
+    cluster.kill(2);
+    shell(r#"find "$0" -type f -delete && cp -r "$1"/. "$0""#);
+    cluster.launch(2);
+    until("it notices", PATIENCE, || cluster.said(2).contains("as after a disk was rolled back"));
+    cluster.launch(1);
+    cluster.wait_replicated();
+    cluster.kill(0);
+    until("the two others have the write", PATIENCE, || {
+        cluster.client(1).get("/v1/kv/default/k").is_some_and(|it| it.body == "v")
+    });
+}
+
+#[test]
+fn an_upgrade_is_finalized_once_all_can_and_then_shuts_out_older_nodes() {
+    let mut cluster = Growing::new(ON_DISK);
+    (0..3).for_each(|at| cluster.launch_with(at, if at == 2 { OLDER } else { &[] }));
+    cluster.wait_replicated();
+    assert!(order(&cluster, "status").1.contains("peer-ring ring finalize"));
+    let (code, said) = order(&cluster, "ring finalize");
+    assert!(code == Some(1) && said.contains("n3 must speak wire version 7"), "{said}");
+    cluster.restart(2);
+    until("it is final", PATIENCE, || order(&cluster, "ring finalize").0 == Some(0));
+    assert_eq!(order(&cluster, "ring finalize").0, Some(0), "and stays so");
+    cluster.wait_replicated();
+    assert!(!order(&cluster, "status").1.contains("finalize"));
+    let kept = std::fs::read(cluster.config(0).with_file_name("1/node.kept")).unwrap();
+    assert_eq!(kept[14], 4, "older builds read up to version 3");
+    cluster.kill(2);
+    cluster.launch_with(2, OLDER);
+    until("it is refused", PATIENCE, || cluster.said(2).contains("finalized with protocol 7"));
 }

@@ -80,6 +80,8 @@ pub enum Report {
     Progress(Progress),
     /// This peer has a different ring, so one side must learn the other's.
     OtherRing(Seat),
+    /// It has persisted records since it last said so.
+    Written,
     /// A partition cannot go on without a new generation.
     Stranded(Stranded),
 }

@@ -15,6 +15,7 @@ mod reshaping;
 mod say;
 mod steer;
 mod strangers;
+mod testify;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -34,6 +35,7 @@ use crate::reconfiguration::paxos::{self, Progress as Proposed, Proposer, Voter}
 use crate::reconfiguration::policy::{
     self, Change, History, OrderRefused, Past, PeerStatuses, Plan,
 };
+use crate::reconfiguration::witness::{Reading, Witness};
 use crate::ring::{Definitions, Member, Ring};
 use crate::wiring::ControlSettings;
 use orders::Waiting;
@@ -56,6 +58,7 @@ pub struct Reconfigurator {
     settings: policy::Settings,
     voter: Voter,
     proposer: Proposer,
+    witness: Witness,
     known: PeerStatuses,
     /// The handoff progress of each shard.
     progress: Vec<Progress>,
@@ -95,10 +98,12 @@ impl Reconfigurator {
     /// Creates the reconfigurator of the node that `settings` describes.
     #[must_use]
     pub fn new(settings: ControlSettings) -> Self {
-        let ControlSettings { me, founding, ring, agreed, definitions, policy, .. } = settings;
+        let ControlSettings { mut me, founding, ring, agreed, definitions, policy, .. } = settings;
         let ControlSettings { wire, shards, mut kept, .. } = settings;
         kept.ring = kept.ring.map(|kept| ring.adopt(&kept));
-        let seat = me.seat();
+        let (seat, count) = (me.seat(), kept.ledger.count);
+        me.vote = kept.vote(me.vote);
+        let own = Reading { vote: me.vote.0, run: founding.0, began: count, count };
         // Members of every release let a node that wants to leave follow the ring, and never admit it.
         let wants = if policy.is_sidecar { Wants::Leave } else { Wants::Stay };
         let known = PeerStatuses::new(NodeStatus { wants, ..NodeStatus::new(me.clone(), wire) });
@@ -111,6 +116,7 @@ impl Reconfigurator {
             settings: policy,
             voter: Voter::new(seat, me.vote, kept),
             proposer: Proposer::new(seat, start_of(founding, me.id)),
+            witness: Witness { own, ..Witness::default() },
             known,
             progress: vec![Progress::default(); usize::from(shards)],
             stranded: BTreeMap::new(),
@@ -245,6 +251,7 @@ impl Reconfigurator {
         if !self.is_entered
             && let Some(ring) = self.ring().cloned()
         {
+            self.await_witnesses(now);
             self.enter(now, &ring, None, out);
         }
     }
@@ -268,7 +275,17 @@ impl Reconfigurator {
 
     /// Requests that the voter's state be persisted. Returns the request's number.
     fn keep(&mut self, out: &mut Outbox<Out>) -> u64 {
+        self.persist(self.ring().is_some_and(|ring| ring.is_finalized()), out)
+    }
+
+    /// The same, with a higher count for the witnesses if it `counts`.
+    fn persist(&mut self, counts: bool, out: &mut Outbox<Out>) -> u64 {
         self.keeping += 1;
+        self.witness.has_news = false;
+        if counts && self.witness.heard.is_none() {
+            self.voter.ledger_mut().count += 1;
+            self.witness.unsynced.push((self.keeping, self.voter.state().ledger.count));
+        }
         let mut state = self.voter.state().clone();
         if crate::planted!("accepted-is-not-kept") {
             state.accepted = None;
@@ -279,6 +296,7 @@ impl Reconfigurator {
 
     fn kept(&mut self, now: Now, number: u64, out: &mut Outbox<Out>) {
         self.kept = self.kept.max(number);
+        self.tell_count(number, out);
         while self.held_back.front().is_some_and(|it| it.0 <= self.kept)
             && let Some((_, to, word)) = self.held_back.pop_front()
         {
@@ -300,7 +318,9 @@ impl Reconfigurator {
         }
         match &word {
             paxos::PaxosMessage::Prepare { .. } | paxos::PaxosMessage::Accept { .. } => {
-                if let Some(answer) = self.voter.answer(&word) {
+                if self.witness.heard.is_none()
+                    && let Some(answer) = self.voter.answer(&word)
+                {
                     let number = self.keep(out);
                     if crate::planted!("said-before-kept") {
                         return self.say(now, from, answer, out);
@@ -339,6 +359,7 @@ impl Reconfigurator {
                 self.stranded.retain(|_, (shard, _)| *shard != index || progress.pending > 0);
                 self.refresh(now, out);
             }
+            Report::Written => self.witness.has_written = true,
             Report::Stranded(stranded) => {
                 if self.ring().is_some_and(|ring| is_current(&stranded, ring)) {
                     self.stranded.insert(stranded.partition, (index, stranded));
@@ -417,7 +438,11 @@ impl Actor for Reconfigurator {
                 self.known.see(health);
                 self.refresh(now, out);
             }
-            In::Linked(seat) => self.tell_status_to(seat, out),
+            In::Linked(seat) => {
+                self.tell_status_to(seat, out);
+                self.ask_witness(seat, true, out);
+            }
+            In::Testimony { from, testimony } => self.hear_testimony(now, from, &testimony, out),
             In::NodeStatus(status) => return self.heard_status(now, status, out),
             In::Ring(ring) => self.learn(now, &ring, out),
             In::Paxos { from, word } => self.hear(now, from, word, out),
@@ -430,6 +455,7 @@ impl Actor for Reconfigurator {
                 self.refresh(now, out);
             }
         }
+        self.review_witness(now, out);
         self.steer(now, out);
     }
 
@@ -446,6 +472,7 @@ impl Actor for Reconfigurator {
             self.founding_at(),
             self.next_late(),
             self.strangers.due(),
+            self.witness.deadline(),
         ]
         .into_iter()
         .flatten()
@@ -460,7 +487,9 @@ impl Actor for Reconfigurator {
         self.propose_again(now, out);
         if self.told.again_at() <= now.tick {
             self.tell_status_again(now, out);
+            self.known.peers().for_each(|peer| self.ask_witness(peer, false, out));
         }
+        self.review_witness(now, out);
         self.steer(now, out);
     }
 }

@@ -214,13 +214,18 @@ impl ReplicaStore {
         if theirs.collected <= vouched || is_off {
             return false;
         }
+        self.recover_anew(now, out);
+        true
+    }
+
+    /// Begins to recover, since the disk was rolled back.
+    pub(super) fn recover_anew(&mut self, now: Now, out: &mut Outbox<Out>) {
         self.place.distrust();
         self.pulls.clear();
         self.restart_collector(now, out);
         out.push(Out::RolledBack);
         out.push(Out::CopyAnew);
         out.push(Out::Wants(self.place.wants()));
-        true
     }
 
     /// Whether an undecided change may bring a record below `fence`. If so, notes that it waits.

@@ -99,6 +99,8 @@ pub enum In {
     Leads(ReplicaCounts),
     /// No fallback holds a hint below the fence of an [`Out::Poll`], so it may be raised.
     Polled(Watermark),
+    /// The node's disk was rolled back, so the replica may lack what it has acknowledged.
+    RolledBack,
     /// Drop the records: this replica is not an owner, and all owners hold them.
     Drop,
 }

@@ -136,11 +136,12 @@ impl Ring {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::id::NodeName;
     use crate::ring::tests::ring_by;
     use crate::ring::{Member, Strategy};
 
     fn ring() -> Ring {
-        let members = ["a", "b", "c"].map(|name| Member::new(name.parse().unwrap()));
+        let members = ["a", "b", "c"].map(|name| Member::new(NodeName::new(name).unwrap()));
         ring_by(Strategy::Balanced, &members, 4, 3, None).founded_with(["n".to_owned()].into())
     }
 

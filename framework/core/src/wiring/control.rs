@@ -13,6 +13,7 @@ use crate::reconfiguration::node_status::Report;
 use crate::reconfiguration::paxos;
 use crate::reconfiguration::policy::{self, Change, Order, OrderRefused, Plan};
 use crate::reconfiguration::reconfigurator::{self, NoRing, Reconfigurator};
+use crate::reconfiguration::witness::Verdict;
 use crate::ring::{Definitions, Member, Ring};
 use crate::view::{Health, View};
 
@@ -162,6 +163,8 @@ pub struct Control {
     told: Option<Arc<Ring>>,
     /// Whether a member speaks no wire version with changes.
     has_old_wire: bool,
+    /// What the shards were told about their disk.
+    verdict: Verdict,
     from_membership: Outbox<membership::Out>,
     from_reconfigurator: Outbox<reconfigurator::Out>,
 }
@@ -176,6 +179,7 @@ impl Control {
             keeps_records: false,
             told: None,
             has_old_wire: false,
+            verdict: Verdict::Trusted,
             reconfigurator: Reconfigurator::new(settings),
             view: View::default(),
             from_membership: Outbox::new(),
@@ -252,6 +256,9 @@ impl Control {
                     self.tell_reconfigurator(now, reconfigurator::In::NodeStatus(status));
                 }
             }
+            Body::Testimony(testimony) => {
+                self.tell_reconfigurator(now, reconfigurator::In::Testimony { from, testimony });
+            }
             Body::Ring(ring) => self.tell_reconfigurator(now, reconfigurator::In::Ring(ring)),
             Body::Paxos(word) => {
                 self.tell_reconfigurator(now, reconfigurator::In::Paxos { from, word })
@@ -300,9 +307,13 @@ impl Control {
             let is_old = self.view.ring.iter().any(|it| known.with_old_wire(it).next().is_some());
             has_changed |= is_old != std::mem::replace(&mut self.has_old_wire, is_old);
         }
+        let verdict = self.reconfigurator.verdict();
+        has_changed |= verdict != std::mem::replace(&mut self.verdict, verdict);
         if has_changed {
+            let health = || Health::clone(&self.view.health).with_verdict(verdict);
             let health = match self.has_old_wire {
-                true => Arc::new(Health::clone(&self.view.health).with_old_wire()),
+                true => Arc::new(health().with_old_wire()),
+                false if verdict != Verdict::Trusted => Arc::new(health()),
                 false => Arc::clone(&self.view.health),
             };
             out.push(ControlOut::View(View { ring: self.told.clone(), health }));

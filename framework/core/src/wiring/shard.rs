@@ -39,6 +39,7 @@ use crate::handoff::transfer::{self, Counters, TransferWindow};
 use crate::id::{ActorId, CallerId, Epoch, NodeId, PartitionId, RequestId, Seat};
 use crate::key::Partitions;
 use crate::peer::Lane;
+use crate::reconfiguration::witness::Verdict;
 use crate::replica::{self, MemoryTable, PullState, ReplicaStore, TableStats};
 use crate::ring::Ring;
 use crate::view::View;
@@ -118,6 +119,8 @@ pub struct Shard {
     touched: Vec<PartitionId>,
     /// Whether the replicas were restored from before a restart.
     is_restored: bool,
+    /// Whether the replicas may rely on what was restored.
+    verdict: Verdict,
     checks_positions: bool,
     /// The partitions that had records when the node last ran, if that is known.
     held_before: Option<(Partitions, BTreeSet<PartitionId>)>,
@@ -197,6 +200,7 @@ impl Shard {
             answers: Vec::new(),
             touched: Vec::new(),
             is_restored: false,
+            verdict: Verdict::Trusted,
             checks_positions: false,
             held_before: None,
             from_turn: Outbox::new(),
@@ -319,6 +323,7 @@ impl Shard {
                 None => {}
             }
         }
+        self.take_verdict(view.health.verdict());
         self.steps.push_back(Step::OutgoingHandoff(outgoing::In::Health(Arc::clone(&view.health))));
         self.steps.push_back(Step::Exchange(exchange::In::Health(Arc::clone(&view.health))));
         self.steps.push_back(Step::HintPoll(poll::In::Health(Arc::clone(&view.health))));

@@ -215,6 +215,7 @@ impl ShardPort {
             Body::Request { id, .. } => Some(*id),
             Body::Response { .. }
             | Body::Leaving
+            | Body::Testimony(_)
             | Body::Cast { .. }
             | Body::NodeStatus(_)
             | Body::Ring(_)
@@ -292,7 +293,7 @@ impl ShardPort {
     fn tell(&mut self, report: Report) {
         match &report {
             Report::Progress(progress) => self.progress = Some(*progress),
-            Report::OtherRing(_) | Report::Stranded(_) => {}
+            Report::OtherRing(_) | Report::Written | Report::Stranded(_) => {}
         }
         if let Some(control) = self.control.get() {
             control.do_send(Inputs(vec![ControlIn::Shard { index: self.index, report }]));

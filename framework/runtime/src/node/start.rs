@@ -51,7 +51,7 @@ impl PersistentState {
         let directory = config.data.as_deref().map(DataDirectory::open).transpose()?;
         let kept = directory.as_ref().map(DataDirectory::read).transpose()?.flatten();
         if let (Some((who, state)), Some(directory)) = (&kept, &directory)
-            && let Some(owner) = owner(who.vote, state, &config.name)
+            && let Some(owner) = owner(state.vote(who.vote), state, &config.name)
         {
             return Err(anothers(directory, &owner, &config.name).into());
         }

@@ -6,10 +6,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 use peer_ring_core::failure::Failure;
 use peer_ring_core::id::NodeName;
 use peer_ring_core::peer::Lane;
+use peer_ring_core::ring::Ring;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::encoding::{DescriptorEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType;
+use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
 use crate::operating::stats::{LATENCY_BOUNDS_US, LinkStats, NodeStats};
@@ -18,6 +20,7 @@ use crate::operating::stats::{LATENCY_BOUNDS_US, LinkStats, NodeStats};
 pub(crate) struct NodeMetrics {
     registry: Mutex<Registry>,
     latest: LatestCounts,
+    unfinalized: Gauge,
 }
 
 /// The counts that the node's own metrics are made from.
@@ -29,7 +32,14 @@ impl NodeMetrics {
         let latest = LatestCounts::default();
         let mut registry = Registry::with_prefix("peer_ring");
         registry.register_collector(Box::new(latest.clone()));
-        Self { registry: Mutex::new(registry), latest }
+        let (unfinalized, help) =
+            (Gauge::default(), "Whether the ring lacks this release's feature level");
+        registry.register("upgrade_unfinalized", help, unfinalized.clone());
+        Self { registry: Mutex::new(registry), latest, unfinalized }
+    }
+
+    pub(crate) fn note_ring(&self, ring: Option<&Ring>) {
+        self.unfinalized.set(ring.is_some_and(|ring| !ring.is_finalized()).into());
     }
 
     pub(crate) fn register(&self, add: impl FnOnce(&mut Registry)) {

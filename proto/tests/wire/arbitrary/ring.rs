@@ -178,6 +178,7 @@ pub fn word() -> impl Strategy<Value = PaxosMessage> {
 
 /// Any persisted voter state.
 pub fn state() -> impl Strategy<Value = State> {
-    (option::of(ring().prop_map(Arc::new)), ballot(), option::of(proposal()))
-        .prop_map(|(ring, promised, accepted)| State { ring, promised, accepted })
+    (option::of(ring().prop_map(Arc::new)), ballot(), option::of(proposal())).prop_map(
+        |(ring, promised, accepted)| State { ring, promised, accepted, ..State::default() },
+    )
 }

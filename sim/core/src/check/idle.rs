@@ -49,6 +49,7 @@ impl IdleTraffic {
             Body::Request { request: Request::Probe, .. }
             | Body::Response { response: Response::Alive { .. }, .. }
             | Body::Leaving
+            | Body::Testimony(_)
             | Body::Cast { .. } => return,
             Body::Request { id, request: Request::Summarize(_) | Request::Fetch { .. } }
                 if id.is_background() =>

@@ -2,6 +2,9 @@
 //!
 //! The node detects the corruption by a checksum. The affected partition counts as empty and is
 //! recovered from the other owners.
+//!
+//! Under a ring with a feature level, the whole disk may instead be back at a snapshot. That happens only where the
+//! other members can tell, as witnesses.
 
 use crate::faults::of_a_node::fault_of_a_node;
 use crate::faults::{Begun, FaultEffect, budget};
@@ -17,8 +20,13 @@ impl FaultEffect for BitRot {
         if !budget::allows_loss_of_records(world, self.node) {
             return Begun::OverBudget;
         }
+        let rolls_back =
+            world.is_snapshot_refuted(self.node) && budget::allows_wipe(world, self.node);
         world.crash(self.node);
-        world.damage_disk(self.node);
+        match rolls_back {
+            true => world.restore_snapshot(self.node),
+            false => world.damage_disk(self.node),
+        }
         Begun::Yes
     }
 

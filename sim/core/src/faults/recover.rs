@@ -74,6 +74,10 @@ impl FaultEffect for Recover {
 
     fn end(&self, world: &mut World) {
         for node in &self.lost {
+            // No operator could declare it lost once it is back.
+            if world.allows_losses() && !world.is_up(*node) && world.is_member(*node) {
+                world.wipe(*node);
+            }
             world.start(*node);
         }
     }

@@ -131,8 +131,9 @@ pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S>
     if !is_lasting {
         reshaping::add(subject, &mut plan, swarm, turmoil);
     }
+    let drawn = plan.faults.clone();
     subject.adapt(&mut plan, &mut Stream::new(seed, "adapt", &[]));
-    plan.faults.retain(|it| swarm.has(it.fault.kind()) || !subject.allows_losses(&plan.settings));
+    plan.faults.retain(|it| swarm.has(it.fault.kind()) || drawn.contains(it));
     plan
 }
 

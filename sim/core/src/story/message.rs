@@ -62,6 +62,7 @@ impl MessageFormatter<'_> {
             Body::Request { request, .. } => self.request(request),
             Body::Response { response, .. } => self.response(response, app, message.epoch),
             Body::Leaving => Phrase::short("leaving"),
+            Body::Testimony(_) => Phrase::short("testimony"),
             Body::Cast { .. } => Phrase::short("cast"),
             Body::NodeStatus(status) => return self.status(status),
             Body::Ring(ring) => self.ring(ring),
@@ -362,7 +363,9 @@ pub fn is_chatter(body: &Body) -> bool {
         Body::Request { request, .. } => matches!(request, Request::Probe),
         Body::Response { response, .. } => matches!(response, Response::Alive { .. }),
         Body::NodeStatus(_) => true,
-        Body::Leaving | Body::Cast { .. } | Body::Ring(_) | Body::Paxos(_) => false,
+        Body::Leaving | Body::Testimony(_) | Body::Cast { .. } | Body::Ring(_) | Body::Paxos(_) => {
+            false
+        }
     }
 }
 
@@ -374,6 +377,7 @@ pub fn partition(body: &Body, partitions: Partitions) -> Option<u16> {
         }
         Body::Response { .. }
         | Body::Leaving
+        | Body::Testimony(_)
         | Body::Cast { .. }
         | Body::NodeStatus(_)
         | Body::Ring(_)
@@ -394,6 +398,7 @@ pub fn ring_of(body: &Body) -> Option<u64> {
         Body::Request { .. }
         | Body::Response { .. }
         | Body::Leaving
+        | Body::Testimony(_)
         | Body::Cast { .. }
         | Body::NodeStatus(_) => {
             return None;

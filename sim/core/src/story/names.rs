@@ -66,6 +66,7 @@ impl Names {
             Body::Request { .. }
             | Body::Response { .. }
             | Body::Leaving
+            | Body::Testimony(_)
             | Body::Cast { .. }
             | Body::Paxos(_) => &[],
         };

@@ -294,6 +294,7 @@ impl Recorder {
             | Body::Request { .. }
             | Body::Response { .. }
             | Body::Leaving
+            | Body::Testimony(_)
             | Body::Cast { .. }
             | Body::Paxos(_) => {}
         }
@@ -360,6 +361,7 @@ impl Recorder {
                 self.requests.get(&(hop.back(), id.0)).copied().unwrap_or_default()
             }
             Body::Leaving
+            | Body::Testimony(_)
             | Body::Cast { .. }
             | Body::NodeStatus(_)
             | Body::Ring(_)

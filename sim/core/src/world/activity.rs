@@ -102,7 +102,7 @@ impl Activity {
             Body::Paxos(PaxosMessage::Accepted { .. }) => {
                 Some(if is_moving() { Self::Settle } else { Self::Move })
             }
-            Body::Leaving | Body::Cast { .. } | Body::NodeStatus(_) => None,
+            Body::Leaving | Body::Testimony(_) | Body::Cast { .. } | Body::NodeStatus(_) => None,
         }
     }
 

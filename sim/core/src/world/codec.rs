@@ -59,7 +59,11 @@ impl Encoder {
     pub fn encode(&mut self, message: &Message, version: WireVersion) -> EncodedFrame {
         let bytes = || RawFrame::of(message.clone(), version).0;
         match message.body {
-            Body::Request { .. } | Body::Response { .. } | Body::Leaving | Body::Cast { .. } => {
+            Body::Request { .. }
+            | Body::Response { .. }
+            | Body::Leaving
+            | Body::Testimony(_)
+            | Body::Cast { .. } => {
                 return bytes().into();
             }
             Body::NodeStatus(_) | Body::Ring(_) | Body::Paxos(_) => {}

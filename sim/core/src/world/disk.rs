@@ -11,7 +11,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use peer_ring_core::id::PartitionId;
+use peer_ring_core::id::{NodeId, PartitionId};
 use peer_ring_core::identity::PersistedIdentity;
 use peer_ring_core::peer::Entry;
 use peer_ring_core::reconfiguration::paxos::State;
@@ -149,6 +149,12 @@ impl Disk {
         self.identity
     }
 
+    /// The persisted identity of the node's votes.
+    #[must_use]
+    pub fn vote(&self) -> Option<NodeId> {
+        self.identity.map(|identity| self.state.vote(identity.vote))
+    }
+
     /// The latest persisted ring.
     #[must_use]
     pub fn ring(&self) -> Option<&Arc<Ring>> {
@@ -218,7 +224,7 @@ impl Disk {
 
 #[cfg(test)]
 mod tests {
-    use peer_ring_core::id::{NodeId, Seat};
+    use peer_ring_core::id::Seat;
     use peer_ring_core::reconfiguration::paxos::Ballot;
 
     use super::*;

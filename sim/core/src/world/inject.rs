@@ -1,6 +1,6 @@
 //! What faults do to a world.
 
-use peer_ring_core::id::CallerId;
+use peer_ring_core::id::{CallerId, NodeId};
 use peer_ring_core::storage::Durability;
 use peer_ring_core::wiring::ControlIn;
 use peer_ring_proto::hello::Protocols;
@@ -11,6 +11,7 @@ use crate::faults::Fault;
 use crate::story::SpanKind;
 use crate::world::disk::Disk;
 use crate::world::event::{Event, Hop, NodeIndex};
+use crate::world::node::Node;
 use crate::world::random::Stream;
 use crate::world::time::Time;
 use crate::world::{NOBODY, World};
@@ -153,6 +154,50 @@ impl World {
         self.count([42, node.0.into(), 1], &[], format_args!("the disk of {node} is rolled back"));
         let machine = &mut self.nodes[node.at()];
         (machine.disk, machine.is_rolled_back) = (snapshot, true);
+    }
+
+    /// Takes a snapshot of the disk of each node that is up, as a crash would leave it.
+    pub fn snapshot_disks(&mut self) {
+        for machine in &mut self.nodes {
+            machine.snapshot = machine.disk.clone().filter(|_| machine.life.is_some());
+            machine.snapshot.iter_mut().for_each(Disk::crash);
+        }
+    }
+
+    /// Whether the disks of all other members know that `node` has come further than its snapshot.
+    #[must_use]
+    pub fn is_snapshot_refuted(&self, node: NodeIndex) -> bool {
+        let machine = &self.nodes[node.at()];
+        let (Some(snapshot), Some(ring)) = (&machine.snapshot, self.ring()) else {
+            return false;
+        };
+        let knows = |witness: &Node| {
+            let known = witness
+                .disk
+                .as_ref()
+                .and_then(|it| it.state().ledger.readings.get(&machine.seat.0));
+            known.is_some_and(|it| {
+                Some(NodeId(it.vote)) == snapshot.vote() && it.count > snapshot.state().ledger.count
+            })
+        };
+        let mut others = self.nodes.iter().filter(|it| it.seat != machine.seat);
+        ring.members().len() > 1
+            && snapshot
+                .ring()
+                .is_some_and(|it| it.member(machine.seat).is_some() && it.members().len() > 1)
+            && others.all(|it| knows(it) || ring.member(it.seat).is_none())
+    }
+
+    /// Puts the disk of a node that is down back to its snapshot.
+    pub fn restore_snapshot(&mut self, node: NodeIndex) {
+        let machine = &mut self.nodes[node.at()];
+        let snapshot = machine.snapshot.take();
+        (machine.refuted_vote, machine.blank_at) =
+            (snapshot.as_ref().and_then(Disk::vote), self.now);
+        self.tell_recorder(|recorder, now| {
+            recorder.mark(now, node, "its disk is rolled back".to_owned())
+        });
+        self.roll_disk_back(node, snapshot);
     }
 
     /// Damages something on the disk of a node that is down.

@@ -263,13 +263,17 @@ impl World {
         member.is_some_and(|member| self.id(node) == Some(member.id))
     }
 
+    /// Whether the newest ring has a member on the seat of `node`.
+    #[must_use]
+    pub fn is_member(&self, node: NodeIndex) -> bool {
+        self.ring().is_some_and(|ring| ring.member(self.nodes[node.at()].seat).is_some())
+    }
+
     /// Whether this member still has its voting state, now or after its next start.
     #[must_use]
     pub fn can_vote(&self, member: &Member) -> bool {
         let machine = &self.nodes[self.index_of(member.seat()).at()];
-        let kept = machine.disk.as_ref().and_then(Disk::identity).map(|kept| kept.vote);
-        let vote = machine.life.as_ref().map(|life| life.vote).or(kept);
-        vote == Some(member.vote)
+        machine.vote() == Some(member.vote) && !machine.is_deceived()
     }
 
     /// Whether votes survive a crash.
@@ -363,6 +367,7 @@ impl World {
     #[must_use]
     pub fn has_caught_up(&self, node: NodeIndex, partition: PartitionId) -> bool {
         self.replica(node, partition).is_some_and(ReplicaStore::has_caught_up)
+            && !self.nodes[node.at()].is_deceived()
     }
 
     /// Whether the replica of `partition` on `node` counts in the layout that the node knows.

@@ -72,6 +72,10 @@ pub struct Node {
     pub kept_again_at: Option<Time>,
     /// Whether its disk was ever put back to a snapshot.
     pub is_rolled_back: bool,
+    /// An earlier state of its disk.
+    pub snapshot: Option<Disk>,
+    /// The identity of its votes in the snapshot that it was last put back to, if witnesses know better.
+    pub refuted_vote: Option<NodeId>,
     /// Until when its memory was full, if it ever was.
     pub full_until: Option<Time>,
     /// The node itself, while it is up.
@@ -86,8 +90,6 @@ pub struct Life {
     pub start: u32,
     /// The identity of the node's data. Every start without data creates a new one.
     pub id: NodeId,
-    /// The identity of the node's voting state.
-    pub vote: NodeId,
     /// Whether the node was told to hand off its data and leave.
     pub is_leaving: bool,
     /// The peers to which the node maintains links as the dialler.
@@ -138,6 +140,8 @@ impl Node {
             unkept: None,
             kept_again_at: None,
             is_rolled_back: false,
+            snapshot: None,
+            refuted_vote: None,
             full_until: None,
             resumed_at: None,
             recovering_at: Time::ZERO,
@@ -152,6 +156,16 @@ impl Node {
     /// Whether it does not speak the newest version of the wire, and so is of an older release.
     pub fn is_former(&self) -> bool {
         self.wire.max < Protocols::OURS.max
+    }
+
+    /// The identity of its voting state, now or after its next start.
+    pub fn vote(&self) -> Option<NodeId> {
+        self.life.as_ref().map(Life::vote).or_else(|| self.disk.as_ref()?.vote())
+    }
+
+    /// Whether its disk is rolled back, and it has not heard of that yet.
+    pub fn is_deceived(&self) -> bool {
+        self.refuted_vote.is_some() && self.refuted_vote == self.vote()
     }
 
     /// Starts the node with nothing in its memory.
@@ -213,7 +227,6 @@ impl Node {
         self.life = Some(Life {
             start: self.starts,
             id,
-            vote,
             is_leaving: false,
             wanted: BTreeSet::new(),
             wire: self.wire,
@@ -317,6 +330,12 @@ impl Node {
 }
 
 impl Life {
+    /// The identity of the node's voting state.
+    #[must_use]
+    pub fn vote(&self) -> NodeId {
+        self.control.reconfigurator().known().own().member.vote
+    }
+
     /// The partitions that all its shards have, and their generation; `None` while they regroup.
     #[must_use]
     pub fn partitions(&self) -> Option<(Partitions, u32)> {

@@ -259,7 +259,7 @@ impl World {
             let machine = &self.nodes[node.at()];
             let kept = machine.disk.as_ref().map(Disk::state);
             if let Some(life) = &machine.life {
-                self.votes.see(self.now.at, node, life.vote, word, kept);
+                self.votes.see(self.now.at, node, life.vote(), word, kept);
             }
         }
         let hop = Hop { from: node, to: self.index_of(to) };
@@ -344,6 +344,7 @@ fn request_of(message: &Message) -> Option<RequestId> {
         Body::Request { id, .. } => Some(*id),
         Body::Response { .. }
         | Body::Leaving
+        | Body::Testimony(_)
         | Body::Cast { .. }
         | Body::NodeStatus(_)
         | Body::Ring(_)

@@ -11,8 +11,14 @@ use tempfile::TempDir;
 use super::{add_user, fail, succeed};
 use crate::harness::growing::Growing;
 
-const ORDERS: [&str; 5] =
-    ["/v1/leave", "/v1/ring/apply", "/v1/ring/cancel", "/v1/ring/recover", "/v1/repair"];
+const ORDERS: [&str; 6] = [
+    "/v1/leave",
+    "/v1/ring/finalize",
+    "/v1/ring/apply",
+    "/v1/ring/cancel",
+    "/v1/ring/recover",
+    "/v1/repair",
+];
 
 /// One node, and the passwords of its users. The default user is shut.
 struct Guarded {

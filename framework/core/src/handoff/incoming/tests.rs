@@ -90,6 +90,7 @@ impl World {
     fn note(&mut self, mut out: Outbox<Out>) {
         for order in out.drain() {
             match order {
+                Out::Stranded(it) => panic!("these rings have no generations: {it:?}"),
                 Out::Ask { to, id, wanted: TransferRequest::Copy { after, node }, .. } => {
                     self.said_recovering = node;
                     self.asked.push((to, id, after));

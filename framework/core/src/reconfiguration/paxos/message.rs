@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
+use crate::id::NodeId;
 use crate::id::{Epoch, Seat};
+use crate::reconfiguration::witness::Ledger;
 use crate::ring::Ring;
 
 /// The number of a proposal attempt. The higher ballot wins.
@@ -88,9 +90,17 @@ pub struct State {
     pub promised: Ballot,
     /// The proposal that it accepted for the next epoch.
     pub accepted: Option<(Ballot, Arc<Ring>)>,
+    /// What it knows as a witness.
+    pub ledger: Ledger,
 }
 
 impl State {
+    /// The identity of the votes of a node that started with `first`.
+    #[must_use]
+    pub fn vote(&self, first: NodeId) -> NodeId {
+        self.ledger.vote.map_or(first, NodeId)
+    }
+
     /// The number of partitions that the node's disk keeps to, if it has a ring.
     #[must_use]
     pub fn shelves(&self) -> Option<crate::key::Partitions> {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::id::{Epoch, NodeId, Seat};
 use crate::reconfiguration::paxos::{Ballot, PaxosMessage, State};
+use crate::reconfiguration::witness::Ledger;
 use crate::ring::Ring;
 
 /// One node's part as a voter, and its memory of the latest ring.
@@ -53,8 +54,19 @@ impl Voter {
         if ring.epoch() < self.open() {
             return false;
         }
-        self.state = State { ring: Some(ring), ..State::default() };
+        let mut ledger = std::mem::take(&mut self.state.ledger);
+        ledger.readings.retain(|seat, _| ring.member(Seat(*seat)).is_some());
+        self.state = State { ring: Some(ring), ledger, ..State::default() };
         true
+    }
+
+    pub(crate) fn ledger_mut(&mut self) -> &mut Ledger {
+        &mut self.state.ledger
+    }
+
+    /// Takes the new identity `vote`, since it may have forgotten votes.
+    pub(crate) fn renew(&mut self, vote: NodeId) {
+        (self.vote, self.state.ledger.vote) = (vote, Some(vote.0));
     }
 
     /// Whether this node's votes count: the ring names its vote identity, or there is no ring yet.

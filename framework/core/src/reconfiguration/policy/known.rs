@@ -48,6 +48,11 @@ impl PeerStatuses {
         Arc::clone(&self.statuses[&self.seat].status)
     }
 
+    /// Whether a link to the peer on `seat` is up, and the peer is not silent.
+    pub(crate) fn reaches(&self, seat: Seat) -> bool {
+        self.health.state(seat) != PeerState::Down
+    }
+
     /// This node's own status, mutable.
     pub fn own_mut(&mut self) -> &mut NodeStatus {
         let own = self.statuses.get_mut(&self.seat).expect("it is there from the start");

@@ -201,8 +201,8 @@ pub fn can_evict(ring: &Ring, gone: &[Seat]) -> bool {
 /// for ever.
 #[must_use]
 pub fn starves_without(ring: &Ring, known: &PeerStatuses, gone: &[Seat]) -> bool {
-    let (there, sources) = (has_data(ring, known), sources_without(ring, known, gone));
-    let recovers = |seat: &Seat| there.contains(seat) && !sources.contains(seat);
+    let sources = sources_without(ring, known, gone);
+    let recovers = |seat: &Seat| known.present(*seat).is_some() && !sources.contains(seat);
     ring.partitions().iter().map(|it| ring.owners(it, ring.replicas())).any(|owners| {
         owners.iter().any(recovers)
             && owners.iter().any(|seat| gone.contains(seat))

@@ -11,6 +11,7 @@ use crate::peer::Body;
 use crate::reconfiguration::node_status::{NodeStatus, Report};
 use crate::reconfiguration::paxos;
 use crate::reconfiguration::policy::{Order, OrderRefused};
+use crate::reconfiguration::witness::Testimony;
 use crate::ring::{Placement, Ring, RingError, Strategy};
 use crate::view::Health;
 
@@ -64,6 +65,13 @@ pub enum In {
         from: Seat,
         /// The message.
         word: paxos::PaxosMessage,
+    },
+    /// A peer testifies.
+    Testimony {
+        /// Which peer.
+        from: Seat,
+        /// What it says.
+        testimony: Box<Testimony>,
     },
     /// A report from a shard of this node.
     Shard {

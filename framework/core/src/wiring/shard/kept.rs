@@ -6,7 +6,9 @@ use std::collections::BTreeSet;
 use crate::actor::{Now, Outbox};
 use crate::id::PartitionId;
 use crate::key::Partitions;
+use crate::reconfiguration::witness::Verdict;
 use crate::record::RecordRef;
+use crate::replica;
 use crate::storage::PersistedPlace;
 use crate::wiring::ShardOut;
 use crate::wiring::shard::valve::{Valve, Word};
@@ -22,6 +24,16 @@ impl Shard {
             if let Some(Some(store)) = self.replicas.get_mut(usize::from(partition.0)) {
                 store.restore(place);
             }
+        }
+    }
+
+    /// Has all replicas recover, if witnesses have shown that the disk was rolled back.
+    pub(super) fn take_verdict(&mut self, verdict: Verdict) {
+        if std::mem::replace(&mut self.verdict, verdict) != verdict
+            && verdict == Verdict::RolledBack
+        {
+            let own: Vec<_> = self.replicas().map(|(partition, _)| partition).collect();
+            self.steps.extend(own.into_iter().map(|it| Step::Replica(it, replica::In::RolledBack)));
         }
     }
 

@@ -48,6 +48,7 @@ impl Shard {
                 });
             }
             Body::Leaving
+            | Body::Testimony(_)
             | Body::Cast { .. }
             | Body::NodeStatus(_)
             | Body::Ring(_)

@@ -8,6 +8,7 @@ use crate::id::{PartitionId, Seat};
 use crate::reconfiguration::node_status::{Progress, Report};
 use crate::wiring::ShardOut;
 use crate::wiring::shard::Shard;
+use crate::wiring::shard::valve::Valve;
 
 /// How often the replicas' size is reported while it changes.
 const BYTES_PAUSE: Duration = Duration::from_millis(500);
@@ -21,6 +22,8 @@ const PROGRESS_PAUSE: Duration = Duration::from_millis(50);
 pub(super) struct Said {
     progress: Progress,
     bytes_at: Option<Instant>,
+    /// The last order with changes, when records were last reported as written.
+    written: u64,
 }
 
 impl Said {
@@ -138,6 +141,12 @@ impl Shard {
             if progress != self.said.progress {
                 self.said.progress = progress;
                 out.push(ShardOut::Report(Report::Progress(progress)));
+            }
+            let written = self.valve.as_ref().map_or(0, Valve::last_change);
+            if std::mem::replace(&mut self.said.written, written) != written
+                && self.ring.as_ref().is_some_and(|ring| ring.is_finalized())
+            {
+                out.push(ShardOut::Report(Report::Written));
             }
         }
     }

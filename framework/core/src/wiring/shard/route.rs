@@ -11,6 +11,7 @@ use crate::id::{CallerId, PartitionId, RequestId, Seat};
 use crate::peer::{Refusal, Request, Response};
 use crate::rare::{Mark, reached};
 use crate::reconfiguration::node_status::Report;
+use crate::reconfiguration::witness::Verdict;
 use crate::replica::{self, Origin, Room, bytes_in};
 use crate::wiring::ShardOut;
 use crate::wiring::shard::cache::Cache;
@@ -66,8 +67,8 @@ impl Shard {
         input: replica::In,
         out: &mut Outbox<ShardOut>,
     ) {
-        // Only the coordinator asks for a replica that another shard has got.
-        if !self.has(partition) {
+        // Only the coordinator asks for a replica that another shard has got. No replica answers before the witnesses.
+        if !self.has(partition) || self.verdict == Verdict::Pending && is_request(&input) {
             return self.refuse(partition, &input, Refusal::NotReady, out);
         }
         if self.overruns_disk(now, &input) {
@@ -381,12 +382,21 @@ impl Shard {
     }
 }
 
+fn is_request(input: &replica::In) -> bool {
+    use replica::In::{ExecuteAndReplicate, Request, Task, TransferRequest};
+    matches!(
+        input,
+        Request { .. } | ExecuteAndReplicate { .. } | Task { .. } | TransferRequest { .. }
+    )
+}
+
 /// Whether this input may change a replica's progress.
 fn is_about_moves(input: &replica::In) -> bool {
     match input {
         replica::In::Ring(_)
         | replica::In::CaughtUp(_)
         | replica::In::Joined(_)
+        | replica::In::RolledBack
         | replica::In::Drop => true,
         replica::In::Request { .. }
         | replica::In::ExecuteAndReplicate { .. }

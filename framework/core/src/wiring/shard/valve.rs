@@ -55,6 +55,11 @@ pub(super) struct Valve {
 }
 
 impl Valve {
+    /// The number of the last order that has changes in it.
+    pub fn last_change(&self) -> u64 {
+        self.changed
+    }
+
     pub fn new(durability: Durability) -> Self {
         let (waiting, waiting_for_sync) = (VecDeque::new(), VecDeque::new());
         Self {
@@ -169,7 +174,7 @@ fn waits_for(word: &Word) -> WaitsFor {
         Word::Out(
             ShardOut::Send { .. }
             | ShardOut::Reply { .. }
-            | ShardOut::Report(Report::OtherRing(_))
+            | ShardOut::Report(Report::OtherRing(_) | Report::Written)
             | ShardOut::Lost(..)
             | ShardOut::AppPanicked(_)
             | ShardOut::RolledBack(_)

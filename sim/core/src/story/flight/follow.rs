@@ -95,6 +95,7 @@ impl<'a> Follow<'a> {
             }
             Body::Response { id, response } => self.ours.contains(id) || self.brings(response),
             Body::Leaving
+            | Body::Testimony(_)
             | Body::Cast { .. }
             | Body::NodeStatus(_)
             | Body::Ring(_)
@@ -125,6 +126,7 @@ impl<'a> Follow<'a> {
                     self.theirs.contains(&(*to, *id)) || self.brings(response)
                 }
                 Body::Leaving
+                | Body::Testimony(_)
                 | Body::Cast { .. }
                 | Body::NodeStatus(_)
                 | Body::Ring(_)

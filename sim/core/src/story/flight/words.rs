@@ -250,6 +250,7 @@ impl<'a> Words<'a> {
             Body::Request { id, .. } => (number(*id) + " ", None),
             Body::Response { id, .. } => (number(*id) + " ", app(*id)),
             Body::Leaving
+            | Body::Testimony(_)
             | Body::Cast { .. }
             | Body::NodeStatus(_)
             | Body::Ring(_)
@@ -266,6 +267,7 @@ impl<'a> Words<'a> {
                      bytes, {under_replicated} partitions under-replicated"
                 )
             }
+            Report::Written => "that records were written".to_owned(),
             Report::Stranded(it) => format!("that partition {} needs a generation", it.partition),
             Report::OtherRing(peer) => format!("that {} knows another ring", self.name(*peer)),
         }
@@ -286,7 +288,7 @@ impl<'a> Words<'a> {
     }
 
     /// Formats a voter's persisted state.
-    fn kept(&self, State { ring, promised, accepted }: &State) -> String {
+    fn kept(&self, State { ring, promised, accepted, .. }: &State) -> String {
         let ring =
             ring.as_ref().map_or_else(|| "no ring".to_owned(), |r| format!("ring {}", r.epoch()));
         let accepted = match accepted {

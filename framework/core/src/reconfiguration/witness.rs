@@ -1,0 +1,114 @@
+//! Witnesses: the members remember how far each other's disks have come, so that a disk that is rolled back is noticed.
+//!
+//! A node has a **count** in its persisted state. It raises the count with each vote, and now and then while its
+//! records change. Once a count is synced, the node tells the other members, and they persist it in turn. A node that
+//! starts with a lower count than a witness has from an earlier run has lost part of its past.
+//!
+//! So a node that starts with a ring neither votes nor serves beside a member before that one has **testified**. If it
+//! is refuted, it takes a new identity for its votes, and all its replicas recover.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::actor::Instant;
+use crate::id::Seat;
+
+/// The least time between two writes of the state for the witnesses' sake. A disk that is rolled back by less, within
+/// one run of its node, may go unnoticed.
+pub const COUNT_EVERY: Duration = Duration::from_secs(2);
+
+/// How far a node's disk has come. The fields and their order are a persisted format, and one of the wire.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reading {
+    /// The identity of its votes.
+    pub vote: u64,
+    /// A number that no other run of the node has.
+    pub run: u64,
+    /// The count with which that run began.
+    pub began: u64,
+    /// Its latest count that is synced.
+    pub count: u64,
+}
+
+/// What one member tells another.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Testimony {
+    /// The sender's own reading.
+    pub own: Reading,
+    /// The one that it has of the receiver.
+    pub yours: Option<Reading>,
+    /// Whether the sender waits for the receiver's testimony.
+    pub asks: bool,
+}
+
+/// The persisted part. The fields and their order are a format.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ledger {
+    /// This node's count.
+    pub count: u64,
+    /// The identity of its votes, if that has replaced the one that it started with.
+    pub vote: Option<u64>,
+    /// The readings of the other members, by seat.
+    pub readings: BTreeMap<u64, Reading>,
+}
+
+/// Whether a node may rely on its disk.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Verdict {
+    /// Nothing speaks against it.
+    #[default]
+    Trusted,
+    /// It waits for witnesses.
+    Pending,
+    /// It has lost part of its past.
+    RolledBack,
+}
+
+/// One node's part as a witness, and as the subject of others.
+#[derive(Debug, Default)]
+pub(super) struct Witness {
+    /// What this node has told, or may tell.
+    pub own: Reading,
+    /// The counts on their way to the disk, each with the number of its write.
+    pub unsynced: Vec<(u64, u64)>,
+    /// While it waits for witnesses: those that have testified.
+    pub heard: Option<BTreeSet<Seat>>,
+    /// Until when it waits although it reaches no member.
+    pub waits_until: Option<Instant>,
+    /// Whether its records have changed, and the readings of others, since the last write.
+    pub has_written: bool,
+    pub has_news: bool,
+    pub next_write_at: Instant,
+}
+
+impl Reading {
+    /// Whether this reading at a witness shows that the node of `theirs` runs on an earlier state of its disk.
+    #[must_use]
+    pub fn refutes(&self, theirs: &Self) -> bool {
+        self.vote == theirs.vote && self.run != theirs.run && self.count > theirs.began
+    }
+}
+
+impl Witness {
+    pub fn deadline(&self) -> Option<Instant> {
+        let is_due = self.has_news || self.has_written && self.heard.is_none();
+        self.waits_until.into_iter().chain(is_due.then_some(self.next_write_at)).min()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_higher_count_of_another_run_under_the_same_identity_refutes() {
+        let known = Reading { vote: 1, run: 1, began: 0, count: 5 };
+        let refutes = |(vote, run, began)| known.refutes(&Reading { vote, run, began, count: 9 });
+        assert_eq!(
+            [(1, 2, 4), (1, 2, 5), (1, 1, 0), (2, 2, 0)].map(refutes),
+            [true, false, false, false]
+        );
+    }
+}
