@@ -5,6 +5,7 @@ mod moves;
 mod owner;
 mod parked;
 mod parked_for_a_primary;
+mod proposing;
 mod read;
 mod repair;
 mod seal;

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::collection::page::Page;
 use crate::collection::tree::Entry;
-use crate::collection::{Head, Store, damaged_keys, split_page_key};
+use crate::collection::{Head, Progress, Store, damaged_keys, split_page_key};
 use crate::namespace::Namespace;
 use crate::queue::{self, Message, Origin, Settings, Task, Verdict};
 use crate::redis::command::Name;
@@ -418,4 +418,15 @@ fn the_work_of_a_step_does_not_grow_with_the_collection() {
 fn findings_and_repairs_keep_their_bytes() {
     peer_ring_testkit::golden::check::<Finding>("tests/golden/findings.txt");
     peer_ring_testkit::golden::check::<repair::Rebuild>("tests/golden/repairs.txt");
+}
+
+#[test]
+fn a_dump_of_a_list_goes_on_at_the_same_element_after_a_change_at_the_left_end() {
+    for line in ["LPUSH k a b", "LPOP k 2", "LTRIM k 2 -1"] {
+        let memory = Memory::default();
+        memory.redis(&format!("RPUSH k{}", " e".repeat(2_010))).unwrap();
+        let next = Progress::start(Kind::List).read(&memory, &KEY).unwrap().next.unwrap();
+        memory.redis(line).unwrap();
+        assert_eq!(next.read(&memory, &KEY).unwrap().chunk.bytes(), 10, "{line}");
+    }
 }

@@ -270,6 +270,15 @@ fn what_a_group_was_given_reaches_its_consumer_though_a_later_stream_fails() {
 }
 
 #[test]
+fn a_group_of_a_stream_that_never_had_an_entry_has_no_lag_whatever_it_is_said_to_have_read() {
+    let world = World::alone();
+    let mut redis = Redis::to(world.redis[0]);
+    assert_eq!(redis.ask("XGROUP CREATE s g 0 MKSTREAM ENTRIESREAD 5"), "+OK");
+    let groups = redis.ask("XINFO GROUPS s");
+    assert!(groups.ends_with(" lag :0]]"), "{groups}");
+}
+
+#[test]
 fn one_push_serves_many_waiters_sooner_than_their_next_looks() {
     let world = World::alone();
     let mut waiters = Vec::from_iter((1..=12).map(|count| block(&world, 0, "BLPOP j 0", count)));

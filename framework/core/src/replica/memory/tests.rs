@@ -4,7 +4,9 @@ use std::ops::ControlFlow;
 use proptest::prelude::*;
 
 use super::*;
+use crate::app::Quota;
 use crate::record::Freshness;
+use crate::replica::table::RECORD_OVERHEAD_BYTES;
 
 fn live(value: &[u8]) -> RecordRef<'_> {
     RecordRef { freshness: Freshness::NONE, value: Some(value) }
@@ -268,4 +270,17 @@ proptest! {
         });
         prop_assert_eq!(one, other);
     }
+}
+
+#[test]
+fn a_quota_counts_the_records_that_were_there_before_it_until_they_are_dropped() {
+    let mut table = MemoryTable::new();
+    [b"a1", b"b1", b"b2", b"c1"].iter().for_each(|key| table.put(*key, live(b"v")));
+    let quota = Quota { prefixes: vec![b"b".into()], bytes_max: 0 };
+    let (mut growth, bytes) = (Vec::new(), 2 * (3 + RECORD_OVERHEAD_BYTES).cast_signed());
+    table.meter(&Arc::new(Groups::of([(7, &quota)])));
+    table.take_growth(&mut |group, bytes| growth.push((group, bytes)));
+    table.clear();
+    table.take_growth(&mut |group, bytes| growth.push((group, bytes)));
+    assert_eq!(growth, [(7, bytes), (7, -bytes)]);
 }

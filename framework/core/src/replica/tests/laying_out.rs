@@ -198,6 +198,16 @@ fn a_founding_primary_leads_at_once_and_goes_on_under_the_very_next_ring() {
 }
 
 #[test]
+fn a_primary_that_restarts_with_its_records_asks_for_what_others_led_meanwhile() {
+    let before = World::primary();
+    let mut world = World::new(before.store.seat, NodeId::default(), Arc::clone(&before.ring));
+    world.store.restore(before.store.place.persisted());
+    world.learn(&before.ring);
+    assert!(world.counts());
+    assert_eq!(world.lead(&set("k", 1), 10).unwrap_err(), Refusal::NotReady);
+}
+
+#[test]
 fn a_primary_that_was_deposed_and_is_restored_asks_for_what_others_led() {
     let ring = sample::ring(&["a", "b", "c"]);
     let first = ring.preference(P)[0];

@@ -124,6 +124,13 @@ fn what_one_has_before_after_and_between_the_others_records_is_found() {
 }
 
 #[test]
+fn what_follows_a_full_page_that_both_hold_alike_is_found() {
+    let (mut asking, mut source) = (filled(PAGE_RECORDS_MAX), filled(PAGE_RECORDS_MAX + 1));
+    copy_all(&mut asking, &mut source);
+    assert_eq!(asking.store.stats(), source.store.stats());
+}
+
+#[test]
 fn a_page_that_does_not_fit_is_cut_and_gone_on_with() {
     let mut asking = World::primary();
     asking.apply(vec![entry("000000", 1, 10), entry("999999", 1, 10)]);

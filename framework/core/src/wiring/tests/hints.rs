@@ -94,6 +94,19 @@ fn the_window_and_the_bytes_refuse_new_hints_and_drop_none() {
 }
 
 #[test]
+fn a_fallback_at_its_memory_limit_takes_no_hint_even_of_a_delete() {
+    let (mut cluster, owners, [fallback, _]) = sloppy(transfer::Settings::default());
+    owners.iter().for_each(|owner| cluster.stop(owner));
+    write(&mut cluster, fallback, &set("first", 1)).unwrap();
+    let used = cluster.shard(fallback).stats().memory_bytes();
+    cluster.tell(seat(fallback), 0, ShardIn::MemoryLimit(used));
+    for note in [set("second", 1), Note::Drop("third".into())] {
+        assert!(write(&mut cluster, fallback, &note).is_err());
+        assert_eq!(records(&cluster, fallback), 1, "{note:?}");
+    }
+}
+
+#[test]
 fn no_tombstone_is_collected_past_a_hint() {
     let (mut cluster, owners, others) = sloppy(transfer::Settings::default());
     owners.iter().for_each(|owner| cluster.stop(owner));
