@@ -50,7 +50,7 @@
 //! 12. **Lost memory.** An owner without its records comes back under a new layout, and does not vote
 //!     until it has copied enough others to meet every majority. The first page of a copy brings the
 //!     source's registers, and the higher slot stays. A target copies in the same way before it becomes
-//!     an owner.
+//!     an owner. If too few others are left, a [generation](crate::ring::Ring::generation) begins.
 //! 13. **Clocks.** If a command finds a record expired, the check asks a majority for its clocks. The
 //!     command waits until they all agree.
 //!

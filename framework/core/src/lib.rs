@@ -106,7 +106,11 @@
 //! owner has confirmed to [outgoing handoff](handoff::outgoing) that it holds all of it.
 //!
 //! A node that [persists its records](storage) resumes after a restart as if it had been paused,
-//! because it persists state before sending any message that depends on it.
+//! because it persists state before sending any message that depends on it. The other members are
+//! [witnesses](reconfiguration::witness) that its disk was not rolled back.
+//!
+//! If a majority of a partition's owners has lost its records, the partition goes on in a new
+//! [generation](ring::Ring::generation), from a state that it once had.
 //!
 //! # Code map
 //!

@@ -186,6 +186,7 @@ pub mod message {
         Ring(::prost::bytes::Bytes),
         #[prost(message, tag = "67")]
         Paxos(super::Paxos),
+        /// From protocol 7 on: how far the disks of both sides have come. It is the postcard of a Testimony.
         #[prost(bytes, tag = "68")]
         Testimony(::prost::bytes::Bytes),
     }
@@ -423,6 +424,7 @@ pub struct Compared {
     /// If it differs and has few: those records.
     #[prost(message, repeated, tag = "4")]
     pub held: ::prost::alloc::vec::Vec<Held>,
+    /// From protocol 7 on: the sender has no undecided batch.
     #[prost(bool, tag = "5")]
     pub is_settled: bool,
 }
@@ -606,6 +608,7 @@ pub struct PersistedIdentity {
     pub promised: ::core::option::Option<Ballot>,
     #[prost(message, optional, tag = "5")]
     pub accepted: ::core::option::Option<Proposal>,
+    /// What it knows as a witness: the postcard of a Ledger. Empty without a feature level.
     #[prost(bytes = "bytes", tag = "6")]
     pub ledger: ::prost::bytes::Bytes,
 }
@@ -877,10 +880,13 @@ pub struct Ring {
     /// From protocol 5 on. A ring that has one is sent on no older protocol.
     #[prost(message, optional, tag = "16")]
     pub shape: ::core::option::Option<Shape>,
+    /// From protocol 7 on: the protocol that every node must speak. A ring that has one is sent on no older protocol.
     #[prost(uint32, tag = "17")]
     pub level: u32,
+    /// By partition, the epoch at which its generation began, in runs as in `since`. Empty while all are in their first.
     #[prost(bytes = "bytes", tag = "18")]
     pub generations: ::prost::bytes::Bytes,
+    /// For some members, the seat and the last generation that began without it: 64 bits each, little-endian.
     #[prost(bytes = "bytes", tag = "19")]
     pub absent: ::prost::bytes::Bytes,
 }

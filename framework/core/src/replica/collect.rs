@@ -28,7 +28,8 @@
 //! drops the change without learning its fate, it waits until it has pulled from all others again.
 //!
 //! Step 3 needs every owner. So if another owner has collected further than this one has ever been, this one's disk
-//! was rolled back. It then recovers, which removes the records that were deleted since.
+//! was rolled back. It then recovers, which removes the records that were deleted since. This needs no
+//! [witness](crate::reconfiguration::witness).
 //!
 //! Owners that have caught up never remove a live record because another one lacks it.
 
