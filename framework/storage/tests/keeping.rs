@@ -432,3 +432,27 @@ fn whichever_file_is_missing_no_record_is_deleted_or_lost_unnoticed() {
         assert!(tables.iter().all(|table| table.exists()), "{gone:?}");
     }
 }
+
+#[test]
+fn a_record_is_copied_and_set_aside_as_it_was_at_that_point() {
+    let folder = tempfile::tempdir().unwrap();
+    let (directory, partition) = (folder.path().join("records"), PartitionId(0));
+    let mut database = open(&directory);
+    database.begin(NODE, false, false).unwrap();
+    let (kept, numbers) = channel();
+    let report = move |report| {
+        if let WriterReport::Persisted(shard, number) = report {
+            let _ = kept.send((shard, number));
+        }
+    };
+    let reliance = Reliance::WritesAndReads;
+    let keeper = DiskWriter::start(database, Durability::Never, reliance, |_, _| {}, report).unwrap();
+    keep(&keeper, &numbers, 1, vec![record(0, "a", Some("logged\t"))]);
+    let copy = |to: &'static str| Change::Copied { partition, from: "a".into(), to: to.into() };
+    let aside = Change::SetAside { partition, key: "a".into(), record: None };
+    keep(&keeper, &numbers, 2, vec![copy("b"), aside, record(0, "a", Some("new")), copy("c")]);
+    drop(keeper);
+    let wanted = [("a", "new"), ("b", "logged\t"), ("c", "new")];
+    assert_eq!(values(&open(&directory), 0), pairs(&wanted));
+    assert_eq!(fs::read_to_string(directory.with_extension("set-aside")).unwrap(), "0\t0\ta\tlogged\\t\n");
+}

@@ -98,7 +98,7 @@ fn a_file_of_a_newer_version_is_refused_by_its_number() {
     newer[14] = VERSION + 1;
     let error = decode(sealed(newer)).unwrap_err();
     assert_eq!(error, KeptError::Version { found: VERSION + 1 });
-    assert!(error.to_string().starts_with("it is of version 4, and this build reads version 3"));
+    assert!(error.to_string().starts_with("it is of version 5, and this build reads version 4"));
 }
 
 #[test]

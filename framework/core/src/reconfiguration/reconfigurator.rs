@@ -78,6 +78,8 @@ pub struct Reconfigurator {
     settled_at: Option<Instant>,
     kept: u64,
     keeping: u64,
+    /// The last write that was not only for the witnesses.
+    needed: u64,
     /// Messages held back until the state that they depend on is persisted.
     held_back: VecDeque<(u64, Seat, paxos::PaxosMessage)>,
     waiting: Vec<Waiting>,
@@ -129,6 +131,7 @@ impl Reconfigurator {
             settled_at: None,
             kept: 0,
             keeping: 0,
+            needed: 0,
             held_back: VecDeque::new(),
             waiting: Vec::new(),
             told: SentStatuses::default(),
@@ -156,7 +159,7 @@ impl Reconfigurator {
     /// Whether all state that must be durable is persisted.
     #[must_use]
     pub fn is_kept(&self) -> bool {
-        self.kept >= self.keeping
+        self.kept >= self.needed
     }
 
     /// The statuses of the peers and of this node.
@@ -275,7 +278,8 @@ impl Reconfigurator {
 
     /// Requests that the voter's state be persisted. Returns the request's number.
     fn keep(&mut self, out: &mut Outbox<Out>) -> u64 {
-        self.persist(self.ring().is_some_and(|ring| ring.is_finalized()), out)
+        self.needed = self.persist(self.ring().is_some_and(|ring| ring.is_finalized()), out);
+        self.needed
     }
 
     /// The same, with a higher count for the witnesses if it `counts`.

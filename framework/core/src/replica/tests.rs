@@ -1,4 +1,5 @@
 mod apps;
+mod generations;
 mod laying_out;
 mod listing;
 mod merging;

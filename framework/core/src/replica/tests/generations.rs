@@ -1,0 +1,168 @@
+//! Checkpoints, and what a new generation makes of them.
+
+use super::*;
+use crate::change::{Ballot, Previous, Slot};
+use crate::peer::Summarized;
+
+impl World {
+    /// The first owner under a ring with generations. It has applied the batch `a=1 b=1`.
+    fn agreed() -> Self {
+        let ring = Ring::clone(&sample::ring(&["a", "b", "c", "d"]));
+        let ring = Arc::new(ring.founded_with([sample::APP.to_owned()].into()).finalized());
+        let mut world = Self::new(ring.preference(PartitionId(0))[0], NodeId::default(), ring.clone());
+        world.store.collect_after(Some(Duration::from_secs(1)));
+        world.store.note_changes();
+        world.tell(In::Ring(ring));
+        world.decide(1, Previous::Batch(batch(0, &[])), batch(10, &[("a", 1), ("b", 1)]));
+        world
+    }
+
+    fn decide(&mut self, number: u64, previous: Previous, batch: Arc<Batch>) {
+        let (slot, partition) = (slot(number), PartitionId(0));
+        for step in [Step::Propose { slot, previous, batch }, Step::Decide(slot)] {
+            let request = Request::Change(ChangeRequest { partition, n: 3, step });
+            self.tell(In::Request { from: self.peer(), id: ID, epoch: self.since(), request });
+        }
+    }
+
+    fn peer(&self) -> Origin {
+        Origin::Peer(self.ring.preference(PartitionId(0))[1])
+    }
+
+    /// A pull that finds no difference. `between` happens after its request.
+    fn pull(&mut self, is_settled: bool, between: impl FnOnce(&mut Self)) {
+        let Origin::Peer(from) = self.peer() else { unreachable!() };
+        self.tell(In::TransferRequest { to: from, id: ID, wanted: TransferRequest::StartPull { asks_back: false } });
+        between(self);
+        let same = Summarized { summary: Summary::Same, marks: Watermarks::NONE, is_settled };
+        self.tell(In::Pulled { from, id: ID, response: Response::Summarized(same.into()) });
+    }
+
+    fn skip_batches(&mut self) {
+        let stamp = self.store.checkpointer.newest.0;
+        self.decide(stamp, Previous::Batch(batch(stamp + 10, &[("a", 2)])), batch(stamp + 20, &[("c", 3)]));
+    }
+
+    /// Begins a generation. Returns the values that are left, and the loss.
+    fn renew(&mut self, absent: &[Seat]) -> ([Option<u64>; 3], Option<Loss>) {
+        self.ring = self.ring.renew(Wall(5), &[PartitionId(0)], absent).into();
+        let told = self.tell(In::Ring(self.ring.clone()));
+        let loss = told.iter().find_map(|it| if let Out::Lost(loss) = it { Some(*loss) } else { None });
+        let value = |key| crate::app::decode(self.store.table().get(&table_key_of(key))?.cached()?.value?).ok();
+        (["a", "b", "c"].map(value), loss)
+    }
+
+    /// The same replica after a restart.
+    fn restarted(mut self) -> Self {
+        let (mut changes, mut disk) = (Vec::new(), BTreeMap::new());
+        self.store.take_changes(&mut changes);
+        let mut next = Self::new(self.store.seat, NodeId::default(), self.ring.clone());
+        for change in changes {
+            match change {
+                Change::Record { key, record, .. } => _ = disk.insert(key, record),
+                Change::Removed { key, .. } => _ = disk.remove(&key),
+                Change::Place(_, place) => next.store.restore(place),
+                _ => {}
+            }
+        }
+        disk.iter().for_each(|(key, record)| next.store.load(key, record.view()));
+        next.store.collect_after(Some(Duration::from_secs(1)));
+        next.tell(In::Ring(self.ring));
+        next
+    }
+
+    fn is_whole(&self) -> bool {
+        self.store.provenance().checkpoint == Checkpoint::Whole
+    }
+}
+
+fn slot(number: u64) -> Slot {
+    Slot { ballot: Ballot(1), number }
+}
+
+fn batch(stamp: u64, writes: &[(&str, u64)]) -> Arc<Batch> {
+    let writes = writes.iter().map(|(key, value)| entry(key, *value, stamp)).collect();
+    Arc::new(Batch { writes, latest: Stamp(stamp), ..Batch::default() })
+}
+
+const FIRST: [Option<u64>; 3] = [Some(1), Some(1), None];
+
+#[test]
+fn a_whole_heir_keeps_all_and_goes_on_counting() {
+    let mut world = World::agreed();
+    assert_eq!(world.renew(&[]), (FIRST, None));
+    assert!(world.store.has_caught_up());
+}
+
+#[test]
+fn an_heir_with_a_gap_goes_back_to_before_it_also_after_a_restart() {
+    for restarts in [false, true] {
+        let mut world = World::agreed();
+        world.skip_batches();
+        let mut world = if restarts { world.restarted() } else { world };
+        assert!(world.store.has_gap());
+        assert_eq!(world.renew(&[]), (FIRST, Some(Loss::Undone(2))));
+        assert!(world.store.is_recovering() && world.store.checkpoint_bytes() == 0);
+    }
+}
+
+#[test]
+fn a_record_that_is_older_than_the_checkpoint_and_comes_after_it_is_undone_too() {
+    let mut world = World::agreed();
+    world.skip_batches();
+    world.apply(vec![entry("d", 4, 5)]);
+    assert_eq!(world.renew(&[]).1, Some(Loss::Undone(3)));
+}
+
+#[test]
+fn only_a_pull_that_began_after_a_gap_closes_it() {
+    let mut world = World::agreed();
+    world.pull(true, World::skip_batches);
+    assert!(!world.is_whole());
+    world.pull(false, |_| ());
+    assert_eq!(world.renew(&[]), ([Some(2), Some(1), Some(3)], None));
+}
+
+#[test]
+fn a_repair_from_ahead_is_whole_with_its_batch() {
+    let mut world = World::agreed();
+    world.apply(vec![entry("a", 2, 20)]);
+    world.pull(false, |_| ());
+    assert!(!world.is_whole(), "the other owner may not have applied that batch");
+    world.decide(2, Previous::Slot(slot(1)), batch(20, &[("a", 2), ("b", 2)]));
+    assert!(world.is_whole());
+}
+
+#[test]
+fn or_after_a_quiet_pull_which_the_replica_asks_for() {
+    let mut world = World::agreed();
+    world.pull(true, |world| _ = world.apply(vec![entry("a", 2, 20)]));
+    assert!(!world.is_whole());
+    let (tick, mut out) = (world.store.deadline().unwrap(), Outbox::new());
+    world.store.wake(Now { tick, ..world.now }, &mut out);
+    assert!(out.drain().any(|it| matches!(it, Out::WantsPulls)));
+    world.pull(true, |_| ());
+    assert!(world.is_whole());
+}
+
+#[test]
+fn without_memory_for_images_the_checkpoint_is_given_up_and_that_is_reported() {
+    let mut world = World::agreed();
+    world.store.set_pressure(Pressure { has_room_for_images: false, ..Pressure::NONE });
+    world.skip_batches();
+    assert_eq!(world.renew(&[]), ([Some(2), Some(1), Some(3)], Some(Loss::Unchecked)));
+}
+
+#[test]
+fn an_owner_that_was_not_waited_for_sets_all_aside() {
+    let mut world = World::agreed();
+    assert_eq!(world.renew(&[world.store.seat]), ([None; 3], Some(Loss::Superseded(2))));
+    assert!(world.store.is_recovering() && world.store.registers().0.is_empty());
+}
+
+#[test]
+fn an_app_without_changes_keeps_its_records() {
+    let mut world = World::agreed();
+    world.store.acceptor.registers.0.clear();
+    assert_eq!(world.renew(&[world.store.seat]), (FIRST, None));
+}
