@@ -98,7 +98,8 @@ pub enum CollectionError {
     /// The key has a value of another type.
     #[error("Operation against a key holding the wrong kind of value")]
     WrongType,
-    /// A page is missing, or is not what its parent says. That takes the loss of acknowledged writes.
+    /// A page is missing, or is not what its parent says. That takes the loss of acknowledged writes. Or the command
+    /// needs all of a collection whose restore has not ended.
     #[error("this collection is damaged; see `peer-ring check`, or delete the key")]
     Damaged,
     /// The command writes too much.
@@ -182,6 +183,11 @@ impl Found {
 impl Collection<'_> {
     pub fn exists(&self) -> bool {
         self.written_in.is_some()
+    }
+
+    /// Refuses a collection whose restore has not ended.
+    pub fn whole(self) -> Result<Self, CollectionError> {
+        if self.head.loading.is_none() { Ok(self) } else { Err(CollectionError::Damaged) }
     }
 
     /// Whether its key is to have no value.

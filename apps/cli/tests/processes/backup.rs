@@ -267,3 +267,35 @@ fn nothing_is_restored_from_a_file_that_is_cut_damaged_or_too_large() {
     assert_eq!(cluster.client(0).post("/v1/restore/default/all", "no batch").unwrap().status, 400);
     assert_eq!(cluster.metric(0, "peer_ring_records"), Some(0));
 }
+
+/// A node with the first chunk of a list of 5,000 numbers, as a failed restore leaves it, and the whole backup.
+fn restored_in_part() -> (Growing, Backup) {
+    let (cluster, whole) = (cluster_of(1, "ring: {partitions: 2}"), Backup::new());
+    let numbers = Vec::from_iter((0..5_000).map(|it| it.to_string())).join(" ");
+    assert_eq!(cluster.redis(0).ask(&format!("RPUSH list {numbers}")), ":5000");
+    whole.expect("backup", cluster.http(0), 0, "1 key ");
+    Backup::of(&whole.entries()[..1]).expect("restore", cluster.http(0), 0, "restored");
+    (cluster, whole)
+}
+
+#[test]
+fn the_part_that_a_restore_leaves_does_not_pass_for_the_whole() {
+    let (cluster, _) = restored_in_part();
+    for command in ["check --repair", "check"] {
+        let line = format!("{command} --address {}", cluster.http(0));
+        let (code, said) = binary::run(&line.split(' ').collect::<Vec<_>>());
+        assert!(code == Some(65) && said.contains("its restore has not ended"), "{said}");
+    }
+    Backup::new().expect("backup", cluster.http(0), 1, "its restore has not ended");
+    assert!(cluster.redis(0).ask("RENAME list {list}2").contains("peer-ring check"));
+}
+
+#[test]
+fn only_missing_completes_a_part_and_keeps_what_was_written_to_it() {
+    let (cluster, whole) = restored_in_part();
+    let mut redis = cluster.redis(0);
+    assert_eq!(redis.ask("LPUSH list mine"), ":2001");
+    whole.expect("restore --only-missing", cluster.http(0), 0, "restored 1 key ");
+    let lines = "LLEN list\r\nLINDEX list 0\r\nLINDEX list -1\r\nRENAME list {list}2";
+    assert_eq!(redis.send(lines).take(4), [":5001", "mine", "4999", "+OK"]);
+}

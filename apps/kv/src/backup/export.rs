@@ -76,7 +76,8 @@ pub(crate) async fn page(
             None => chunks(handle, namespace, entry.key.clone(), kind).await?,
             Some(_) => None,
         };
-        let reason = damage.as_deref().unwrap_or("a page is missing or unreadable");
+        let reason =
+            damage.as_deref().unwrap_or("a page is missing or unreadable, or a restore has begun");
         match whole {
             Some(chunks) => entries.extend(chunks),
             None if names_damaged => entries.push(Entry::damaged(entry.key, reason)),

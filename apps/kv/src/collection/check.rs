@@ -38,6 +38,8 @@ pub(crate) enum Damage {
     Head,
     #[error("its repair has not ended")]
     Repairing,
+    #[error("its restore has not ended; run that again, or delete the key")]
+    Loading,
     #[error("the record that ties its pages to its key is missing, or names another key")]
     Anchor,
     #[error("page {0} is missing")]
@@ -96,6 +98,9 @@ impl Stored<'_> {
         let root = Page::from(root.to_vec());
         if Rebuild::behind(&root).is_some() {
             return Err(Damage::Repairing);
+        }
+        if head.loading.is_some() {
+            return Err(Damage::Loading);
         }
         let rules = rules::of(&head).or(Err(Damage::Head))?;
         self.check_anchor(&head)?;

@@ -72,7 +72,7 @@ impl Progress {
     pub(super) fn read(self, store: &dyn Store, key: &Bytes) -> Result<Dumped, CollectionError> {
         let mut collection = match store.open(key, self.kind) {
             Err(CollectionError::WrongType) => store.replace(key, self.kind)?,
-            opened => opened?,
+            opened => opened?.whole()?,
         };
         let id = collection.head.pages.map(|(id, _)| id);
         let Self { kind, dump, number, from, .. } =
@@ -153,6 +153,10 @@ impl Chunk {
         if self.kind == Kind::Hash && key == queue::DIRECTORY {
             return self.merge(store, key, only_missing).map(|()| true);
         }
+        if self.number == 0 && only_missing && is_being_loaded(store, key, &self) {
+            // The part stays, with what clients have written to it. The restore goes on where it has stopped.
+            return Ok(true);
+        }
         let mut collection = match self.number {
             0 => store.replace(key, self.kind)?,
             _ => match store.open(key, self.kind) {
@@ -161,7 +165,7 @@ impl Chunk {
             },
         };
         let is_due = match self.number {
-            0 => !only_missing || !collection.exists() || is_being_loaded(store, key, &self),
+            0 => !only_missing || !collection.exists(),
             number => collection.head.loading == Some((self.dump, number)),
         };
         if !is_due {

@@ -6,7 +6,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::check::{Cursor, Stored};
+use super::check::{Cursor, Damage, Stored};
 use super::repair::{self, RawStore};
 use super::{CollectionError, Kind};
 
@@ -42,7 +42,10 @@ impl Inspection {
         let stored = Stored { source: store, database: store.database(), key, head: &head };
         match stored.check(&self.from) {
             Ok(next) => next.map_or(Finding::Sound, Finding::Next),
-            Err(damage) if !self.repairs => Finding::Damaged(damage.to_string()),
+            // Only the backup has the rest of a part.
+            Err(damage) if !self.repairs || damage == Damage::Loading => {
+                Finding::Damaged(damage.to_string())
+            }
             Err(_) => match repair::step(store, key, kind) {
                 Ok(None) => Finding::Next(Cursor::default()),
                 Ok(Some(report)) => Finding::Repaired(report.to_string()),

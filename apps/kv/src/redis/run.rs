@@ -266,7 +266,8 @@ impl<'a, 'r> Runner<'_, 'a, 'r> {
                 None => self.keys.put(Event::RenameTo, to, found.value, found.expires)?,
                 Some(kind) => {
                     let store = self.lend();
-                    store.commit(store.open(from, kind)?.moved_to(to.clone()))?;
+                    // The rest of a restore would not follow it.
+                    store.commit(store.open(from, kind)?.whole()?.moved_to(to.clone()))?;
                 }
             }
             self.keys.delete(Event::RenameFrom, from)?;
