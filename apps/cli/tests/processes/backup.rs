@@ -299,3 +299,36 @@ fn only_missing_completes_a_part_and_keeps_what_was_written_to_it() {
     let lines = "LLEN list\r\nLINDEX list 0\r\nLINDEX list -1\r\nRENAME list {list}2";
     assert_eq!(redis.send(lines).take(4), [":5001", "mine", "4999", "+OK"]);
 }
+
+#[test]
+fn a_backup_has_a_key_whose_type_changes_meanwhile() {
+    let (cluster, backup) = (cluster_of(1, "ring: {partitions: 2}"), Backup::new());
+    let (mut redis, node) = (cluster.redis(0), cluster.http(0));
+    // A page reads all its heads before the first collection, so many keys leave much time for a swap.
+    let for_pairs = |code: &str| {
+        format!(
+            r#"EVAL "for n = 1, 30 do local a, b = '{{t}}a' .. n, '{{t}}b' .. n {code} end" 1 t"#
+        )
+    };
+    redis.ask(&for_pairs("redis.call('RPUSH', a, 'kept') redis.call('SET', b, 'kept')"));
+    let is_saved = || {
+        let (code, said) = backup.start("backup --overwrite", node).ended(PATIENCE);
+        assert!(code == Some(0) || said.contains("it is replaced too often"), "{said}");
+        code == Some(0)
+    };
+    let swap =
+        for_pairs("local r = redis.call r('RENAME', a, 't') r('RENAME', b, a) r('RENAME', 't', b)");
+    thread::scope(|scope| {
+        let backups = scope.spawn(|| {
+            for _ in 0..10 {
+                until("a backup is made", PATIENCE, is_saved);
+                let entries = backup.entries();
+                let whole = entries.iter().filter(|it| it.value.ends_with(b"kept"));
+                assert_eq!(whole.count(), 60);
+            }
+        });
+        while !backups.is_finished() {
+            assert!(!redis.ask(&swap).starts_with('-'));
+        }
+    });
+}

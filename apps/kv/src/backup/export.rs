@@ -8,6 +8,7 @@ use peer_ring::{Failure, Handle, Key};
 
 use super::BackupError;
 use super::entry::{Entry, Page};
+use super::import::stored_key;
 use super::latest::Latest;
 use crate::app::{Action, Command, Found, Kv, Quorum, Reply};
 use crate::collection::{
@@ -25,6 +26,7 @@ const PAGE_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
 /// How often the reading of one collection may start.
 const STARTS_MAX: u32 = 10;
+const REPLACED_TOO_OFTEN: &str = "it is replaced too often to be read";
 
 /// The namespaces to read in the partition that starts at `start`: those that have keys there, or may.
 pub(crate) async fn namespaces(handle: &Handle<Kv>, start: Key) -> Result<Vec<String>, Failure> {
@@ -62,7 +64,32 @@ pub(crate) async fn page(
 ) -> Result<Page, BackupError> {
     let stored = stored(handle, namespace, start, from).await?;
     let mut entries = Vec::new();
-    for entry in stored.entries {
+    for of_key in stored.entries.chunk_by(|one, next| one.key == next.key) {
+        let (key, mut values, mut starts) = (&of_key[0].key, of_key.to_vec(), 1);
+        let whole = loop {
+            match with_chunks(handle, namespace, values, names_damaged).await? {
+                Some(whole) => break whole,
+                None if starts < STARTS_MAX => starts += 1,
+                None => return Err(BackupError::about(namespace, key, &REPLACED_TOO_OFTEN)),
+            }
+            let found = Latest::new(handle, namespace).get(stored_key(&of_key[0])).await?;
+            let found = found.into_iter().map(|found| entry(stored_key(&of_key[0]), found));
+            values = found.collect::<Option<_>>().ok_or(Failure::UnreadableRecord)?;
+        };
+        entries.extend(whole);
+    }
+    Ok(Page { entries, next: stored.next })
+}
+
+/// The values of one key, with its chunks in place of a collection's head; `None` if the key has another type by now.
+async fn with_chunks(
+    handle: &Handle<Kv>,
+    namespace: &Namespace,
+    values: Vec<Entry>,
+    names_damaged: bool,
+) -> Result<Option<Vec<Entry>>, BackupError> {
+    let mut entries = Vec::new();
+    for entry in values {
         let Some(kind) = Kind::of(&entry.value) else {
             entries.push(entry);
             continue;
@@ -74,20 +101,24 @@ pub(crate) async fn page(
         };
         let whole = match damage {
             None => chunks(handle, namespace, entry.key.clone(), kind).await?,
-            Some(_) => None,
+            Some(_) => Err(CollectionError::Damaged),
         };
         let reason =
             damage.as_deref().unwrap_or("a page is missing or unreadable, or a restore has begun");
         match whole {
-            Some(chunks) => entries.extend(chunks),
-            None if names_damaged => entries.push(Entry::damaged(entry.key, reason)),
-            None => {
+            Ok(chunks) => entries.extend(chunks),
+            Err(CollectionError::WrongType) => return Ok(None),
+            Err(CollectionError::Damaged) if names_damaged => {
+                entries.push(Entry::damaged(entry.key, reason));
+            }
+            Err(CollectionError::Damaged) => {
                 let why = format!("{reason}; see `peer-ring check`");
                 return Err(BackupError::about(namespace, &entry.key, &why));
             }
+            Err(why) => return Err(BackupError::about(namespace, &entry.key, &why)),
         }
     }
-    Ok(Page { entries, next: stored.next })
+    Ok(Some(entries))
 }
 
 /// The same page, with only the head of each collection.
@@ -120,15 +151,14 @@ pub(crate) async fn stored(
     Ok(Page { entries, next: listed.next })
 }
 
-/// Reads the collection under `key`; `None` if it is damaged.
+/// Reads the collection under `key`, unless its owner refuses.
 async fn chunks(
     handle: &Handle<Kv>,
     namespace: &Namespace,
     key: Bytes,
     kind: Kind,
-) -> Result<Option<Vec<Entry>>, BackupError> {
+) -> Result<Result<Vec<Entry>, CollectionError>, BackupError> {
     let (mut all, mut next, mut starts) = (Vec::new(), Some(Progress::start(kind)), 0);
-    let refused = |why: &dyn std::fmt::Display| BackupError::about(namespace, &key, why);
     while let Some(progress) = next {
         let action = Action::Collection(Call::Dump { key: key.clone(), progress }.into());
         let command = Command { namespace: namespace.clone(), quorum: Quorum::default(), action };
@@ -139,8 +169,7 @@ async fn chunks(
             Answer::Dumped(Dumped { chunk, expires, next }) => {
                 (Entry { key: key.clone(), value: chunk.encode(), expires }, next)
             }
-            Answer::Refused(CollectionError::Damaged) => return Ok(None),
-            Answer::Refused(why) => return Err(refused(&why)),
+            Answer::Refused(why) => return Ok(Err(why)),
             _ => return Err(Failure::BadCommand.into()),
         };
         if chunk.is_counted() {
@@ -148,12 +177,12 @@ async fn chunks(
             starts += 1;
         }
         if starts > STARTS_MAX {
-            return Err(refused(&"it is replaced too often to be read"));
+            return Err(BackupError::about(namespace, &key, &REPLACED_TOO_OFTEN));
         }
         all.push(chunk);
         next = rest;
     }
-    Ok(Some(all))
+    Ok(Ok(all))
 }
 
 /// Converts a stored record to an entry; `None` if the record of a long key is malformed.

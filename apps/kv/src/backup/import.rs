@@ -184,6 +184,6 @@ async fn put(
     }
 }
 
-fn stored_key(Entry { key, .. }: &Entry) -> Bytes {
+pub(super) fn stored_key(Entry { key, .. }: &Entry) -> Bytes {
     if key.len() > long_key::PLAIN_BYTES_MAX { long_key::kept_key(key) } else { key.clone() }
 }

@@ -56,7 +56,8 @@ impl<'a> Latest<'a> {
         Ok(values)
     }
 
-    async fn get(&self, key: Bytes) -> Result<Vec<Found>, Failure> {
+    /// Reads the values of one key.
+    pub(super) async fn get(&self, key: Bytes) -> Result<Vec<Found>, Failure> {
         let action = match self.handle.current_app().namespaces().level(self.namespace) {
             Some(Level::Siblings(_)) => Action::Siblings { key, step: Step::Get.into() },
             Some(Level::Causal) | None => Action::Get { key },

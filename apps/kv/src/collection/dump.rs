@@ -69,11 +69,9 @@ impl Progress {
     }
 
     /// Reads the next chunk. That is a first one if the collection was replaced, and an empty one if it is gone.
+    /// A value of another type is an error.
     pub(super) fn read(self, store: &dyn Store, key: &Bytes) -> Result<Dumped, CollectionError> {
-        let mut collection = match store.open(key, self.kind) {
-            Err(CollectionError::WrongType) => store.replace(key, self.kind)?,
-            opened => opened?.whole()?,
-        };
+        let mut collection = store.open(key, self.kind)?.whole()?;
         let id = collection.head.pages.map(|(id, _)| id);
         let Self { kind, dump, number, from, .. } =
             if id == self.id { self } else { Self::start(self.kind) };
