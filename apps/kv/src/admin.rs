@@ -20,7 +20,7 @@ mod purge;
 use std::sync::Arc;
 use std::time::Duration;
 
-use peer_ring::{Handle, OrderError};
+use peer_ring::{Failure, Handle, OrderError};
 use peer_ring_core::app::App;
 use peer_ring_core::id::{BadName, Epoch, check_name};
 use peer_ring_core::reconfiguration::policy::{Define, Order, OrderRefused};
@@ -28,7 +28,7 @@ use peer_ring_core::ring::{self, Goal, Ring};
 use thiserror::Error;
 
 use crate::app::Kv;
-use crate::client::UnknownNamespace;
+use crate::client::{KvClient, QueueError, UnknownNamespace};
 use crate::namespace::{Consistency, Patch, Settings};
 use crate::namespace::{DEFAULT, Definition, Flaw, Namespace, NamespaceList, NamespaceReport};
 
@@ -112,8 +112,11 @@ impl NamespaceAdmin {
         .await
     }
 
-    /// Changes the settings that `patch` names.
+    /// Changes the settings that `patch` names. A namespace with queues cannot become a cache.
     pub async fn alter(&self, name: &str, patch: Patch) -> Result<Epoch, AdminError> {
+        if patch.cache == Some(true) && !self.show(name)?.cache {
+            self.check_no_queues(name).await?;
+        }
         self.define(name, |found| match found.definition.ok_or_else(|| unknown(name))? {
             it if it.is_dropped => Err(AdminError::Dropped(name.to_owned())),
             it => Ok(Some(it.patched(patch))),
@@ -139,6 +142,26 @@ impl NamespaceAdmin {
             }))
         })
         .await
+    }
+
+    async fn check_no_queues(&self, name: &str) -> Result<(), AdminError> {
+        for database in Namespace::new(name).iter().flat_map(Namespace::databases) {
+            let client = KvClient::new(self.handle.clone()).namespace(database.name())?;
+            let problem = match client.queues().await.as_deref() {
+                Ok([queue, ..]) => {
+                    format!("it would evict the queue {queue} in {}", database.name())
+                }
+                Err(QueueError::Failed(failure))
+                    if !matches!(failure, Failure::BadCommand | Failure::OldWire) =>
+                {
+                    format!("it would evict queues, and they cannot be listed: {failure}")
+                }
+                // The namespace or the release has no queues.
+                Ok([]) | Err(_) => continue,
+            };
+            return Err(Flaw::new("cache", problem).into());
+        }
+        Ok(())
     }
 
     /// Orders the definition that `choose` derives from the present one, again if another order comes first.

@@ -88,3 +88,20 @@ fn a_sloppy_namespace_or_a_cache_without_the_exchange_is_refused() {
         assert!(said.contains("it needs the exchange"), "{said}");
     }
 }
+
+#[test]
+fn a_cache_takes_no_queue_and_a_namespace_with_one_becomes_no_cache() {
+    let cluster = running(1, "namespaces: {jobs: {}, pages: {cache: true}}\n");
+    let (mut client, address) = (cluster.client(0), cluster.http(0).to_string());
+    let made = client.put("/v1/queues/pages/q", "{}").unwrap();
+    let sent = client.post("/v1/queues/pages:3/q/messages", r#"{"messages": [{"body": "b"}]}"#);
+    for answer in [made, sent.unwrap()] {
+        assert!(answer.status == 400 && answer.body.contains("is a cache"), "{answer:?}");
+    }
+    let set = || run(&["namespace", "set", "jobs", "--cache", "--address", &address]);
+    client.put("/v1/queues/jobs:3/q", "{}");
+    let (code, said) = set();
+    assert!(code != Some(0) && said.contains("would evict the queue q in jobs:3"), "{said}");
+    client.delete("/v1/queues/jobs:3/q");
+    assert_eq!(set().0, Some(0));
+}

@@ -149,6 +149,7 @@ impl Queue {
     pub async fn configure(&self, settings: Settings) -> Result<()> {
         check_queue_name("queue", &self.name)?;
         settings.check()?;
+        self.check_not_in_cache()?;
         self.client.in_directory(Name::Hsetnx, &[&self.name, &settings.shards.to_string()]).await?;
         let (shards, given) = (self.look_up().await?, settings.shards);
         ensure(shards == given, format_args!("shards cannot change from {shards} to {given}"))?;
@@ -177,6 +178,7 @@ impl Queue {
     /// published again without duplicates.
     pub async fn publish(&self, messages: Vec<Message>) -> Result<Vec<Published>> {
         Message::check_all(&messages)?;
+        self.check_not_in_cache()?;
         let shard_of = |message: &Message, shards: u16| {
             let hash = match &message.origin {
                 _ if !message.key.is_empty() => xxh3_64(&message.key),
@@ -300,6 +302,16 @@ impl Queue {
             try_join_all((0..shards).map(move |it| self.stats_of(it, shards)))
         });
         all.await?.into_iter().reduce(Stats::joined).ok_or_else(unexpected)
+    }
+
+    fn check_not_in_cache(&self) -> Result<()> {
+        let (store, namespace) = (self.client.handle.current_app(), &self.client.namespace);
+        let is_cache = store.namespaces().caches().contains(namespace.configured());
+        let name = namespace.configured_name();
+        Ok(ensure(
+            !is_cache,
+            format_args!("the namespace {name} is a cache, which would evict the queue"),
+        )?)
     }
 
     async fn stats_of(&self, shard: u16, shards: u16) -> Result<Stats> {
