@@ -45,6 +45,10 @@ pub struct RestoreArgs {
     /// Leave out this namespace. May be repeated.
     #[arg(long, value_name = "NAME")]
     skip_namespace: Vec<String>,
+    /// Restore even if a namespace with siblings drops expiry times, or one without them keeps
+    /// only one value of each key.
+    #[arg(long)]
+    allow_loss: bool,
     /// Only verify the file and describe it. Needs no cluster.
     #[arg(long)]
     check: bool,
@@ -69,6 +73,10 @@ pub fn restore(options: &RestoreArgs) -> Result<Exit, CommandFailure> {
     file.rewind().with_context(|| format!("cannot read {} twice", name())).or_exit(Exit::Data)?;
     let Restored { written, expired, present } = runtime()?.block_on(async {
         contents.check_fit(&options.remote.settings().await?).context("nothing was restored")?;
+        if !options.allow_loss {
+            let namespaces = options.remote.definitions().await?;
+            contents.check_no_loss(&namespaces).context("nothing was restored")?;
+        }
         let restored = send_all(options, &file, contents.keys()).await;
         restored
             .map_err(|failure| failure.context("the restore is incomplete, and can be run again"))

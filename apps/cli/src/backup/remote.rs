@@ -8,6 +8,7 @@ use clap::Args;
 use peer_ring::admin::api::{ErrorBody, RingReport};
 use peer_ring_kv::backup::{Page, Restored, StoreSettings};
 use peer_ring_kv::check::{CheckedPage, KeyRequest, KeyStatus};
+use peer_ring_kv::namespace::{NamespaceList, NamespaceReport};
 use serde::de::DeserializeOwned;
 
 use super::progress::key_in;
@@ -55,6 +56,15 @@ impl RemoteNode {
     /// The current ring.
     pub async fn ring(&self) -> Result<RingReport, CommandFailure> {
         self.ask("GET", "/v1/ring", &[], json).await
+    }
+
+    /// The settings of all namespaces; none from a release that does not list them.
+    pub async fn definitions(&self) -> Result<Vec<NamespaceReport>, CommandFailure> {
+        const PATH: &str = "/v1/namespaces";
+        if self.whom.client().get(PATH).await.is_ok_and(|answer| answer.status == 404) {
+            return Ok(Vec::new());
+        }
+        Ok(self.ask("GET", PATH, &[], json::<NamespaceList>).await?.namespaces)
     }
 
     /// The namespaces to read in a partition.

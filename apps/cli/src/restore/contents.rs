@@ -4,15 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::fs::File;
 use std::io::BufReader;
+use std::time::UNIX_EPOCH;
 
 use anyhow::ensure;
 use peer_ring::Wall;
 use peer_ring_kv::backup::StoreSettings;
 use peer_ring_kv::backup::file::{BackupHeader, BackupReader, FileError};
-use peer_ring_kv::namespace::configured_name;
+use peer_ring_kv::namespace::{Consistency, NamespaceReport, configured_name};
 
 use crate::backup::is_among;
 use crate::backup::progress::keys;
+use crate::table::thousands;
 use crate::utc::Utc;
 
 /// The summary of an intact backup file.
@@ -28,6 +30,10 @@ struct NamespaceSizes {
     bare_heads: u64,
     key_bytes_max: usize,
     value_bytes_max: usize,
+    /// The values that will expire.
+    expiring: u64,
+    /// The values after the first of their key.
+    siblings: u64,
 }
 
 impl BackupSummary {
@@ -35,9 +41,14 @@ impl BackupSummary {
     pub fn verify(file: &File) -> Result<Self, FileError> {
         let (header, mut reader) = BackupReader::open(BufReader::new(file))?;
         let mut namespaces = BTreeMap::<_, NamespaceSizes>::new();
+        let now_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis();
         while let Some(block) = reader.block()? {
             let sizes = namespaces.entry(block.namespace).or_default();
+            let pairs = block.entries.windows(2).filter(|it| it[0].key == it[1].key);
+            sizes.siblings += pairs.filter(|it| it[1].is_counted()).count() as u64;
             for entry in block.entries {
+                let will_expire = entry.expires.is_some_and(|at| u128::from(at.0) > now_ms);
+                sizes.expiring += u64::from(will_expire && entry.is_counted());
                 sizes.keys += u64::from(entry.is_counted());
                 sizes.bare_heads += u64::from(entry.is_bare_head());
                 sizes.key_bytes_max = sizes.key_bytes_max.max(entry.key.len());
@@ -99,6 +110,24 @@ impl BackupSummary {
                      fronts.limits.{what}_bytes_max is {limit}"
                 );
             }
+        }
+        Ok(())
+    }
+
+    /// Checks that these namespaces keep every expiry time and every sibling.
+    pub fn check_no_loss(&self, namespaces: &[NamespaceReport]) -> anyhow::Result<()> {
+        for (name, sizes) in &self.namespaces {
+            let target = namespaces.iter().find(|it| it.name == configured_name(name));
+            let (has, count, what) = match target.map(|it| it.consistency) {
+                Some(Consistency::Siblings) => ("has", sizes.expiring, "expiry times"),
+                Some(_) | None => ("has no", sizes.siblings, "siblings"),
+            };
+            ensure!(
+                count == 0,
+                "namespace {name} {has} siblings, so {} of the backup's {what} would be lost; \
+                 give it the former consistency, or use --allow-loss",
+                thousands(count)
+            );
         }
         Ok(())
     }

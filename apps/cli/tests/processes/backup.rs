@@ -332,3 +332,19 @@ fn a_backup_has_a_key_whose_type_changes_meanwhile() {
         }
     });
 }
+
+#[test]
+fn a_restore_drops_no_expiry_time_and_no_sibling_unless_it_is_allowed_to() {
+    let expiring = Entry { expires: Some(Expiry(4_102_444_800_000)), ..entry("k", "v") };
+    for (consistency, entries, lost) in [
+        ("siblings", vec![expiring], "1 of the backup's expiry times"),
+        ("agreed", ["a", "b", "c"].map(|it| entry("k", it)).into(), "2 of the backup's siblings"),
+    ] {
+        let cluster =
+            cluster_of(1, &format!("namespaces: {{default: {{consistency: {consistency}}}}}"));
+        let backup = Backup::of(&entries);
+        backup.expect("restore", cluster.http(0), 1, lost);
+        assert_eq!(cluster.client(0).get("/v1/kv/default/k").unwrap().status, 404);
+        backup.expect("restore --allow-loss", cluster.http(0), 0, "restored");
+    }
+}
