@@ -9,10 +9,12 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 
 use peer_ring_testkit::redis::inline::{Redis, connect};
+use peer_ring_testkit::{PATIENCE, until};
 use serde_json::Value;
 
 use crate::harness::binary::run;
 use crate::harness::growing::Growing;
+use crate::security::add_user;
 
 const HISTORY: &str = "namespaces: {default: {history_ms: 1h}}\n";
 
@@ -121,4 +123,28 @@ fn a_script_publishes_before_an_error_of_its_own_but_not_if_it_is_stopped() {
         assert!(redis.ask(&line).starts_with('-'), "{end}");
     }
     assert_eq!(listener.next(), "*[message news own]");
+}
+
+#[test]
+fn a_script_whose_message_is_refused_says_so() {
+    let folder = tempfile::tempdir().unwrap();
+    let users = ["ann read,write:default", "bob read,write:*"];
+    let [ann, bob] = users.map(|user| add_user(folder.path(), user));
+    let mut cluster = Growing::new(&format!("users: {{file: {}/users}}", folder.path().display()));
+    cluster.launch(0);
+    until("it is ready", PATIENCE, || {
+        cluster.client(0).get("/readyz").is_some_and(|it| it.status == 200)
+    });
+    for (user, password, bytes, code) in [("ann", ann, 1, "NOPERM"), ("bob", bob, 9_000, "ERR")] {
+        let mut redis = cluster.redis(0);
+        assert_eq!(redis.ask(&format!("AUTH {user} {password}")), "+OK");
+        let script = format!(
+            r#"EVAL "redis.call('INCR', KEYS[1]) redis.call('PUBLISH', ('t'):rep({bytes}), 'm')" 1 {user}"#
+        );
+        let error = format!("-{code} a script's writes were made, but a message was not sent");
+        let alone = redis.ask(&script);
+        assert!(alone.starts_with(&error), "{alone}");
+        let lines = format!("MULTI\r\nINCR {user}\r\n{script}\r\nINCR {user}\r\nEXEC");
+        assert_eq!(redis.send(&lines).take(5)[4], format!("*[:2 {alone} :4]"));
+    }
 }

@@ -25,6 +25,8 @@ use crate::redis::{
 pub(super) struct Exec {
     unsent: VecDeque<Program>,
     is_waiting: bool,
+    /// The places of the scripts in the last change that was sent.
+    scripts: Vec<usize>,
     /// For each command, how its reply is made from those of its parts.
     joins: Vec<Join>,
     replies: Vec<Value>,
@@ -83,6 +85,7 @@ impl Exec {
         Ok(Self {
             unsent,
             is_waiting: false,
+            scripts: Vec::new(),
             joins,
             replies: Vec::new(),
             held_bytes: 0,
@@ -99,6 +102,8 @@ impl Exec {
     pub(super) fn ask(&mut self, requests: &mut NodeRequests<'_>) {
         if let Some(program) = self.unsent.pop_front() {
             self.is_waiting = true;
+            let places = 0..program.ops.len();
+            self.scripts = places.filter(|at| matches!(program.ops[*at], Op::Eval(_))).collect();
             requests.ask(0, Action::Redis(program.into()));
         }
     }
@@ -130,6 +135,10 @@ impl Exec {
         self.held_bytes += reply.bytes();
         requests.flow.hold(reply.bytes());
         self.replies.push(reply);
+    }
+
+    pub(super) fn scripts(&self) -> &[usize] {
+        &self.scripts
     }
 
     /// Whether changes remain to be sent.

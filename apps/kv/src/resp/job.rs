@@ -86,6 +86,16 @@ impl Job {
         }
     }
 
+    /// The places of the scripts in the change that it waits for, which has some.
+    pub(super) fn scripts(&self) -> &[usize] {
+        if let Self::Many(many) = self
+            && let MultiCommandRequest::Exec(exec) = &**many
+        {
+            return exec.scripts();
+        }
+        &[0]
+    }
+
     /// The bytes that it holds for its reply.
     pub(super) fn held_bytes(&self) -> usize {
         match self {

@@ -312,17 +312,17 @@ impl<N: SessionNode> Session<N> {
     /// Handles the response to a command.
     pub(super) fn answer(&mut self, tag: Tag, answer: StoreResult) {
         self.asking.answered(tag, &answer);
+        let at = usize::try_from(tag.requests_after(self.first)).unwrap_or(usize::MAX);
         let answer = match tag.reads() {
             ReadKind::LongKey => answer.and_then(long_key::opened),
             ReadKind::NoValue | ReadKind::Key | ReadKind::Keys => match answer {
-                Ok(Reply::Publishing(publishing)) => Ok(self.publish(*publishing)),
+                Ok(Reply::Publishing(publishing)) => Ok(self.publish(at, *publishing)),
                 answer => answer,
             },
         };
         if let Ok(Reply::Value(found)) = &answer {
             self.tally.read(found.is_some());
         }
-        let at = usize::try_from(tag.requests_after(self.first)).unwrap_or(usize::MAX);
         let is_last = at + 1 == self.queue.len();
         let place = self.queue.get_mut(at).expect("a request waits for all its answers");
         if tag.part() > 1 && matches!(place.job, Job::Single(..)) {

@@ -138,12 +138,31 @@ impl<N: SessionNode> Session<N> {
         }
     }
 
-    /// Publishes what a script has, and returns the replies. What the client may not publish is left out.
+    /// Publishes what the scripts of the request at this place in the queue have, and returns the replies. If a
+    /// message is refused, that is the reply of each script: the owner does not say whose it was.
     #[cold]
-    pub(super) fn publish(&self, Publishing { replies, commands }: Publishing) -> Reply {
+    pub(super) fn publish(
+        &self,
+        at: usize,
+        Publishing { mut replies, commands }: Publishing,
+    ) -> Reply {
+        let mut refusal = None;
         for request in commands.iter().filter_map(|words| Request::of(words)) {
-            let deferred = self.module_of(&request).and_then(|at| self.defer(at, &request).ok());
-            deferred.into_iter().for_each(|deferred| (deferred.effect)());
+            match self.module_of(&request).map(|module| self.defer(module, &request)) {
+                Some(Ok(deferred)) => (deferred.effect)(),
+                Some(Err(why)) => refusal = Some(why),
+                // A store without pub/sub has no subscribers.
+                None => {}
+            }
+        }
+        if let Some(why) = refusal {
+            let error = format!(
+                "{} a script's writes were made, but a message was not sent: {why}",
+                why.code()
+            );
+            for script in self.queue[at].job.scripts() {
+                replies[*script] = Value::Error(error.clone().into());
+            }
         }
         Reply::Redis(Some(replies))
     }
