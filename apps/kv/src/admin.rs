@@ -16,6 +16,7 @@
 
 mod orphans;
 mod purge;
+mod timers;
 
 use std::sync::Arc;
 use std::time::Duration;

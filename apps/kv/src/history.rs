@@ -9,7 +9,7 @@
 //! not see gets a later one. One stamp, in a [`Cursor`], thus says what a reader has seen.
 //!
 //! Nothing happens when a value expires. A write with an expiry time leaves a **timer**, and the first poll or
-//! write after that time logs the expiry.
+//! write after that time logs the expiry. Values that are older than the history get theirs afterwards (`timers.rs`).
 //!
 //! | record | key | value |
 //! |---|---|---|
@@ -21,6 +21,7 @@
 mod event;
 mod log;
 mod poll;
+mod timers;
 mod trim;
 
 use std::fmt;
@@ -40,6 +41,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 pub use event::Event;
 pub(crate) use log::Log;
 pub use poll::{Answer, Page, Poll, Query};
+pub(crate) use timers::TimerPass;
 
 use crate::app::{Expiry, RecordKey};
 use crate::namespace::Namespace;

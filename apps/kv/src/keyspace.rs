@@ -12,7 +12,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::app::{Expiry, Found, RecordKey, record_key};
 use crate::change::Unmet;
 use crate::collection::MARK;
-use crate::history::{Event, Log};
+use crate::history::{Event, Log, TimerPass};
 use crate::long_key;
 use crate::namespace::Namespace;
 
@@ -137,6 +137,11 @@ impl<'a, 'r> Keyspace<'a, 'r> {
         self.admit(key, 0)?;
         self.write(key, event, |records, key| _ = records.delete(key));
         Ok(())
+    }
+
+    /// See [`TimerPass::step`].
+    pub fn set_timers(&mut self, pass: TimerPass) -> Option<TimerPass> {
+        pass.step(self.records, self.namespace, &self.log)
     }
 
     /// Counts the heads and pages of collections as written, unless they exceed a limit.

@@ -29,14 +29,15 @@ const PAUSE: Duration = Duration::from_millis(200);
 const PARALLEL_MAX: usize = 8;
 
 impl NamespaceAdmin {
-    /// Finishes the drops of namespaces, and frees ended histories and deleted collections, for as long as the future
-    /// is polled. The [fronts](crate::fronts::serve) run it. A program without them must, on every node.
+    /// Finishes the drops of namespaces, completes the beginnings of histories, and frees ended histories and deleted
+    /// collections, for as long as the future is polled. The [fronts](crate::fronts::serve) run it. A program without them must, on every node.
     pub async fn purge(self) -> Infallible {
         // As an owner, this node wakes the clients that wait at others.
         Waiters::of(&self.handle);
         tokio::select! {
             never = self.follow_namespaces() => never,
             never = super::orphans::sweep(&self.handle) => never,
+            never = super::timers::set_timers(&self.handle) => never,
         }
     }
 

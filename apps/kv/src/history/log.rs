@@ -103,6 +103,22 @@ impl Log {
         }
     }
 
+    /// Gives a stored key a timer, if it has an expiry time and none yet.
+    pub(super) fn ensure_timer(
+        &self,
+        records: &mut Records<'_>,
+        namespace: &Namespace,
+        key: &[u8],
+    ) {
+        let held = records.freshness(record_key(namespace, key));
+        let Some(at) = held.and_then(|(it, _)| it.expiry()) else { return };
+        let id = (namespace.number(), key);
+        let timer = key_of(TIMERS, namespace, at.0, id);
+        if !records.freshness(&timer).is_some_and(|(_, is_set)| is_set) {
+            records.put_as_until(timer, &id, Some(self.end_of(at)));
+        }
+    }
+
     /// Ends the timer of a key, and logs its expiry unless it has a value.
     pub(super) fn fire(&mut self, records: &mut Records<'_>, namespace: &Namespace, timer: &[u8]) {
         let id = records.read_as::<(u8, Bytes)>(timer);

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::app::{Expiry, Found};
 use crate::change::{Sizes, Tag, TooLarge};
 use crate::collection::Inspection;
+use crate::history::TimerPass;
 use crate::long_key;
 use crate::redis::command::Name;
 use crate::redis::{CommandError, Query, Value, Words};
@@ -65,6 +66,8 @@ pub(crate) enum Op {
     Collection(Box<Words>),
     /// A step of `peer-ring check`. No Redis client sends it.
     Inspect(Box<Inspection>),
+    /// A step of a history's beginning. No Redis client sends it. Its reply is the next step, in postcard.
+    SetTimers(TimerPass),
 }
 
 /// A command on one key.
@@ -207,7 +210,7 @@ impl Op {
             Self::SetAll { pairs: all, .. } => pairs = all,
             Self::Collection(own) => words = Some(own.keys()),
             Self::Inspect(step) => two = [step.key.as_ref(), None],
-            Self::Say(_) => {}
+            Self::Say(_) | Self::SetTimers(_) => {}
         }
         let pairs = pairs.iter().map(|(key, _)| key);
         // Programs pass a script the empty key in place of one that it is not to use.

@@ -140,6 +140,7 @@ impl<'a, 'r> Runner<'_, 'a, 'r> {
                 self.keys.records.use_reserve();
                 Value::Bulk(encode(&step.run(&self.lend())).into())
             }
+            Op::SetTimers(pass) => Value::Bulk(encode(&self.keys.set_timers(pass)).into()),
             Op::Collection(words) => words.run(&self.lend().reading_at_most(room))?,
         };
         if reply.bytes() > room { Err(too_large) } else { Ok(reply) }

@@ -218,3 +218,24 @@ fn a_history_needs_the_newest_wire_on_every_member() {
     let (code, said) = order(&cluster, "namespace set default --history 1h");
     assert!(code != Some(0) && said.contains("version 6"), "{said}");
 }
+
+#[test]
+fn values_that_are_older_than_the_history_expire_with_an_update() {
+    let cluster = one("");
+    let mut redis = cluster.redis(0);
+    let fill =
+        "EVAL \"for at = 1, 1500 do redis.call('SET', '{t}' .. at, 'v', 'EX', 12) end\" 1 {t}";
+    let others = Vec::from_iter((0..20).map(|it| format!("SET k{it} v EX 12"))).join("\r\n");
+    redis.send(&format!("SET lasting v\r\n{others}\r\nSELECT 3\r\n{fill}")).take(23);
+    assert_eq!(order(&cluster, "namespace set default --history 1h").0, Some(0));
+    for (mut events, count) in [("default", 20), ("default:3", 1_500)].map(|(name, count)| {
+        (Events::get(cluster.http(0), &format!("watch/{name}?prefix="), ""), count)
+    }) {
+        let (mut expired, began) = (BTreeSet::new(), Instant::now());
+        while expired.len() < count {
+            assert!(began.elapsed() < PATIENCE, "{} of {count} have expired", expired.len());
+            let (_, data) = events.next().unwrap();
+            expired.extend((data["events"][0] == "expired").then(|| data["key"].to_string()));
+        }
+    }
+}
