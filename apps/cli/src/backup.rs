@@ -38,6 +38,9 @@ A damaged collection or queue shard is named and left out, and the exit code is 
 all other keys, and can be restored. If FILE exists, it stays, and the new one is FILE.incomplete.
 See `peer-ring check`.
 
+If a sloppy namespace may have hints, the backup first waits until all data is replicated. After
+--retry-for it goes on without them, says so, and the exit code is 1.
+
 A majority of each partition's owners must answer, and at least n - w + 1 of them. So one of three
 nodes may be down, unless a namespace has w = 1 or fewer than three replicas.
 
@@ -94,6 +97,15 @@ async fn run(
     let settings = remote.settings().await?;
     let ring = remote.ring().await?;
     let partitions = partitions(&ring, node.as_deref())?;
+    let namespaces = remote.definitions().await?;
+    // Only a member that is no owner takes hints.
+    let hinted = namespaces.iter().find(|it| {
+        it.sloppy && ring.members.len() > it.n.into() && !is_among(&it.name, skip_namespace)
+    });
+    let doubt = match hinted {
+        Some(it) => remote.until_replicated().await.err().map(|why| (&it.name, why)),
+        None => None,
+    };
     let header = BackupHeader { cluster: ring.cluster, node: node.clone(), began_at_ms };
 
     let (sender, blocks) = mpsc::channel(1);
@@ -132,11 +144,18 @@ async fn run(
             ));
         }
     }
+    if let Some((name, why)) = &doubt {
+        complain(format_args!(
+            "{} may lack hinted writes to namespace {name}, since not all data was replicated: {:#}",
+            file.display(),
+            why.cause
+        ));
+    }
     if damaged > 0 {
         let (file, damaged) = (file.display(), keys(damaged));
         return Err(anyhow!("{damaged} damaged, and not in {file}; see `peer-ring check`").into());
     }
-    Ok(Exit::Ok)
+    Ok(if doubt.is_some() { Exit::Failed } else { Exit::Ok })
 }
 
 /// The partitions that `node` owns, or all partitions.

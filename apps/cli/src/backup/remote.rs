@@ -67,6 +67,11 @@ impl RemoteNode {
         Ok(self.ask("GET", PATH, &[], json::<NamespaceList>).await?.namespaces)
     }
 
+    /// Waits until every member has all its data, and so holds no hints.
+    pub async fn until_replicated(&self) -> Result<(), CommandFailure> {
+        self.ask("GET", "/v1/replicated", &[], |_| Some(())).await
+    }
+
     /// The namespaces to read in a partition.
     pub async fn namespaces(&self, partition: usize) -> Result<Vec<String>, CommandFailure> {
         let names = self.ask("GET", &format!("/v1/backup/{partition}"), &[], json).await;

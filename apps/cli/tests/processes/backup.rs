@@ -348,3 +348,19 @@ fn a_restore_drops_no_expiry_time_and_no_sibling_unless_it_is_allowed_to() {
         backup.expect("restore --allow-loss", cluster.http(0), 0, "restored");
     }
 }
+
+#[test]
+fn a_backup_that_may_lack_hinted_writes_says_so() {
+    let mut cluster = cluster_of(
+        4,
+        "ring: {bootstrap_expect: 4, partitions: 8}\ntransfers: {exchange_every_ms: 1000}\n\
+         data: {directory: '{folder}/{at}'}\nnamespaces: {carts: {sloppy: true, w: 3}}",
+    );
+    cluster.kill(3);
+    let (mut client, backup, node) = (cluster.client(0), Backup::new(), cluster.http(0));
+    (0..20).for_each(|key| put(&mut client, &format!("carts/k{key}"), "v"));
+    backup.expect("backup --retry-for 1", node, 1, "may lack hinted writes to namespace carts");
+    backup.expect("backup --overwrite --skip-namespace carts", node, 0, "0 keys");
+    cluster.launch(3);
+    backup.expect("backup --overwrite", node, 0, "20 keys");
+}
