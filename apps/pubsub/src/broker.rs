@@ -10,7 +10,8 @@
 //! publisher's run and a number, and a node drops one that is not newer than the last of that run.
 //!
 //! A peer that acknowledges nothing for [`GIVE_UP_AFTER`] is forgotten, with its interests and what waited for it
-//! (`peers.rs`).
+//! (`peers.rs`). That, a new stream, and a message for which a stream has no room are **gaps**. Subscribers may ask to be told
+//! of them.
 
 mod item;
 mod peers;
@@ -83,6 +84,10 @@ impl Broker {
 
     pub fn add_subscriber(&mut self) -> SubscriberId {
         self.subscribers.add()
+    }
+
+    pub fn report_gaps(&mut self, id: SubscriberId) {
+        self.subscribers.get_mut(id).wants_gaps = true;
     }
 
     pub fn remove_subscriber(&mut self, id: SubscriberId) {

@@ -148,6 +148,11 @@ impl Hub {
         self.broker.add_subscriber()
     }
 
+    /// From now on, gives a subscriber a [gap](Delivery::is_gap) wherever messages may be missing.
+    pub fn report_gaps(&mut self, id: SubscriberId) {
+        self.broker.report_gaps(id);
+    }
+
     /// Removes a subscriber or a watch.
     pub fn remove(&mut self, id: SubscriberId) {
         self.broker.remove_subscriber(id);

@@ -12,6 +12,8 @@ const TOPIC_BYTES_MAX: usize = 8 << 10;
 const PATTERN_BYTES_MAX: usize = 1 << 10;
 /// A message begins with its space, and the length of its topic.
 const HEAD_BYTES: usize = 5;
+/// The message that stands for a gap. No client can publish in its space, and no invalidation has its content.
+const GAP: (Space, &[u8], &[u8]) = (Space::Invalidations, b"", b"gap");
 
 /// A set of topics. A filter matches the messages of one space only.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -175,6 +177,18 @@ impl Delivery {
         let (space, topic, _) = self.message.parts();
         (space, self.pattern.is_some()) == (filter.space, filter.is_pattern)
             && *filter.name == *self.pattern.as_deref().unwrap_or(topic)
+    }
+
+    /// Whether it is no message, but says that some may be missing here. Only a subscriber that asks for gaps gets one.
+    #[must_use]
+    pub fn is_gap(&self) -> bool {
+        self.message.parts() == GAP
+    }
+
+    pub(crate) fn gap() -> Self {
+        let mut encoded = Vec::new();
+        Message::encode(&mut encoded, GAP.0, GAP.1, GAP.2);
+        Self { message: Message::of(&encoded), pattern: None }
     }
 
     /// What it counts for while it waits.

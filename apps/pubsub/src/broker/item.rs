@@ -29,6 +29,8 @@ pub(super) enum Item<'a> {
     /// Asks for [`Item::Synced`] when all earlier interests are in force.
     Sync(u64),
     Synced(u64),
+    /// Messages may be missing here.
+    Gap,
 }
 
 impl<'a> Item<'a> {
@@ -42,6 +44,7 @@ impl<'a> Item<'a> {
             Self::Listed => (4, [0; 2], &[]),
             Self::Sync(number) => (5, [*number, 0], &[]),
             Self::Synced(number) => (6, [*number, 0], &[]),
+            Self::Gap => (7, [0; 2], &[]),
         };
         into.reserve(HEAD_BYTES + bytes.len());
         into.put_u8(kind);
@@ -66,6 +69,7 @@ impl<'a> Item<'a> {
             (4, _) => Self::Listed,
             (5, _) => Self::Sync(first),
             (6, _) => Self::Synced(first),
+            (7, _) => Self::Gap,
             _ => Self::Ping,
         })
     }
@@ -111,6 +115,7 @@ mod tests {
             (Item::Listed, "04 0000000000000000 0000000000000000 00000000"),
             (Item::Sync(7), "05 0700000000000000 0000000000000000 00000000"),
             (Item::Synced(7), "06 0700000000000000 0000000000000000 00000000"),
+            (Item::Gap, "07 0000000000000000 0000000000000000 00000000"),
         ];
         for (item, golden) in items {
             let mut bytes = BytesMut::new();

@@ -30,6 +30,8 @@ pub(super) struct Peer {
     listed_by: Option<Instant>,
     /// Whether it was given up, and has not been heard since.
     is_mute: bool,
+    /// Whether an [`Item::Gap`] follows the last message for it.
+    is_in_gap: bool,
     ping_at: Instant,
 }
 
@@ -42,7 +44,7 @@ pub(super) struct Sync {
 }
 
 impl Peer {
-    /// Queues a message, unless too much waits. If it `counts`, its loss shows in the metrics.
+    /// Queues a message, unless too much waits. If it `counts`, its loss shows in the metrics, and as a gap.
     pub fn send_message(
         &mut self,
         item: &Item<'_>,
@@ -53,6 +55,9 @@ impl Peer {
         if has_room {
             item.write(&mut self.streams.unacked);
             self.message_ends.extend(counts.then(|| self.streams.written()));
+            self.is_in_gap = false;
+        } else if counts && !std::mem::replace(&mut self.is_in_gap, true) {
+            Item::Gap.write(&mut self.streams.unacked);
         }
         has_room
     }
@@ -120,6 +125,7 @@ impl Broker {
             message_ends: VecDeque::new(),
             listed_by: Some(now + PATIENCE),
             is_mute: false,
+            is_in_gap: false,
             ping_at: now + PING_EVERY,
         };
         self.peers.insert(seat, peer);
@@ -147,6 +153,14 @@ impl Broker {
             self.table.change(&filter, |interest| _ = interest.remote.remove(&seat));
             self.tell_interest(&filter, Some(seat));
         }
+    }
+
+    /// Tells those who get a peer's messages through this node that some may be missing.
+    fn tell_gap(&mut self, from: Seat, out: &mut Outbox<Out>) {
+        self.subscribers.deliver_gap(&self.settings, out);
+        self.end_dropped();
+        let seats = self.peers.keys().copied().filter(|to| passes(&self.peers, Some(from), *to));
+        seats.collect::<Vec<_>>().into_iter().for_each(|to| self.send(to, &Item::Gap));
     }
 
     pub(super) fn send(&mut self, to: Seat, item: &Item<'_>) {
@@ -184,6 +198,8 @@ impl Broker {
         }
         if news.is_new {
             self.forget_interests(from);
+            // Nothing tells what the peer has published before this stream.
+            self.tell_gap(from, out);
         }
         let mut rest = &received[..];
         while let Some(item) = Item::read(&mut rest) {
@@ -199,6 +215,7 @@ impl Broker {
     fn take_item(&mut self, now: Instant, from: Seat, item: Item<'_>, out: &mut Outbox<Out>) {
         match item {
             Item::Ping => {}
+            Item::Gap => self.tell_gap(from, out),
             Item::Message { origin, number, encoded } => {
                 if !self.origins.contains_key(&origin) {
                     self.origins.retain(|_, (_, at)| now.since(*at) < ORIGIN_KEPT_FOR);
@@ -259,7 +276,10 @@ impl Broker {
     /// Does all that is due, and sends what has been queued.
     pub fn flush(&mut self, now: Instant, out: &mut Outbox<Out>) {
         let is_lost = |peer: &Peer| peer.gives_up_at().is_some_and(|at| at <= now);
-        while let Some((&seat, _)) = self.peers.iter().find(|(_, peer)| is_lost(peer)) {
+        while let Some((&seat, peer)) = self.peers.iter().find(|(_, peer)| is_lost(peer)) {
+            if !peer.is_mute {
+                self.tell_gap(seat, out);
+            }
             self.forget(seat);
             self.meet_members(now);
             self.peers.get_mut(&seat).into_iter().for_each(|peer| peer.is_mute = true);

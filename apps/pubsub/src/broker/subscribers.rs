@@ -28,6 +28,7 @@ pub(super) struct Subscriber {
     queue: VecDeque<Delivery>,
     bytes: usize,
     pub is_dropped: bool,
+    pub wants_gaps: bool,
 }
 
 impl Subscribers {
@@ -86,6 +87,16 @@ impl Subscribers {
         subscriber.bytes += delivery.bytes();
         self.queued_bytes += delivery.bytes();
         subscriber.queue.push_back(delivery);
+    }
+
+    /// Queues a gap for each subscriber that wants them, unless one is the last that waits for it.
+    pub fn deliver_gap(&mut self, settings: &Settings, out: &mut Outbox<Out>) {
+        for at in 0..self.all.len() {
+            let subscriber = &self.all[at];
+            if subscriber.wants_gaps && !subscriber.queue.back().is_some_and(Delivery::is_gap) {
+                self.deliver(SubscriberId(at), Delivery::gap(), settings, out);
+            }
+        }
     }
 
     /// Moves messages to `into` until they have `bytes_max` bytes. Returns whether some are left.

@@ -104,7 +104,8 @@ async fn subscribe(
     by: Requester,
     filters: Vec<Filter>,
 ) -> Result<Response, Problem> {
-    let subscription = pubsub.subscribe(filters).await?;
+    let mut subscription = pubsub.subscribe(filters).await?;
+    subscription.report_gaps();
     Ok(events::respond(subscription, move || by.still_has(Rights::READ, NAME)))
 }
 

@@ -7,6 +7,8 @@ use std::time::Duration;
 use super::*;
 
 const SECOND: Duration = Duration::from_secs(1);
+/// What stands for a gap among the sizes of messages.
+const GAP: usize = usize::MAX;
 
 struct Cluster {
     hubs: Vec<Hub>,
@@ -87,7 +89,7 @@ impl Cluster {
     fn take(&mut self, at: usize, id: SubscriberId) -> Vec<usize> {
         let mut taken = VecDeque::new();
         self.hubs[at].take(id, usize::MAX, &mut taken);
-        taken.iter().map(|it| it.message.payload().len()).collect()
+        taken.iter().map(|it| if it.is_gap() { GAP } else { it.message.payload().len() }).collect()
     }
 }
 
@@ -270,4 +272,41 @@ fn a_subscriber_that_leaves_frees_what_waited_for_it() {
     cluster.hubs[0].remove(one);
     cluster.hubs[0].unsubscribe(other, &Filter::topic("a"));
     assert_eq!(cluster.hubs[0].counts().queued_bytes, 0);
+}
+
+#[test]
+fn a_subscriber_that_asks_is_told_when_a_peer_is_given_up_and_when_it_is_back() {
+    for (seconds, during, after) in [(12, vec![], vec![1, 2]), (20, vec![GAP], vec![GAP, 2])] {
+        let mut cluster = Cluster::new(2, Settings::default());
+        let id = cluster.subscribe(1, &Filter::topic("a"));
+        cluster.hubs[1].report_gaps(id);
+        cluster.silent = Some(1);
+        cluster.publish(0, "a", 1).unwrap();
+        cluster.run(seconds * SECOND);
+        assert_eq!(cluster.take(1, id), during);
+        cluster.silent = None;
+        cluster.run(SECOND);
+        cluster.publish(0, "a", 2).unwrap();
+        cluster.run(SECOND);
+        assert_eq!(cluster.take(1, id), after);
+    }
+}
+
+#[test]
+fn a_full_backlog_is_a_gap_also_behind_the_home_of_a_sidecar() {
+    let settings = Settings { backlog_bytes_max: 1_500, ..Settings::default() };
+    let mut cluster = Cluster::new(3, settings);
+    cluster.hubs[2] = Hub::new(settings, 7 << 32, true);
+    for (at, members, up) in [(0, 1, vec![1, 2]), (1, 0, vec![0]), (2, 0, vec![0])] {
+        let (members, up) = ([Seat(members)].into(), up.into_iter().map(Seat).collect());
+        let neighbours = Neighbours { is_member: at < 2, members, up, ring: ring() };
+        cluster.hubs[at].handle(cluster.now, In::Neighbours(neighbours), &mut cluster.out);
+    }
+    let ids = [0, 2].map(|at| (at, cluster.subscribe(at, &Filter::topic("a"))));
+    ids.iter().for_each(|(at, id)| cluster.hubs[*at].report_gaps(*id));
+    for sizes in [&[1_000, 1_001, 1_002, 1_003][..], &[5]] {
+        sizes.iter().for_each(|bytes| _ = cluster.publish(1, "a", *bytes));
+        cluster.run(SECOND);
+    }
+    assert_eq!(ids.map(|(at, id)| cluster.take(at, id)), [[1_000, 1_001, GAP, 5]; 2]);
 }

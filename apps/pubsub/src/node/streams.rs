@@ -69,6 +69,11 @@ impl Subscription {
         Ok(())
     }
 
+    /// From now on, the stream also yields a [gap](Delivery::is_gap) wherever messages may be missing.
+    pub fn report_gaps(&mut self) {
+        self.shared.touch(|hub| hub.report_gaps(self.id));
+    }
+
     /// Ends one subscription. The stream yields no further message for it.
     pub fn unsubscribe(&mut self, filter: &Filter) {
         self.shared.call(|state, _| state.hub.unsubscribe(self.id, filter));

@@ -240,3 +240,15 @@ fn every_front_asks_for_rights_and_takes_them_back() {
     assert_eq!(trusted.next(), "");
     assert!(streams[2..].iter_mut().all(|it| it.update().unwrap()["error"]["code"] == "no_right"));
 }
+
+#[test]
+fn a_stream_of_events_has_a_gap_when_another_node_has_restarted() {
+    let mut cluster = three("");
+    let mut events = Events::get(cluster.http(0), "topics/a", "");
+    cluster.kill(1);
+    cluster.launch(1);
+    until("n2 publishes", PATIENCE, || {
+        cluster.client(1).post("/v1/pubsub/topics/a", "m").is_some_and(|it| it.body.contains(":1}"))
+    });
+    assert_eq!(events.next().unwrap().0, "gap");
+}

@@ -73,6 +73,9 @@ pub(super) fn respond<T: AsEvent + Send, E: Into<Problem> + Send>(
 impl AsEvent for Delivery {
     fn write(self, into: &mut String) {
         let mut data = json!({});
+        if self.is_gap() {
+            return write_event(into, "gap", &data);
+        }
         add_bytes(&mut data, "topic", self.message.topic());
         self.pattern.iter().for_each(|pattern| add_bytes(&mut data, "pattern", pattern));
         add_bytes(&mut data, "data", self.message.payload());
