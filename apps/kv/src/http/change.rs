@@ -93,11 +93,13 @@ impl Guards {
 
 /// The response to a change: the value that it shows, or 204.
 pub(super) fn respond(
+    shows: Shown,
     Changed { unmet, existed, found, tag, expires }: Changed,
 ) -> Result<Response, Problem> {
     if let Some(unmet) = unmet {
         return Err(Problem::Unmet(unmet));
     }
+    let is_omitted = shows == Shown::After && tag.is_some() && found.is_none();
     let mut response =
         found.map_or(StatusCode::NO_CONTENT.into_response(), |found| raw(found.value));
     let headers = response.headers_mut();
@@ -105,6 +107,9 @@ pub(super) fn respond(
         "peer-ring-existed",
         HeaderValue::from_static(if existed { "true" } else { "false" }),
     );
+    if is_omitted {
+        headers.insert("peer-ring-value", HeaderValue::from_static("omitted"));
+    }
     if let Some(tag) = tag {
         let version = HeaderValue::try_from(tag.version_text()).expect("digits and a dash");
         headers.insert("peer-ring-version", version);

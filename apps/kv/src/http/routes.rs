@@ -263,7 +263,10 @@ impl Api {
         key: Bytes,
         change: Change,
     ) -> Result<Response, Problem> {
-        change::respond(client.change(key, Change { sizes: self.limits.sizes(), ..change }).await?)
+        change::respond(
+            change.shows,
+            client.change(key, Change { sizes: self.limits.sizes(), ..change }).await?,
+        )
     }
 
     /// Parses a request, and checks that its sender has `rights` in its namespace.

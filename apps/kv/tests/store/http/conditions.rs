@@ -120,4 +120,5 @@ fn a_change_with_a_request_id_happens_once_at_whichever_node() {
     let [first, again] = [0, 1].map(|node| send(world.http[node], append.as_bytes()));
     assert_eq!((first.body.len(), again.status), (10_001, 204));
     assert_eq!(first.header("etag"), again.header("etag"));
+    assert_eq!([&first, &again].map(|it| it.header("peer-ring-value")), [None, Some("omitted")]);
 }
