@@ -125,7 +125,9 @@ pub(super) fn say_client(
             _ => return Err(unsupported("CLIENT PAUSE")),
         },
         "UNBLOCK" => {
-            integer(argument)?;
+            if u64::try_from(integer(argument)?).is_ok_and(|id| front.clients.is_blocked(id)) {
+                return Err(unsupported("CLIENT UNBLOCK"));
+            }
             writer.integer(0);
         }
         "TRACKINGINFO" => client.tracking().say_info(writer),

@@ -36,6 +36,8 @@ pub(super) struct RegisteredClient {
     user: Mutex<String>,
     /// Whether the client caches reads. Checked on every request.
     keeps: AtomicBool,
+    /// Whether it is in a blocking command.
+    is_blocked: AtomicBool,
     /// Ends the connection.
     end: Mutex<Option<oneshot::Sender<()>>>,
 }
@@ -70,6 +72,7 @@ impl Clients {
             said: Mutex::default(),
             user: Mutex::default(),
             keeps: AtomicBool::new(false),
+            is_blocked: AtomicBool::new(false),
             end: Mutex::default(),
         };
         let client = Arc::new(client);
@@ -90,6 +93,13 @@ impl Clients {
         i64::try_from(ended.count()).unwrap_or(i64::MAX)
     }
 
+    /// Whether the client with this ID is in a blocking command.
+    pub(super) fn is_blocked(&self, id: u64) -> bool {
+        lock(&self.connected)
+            .get(&id)
+            .is_some_and(|it| it.is_blocked.load(atomic::Ordering::Relaxed))
+    }
+
     /// One line for each client that matches `is_wanted`.
     pub(super) fn list(&self, is_wanted: impl Fn(&RegisteredClient) -> bool) -> String {
         let connected = lock(&self.connected);
@@ -101,6 +111,10 @@ impl RegisteredClient {
     /// The client's ID, which is never reused.
     pub(super) fn id(&self) -> u64 {
         self.id
+    }
+
+    pub(super) fn set_blocked(&self, is_blocked: bool) {
+        self.is_blocked.store(is_blocked, atomic::Ordering::Relaxed);
     }
 
     /// The remote address.

@@ -57,7 +57,10 @@ impl<N: SessionNode> Session<N> {
         }
         self.track_keys(name, &request);
         let program = match plan {
-            Plan::Attempts(attempts) => return NextAction::Block(attempts.into()),
+            Plan::Attempts(attempts) => {
+                self.client.set_blocked(attempts.timeout.is_some());
+                return NextAction::Block(attempts.into());
+            }
             Plan::Change(program) => program,
         };
         let (request_bytes, sequence) =
@@ -125,6 +128,7 @@ impl<N: SessionNode> Session<N> {
         result: &Result<Value, peer_ring::Failure>,
         time: Duration,
     ) {
+        self.client.set_blocked(false);
         self.begin_turn();
         self.say_after(name as usize, time, |writer| match result {
             Ok(reply) => say_reply(reply, writer),

@@ -316,3 +316,15 @@ fn a_collection_that_is_emptied_and_filled_at_once_has_lost_its_expiry() {
     let lines = "RPUSH k a|EXPIRE k 1000|MULTI|LPOP k|RPUSH k b|EXEC|TTL k";
     assert_eq!(lines.split('|').map(|line| redis.ask(line)).last().unwrap(), ":-1");
 }
+
+#[test]
+fn client_unblock_does_not_deny_that_a_client_is_blocked() {
+    let world = World::alone();
+    let [mut waiter, mut redis] = [0, 0].map(|node| Redis::to(world.redis[node]));
+    let unblock = format!("CLIENT UNBLOCK {}", &waiter.ask("CLIENT ID")[1..]);
+    send(&mut waiter, "BLPOP k 0");
+    until_blocked(&world, 0, 1);
+    assert_eq!(redis.ask(&unblock), "-ERR CLIENT UNBLOCK is not supported");
+    redis.ask("RPUSH k e");
+    assert_eq!([waiter.told(), redis.ask(&unblock)], ["[k e]", ":0"]);
+}
