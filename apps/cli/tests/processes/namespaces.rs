@@ -105,3 +105,9 @@ fn a_cache_takes_no_queue_and_a_namespace_with_one_becomes_no_cache() {
     client.delete("/v1/queues/jobs:3/q");
     assert_eq!(set().0, Some(0));
 }
+
+#[test]
+fn config_get_has_the_memory_limit() {
+    let cluster = running(1, "data: {memory_bytes_max: 400MB}\n");
+    assert_eq!(cluster.redis(0).ask("CONFIG GET maxmemory"), "*[maxmemory 400000000]");
+}

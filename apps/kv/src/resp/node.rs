@@ -35,6 +35,11 @@ pub(super) trait SessionNode {
         None
     }
 
+    /// The node's limit on the memory of its records.
+    fn memory_bytes_max(&self) -> Option<u64> {
+        None
+    }
+
     /// Whether some member is of a release without changes.
     fn has_old_wire(&self) -> bool;
 }

@@ -54,6 +54,10 @@ impl SessionNode for SessionPort {
         is_new.then(|| NamespaceTerms::of(namespace, store.namespaces()))
     }
 
+    fn memory_bytes_max(&self) -> Option<u64> {
+        self.handle.memory_bytes_max()
+    }
+
     fn has_old_wire(&self) -> bool {
         self.handle.view().health.has_old_wire()
     }

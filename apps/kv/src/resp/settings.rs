@@ -26,6 +26,7 @@ const HELP: [Usage; 2] =
 pub(super) fn say_config(
     request: &Request,
     (front, namespace): (&Front, &NamespaceTerms),
+    memory_bytes_max: Option<u64>,
     writer: &mut Writer<'_>,
 ) -> Result<(), RequestRefusal> {
     let given = request.get(1).unwrap_or_default();
@@ -52,10 +53,11 @@ pub(super) fn say_config(
     if request.count() < 3 {
         return Err(RequestRefusal::WrongArity { command: "config|get" });
     }
-    let asked = settings(front, namespace).into_iter().filter_map(|(name, value)| {
-        let mut patterns = request.iter().skip(2);
-        patterns.find_map(|pattern| named(name, pattern)).map(|name| (name, value))
-    });
+    let asked =
+        settings(front, namespace, memory_bytes_max).into_iter().filter_map(|(name, value)| {
+            let mut patterns = request.iter().skip(2);
+            patterns.find_map(|pattern| named(name, pattern)).map(|name| (name, value))
+        });
     let asked: Vec<_> = asked.collect();
     writer.map(asked.len());
     for (name, value) in asked {
@@ -78,7 +80,11 @@ fn named<'a>(name: &'static str, pattern: &'a [u8]) -> Option<&'a [u8]> {
 }
 
 /// The Redis settings that apply here, by name.
-fn settings(front: &Front, namespace: &NamespaceTerms) -> [(&'static str, Cow<'static, str>); 16] {
+fn settings(
+    front: &Front,
+    namespace: &NamespaceTerms,
+    memory_bytes_max: Option<u64>,
+) -> [(&'static str, Cow<'static, str>); 16] {
     let limits = &front.limits;
     let idle_s = front.idle_timeout.map_or(0, |timeout| timeout.as_secs().max(1));
     let keepalive_s = crate::fronts::listener::KEEPALIVE_AFTER.as_secs();
@@ -88,7 +94,7 @@ fn settings(front: &Front, namespace: &NamespaceTerms) -> [(&'static str, Cow<'s
         ("cluster-enabled", "no".into()),
         ("databases", crate::namespace::DATABASES.to_string().into()),
         ("maxclients", limits.connections_max.to_string().into()),
-        ("maxmemory", "0".into()),
+        ("maxmemory", memory_bytes_max.unwrap_or(0).to_string().into()),
         ("maxmemory-policy", namespace.eviction_policy.into()),
         (events::NAME, front.events.text().into()),
         ("port", front.address.port().to_string().into()),

@@ -48,6 +48,12 @@ impl<A: App> Handle<A> {
         });
         Ok(())
     }
+
+    /// The node's present limit on the memory of its records.
+    #[must_use]
+    pub fn memory_bytes_max(&self) -> Option<u64> {
+        self.shared.tuning.borrow().memory_bytes_max
+    }
 }
 
 impl HandleState {

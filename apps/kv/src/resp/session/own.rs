@@ -156,10 +156,10 @@ impl<N: SessionNode> Session<N> {
 
     fn say_local(&mut self, name: Name, request: &Request) {
         let (front, client) = (Arc::clone(&self.front), Arc::clone(&self.client));
-        let namespace = self.namespace;
+        let (namespace, memory_bytes_max) = (self.namespace, self.asking.node.memory_bytes_max());
         self.say_now(name as usize, |writer| {
             let said = match name {
-                Name::Config => say_config(request, (&front, &namespace), writer),
+                Name::Config => say_config(request, (&front, &namespace), memory_bytes_max, writer),
                 Name::Command => say_command(request, writer),
                 Name::Client => say_client(request, &client, &front, writer),
                 Name::Acl => say_acl(request, &client, &front, writer),
