@@ -19,6 +19,7 @@ use clap::{ArgAction, Parser, Subcommand};
 use peer_ring::core::ring::Strategy;
 use peer_ring::discovery::Addresses;
 use peer_ring::{Config, Handle, Member, Node, PeerState};
+use serde_json::Value;
 use tracing::level_filters::LevelFilter as Level;
 
 use store::{Command, Store};
@@ -137,9 +138,25 @@ async fn write(
     Path(key): Path<String>,
     body: Bytes,
 ) -> Answer<&'static str> {
-    let value = serde_json::from_slice::<serde_json::Value>(&body);
+    let value = serde_json::from_slice::<Value>(&body);
     let value = value.map_err(|why| (StatusCode::BAD_REQUEST, format!("not JSON: {why}")))?;
-    ask(&node, Command::Put(key, value.to_string())).await.map(|_| "OK")
+    let text = match may_be_rounded(&value) {
+        true => String::from_utf8_lossy(&body).into_owned(),
+        false => value.to_string(),
+    };
+    ask(&node, Command::Put(key, text)).await.map(|_| "OK")
+}
+
+/// Whether it has a number beyond the integers of 64 bits, which are all that the parser keeps exact.
+fn may_be_rounded(value: &Value) -> bool {
+    match value {
+        Value::Number(it) => {
+            it.is_f64() && it.as_f64().is_some_and(|it| it.abs() >= 2_f64.powi(63))
+        }
+        Value::Array(all) => all.iter().any(may_be_rounded),
+        Value::Object(all) => all.values().any(may_be_rounded),
+        Value::Null | Value::Bool(_) | Value::String(_) => false,
+    }
 }
 
 async fn delete(

@@ -59,6 +59,9 @@ fn flags_and_routes_are_those_of_the_original() {
     assert_eq!(nodes[0].get("/kv/k").pair(), (404, "None"));
     assert_eq!(nodes[1].ask("POST", "/kv/k", r#"{ "a": [1, null] }"#).pair(), (200, "OK"));
     until_all_have(&mut nodes, "/kv/k", (200, r#"{"a":[1,null]}"#));
+    let large = r#"{"a": [1180591620717411303425]}"#;
+    nodes[1].ask("POST", "/kv/k", large);
+    until_all_have(&mut nodes, "/kv/k", (200, large));
     assert_eq!(nodes[0].ask("POST", "/kv/k", "{").status, 400);
     assert_eq!(nodes[0].ask("PUT", "/kv/k", "").status, 405);
     assert!(first.said().contains("DEBUG") || first.said().contains("TRACE"));
