@@ -1,11 +1,11 @@
 //! The limiter on a node: it performs what holders and budgets decide.
 
 use std::collections::HashMap;
+use std::fmt;
 use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
-use std::{fmt, time};
 
 use bytes::Bytes;
 use peer_ring::security::{FileError, Watched};
@@ -59,7 +59,7 @@ pub(crate) struct Shared {
     hasher: RandomState,
     /// Wakes the ticking task when a holder is added.
     added: watch::Sender<()>,
-    started: time::Instant,
+    started: Duration,
 }
 
 impl Target {
@@ -117,7 +117,7 @@ impl Limiter {
 
     fn start(node: Handle<Budgets>, rules: Watched<CountedRules>) -> Self {
         let (stripes, hasher) = (std::array::from_fn(|_| Mutex::default()), RandomState::new());
-        let (unnamed, started) = (Arc::default(), time::Instant::now());
+        let (unnamed, started) = (Arc::default(), uptime());
         let (added, additions) = watch::channel(());
         let shared = Arc::new(Shared { node, rules, unnamed, stripes, hasher, added, started });
         let weak = Arc::downgrade(&shared);
@@ -447,8 +447,22 @@ impl Shared {
     }
 
     fn now(&self) -> Instant {
-        Instant::default() + self.started.elapsed()
+        Instant::default() + uptime().saturating_sub(self.started)
     }
+}
+
+/// A monotonic time. It goes on while the machine is suspended, so that no share outlasts its lease.
+#[cfg(target_os = "linux")]
+fn uptime() -> Duration {
+    let time = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
+    time.try_into().expect("the time since the boot is not negative")
+}
+
+#[cfg(not(target_os = "linux"))]
+fn uptime() -> Duration {
+    static START: std::sync::LazyLock<std::time::Instant> =
+        std::sync::LazyLock::new(std::time::Instant::now);
+    START.elapsed()
 }
 
 /// Settles the shares that have ended, until the limiter is dropped. It rests while there is no holder.
