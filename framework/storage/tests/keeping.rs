@@ -446,7 +446,8 @@ fn a_record_is_copied_and_set_aside_as_it_was_at_that_point() {
         }
     };
     let reliance = Reliance::WritesAndReads;
-    let keeper = DiskWriter::start(database, Durability::Never, reliance, |_, _| {}, report).unwrap();
+    let keeper =
+        DiskWriter::start(database, Durability::Never, reliance, |_, _| {}, report).unwrap();
     keep(&keeper, &numbers, 1, vec![record(0, "a", Some("logged\t"))]);
     let copy = |to: &'static str| Change::Copied { partition, from: "a".into(), to: to.into() };
     let aside = Change::SetAside { partition, key: "a".into(), record: None };
@@ -454,5 +455,8 @@ fn a_record_is_copied_and_set_aside_as_it_was_at_that_point() {
     drop(keeper);
     let wanted = [("a", "new"), ("b", "logged\t"), ("c", "new")];
     assert_eq!(values(&open(&directory), 0), pairs(&wanted));
-    assert_eq!(fs::read_to_string(directory.with_extension("set-aside")).unwrap(), "0\t0\ta\tlogged\\t\n");
+    assert_eq!(
+        fs::read_to_string(directory.with_extension("set-aside")).unwrap(),
+        "0\t0\ta\tlogged\\t\n"
+    );
 }

@@ -1,6 +1,5 @@
 //! The errors of commands on keys, in Redis's wording.
 
-use bytes::Bytes;
 use thiserror::Error;
 
 use crate::change::{TooLarge, Unmet};
@@ -56,7 +55,7 @@ pub(crate) enum CommandError {
     /// The whole error of a script that was stopped.
     #[error("{}", String::from_utf8_lossy(.0))]
     #[cfg(feature = "lua")]
-    Stopped(Bytes),
+    Stopped(bytes::Bytes),
     #[error("Number of keys can't be greater than number of args")]
     TooManyKeys,
     #[error("Number of keys can't be negative")]

@@ -57,6 +57,10 @@ impl FaultEffect for Recover {
         let keeps_a_disk = world.allows_losses() && world.holders() > 1;
         let mut gone = Vec::new();
         for node in self.lost.iter().copied() {
+            // It has left, and an order that names it would be refused.
+            if world.allows_losses() && !world.is_member(node) {
+                continue;
+            }
             if may_lose_all || budget::allows_wipe(world, node) {
                 world.crash(node);
                 if !(keeps_a_disk && gone.is_empty()) {

@@ -276,6 +276,8 @@ fn two_of_three_that_restarted_copy_what_the_third_still_has() {
 fn a_peer_is_known_to_be_recovering_by_being_asked() {
     let mut world = World::of(2);
     world.hear_recovering(1, 7);
+    assert!(!world.has_caught_up(), "it may hold records that nobody else has");
+    world.is_recovering(1);
     assert!(world.has_caught_up());
 }
 
@@ -300,6 +302,9 @@ fn the_successor_of_a_blank_node_is_recovering_on_its_own_account() {
     world.answer(1, vec![entry("k", 1, 10)], true, false);
     world.has_data(2);
     world.hear_recovering(1, 8);
+    world.is_recovering(1);
+    assert!(!world.has_caught_up(), "that page began in the middle");
+    world.is_recovering(1);
     assert!(world.has_caught_up(), "two of three have lost what they had, and the third is copied");
 }
 

@@ -9,7 +9,8 @@ impl World {
     fn agreed() -> Self {
         let ring = Ring::clone(&sample::ring(&["a", "b", "c", "d"]));
         let ring = Arc::new(ring.founded_with([sample::APP.to_owned()].into()).finalized());
-        let mut world = Self::new(ring.preference(PartitionId(0))[0], NodeId::default(), ring.clone());
+        let mut world =
+            Self::new(ring.preference(PartitionId(0))[0], NodeId::default(), ring.clone());
         world.store.collect_after(Some(Duration::from_secs(1)));
         world.store.note_changes();
         world.tell(In::Ring(ring));
@@ -32,7 +33,11 @@ impl World {
     /// A pull that finds no difference. `between` happens after its request.
     fn pull(&mut self, is_settled: bool, between: impl FnOnce(&mut Self)) {
         let Origin::Peer(from) = self.peer() else { unreachable!() };
-        self.tell(In::TransferRequest { to: from, id: ID, wanted: TransferRequest::StartPull { asks_back: false } });
+        self.tell(In::TransferRequest {
+            to: from,
+            id: ID,
+            wanted: TransferRequest::StartPull { asks_back: false },
+        });
         between(self);
         let same = Summarized { summary: Summary::Same, marks: Watermarks::NONE, is_settled };
         self.tell(In::Pulled { from, id: ID, response: Response::Summarized(same.into()) });
@@ -40,15 +45,22 @@ impl World {
 
     fn skip_batches(&mut self) {
         let stamp = self.store.checkpointer.newest.0;
-        self.decide(stamp, Previous::Batch(batch(stamp + 10, &[("a", 2)])), batch(stamp + 20, &[("c", 3)]));
+        self.decide(
+            stamp,
+            Previous::Batch(batch(stamp + 10, &[("a", 2)])),
+            batch(stamp + 20, &[("c", 3)]),
+        );
     }
 
     /// Begins a generation. Returns the values that are left, and the loss.
     fn renew(&mut self, absent: &[Seat]) -> ([Option<u64>; 3], Option<Loss>) {
         self.ring = self.ring.renew(Wall(5), &[PartitionId(0)], absent).into();
         let told = self.tell(In::Ring(self.ring.clone()));
-        let loss = told.iter().find_map(|it| if let Out::Lost(loss) = it { Some(*loss) } else { None });
-        let value = |key| crate::app::decode(self.store.table().get(&table_key_of(key))?.cached()?.value?).ok();
+        let loss =
+            told.iter().find_map(|it| if let Out::Lost(loss) = it { Some(*loss) } else { None });
+        let value = |key| {
+            crate::app::decode(self.store.table().get(&table_key_of(key))?.cached()?.value?).ok()
+        };
         (["a", "b", "c"].map(value), loss)
     }
 
