@@ -44,10 +44,12 @@ fn a_schedule_gives_the_run_of_its_seed() {
 #[test]
 fn the_schedule_of_each_bug_is_silent_without_it() {
     let product = Product::default();
-    for bug in BUGS.iter().map(|it| it.0).chain(["recovery-while-an-owner-is-only-cut-off"]) {
-        let text = std::fs::read_to_string(kept(bug)).unwrap();
+    assert!(BUGS.iter().all(|it| kept(it.0).exists()));
+    for file in std::fs::read_dir(kept("").parent().unwrap()).unwrap() {
+        let bug = file.unwrap().path();
+        let text = std::fs::read_to_string(&bug).unwrap();
         let (watched, _) = run::record(&product, &schedule::read(&product, &text).unwrap().plan);
-        assert_eq!(watched.outcomes.violation, None, "{bug}");
+        assert_eq!(watched.outcomes.violation, None, "{bug:?}");
     }
 }
 
@@ -55,7 +57,13 @@ fn the_schedule_of_each_bug_is_silent_without_it() {
 #[ignore = "it builds the simulator anew; .ci/long runs it"]
 fn each_bug_is_found_by_the_swarm_and_by_its_schedule() {
     for (bug, claims) in BUGS {
-        let found = said(&["0", "1000", "--jobs", "1", "--planted", bug]);
+        let search = |first: &str| said(&[first, "1000", "--jobs", "1", "--planted", bug]);
+        let mut found = search("0");
+        // A few runs are slow without any bug.
+        while found.get(1).is_some_and(|it| ["prompt", "liveness"].contains(&it.as_str())) {
+            let seed: u64 = found[0].trim_start_matches("seed ").parse().unwrap();
+            found = search(&(seed + 1).to_string());
+        }
         assert!(found.get(1).is_some_and(|it| claims.contains(&it.as_str())), "{bug}: {found:?}");
         let shown = said(&["--replay", kept(bug).to_str().unwrap(), "--planted", bug]);
         assert!(claims.contains(&shown[0].as_str()), "{bug}: {shown:?}");

@@ -98,7 +98,7 @@ fn identity(name: &str) -> PeerIdentity {
         name: NodeName::new(name).unwrap(),
         node: NodeId(0xbad),
         incarnation: 1,
-        protocols: Protocols::OURS,
+        protocols: Protocols::WITH_LEVEL,
         capabilities: std::collections::BTreeSet::new(),
         ring_epoch: Epoch::default(),
         ring_fingerprint: 0,
@@ -353,7 +353,9 @@ async fn noise_costs_its_sender_the_connection_and_the_node_nothing() {
 
 #[actix_rt::test]
 async fn a_linked_peer_that_sends_noise_loses_its_link_only() {
-    let config = alone_and_last();
+    let mut config = alone_and_last();
+    // Its ring then has no feature level, so that the oldest peers are let in.
+    config.links.wire_max = WireVersion::V5;
     let node = start(&config).await;
     let old = PeerIdentity { protocols: Protocols { min: 1, max: 1 }, ..identity("n1") };
     for noise in [&b"\xff\xff\xff\xff"[..], b"", b"\x22\x04\x0a\x02\x08\x01", b"\x2a\x02\x08\x01"] {

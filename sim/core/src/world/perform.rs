@@ -220,7 +220,7 @@ impl World {
             let owners = ring.iter().flat_map(|ring| ring.owners(partition, ring.replicas()));
             for owner in owners.map(|seat| self.by_seat[seat]) {
                 let machine = &self.nodes[owner.at()];
-                let life = machine.life.as_ref().filter(|_| !machine.is_deceived());
+                let life = machine.life.as_ref().filter(|_| machine.refuted_vote.is_none());
                 let life = life.filter(|it| it.partitions() == Some(partitions));
                 let shards = life.into_iter().flat_map(|life| &life.shards);
                 let mut replicas = shards.flat_map(Shard::replicas);

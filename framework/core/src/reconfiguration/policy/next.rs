@@ -210,7 +210,8 @@ pub fn starves_without(ring: &Ring, known: &PeerStatuses, gone: &[Seat]) -> bool
     })
 }
 
-/// The partitions in which a majority may have acknowledged what only the members `gone` still have.
+/// The partitions in which a majority may have acknowledged what only the members `gone` still have. So it is too
+/// where nobody takes their place: a write that one of the remaining owners lacks is then on no majority.
 pub(crate) fn stranded_without(
     ring: &Ring,
     known: &PeerStatuses,
@@ -219,9 +220,15 @@ pub(crate) fn stranded_without(
     let sources = sources_without(ring, known, gone);
     let agreed = ring.agreed().iter().filter_map(|name| Some(ring.definitions()?.get(name)?.n));
     let counts: BTreeSet<_> = agreed.chain([ring.replicas()]).collect();
+    let next = ring.without(ring.decided_at(), gone, &[]).ok();
     let is_stranded = |partition: &PartitionId| {
+        let left = next.as_ref().map_or(0, |it| it.owners(*partition, it.replicas()).len());
+        let shrinks = |owners: &[Seat]| (2..owners.len()).contains(&left);
         let mut lists = counts.iter().map(|n| ring.owners(*partition, ring.replicas().min(*n)));
-        lists.any(|it| it.iter().any(|seat| gone.contains(seat)) && !can_be_copied(it, &sources))
+        lists.any(|it| {
+            it.iter().any(|seat| gone.contains(seat))
+                && (shrinks(it) || !can_be_copied(it, &sources))
+        })
     };
     ring.partitions().iter().filter(is_stranded).collect()
 }

@@ -11,8 +11,10 @@ impl Shard {
     /// A node that is gone or has lost its memory may have known of writes that an owner missed. So
     /// each node that shared a partition with it checks that the other owners hold its own records.
     pub(super) fn doubt_who_may_have_missed(&mut self, before: &Ring, now: &Ring) {
-        let is_there =
-            |member: &Member| now.member(member.seat()).is_some_and(|it| it.id == member.id);
+        // A node whose disk was rolled back keeps its id, and votes under a new one.
+        let is_there = |member: &Member| {
+            now.member(member.seat()).is_some_and(|it| (it.id, it.vote) == (member.id, member.vote))
+        };
         let gone = before.members().iter().filter(|member| !is_there(member));
         let gone: Vec<_> = gone.map(Member::seat).collect();
         if gone.is_empty() || crate::planted!("misses-are-forgotten") {
