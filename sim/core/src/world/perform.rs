@@ -169,7 +169,12 @@ impl World {
     /// Passes the control actor's view to a shard.
     pub(super) fn teach(&mut self, node: NodeIndex, index: u8, view: View) {
         self.release_shard(node, index);
-        let Some(life) = &mut self.nodes[node.at()].life else {
+        let machine = &mut self.nodes[node.at()];
+        // A node that is out of the ring has no witnesses, and trusts nothing on its disk.
+        if view.ring.as_ref().is_some_and(|ring| ring.member(machine.seat).is_none()) {
+            machine.refuted_vote = None;
+        }
+        let Some(life) = &mut machine.life else {
             return;
         };
         let known = &mut life.rings[usize::from(index)];
