@@ -397,6 +397,13 @@ impl Actor for ReplicaStore {
             } => {
                 if self.place.check(epoch).is_ok() {
                     self.decide(now, from, (n, slot), out);
+                } else if self
+                    .acceptor
+                    .registers
+                    .undecided()
+                    .any(|it| it.0 == slot && !it.1.writes.is_empty())
+                {
+                    out.push(Out::MissedDecision);
                 }
             }
             In::Request { from, id, epoch, ref request } => {

@@ -272,6 +272,8 @@ pub enum Out {
     Lost(Loss),
     /// The replica may have a part of some batch, and needs pulls from the other owners.
     WantsPulls,
+    /// A batch that the replica has accepted was decided under another layout. Its proposer takes it for applied.
+    MissedDecision,
     /// The data that the replica must copy has changed, or the ring has.
     Wants(Wants),
     /// Whether the replica holds records that the ring assigns only to other nodes.

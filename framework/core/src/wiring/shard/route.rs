@@ -253,6 +253,7 @@ impl Shard {
                 replica::Out::Panicked(panic) => out.push(ShardOut::AppPanicked(panic)),
                 replica::Out::RolledBack => out.push(ShardOut::RolledBack(partition)),
                 replica::Out::Lost(loss) => out.push(ShardOut::Lost(partition, loss)),
+                replica::Out::MissedDecision => self.doubt_own(partition),
                 replica::Out::WantsPulls => {
                     self.steps.push_back(Step::Exchange(exchange::In::Wanted(partition)));
                 }
