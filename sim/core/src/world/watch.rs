@@ -172,7 +172,7 @@ impl World {
             if let Change::Place(partition, place) = change
                 && !place.caught_up.is_none()
                 && self.generation() == 0
-                && !self.has_caught_up(node, *partition)
+                && !self.replica(node, *partition).is_some_and(|it| it.has_caught_up())
             {
                 self.judge(Err(recovering::marked_complete(node, *partition)));
             }
