@@ -384,7 +384,7 @@ async fn a_frame_that_was_changed_on_its_way_costs_the_link_and_is_counted() {
     let frames = vec![hello(identity("n1")), RawFrame(good), RawFrame(bad.into())];
     let answer = answer(config.listen, frames).await;
     let Some(Frame::Welcome(Welcome { protocol, .. })) = answer else { panic!("{answer:?}") };
-    assert_eq!(protocol, WireVersion::NEWEST.number());
+    assert_eq!(protocol, Protocols::WITH_LEVEL.max);
     tokio::time::timeout(Duration::from_secs(5), async {
         while node.handle().stats().await.frames_damaged == 0 {
             tokio::time::sleep(Duration::from_millis(10)).await;
