@@ -65,10 +65,15 @@ impl Reconfigurator {
         said: &Testimony,
         out: &mut Outbox<Out>,
     ) {
+        let named = self.ring().and_then(|ring| ring.member(from)).map(|member| member.vote.0);
         let readings = &mut self.voter.ledger_mut().readings;
         let known = readings.get(&from.0).copied();
         let refutes = known.is_some_and(|known| known.refutes(&said.own));
-        let is_news = known.is_none_or(|it| it.vote != said.own.vote || it.count < said.own.count);
+        // The node that the ring names may return from a snapshot, after another has had its seat.
+        let is_news = known.is_none_or(|it| match it.vote == said.own.vote {
+            true => it.count < said.own.count,
+            false => named != Some(it.vote),
+        });
         if is_news && !refutes {
             readings.insert(from.0, said.own);
             self.witness.has_news = true;
