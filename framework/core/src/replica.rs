@@ -464,8 +464,7 @@ impl Actor for ReplicaStore {
             }
             In::Leads(counts) => self.place.set_leads(counts),
             In::Polled(fence) => self.end_poll(now, fence, out),
-            In::RolledBack if self.place.is_filled() => self.recover_anew(now, out),
-            In::RolledBack => {}
+            In::RolledBack { has_served } => self.follow_rollback(now, has_served, out),
             In::Drop => self.drop_all(out),
         }
         if !self.checkpointer.is_whole() {

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use crate::actor::Outbox;
+use crate::actor::{Now, Outbox};
 use crate::hlc::Stamp;
 use crate::quorum::REPLICAS_MAX;
 use crate::record::Freshness;
@@ -26,7 +26,7 @@ use crate::storage::Change;
 pub enum Loss {
     /// It went back to its checkpoint, and has set aside so many later values.
     Undone(usize),
-    /// The generation began without it, so it has set aside so many agreed values.
+    /// The partition has gone on without it, so it has set aside so many agreed values.
     Superseded(usize),
     /// It has no checkpoint, and may have a part of some batches.
     Unchecked,
@@ -54,10 +54,7 @@ impl ReplicaStore {
         let is_heir = owners.contains(&self.seat) && has_its_seat && was_awaited;
         let loss = match self.provenance().checkpoint {
             _ if !is_heir && !crate::planted!("earlier-generation-is-merged") => {
-                let count = self.go_back_to(Stamp::ZERO, BTreeMap::new(), true);
-                self.acceptor = Acceptor::default();
-                self.collector.marks = Watermarks::NONE;
-                Some(Loss::Superseded(count))
+                Some(Loss::Superseded(self.set_all_aside()))
             }
             Checkpoint::Upto(stamp) => {
                 // What a recovering owner has copied is copied again, unless its source is gone.
@@ -89,6 +86,29 @@ impl ReplicaStore {
         if let Some(loss) = loss.filter(|it| !matches!(it, Loss::Undone(0) | Loss::Superseded(0))) {
             out.push(Out::Lost(loss));
         }
+    }
+
+    /// Recovers after a rollback of the disk. Batches that were decided on its old records contradict those of the others.
+    pub(super) fn follow_rollback(&mut self, now: Now, has_served: bool, out: &mut Outbox<Out>) {
+        if has_served && self.place.has_caught_up() {
+            let count = self.set_all_aside();
+            self.acceptor.is_dirty = true;
+            self.set_checkpoint(Checkpoint::Whole);
+            if count > 0 {
+                out.push(Out::Lost(Loss::Superseded(count)));
+            }
+        }
+        if self.place.is_filled() {
+            self.recover_anew(now, out);
+        }
+    }
+
+    /// Forgets the agreed records, and the votes on them. Returns the number of values that it sets aside.
+    fn set_all_aside(&mut self) -> usize {
+        let count = self.go_back_to(Stamp::ZERO, BTreeMap::new(), true);
+        self.acceptor = Acceptor::default();
+        self.collector.marks = Watermarks::NONE;
+        count
     }
 
     /// Removes the agreed records that are later than `stamp`, and puts their `images` in their place. Returns the

@@ -100,7 +100,10 @@ pub enum In {
     /// No fallback holds a hint below the fence of an [`Out::Poll`], so it may be raised.
     Polled(Watermark),
     /// The node's disk was rolled back, so the replica may lack what it has acknowledged.
-    RolledBack,
+    RolledBack {
+        /// Whether the node did not wait for that verdict, and may have decided batches on its old records.
+        has_served: bool,
+    },
     /// Drop the records: this replica is not an owner, and all owners hold them.
     Drop,
 }

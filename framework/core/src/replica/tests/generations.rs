@@ -107,6 +107,17 @@ fn a_whole_heir_keeps_all_and_goes_on_counting() {
 }
 
 #[test]
+fn a_rolled_back_replica_sets_its_records_aside_if_it_has_served_with_them() {
+    for has_served in [false, true] {
+        let mut world = World::agreed();
+        let told = world.tell(In::RolledBack { has_served });
+        assert_eq!(told.iter().any(|it| matches!(it, Out::Lost(Loss::Superseded(2)))), has_served);
+        assert_eq!(world.store.table().get(&table_key_of("a")).is_none(), has_served);
+        assert!(world.store.is_recovering());
+    }
+}
+
+#[test]
 fn an_heir_with_a_gap_goes_back_to_before_it_also_after_a_restart() {
     for restarts in [false, true] {
         let mut world = World::agreed();

@@ -29,11 +29,13 @@ impl Shard {
 
     /// Has all replicas recover, if witnesses have shown that the disk was rolled back.
     pub(super) fn take_verdict(&mut self, verdict: Verdict) {
-        if std::mem::replace(&mut self.verdict, verdict) != verdict
-            && verdict == Verdict::RolledBack
-        {
+        let before = std::mem::replace(&mut self.verdict, verdict);
+        if before != verdict && verdict == Verdict::RolledBack {
+            let has_served = before == Verdict::Trusted;
             let own: Vec<_> = self.replicas().map(|(partition, _)| partition).collect();
-            self.steps.extend(own.into_iter().map(|it| Step::Replica(it, replica::In::RolledBack)));
+            self.steps.extend(
+                own.into_iter().map(|it| Step::Replica(it, replica::In::RolledBack { has_served })),
+            );
         }
     }
 

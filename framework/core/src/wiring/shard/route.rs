@@ -397,7 +397,7 @@ fn is_about_moves(input: &replica::In) -> bool {
         replica::In::Ring(_)
         | replica::In::CaughtUp(_)
         | replica::In::Joined(_)
-        | replica::In::RolledBack
+        | replica::In::RolledBack { .. }
         | replica::In::Drop => true,
         replica::In::Request { .. }
         | replica::In::ExecuteAndReplicate { .. }
