@@ -77,8 +77,9 @@ pub(super) struct Witness {
     pub heard: Option<BTreeSet<Seat>>,
     /// Until when it waits although it reaches no member.
     pub waits_until: Option<Instant>,
-    /// Whether its records have changed, and the readings of others, since the last write.
+    /// Whether its records have changed since the last write.
     pub has_written: bool,
+    /// Whether the readings of others have.
     pub has_news: bool,
     pub next_write_at: Instant,
 }

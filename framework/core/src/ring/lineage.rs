@@ -1,7 +1,7 @@
 //! A ring's **feature level**, and the **generations** of its partitions.
 //!
 //! What older nodes could not take part in starts at a feature level. A level is a protocol number that every
-//! member speaks. A new cluster has it from the start, and an upgraded one when the operator finalises the upgrade.
+//! member speaks. A new cluster has it from the start, and an upgraded one when the operator finalizes the upgrade.
 //!
 //! A partition gets a new generation when it goes on although a majority of its owners has lost what it
 //! acknowledged. Its history then continues from an earlier state. Records of the part that was cut off must never be

@@ -30,7 +30,7 @@ const ORDERS_MAX: usize = 64;
 
 /// An operator's order, and where its answer goes.
 pub struct OperatorOrder {
-    /// The order; `None` finalises an upgrade.
+    /// The order; `None` finalizes an upgrade.
     pub order: Option<Order>,
     /// The reply channel. It is closed without an answer if too many orders are waiting.
     pub reply: oneshot::Sender<OrderResult>,

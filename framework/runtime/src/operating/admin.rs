@@ -13,7 +13,7 @@
 //! | `GET /v1/ring/plan?partitions=32` | the same for another number of partitions |
 //! | `POST /v1/ring/apply` | applies a change: `{"remove": ["n2"], "weights": {"n1": 2}, "epoch": 7}`, all of it optional; or `{"partitions": 32}` |
 //! | `POST /v1/ring/cancel` | cancels the change in progress and suspends further changes |
-//! | `POST /v1/ring/finalize` | finalises an upgrade, which rules out a rollback |
+//! | `POST /v1/ring/finalize` | finalizes an upgrade, which rules out a rollback |
 //! | `POST /v1/ring/recover` | continues without permanently lost voters: `{"lost": ["n2"]}` |
 //! | `GET /v1/ring/history` | earlier rings |
 //! | `POST /v1/ring/consistency` | sets a namespace's consistency: `{"namespace": "default", "consistency": "agreed"}`, or `"quorum"` |

@@ -51,7 +51,7 @@ impl<A> Handle<A> {
         self.shared.order(order).await
     }
 
-    /// Finalises an upgrade: the ring gets this release's [feature level](peer_ring_core::ring::FEATURE_LEVEL). No node
+    /// Finalizes an upgrade: the ring gets this release's [feature level](peer_ring_core::ring::FEATURE_LEVEL). No node
     /// can be rolled back afterwards.
     ///
     /// # Errors

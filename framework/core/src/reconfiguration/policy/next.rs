@@ -210,8 +210,8 @@ pub fn starves_without(ring: &Ring, known: &PeerStatuses, gone: &[Seat]) -> bool
     })
 }
 
-/// The partitions in which a majority may have acknowledged what only the members `gone` still have. So it is too
-/// where nobody takes their place: a write that one of the remaining owners lacks is then on no majority.
+/// The partitions that need a generation without the members `gone`. Either only those members have some acknowledged
+/// write, or the partition is left with fewer owners, of which no majority may have it.
 pub(crate) fn stranded_without(
     ring: &Ring,
     known: &PeerStatuses,
