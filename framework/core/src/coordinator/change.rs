@@ -225,8 +225,8 @@ impl Coordinator {
                     out.push(Out::Missed { partition, owner })
                 }
                 proposers::Out::Prepared => self.counters.ballots += 1,
-                proposers::Out::Decided { id, partition, replicas, tally } => {
-                    self.counters.batches += 1;
+                proposers::Out::Decided { id, partition, replicas, tally, has_writes } => {
+                    self.counters.batches += u64::from(has_writes);
                     self.unconfirmed.written(now, id, (partition, &replicas, None), tally, out);
                 }
                 proposers::Out::Ended { id, outcome, was_proposed } => {

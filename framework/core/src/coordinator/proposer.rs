@@ -286,14 +286,23 @@ impl Proposer {
 
     fn decide(&mut self, round: &Round, slot: Slot, batch: &Arc<Batch>, cx: &mut Context<'_>) {
         let term = self.term();
+        // An acceptor that has missed the last decision shows only by accepting this batch that it has those writes.
+        let follows_writes = !term.last.writes.is_empty();
         (term.decided, term.last) = (slot, Arc::clone(batch));
         term.receipts.add(cx.now.tick, &batch.receipts);
         for index in self.quorums.all().iter() {
             self.request(index, round.id, Step::Decide(slot), cx);
         }
-        if !batch.writes.is_empty() {
+        let has_writes = !batch.writes.is_empty();
+        if has_writes || follows_writes {
             let (id, partition, replicas) = (round.id, self.register.0, self.replicas.clone());
-            cx.out.push(Out::Decided { id, partition, replicas, tally: round.final_tally() });
+            cx.out.push(Out::Decided {
+                id,
+                partition,
+                replicas,
+                tally: round.final_tally(),
+                has_writes,
+            });
         }
         self.has_failed &= batch.receipts.is_empty() || slot.is_first();
         for Taken { waiting, reply, .. } in self.taken.drain(..) {

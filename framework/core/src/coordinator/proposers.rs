@@ -72,8 +72,14 @@ pub(super) enum Out {
     Missed { partition: PartitionId, owner: Seat },
     /// A ballot is prepared.
     Prepared,
-    /// A batch with writes is decided. The acceptors that are open in `tally` may still answer `id`.
-    Decided { id: RequestId, partition: PartitionId, replicas: SmallVec<[Seat; 4]>, tally: Tally },
+    /// A batch with writes is decided, or the one after it. The acceptors that are open in `tally` may still answer `id`.
+    Decided {
+        id: RequestId,
+        partition: PartitionId,
+        replicas: SmallVec<[Seat; 4]>,
+        tally: Tally,
+        has_writes: bool,
+    },
     /// The proposer is done with a command.
     Ended { id: RequestId, outcome: Outcome, was_proposed: bool },
 }
