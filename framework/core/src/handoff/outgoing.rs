@@ -249,7 +249,7 @@ impl OutgoingHandoff {
             return;
         };
         let partition = page.partition;
-        self.pages.hear(now.tick, from);
+        self.pages.hear(now.tick, id);
         match response {
             Response::Compared { is_same: true } => {
                 self.counters.pages_same += 1;

@@ -29,7 +29,7 @@ impl IncomingHandoff {
             return;
         }
         let after = page.after.clone();
-        self.pages.hear(now.tick, from);
+        self.pages.hear(now.tick, id);
         if switched_on(Mark::PageThrownAway) {
             return self.give_up(now, id, RETRY_PAUSE, None, out);
         }

@@ -27,8 +27,17 @@ pub(crate) struct Pages<T> {
     pages_max: usize,
     timeout: Duration,
     on_their_way: BTreeMap<RequestId, Page<T>>,
-    heard_at: BTreeMap<Seat, Instant>,
+    heard: BTreeMap<Seat, Heard>,
     retry_at: Option<Instant>,
+}
+
+/// A peer's responses so far.
+#[derive(Clone, Copy, Debug, Default)]
+struct Heard {
+    /// When the last one came.
+    at: Instant,
+    /// When the latest of their requests was made.
+    asked_at: Instant,
 }
 
 /// A page in flight.
@@ -60,7 +69,7 @@ impl<T> Pages<T> {
             pages_max: settings.pages_max,
             timeout: settings.timeout,
             on_their_way: BTreeMap::new(),
-            heard_at: BTreeMap::new(),
+            heard: BTreeMap::new(),
             retry_at: None,
         }
     }
@@ -93,8 +102,11 @@ impl<T> Pages<T> {
 
     /// How long `page` has waited without any response from its peer, for any page.
     fn silence(&self, now: Instant, page: &Page<T>) -> Duration {
-        let heard_at = self.heard_at.get(&page.peer).copied().unwrap_or_default();
-        now.since(page.asked_at.max(heard_at))
+        now.since(page.asked_at.max(self.heard(page.peer).at))
+    }
+
+    fn heard(&self, peer: Seat) -> Heard {
+        self.heard.get(&peer).copied().unwrap_or_default()
     }
 
     /// Whether the request `id` belongs to a page in flight.
@@ -124,9 +136,12 @@ impl<T> Pages<T> {
         self.on_their_way.remove(&id)
     }
 
-    /// Records a response from `peer`, which is therefore not silent.
-    pub fn hear(&mut self, now: Instant, peer: Seat) {
-        self.heard_at.insert(peer, now);
+    /// Records a response to the request `id`. Its peer is therefore not silent.
+    pub fn hear(&mut self, now: Instant, id: RequestId) {
+        if let Some(page) = self.on_their_way.get(&id) {
+            let heard = self.heard.entry(page.peer).or_default();
+            *heard = Heard { at: now, asked_at: heard.asked_at.max(page.asked_at) };
+        }
     }
 
     /// The next partition in the queue, if the limit allows another page.
@@ -164,11 +179,13 @@ impl<T> Pages<T> {
         pages.map(|(&id, _)| id).collect()
     }
 
-    /// The timed-out requests and their peers. A request times out only if its peer has responded
-    /// to no page within the timeout.
+    /// The timed-out requests and their peers. A request times out if its peer has responded to no
+    /// page within the timeout, or to one that was asked for that much later.
     pub fn given_up(&self, now: Instant) -> Vec<(RequestId, Seat)> {
         let is_given_up = |page: &Page<T>| {
-            self.silence(now, page) >= self.timeout && !crate::planted!("pages-are-never-given-up")
+            let overtaken_by = self.heard(page.peer).asked_at.since(page.asked_at);
+            self.silence(now, page).max(overtaken_by) >= self.timeout
+                && !crate::planted!("pages-are-never-given-up")
         };
         let pages = self.on_their_way.iter().filter(|(_, page)| is_given_up(page));
         let pages = pages.inspect(|_| reached(Mark::FillPageGivenUp));
