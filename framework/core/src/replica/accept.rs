@@ -325,6 +325,13 @@ impl ReplicaStore {
             self.merge(&theirs.decided.writes, self.ignored_below(Origin::Here))?;
             self.acceptor.change(n).note_receipts(now.tick, &theirs.decided);
         }
+        // A replica that has gone back to its checkpoint lacks the batch of its own slot. To others this is no news.
+        let is_decided = self.acceptor.registers.entry(n).undecided.is_none();
+        if let Some(batch) = theirs.undecided.as_ref().filter(|_| theirs.slot == own && is_decided)
+        {
+            self.note_copied_batch(n, batch);
+            self.apply(now, n, batch)?;
+        }
         if theirs.slot == own && theirs.undecided.is_none()
             || crate::planted!("copied-acceptance-counts")
         {
