@@ -11,7 +11,7 @@
 //! store. `--planted` enables the named bug in a
 //! build with `--cfg planted="any"`.
 //!
-//! `--forks` tells the stories in which nodes lose what they have acknowledged.
+//! `--forks` tells the stories in which nodes lose what they have acknowledged, or those of the planted bug.
 //!
 //! `--report` prints one machine-readable line: runs, nanoseconds, and for the first failure its
 //! seed, checker, class, steps after shrinking and nanoseconds spent shrinking. Missing fields are
@@ -109,8 +109,10 @@ fn look(arguments: &Arguments) -> Result<bool, String> {
 
 fn tell_forks(arguments: &Arguments) -> bool {
     let (first, count) = (arguments.number(0).unwrap_or(0), arguments.number(1).unwrap_or(100));
+    let planted = arguments.after("--planted");
+    let stories = || all::STORIES.iter().filter(|(bug, _)| planted.is_none_or(|it| it == *bug));
     let failure = (first..first + count)
-        .find_map(|seed| all::STORIES.iter().find_map(|(_, tell)| Some((seed, tell(seed).err()?))));
+        .find_map(|seed| stories().find_map(|(_, tell)| Some((seed, tell(seed).err()?))));
     failure.inspect(|(seed, it)| println!("seed {seed}: {}: {}", it.checker, it.text)).is_none()
 }
 

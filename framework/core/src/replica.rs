@@ -464,7 +464,7 @@ impl Actor for ReplicaStore {
             }
             In::Leads(counts) => self.place.set_leads(counts),
             In::Polled(fence) => self.end_poll(now, fence, out),
-            In::RolledBack { has_served } => self.follow_rollback(now, has_served, out),
+            In::RolledBack(fork) => self.follow_rollback(now, &fork, out),
             In::Drop => self.drop_all(out),
         }
         if !self.checkpointer.is_whole() {

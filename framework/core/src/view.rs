@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::actor::Instant;
 use crate::clocks::TickOffset;
 use crate::id::{NodeId, Seat};
-use crate::reconfiguration::witness::Verdict;
+use crate::reconfiguration::witness::Trust;
 use crate::ring::Ring;
 
 /// The ring and the health of its members.
@@ -24,7 +24,7 @@ pub struct Health {
     /// The clock offsets of the peers that have reported their time, in the same order.
     clocks: Vec<(Seat, TickOffset)>,
     has_old_wire: bool,
-    verdict: Verdict,
+    trust: Trust,
 }
 
 /// What is known of one peer.
@@ -74,7 +74,7 @@ impl Health {
     #[must_use]
     pub fn new(mut peers: Vec<PeerHealth>) -> Self {
         peers.sort_by_key(|peer| peer.seat);
-        Self { peers, clocks: Vec::new(), has_old_wire: false, verdict: Verdict::Trusted }
+        Self { peers, clocks: Vec::new(), has_old_wire: false, trust: Trust::default() }
     }
 
     /// Adds the known offsets of the peers' monotonic clocks.
@@ -99,12 +99,12 @@ impl Health {
     }
 
     /// Notes whether this node may rely on its disk.
-    pub(crate) fn with_verdict(self, verdict: Verdict) -> Self {
-        Self { verdict, ..self }
+    pub(crate) fn with_trust(self, trust: Trust) -> Self {
+        Self { trust, ..self }
     }
 
-    pub(crate) fn verdict(&self) -> Verdict {
-        self.verdict
+    pub(crate) fn trust(&self) -> &Trust {
+        &self.trust
     }
 
     /// The state of the peer on `seat`; down when it is not known.

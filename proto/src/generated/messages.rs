@@ -608,7 +608,7 @@ pub struct PersistedIdentity {
     pub promised: ::core::option::Option<Ballot>,
     #[prost(message, optional, tag = "5")]
     pub accepted: ::core::option::Option<Proposal>,
-    /// What it knows as a witness: the postcard of a Ledger. Empty without a feature level.
+    /// What it knows as a witness: the postcard of a Ledger, then that of its Doubts, if any. Empty without a feature level.
     #[prost(bytes = "bytes", tag = "6")]
     pub ledger: ::prost::bytes::Bytes,
 }

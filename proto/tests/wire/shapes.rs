@@ -3,12 +3,13 @@
 use std::num::NonZeroU8;
 use std::sync::Arc;
 
+use peer_ring_core::actor::Wall;
 use peer_ring_core::id::{AppId, Epoch, NodeId};
 use peer_ring_core::identity::PersistedIdentity;
 use peer_ring_core::key::Partitions;
 use peer_ring_core::peer::{Body, Message};
 use peer_ring_core::reconfiguration::paxos::State;
-use peer_ring_core::reconfiguration::witness::{Ledger, Reading, Testimony};
+use peer_ring_core::reconfiguration::witness::{Doubts, Fork, Ledger, Reading, Testimony};
 use peer_ring_core::ring::{
     Definition, Definitions, Goal, Partitioning, Parts, Reason, Ring, Shape,
 };
@@ -132,16 +133,25 @@ fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
     let ring = Arc::new(Ring::clone(&ring).with_lineage(lineage).unwrap());
     assert_eq!(Protocols::WITH_LEVEL.under(&ring).common(Protocols::OURS), None);
     let own = Reading { vote: 1, run: 2, began: 3, count: 4 };
-    let testimony = word(Body::Testimony(Testimony { own, yours: Some(own), asks: true }.into()));
-    let ledger = Ledger { count: 5, vote: Some(6), readings: [(7, own)].into() };
+    let testimony = Testimony { own, yours: Some(own), asks: true, others: [(7, own)].into() };
+    let testimony = word(Body::Testimony(testimony.into()));
+    let ledger =
+        Ledger { count: 5, vote: Some(6), readings: [(7, own)].into(), ..Ledger::default() };
     let (who, state) = (
         PersistedIdentity { id: NodeId(1), vote: NodeId(2) },
         State { ring: Some(ring), ledger, ..State::default() },
     );
-    let samples =
-        [("testimony", encode(&testimony, WireVersion::V6)), ("kept", kept::encode(who, &state))];
+    let mut doubting = state.clone();
+    let fork = Fork { since: Wall(9), shared_with: [10].into() };
+    doubting.ledger.doubts = Doubts { unheard: [(7, Wall(8))].into(), fork };
+    let samples = [
+        ("testimony", encode(&testimony, WireVersion::V6)),
+        ("kept", kept::encode(who, &state)),
+        ("doubts", kept::encode(who, &doubting)),
+    ];
     let golden = crate::golden::file("level", &samples);
     assert_eq!(golden, samples.map(|(word, bytes)| (word.to_owned(), bytes)));
     assert_eq!(decode(golden[0].1.clone(), &WireLimits::default()), Ok(testimony));
     assert_eq!((golden[1].1[14], kept::decode(golden[1].1.clone())), (4, Ok((who, state))));
+    assert_eq!(kept::decode(golden[2].1.clone()), Ok((who, doubting)));
 }

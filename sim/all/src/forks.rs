@@ -9,16 +9,17 @@ use peer_ring_core::id::CallerId;
 use peer_ring_core::storage::Durability;
 use peer_ring_proto::hello::Protocols;
 use peer_ring_sim_core::check::Violation;
+use peer_ring_sim_core::faults::{Cut, Fault};
 use peer_ring_sim_core::subject::dialogue::Turn;
 use peer_ring_sim_core::subject::{Asking, Subject};
 use peer_ring_sim_core::world::cluster::Cluster;
 use peer_ring_sim_core::world::trace::Trace;
-use peer_ring_sim_core::world::{Happening, NodeIndex, World};
+use peer_ring_sim_core::world::{Happening, Hop, NodeIndex, World};
 
 use crate::{Call, Product, Reply, Settings, Told};
 
 /// Each story, which takes a seed, with the planted bug that it shows.
-pub const STORIES: [(&str, Tell); 6] = [
+pub const STORIES: [(&str, Tell); 7] = [
     ("goes-on-without-a-late-owner", |seed| boots_late(Story::forked(seed, Protocols::OURS))),
     ("goes-on-without-a-late-owner", |seed| boots_late(Story::forked(seed, Protocols::WITH_LEVEL))),
     ("the-lost-bring-their-records", |seed| {
@@ -29,6 +30,7 @@ pub const STORIES: [(&str, Tell); 6] = [
     }),
     ("no-checkpoint-is-kept", survives_amid_repair),
     ("rolled-back-disk-counts", is_rolled_back),
+    ("fork-is-copied", two_are_rolled_back),
 ];
 
 type Tell = fn(u64) -> Result<(), Violation>;
@@ -104,6 +106,48 @@ fn is_rolled_back(seed: u64) -> Result<(), Violation> {
         other => {
             Err(Violation::new("fork", format!("there were {bytes} bytes, and now {other:?}")))
         }
+    }
+}
+
+/// Two nodes get earlier disks back, and take writes together. The third returns at once, or meets only one of them at
+/// first, or returns after they have restarted.
+fn two_are_rolled_back(seed: u64) -> Result<(), Violation> {
+    let (mut story, [one, other, witness]) = (Story::new(seed, Protocols::WITH_LEVEL), NODES);
+    let snapshots = [one, other].map(|node| {
+        story.world.crash(node);
+        (node, story.world.copy_disk(node))
+    });
+    NODES.into_iter().for_each(|node| story.world.start(node));
+    story.pass(Duration::from_secs(2));
+    for round in 1..=5 {
+        assert!(story.add(&format!("m{round}"), 4), "all are up");
+        story.pass(Duration::from_secs(3));
+    }
+    NODES.into_iter().for_each(|node| story.world.crash(node));
+    for (node, snapshot) in snapshots {
+        story.world.roll_disk_back(node, snapshot);
+        story.world.start(node);
+    }
+    story.pass(Duration::from_secs(10));
+    assert!(story.add("a", 3), "the two know no better");
+    let hops = [Hop { from: other, to: witness }, Hop { from: witness, to: other }];
+    for (id, hop) in (0..).zip(hops).filter(|_| seed % 3 == 1) {
+        story.world.meddle(id, Fault::Cut(Cut { hop }));
+    }
+    for node in [one, other].into_iter().filter(|_| seed % 3 == 2) {
+        story.world.crash(node);
+        story.world.start(node);
+        story.pass(Duration::from_secs(2));
+    }
+    story.world.start(witness);
+    story.pass(Duration::from_secs(10));
+    (0..2).for_each(|id| story.world.cease(id));
+    story.pass(Duration::from_secs(10));
+    story.world.go_on_without(witness, vec![one, other]);
+    story.pass(Duration::from_secs(20));
+    match (story.ask("HGET {0}h m5-3"), story.ask("HGET {0}h a-0")) {
+        (Some(Told::Word(_)), Some(Told::Nil)) => story.end(),
+        other => Err(Violation::new("fork", format!("the two histories have left {other:?}"))),
     }
 }
 

@@ -310,7 +310,7 @@ impl ReplicaStore {
     fn doubt_wholeness(&mut self, most: Proof) {
         if self.checkpointer.is_whole() {
             // A replica that is being filled may have plain writes already. Those need no images.
-            let has_any = self.place.is_filled() || self.has_agreed_records();
+            let has_any = self.place.is_filled() || self.has_agreed_records_after(Stamp::ZERO);
             let upto = if has_any { self.checkpointer.newest } else { Stamp::ZERO };
             self.set_checkpoint(Checkpoint::Upto(upto));
         }
@@ -321,10 +321,10 @@ impl ReplicaStore {
         }
     }
 
-    fn has_agreed_records(&self) -> bool {
+    pub(super) fn has_agreed_records_after(&self, stamp: Stamp) -> bool {
         let mut has_any = false;
-        self.table.scan(Bound::Unbounded, &mut |key, _| {
-            has_any = self.is_agreed(key);
+        self.table.scan(Bound::Unbounded, &mut |key, held| {
+            has_any = stamp_of(held.freshness) > stamp && self.is_agreed(key);
             if has_any { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         });
         has_any

@@ -59,7 +59,8 @@ const GRACE_UNDER_PRESSURE: Duration = Duration::from_millis(250);
 #[derive(Default)]
 pub(super) struct Collector {
     pub marks: Watermarks,
-    /// The fence when the records were loaded, inherited or copied. A later one says nothing about them.
+    /// The fence when the records were loaded, inherited or copied, or up to which they have been complete since. A
+    /// later one says nothing about them.
     pub first_fence: Watermark,
     /// The number of tombstones removed.
     pub removed: u64,
@@ -96,6 +97,11 @@ impl Collector {
     /// Has the watermarks raised to `mark`, if this replica starts collections.
     pub fn want(&mut self, mark: Watermark) {
         self.wanted = self.wanted.join(mark);
+    }
+
+    /// The last collection that its records are known to have seen.
+    pub fn vouched(&self) -> Watermark {
+        self.first_fence.max(self.marks.complete)
     }
 
     /// Whether the owners exchange their records.
@@ -189,6 +195,7 @@ impl ReplicaStore {
             self.remove_tombstones(now, b"");
             self.advance(now, out);
         } else {
+            self.collector.first_fence = self.collector.vouched();
             let marks = Watermarks { complete: Watermark::NONE, ..self.collector.marks };
             self.set_marks(now, marks, out);
         }
@@ -210,9 +217,8 @@ impl ReplicaStore {
         theirs: Watermarks,
         out: &mut Outbox<Out>,
     ) -> bool {
-        let vouched = self.collector.first_fence.max(self.collector.marks.complete);
         let is_off = crate::planted!("rolled-back-disk-counts") || crate::planted::is_any_chosen();
-        if theirs.collected <= vouched || is_off {
+        if theirs.collected <= self.collector.vouched() || is_off {
             return false;
         }
         self.recover_anew(now, out);
@@ -304,14 +310,17 @@ impl ReplicaStore {
         source: &PageSource,
         out: &mut Outbox<Out>,
     ) -> Result<usize, Refusal> {
+        let Wants { recover, generation, .. } = self.place.wants();
+        let is_heir = recover && generation == Generation::Beginning && source.is_recovering;
+        if let Some(theirs) = source.marks.as_ref().filter(|_| is_heir) {
+            self.yield_to_collection(theirs.marks.collected, out);
+        }
         for (n, register) in source.marks.iter().flat_map(|marks| &marks.registers) {
             self.adopt(now, *n, register, out)?;
         }
         if source.is_recovering {
             let (own, theirs) = (self.collector.marks, source.marks.as_ref().map(|it| it.marks));
             // An heir may lack any record. One that has known the last collection has none that is obsolete.
-            let Wants { recover, generation, .. } = self.place.wants();
-            let is_heir = recover && generation == Generation::Beginning;
             let theirs = theirs.filter(|it| is_heir && it.fence >= own.collected);
             theirs.into_iter().for_each(|theirs| self.learn(now, theirs, out));
             return self.repair(records, theirs.map_or(own.collected, |_| Watermark::NONE));

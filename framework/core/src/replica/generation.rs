@@ -2,7 +2,8 @@
 //!
 //! An owner that the generation waits for is an **heir**. It goes back to its [checkpoint](super::checkpoint), so each
 //! heir has a state that the partition once had. A recovering heir then copies all the others. Of such states the
-//! latest wins in every record, so the generation begins with that one.
+//! latest wins in every record, so the generation begins with that one. That needs its tombstones: an heir from before
+//! their collection, such as a former owner, gives its state up.
 //!
 //! Any other replica may have batches that no heir has, which contradict what is agreed from now on. It **sets aside**
 //! all its agreed records. Its other records are merged as ever.
@@ -14,10 +15,11 @@ use bytes::Bytes;
 use crate::actor::{Now, Outbox};
 use crate::hlc::Stamp;
 use crate::quorum::REPLICAS_MAX;
+use crate::reconfiguration::witness::Fork;
 use crate::record::Freshness;
 use crate::replica::accept::Acceptor;
 use crate::replica::checkpoint::{image_key, stamp_of};
-use crate::replica::{Checkpoint, Out, Packed, ReplicaStore, Watermarks};
+use crate::replica::{Checkpoint, Out, Packed, ReplicaStore, Watermark, Watermarks};
 use crate::ring::Ring;
 use crate::storage::Change;
 
@@ -81,6 +83,7 @@ impl ReplicaStore {
         let has_shrunk = owners.len() < ring.register(REPLICAS_MAX).into();
         if (has_gone_back || has_shrunk) && self.place.is_filled() {
             self.place.distrust();
+            self.collector.first_fence = self.collector.vouched();
             self.collector.marks.complete = Default::default();
         }
         if let Some(loss) = loss.filter(|it| !matches!(it, Loss::Undone(0) | Loss::Superseded(0))) {
@@ -89,18 +92,51 @@ impl ReplicaStore {
     }
 
     /// Recovers after a rollback of the disk. Batches that were decided on its old records contradict those of the others.
-    pub(super) fn follow_rollback(&mut self, now: Now, has_served: bool, out: &mut Outbox<Out>) {
-        if has_served && self.place.has_caught_up() {
-            let count = self.set_all_aside();
-            self.acceptor.is_dirty = true;
-            self.set_checkpoint(Checkpoint::Whole);
-            if count > 0 {
-                out.push(Out::Lost(Loss::Superseded(count)));
-            }
+    pub(super) fn follow_rollback(&mut self, now: Now, fork: &Fork, out: &mut Outbox<Out>) {
+        if self.meets_another_history(fork) && self.has_changed_after(Stamp::at(fork.since)) {
+            self.give_up_state(out);
         }
         if self.place.is_filled() {
             self.recover_anew(now, out);
         }
+    }
+
+    /// Gives up the state of this heir if it is from before the tombstones that another heir knows to be `collected`.
+    pub(super) fn yield_to_collection(&mut self, collected: Watermark, out: &mut Outbox<Out>) {
+        if collected <= self.collector.vouched() {
+            return;
+        }
+        self.collector.first_fence = collected;
+        if self.has_agreed_records_after(Stamp::ZERO) {
+            self.give_up_state(out);
+            out.push(Out::CopyAnew);
+            out.push(Out::Wants(self.place.wants()));
+        }
+    }
+
+    fn give_up_state(&mut self, out: &mut Outbox<Out>) {
+        let count = self.set_all_aside();
+        self.acceptor.is_dirty = true;
+        self.set_checkpoint(Checkpoint::Whole);
+        if count > 0 {
+            out.push(Out::Lost(Loss::Superseded(count)));
+        }
+    }
+
+    /// Whether an owner or a target had no part in `fork`. Otherwise the fork is all that is left of the partition.
+    fn meets_another_history(&self, fork: &Fork) -> bool {
+        self.place.ring().is_some_and(|ring| {
+            let targets = ring.targets(self.partition, ring.target_replicas()).unwrap_or_default();
+            let mut all = ring.owners(self.partition, ring.replicas()).iter().chain(targets);
+            all.any(|it| *it != self.seat && !fork.shared_with.contains(&it.0))
+        })
+    }
+
+    fn has_changed_after(&self, stamp: Stamp) -> bool {
+        let registers = &self.acceptor.registers;
+        registers.0.iter().any(|register| register.latest > stamp)
+            || registers.undecided().any(|(_, batch)| batch.latest > stamp)
+            || self.checkpointer.newest > stamp && self.has_agreed_records_after(stamp)
     }
 
     /// Forgets the agreed records, and the votes on them. Returns the number of values that it sets aside.

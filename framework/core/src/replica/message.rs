@@ -9,6 +9,7 @@ use crate::change::{Task, TaskResult};
 use crate::hlc::Stamp;
 use crate::id::{AppId, Epoch, NodeId, RequestId, Seat};
 use crate::peer::{Entry, PageMarks, Refusal, Request, Response};
+use crate::reconfiguration::witness::Fork;
 use crate::record::Version;
 use crate::replica::{CacheMiss, Loss, PullState, ReplicaCounts, Watermark};
 use crate::ring::Ring;
@@ -100,10 +101,7 @@ pub enum In {
     /// No fallback holds a hint below the fence of an [`Out::Poll`], so it may be raised.
     Polled(Watermark),
     /// The node's disk was rolled back, so the replica may lack what it has acknowledged.
-    RolledBack {
-        /// Whether the node did not wait for that verdict, and may have decided batches on its old records.
-        has_served: bool,
-    },
+    RolledBack(Arc<Fork>),
     /// Drop the records: this replica is not an owner, and all owners hold them.
     Drop,
 }

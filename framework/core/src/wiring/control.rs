@@ -13,7 +13,7 @@ use crate::reconfiguration::node_status::Report;
 use crate::reconfiguration::paxos;
 use crate::reconfiguration::policy::{self, Change, Order, OrderRefused, Plan};
 use crate::reconfiguration::reconfigurator::{self, NoRing, Reconfigurator};
-use crate::reconfiguration::witness::Verdict;
+use crate::reconfiguration::witness::{Trust, Verdict};
 use crate::ring::{Definitions, Member, Ring};
 use crate::view::{Health, View};
 
@@ -164,7 +164,7 @@ pub struct Control {
     /// Whether a member speaks no wire version with changes.
     has_old_wire: bool,
     /// What the shards were told about their disk.
-    verdict: Verdict,
+    trust: Trust,
     from_membership: Outbox<membership::Out>,
     from_reconfigurator: Outbox<reconfigurator::Out>,
 }
@@ -179,7 +179,7 @@ impl Control {
             keeps_records: false,
             told: None,
             has_old_wire: false,
-            verdict: Verdict::Trusted,
+            trust: Trust::default(),
             reconfigurator: Reconfigurator::new(settings),
             view: View::default(),
             from_membership: Outbox::new(),
@@ -307,13 +307,20 @@ impl Control {
             let is_old = self.view.ring.iter().any(|it| known.with_old_wire(it).next().is_some());
             has_changed |= is_old != std::mem::replace(&mut self.has_old_wire, is_old);
         }
-        let verdict = self.reconfigurator.verdict();
-        has_changed |= verdict != std::mem::replace(&mut self.verdict, verdict);
+        let verdict = match self.trust.verdict {
+            // The shards leave this state under the ring that ends it.
+            Verdict::RolledBack if !may_tell => Verdict::RolledBack,
+            _ => self.reconfigurator.verdict(),
+        };
+        if (verdict, self.reconfigurator.doubts()) != (self.trust.verdict, &self.trust.doubts) {
+            self.trust = Trust { verdict, doubts: self.reconfigurator.doubts().clone() };
+            has_changed = true;
+        }
         if has_changed {
-            let health = || Health::clone(&self.view.health).with_verdict(verdict);
+            let health = || Health::clone(&self.view.health).with_trust(self.trust.clone());
             let health = match self.has_old_wire {
                 true => Arc::new(health().with_old_wire()),
-                false if verdict != Verdict::Trusted => Arc::new(health()),
+                false if self.trust != Trust::default() => Arc::new(health()),
                 false => Arc::clone(&self.view.health),
             };
             out.push(ControlOut::View(View { ring: self.told.clone(), health }));
@@ -422,6 +429,10 @@ impl Actor for Control {
 
     fn wake(&mut self, now: Now, out: &mut Outbox<ControlOut>) {
         self.membership.wake(now, &mut self.from_membership);
+        // After a pause, the reconfigurator would otherwise act on the health from before it.
+        if self.from_membership.iter().any(|it| matches!(it, membership::Out::Health(_))) {
+            self.route(now, false, out);
+        }
         self.reconfigurator.wake(now, &mut self.from_reconfigurator);
         self.route(now, false, out);
     }

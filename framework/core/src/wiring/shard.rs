@@ -39,7 +39,7 @@ use crate::handoff::transfer::{self, Counters, TransferWindow};
 use crate::id::{ActorId, CallerId, Epoch, NodeId, PartitionId, RequestId, Seat};
 use crate::key::Partitions;
 use crate::peer::Lane;
-use crate::reconfiguration::witness::Verdict;
+use crate::reconfiguration::witness::Trust;
 use crate::replica::{self, MemoryTable, PullState, ReplicaStore, TableStats};
 use crate::ring::Ring;
 use crate::view::View;
@@ -120,7 +120,7 @@ pub struct Shard {
     /// Whether the replicas were restored from before a restart.
     is_restored: bool,
     /// Whether the replicas may rely on what was restored.
-    verdict: Verdict,
+    trust: Trust,
     checks_positions: bool,
     /// The partitions that had records when the node last ran, if that is known.
     held_before: Option<(Partitions, BTreeSet<PartitionId>)>,
@@ -200,7 +200,7 @@ impl Shard {
             answers: Vec::new(),
             touched: Vec::new(),
             is_restored: false,
-            verdict: Verdict::Trusted,
+            trust: Trust::default(),
             checks_positions: false,
             held_before: None,
             from_turn: Outbox::new(),
@@ -323,7 +323,7 @@ impl Shard {
                 None => {}
             }
         }
-        self.take_verdict(view.health.verdict());
+        self.take_trust(view.health.trust());
         self.steps.push_back(Step::OutgoingHandoff(outgoing::In::Health(Arc::clone(&view.health))));
         self.steps.push_back(Step::Exchange(exchange::In::Health(Arc::clone(&view.health))));
         self.steps.push_back(Step::HintPoll(poll::In::Health(Arc::clone(&view.health))));

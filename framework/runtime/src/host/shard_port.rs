@@ -104,6 +104,7 @@ pub struct ShardPort {
     order: Option<Order>,
     /// Whether the last order may still linger.
     is_lingering: bool,
+    rollback_logged_at: Option<Instant>,
     loads: Vec<Load>,
     /// The other end of messages within this node.
     home: Option<Home>,
@@ -152,6 +153,7 @@ impl ShardPort {
             desk,
             order: None,
             is_lingering: false,
+            rollback_logged_at: None,
             loads: Vec::new(),
             home: None,
             local: Vec::new(),
@@ -299,6 +301,17 @@ impl ShardPort {
             control.do_send(Inputs(vec![ControlIn::Shard { index: self.index, report }]));
         }
     }
+
+    /// A rollback hits all partitions, so one line a minute stands for them.
+    fn log_rollback(&mut self, now: Instant, partition: PartitionId) {
+        if self.rollback_logged_at.is_none_or(|at| now.since(at) >= Duration::from_secs(60)) {
+            self.rollback_logged_at = Some(now);
+            tracing::warn!(
+                %partition,
+                "the records are older than the other owners know them, as after a disk was rolled back: recovering"
+            );
+        }
+    }
 }
 
 fn log_loss(partition: PartitionId, loss: Loss) {
@@ -333,10 +346,7 @@ impl NodePort<Shard> for ShardPort {
             ShardOut::Send { to, message } => self.send(to, message, echo),
             ShardOut::Report(report) => self.tell(report),
             ShardOut::AppPanicked(panic) => self.panics.tell(now, &panic),
-            ShardOut::RolledBack(partition) => tracing::warn!(
-                %partition,
-                "the records are older than the other owners know them, as after a disk was rolled back: recovering"
-            ),
+            ShardOut::RolledBack(partition) => self.log_rollback(now.tick, partition),
             ShardOut::Lost(partition, loss) => log_loss(partition, loss),
             ShardOut::Announce { app, records } => {
                 self.home.iter().for_each(|home| home.links.listeners().announce(app, &records));

@@ -56,6 +56,7 @@ impl Voter {
         }
         let mut ledger = std::mem::take(&mut self.state.ledger);
         ledger.readings.retain(|seat, _| ring.member(Seat(*seat)).is_some());
+        ledger.doubts.unheard.retain(|seat, _| ring.member(Seat(*seat)).is_some());
         self.state = State { ring: Some(ring), ledger, ..State::default() };
         true
     }

@@ -3,6 +3,7 @@
 use super::*;
 use crate::change::{Ballot, Previous, Slot};
 use crate::peer::Summarized;
+use crate::reconfiguration::witness::Fork;
 
 impl World {
     /// The first owner under a ring with generations. It has applied the batch `a=1 b=1`.
@@ -107,12 +108,18 @@ fn a_whole_heir_keeps_all_and_goes_on_counting() {
 }
 
 #[test]
-fn a_rolled_back_replica_sets_its_records_aside_if_it_has_served_with_them() {
-    for has_served in [false, true] {
+fn a_rolled_back_replica_sets_aside_only_what_it_has_changed_without_some_owner() {
+    for (has_changed, sharers, sets_aside) in [(false, 2, false), (true, 2, true), (true, 3, false)]
+    {
         let mut world = World::agreed();
-        let told = world.tell(In::RolledBack { has_served });
-        assert_eq!(told.iter().any(|it| matches!(it, Out::Lost(Loss::Superseded(2)))), has_served);
-        assert_eq!(world.store.table().get(&table_key_of("a")).is_none(), has_served);
+        if has_changed {
+            world.decide(2, Previous::Slot(slot(1)), batch(Stamp::at(Wall(6)).0, &[("a", 2)]));
+        }
+        let owners = &world.ring.preference(PartitionId(0))[..sharers];
+        let fork = Fork { since: Wall(5), shared_with: owners.iter().map(|it| it.0).collect() };
+        let told = world.tell(In::RolledBack(fork.into()));
+        assert_eq!(told.iter().any(|it| matches!(it, Out::Lost(Loss::Superseded(2)))), sets_aside);
+        assert_eq!(world.store.table().get(&table_key_of("a")).is_none(), sets_aside);
         assert!(world.store.is_recovering());
     }
 }

@@ -2,11 +2,12 @@
 //! turn.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use crate::actor::{Now, Outbox};
 use crate::id::PartitionId;
 use crate::key::Partitions;
-use crate::reconfiguration::witness::Verdict;
+use crate::reconfiguration::witness::{Trust, Verdict};
 use crate::record::RecordRef;
 use crate::replica;
 use crate::storage::PersistedPlace;
@@ -27,15 +28,15 @@ impl Shard {
         }
     }
 
-    /// Has all replicas recover, if witnesses have shown that the disk was rolled back.
-    pub(super) fn take_verdict(&mut self, verdict: Verdict) {
-        let before = std::mem::replace(&mut self.verdict, verdict);
-        if before != verdict && verdict == Verdict::RolledBack {
-            let has_served = before == Verdict::Trusted;
+    /// Has all replicas recover, if witnesses have shown that the disk was rolled back. They hear it under each ring up to
+    /// the one that names the node again, since they copy nothing before that one.
+    pub(super) fn take_trust(&mut self, trust: &Trust) {
+        let before = std::mem::replace(&mut self.trust, trust.clone());
+        if [before.verdict, trust.verdict].contains(&Verdict::RolledBack) {
+            let fork = Arc::new(trust.doubts.fork.clone());
             let own: Vec<_> = self.replicas().map(|(partition, _)| partition).collect();
-            self.steps.extend(
-                own.into_iter().map(|it| Step::Replica(it, replica::In::RolledBack { has_served })),
-            );
+            let tell = |it| Step::Replica(it, replica::In::RolledBack(Arc::clone(&fork)));
+            self.steps.extend(own.into_iter().map(tell));
         }
     }
 

@@ -31,21 +31,13 @@ impl Shard {
             Body::Request { id, request } => {
                 self.request(now, from, id, message.epoch, request, out);
             }
+            // Its request was sent before the peer was excluded, and times out.
+            Body::Response { .. } if self.excludes(from) => {}
             Body::Response { id, response } => {
                 if let Response::Refused(Refusal::WrongEpoch | Refusal::Behind) = response {
                     out.push(ShardOut::Report(Report::OtherRing(from)));
                 }
-                self.steps.push_back(if !id.is_background() {
-                    Step::Coordinator(coordinator::In::Answer { from, id, response })
-                } else if self.exchange.awaits(id) {
-                    Step::Exchange(exchange::In::Answer { from, id, response })
-                } else if self.poll.awaits(id) {
-                    Step::HintPoll(poll::In::Answer { from, id, response })
-                } else if self.outgoing.awaits(id) {
-                    Step::OutgoingHandoff(outgoing::In::Answer { from, id, response })
-                } else {
-                    Step::IncomingHandoff(incoming::In::Answer { from, id, response })
-                });
+                self.take_response(from, id, response);
             }
             Body::Leaving
             | Body::Testimony(_)
@@ -54,6 +46,27 @@ impl Shard {
             | Body::Ring(_)
             | Body::Paxos(_) => {}
         }
+    }
+
+    #[inline]
+    fn take_response(&mut self, from: Seat, id: RequestId, response: Response) {
+        self.steps.push_back(if !id.is_background() {
+            Step::Coordinator(coordinator::In::Answer { from, id, response })
+        } else if self.exchange.awaits(id) {
+            Step::Exchange(exchange::In::Answer { from, id, response })
+        } else if self.poll.awaits(id) {
+            Step::HintPoll(poll::In::Answer { from, id, response })
+        } else if self.outgoing.awaits(id) {
+            Step::OutgoingHandoff(outgoing::In::Answer { from, id, response })
+        } else {
+            Step::IncomingHandoff(incoming::In::Answer { from, id, response })
+        });
+    }
+
+    /// Whether one of the two disks may have been [put back](crate::reconfiguration::witness), for all that is known.
+    #[inline]
+    fn excludes(&self, peer: Seat) -> bool {
+        self.trust.excludes(peer) && peer != self.seat
     }
 
     fn request(
@@ -70,6 +83,10 @@ impl Shard {
             let refusal = Response::Refused(self.refusal_without_replica(partition, epoch));
             return self.respond(from, id, self.epoch(), refusal, out);
         };
+        if self.excludes(from) && !matches!(request, Request::Cancel { .. }) {
+            let refusal = Response::Refused(Refusal::NotReady);
+            return self.respond(from, id, self.layout_epoch(partition), refusal, out);
+        }
         if begins_a_page(&request) && self.is_too_busy_for(now, partition, from) {
             reached(Mark::SourceBusy);
             self.counters.refused_busy += 1;
@@ -213,12 +230,15 @@ impl Shard {
     }
 
     pub(super) fn send(
-        &self,
+        &mut self,
         to: Seat,
         id: RequestId,
         request: Request,
         out: &mut Outbox<ShardOut>,
     ) {
+        if self.excludes(to) && !matches!(request, Request::Cancel { .. }) {
+            return self.take_response(to, id, Response::Refused(Refusal::NotReady));
+        }
         let partition = request.partition(|key| self.partitions.of(key));
         let epoch = partition.map_or(self.epoch(), |partition| self.layout_epoch(partition));
         let message = Message { epoch, body: Body::Request { id, request } };

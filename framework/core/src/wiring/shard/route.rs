@@ -68,7 +68,7 @@ impl Shard {
         out: &mut Outbox<ShardOut>,
     ) {
         // Only the coordinator asks for a replica that another shard has got. No replica answers before the witnesses.
-        if !self.has(partition) || self.verdict == Verdict::Pending && is_request(&input) {
+        if !self.has(partition) || self.trust.verdict == Verdict::Pending && is_request(&input) {
             return self.refuse(partition, &input, Refusal::NotReady, out);
         }
         if self.overruns_disk(now, &input) {
@@ -397,7 +397,7 @@ fn is_about_moves(input: &replica::In) -> bool {
         replica::In::Ring(_)
         | replica::In::CaughtUp(_)
         | replica::In::Joined(_)
-        | replica::In::RolledBack { .. }
+        | replica::In::RolledBack(_)
         | replica::In::Drop => true,
         replica::In::Request { .. }
         | replica::In::ExecuteAndReplicate { .. }
