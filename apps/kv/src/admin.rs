@@ -30,8 +30,9 @@ use thiserror::Error;
 
 use crate::app::Kv;
 use crate::client::{KvClient, QueueError, UnknownNamespace};
-use crate::namespace::{Consistency, Patch, Settings};
+use crate::namespace::purge::closed;
 use crate::namespace::{DEFAULT, Definition, Flaw, Namespace, NamespaceList, NamespaceReport};
+use crate::namespace::{Patch, Settings};
 
 /// How often an order is submitted while other changes of the ring come first.
 const ATTEMPTS_MAX: u32 = 30;
@@ -130,19 +131,8 @@ impl NamespaceAdmin {
         if name == DEFAULT {
             return Err(Flaw::new("name", "the default namespace cannot be dropped").into());
         }
-        self.define(name, |found| {
-            let it = found.definition.ok_or_else(|| unknown(name))?;
-            let consistency =
-                it.consistency.filter(|_| !it.is_agreed()).or(Some(Consistency::Quorum));
-            Ok(Some(Definition {
-                is_dropped: true,
-                sloppy: false,
-                history: None,
-                consistency,
-                ..it
-            }))
-        })
-        .await
+        let close = |found: &Found| found.definition.map(closed).ok_or_else(|| unknown(name));
+        self.define(name, |found| close(found).map(Some)).await
     }
 
     async fn check_no_queues(&self, name: &str) -> Result<(), AdminError> {

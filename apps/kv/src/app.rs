@@ -210,15 +210,7 @@ impl App for Kv {
     fn handle(&mut self, records: &mut Records<'_>, command: Command) -> Reply {
         let namespace = &command.namespace;
         if namespace.is_remains() {
-            let is_dropped = self.namespaces.dropped().contains(namespace.configured());
-            let clears = is_dropped && matches!(command.action, Action::ClearAll { .. });
-            return Reply::Count(if clears {
-                clear(records, Log::new(None), namespace.databases())
-                    + collection::clear_pages(records, namespace)
-                    + request_id::clear(records, namespace)
-            } else {
-                0
-            });
+            return self.purge(records, command);
         }
         if self.namespaces.is_closed(namespace) && command.action.writes() {
             return Reply::Rejected(Rejection::NoNamespace);
@@ -308,6 +300,30 @@ impl App for Kv {
             (Reply::Keys(one), Reply::Keys(other)) => Reply::Keys(one.union(other, limit)),
             (sum, _) => sum,
         })
+    }
+}
+
+impl Kv {
+    /// Runs a [step of a drop](crate::namespace::purge).
+    fn purge(
+        &self,
+        records: &mut Records<'_>,
+        Command { namespace, action, .. }: Command,
+    ) -> Reply {
+        match action {
+            // A count of zero would say that nothing is left, but this replica may not have heard of the drop yet.
+            Action::ClearAll { .. }
+                if !self.namespaces.dropped().contains(namespace.configured()) =>
+            {
+                Reply::Rejected(Rejection::NoNamespace)
+            }
+            Action::ClearAll { .. } => Reply::Count(
+                clear(records, Log::new(None), namespace.databases())
+                    + collection::clear_pages(records, &namespace)
+                    + request_id::clear(records, &namespace),
+            ),
+            _ => Reply::Count(0),
+        }
     }
 }
 

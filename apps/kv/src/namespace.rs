@@ -2,6 +2,8 @@
 
 mod definition;
 mod namespaces;
+#[doc(hidden)]
+pub mod purge;
 mod report;
 
 use std::borrow::Borrow;
@@ -118,8 +120,7 @@ impl Namespace {
     }
 
     /// A virtual database that can only be cleared. That deletes the keys of all databases while the
-    /// namespace is being dropped, and does nothing once it has been created again.
-    #[cfg(feature = "server")]
+    /// namespace is being dropped, and is refused otherwise.
     pub(crate) fn remains(&self) -> Self {
         Self(format!("{}:{INDEX}", self.configured_name()))
     }

@@ -6,7 +6,6 @@
 //! It also trims the histories, when one has begun or ended. Every node notes that, in case it becomes that primary.
 
 use std::convert::Infallible;
-use std::num::NonZeroU8;
 use std::time::Duration;
 
 use futures::stream::{self, TryStreamExt};
@@ -17,9 +16,7 @@ use peer_ring_core::ring::Ring;
 use super::{Found, NamespaceAdmin};
 use crate::app::{Action, Command, Quorum, Reply};
 use crate::history::{Answer, Query};
-use crate::keyspace::Sizes;
-use crate::namespace::Namespace;
-use crate::redis::Program;
+use crate::namespace::{Namespace, purge};
 use crate::waiters::Waiters;
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -87,24 +84,19 @@ impl NamespaceAdmin {
         let clear = |at| self.clear(&ring, namespace, at);
         stream::iter(starts).try_for_each_concurrent(PARALLEL_MAX, clear).await.ok()?;
         let found = self.find(namespace.name()).ok()?;
-        let lists = |ring: &Ring| (ring.partitioning(), ring.members().to_vec(), ring.replicas());
-        let is_same =
-            lists(&found.ring) == lists(&ring) && found.definition.is_some_and(|it| it.is_dropped);
-        let order = self.order(namespace.name(), &found, None).ok()?.filter(|_| is_same)?;
+        let order = self.order(namespace.name(), &found, None).ok()?;
+        let order = order.filter(|_| purge::is_still_clear(&ring, &found.ring))?;
         self.handle.order(order).await.ok().map(drop)
     }
 
     async fn clear(&self, ring: &Ring, namespace: &Namespace, at: u64) -> Result<(), Failure> {
-        let ask = |quorum, action| {
-            self.handle.ask(Command { namespace: namespace.remains(), quorum, action })
-        };
-        // A change that does nothing finishes any that is undecided, which could write later.
-        let (watched, ops, sizes) = (Vec::new(), Vec::new(), Sizes::default());
-        let nothing = Program { position: at, watched, ops, sizes, ttl_ms: None };
-        ask(Quorum::default(), Action::Redis(nothing.into())).await?;
-        let owners = ring.owners(ring.partition(Key::at(at)), ring.replicas()).len();
-        let all = u8::try_from(owners).ok().and_then(NonZeroU8::new);
-        while ask(Quorum { n: all, q: all }, Action::ClearAll { at }).await? != Reply::Count(0) {}
-        Ok(())
+        self.handle.ask(purge::settle(namespace, at)).await?;
+        loop {
+            match self.handle.ask(purge::clear(ring, namespace, at)).await? {
+                Reply::Count(0) => return Ok(()),
+                Reply::Count(_) => {}
+                _ => return Err(Failure::NotReady),
+            }
+        }
     }
 }
