@@ -215,9 +215,8 @@ impl StatusRow {
         }
         if self.partitions_in_doubt > 0 {
             lines.push(format!(
-                "in doubt: {} of {address}: a majority of the owners had no records \
-                 left when the node came back; writes that the others had missed are lost, if \
-                 there were any",
+                "in doubt: {} of {address}: a majority of the owners had lost all or the last of \
+                 their records; writes that the others had missed are lost, if there were any",
                 partitions(self.partitions_in_doubt)
             ));
         }

@@ -24,8 +24,8 @@ pub enum HelloRefusal {
     /// There is no protocol that both speak.
     #[error(
         "node {} speaks protocols {} and node {} {}: upgrade the older one, or raise its \
-         links.wire_max; a cluster that was founded or finalized with protocol 7 needs that; one with a history needs protocol 6, until `peer-ring namespace set NAME \
-         --history none`; one whose ring has its namespaces, or other partitions than at first, \
+         links.wire_max; a cluster that was founded or finalized with protocol 7 needs that; one \
+         with a history needs protocol 6, until `peer-ring namespace set NAME --history none`; one whose ring has its namespaces, or other partitions than at first, \
          needs protocol 5; one with an agreed namespace needs protocol 4, until `peer-ring namespace \
          set NAME --consistency quorum`",
         .ours.0, .ours.1, .theirs.0, .theirs.1

@@ -61,7 +61,8 @@ It also helps when a majority of some partition's owners is lost, so that no evi
 
 Recovery may lose:
   - ring changes that only the lost nodes knew of. Lost nodes that are alive must not serve clients
-    until they have reached the cluster again. They then set their agreed records aside.
+    until they have reached the cluster again. They then set their agreed records aside, or
+    stop with an error if an upgrade is not finalized.
   - records whose copies were all on the lost nodes, and acknowledged writes whose quorum had its
     last copies there. Those copies no longer count.
 The lost nodes are removed from the ring, and other members take their places and copy what is

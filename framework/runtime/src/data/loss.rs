@@ -53,9 +53,9 @@ impl HandleState {
         if stats.partitions_in_doubt > 0 {
             tracing::error!(
                 partitions = stats.partitions_in_doubt,
-                "records may be lost: when this node came back, a majority of the owners of \
-                 these partitions had restarted empty and recovered from the rest, which may \
-                 have missed writes"
+                "records may be lost: a majority of the owners of these partitions had lost \
+                 all or the last of their records. They go on from what is left, which may \
+                 lack writes"
             );
         }
         let partitions = stats.partitions_lost;
