@@ -25,12 +25,15 @@ use crate::Settings;
 /// The keys without a hash tag.
 pub(crate) const LOOSE_KEYS: [&str; 4] = ["k0", "k1", "k2", "k3"];
 
+pub(crate) const DROP: &str = "DROP";
+
 /// What a client asks.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Call {
     /// A Redis command, or a transaction. Two more commands do what the HTTP front offers: `ONCE key id` increments
-    /// with a request id, and `HISTORY key` reads the values that the key has had.
+    /// with a request id, and `HISTORY key` reads the values that the key has had. `DROP` drops the namespace of the keys
+    /// with the letter `q`, and creates it again.
     Store(String),
     /// A call to a queue.
     Queue(queue::Call),
@@ -39,7 +42,7 @@ pub enum Call {
 }
 
 /// The calls to the store, by feature. `@` is a hash tag, and `?` a small number.
-pub(crate) const FEATURES: [(&str, &[&str]); 12] = [
+pub(crate) const FEATURES: [(&str, &[&str]); 13] = [
     ("strings", &["SET @s1 #*", "SET @s2 #", "GET @s1", "GET @s2", "GETSET @s1 #", "SETNX @s2 #"]),
     (
         "several keys",
@@ -133,6 +136,21 @@ pub(crate) const FEATURES: [(&str, &[&str]); 12] = [
             "DEL @q1 @q2 @q3",
         ],
     ),
+    (
+        "drops",
+        &[
+            DROP,
+            "MSET @q1 # @q2 #",
+            "MSET @q1 # @q2 #",
+            "MGET @q1 @q2",
+            "MGET @q2 @q1",
+            "RPUSH @q3 a#* b#*",
+            "LLEN @q3 ; LRANGE @q3 0 -1",
+            "ONCE @q4 ?",
+            "ONCE @q4 ?",
+            "GET @q4",
+        ],
+    ),
     ("histories", &["INCR @n", "HISTORY @n"]),
     (
         "listings",
@@ -162,7 +180,7 @@ impl Call {
         stream.shuffle(&mut features);
         features.retain(|at| match FEATURES.get(*at) {
             Some(("histories", _)) => settings.has_history,
-            Some(("quotas", _)) => settings.quota_bytes > 0,
+            Some(("quotas" | "drops", _)) => settings.quota_bytes > 0,
             Some(("scripts", _)) => HAS_SCRIPTS,
             Some(_) | None => true,
         });
@@ -198,6 +216,10 @@ impl Call {
                 "'{words}' is not among the forms of calls that runs draw; `sim draw` shows those"
             )),
         }
+    }
+
+    pub(crate) fn is_drop(&self) -> bool {
+        matches!(self, Self::Store(text) if text == DROP)
     }
 
     /// The first feature that has such a call.

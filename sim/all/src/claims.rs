@@ -24,7 +24,9 @@ pub(crate) fn check(journal: &JournalOf<Product>) -> Result<u64, Violation> {
         }
     }
     let mut undecided = 0;
+    let drops = objects.remove(call::DROP).unwrap_or_default();
     for (object, mut operations) in objects {
+        operations.extend(drops.iter().filter(|_| call::is_limited(object)).cloned());
         let renewals = journal.renewals().iter().filter(|it| it.has(Key::new(object.as_bytes())));
         if renewals.clone().any(|it| !it.is_checked) {
             continue;
@@ -51,6 +53,7 @@ pub(crate) fn check(journal: &JournalOf<Product>) -> Result<u64, Violation> {
 }
 
 /// What a call is to each object. A listing reads each key at some moment, and a flush deletes each at some moment.
+/// It goes on until it finds no key, so it may also delete one that is written meanwhile.
 fn operations(entry: &EntryOf<Product>) -> Vec<(&str, Operation)> {
     let (Call::Store(text), id, began) = (&entry.call, entry.id, entry.invoked.event) else {
         return Vec::new();
@@ -59,14 +62,16 @@ fn operations(entry: &EntryOf<Product>) -> Vec<(&str, Operation)> {
     let whole = match &entry.outcome {
         Outcome::Done { returned, earliest_wall, latest_wall, reply: Reply::Store(told) } => {
             let (events, told) = ((began, Some(returned.event)), Some(told.clone()));
-            Operation { id, commands, events, told, walls: earliest_wall.0..=latest_wall.0 }
+            let walls = earliest_wall.0..=latest_wall.0;
+            Operation { id, commands, events, told, walls, is_optional: false }
         }
         Outcome::Unknown => {
-            Operation { id, commands, events: (began, None), told: None, walls: 0..=u64::MAX }
+            let (events, walls) = ((began, None), 0..=u64::MAX);
+            Operation { id, commands, events, told: None, walls, is_optional: false }
         }
         Outcome::Done { .. } | Outcome::Failed { .. } => return Vec::new(),
     };
-    if let Some(object) = call::object(text) {
+    if let Some(object) = call::object(text).or(entry.call.is_drop().then_some(call::DROP)) {
         return vec![(object, whole)];
     }
     let part = |key: &'static str| {
@@ -79,5 +84,8 @@ fn operations(entry: &EntryOf<Product>) -> Vec<(&str, Operation)> {
         let commands = vec![vec![name.to_owned(), key.to_owned()]];
         (key, Operation { commands, told, ..whole.clone() })
     };
-    LOOSE_KEYS.map(part).into()
+    let mut parts = Vec::from(LOOSE_KEYS.map(part));
+    let again = |(key, it)| (key, Operation { told: None, is_optional: true, ..it });
+    parts.extend(LOOSE_KEYS.map(part).map(again).into_iter().filter(|_| text == "FLUSHDB"));
+    parts
 }

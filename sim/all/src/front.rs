@@ -11,7 +11,7 @@ use peer_ring_core::ring::Ring;
 use peer_ring_kv::change::{Change, Edit};
 use peer_ring_kv::history::{self, Keys, Poll, Query};
 use peer_ring_kv::resp::lone::{LoneRequest, NodeState};
-use peer_ring_kv::{Action, Command, Kv, Namespace};
+use peer_ring_kv::{Action, Command, Kv, Namespace, Rejection};
 use peer_ring_sim_core::subject::dialogue::{Dialogue, Turn};
 use peer_ring_sim_core::subject::{Asking, ask};
 
@@ -80,6 +80,12 @@ impl StoreCall {
         self.commands.push_back((0, Command { namespace, quorum: Default::default(), action }));
     }
 
+    /// Whether a front would refuse the call, since its namespace is dropped.
+    fn is_closed(&self) -> bool {
+        call::is_limited(&self.text)
+            && self.store.namespaces().definition(&limited()).is_none_or(|it| it.is_dropped)
+    }
+
     fn sent(&self, word: &str) -> Bytes {
         let script = SCRIPTS.iter().find(|(name, _)| *name == word);
         match (script, word.strip_suffix('*').filter(|it| !it.is_empty())) {
@@ -120,10 +126,15 @@ impl Dialogue<Reply> for StoreCall {
     ) -> Turn<Reply> {
         asking.ring.and_then(Ring::definitions).into_iter().for_each(|all| self.store.define(all));
         match answer.and_then(|answer| Some((answer, self.commands.pop_front()?))) {
+            None if self.is_closed() => return Turn::Done(Reply::Refused),
             None => self.begin(&asking),
             Some((answer, (tag, command))) => {
                 let answer =
                     answer.clone().map(|it| Kv::decode_reply(&it).expect("it is the store's"));
+                if answer == Ok(peer_ring_kv::Reply::Rejected(Rejection::NoNamespace)) {
+                    let is_in_doubt = self.may_have_written;
+                    return if is_in_doubt { Turn::InDoubt } else { Turn::Done(Reply::Refused) };
+                }
                 let has_run = answer.as_ref().err().is_none_or(Failure::may_have_happened);
                 self.may_have_written |= has_run && command.action.writes();
                 self.failure = self.failure.take().or(answer.as_ref().err().cloned());

@@ -8,6 +8,7 @@
 mod call;
 mod claims;
 mod coverage;
+mod drop;
 mod forks;
 mod front;
 mod losses;
@@ -34,6 +35,7 @@ use peer_ring_sim_core::story::{Claims, Words};
 use peer_ring_sim_core::subject::dialogue::Dialogue;
 use peer_ring_sim_core::subject::journal::{Entry, Outcome};
 use peer_ring_sim_core::subject::{Asking, Caller, EntryOf, JournalOf, Sizes, Subject};
+use peer_ring_sim_core::world::cluster::Cluster;
 use peer_ring_sim_core::world::random::Chance;
 use peer_ring_sim_core::world::reshape::Alterer;
 use peer_ring_sim_core::world::time::Time;
@@ -55,6 +57,7 @@ pub const BUGS: &[(&str, &[&str])] = &[
     ("keys-of-a-tag-go-one-by-one", &[MODEL]),
     ("limit-keeps-earlier-writes", &[MODEL]),
     ("listings-are-merged", &[MODEL]),
+    ("drop-clears-one-partition", &[MODEL]),
     ("earlier-generation-is-merged", &[MODEL, trees::NAME]),
     ("one-page-is-salvaged", &[MODEL, trees::NAME]),
     ("no-checkpoint-is-kept", &[MODEL, trees::NAME]),
@@ -75,7 +78,7 @@ pub struct Product(std::sync::Mutex<Coverage>);
 pub enum Reply {
     /// That of the store.
     Store(Told),
-    /// The store has refused the call for a quota, and says that it had no effect.
+    /// The store has refused the call for a quota or a drop, and says that it had no effect.
     Refused,
     /// That of a queue.
     Queue(queue::Reply),
@@ -122,6 +125,12 @@ impl Subject for Product {
         plan.cluster.wire = vec![Protocols::WITH_LEVEL; plan.cluster.nodes.into()];
         // The checkers of every run follow the replica count of one namespace.
         plan.faults.retain(|it| plan.settings.quota_bytes == 0 || it.fault.kind() != Kind::Alter);
+        // A healed cluster is to be left alone.
+        plan.calls.retain(|it| !it.call.is_drop() || it.at < plan.heal);
+        // A purge that fails at some owners is no acknowledged write, so nothing else would make them equal.
+        if plan.calls.iter().any(|it| it.call.is_drop()) {
+            turn_exchange_on(&mut plan.cluster);
+        }
         if plan.settings.has_losses {
             losses::add(plan, stream);
         } else if plan.cluster.records.is_some() && stream.below(4) == 0 {
@@ -177,7 +186,10 @@ impl Subject for Product {
 
     fn dialogue(&self, settings: &Settings, call: &Call) -> Option<Box<dyn Dialogue<Reply>>> {
         let Call::Store(text) = call else { return None };
-        Some(Box::new(front::StoreCall::new(settings, text)))
+        Some(match call.is_drop() {
+            true => Box::new(drop::DropCall::new(settings)),
+            false => Box::new(front::StoreCall::new(settings, text)),
+        })
     }
 
     fn ask(&self, settings: &Settings, call: &Call, asking: Asking<'_, Reply>) -> Ask {
@@ -264,7 +276,7 @@ impl Subject for Product {
     fn write_reply(&self, reply: &Reply) -> String {
         match reply {
             Reply::Store(told) => told.to_string(),
-            Reply::Refused => "over the quota".to_owned(),
+            Reply::Refused => "refused".to_owned(),
             Reply::Queue(reply) => Queues.write_reply(reply),
             Reply::Limit(reply) => Limits.write_reply(reply),
         }
@@ -302,6 +314,13 @@ impl Words for Product {
                 "the pages of a collection or a queue make one tree, and its counts are right",
             ),
         ]
+    }
+}
+
+fn turn_exchange_on(Cluster { transfers, .. }: &mut Cluster) {
+    if transfers.exchange_every.is_zero() {
+        transfers.exchange_every = Duration::from_secs(5);
+        transfers.tombstone_grace = Duration::from_millis(200);
     }
 }
 

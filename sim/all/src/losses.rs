@@ -20,10 +20,7 @@ pub(crate) fn add(plan: &mut Plan<Product>, stream: &mut Stream) {
     let cluster = &mut plan.cluster;
     cluster.disk.get_or_insert(Duration::from_millis(1)..=Duration::from_millis(2));
     cluster.records = Some(cluster.records.unwrap_or(Durability::Written));
-    if cluster.transfers.exchange_every.is_zero() {
-        cluster.transfers.exchange_every = Duration::from_secs(5);
-        cluster.transfers.tombstone_grace = Duration::from_millis(200);
-    }
+    crate::turn_exchange_on(cluster);
     plan.switches.extend((stream.below(2) == 0).then_some((Mark::PageCutShort, 500)));
     // No generation mends damage, and none is begun for a namespace on fewer than all owners.
     // The operator knows only of the nodes that are lost here.

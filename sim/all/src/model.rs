@@ -94,6 +94,10 @@ impl Model {
                 self.ids.insert(id.to_owned(), first);
                 Told::word(first)
             }
+            ["DROP"] => {
+                *self = Self::default();
+                ok
+            }
             ["HISTORY", key] => Told::words(1..=self.count(key)),
             ["HSET", key, ref pairs @ ..] => {
                 self.add(key, pairs.chunks(2).map(|it| (it[0], it[1])))

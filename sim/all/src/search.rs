@@ -24,6 +24,8 @@ pub(crate) struct Operation {
     pub told: Option<Told>,
     /// What expires up to the first of these times has expired. What expires after the last has not.
     pub walls: RangeInclusive<u64>,
+    /// Whether it may have had no effect, although it has ended.
+    pub is_optional: bool,
 }
 
 impl Operation {
@@ -35,6 +37,7 @@ impl Operation {
             events: (event, Some(event)),
             told: None,
             walls: 0..=0,
+            is_optional: false,
         }
     }
 
@@ -160,6 +163,7 @@ fn explore_once(
 /// took it for expired has written it.
 fn outcomes(model: &Model, operation: &Operation) -> Vec<(Model, Told)> {
     let (mut seen, mut all) = (model.clone(), Vec::new());
+    all.extend(operation.is_optional.then(|| (model.clone(), Told::Nil)));
     let is_named = |key: &str| operation.commands.iter().flatten().any(|word| word == key);
     seen.expire(*operation.walls.start(), is_named);
     loop {
@@ -193,6 +197,7 @@ mod tests {
                     events,
                     told,
                     walls: wall..=wall,
+                    is_optional: false,
                 },
             }
         };

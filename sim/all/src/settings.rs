@@ -74,22 +74,27 @@ impl Settings {
     }
 
     pub(crate) fn store(&self) -> Kv {
-        let definition = Definition::default().patched(Patch {
+        let mut namespaces = Namespaces::default();
+        namespaces.insert(Namespace::default(), self.definition());
+        if self.quota_bytes > 0 {
+            namespaces.insert(limited(), self.limited());
+        }
+        Kv::new(namespaces)
+    }
+
+    /// The definition of the second namespace.
+    pub(crate) fn limited(&self) -> Definition {
+        let memory_bytes_max = Some(Some(self.quota_bytes).filter(|it| *it > 0));
+        self.definition().patched(Patch { memory_bytes_max, ..Patch::default() })
+    }
+
+    fn definition(&self) -> Definition {
+        Definition::default().patched(Patch {
             consistency: Some(Consistency::Agreed),
             n: NonZeroU8::new(self.replicas),
             history_ms: Some(self.has_history.then_some(HISTORY_MS)),
             ..Patch::default()
-        });
-        let mut namespaces = Namespaces::default();
-        namespaces.insert(Namespace::default(), definition);
-        if self.quota_bytes > 0 {
-            let memory_bytes_max = Some(Some(self.quota_bytes));
-            namespaces.insert(
-                limited(),
-                definition.patched(Patch { memory_bytes_max, ..Patch::default() }),
-            );
-        }
-        Kv::new(namespaces)
+        })
     }
 }
 

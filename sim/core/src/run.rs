@@ -344,7 +344,7 @@ impl<'a, S: Subject> Runner<'a, S> {
             self.drive_for(
                 transfers.tombstone_grace + latency.longest() * 4 + Duration::from_millis(500),
             )?;
-            if verdict.is_ok() || self.world.now().at > end {
+            if verdict.is_ok() && !self.world.is_collecting() || self.world.now().at > end {
                 return Ok(verdict.map(|()| Some(expired))?);
             }
         }

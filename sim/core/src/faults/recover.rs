@@ -78,8 +78,9 @@ impl FaultEffect for Recover {
 
     fn end(&self, world: &mut World) {
         for node in &self.lost {
-            // No operator could declare it lost once it is back.
-            if world.allows_losses() && !world.is_up(*node) && world.is_member(*node) {
+            // No operator could declare it lost once it is back. With a survivor that has not heard, it would serve on.
+            let is_early = world.is_member(*node) || !world.do_all_know_generations();
+            if world.allows_losses() && !world.is_up(*node) && is_early {
                 world.wipe(*node);
             }
             world.start(*node);

@@ -30,6 +30,8 @@ pub const OPENER: u32 = AUDITOR - 1;
 pub const EXTRA_CALLS_MAX: u32 = 1 << 16;
 /// The timeout of each call on the healed cluster.
 pub const TIMEOUT_AFTER_HEAL: Duration = Duration::from_secs(2);
+/// The length of a [`Turn::Pause`].
+const PAUSE: Duration = Duration::from_millis(20);
 
 /// The clients of a run.
 pub struct Clients<'a, S: Subject> {
@@ -98,6 +100,8 @@ struct SimClient {
     waits_for: Option<usize>,
     /// When it gives up on that call. Each request of a dialogue has the whole time.
     gives_up_at: Option<Time>,
+    /// Whether its dialogue goes on at that time instead.
+    is_pausing: bool,
     /// The index of the last successful call.
     told: Option<usize>,
     /// The time of the alarm for the next turn. Alarms set earlier are ignored.
@@ -208,6 +212,9 @@ impl<'a, S: Subject> Clients<'a, S> {
                 if !self.waits_for(client, place) || !is_due(&self.clients[client as usize]) {
                     return None;
                 }
+                if self.clients[client as usize].is_pausing {
+                    return self.go_on(place, None, world);
+                }
                 world.abandon(node, CallerId(place as u64));
                 self.release(client, world);
                 Some(self.over(place))
@@ -227,26 +234,42 @@ impl<'a, S: Subject> Clients<'a, S> {
         if client < OPENER && !self.waits_for(client, place) {
             return None;
         }
-        let Entry { id, node, ref call, invoked, .. } = *self.journal.get(place);
+        self.go_on(place, Some(result), world)
+    }
+
+    /// Takes the next turn of a call, after a `result` or a pause. Returns the call if it has ended.
+    fn go_on(
+        &mut self,
+        place: usize,
+        result: Option<&Result<Bytes, Failure>>,
+        world: &mut World,
+    ) -> Option<FinishedCall<'_, S>> {
+        let Entry { id, client, node, ref call, invoked, .. } = *self.journal.get(place);
         let turn = match (self.dialogues.get_mut(&place), result) {
             (Some(dialogue), _) => {
-                dialogue.turn(Some(result), asking(id, node, self.patience, None, world))
+                dialogue.turn(result, asking(id, node, self.patience, None, world))
             }
-            (None, Ok(reply)) if !self.subject.can_read(call, reply) => Turn::InDoubt,
-            (None, Ok(reply)) => Turn::Done(self.subject.read_reply(call, reply)),
-            (None, Err(failure)) if failure.may_have_happened() => Turn::InDoubt,
-            (None, Err(failure)) => Turn::Failed(failure.clone()),
+            (None, None) => unreachable!("only a dialogue pauses"),
+            (None, Some(Ok(reply))) if !self.subject.can_read(call, reply) => Turn::InDoubt,
+            (None, Some(Ok(reply))) => Turn::Done(self.subject.read_reply(call, reply)),
+            (None, Some(Err(failure))) if failure.may_have_happened() => Turn::InDoubt,
+            (None, Some(Err(failure))) => Turn::Failed(failure.clone()),
         };
+        if let Turn::Pause(order) = turn {
+            order.into_iter().for_each(|order| world.order_for_client(node, order));
+            self.wait(client, place, true, world);
+            return None;
+        }
         if let Turn::Ask(ask) = turn {
             self.asked[place] = (ask.key, ask.plan, false);
             // If the node has died since its answer, the client is about to hear that.
-            let _ = world.ask(node, caller, ask);
-            self.wait_for(client, place, world);
+            let _ = world.ask(node, CallerId(place as u64), ask);
+            self.wait(client, place, false, world);
             return None;
         }
         self.dialogues.remove(&place);
         // A call that fails earlier because of a lost link may still have time left.
-        if let (Turn::InDoubt, Err(Failure::TimedOut { .. })) = (&turn, result) {
+        if let (Turn::InDoubt, Some(Err(Failure::TimedOut { .. }))) = (&turn, result) {
             self.journal.give_up(place, world.last_stamp(invoked.at));
         }
         if let (Turn::Done(_), Some(client)) = (&turn, self.clients.get_mut(client as usize)) {
@@ -338,21 +361,21 @@ impl<'a, S: Subject> Clients<'a, S> {
             // The planned node may have left, or may never have joined.
             planned.node = world.member_from(planned.node).unwrap_or(planned.node);
         }
-        let place = self.begin(&planned, Some(memory), world);
+        let (place, is_pause) = self.begin(&planned, Some(memory), world);
         if self.journal.get(place).returned().is_none() {
-            self.wait_for(number, place, world);
+            self.wait(number, place, is_pause, world);
         } else {
             self.release(number, world);
         }
     }
 
-    /// Submits and records a call. Returns its journal index. Without `memory` nothing intercepts it.
+    /// Submits and records a call. Returns its journal index, and whether it begins with a pause. Without `memory` nothing intercepts it.
     fn begin(
         &mut self,
         planned: &Planned<S::Call>,
         memory: Option<&mut S::Memory>,
         world: &mut World,
-    ) -> usize {
+    ) -> (usize, bool) {
         let Planned { id, client, node, call, .. } = planned;
         let settings = &self.plan.settings;
         let wall = world.clock(*node).wall;
@@ -372,21 +395,28 @@ impl<'a, S: Subject> Clients<'a, S> {
             Turn::Ask(ask) => (ask.key, ask.plan, true),
             _ => (Key::at(0), app::Plan::new(app::Kind::Read, 1, Need::Majority), false),
         });
+        let is_pause = matches!(turn, Turn::Pause(_));
         let outcome = match reply.map_or(turn, Turn::Done) {
             Turn::Ask(ask) => match world.ask(*node, CallerId(place as u64), ask) {
                 Ok(()) => Outcome::Unknown,
                 Err(_) => Outcome::Failed { returned: world.now(), failure: None },
             },
+            Turn::Pause(order) => {
+                order.into_iter().for_each(|order| world.order_for_client(*node, order));
+                Outcome::Unknown
+            }
             end => outcome(end, world.now().at, world),
         };
         let invoked = world.now();
         let (id, client, node) = (*id, *client, *node);
-        self.journal.begin(Entry { id, client, node, call, wall, invoked, outcome, given_up: None })
+        let entry = Entry { id, client, node, call, wall, invoked, outcome, given_up: None };
+        (self.journal.begin(entry), is_pause)
     }
 
-    fn wait_for(&mut self, number: u32, place: usize, world: &mut World) {
+    fn wait(&mut self, number: u32, place: usize, is_pause: bool, world: &mut World) {
         if let Some(client) = self.clients.get_mut(number as usize) {
-            let end = world.now().at + self.patience.patience;
+            let end = world.now().at + if is_pause { PAUSE } else { self.patience.patience };
+            client.is_pausing = is_pause;
             (client.waits_for, client.gives_up_at) = (Some(place), Some(end));
             world.set_alarm(end, Alarm::Patience(place).encode());
         }
@@ -426,7 +456,7 @@ fn outcome<R>(turn: Turn<R>, invoked: Time, world: &World) -> Outcome<R> {
             Outcome::Done { returned, earliest_wall, latest_wall, reply }
         }
         Turn::Failed(failure) => Outcome::Failed { returned, failure: Some(failure) },
-        Turn::Ask(_) | Turn::InDoubt => Outcome::Unknown,
+        Turn::Ask(_) | Turn::Pause(_) | Turn::InDoubt => Outcome::Unknown,
     }
 }
 

@@ -3,12 +3,13 @@
 use bytes::Bytes;
 use peer_ring_core::coordinator::Ask;
 use peer_ring_core::failure::Failure;
+use peer_ring_core::reconfiguration::policy::Order;
 
 use crate::subject::Asking;
 
 /// One call in flight. It makes one request at a time, and ends with its node.
 pub trait Dialogue<R> {
-    /// Takes the answer to the last request. The first turn has none.
+    /// Takes the answer to the last request. The first turn has none, nor has one after a pause.
     fn turn(&mut self, answer: Option<&Result<Bytes, Failure>>, asking: Asking<'_, R>) -> Turn<R>;
 }
 
@@ -18,6 +19,8 @@ pub trait Dialogue<R> {
 pub enum Turn<R> {
     /// It makes this request.
     Ask(Ask),
+    /// It gives this order to its node, if any, and goes on after a pause.
+    Pause(Option<Order>),
     /// The call has succeeded.
     Done(R),
     /// The call had no effect, and never will.

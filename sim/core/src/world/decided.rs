@@ -18,7 +18,8 @@ impl World {
         };
         self.note_renewals(&before, ring);
         // The steps to a goal follow each other at once. The checker of liveness sees if they never end.
-        if before.goal().or(ring.goal()).is_none() {
+        // Other definitions are an operator's order.
+        if before.goal().or(ring.goal()).is_none() && before.defined_at() == ring.defined_at() {
             self.rings.decided(self.now.at, ring.epoch());
         }
         // An operator decided this ring, or no node ever followed the rings in between.

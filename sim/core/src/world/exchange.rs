@@ -8,6 +8,14 @@ use peer_ring_proto::WireVersion;
 use crate::world::{NodeIndex, World};
 
 impl World {
+    /// Whether some owner has a fence that is not collected yet, be there tombstones below it or not.
+    pub(crate) fn is_collecting(&self) -> bool {
+        self.partitions().iter().any(|partition| {
+            let owners = self.owners(partition).filter_map(|it| self.replica(it, partition));
+            owners.map(|it| it.watermarks()).any(|marks| marks.fence != marks.collected)
+        })
+    }
+
     /// Whether the exchange is on, and all nodes that are up speak a wire version that has it.
     #[must_use]
     pub fn exchanges(&self) -> bool {

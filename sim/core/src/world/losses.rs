@@ -69,6 +69,14 @@ impl World {
         self.renewals.as_deref().unwrap_or_default()
     }
 
+    /// Whether each member has the newest generations on its disk.
+    pub(crate) fn do_all_know_generations(&self) -> bool {
+        let Some(newest) = self.ring() else { return true };
+        let began = newest.lineage().generations.iter().max().copied().unwrap_or_default();
+        let mut members = self.nodes.iter().filter(|it| newest.member(it.seat).is_some());
+        members.all(|it| it.disk.iter().flat_map(|it| it.ring()).all(|ring| ring.epoch() >= began))
+    }
+
     pub(super) fn note_renewals(&mut self, before: &Ring, ring: &Ring) {
         let renewed = ring.partitions().iter().filter(|it| ring.generation(*it) > before.epoch());
         if let Some(all) = &mut self.renewals {

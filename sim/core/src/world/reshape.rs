@@ -172,6 +172,14 @@ impl World {
         Some((node, self.nodes[node.at()].life.as_ref()?.control.reconfigurator().ring()?))
     }
 
+    /// Gives `node` an order that a client has made, unless the node cannot take it now.
+    pub(crate) fn order_for_client(&mut self, node: NodeIndex, order: Order) {
+        if self.is_up(node) && self.nodes[node.at()].paused.is_none() {
+            self.reshaping.has_wished = true;
+            self.give_order(node, order, "gets an order of a client".to_owned());
+        }
+    }
+
     fn give_order(&mut self, node: NodeIndex, order: Order, text: String) {
         self.count([44, node.0.into(), 0], &[], format_args!("{node} {text}"));
         self.tell_recorder(|recorder, now| recorder.mark(now, node, text));
