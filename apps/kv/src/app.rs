@@ -111,6 +111,10 @@ impl App for Kv {
         split_record_key(key).map(|(name, _)| namespace::configured_name(name))
     }
 
+    fn is_dropped(&self, name: &str) -> bool {
+        Namespace::new(name).is_ok_and(|it| self.namespaces.is_closed(&it))
+    }
+
     fn definitions(&self) -> Definitions {
         self.namespaces
             .definitions()

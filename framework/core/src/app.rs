@@ -149,6 +149,13 @@ pub trait App: Clone + Send + 'static {
         None
     }
 
+    /// Whether the records of this [namespace](App::namespace_of_record) are being deleted, or have been. A node that
+    /// was given up does not bring them back.
+    fn is_dropped(&self, namespace: &str) -> bool {
+        let _ = namespace;
+        false
+    }
+
     /// The [namespaces](App::namespace) that are agreed when a cluster is founded. The app's own name
     /// stands for its [`Plan::primary`] commands without a namespace.
     fn agreed_namespaces(&self) -> Vec<String> {

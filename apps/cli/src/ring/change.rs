@@ -77,7 +77,7 @@ Examples:
   peer-ring ring recover --lost n2 --lost n3
   peer-ring ring recover --lost n2 n3 --yes")]
 pub struct RecoverArgs {
-    /// A voter that is permanently lost.
+    /// A member that is permanently lost, or a voter that is back without its latest votes.
     #[arg(long, value_name = "NAME", required = true, num_args = 1..)]
     lost: Vec<String>,
     /// Do not ask for confirmation.

@@ -49,7 +49,7 @@ enum Join {
 enum End {
     WatchedChanged,
     Failed(Failure),
-    /// A command has met a limit, with this error.
+    /// A command has met a limit, or the store has rejected it, with this error.
     Aborted(Bytes),
 }
 
@@ -119,6 +119,7 @@ impl Exec {
                 }
             },
             Ok(Reply::Redis(None)) => Some(End::WatchedChanged),
+            Ok(Reply::Rejected(why)) => Some(End::Aborted(why.to_string().into())),
             Ok(_) => Some(End::Failed(Failure::BadCommand)),
             Err(failure) => Some(End::Failed(failure)),
         };

@@ -46,6 +46,11 @@ pub trait ErasedApp: Send {
         None
     }
 
+    /// See [`App::is_dropped`].
+    fn is_dropped(&self, _: &str) -> bool {
+        false
+    }
+
     /// See [`App::ANNOUNCED`].
     fn announced(&self) -> Option<&'static [u8]>;
 
@@ -173,6 +178,10 @@ impl<A: App> ErasedApp for A {
 
     fn namespace_of_record<'k>(&self, key: &'k [u8]) -> Option<&'k str> {
         A::namespace_of_record(key)
+    }
+
+    fn is_dropped(&self, namespace: &str) -> bool {
+        App::is_dropped(self, namespace)
     }
 
     fn announced(&self) -> Option<&'static [u8]> {
@@ -319,6 +328,14 @@ impl Apps {
         let app = self.get(AppId(u32::from_be_bytes(*app)))?;
         let told = catch_unwind(AssertUnwindSafe(|| app.namespace_of_record(key))).ok().flatten();
         Some((NamespaceId::of(told.unwrap_or(app.name())), told.is_some()))
+    }
+
+    /// Whether the record under a table key is of a [dropped](App::is_dropped) namespace.
+    pub(crate) fn is_dropped(&self, table_key: &[u8]) -> bool {
+        let Some((app, key)) = table_key.split_first_chunk() else { return false };
+        let Some(app) = self.get(AppId(u32::from_be_bytes(*app))) else { return false };
+        let is_dropped = || app.namespace_of_record(key).is_some_and(|it| app.is_dropped(it));
+        catch_unwind(AssertUnwindSafe(is_dropped)).unwrap_or(false)
     }
 
     /// The [announced](App::ANNOUNCED) records of each app among `writes`, which are in key order.

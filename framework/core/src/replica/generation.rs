@@ -159,7 +159,8 @@ impl ReplicaStore {
         let mut records = self.table.drain();
         let is_later = |it: &mut Packed| {
             (stamp_of(it.record().freshness) > stamp || images.contains_key(it.key()))
-                && self.is_agreed(it.key())
+                // A namespace is not agreed while it is dropped, and no owner may be left that has a tombstone.
+                && (self.is_agreed(it.key()) || stamp == Stamp::ZERO && self.apps.is_dropped(it.key()))
         };
         for later in records.extract_if(.., is_later) {
             let (key, held) = (Bytes::copy_from_slice(later.key()), later.record());

@@ -24,7 +24,7 @@ use crate::sample::{self, Note, get, seat, set};
 const NODES: [&str; 3] = ["a", "b", "c"];
 
 /// The only shard of the node `a`.
-fn shard_settings() -> ShardSettings {
+pub(super) fn shard_settings() -> ShardSettings {
     ShardSettings {
         seat: seat("a"),
         node: NodeId(1),
@@ -44,7 +44,7 @@ fn request(id: RequestId, request: Request) -> Message {
     Message { epoch: Epoch(1), body: Body::Request { id, request } }
 }
 
-fn response(id: RequestId) -> Message {
+pub(super) fn response(id: RequestId) -> Message {
     Message {
         epoch: Epoch(1),
         body: Body::Response { id, response: Response::Alive { wall: None, tick: None } },

@@ -252,7 +252,14 @@ fn remedy(returns_help: bool, away: &[NodeName], lost: &[NodeName]) -> String {
              not cut off, run `{order}` on one node to continue"
         );
     }
-    format!("run `{order}` on one node to continue without the lost votes")
+    let advice = format!("run `{order}` on one node to continue without the lost votes");
+    match away {
+        [] => advice,
+        _ => format!(
+            "first start {} if you can, since the latest records may be there; otherwise {advice}",
+            names(away)
+        ),
+    }
 }
 
 /// The command that an operator runs to continue without `lost`.
@@ -285,5 +292,7 @@ mod tests {
         let (away, lost) = (named(&["n2", "n3"]), named(&["n1"]));
         let said = missing(&away, &lost);
         assert_eq!(said, "n2 and n3 are unreachable, n1 is back without persisted votes");
+        let said = remedy(false, &[NodeName::new("n2").unwrap()], &[]);
+        assert!(said.starts_with("first start n2 if you can"), "{said}");
     }
 }

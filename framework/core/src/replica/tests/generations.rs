@@ -1,14 +1,18 @@
 //! Checkpoints, and what a new generation makes of them.
 
 use super::*;
-use crate::change::{Ballot, Previous, Slot};
+use crate::change::{Ballot, Previous, Slot, Snapshot};
 use crate::peer::Summarized;
 use crate::reconfiguration::witness::Fork;
 
 impl World {
     /// The first owner under a ring with generations. It has applied the batch `a=1 b=1`.
     fn agreed() -> Self {
-        let ring = Ring::clone(&sample::ring(&["a", "b", "c", "d"]));
+        Self::agreed_among(&["a", "b", "c", "d"])
+    }
+
+    fn agreed_among(names: &[&str]) -> Self {
+        let ring = Ring::clone(&sample::ring(names));
         let ring = Arc::new(ring.founded_with([sample::APP.to_owned()].into()).finalized());
         let mut world =
             Self::new(ring.preference(PartitionId(0))[0], NodeId::default(), ring.clone());
@@ -84,6 +88,17 @@ impl World {
         next
     }
 
+    /// Tells of a fork that began before the next batch, and that the first `sharers` owners had a part in.
+    fn roll_back(&mut self, sharers: usize) -> Vec<Out> {
+        let owners = &self.ring.preference(PartitionId(0))[..sharers];
+        let fork = Fork { since: Wall(5), shared_with: owners.iter().map(|it| it.0).collect() };
+        self.tell(In::RolledBack(fork.into()))
+    }
+
+    fn has(&self, key: &str) -> bool {
+        self.store.table().get(&table_key_of(key)).is_some()
+    }
+
     fn is_whole(&self) -> bool {
         self.store.provenance().checkpoint == Checkpoint::Whole
     }
@@ -96,6 +111,10 @@ fn slot(number: u64) -> Slot {
 fn batch(stamp: u64, writes: &[(&str, u64)]) -> Arc<Batch> {
     let writes = writes.iter().map(|(key, value)| entry(key, *value, stamp)).collect();
     Arc::new(Batch { writes, latest: Stamp(stamp), ..Batch::default() })
+}
+
+fn forked() -> Arc<Batch> {
+    batch(Stamp::at(Wall(6)).0, &[("a", 2)])
 }
 
 const FIRST: [Option<u64>; 3] = [Some(1), Some(1), None];
@@ -113,15 +132,77 @@ fn a_rolled_back_replica_sets_aside_only_what_it_has_changed_without_some_owner(
     {
         let mut world = World::agreed();
         if has_changed {
-            world.decide(2, Previous::Slot(slot(1)), batch(Stamp::at(Wall(6)).0, &[("a", 2)]));
+            world.decide(2, Previous::Slot(slot(1)), forked());
         }
-        let owners = &world.ring.preference(PartitionId(0))[..sharers];
-        let fork = Fork { since: Wall(5), shared_with: owners.iter().map(|it| it.0).collect() };
-        let told = world.tell(In::RolledBack(fork.into()));
+        let told = world.roll_back(sharers);
         assert_eq!(told.iter().any(|it| matches!(it, Out::Lost(Loss::Superseded(2)))), sets_aside);
-        assert_eq!(world.store.table().get(&table_key_of("a")).is_none(), sets_aside);
+        assert_eq!(world.has("a"), !sets_aside);
         assert!(world.store.is_recovering());
     }
+}
+
+#[test]
+fn a_batch_that_was_only_accepted_in_a_fork_is_a_change_too() {
+    let mut world = World::agreed();
+    let step = Step::Propose { slot: slot(2), previous: Previous::Slot(slot(1)), batch: forked() };
+    world.asked(Request::Change(ChangeRequest { partition: PartitionId(0), n: 3, step }));
+    world.roll_back(2);
+    assert!(world.store.is_settled() && !world.has("a"));
+}
+
+#[test]
+fn a_target_that_had_no_part_in_a_fork_is_another_history() {
+    let mut world = World::agreed();
+    world.decide(2, Previous::Slot(slot(1)), forked());
+    let last = world.ring.preference(PartitionId(0))[2];
+    let others = world.ring.members().iter().filter(|it| it.seat() != last).cloned().collect();
+    world.ring = world.ring.begin(Wall(7), others).unwrap().into();
+    world.tell(In::Ring(world.ring.clone()));
+    world.roll_back(3);
+    assert!(!world.has("a"));
+}
+
+#[test]
+fn a_whole_heir_among_too_few_owners_recovers() {
+    let mut world = World::agreed_among(&["a", "b"]);
+    assert_eq!(world.renew(&[]), (FIRST, None));
+    assert!(world.store.is_recovering());
+}
+
+#[test]
+fn one_whose_seat_another_has_taken_is_no_heir() {
+    let mut world = World::agreed();
+    let other = Member { id: NodeId(5), ..world.ring.member(world.store.seat).unwrap().clone() };
+    world.ring = world.ring.replace(Wall(4), &[other]).into();
+    assert_eq!(world.renew(&[]), ([None; 3], Some(Loss::Superseded(2))));
+}
+
+#[test]
+fn the_last_batch_of_a_copied_owner_begins_a_checkpoint() {
+    let mut world = World::agreed();
+    world.roll_back(0);
+    let decided = Batch::clone(&batch(30, &[("c", 3)]));
+    let theirs = Snapshot { promised: Ballot(1), slot: slot(3), undecided: None, decided };
+    world.store.adopt(world.now, 3, &theirs, &mut Outbox::new()).unwrap();
+    assert!(!world.is_whole());
+}
+
+#[test]
+fn a_value_that_is_removed_after_the_checkpoint_comes_back() {
+    let mut world = World::agreed();
+    world.skip_batches();
+    world.store.remove(table_key_of("b"));
+    assert_eq!(world.renew(&[]).0, FIRST);
+}
+
+#[test]
+fn a_pull_from_before_a_gap_does_not_close_it_either() {
+    let mut world = World::agreed();
+    world.apply(vec![entry("d", 4, 100)]);
+    world.pull(false, |_| ());
+    assert!(!world.is_whole());
+    world.skip_batches();
+    assert!(world.store.has_gap());
 }
 
 #[test]

@@ -144,3 +144,30 @@ impl Shard {
         valve.pass((changes, must_sync), words, out, hear);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::actor::Wall;
+    use crate::id::RequestId;
+    use crate::sample::seat;
+    use crate::wiring::tests::{response, shard_settings};
+
+    #[test]
+    fn replicas_hear_of_a_rollback_under_the_ring_that_ends_it_too() {
+        let mut shard = Shard::new(shard_settings());
+        shard.trust.verdict = Verdict::RolledBack;
+        shard.take_trust(&Trust::default());
+        assert!(matches!(shard.steps.front(), Some(Step::Replica(_, replica::In::RolledBack(_)))));
+    }
+
+    #[test]
+    fn the_response_of_a_member_that_has_not_testified_is_dropped() {
+        let mut shard = Shard::new(shard_settings());
+        shard.trust.doubts.unheard.insert(seat("b").0, Wall(1));
+        for (peer, steps) in [("b", 0), ("c", 1)] {
+            shard.peer(Now::default(), seat(peer), response(RequestId(1)), &mut Outbox::new());
+            assert_eq!(shard.steps.len(), steps);
+        }
+    }
+}

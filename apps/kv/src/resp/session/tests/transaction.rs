@@ -55,6 +55,14 @@ fn nothing_is_sent_after_a_part_that_has_met_a_limit() {
 }
 
 #[test]
+fn a_transaction_that_meets_a_drop_says_so() {
+    let (mut world, why) = (World::with_changes(), crate::Rejection::NoNamespace);
+    world.types("MULTI").types("INCR a").told();
+    let wanted = format!("-EXECABORT Transaction discarded because of: {why} ");
+    assert_eq!(world.types("EXEC").answers(0, Ok(Reply::Rejected(why))).told(), wanted);
+}
+
+#[test]
 fn discard_and_reset_end_a_transaction() {
     for (end, told) in [("DISCARD", "+OK "), ("RESET", "+RESET ")] {
         let mut world = World::with_changes();
