@@ -348,9 +348,9 @@ impl OutgoingHandoff {
         self.pages.gate.spend(now.tick, bytes);
         self.counters.records_out += records;
         self.counters.bytes_out += bytes;
-        let partition = self.pages.get(id).map(|page| page.partition);
-        if let Some(delivery) = partition.and_then(|partition| self.deliveries.get_mut(&partition))
-        {
+        let Some(&Page { partition, peer, .. }) = self.pages.get(id) else { return };
+        self.pages.allow_for(peer, bytes);
+        if let Some(delivery) = self.deliveries.get_mut(&partition) {
             delivery.records += records;
             delivery.bytes += bytes;
         }

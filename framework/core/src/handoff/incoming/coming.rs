@@ -54,6 +54,9 @@ impl IncomingHandoff {
         response: &Response,
         out: &mut Outbox<Out>,
     ) {
+        if let Response::Copied { records, .. } = response {
+            self.pages.allow_for(from, bytes_in(records));
+        }
         let outdated = self.outdated.remove(&id).filter(|(_, owner)| *owner == from);
         if let Some((partition, _)) = outdated
             && let Response::Copied { is_recovering: true, .. } = response

@@ -10,6 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::actor::Instant;
+use crate::change::{BULKY_BYTES, transfer_time};
 use crate::handoff::transfer::{Settings, TransferBudget, Turns};
 use crate::id::{PartitionId, RequestId, RequestIds, Seat};
 use crate::rare::{Mark, reached};
@@ -38,6 +39,8 @@ struct Heard {
     at: Instant,
     /// When the latest of their requests was made.
     asked_at: Instant,
+    /// How much longer than the timeout its largest page may take.
+    allowance: Duration,
 }
 
 /// A page in flight.
@@ -140,7 +143,15 @@ impl<T> Pages<T> {
     pub fn hear(&mut self, now: Instant, id: RequestId) {
         if let Some(page) = self.on_their_way.get(&id) {
             let heard = self.heard.entry(page.peer).or_default();
-            *heard = Heard { at: now, asked_at: heard.asked_at.max(page.asked_at) };
+            (heard.at, heard.asked_at) = (now, heard.asked_at.max(page.asked_at));
+        }
+    }
+
+    /// Notes a page of `bytes` to or from `peer`. A bulky one would otherwise time out at each attempt.
+    pub fn allow_for(&mut self, peer: Seat, bytes: u64) {
+        if bytes >= BULKY_BYTES {
+            let allowance = &mut self.heard.entry(peer).or_default().allowance;
+            *allowance = transfer_time(2 * bytes).max(*allowance);
         }
     }
 
@@ -183,8 +194,8 @@ impl<T> Pages<T> {
     /// page within the timeout, or to one that was asked for that much later.
     pub fn given_up(&self, now: Instant) -> Vec<(RequestId, Seat)> {
         let is_given_up = |page: &Page<T>| {
-            let overtaken_by = self.heard(page.peer).asked_at.since(page.asked_at);
-            self.silence(now, page).max(overtaken_by) >= self.timeout
+            let Heard { asked_at, allowance, .. } = self.heard(page.peer);
+            self.silence(now, page).max(asked_at.since(page.asked_at)) >= self.timeout + allowance
                 && !crate::planted!("pages-are-never-given-up")
         };
         let pages = self.on_their_way.iter().filter(|(_, page)| is_given_up(page));

@@ -94,3 +94,20 @@ fn an_owner_that_is_silent_holds_up_nobody_whom_clients_wait_for() {
     world.has_data(2);
     assert_eq!(world.done, [(PartitionId(0), Kind::Lead)]);
 }
+
+#[test]
+fn a_bulky_page_that_came_too_late_is_waited_for_the_next_time() {
+    let mut world = many();
+    let (first, _) = world.take_asked(1).unwrap();
+    world.pass(SILENCE_MAX * 2);
+    assert!(!world.copying.pages.has(first));
+    let mut large = sample::entry("k", 1, 1);
+    large.record.value = Some(vec![0; 32 << 20].into());
+    let response =
+        Response::Copied { records: vec![large], upto: None, is_recovering: false, marks: None };
+    world.tell(In::Answer { from: world.owner(1), id: first, response });
+    world.pass(SILENCE_MAX);
+    let waiting = world.copying.pages.of(world.owner(1));
+    world.pass(SILENCE_MAX * 4);
+    assert!(!waiting.is_empty() && waiting.iter().all(|id| world.copying.pages.has(*id)));
+}
