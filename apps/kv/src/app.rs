@@ -168,6 +168,7 @@ impl App for Kv {
             | Action::Count { .. }
             | Action::Clear { .. }
             | Action::ClearAll { .. } => plan.reconciled_by_app(),
+            Action::Redis(_) if !writes => plan,
             Action::Change { .. } | Action::Redis(_) => Plan::new(Kind::Change, n, need),
             Action::History { .. } => Plan::change(n),
             Action::Collection(call) => call.plan(plan),

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use peer_ring_core::actor::Wall;
 use peer_ring_core::app::Records;
+use peer_ring_core::record::Freshness;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use xxhash_rust::xxh3::xxh3_64;
@@ -94,6 +95,13 @@ impl<'a, 'r> Keyspace<'a, 'r> {
             version: record.freshness.version,
             expires,
         })
+    }
+
+    /// The freshness of the record of `key`, be it a tombstone, and whether it has a live value.
+    pub fn freshness(&mut self, key: &[u8]) -> Option<(Freshness, bool)> {
+        let wall = self.records.wall();
+        let record = self.records.record(self.record_key(key))?;
+        Some((record.freshness, record.live(wall).is_some()))
     }
 
     /// Has the values of `keys` that are on disk only loaded together.

@@ -17,10 +17,12 @@ pub(crate) mod script;
 pub(crate) mod times;
 mod together;
 mod value;
+mod watch;
 
 pub(crate) use collections::Words;
 pub(crate) use error::CommandError;
 pub use op::Program;
-pub(crate) use op::{Call, ExpireIf, KeyOp, Op, SetOp, TRANSACTION, Watched, position};
+pub(crate) use op::{Call, ExpireIf, KeyOp, Op, SetOp, TRANSACTION, position};
 pub(crate) use query::Query;
 pub use value::{Shape, Value};
+pub(crate) use watch::{Watched, WatchedState};

@@ -155,8 +155,8 @@ impl Action {
             | Self::Clear { .. }
             | Self::ClearAll { .. }
             | Self::Change { .. }
-            | Self::History { .. }
-            | Self::Redis(_) => true,
+            | Self::History { .. } => true,
+            Self::Redis(program) => !program.only_watches(),
             Self::Causal(call) => call.step != causal::Step::Get,
             Self::Collection(call) => call.writes(),
             Self::Siblings { step, .. } => **step != siblings::Step::Get,

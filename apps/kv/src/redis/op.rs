@@ -4,13 +4,13 @@ use bytes::Bytes;
 use peer_ring_core::key::Key;
 use serde::{Deserialize, Serialize};
 
-use crate::app::{Expiry, Found};
-use crate::change::{Sizes, Tag, TooLarge};
+use crate::app::Expiry;
+use crate::change::{Sizes, TooLarge};
 use crate::collection::Inspection;
 use crate::history::TimerPass;
 use crate::long_key;
 use crate::redis::command::Name;
-use crate::redis::{CommandError, Query, Value, Words};
+use crate::redis::{CommandError, Query, Value, Watched, Words};
 
 /// The most that a command or a key adds to the encoding of a program.
 const ENTRY_BYTES: usize = 48;
@@ -32,13 +32,6 @@ pub struct Program {
     pub(crate) sizes: Sizes,
     /// The time to live of a new key for which a command names none.
     pub(crate) ttl_ms: Option<u64>,
-}
-
-/// A key, and its state when `WATCH` read it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Watched {
-    pub key: Bytes,
-    pub state: Option<(Tag, Option<Expiry>)>,
 }
 
 /// A parsed command.
@@ -68,6 +61,8 @@ pub(crate) enum Op {
     Inspect(Box<Inspection>),
     /// A step of a history's beginning. No Redis client sends it. Its reply is the next step, in postcard.
     SetTimers(TimerPass),
+    /// `WATCH` of one key, from the feature level on. Its reply is the key's state, in postcard.
+    Watch(Bytes),
 }
 
 /// A command on one key.
@@ -132,6 +127,17 @@ pub(crate) struct Call {
 }
 
 impl Program {
+    /// The program that reads the state of `key` for `WATCH`.
+    pub(crate) fn watch(key: Bytes) -> Self {
+        let (position, ops) = (long_key::position(&key).position(), vec![Op::Watch(key)]);
+        Self { position, watched: Vec::new(), ops, sizes: Sizes::default(), ttl_ms: None }
+    }
+
+    /// Whether it is such a program, which is a plain read.
+    pub(crate) fn only_watches(&self) -> bool {
+        matches!(self.ops[..], [Op::Watch(_)])
+    }
+
     /// The position of its keys.
     pub(crate) fn key(&self) -> Key {
         Key::at(self.position)
@@ -190,18 +196,12 @@ impl Program {
     }
 }
 
-impl Watched {
-    pub fn new(key: Bytes, found: Option<&Found>) -> Self {
-        Self { key, state: found.map(|found| (found.tag(), found.expires)) }
-    }
-}
-
 impl Op {
     /// The keys that it names.
     pub fn keys(&self) -> impl Iterator<Item = &Bytes> {
         let (mut two, mut list, mut pairs, mut words) = ([None; 2], &[][..], &[][..], None);
         match self {
-            Self::Key(key, _) => two = [Some(key), None],
+            Self::Key(key, _) | Self::Watch(key) => two = [Some(key), None],
             Self::Rename { from, to, .. } | Self::Copy { from, to, .. } => {
                 two = [Some(from), Some(to)]
             }

@@ -15,7 +15,7 @@ use crate::redis::command::Name;
 use crate::redis::op::{ExpireIf, Program};
 use crate::redis::together::OneByOne;
 use crate::redis::{
-    Call, CommandError, KeyOp, Op, SetOp, TRANSACTION, Value, Watched, float, query,
+    Call, CommandError, KeyOp, Op, SetOp, TRANSACTION, Value, WatchedState, float, query,
 };
 
 /// Runs the commands of one program.
@@ -35,9 +35,7 @@ impl Program {
     /// As in Redis, a command's own error does not undo the others. One that meets a [limit](CommandError::is_a_limit)
     /// undoes all, unless they are only neighbours in a pipeline.
     pub(crate) fn run(self, keys: &mut Keyspace<'_, '_>) -> Reply {
-        let is_same =
-            |it: &Watched| *it == Watched::new(it.key.clone(), keys.get(&it.key).as_ref());
-        if !self.watched.iter().all(is_same) {
+        if !self.watched.iter().all(|it| it.is_unchanged(keys)) {
             return Reply::Redis(None);
         }
         let is_marked = matches!(self.ops.first(), Some(Op::Say(first)) if *first == TRANSACTION);
@@ -140,6 +138,7 @@ impl<'a, 'r> Runner<'_, 'a, 'r> {
                 self.keys.records.use_reserve();
                 Value::Bulk(encode(&step.run(&self.lend())).into())
             }
+            Op::Watch(key) => Value::Bulk(encode(&WatchedState::of_record(self.keys, &key)).into()),
             Op::SetTimers(pass) => Value::Bulk(encode(&self.keys.set_timers(pass)).into()),
             Op::Collection(words) => words.run(&self.lend().reading_at_most(room))?,
         };

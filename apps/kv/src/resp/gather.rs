@@ -15,7 +15,9 @@ use super::reply_format::{StoreResult, say_value};
 use super::request::Request;
 use crate::app::{Action, Expiry, Reply};
 use crate::class::Outcome;
+use crate::collection::entries::decode;
 use crate::redis::parse::Arguments;
+use crate::redis::{Program, Value, WatchedState};
 
 /// A multi-key request.
 pub(super) struct Gather {
@@ -87,7 +89,7 @@ impl Gather {
     /// Sends as many commands as there is room for, and at least one if none is in flight.
     pub(super) fn ask(&mut self, requests: &mut NodeRequests<'_>) {
         while self.has_more() && (self.asked == self.answered || requests.has_room()) {
-            let action = self.action(self.asked);
+            let action = self.action(self.asked, requests);
             if self.asked > self.answered && requests.writes_again(&action) {
                 return;
             }
@@ -109,13 +111,20 @@ impl Gather {
                 self.done += 1;
                 self.count += i64::from(found.is_some());
                 if self.wants == KeyOperation::Watch {
-                    requests.watches.add(self.request.word(1 + part as usize), found.as_ref());
+                    self.watch(part, WatchedState::of_value(found.as_ref()), requests);
                 }
                 if self.wants == KeyOperation::Values && self.problem.is_none() {
                     let string = found.filter(|found| found.kind().is_none());
                     self.take_value(part, string.map(|found| found.value), requests);
                 }
             }
+            Ok(Reply::Redis(Some(replies))) => match &replies[..] {
+                [Value::Bulk(state)] => match decode(state) {
+                    Ok(state) => self.watch(part, state, requests),
+                    Err(_) => self.fail(Failure::BadCommand),
+                },
+                _ => self.fail(Failure::BadCommand),
+            },
             Ok(Reply::Done { existed, .. }) => {
                 self.done += 1;
                 self.count += i64::from(existed);
@@ -170,12 +179,19 @@ impl Gather {
         Outcome::Done
     }
 
-    fn action(&self, part: u32) -> Action {
+    fn watch(&self, part: u32, state: WatchedState, requests: &mut NodeRequests<'_>) {
+        requests.watches.add(self.request.word(1 + part as usize), state);
+    }
+
+    fn action(&self, part: u32, requests: &NodeRequests<'_>) -> Action {
         let argument = |at: usize| {
             self.request.bytes(at).expect("there are as many arguments as the total says")
         };
         let part = part as usize;
         match self.wants {
+            KeyOperation::Watch if requests.is_finalized() => {
+                Action::Redis(Program::watch(argument(1 + part)).into())
+            }
             KeyOperation::Values | KeyOperation::Exist | KeyOperation::Watch => {
                 Action::Get { key: argument(1 + part) }
             }

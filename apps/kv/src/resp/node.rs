@@ -42,6 +42,11 @@ pub(super) trait SessionNode {
 
     /// Whether some member is of a release without changes.
     fn has_old_wire(&self) -> bool;
+
+    /// Whether the ring has this release's feature level.
+    fn is_finalized(&self) -> bool {
+        false
+    }
 }
 
 /// The state that a session's requests share for sending commands.
@@ -173,6 +178,11 @@ impl NodeRequests<'_> {
     /// Whether `action` writes a key that has a write in flight. A request may name a key twice.
     pub(super) fn writes_again(&self, action: &Action) -> bool {
         matches!(action, Action::Put { key, .. } | Action::Delete { key } if self.order.must_wait(key, KeyAccess::Write))
+    }
+
+    /// See [`SessionNode::is_finalized`].
+    pub(super) fn is_finalized(&self) -> bool {
+        self.node.is_finalized()
     }
 
     /// How often the number of partitions has changed.

@@ -61,4 +61,8 @@ impl SessionNode for SessionPort {
     fn has_old_wire(&self) -> bool {
         self.handle.view().health.has_old_wire()
     }
+
+    fn is_finalized(&self) -> bool {
+        self.handle.view().ring.as_ref().is_some_and(|ring| ring.is_finalized())
+    }
 }

@@ -5,10 +5,9 @@ use bytes::Bytes;
 
 use super::refusal::RequestRefusal;
 use super::request::Request;
-use crate::app::Found;
 use crate::namespace::Namespace;
-use crate::redis::Watched;
 use crate::redis::command::Name;
+use crate::redis::{Watched, WatchedState};
 
 /// The maximum number of keys that one connection watches.
 const WATCHED_KEYS_MAX: usize = 10_000;
@@ -102,10 +101,10 @@ impl Watches {
         }
     }
 
-    pub(super) fn add(&mut self, key: &[u8], found: Option<&Found>) {
+    pub(super) fn add(&mut self, key: &[u8], state: WatchedState) {
         self.is_scattered |= self.left.is_some();
         self.bytes += key.len();
-        self.watched.push(Watched::new(Bytes::copy_from_slice(key), found));
+        self.watched.push(Watched { key: Bytes::copy_from_slice(key), state });
     }
 
     pub(super) fn spoil(&mut self) {

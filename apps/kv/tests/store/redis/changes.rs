@@ -121,6 +121,9 @@ fn odd_commands_get_the_replies_of_redis() {
         INCRBYFLOAT k x|INCRBYFLOAT k inf|INCRBYFLOAT k 1e3|INCRBYFLOAT k 0.5|TTL k|\
         DECRBY k -9223372036854775808|SETBIT k 4294967296 1|BITCOUNT k 0|BITCOUNT k 0 1 FOO|MSETNX k|MSETNX k 1 j|\
         COPY k k|COPY {k}a {k}b FOO|WATCH k|SET k 2|MULTI|INCR k|EXEC|WATCH k {k}a|MULTI|INCR k|EXEC|\
+        WATCH undone|SET undone 1|DEL undone|MULTI|EXEC|WATCH undone|MULTI|EXEC|\
+        WATCH undone|RPUSH undone a|LPOP undone|MULTI|EXEC|SET undone 1|\
+        WATCH undone|EXPIRE undone 100|PERSIST undone|MULTI|EXEC|WATCH undone|GET undone|MULTI|DEL undone|EXEC|\
         WATCH k|EXPIRE k 100|MULTI|EXEC|WATCH new|SET new 1|MULTI|EXEC|\
         MULTI|MSET a 1 b 2|INCR a|MGET a b c|ECHO x|EXISTS a b c|UNWATCH|DEL a b c|SET a 1 FOO|EXEC|\
         HELLO 9|COMMAND GETKEYS EVAL x 2 a b c|COMMAND GETKEYS RENAME a b";

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::app::{Grant, Records};
 use crate::hlc::Stamp;
 use crate::id::Epoch;
-use crate::replica::Watermark;
+use crate::replica::{Watermark, Watermarks};
 
 const CLIENT_STAMP_LEAD_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -42,6 +42,12 @@ impl Records<'_> {
             self.effects.wanted = self.effects.wanted.max(mark);
         }
         self.marks.complete >= mark
+    }
+
+    /// How far the tombstones of this replica are collected.
+    #[must_use]
+    pub fn watermarks(&self) -> Watermarks {
+        *self.marks
     }
 
     /// A record that was deleted, or has expired, before this stamp may have left no trace.
