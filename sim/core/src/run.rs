@@ -71,8 +71,8 @@ pub struct Outcomes {
     pub marks: BTreeMap<Mark, u64>,
     /// The first violation, if any.
     pub violation: Option<Violation>,
-    /// Distinguishes this violation from others of the same checker: a call's failure code, or the
-    /// location of a panic. `None` if there is no such detail.
+    /// Distinguishes this violation from others of the same checker: a call's failure code, what keeps a cluster from
+    /// settling, or the location of a panic. `None` if there is no such detail.
     pub cause: Option<String>,
 }
 
@@ -284,7 +284,10 @@ impl<'a, S: Subject> Runner<'a, S> {
         self.world.complete();
         let within = liveness::whole_within(&self.world);
         self.drive_until(within, |run| run.world.is_whole())?;
-        liveness::check_whole(&self.world, within)?;
+        liveness::check_whole(&self.world, within).map_err(|violation| {
+            let cause = self.world.is_unfinished().map(|it| it.replace(char::is_numeric, ""));
+            ViolationWithCause { violation, cause }
+        })?;
         self.drive_until(self.plan.patience.patience, |run| run.clients.are_idle())?;
         // Until then a node may rely on a long-delayed response and treat a command as late.
         if self.plan.faults.iter().any(|it| it.fault.kind() == Kind::Delay) {
