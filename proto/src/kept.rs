@@ -31,11 +31,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use peer_ring_core::app;
 use peer_ring_core::id::NodeId;
 use peer_ring_core::identity::PersistedIdentity;
 use peer_ring_core::reconfiguration::paxos::State;
-use peer_ring_core::reconfiguration::witness::{Doubts, Ledger};
+use peer_ring_core::reconfiguration::witness::Ledger;
 use prost::Message as _;
 use thiserror::Error;
 use xxhash_rust::xxh3::xxh3_64;
@@ -169,27 +168,15 @@ pub(crate) fn to_content(who: PersistedIdentity, state: &State) -> wire::Persist
         ring: ring.as_deref().map(ring::encode),
         promised: Some((*promised).into()),
         accepted: accepted.as_ref().map(|(ballot, ring)| paxos::from_proposal(*ballot, ring)),
-        ledger: match ledger {
-            _ if *ledger == Ledger::default() => Bytes::new(),
-            _ if ledger.doubts == Doubts::default() => app::encode(ledger),
-            _ => app::encode(&(ledger, &ledger.doubts)),
-        },
+        ledger: if *ledger == Ledger::default() { Bytes::new() } else { ledger.encode() },
     }
-}
-
-fn to_ledger(bytes: &[u8]) -> Option<Ledger> {
-    if bytes.is_empty() {
-        return Some(Ledger::default());
-    }
-    let with_doubts = |(ledger, doubts)| Ledger { doubts, ..ledger };
-    app::decode(bytes).or_else(|_| app::decode(bytes).map(with_doubts)).ok()
 }
 
 pub(crate) fn to_state(content: wire::PersistedIdentity) -> Result<State, WireError> {
     // Persisted state was already checked against the limits on receipt.
     let limits = WireLimits { members_max: usize::MAX, ..WireLimits::default() };
     let wire::PersistedIdentity { ring, promised, accepted, ledger, .. } = content;
-    let ledger = to_ledger(&ledger).ok_or(WireError::Missing { what: "a valid ledger" })?;
+    let ledger = Ledger::decode(&ledger).ok_or(WireError::Missing { what: "a valid ledger" })?;
     let ring = ring.map(|ring| ring::decode(ring, &limits)).transpose()?;
     let accepted = accepted.map(|accepted| paxos::to_proposal(accepted, &limits)).transpose()?;
     Ok(State { ring: ring.map(Arc::new), promised: paxos::to_ballot(promised)?, accepted, ledger })

@@ -16,6 +16,7 @@ mod collect;
 mod compute;
 mod counts;
 mod digest;
+mod dropped;
 mod eviction;
 mod execute;
 mod generation;
@@ -354,6 +355,7 @@ impl ReplicaStore {
             }
             self.checkpointer.restart();
             self.follow_generation(&ring, before.as_deref(), out);
+            self.remove_dropped(&ring, before.as_deref());
             if self.hints.since.is_some() && crate::planted!("hint-dropped-at-replacement") {
                 self.clear();
             }

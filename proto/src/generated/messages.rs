@@ -608,7 +608,7 @@ pub struct PersistedIdentity {
     pub promised: ::core::option::Option<Ballot>,
     #[prost(message, optional, tag = "5")]
     pub accepted: ::core::option::Option<Proposal>,
-    /// What it knows as a witness: the postcard of a Ledger, then that of its Doubts, if any. Empty without a feature level.
+    /// What it knows as a witness: see Ledger::encode. Empty without a feature level.
     #[prost(bytes = "bytes", tag = "6")]
     pub ledger: ::prost::bytes::Bytes,
 }
@@ -889,6 +889,9 @@ pub struct Ring {
     /// For some members, the seat and the last generation that began without it: 64 bits each, little-endian.
     #[prost(bytes = "bytes", tag = "19")]
     pub absent: ::prost::bytes::Bytes,
+    /// For some names of namespaces, the epoch that last removed them: the postcard of a map. Empty if there is none.
+    #[prost(bytes = "bytes", tag = "20")]
+    pub dropped: ::prost::bytes::Bytes,
 }
 /// The namespaces of a ring, and how far a change of them or of its partitions is.
 #[derive(Clone, PartialEq, ::prost::Message)]

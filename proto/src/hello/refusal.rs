@@ -77,9 +77,10 @@ pub enum HelloRefusal {
     /// Two nodes of one cluster have different rings at the same epoch. This must never happen.
     #[error(
         "nodes {} and {} of one cluster are both at ring epoch {epoch}, with different rings \
-         ({:016x} and {:016x}): either an operator recovered each without the other, or this is \
-         a bug to report; stop one of the two, remove its data, and start it again, so that it \
-         joins",
+         ({:016x} and {:016x}): either an operator recovered each without the other, a disk was \
+         put back to a snapshot, or this is a bug to report; stop one of the two, remove its \
+         data, and start it again, so that it joins; after a snapshot, that is the side that was \
+         put back, before it evicts the other",
         .ours.0, .theirs.0, .ours.1, .theirs.1
     )]
     DifferentRing {

@@ -9,6 +9,7 @@ use std::iter;
 
 use bytes::{Buf, Bytes};
 use peer_ring_core::actor::Wall;
+use peer_ring_core::app;
 use peer_ring_core::id::{ClusterId, Epoch, Seat};
 use peer_ring_core::key::Partitions;
 use peer_ring_core::quorum::REPLICAS_MAX;
@@ -32,12 +33,13 @@ const AGREED_MAX: usize = 1 << 16;
 
 /// Encodes a ring.
 pub(crate) fn encode(ring: &Ring) -> Bytes {
-    let Lineage { level, generations, absent, .. } = ring.lineage();
+    let Lineage { level, generations, absent, dropped, .. } = ring.lineage();
     let absent = absent.iter().flat_map(|(seat, epoch)| [seat.0, epoch.0]);
     let ring = wire::Ring {
         level: *level,
         generations: from_since(ring.epoch(), generations),
         absent: absent.flat_map(u64::to_le_bytes).collect(),
+        dropped: if dropped.is_empty() { Bytes::new() } else { app::encode(dropped) },
         ..ring.to_parts().into()
     };
     ring.encode_to_vec().into()
@@ -47,8 +49,8 @@ pub(crate) fn encode(ring: &Ring) -> Bytes {
 pub(crate) fn decode(bytes: Bytes, limits: &WireLimits) -> Result<Ring, WireError> {
     count_members(&bytes, limits)?;
     let ring = wire::Ring::decode(bytes).map_err(|error| WireError::malformed("a ring", &error))?;
-    let (level, generations, mut absent) =
-        (ring.level, ring.generations.clone(), ring.absent.clone());
+    let (level, generations, mut absent, dropped) =
+        (ring.level, ring.generations.clone(), ring.absent.clone(), ring.dropped.clone());
     let (parts, mut lineage) = (Parts::try_from(ring)?, Lineage::default());
     lineage.level = level;
     if !generations.is_empty() {
@@ -59,6 +61,9 @@ pub(crate) fn decode(bytes: Bytes, limits: &WireLimits) -> Result<Ring, WireErro
         lineage.absent.insert(Seat(seat), Epoch(epoch));
     }
     let malformed = |detail| WireError::Malformed { what: "a ring", detail };
+    if !dropped.is_empty() {
+        lineage.dropped = app::decode(&dropped).map_err(|error| malformed(error.to_string()))?;
+    }
     let ring = Ring::from_parts(parts).and_then(|ring| ring.with_lineage(lineage));
     ring.map_err(|error| malformed(error.to_string()))
 }

@@ -9,7 +9,7 @@ use peer_ring_core::identity::PersistedIdentity;
 use peer_ring_core::key::Partitions;
 use peer_ring_core::peer::{Body, Message};
 use peer_ring_core::reconfiguration::paxos::State;
-use peer_ring_core::reconfiguration::witness::{Doubts, Fork, Ledger, Reading, Testimony};
+use peer_ring_core::reconfiguration::witness::{Doubts, Fork, Ledger, Reading, Runs, Testimony};
 use peer_ring_core::ring::{
     Definition, Definitions, Goal, Partitioning, Parts, Reason, Ring, Shape,
 };
@@ -129,21 +129,28 @@ fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
     let mut lineage = Lineage::default();
     lineage.level = FEATURE_LEVEL;
     lineage.generations = ring.partitions().iter().map(|it| ring.layout_epoch(it)).collect();
+    lineage.dropped.insert("gone".to_owned(), Epoch(2));
     lineage.absent.insert(ring.members()[0].seat(), Epoch(3));
     let ring = Arc::new(Ring::clone(&ring).with_lineage(lineage).unwrap());
     assert_eq!(Protocols::WITH_LEVEL.under(&ring).common(Protocols::OURS), None);
-    let own = Reading { vote: 1, run: 2, began: 3, count: 4 };
-    let testimony = Testimony { own, yours: Some(own), asks: true, others: [(7, own)].into() };
+    let own = Reading { vote: 1, run: 2, began: 3, count: 4, started: Wall(11) };
+    let runs = Runs([(7, vec![own])].into());
+    let testimony = Testimony {
+        own,
+        wall: Wall(12),
+        asks: true,
+        runs: Some(runs.clone()),
+        given_up_at: Some(Epoch(14)),
+    };
     let testimony = word(Body::Testimony(testimony.into()));
-    let ledger =
-        Ledger { count: 5, vote: Some(6), readings: [(7, own)].into(), ..Ledger::default() };
+    let ledger = Ledger { count: 5, vote: Some(6), runs, ..Ledger::default() };
     let (who, state) = (
         PersistedIdentity { id: NodeId(1), vote: NodeId(2) },
         State { ring: Some(ring), ledger, ..State::default() },
     );
     let mut doubting = state.clone();
-    let fork = Fork { since: Wall(9), shared_with: [10].into() };
-    doubting.ledger.doubts = Doubts { unheard: [(7, Wall(8))].into(), fork };
+    let fork = Fork { since: Wall(9), shared_with: [10].into(), put_back: [13].into() };
+    doubting.ledger.doubts = Doubts { unheard: [(7, Wall(8))].into(), fork, is_given_up: true };
     let samples = [
         ("testimony", encode(&testimony, WireVersion::V6)),
         ("kept", kept::encode(who, &state)),

@@ -3,10 +3,13 @@
 //! These stories drive the world themselves. They check what the swarm does not: that old data survives, and what holds
 //! before an upgrade is finalised.
 
+use std::num::NonZeroU8;
 use std::time::Duration;
 
 use peer_ring_core::id::CallerId;
+use peer_ring_core::reconfiguration::policy::{Define, Order};
 use peer_ring_core::storage::Durability;
+use peer_ring_kv::namespace::{Consistency, Patch};
 use peer_ring_proto::hello::Protocols;
 use peer_ring_sim_core::check::Violation;
 use peer_ring_sim_core::faults::{Cut, Fault};
@@ -16,10 +19,11 @@ use peer_ring_sim_core::world::cluster::Cluster;
 use peer_ring_sim_core::world::trace::Trace;
 use peer_ring_sim_core::world::{Happening, Hop, NodeIndex, World};
 
+use crate::settings::limited;
 use crate::{Call, Product, Reply, Settings, Told};
 
 /// Each story, which takes a seed, with the planted bug that it shows.
-pub const STORIES: [(&str, Tell); 7] = [
+pub const STORIES: [(&str, Tell); 12] = [
     ("goes-on-without-a-late-owner", |seed| boots_late(Story::forked(seed, Protocols::OURS))),
     ("goes-on-without-a-late-owner", |seed| boots_late(Story::forked(seed, Protocols::WITH_LEVEL))),
     ("the-lost-bring-their-records", |seed| {
@@ -30,12 +34,17 @@ pub const STORIES: [(&str, Tell); 7] = [
     }),
     ("no-checkpoint-is-kept", survives_amid_repair),
     ("rolled-back-disk-counts", is_rolled_back),
-    ("fork-is-copied", two_are_rolled_back),
+    ("fork-is-copied", |seed| two_fork(seed, Partner::RolledBack, 5)),
+    ("partner-of-a-fork-counts", |seed| two_fork(seed, Partner::Down, 5)),
+    ("partner-of-a-fork-counts", is_rolled_back_between_two_that_run),
+    ("evicted-witness-is-merged", returns_to_a_fork_that_has_evicted_it),
+    ("a-fork-outgrows-its-witness", |seed| two_fork(seed, Partner::RolledBack, 1)),
+    ("dropped-keys-are-handed-over", returns_after_a_drop),
 ];
 
 type Tell = fn(u64) -> Result<(), Violation>;
 
-const SETTINGS: &str = "replicas=3 tags=1 value_bytes=400 history=0 | replicas=3 mixed=0 shards=1 groups=1 \
+const SETTINGS: &str = "replicas=3 tags=1 value_bytes=400 history=0 quota=5000 | replicas=3 mixed=0 shards=1 groups=1 \
     visibility_ms=20 deliveries_max=0 dedup_ms=1000 body_bytes=1 | algorithm=gcra limit=4 period=300ms";
 const NODES: [NodeIndex; 3] = [NodeIndex(0), NodeIndex(1), NodeIndex(2)];
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -109,30 +118,33 @@ fn is_rolled_back(seed: u64) -> Result<(), Violation> {
     }
 }
 
-/// Two nodes get earlier disks back, and take writes together. The third returns at once, or meets only one of them at
-/// first, or returns after they have restarted.
-fn two_are_rolled_back(seed: u64) -> Result<(), Violation> {
+/// How the second node of a fork has missed the history of the third.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Partner {
+    RolledBack,
+    Down,
+}
+
+/// A node's disk is put back by up to five `rounds` of writes. The fewer they are, the more others it takes with a partner.
+/// The third node returns at once, or meets only one of them at first, or returns after they have restarted.
+fn two_fork(seed: u64, partner: Partner, rounds: u32) -> Result<(), Violation> {
     let (mut story, [one, other, witness]) = (Story::new(seed, Protocols::WITH_LEVEL), NODES);
     let snapshots = [one, other].map(|node| {
         story.world.crash(node);
         (node, story.world.copy_disk(node))
     });
-    NODES.into_iter().for_each(|node| story.world.start(node));
-    story.pass(Duration::from_secs(2));
-    for round in 1..=5 {
-        assert!(story.add(&format!("m{round}"), 4), "all are up");
-        story.pass(Duration::from_secs(3));
-    }
+    let up = NODES.into_iter().filter(|node| *node != other || partner == Partner::RolledBack);
+    up.for_each(|node| story.world.start(node));
+    story.write("m", rounds);
     NODES.into_iter().for_each(|node| story.world.crash(node));
     for (node, snapshot) in snapshots {
         story.world.roll_disk_back(node, snapshot);
         story.world.start(node);
     }
-    story.pass(Duration::from_secs(10));
-    assert!(story.add("a", 3), "the two know no better");
-    let hops = [Hop { from: other, to: witness }, Hop { from: witness, to: other }];
-    for (id, hop) in (0..).zip(hops).filter(|_| seed % 3 == 1) {
-        story.world.meddle(id, Fault::Cut(Cut { hop }));
+    story.pass(Duration::from_secs(8));
+    story.write("a", 11 - 2 * rounds);
+    if seed % 3 == 1 {
+        story.cut(witness, &[if seed % 2 == 1 { other } else { one }]);
     }
     for node in [one, other].into_iter().filter(|_| seed % 3 == 2) {
         story.world.crash(node);
@@ -142,12 +154,113 @@ fn two_are_rolled_back(seed: u64) -> Result<(), Violation> {
     story.world.start(witness);
     story.pass(Duration::from_secs(10));
     (0..2).for_each(|id| story.world.cease(id));
+    give_up_fork(story, rounds)
+}
+
+/// The same while the partner, and then the third node, are only cut off. Neither has restarted when they meet.
+fn is_rolled_back_between_two_that_run(seed: u64) -> Result<(), Violation> {
+    let (mut story, [one, other, witness]) = (Story::new(seed, Protocols::WITH_LEVEL), NODES);
+    story.world.crash(one);
+    let snapshot = story.world.copy_disk(one);
+    story.cut(other, &[one, witness]);
+    story.world.start(one);
+    story.write("m", 5);
+    story.world.crash(one);
+    story.world.roll_disk_back(one, snapshot);
+    (0..4).for_each(|id| story.world.cease(id));
+    story.cut(witness, &[one, other]);
+    story.world.start(one);
+    story.pass(Duration::from_secs(8));
+    story.write("a", 1);
+    let doubts = story.world.copy_disk(other).map(|it| it.state().ledger.doubts.unheard.len());
+    assert_eq!(doubts, Some(1), "the partner takes no record from the third before its testimony");
+    story.world.crash(one);
+    (0..4).for_each(|id| story.world.cease(id));
     story.pass(Duration::from_secs(10));
+    story.world.start(one);
+    give_up_fork(story, 5)
+}
+
+/// The third node stays away until the fork has evicted it, and has restarted. The fork is then all that counts.
+fn returns_to_a_fork_that_has_evicted_it(seed: u64) -> Result<(), Violation> {
+    let evicts = |cluster: &mut Cluster| cluster.policy.evict_after = Some(Duration::from_secs(30));
+    let (mut story, [one, other, witness]) =
+        (Story::with(seed, Protocols::WITH_LEVEL, evicts), NODES);
+    [one, other].into_iter().for_each(|node| story.world.crash(node));
+    let snapshot = story.world.copy_disk(one);
+    story.world.start(one);
+    story.write("m", 5);
+    [one, witness].into_iter().for_each(|node| story.world.crash(node));
+    story.world.roll_disk_back(one, snapshot);
+    [one, other].into_iter().for_each(|node| story.world.start(node));
+    story.pass(Duration::from_secs(8));
+    story.write("a", 1);
+    story.pass(LONG);
+    assert_eq!(story.world.ring().map(|it| it.members().len()), Some(2));
+    for node in [one, other].into_iter().filter(|_| seed % 2 == 1) {
+        story.world.crash(node);
+        story.world.start(node);
+        story.pass(Duration::from_secs(3));
+    }
+    let bytes = story.world.bytes() / 2;
+    story.world.start(witness);
+    story.pass(Duration::from_secs(20));
+    match (story.ask("HGET {0}h m5-3"), story.ask("HGET {0}h a1-0"), story.world.bytes() / 3) {
+        (Some(Told::Nil), Some(Told::Word(_)), now) if now == bytes => story.end(),
+        other => Err(Violation::new("fork", format!("each had {bytes} bytes, and now {other:?}"))),
+    }
+}
+
+/// An operator goes on without the two nodes of a fork. The `rounds` of the third must be left, and nothing of the fork.
+fn give_up_fork(mut story: Story, rounds: u32) -> Result<(), Violation> {
+    let [one, other, witness] = NODES;
+    story.pass(Duration::from_secs(10));
+    if let Some(Told::Word(_)) = story.ask("GET {0}a") {
+        return Err(Violation::new(
+            "fork",
+            "a write of the fork outlives the return of the third".to_owned(),
+        ));
+    }
     story.world.go_on_without(witness, vec![one, other]);
     story.pass(Duration::from_secs(20));
-    match (story.ask("HGET {0}h m5-3"), story.ask("HGET {0}h a-0")) {
+    match (story.ask(&format!("HGET {{0}}h m{rounds}-3")), story.ask("HGET {0}h a1-0")) {
         (Some(Told::Word(_)), Some(Told::Nil)) => story.end(),
         other => Err(Violation::new("fork", format!("the two histories have left {other:?}"))),
+    }
+}
+
+/// A node has the only copy of a key, and is evicted. It returns when the namespace is dropped, and created again.
+fn returns_after_a_drop(seed: u64) -> Result<(), Violation> {
+    let evicts = |cluster: &mut Cluster| cluster.policy.evict_after = Some(Duration::from_secs(8));
+    let mut story = Story::with(seed, Protocols::WITH_LEVEL, evicts);
+    let plain = Patch {
+        consistency: Some(Consistency::Quorum),
+        w: Some(NonZeroU8::new(1)),
+        ..Patch::default()
+    };
+    let ring = story.world.ring().expect("it is founded");
+    let order = Define {
+        defined_at: ring.defined_at(),
+        name: limited().name().to_owned(),
+        definition: Some(story.settings.limited().patched(plain).in_ring()),
+        is_agreed: false,
+        waits: false,
+    };
+    story.world.order_for_client(NODES[0], Order::Define(order.into()));
+    story.pass(Duration::from_secs(15));
+    story.cut(NODES[2], &NODES[..2]);
+    story.at = NODES[2];
+    assert_eq!(story.ask("SET {0}q1 #"), Some(Told::word("OK")));
+    story.world.crash(NODES[2]);
+    (0..4).for_each(|id| story.world.cease(id));
+    story.pass(Duration::from_secs(30));
+    story.at = NODES[0];
+    assert_eq!(story.ask("DROP"), Some(Told::word("OK")));
+    story.world.start(NODES[2]);
+    story.pass(Duration::from_secs(30));
+    match (story.world.is_unfinished(), story.ask("GET {0}q1")) {
+        (None, Some(Told::Nil)) => Ok(()),
+        other => Err(Violation::new("fork", format!("the dropped key is {other:?}"))),
     }
 }
 
@@ -162,6 +275,10 @@ struct Story {
 impl Story {
     /// All three have the old fields of a hash on their disks.
     fn new(seed: u64, wire: Protocols) -> Self {
+        Self::with(seed, wire, |_| ())
+    }
+
+    fn with(seed: u64, wire: Protocols, alter: impl FnOnce(&mut Cluster)) -> Self {
         let settings = Product::default().read_settings(SETTINGS).expect("they are valid");
         let (apps, mut cluster) = (Product::default().apps(&settings), Cluster::new(3, 3));
         cluster.wire = vec![wire; NODES.len()];
@@ -169,6 +286,7 @@ impl Story {
         cluster.disk = Some(Duration::from_millis(1)..=Duration::from_millis(2));
         cluster.records = Some(Durability::Written);
         cluster.transfers.exchange_every = Duration::from_secs(5);
+        alter(&mut cluster);
         let world = World::new(seed, cluster, apps, Trace::default());
         let mut story = Self { world, settings, calls: 0, at: NODES[0] };
         story.world.found();
@@ -198,6 +316,23 @@ impl Story {
         while self.world.next(end).is_some() {}
     }
 
+    /// Cuts the links between `node` and `others`, by faults that are numbered from zero.
+    fn cut(&mut self, node: NodeIndex, others: &[NodeIndex]) {
+        let hops =
+            others.iter().flat_map(|it| [Hop { from: node, to: *it }, Hop { from: *it, to: node }]);
+        (0..).zip(hops).for_each(|(id, hop)| self.world.meddle(id, Fault::Cut(Cut { hop })));
+    }
+
+    /// Sets the key `start`, and adds fields in `rounds`, each of which raises the counts that the witnesses know.
+    fn write(&mut self, start: &str, rounds: u32) {
+        self.pass(Duration::from_secs(2));
+        self.ask(&format!("SET {{0}}{start} #"));
+        for round in 1..=rounds {
+            assert!(self.add(&format!("{start}{round}"), 4), "a majority knows no better");
+            self.pass(Duration::from_secs(3));
+        }
+    }
+
     /// Adds fields that begin with `start`. Returns whether that has succeeded.
     fn add(&mut self, start: &str, count: u32) -> bool {
         (0..count).all(|at| self.ask(&format!("HSET {{0}}h {start}-{at} #*")).is_some())
@@ -215,6 +350,12 @@ impl Story {
             match dialogue.turn(answer.as_ref(), asking) {
                 Turn::Ask(ask) => self.world.ask(self.at, CallerId(id.into()), ask).ok()?,
                 Turn::Done(Reply::Store(told)) => return Some(told),
+                Turn::Pause(order) => {
+                    order.into_iter().for_each(|it| self.world.order_for_client(self.at, it));
+                    self.pass(Duration::from_millis(100));
+                    answer = None;
+                    continue;
+                }
                 _ => return None,
             }
             let end = self.world.now().at + 2 * TIMEOUT;

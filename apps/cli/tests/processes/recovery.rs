@@ -329,6 +329,54 @@ fn a_disk_that_is_put_back_in_place_is_refuted_by_witnesses() {
 }
 
 #[test]
+fn a_node_that_was_only_down_gives_up_what_it_wrote_with_a_disk_that_was_put_back() {
+    let mut cluster = Growing::new(ON_DISK);
+    (0..3).for_each(|at| cluster.launch(at));
+    cluster.wait_replicated();
+    (1..3).for_each(|at| cluster.kill(at));
+    let (data, snapshot) = ["3", "snapshot"].map(|it| cluster.config(2).with_file_name(it)).into();
+    let shell = |line: &str| {
+        let status =
+            std::process::Command::new("sh").args(["-c", line]).args([&data, &snapshot]).status();
+        assert!(status.unwrap().success());
+    };
+    // The pause lets the witnesses persist what they were told.
+    let write = |cluster: &Growing, key: &str| {
+        until("two nodes take a write", PATIENCE, || {
+            cluster
+                .client(2)
+                .put(&format!("/v1/kv/default/{key}"), "v")
+                .is_some_and(|it| it.status == 204)
+        });
+        std::thread::sleep(2 * peer_ring_core::reconfiguration::witness::COUNT_EVERY);
+    };
+    shell(r#"cp -r "$0" "$1""#);
+    cluster.launch(2);
+    write(&cluster, "%7Bt%7Dfirst");
+    // Both sides change the ring. With equally many changes they would refuse each other.
+    for name in ["a", "b", "c"] {
+        until("the ring changes", PATIENCE, || {
+            order(&cluster, &format!("namespace create {name}")).0 == Some(0)
+        });
+    }
+    [0, 2].into_iter().for_each(|at| cluster.kill(at));
+    shell(r#"find "$0" -type f -delete && cp -r "$1"/. "$0""#);
+    (1..3).for_each(|at| cluster.launch(at));
+    write(&cluster, "%7Bt%7Dforked");
+    cluster.kill(2);
+    cluster.launch(0);
+    until("n2 notices", PATIENCE, || cluster.said(1).contains("as after a disk was rolled back"));
+    cluster.launch(2);
+    until("it goes on", PATIENCE, || {
+        order(&cluster, "ring recover --lost n2 n3 --yes").0 == Some(0)
+    });
+    cluster.wait_replicated();
+    for at in 0..3 {
+        assert_eq!(cluster.redis(at).ask("MGET {t}first {t}forked"), "*[v $-1]");
+    }
+}
+
+#[test]
 fn an_upgrade_is_finalized_once_all_can_and_then_shuts_out_older_nodes() {
     let mut cluster = Growing::new(ON_DISK);
     (0..3).for_each(|at| cluster.launch_with(at, if at == 2 { OLDER } else { &[] }));

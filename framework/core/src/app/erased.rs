@@ -322,20 +322,26 @@ impl Apps {
         })
     }
 
-    /// The namespace of the record under a table key, and whether its app has [told](App::namespace_of_record) it.
-    pub(crate) fn namespace_of(&self, table_key: &[u8]) -> Option<(NamespaceId, bool)> {
+    /// The app of the record under a table key, and its namespace if the app [tells](App::namespace_of_record) it.
+    pub(crate) fn origin_of<'k>(
+        &self,
+        table_key: &'k [u8],
+    ) -> Option<(&dyn ErasedApp, Option<&'k str>)> {
         let (app, key) = table_key.split_first_chunk()?;
         let app = self.get(AppId(u32::from_be_bytes(*app)))?;
-        let told = catch_unwind(AssertUnwindSafe(|| app.namespace_of_record(key))).ok().flatten();
+        Some((app, catch_unwind(AssertUnwindSafe(|| app.namespace_of_record(key))).ok().flatten()))
+    }
+
+    /// The namespace of the record under a table key, and whether its app has told it.
+    pub(crate) fn namespace_of(&self, table_key: &[u8]) -> Option<(NamespaceId, bool)> {
+        let (app, told) = self.origin_of(table_key)?;
         Some((NamespaceId::of(told.unwrap_or(app.name())), told.is_some()))
     }
 
     /// Whether the record under a table key is of a [dropped](App::is_dropped) namespace.
     pub(crate) fn is_dropped(&self, table_key: &[u8]) -> bool {
-        let Some((app, key)) = table_key.split_first_chunk() else { return false };
-        let Some(app) = self.get(AppId(u32::from_be_bytes(*app))) else { return false };
-        let is_dropped = || app.namespace_of_record(key).is_some_and(|it| app.is_dropped(it));
-        catch_unwind(AssertUnwindSafe(is_dropped)).unwrap_or(false)
+        let Some((app, Some(namespace))) = self.origin_of(table_key) else { return false };
+        catch_unwind(AssertUnwindSafe(|| app.is_dropped(namespace))).unwrap_or(false)
     }
 
     /// The [announced](App::ANNOUNCED) records of each app among `writes`, which are in key order.

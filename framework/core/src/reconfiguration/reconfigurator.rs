@@ -105,7 +105,8 @@ impl Reconfigurator {
         kept.ring = kept.ring.map(|kept| ring.adopt(&kept));
         let (seat, count) = (me.seat(), kept.ledger.count);
         me.vote = kept.vote(me.vote);
-        let own = Reading { vote: me.vote.0, run: founding.0, began: count, count };
+        let own =
+            Reading { vote: me.vote.0, run: founding.0, began: count, count, ..Reading::default() };
         // Members of every release let a node that wants to leave follow the ring, and never admit it.
         let wants = if policy.is_sidecar { Wants::Leave } else { Wants::Stay };
         let known = PeerStatuses::new(NodeStatus { wants, ..NodeStatus::new(me.clone(), wire) });
@@ -221,8 +222,9 @@ impl Reconfigurator {
     fn learn(&mut self, now: Now, ring: &Arc<Ring>, out: &mut Outbox<Out>) {
         let (before, ring) = (self.ring().cloned(), &self.ring.adopt(ring));
         let is_foreign = before.as_ref().is_some_and(|it| it.cluster() != ring.cluster());
-        if !is_foreign && self.was_declared_lost(ring) {
-            return out.push(Out::DeclaredLost { by: ring.members()[0].name.clone() });
+        let forked = before.as_ref().and_then(|known| ring.contradicts(known)).cloned();
+        if !is_foreign && (forked.is_some() || self.was_declared_lost(ring)) {
+            return out.push(Out::DeclaredLost { by: ring.members()[0].name.clone(), forked });
         }
         if is_foreign || !self.voter.learn(Arc::clone(ring)) {
             return;
@@ -286,11 +288,13 @@ impl Reconfigurator {
     fn persist(&mut self, counts: bool, out: &mut Outbox<Out>) -> u64 {
         self.keeping += 1;
         self.witness.has_news = false;
-        if counts && self.witness.heard.is_none() {
+        if counts && !self.witness.is_waiting {
             self.voter.ledger_mut().count += 1;
             self.witness.unsynced.push((self.keeping, self.voter.state().ledger.count));
         }
         let mut state = self.voter.state().clone();
+        // Others must not hear of this count before it is synced.
+        state.ledger.runs.note(self.seat, self.reading(state.ledger.count));
         if crate::planted!("accepted-is-not-kept") {
             state.accepted = None;
         }
@@ -300,7 +304,7 @@ impl Reconfigurator {
 
     fn kept(&mut self, now: Now, number: u64, out: &mut Outbox<Out>) {
         self.kept = self.kept.max(number);
-        self.tell_count(number, out);
+        self.tell_count(now, number, out);
         while self.held_back.front().is_some_and(|it| it.0 <= self.kept)
             && let Some((_, to, word)) = self.held_back.pop_front()
         {
@@ -322,7 +326,7 @@ impl Reconfigurator {
         }
         match &word {
             paxos::PaxosMessage::Prepare { .. } | paxos::PaxosMessage::Accept { .. } => {
-                if self.witness.heard.is_none()
+                if !self.witness.is_waiting
                     && let Some(answer) = self.voter.answer(&word)
                 {
                     let number = self.keep(out);
@@ -439,12 +443,15 @@ impl Actor for Reconfigurator {
             In::Fact(fact) => self.fact(now, fact),
             In::Health(health) => {
                 self.told.forget_all_but(&health);
+                let away = self.known.unreachable(self.doubts().unheard.keys().copied().map(Seat));
                 self.known.see(health);
+                let back = away.into_iter().filter(|seat| self.known.reaches(*seat));
+                back.for_each(|seat| self.ask_witness(now, seat, false, out));
                 self.refresh(now, out);
             }
             In::Linked(seat) => {
                 self.tell_status_to(seat, out);
-                self.ask_witness(seat, true, out);
+                self.ask_witness(now, seat, true, out);
             }
             In::Testimony { from, testimony } => self.hear_testimony(now, from, &testimony, out),
             In::NodeStatus(status) => return self.heard_status(now, status, out),
@@ -491,7 +498,7 @@ impl Actor for Reconfigurator {
         self.propose_again(now, out);
         if self.told.again_at() <= now.tick {
             self.tell_status_again(now, out);
-            self.known.peers().for_each(|peer| self.ask_witness(peer, false, out));
+            self.known.peers().for_each(|peer| self.ask_witness(now, peer, false, out));
         }
         self.review_witness(now, out);
         self.steer(now, out);

@@ -8,77 +8,84 @@
 //! it exchanges no records with a member that has not. If it is refuted, it takes a new identity for its votes, and all
 //! its replicas recover once a ring names that.
 //!
-//! Before it met the witness, it may have decided batches on its old records: a [`Fork`]. Other nodes that were put back
-//! may have the same batches, so the witness also passes on its readings of them.
+//! Before it met the witness, it may have decided batches on its old records: a [`Fork`]. Its partners in those were put
+//! back too, or were away since the snapshot. So a testimony has the [`Runs`] of all members. They show which partners
+//! know the fork, and those count as refuted too. A node that learns of a restart doubts the members that it does not
+//! reach, since one of them may be the witness.
+//!
+//! A witness that the fork has evicted comes too late. The members go on doubting it, and it is **given up** when it
+//! contradicts them: it sets its own agreed records aside.
+
+mod runs;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use bytes::Bytes;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::actor::{Instant, Wall};
-use crate::id::Seat;
+use crate::app::encode;
+use crate::id::{Epoch, NodeId, Seat};
+use crate::ring::Ring;
+pub use runs::{Reading, Runs};
 
 /// The least time between two writes of the state for the witnesses' sake. A disk that is rolled back by less, within
 /// one run of its node, may go unnoticed.
 pub const COUNT_EVERY: Duration = Duration::from_secs(2);
+/// How many former members stay in doubt.
+const FORMER_MAX: usize = 16;
 
-/// How far a node's disk has come. The fields and their order are a persisted format, and one of the wire.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Reading {
-    /// The identity of its votes.
-    pub vote: u64,
-    /// A number that no other run of the node has.
-    pub run: u64,
-    /// The count with which that run began.
-    pub began: u64,
-    /// Its latest count that is synced.
-    pub count: u64,
-}
-
-/// What one member tells another.
+/// What one member tells another. The fields and their order are a format of the wire.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Testimony {
     /// The sender's own reading.
     pub own: Reading,
-    /// The one that it has of the receiver.
-    pub yours: Option<Reading>,
+    /// The sender's clock.
+    pub wall: Wall,
     /// Whether the sender waits for the receiver's testimony.
     pub asks: bool,
-    /// If it refutes the receiver: all its readings, by seat.
-    pub others: BTreeMap<u64, Reading>,
+    /// All that the sender knows; `None` if it only tells its new count, which ends no doubt.
+    pub runs: Option<Runs>,
+    /// If the receiver contradicts the sender, and is no member: the sender's ring.
+    pub given_up_at: Option<Epoch>,
 }
 
-/// The persisted part. The fields and their order are a format.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// The persisted part.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Ledger {
     /// This node's count.
     pub count: u64,
     /// The identity of its votes, if that has replaced the one that it started with.
     pub vote: Option<u64>,
-    /// The readings of the other members, by seat.
-    pub readings: BTreeMap<u64, Reading>,
-    /// These are persisted after the rest, unless they are empty.
-    #[serde(skip)]
+    /// The runs of all members, its own too.
+    pub runs: Runs,
+    /// Whom it does not trust.
     pub doubts: Doubts,
 }
 
-/// What a node's records may not agree with. The fields and their order are a persisted format.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// What a node's records may not agree with.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Doubts {
-    /// The members that have not testified since some start of this node, or that it has refuted: by seat, since when.
+    /// The members that have not testified since some start, or that this node has refuted: by seat, since when. That is the
+    /// earliest time on the clock of any member that has testified since, so no later batch has an earlier stamp.
     pub unheard: BTreeMap<u64, Wall>,
     /// That of its last refutation.
     pub fork: Fork,
+    /// Whether it was given up or refuted as a former member, and no ring has named it since.
+    pub is_given_up: bool,
 }
 
-/// The time in which a node may have served with a disk that was put back. The fields and their order are a persisted format.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// The time in which a node may have served with a disk that was put back, or together with such a disk.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Fork {
     /// When it began.
     pub since: Wall,
     /// The seats of the members that exchanged records with the node in that time.
     pub shared_with: BTreeSet<u64>,
+    /// The seats of those that were put back; empty if the node itself was.
+    pub put_back: BTreeSet<u64>,
 }
 
 /// What a node's shards are told about its disk.
@@ -107,8 +114,10 @@ pub(super) struct Witness {
     pub own: Reading,
     /// The counts on their way to the disk, each with the number of its write.
     pub unsynced: Vec<(u64, u64)>,
-    /// While it waits for witnesses: those that have testified.
-    pub heard: Option<BTreeSet<Seat>>,
+    /// The members that have testified in this run, each with its own reading.
+    pub heard: BTreeMap<Seat, Reading>,
+    /// Whether it waits for witnesses.
+    pub is_waiting: bool,
     /// Until when it waits although it reaches no member.
     pub waits_until: Option<Instant>,
     /// Whether its records have changed since the last write.
@@ -118,22 +127,79 @@ pub(super) struct Witness {
     pub next_write_at: Instant,
 }
 
-impl Reading {
-    /// Whether this reading at a witness shows that the node of `theirs` runs on an earlier state of its disk.
-    #[must_use]
-    pub fn refutes(&self, theirs: &Self) -> bool {
-        self.vote == theirs.vote && self.run != theirs.run && self.count > theirs.began
-    }
-}
-
 impl Ledger {
-    /// The fork of a node that `witness` refutes now.
-    pub(super) fn fork(&self, witness: Seat) -> Fork {
+    /// Its persisted form: the postcards of its parts. The third is a map of the last reading of each member, which is
+    /// only read. The parts after that may be missing.
+    #[must_use]
+    pub fn encode(&self) -> Bytes {
+        let Doubts { unheard, fork: Fork { since, shared_with, put_back }, is_given_up } =
+            &self.doubts;
+        let first = (self.count, self.vote, BTreeMap::<u64, [u64; 4]>::new());
+        encode(&(first, (unheard, since, shared_with), (put_back, is_given_up, &self.runs)))
+    }
+
+    /// The inverse of [`Ledger::encode`]; `None` if the bytes are malformed.
+    #[must_use]
+    pub fn decode(mut bytes: &[u8]) -> Option<Self> {
+        let (count, vote, last): (_, _, BTreeMap<u64, [u64; 4]>) = next_part(&mut bytes)?;
+        let (unheard, since, shared_with) = next_part(&mut bytes)?;
+        let (put_back, is_given_up, mut runs): (_, _, Runs) = next_part(&mut bytes)?;
+        for (seat, [vote, run, began, count]) in last {
+            runs.note(Seat(seat), Reading { vote, run, began, count, started: Wall::default() });
+        }
+        let doubts = Doubts { unheard, fork: Fork { since, shared_with, put_back }, is_given_up };
+        bytes.is_empty().then_some(Self { count, vote, runs, doubts })
+    }
+
+    /// Adopts `ring`, at the node on `seat` that votes as `vote`.
+    pub(super) fn follow(&mut self, ring: &Ring, seat: Seat, vote: NodeId) {
+        let is_member = |seat: &u64| ring.member(Seat(*seat)).is_some();
+        self.runs.0.retain(|seat, _| is_member(seat));
+        self.doubts.is_given_up &= ring.member(seat).is_none_or(|it| it.vote != vote);
+        let unheard = &mut self.doubts.unheard;
+        let former = unheard.iter().filter(|(seat, _)| !is_member(seat));
+        let mut former: Vec<_> = former.map(|(seat, since)| (*since, *seat)).collect();
+        former.sort_unstable();
+        former.iter().rev().skip(FORMER_MAX).for_each(|(_, seat)| _ = unheard.remove(seat));
+    }
+
+    /// The fork of a node that `witness` refutes now, for the disks that were `put_back`.
+    pub(super) fn fork(&self, witness: Seat, put_back: BTreeSet<u64>) -> Fork {
         let unheard = &self.doubts.unheard;
         let since = unheard.get(&witness.0).or(unheard.values().min()).copied().unwrap_or_default();
         let was_heard =
             |seat: &u64| *seat != witness.0 && unheard.get(seat).is_none_or(|it| *it > since);
-        Fork { since, shared_with: self.readings.keys().copied().filter(was_heard).collect() }
+        let shared_with = self.runs.0.keys().copied().filter(was_heard).collect();
+        Fork { since, shared_with, put_back }
+    }
+}
+
+fn next_part<T: DeserializeOwned + Default>(bytes: &mut &[u8]) -> Option<T> {
+    if bytes.is_empty() {
+        return Some(T::default());
+    }
+    let (part, rest) = postcard::take_from_bytes(bytes).ok()?;
+    *bytes = rest;
+    Some(part)
+}
+
+impl Doubts {
+    /// Notes the clock of a member. Returns whether that dates some doubt earlier.
+    pub(super) fn date_by(&mut self, wall: Wall) -> bool {
+        let later = self.unheard.values_mut().filter(|since| **since > wall);
+        later.map(|since| *since = wall).count() > 0
+    }
+}
+
+impl Fork {
+    /// This fork, and an `earlier` one that the replicas may not have given up yet.
+    pub(super) fn joined(self, earlier: &Self) -> Self {
+        let is_own = self.put_back.is_empty() || earlier.put_back.is_empty();
+        Self {
+            since: self.since.min(earlier.since),
+            shared_with: &self.shared_with & &earlier.shared_with,
+            put_back: if is_own { BTreeSet::new() } else { &self.put_back | &earlier.put_back },
+        }
     }
 }
 
@@ -148,7 +214,7 @@ impl Trust {
 
 impl Witness {
     pub fn deadline(&self) -> Option<Instant> {
-        let is_due = self.has_news || self.has_written && self.heard.is_none();
+        let is_due = self.has_news || self.has_written && !self.is_waiting;
         self.waits_until.into_iter().chain(is_due.then_some(self.next_write_at)).min()
     }
 }
@@ -157,23 +223,60 @@ impl Witness {
 mod tests {
     use super::*;
 
-    #[test]
-    fn only_a_higher_count_of_another_run_under_the_same_identity_refutes() {
-        let known = Reading { vote: 1, run: 1, began: 0, count: 5 };
-        let refutes = |(vote, run, began)| known.refutes(&Reading { vote, run, began, count: 9 });
-        assert_eq!(
-            [(1, 2, 4), (1, 2, 5), (1, 1, 0), (2, 2, 0)].map(refutes),
-            [true, false, false, false]
-        );
+    fn ledger(unheard: &[(u64, u64)]) -> Ledger {
+        let runs = Runs([1, 2, 3, 4].map(|seat| (seat, Vec::new())).into());
+        let mut ledger = Ledger { runs, ..Ledger::default() };
+        ledger.doubts.unheard = unheard.iter().map(|(seat, at)| (*seat, Wall(*at))).collect();
+        ledger
+    }
+
+    fn fork(since: u64, shared_with: &[u64], put_back: &[u64]) -> Fork {
+        let [shared_with, put_back] =
+            [shared_with, put_back].map(|it| it.iter().copied().collect());
+        Fork { since: Wall(since), shared_with, put_back }
     }
 
     #[test]
     fn a_fork_begins_with_the_first_run_that_did_not_hear_the_witness() {
-        let readings = [1, 2, 3, 4].map(|seat| (seat, Reading::default())).into();
-        let mut ledger = Ledger { readings, ..Ledger::default() };
-        ledger.doubts.unheard = [(1, Wall(10)), (2, Wall(10)), (3, Wall(20))].into();
-        assert_eq!(ledger.fork(Seat(1)), Fork { since: Wall(10), shared_with: [3, 4].into() });
-        assert_eq!(ledger.fork(Seat(3)), Fork { since: Wall(20), shared_with: [4].into() });
-        assert_eq!(ledger.fork(Seat(4)), Fork { since: Wall(10), shared_with: [3].into() });
+        let by = |witness| ledger(&[(1, 10), (2, 10), (3, 20)]).fork(Seat(witness), [].into());
+        assert_eq!(by(1), fork(10, &[3, 4], &[]));
+        assert_eq!(by(3), fork(20, &[4], &[]));
+        assert_eq!(by(4), fork(10, &[3], &[]));
+    }
+
+    #[test]
+    fn a_fork_is_dated_by_the_slowest_clock_that_took_part() {
+        let mut ledger = ledger(&[(1, 10)]);
+        assert_eq!([12, 7].map(|wall| ledger.doubts.date_by(Wall(wall))), [false, true]);
+        assert_eq!(ledger.fork(Seat(1), [].into()).since, Wall(7));
+    }
+
+    #[test]
+    fn the_last_former_members_stay_in_doubt() {
+        let mut ledger = ledger(&Vec::from_iter((0..20).map(|seat| (seat, 100 - seat))));
+        ledger.follow(&crate::sample::ring(&["a"]), Seat(0), NodeId(0));
+        assert!(ledger.doubts.unheard.into_keys().eq(0..FORMER_MAX as u64));
+    }
+
+    #[test]
+    fn two_forks_give_up_what_either_would() {
+        let joined = |put_back| fork(5, &[1, 2], &[1]).joined(&fork(3, &[2, 3], put_back));
+        assert_eq!([joined(&[3]), joined(&[])], [fork(3, &[2], &[1, 3]), fork(3, &[2], &[])]);
+    }
+
+    #[test]
+    fn a_ledger_with_only_the_last_readings_is_read() {
+        let bytes = [5, 1, 6, 1, 7, 1, 2, 3, 4, 1, 7, 8, 9, 1, 10];
+        let reading = Reading { vote: 1, run: 2, began: 3, count: 4, started: Wall(0) };
+        let runs = Runs([(7, vec![reading])].into());
+        let plain = Ledger { count: 5, vote: Some(6), runs, doubts: Doubts::default() };
+        assert_eq!(Ledger::decode(&bytes[..9]).as_ref(), Some(&plain));
+        let doubts = Doubts {
+            unheard: [(7, Wall(8))].into(),
+            fork: fork(9, &[10], &[]),
+            is_given_up: false,
+        };
+        assert_eq!(Ledger::decode(&bytes), Some(Ledger { doubts, ..plain }));
+        assert_eq!(Ledger::decode(&bytes[..14]), None);
     }
 }

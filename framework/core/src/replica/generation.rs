@@ -14,6 +14,7 @@ use bytes::Bytes;
 
 use crate::actor::{Now, Outbox};
 use crate::hlc::Stamp;
+use crate::id::Seat;
 use crate::quorum::REPLICAS_MAX;
 use crate::reconfiguration::witness::Fork;
 use crate::record::Freshness;
@@ -56,7 +57,7 @@ impl ReplicaStore {
         let is_heir = owners.contains(&self.seat) && has_its_seat && was_awaited;
         let loss = match self.provenance().checkpoint {
             _ if !is_heir && !crate::planted!("earlier-generation-is-merged") => {
-                Some(Loss::Superseded(self.set_all_aside()))
+                Some(Loss::Superseded(self.forget_all(true)))
             }
             Checkpoint::Upto(stamp) => {
                 // What a recovering owner has copied is copied again, unless its source is gone.
@@ -94,7 +95,7 @@ impl ReplicaStore {
     /// Recovers after a rollback of the disk. Batches that were decided on its old records contradict those of the others.
     pub(super) fn follow_rollback(&mut self, now: Now, fork: &Fork, out: &mut Outbox<Out>) {
         if self.meets_another_history(fork) && self.has_changed_after(Stamp::at(fork.since)) {
-            self.give_up_state(out);
+            self.give_up_state(true, out);
         }
         if self.place.is_filled() {
             self.recover_anew(now, out);
@@ -108,14 +109,15 @@ impl ReplicaStore {
         }
         self.collector.first_fence = collected;
         if self.has_agreed_records_after(Stamp::ZERO) {
-            self.give_up_state(out);
+            // An heir that began empty has only copies. Their owners report their own loss.
+            self.give_up_state(self.provenance().checkpoint != Checkpoint::Upto(Stamp::ZERO), out);
             out.push(Out::CopyAnew);
             out.push(Out::Wants(self.place.wants()));
         }
     }
 
-    fn give_up_state(&mut self, out: &mut Outbox<Out>) {
-        let count = self.set_all_aside();
+    fn give_up_state(&mut self, sets_aside: bool, out: &mut Outbox<Out>) {
+        let count = self.forget_all(sets_aside);
         self.acceptor.is_dirty = true;
         self.set_checkpoint(Checkpoint::Whole);
         if count > 0 {
@@ -123,9 +125,11 @@ impl ReplicaStore {
         }
     }
 
-    /// Whether an owner or a target had no part in `fork`. Otherwise the fork is all that is left of the partition.
+    /// Whether `fork` is one of this partition, and an owner or a target had no part in it. If all had, it is all that is left.
     fn meets_another_history(&self, fork: &Fork) -> bool {
-        self.place.ring().is_some_and(|ring| {
+        let is_forked = fork.put_back.is_empty()
+            || fork.put_back.iter().any(|seat| self.place.has_replica(Seat(*seat)));
+        self.place.ring().filter(|_| is_forked).is_some_and(|ring| {
             let targets = ring.targets(self.partition, ring.target_replicas()).unwrap_or_default();
             let mut all = ring.owners(self.partition, ring.replicas()).iter().chain(targets);
             all.any(|it| *it != self.seat && !fork.shared_with.contains(&it.0))
@@ -139,9 +143,9 @@ impl ReplicaStore {
             || self.checkpointer.newest > stamp && self.has_agreed_records_after(stamp)
     }
 
-    /// Forgets the agreed records, and the votes on them. Returns the number of values that it sets aside.
-    fn set_all_aside(&mut self) -> usize {
-        let count = self.go_back_to(Stamp::ZERO, BTreeMap::new(), true);
+    /// Forgets the agreed records, and the votes on them. Returns the number of values that it `sets_aside`.
+    fn forget_all(&mut self, sets_aside: bool) -> usize {
+        let count = self.go_back_to(Stamp::ZERO, BTreeMap::new(), sets_aside);
         self.acceptor = Acceptor::default();
         self.collector.marks = Watermarks::NONE;
         count

@@ -17,6 +17,9 @@ use crate::ring::{Parts, Reason, Ring, RingError};
 /// The feature level of this release. It brings generations and checkpoints.
 pub const FEATURE_LEVEL: u32 = 7;
 
+/// How many dropped namespaces a ring remembers.
+const DROPPED_MAX: usize = 256;
+
 /// The fields of a ring besides its [`Parts`]. The default is that of a ring without a feature level.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -27,6 +30,8 @@ pub struct Lineage {
     pub generations: Vec<Epoch>,
     /// For a member, the last generation that began without waiting for it.
     pub absent: BTreeMap<Seat, Epoch>,
+    /// For the namespaces that were removed last, the epoch of that ring. It ended the layouts of all their records.
+    pub dropped: BTreeMap<String, Epoch>,
 }
 
 impl Lineage {
@@ -48,6 +53,10 @@ impl Lineage {
         let level = Some(u64::from(self.level)).filter(|_| *self != Self::default());
         let numbers = level.into_iter().chain(self.generations.iter().map(|it| it.0)).chain(absent);
         numbers.for_each(|number| say(&number.to_le_bytes()));
+        for (name, epoch) in &self.dropped {
+            say(name.as_bytes());
+            say(&epoch.0.to_le_bytes());
+        }
     }
 }
 
@@ -68,6 +77,11 @@ impl Ring {
             generations.is_empty() || generations.len() == self.parts.layout_epochs.len();
         if !is_whole || generations.iter().zip(&self.parts.layout_epochs).any(|(it, at)| it > at) {
             return Err(RingError::Malformed { what: "its generations do not fit its layouts" });
+        }
+        if lineage.dropped.len() > DROPPED_MAX
+            || lineage.dropped.values().any(|it| *it > self.epoch())
+        {
+            return Err(RingError::Malformed { what: "its dropped namespaces do not fit" });
         }
         Ok(self.descended(lineage))
     }
@@ -125,6 +139,36 @@ impl Ring {
         self.descended(lineage)
     }
 
+    /// A namespace which shows that this later ring does not descend from `known`, as after a disk was put back. It is gone
+    /// and was never dropped, or it differs under one [date](Ring::defined_at), so a node would go on with the old one.
+    pub(crate) fn contradicts<'k>(&'k self, known: &'k Self) -> Option<&'k String> {
+        let (ours, theirs) = self.definitions().zip(known.definitions())?;
+        let dropped = &self.lineage.dropped;
+        let lists_all = dropped.len() < DROPPED_MAX && !self.is_recovered_since(known);
+        let is_lost = |name| lists_all && !ours.contains_key(name) && !dropped.contains_key(name);
+        let is_stale =
+            |name| self.defined_at() == known.defined_at() && ours.get(name) != theirs.get(name);
+        let is_compared = known.is_finalized() && self.epoch() > known.epoch();
+        theirs
+            .keys()
+            .chain(ours.keys())
+            .find(|name| is_compared && (is_lost(*name) || is_stale(*name)))
+    }
+
+    /// This undecided ring, which removes the namespace `name`.
+    pub(super) fn dropping(self, name: &str) -> Self {
+        if !self.is_finalized() {
+            return self;
+        }
+        let mut lineage = self.lineage.clone();
+        lineage.dropped.insert(name.to_owned(), self.epoch());
+        if lineage.dropped.len() > DROPPED_MAX {
+            let oldest = lineage.dropped.values().min().copied();
+            lineage.dropped.retain(|_, epoch| Some(*epoch) > oldest);
+        }
+        self.descended(lineage)
+    }
+
     pub(super) fn descended(self, lineage: Lineage) -> Self {
         if lineage == Lineage::default() {
             return self;
@@ -138,7 +182,7 @@ mod tests {
     use super::*;
     use crate::id::NodeName;
     use crate::ring::tests::ring_by;
-    use crate::ring::{Member, Strategy};
+    use crate::ring::{Definition, Definitions, Member, Strategy};
 
     fn ring() -> Ring {
         let members = ["a", "b", "c"].map(|name| Member::new(NodeName::new(name).unwrap()));
@@ -153,6 +197,40 @@ mod tests {
         let of = |it| (next.generation(PartitionId(it)), next.layout_epoch(PartitionId(it)));
         assert_eq!([of(0), of(1)], [(Epoch::NONE, old.epoch()), (next.epoch(), next.epoch())]);
         assert_ne!(next.fingerprint(), Ring::from_parts(next.to_parts()).unwrap().fingerprint());
+    }
+
+    #[test]
+    fn a_ring_remembers_the_last_namespaces_that_were_dropped() {
+        let drop = |ring: Ring, name: usize| ring.finalize(Wall(1)).dropping(&name.to_string());
+        let ring = (0..=DROPPED_MAX).fold(ring(), drop);
+        let dropped = &ring.lineage().dropped;
+        assert_eq!((dropped.len(), dropped.get("0")), (DROPPED_MAX, None));
+        assert_eq!(dropped[&DROPPED_MAX.to_string()], ring.epoch());
+    }
+
+    #[test]
+    fn a_ring_contradicts_one_whose_namespaces_it_cannot_have_had() {
+        let define = |ring: &Ring, name, is_there: bool| {
+            let (app, settings, logged_since) =
+                (crate::id::AppId(1), Default::default(), Epoch::NONE);
+            let to = is_there.then_some(Definition {
+                app,
+                n: 3,
+                r: None,
+                w: None,
+                settings,
+                logged_since,
+            });
+            ring.define(Wall(1), &Definitions::new(), (name, to), (false, false))
+        };
+        let base = define(&ring().finalized(), "a", true);
+        let (known, later) = (define(&base, "x", true), |ring: Ring| ring.finalize(Wall(2)));
+        let named = |ring: Ring, known| ring.contradicts(known).cloned();
+        assert_eq!(named(later(define(&known, "x", false)), &known), None);
+        assert_eq!(named(later(define(&known, "y", true)), &known), None);
+        assert_eq!(named(define(&later(base.clone()), "y", true), &known).as_deref(), Some("x"));
+        let unchanged = define(&base, "a", true);
+        assert_eq!(named(later(known.clone()), &unchanged).as_deref(), Some("x"));
     }
 
     #[test]

@@ -69,6 +69,7 @@ impl Ring {
         parts.shape.fills_all_owners |= all.values().all(|it| usize::from(it.n) >= owners);
         let counts = |it: &Definition| (it.n, it.r, it.w);
         let is_moved = |from: &Definition, to| waits || counts(from) != counts(to);
+        let is_removed = to.is_none() && all.contains_key(name);
         match (all.get(name), to) {
             (Some(from), Some(definition))
                 if is_moved(from, &definition) && !crate::planted!("altered-at-once") =>
@@ -84,7 +85,8 @@ impl Ring {
         if parts.shape.goal.is_none() && parts.wanted_replicas() != parts.replicas {
             parts.shape.goal = Some(Goal::Balance);
         }
-        self.succeed(now, parts)
+        let next = self.succeed(now, parts);
+        if is_removed { next.dropping(name) } else { next }
     }
 
     /// The ring whose goal is `to` partitions.

@@ -115,6 +115,8 @@ pub enum ControlOut {
     DeclaredLost {
         /// A member of that cluster.
         by: NodeName,
+        /// If its ring is of another history than this node's: a namespace in which they differ.
+        forked: Option<String>,
     },
     /// No ring can be formed. The node must stop and report why.
     Impossible(NoRing),
@@ -351,7 +353,9 @@ impl Control {
                 out.push(ControlOut::Answer { caller, result });
             }
             reconfigurator::Out::Left => out.push(ControlOut::Left),
-            reconfigurator::Out::DeclaredLost { by } => out.push(ControlOut::DeclaredLost { by }),
+            reconfigurator::Out::DeclaredLost { by, forked } => {
+                out.push(ControlOut::DeclaredLost { by, forked })
+            }
             reconfigurator::Out::Impossible(why) => out.push(ControlOut::Impossible(why)),
         }
         false

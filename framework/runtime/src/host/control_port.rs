@@ -161,7 +161,14 @@ impl NodePort<Control> for ControlPort {
             ControlOut::Left => {
                 self.shown.has_left.send_replace(true);
             }
-            ControlOut::DeclaredLost { by } => {
+            ControlOut::DeclaredLost { by, forked: Some(name) } => {
+                let reason = format!(
+                    "the cluster's ring and this node's are of two histories, which differ in the namespace {name}, as after \
+                     a disk was put back to a snapshot; move the data directories of the side that was put back away, and start all nodes"
+                );
+                self.stopper.fail(crate::NodeFailure::Refused { peer: by, reason });
+            }
+            ControlOut::DeclaredLost { by, forked: None } => {
                 let reason = "`ring recover` has gone on without this node, and its records may contradict what \
                     was agreed since; move its data directory away, and it joins again without them";
                 self.stopper

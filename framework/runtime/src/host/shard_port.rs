@@ -308,7 +308,7 @@ impl ShardPort {
             self.rollback_logged_at = Some(now);
             tracing::warn!(
                 %partition,
-                "the records are older than the other owners know them, as after a disk was rolled back: recovering"
+                "the records do not fit what other nodes know, as after a disk was rolled back, here or at another node: recovering"
             );
         }
     }

@@ -172,11 +172,9 @@ impl World {
             return false;
         };
         let knows = |witness: &Node| {
-            let known = witness
-                .disk
-                .as_ref()
-                .and_then(|it| it.state().ledger.readings.get(&machine.seat.0));
-            known.is_some_and(|it| {
+            let mut known =
+                witness.disk.iter().flat_map(|it| it.state().ledger.runs.of(machine.seat));
+            known.any(|it| {
                 Some(NodeId(it.vote)) == snapshot.vote() && it.count > snapshot.state().ledger.count
             })
         };

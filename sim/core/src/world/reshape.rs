@@ -173,7 +173,7 @@ impl World {
     }
 
     /// Gives `node` an order that a client has made, unless the node cannot take it now.
-    pub(crate) fn order_for_client(&mut self, node: NodeIndex, order: Order) {
+    pub fn order_for_client(&mut self, node: NodeIndex, order: Order) {
         if self.is_up(node) && self.nodes[node.at()].paused.is_none() {
             self.reshaping.has_wished = true;
             self.give_order(node, order, "gets an order of a client".to_owned());

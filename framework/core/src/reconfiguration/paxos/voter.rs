@@ -55,8 +55,7 @@ impl Voter {
             return false;
         }
         let mut ledger = std::mem::take(&mut self.state.ledger);
-        ledger.readings.retain(|seat, _| ring.member(Seat(*seat)).is_some());
-        ledger.doubts.unheard.retain(|seat, _| ring.member(Seat(*seat)).is_some());
+        ledger.follow(&ring, self.seat, self.vote);
         self.state = State { ring: Some(ring), ledger, ..State::default() };
         true
     }

@@ -130,6 +130,8 @@ pub enum Out {
     DeclaredLost {
         /// A member of that cluster.
         by: NodeName,
+        /// If its ring is of another history than this node's: a namespace in which they differ.
+        forked: Option<String>,
     },
     /// No ring is possible. The node must stop and report the error.
     Impossible(NoRing),

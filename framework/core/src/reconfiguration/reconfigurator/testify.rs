@@ -1,12 +1,14 @@
 //! The reconfigurator as a [witness](crate::reconfiguration::witness), and as the subject of others.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use crate::actor::{Now, Outbox};
 use crate::id::{NodeId, Seat};
 use crate::peer::Body;
 use crate::reconfiguration::reconfigurator::{Out, Reconfigurator};
-use crate::reconfiguration::witness::{COUNT_EVERY, Doubts, Reading, Testimony, Verdict};
+use crate::reconfiguration::witness::{
+    COUNT_EVERY, Doubts, Fork, Reading, Runs, Testimony, Verdict,
+};
 
 impl Reconfigurator {
     /// Whether this node may rely on its disk.
@@ -17,9 +19,10 @@ impl Reconfigurator {
         // Alone it serves what needs no peer, as a node that is cut off does.
         let waits = || self.witness.waits_until.is_some() || self.witnesses().next().is_some();
         match named {
+            _ if self.doubts().is_given_up => Verdict::RolledBack,
             // Only a refuted node has other votes with the same records. This lasts until a ring names it again.
             Some(named) if named.id == own.id && named.vote != own.vote => Verdict::RolledBack,
-            Some(_) if self.witness.heard.is_some() && waits() => Verdict::Pending,
+            Some(_) if self.witness.is_waiting && waits() => Verdict::Pending,
             Some(_) | None => Verdict::Trusted,
         }
     }
@@ -37,13 +40,14 @@ impl Reconfigurator {
 
     /// Begins to wait for witnesses, with the ring that was persisted.
     pub(super) fn await_witnesses(&mut self, now: Now) {
+        self.witness.own.started = now.wall;
         let Some(ring) = self.ring().filter(|it| it.is_finalized()).cloned() else { return };
         self.witness.has_written = true;
         if ring.member(self.seat).is_some()
             && ring.members().len() > 1
             && !crate::planted!("witnesses-are-not-heard")
         {
-            self.witness.heard = Some(Default::default());
+            self.witness.is_waiting = true;
             self.witness.waits_until = Some(now.tick + self.settings.patience);
             ring.members().iter().for_each(|it| _ = self.doubt(now, it.seat()));
         }
@@ -51,35 +55,48 @@ impl Reconfigurator {
 
     /// Exchanges no records with `peer` until it testifies. Returns whether it is another member.
     fn doubt(&mut self, now: Now, peer: Seat) -> bool {
-        let is_member =
-            peer != self.seat && self.ring().is_some_and(|it| it.member(peer).is_some());
-        if is_member {
-            self.voter.ledger_mut().doubts.unheard.entry(peer.0).or_insert(now.wall);
+        let is_member = peer != self.seat && self.is_member(peer);
+        if is_member && !self.doubts().unheard.contains_key(&peer.0) {
+            self.voter.ledger_mut().doubts.unheard.insert(peer.0, now.wall);
+            self.witness.has_news = true;
         }
         is_member
     }
 
-    fn testimony(&self, to: Seat) -> Testimony {
-        let yours = self.voter.state().ledger.readings.get(&to.0).copied();
-        Testimony { own: self.witness.own, yours, ..Testimony::default() }
+    fn is_member(&self, seat: Seat) -> bool {
+        self.ring().is_some_and(|ring| ring.member(seat).is_some())
+    }
+
+    fn runs(&self) -> &Runs {
+        &self.voter.state().ledger.runs
+    }
+
+    /// The reading of this run at `count`, under its present identity.
+    pub(super) fn reading(&self, count: u64) -> Reading {
+        Reading { vote: self.known.own().member.vote.0, count, ..self.witness.own }
     }
 
     fn awaits(&self, peer: Seat) -> bool {
-        self.doubts().unheard.contains_key(&peer.0)
-            || self.witness.heard.as_ref().is_some_and(|heard| !heard.contains(&peer))
+        self.doubts().unheard.contains_key(&peer.0) || !self.witness.heard.contains_key(&peer)
     }
 
-    fn testify(&self, to: Seat, out: &mut Outbox<Out>) {
-        let testimony = Testimony { asks: self.awaits(to), ..self.testimony(to) };
+    fn testify(&self, now: Now, to: Seat, kind: Kind, out: &mut Outbox<Out>) {
+        let asks = matches!(kind, Kind::Opening | Kind::Count) && self.awaits(to);
+        // A member that misses others hears of their counts from this node.
+        let misses_any = self.known.present(to).is_some_and(|it| !it.down.is_empty());
+        let runs = (kind != Kind::Count || asks || misses_any).then(|| self.runs().clone());
+        let given_up_at = self.ring().filter(|_| kind == Kind::Dismissal).map(|it| it.epoch());
+        let testimony =
+            Testimony { own: self.witness.own, wall: now.wall, asks, runs, given_up_at };
         out.push(Out::Say { to, body: Body::Testimony(testimony.into()) });
     }
 
     /// Asks `peer` for its testimony, if this node waits for that. Otherwise it testifies only to a new link.
-    pub(super) fn ask_witness(&self, peer: Seat, is_new: bool, out: &mut Outbox<Out>) {
-        let is_member =
-            self.ring().is_some_and(|it| it.is_finalized() && it.member(peer).is_some());
-        if (is_new || self.awaits(peer)) && is_member {
-            self.testify(peer, out);
+    pub(super) fn ask_witness(&self, now: Now, peer: Seat, is_new: bool, out: &mut Outbox<Out>) {
+        let is_finalized = self.ring().is_some_and(|it| it.is_finalized());
+        let is_wanted = self.is_member(peer) && (is_new || self.awaits(peer));
+        if is_finalized && (is_wanted || self.doubts().unheard.contains_key(&peer.0)) {
+            self.testify(now, peer, Kind::Opening, out);
         }
     }
 
@@ -90,89 +107,162 @@ impl Reconfigurator {
         said: &Testimony,
         out: &mut Outbox<Out>,
     ) {
-        let is_off = crate::planted!("witnesses-are-not-heard");
-        if let Some(heard) = &mut self.witness.heard {
-            heard.insert(from);
+        let (is_member, own) = (self.is_member(from), self.ring().map(|it| it.epoch()));
+        if said.given_up_at.is_some() && said.given_up_at >= own && !self.doubts().is_given_up {
+            self.give_up_past(now, out);
         }
-        if said.yours.is_some_and(|it| it.refutes(&self.witness.own)) && !is_off {
-            self.take_refutation(now, from, out);
-        }
-        self.take_readings(now, &said.others, out);
-        let refutes = self.read(from, said.own);
-        if refutes && !is_off {
+        let is_refuted = match is_member {
+            true => self.weigh(now, from, said, out),
+            false => self.is_contradicted(from, said),
+        };
+        if is_refuted {
             self.doubt(now, from);
-        } else {
+        } else if said.runs.is_some() {
             let unheard = &mut self.voter.ledger_mut().doubts.unheard;
             self.witness.has_news |= unheard.remove(&from.0).is_some();
         }
-        if said.asks || refutes {
-            let mut answer = self.testimony(from);
-            if refutes && !is_off && !crate::planted!("fork-is-copied") {
-                answer.others = self.voter.state().ledger.readings.clone();
-            }
-            out.push(Out::Say { to: from, body: Body::Testimony(answer.into()) });
+        self.witness.has_news |= self.voter.ledger_mut().doubts.date_by(said.wall);
+        if said.asks || is_refuted {
+            let kind = if is_refuted && !is_member { Kind::Dismissal } else { Kind::Answer };
+            self.testify(now, from, kind, out);
+        }
+        if let Some(ring) = self.ring().filter(|_| self.doubts().unheard.is_empty()).cloned() {
+            let (heard, own) = (&self.witness.heard, (self.seat, self.witness.own.vote));
+            self.voter.ledger_mut().runs.keep_last(|seat, vote| {
+                ring.member(seat).is_some_and(|it| it.vote.0 == vote)
+                    || heard.get(&seat).is_some_and(|it| it.vote == vote)
+                    || (seat, vote) == own
+            });
         }
     }
 
-    /// Notes the reading that `peer` gives of itself, unless the known one refutes it. Returns whether it does.
-    fn read(&mut self, peer: Seat, reading: Reading) -> bool {
-        let named = self.ring().and_then(|ring| ring.member(peer)).map(|member| member.vote.0);
-        let readings = &mut self.voter.ledger_mut().readings;
-        let known = readings.get(&peer.0).copied();
-        let refutes = known.is_some_and(|known| known.refutes(&reading));
-        // The node that the ring names may return from a snapshot, after another has had its seat.
-        let is_news = known.is_none_or(|it| match it.vote == reading.vote {
-            true => it.count < reading.count,
-            false => named != Some(it.vote),
-        });
-        if is_news && !refutes {
-            readings.insert(peer.0, reading);
-            self.witness.has_news = true;
-        }
-        refutes
+    /// Whether `from` is a former member that is in doubt, and knows another history than this node does.
+    fn is_contradicted(&self, from: Seat, said: &Testimony) -> bool {
+        let is_doubted = self.doubts().unheard.contains_key(&from.0);
+        let Some(theirs) = said.runs.as_ref().filter(|_| is_doubted) else { return false };
+        let own = self.reading(0);
+        let forks = self.runs().compare(theirs, [(self.seat, own.vote), (from, said.own.vote)]);
+        (forks != Default::default() || theirs.refute(self.seat, &own))
+            && !crate::planted!("evicted-witness-is-merged")
     }
 
-    /// Takes a new identity for its votes, unless it has already in this run.
-    fn take_refutation(&mut self, now: Now, witness: Seat, out: &mut Outbox<Out>) {
-        let vote = NodeId(self.witness.own.run | 1);
-        if self.known.own().member.vote == vote {
-            return;
-        }
+    /// Has the replicas set aside all agreed records, since the cluster has gone on from before them.
+    fn give_up_past(&mut self, now: Now, out: &mut Outbox<Out>) {
         let ledger = self.voter.ledger_mut();
-        ledger.doubts.fork = ledger.fork(witness);
-        self.voter.renew(vote);
-        self.known.own_mut().member.vote = vote;
-        (self.witness.heard, self.witness.waits_until) = (None, None);
+        (ledger.runs, ledger.doubts.fork, ledger.doubts.is_given_up) =
+            (Runs::default(), Fork::default(), true);
+        self.renew_vote();
         self.keep(out);
         self.refresh(now, out);
     }
 
-    /// Adopts the readings of a witness where they go beyond its own, and asks those members again.
-    fn take_readings(&mut self, now: Now, theirs: &BTreeMap<u64, Reading>, out: &mut Outbox<Out>) {
-        for (seat, reading) in theirs {
-            let is_later = self.voter.state().ledger.readings.get(seat).is_none_or(|own| {
-                reading.refutes(own) || reading.vote == own.vote && reading.count > own.count
-            });
-            if is_later && self.doubt(now, Seat(*seat)) {
-                self.voter.ledger_mut().readings.insert(*seat, *reading);
-                self.witness.has_news = true;
-                self.testify(Seat(*seat), out);
+    /// Compares a member's testimony with what this node knows. Returns whether that refutes the member.
+    fn weigh(&mut self, now: Now, from: Seat, said: &Testimony, out: &mut Outbox<Out>) -> bool {
+        let was_heard = self.witness.heard.get(&from).map(|it| it.run) == Some(said.own.run);
+        if was_heard || said.runs.is_some() {
+            self.witness.heard.insert(from, said.own);
+        }
+        if crate::planted!("witnesses-are-not-heard") {
+            self.witness.has_news |= self.voter.ledger_mut().runs.note(from, said.own);
+            return false;
+        }
+        if !was_heard {
+            self.note_restart(now, &said.own);
+        }
+        let (own, none) = (self.reading(0), Runs::default());
+        let theirs = said.runs.as_ref().unwrap_or(&none);
+        let mut forks = self.runs().compare(theirs, [(self.seat, own.vote), (from, said.own.vote)]);
+        let is_first_hand_only =
+            [crate::planted!("fork-is-copied"), crate::planted!("partner-of-a-fork-counts")]
+                .contains(&true);
+        if is_first_hand_only {
+            forks.here.retain(|seat| *seat == self.seat.0);
+            forks.there.retain(|seat| *seat == from.0);
+        }
+        if crate::planted!("a-fork-outgrows-its-witness") {
+            forks = Default::default();
+        }
+        let is_put_back = theirs.refute(self.seat, &own) || forks.here.contains(&self.seat.0);
+        if is_put_back || !forks.here.is_empty() {
+            self.take_refutation(from, if is_put_back { [].into() } else { forks.here.clone() });
+            for seat in forks.here.iter().copied().chain(is_put_back.then_some(self.seat.0)) {
+                self.voter.ledger_mut().runs.0.remove(&seat);
+                self.take_runs(now, Seat(seat), theirs.of(Seat(seat)), out);
             }
+            self.keep(out);
+            self.refresh(now, out);
+        }
+        let is_refuted = !forks.there.is_empty() || self.runs().refute(from, &said.own);
+        if !is_refuted {
+            self.take_runs(now, from, &[said.own], out);
+            for (seat, readings) in theirs.0.iter().filter(|_| !is_first_hand_only) {
+                self.take_runs(now, Seat(*seat), readings, out);
+            }
+        }
+        is_refuted
+    }
+
+    /// Takes a new identity for its votes, since `witness` has shown a fork. No other member was `put_back` if
+    /// that is empty.
+    fn take_refutation(&mut self, witness: Seat, put_back: BTreeSet<u64>) {
+        let is_refuted_already = self.verdict() == Verdict::RolledBack;
+        // A former member would hand its records over. No ring has its old identity, which would tell of the refutation.
+        let is_former = !self.is_member(self.seat) && !self.settings.is_sidecar;
+        let ledger = self.voter.ledger_mut();
+        ledger.doubts.is_given_up |= is_former;
+        let fork = ledger.fork(witness, put_back);
+        ledger.doubts.fork =
+            if is_refuted_already { fork.joined(&ledger.doubts.fork) } else { fork };
+        self.renew_vote();
+    }
+
+    fn renew_vote(&mut self) {
+        let vote = NodeId(self.witness.own.run ^ (self.voter.state().ledger.count << 1) | 1);
+        self.voter.renew(vote);
+        self.known.own_mut().member.vote = vote;
+        (self.witness.is_waiting, self.witness.waits_until) = (false, None);
+    }
+
+    /// Adopts `readings` of the member on `seat`. If they refute what it has said of itself, it is asked again.
+    fn take_runs(&mut self, now: Now, seat: Seat, readings: &[Reading], out: &mut Outbox<Out>) {
+        if !self.is_member(seat) {
+            return;
+        }
+        let mut has_news = false;
+        for reading in readings {
+            if !self.runs().have(seat, reading) && reading.count > reading.began {
+                self.note_restart(now, reading);
+            }
+            has_news |= self.voter.ledger_mut().runs.note(seat, *reading);
+        }
+        self.witness.has_news |= has_news;
+        let said = self.witness.heard.get(&seat).filter(|_| has_news);
+        if said.is_some_and(|it| self.runs().refute(seat, it)) && self.doubt(now, seat) {
+            self.testify(now, seat, Kind::Opening, out);
+        }
+    }
+
+    /// Doubts the members that it does not reach, if the run of `reading` began on a disk that could have been put back.
+    fn note_restart(&mut self, now: Now, reading: &Reading) {
+        if let Some(ring) = self.ring().filter(|_| reading.began > 0) {
+            let away = self.known.unreachable(ring.members().iter().map(|it| it.seat()));
+            away.into_iter().for_each(|seat| _ = self.doubt(now, seat));
         }
     }
 
     /// Ends the wait for witnesses, and persists the ledger, when either is due.
     pub(super) fn review_witness(&mut self, now: Now, out: &mut Outbox<Out>) {
         self.witness.waits_until.take_if(|at| *at <= now.tick);
-        if let Some(heard) = &self.witness.heard {
+        if self.witness.is_waiting {
+            let heard = &self.witness.heard;
             let is_alone = self.ring().is_some_and(|ring| ring.members().len() == 1);
-            if is_alone || !heard.is_empty() && self.witnesses().all(|it| heard.contains(&it)) {
-                (self.witness.heard, self.witness.waits_until) = (None, None);
+            if is_alone || !heard.is_empty() && self.witnesses().all(|it| heard.contains_key(&it)) {
+                (self.witness.is_waiting, self.witness.waits_until) = (false, None);
                 // Each run has a higher count than any copy of the disk from before it.
                 self.witness.next_write_at = now.tick;
             }
         }
-        let counts = self.witness.has_written && self.witness.heard.is_none();
+        let counts = self.witness.has_written && !self.witness.is_waiting;
         if (counts || self.witness.has_news) && self.witness.next_write_at <= now.tick {
             self.witness.next_write_at = now.tick + COUNT_EVERY;
             self.witness.has_written &= !counts;
@@ -181,11 +271,21 @@ impl Reconfigurator {
     }
 
     /// Tells the count that is synced with the write `number`.
-    pub(super) fn tell_count(&mut self, number: u64, out: &mut Outbox<Out>) {
+    pub(super) fn tell_count(&mut self, now: Now, number: u64, out: &mut Outbox<Out>) {
         if let Some((_, count)) = self.witness.unsynced.extract_if(.., |it| it.0 <= number).last() {
-            (self.witness.own.vote, self.witness.own.count) =
-                (self.known.own().member.vote.0, count);
-            self.witnesses().for_each(|peer| self.testify(peer, out));
+            self.witness.own = self.reading(count);
+            self.voter.ledger_mut().runs.note(self.seat, self.witness.own);
+            self.witnesses().for_each(|peer| self.testify(now, peer, Kind::Count, out));
         }
     }
+}
+
+/// The occasion of a testimony.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Opening,
+    Answer,
+    Count,
+    /// The answer to a former member that contradicts this node.
+    Dismissal,
 }

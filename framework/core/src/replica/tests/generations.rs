@@ -91,7 +91,8 @@ impl World {
     /// Tells of a fork that began before the next batch, and that the first `sharers` owners had a part in.
     fn roll_back(&mut self, sharers: usize) -> Vec<Out> {
         let owners = &self.ring.preference(PartitionId(0))[..sharers];
-        let fork = Fork { since: Wall(5), shared_with: owners.iter().map(|it| it.0).collect() };
+        let shared_with = owners.iter().map(|it| it.0).collect();
+        let fork = Fork { since: Wall(5), shared_with, ..Fork::default() };
         self.tell(In::RolledBack(fork.into()))
     }
 
@@ -276,4 +277,34 @@ fn an_app_without_changes_keeps_its_records() {
     let mut world = World::agreed();
     world.store.acceptor.registers.0.clear();
     assert_eq!(world.renew(&[world.store.seat]), (FIRST, None));
+}
+
+#[test]
+fn the_partner_of_a_fork_gives_up_only_the_partitions_of_the_disk_that_was_put_back() {
+    for (index, sets_aside) in [(1, true), (3, false)] {
+        let mut world = World::agreed();
+        world.decide(2, Previous::Slot(slot(1)), forked());
+        let put_back = [world.ring.preference(PartitionId(0))[index].0].into();
+        world.tell(In::RolledBack(Fork { since: Wall(5), put_back, ..Fork::default() }.into()));
+        assert_eq!(world.has("a"), !sets_aside);
+    }
+}
+
+#[test]
+fn an_heir_from_before_a_collection_reports_a_loss_unless_it_has_only_copies() {
+    for has_only_copies in [false, true] {
+        let mut world = World::agreed();
+        world.roll_back(3);
+        if has_only_copies {
+            world.renew(&[world.store.seat]);
+            let copied = Batch::clone(&batch(30, &[("a", 3)]));
+            let theirs = Snapshot { slot: slot(3), decided: copied, ..Snapshot::default() };
+            world.store.adopt(world.now, 3, &theirs, &mut Outbox::new()).unwrap();
+        }
+        assert!(world.has("a"));
+        let mut out = Outbox::new();
+        world.store.yield_to_collection(Watermark::past(freshness(40)), &mut out);
+        assert_eq!(out.drain().any(|it| matches!(it, Out::Lost(_))), !has_only_copies);
+        assert!(!world.has("a"));
+    }
 }

@@ -1,0 +1,38 @@
+//! The records of a dropped namespace at a replica that was no owner at the drop.
+//!
+//! A drop deletes the keys at all owners. A former owner or a fallback may have others, and would hand them to a later
+//! namespace of that name. It must learn the present layout first, so it removes them then.
+
+use std::ops::{Bound, ControlFlow};
+
+use bytes::Bytes;
+
+use crate::id::Epoch;
+use crate::replica::ReplicaStore;
+use crate::ring::Ring;
+
+impl ReplicaStore {
+    /// Removes the records of the namespaces that were dropped up to `ring`, which follows the one `before`.
+    pub(super) fn remove_dropped(&mut self, ring: &Ring, before: Option<&Ring>) {
+        let is_outsider = self.place.is_outsider();
+        let has_news = before.map_or(is_outsider, |it| it.defined_at() != ring.defined_at());
+        if !has_news || self.place.is_filled() || crate::planted!("dropped-keys-are-handed-over") {
+            return;
+        }
+        // A mixed change may write a new key under an old version. Only an outsider can do without such a record.
+        let known = before.filter(|_| !is_outsider).map_or(Epoch::NONE, Ring::epoch);
+        let mut remains = Vec::new();
+        self.table.scan(Bound::Unbounded, &mut |key, record| {
+            let namespace = self.apps.origin_of(key).and_then(|(_, namespace)| namespace);
+            let removed_at = namespace.and_then(|it| ring.lineage().dropped.get(it));
+            if removed_at.is_some_and(|at| known.max(record.freshness.version.epoch) < *at)
+                || is_outsider && self.apps.is_dropped(key)
+            {
+                remains.push(Bytes::copy_from_slice(key));
+            }
+            ControlFlow::Continue(())
+        });
+        remains.into_iter().for_each(|key| self.remove(key));
+        self.hints.since.take_if(|_| self.table.stats().is_empty());
+    }
+}
