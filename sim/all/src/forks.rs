@@ -6,7 +6,7 @@
 use std::num::NonZeroU8;
 use std::time::Duration;
 
-use peer_ring_core::id::CallerId;
+use peer_ring_core::id::{CallerId, PartitionId};
 use peer_ring_core::reconfiguration::policy::{Define, Order};
 use peer_ring_core::storage::Durability;
 use peer_ring_kv::namespace::{Consistency, Patch};
@@ -23,7 +23,7 @@ use crate::settings::limited;
 use crate::{Call, Product, Reply, Settings, Told};
 
 /// Each story, which takes a seed, with the planted bug that it shows.
-pub const STORIES: [(&str, Tell); 12] = [
+pub const STORIES: [(&str, Tell); 13] = [
     ("goes-on-without-a-late-owner", |seed| boots_late(Story::forked(seed, Protocols::OURS))),
     ("goes-on-without-a-late-owner", |seed| boots_late(Story::forked(seed, Protocols::WITH_LEVEL))),
     ("the-lost-bring-their-records", |seed| {
@@ -39,6 +39,7 @@ pub const STORIES: [(&str, Tell); 12] = [
     ("partner-of-a-fork-counts", is_rolled_back_between_two_that_run),
     ("evicted-witness-is-merged", returns_to_a_fork_that_has_evicted_it),
     ("a-fork-outgrows-its-witness", |seed| two_fork(seed, Partner::RolledBack, 1)),
+    ("named-again-unnoticed", returns_after_a_blank),
     ("dropped-keys-are-handed-over", returns_after_a_drop),
 ];
 
@@ -227,6 +228,35 @@ fn give_up_fork(mut story: Story, rounds: u32) -> Result<(), Violation> {
         (Some(Told::Word(_)), Some(Told::Nil)) => story.end(),
         other => Err(Violation::new("fork", format!("the two histories have left {other:?}"))),
     }
+}
+
+/// A node's disk returns, after a blank node has had its seat. Its replicas must hear of that one, or they would count.
+fn returns_after_a_blank(seed: u64) -> Result<(), Violation> {
+    let (mut story, node) = (Story::new(seed, Protocols::WITH_LEVEL), NODES[1]);
+    story.world.crash(node);
+    let disk = story.world.copy_disk(node);
+    story.world.wipe(node);
+    story.world.start(node);
+    story.pass(Duration::from_secs(5));
+    story.world.crash(node);
+    story.world.roll_disk_back(node, disk);
+    story.world.slow_disk(node, true);
+    story.world.start(node);
+    story.pass(Duration::from_micros(100));
+    assert!(story.world.has_caught_up(node, PartitionId(0)), "it knows no better yet");
+    let (end, mut has_heard) = (story.world.now().at + Duration::from_secs(5), false);
+    while story.world.now().at < end {
+        story.pass(Duration::from_micros(100));
+        has_heard |= !story.world.has_caught_up(node, PartitionId(0));
+    }
+    if !has_heard {
+        return Err(Violation::new(
+            "fork",
+            format!("{node} is an owner again, and has not recovered"),
+        ));
+    }
+    story.world.slow_disk(node, false);
+    story.end()
 }
 
 /// A node has the only copy of a key, and is evicted. It returns when the namespace is dropped, and created again.

@@ -387,9 +387,14 @@ impl Reconfigurator {
         let bytes = self.progress.iter().map(|it| it.bytes).sum();
         let down = self.missed(now);
         let cluster = self.ring().map(|ring| ring.cluster()).unwrap_or_default();
+        let named = self.ring().and_then(|ring| ring.member(self.seat)).map(|member| member.id);
         let own = self.known.own_mut();
         own.cluster = cluster;
-        own.epoch = epoch;
+        // The next ring may name this node again. Replicas that skipped this one would take themselves for owners throughout.
+        let must_see = named != Some(own.member.id) && own.epoch != Epoch::NONE;
+        if is_known || !must_see || crate::planted!("named-again-unnoticed") {
+            own.epoch = epoch;
+        }
         // Assume nothing about a shard that has not reported yet.
         let is_said = is_known || crate::planted!("settles-before-shards-say");
         own.pending = if is_said { pending } else { pending.max(1) };

@@ -126,13 +126,8 @@ impl Reconfigurator {
             let kind = if is_refuted && !is_member { Kind::Dismissal } else { Kind::Answer };
             self.testify(now, from, kind, out);
         }
-        if let Some(ring) = self.ring().filter(|_| self.doubts().unheard.is_empty()).cloned() {
-            let (heard, own) = (&self.witness.heard, (self.seat, self.witness.own.vote));
-            self.voter.ledger_mut().runs.keep_last(|seat, vote| {
-                ring.member(seat).is_some_and(|it| it.vote.0 == vote)
-                    || heard.get(&seat).is_some_and(|it| it.vote == vote)
-                    || (seat, vote) == own
-            });
+        if self.doubts().unheard.is_empty() {
+            self.voter.ledger_mut().runs.keep_last();
         }
     }
 

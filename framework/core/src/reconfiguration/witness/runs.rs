@@ -3,6 +3,7 @@
 //! On a disk that only goes forward, each run begins with the count at which the last one ended. So two runs that have
 //! given the same count show that the disk was put back between them, whoever holds the two readings.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
@@ -12,6 +13,8 @@ use crate::id::Seat;
 
 /// How many runs of one member are remembered while some member is doubted.
 const RUNS_MAX: usize = 64;
+/// For how many of its identities the last run is remembered otherwise. A snapshot may have an earlier one.
+const IDENTITIES_MAX: usize = 4;
 
 /// How far a node's disk has come in one run. The fields and their order are a persisted format, and one of the wire.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,7 +31,7 @@ pub struct Reading {
     pub started: Wall,
 }
 
-/// By seat, the readings of the runs that have raised their count, in the order in which they became known.
+/// By seat, the readings of the runs that have raised their count.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Runs(pub BTreeMap<u64, Vec<Reading>>);
 
@@ -104,13 +107,13 @@ impl Runs {
         found
     }
 
-    /// Forgets all runs but the last of each identity that `is_current`.
-    pub(crate) fn keep_last(&mut self, is_current: impl Fn(Seat, u64) -> bool) {
-        for (seat, all) in &mut self.0 {
-            let known = all.clone();
-            let is_last =
-                |it: &Reading| !known.iter().any(|by| by.vote == it.vote && by.count > it.count);
-            all.retain(|it| is_current(Seat(*seat), it.vote) && is_last(it));
+    /// Forgets all runs but the last of each identity, and the earliest identities.
+    pub(crate) fn keep_last(&mut self) {
+        for all in self.0.values_mut().filter(|all| all.len() > 1) {
+            all.sort_by_key(|it| (it.vote, Reverse(it.count)));
+            all.dedup_by_key(|it| it.vote);
+            all.sort_by_key(|it| it.started);
+            all.drain(..all.len().saturating_sub(IDENTITIES_MAX));
         }
     }
 }
@@ -167,8 +170,10 @@ mod tests {
     fn runs_are_bounded_and_the_last_one_outlives_the_doubts() {
         let mut all = runs(&Vec::from_iter((0..100).map(|run| (run, run, run + 1))));
         assert_eq!(all.of(SEAT).len(), RUNS_MAX);
-        all.note(SEAT, Reading { vote: 2, ..reading((200, 0, 200)) });
-        all.keep_last(|_, vote| vote == 1);
+        all.keep_last();
         assert_eq!(all, runs(&[(99, 99, 100)]));
+        (2..9).for_each(|vote| _ = all.note(SEAT, Reading { vote, ..reading((100 + vote, 0, 1)) }));
+        all.keep_last();
+        assert_eq!(Vec::from_iter(all.of(SEAT).iter().map(|it| it.vote)), [5, 6, 7, 8]);
     }
 }
