@@ -59,6 +59,7 @@ pub struct Reconfigurator {
     voter: Voter,
     proposer: Proposer,
     witness: Witness,
+    pace: steer::Pace,
     known: PeerStatuses,
     /// The handoff progress of each shard.
     progress: Vec<Progress>,
@@ -120,6 +121,7 @@ impl Reconfigurator {
             voter: Voter::new(seat, me.vote, kept),
             proposer: Proposer::new(seat, start_of(founding, me.id)),
             witness: Witness { own, ..Witness::default() },
+            pace: steer::Pace::default(),
             known,
             progress: vec![Progress::default(); usize::from(shards)],
             stranded: BTreeMap::new(),
@@ -270,6 +272,7 @@ impl Reconfigurator {
         self.targets = ring.target_seats();
         self.stranded.retain(|_, (_, it)| is_current(it, ring));
         self.history.add(ring, before);
+        self.pace.note(now.tick);
         if before.is_some_and(|before| ring.deposed().len() > before.deposed().len()) {
             reached(Mark::PrimaryDeposed);
         }

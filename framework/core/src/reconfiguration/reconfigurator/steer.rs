@@ -1,6 +1,6 @@
 //! Applies the policy: finds the change that is due, and proposes it in this node's turn.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -38,6 +38,27 @@ enum What {
     Renew,
 }
 
+/// When the last rings came. A member whose links keep breaking would be deposed and reinstated at each round trip.
+#[derive(Debug, Default)]
+pub(super) struct Pace(VecDeque<Instant>);
+
+impl Pace {
+    /// Other primaries wait while so many rings have come within a second.
+    const RINGS_MAX: usize = 10;
+
+    pub fn note(&mut self, now: Instant) {
+        if self.0.len() == Self::RINGS_MAX {
+            self.0.pop_front();
+        }
+        self.0.push_back(now);
+    }
+
+    fn opens_at(&self) -> Option<Instant> {
+        let first = self.0.front().filter(|_| self.0.len() == Self::RINGS_MAX)?;
+        Some(*first + Duration::from_secs(1))
+    }
+}
+
 impl Reconfigurator {
     /// Works out what is due, and proposes it when it is this node's turn.
     pub(super) fn steer(&mut self, now: Now, out: &mut Outbox<Out>) {
@@ -53,7 +74,9 @@ impl Reconfigurator {
         // Clients wait for the end of a pause, and for a generation.
         let is_awaited = self.ring().is_some_and(|ring| ring.is_paused()) || what == What::Renew;
         let patience = self.settings.patience / if is_awaited { 8 } else { 1 };
-        let due = since + delay + patience * self.turn(&what);
+        let is_paced = matches!(what, What::Next(Next::Depose(_)));
+        let opens_at = self.pace.opens_at().filter(|_| is_paced).unwrap_or_default();
+        let due = (since + delay).max(opens_at) + patience * self.turn(&what);
         self.noticed = Some(PendingChange { what, since, due });
         if due <= now.tick && !self.proposer.is_busy() {
             self.propose_noticed(now, out);
