@@ -349,7 +349,7 @@ impl OutgoingHandoff {
         self.counters.records_out += records;
         self.counters.bytes_out += bytes;
         let Some(&Page { partition, peer, .. }) = self.pages.get(id) else { return };
-        self.pages.allow_for(peer, bytes);
+        self.pages.allow_for(now.tick, peer, bytes);
         if let Some(delivery) = self.deliveries.get_mut(&partition) {
             delivery.records += records;
             delivery.bytes += bytes;

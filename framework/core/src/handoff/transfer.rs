@@ -26,8 +26,8 @@ pub struct Settings {
     /// Maximum bytes of records requested or sent per second, as foreground work allows. Pages that
     /// commands wait for are not delayed; other pages wait longer to compensate.
     pub bytes_per_second: u64,
-    /// How long a peer may be silent before its requests time out. A page of 1 MiB or more gets a second more for
-    /// each 2 MiB.
+    /// How long a peer may be silent before its requests time out. For a minute after a page of 1 MiB or more, that
+    /// peer gets a second more for each 2 MiB.
     #[serde(rename = "timeout_ms", with = "crate::millis")]
     pub timeout: Duration,
     /// With more commands than this in flight, transfers are throttled to one page every 100 ms.

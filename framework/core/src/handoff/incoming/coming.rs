@@ -23,7 +23,7 @@ impl IncomingHandoff {
         out: &mut Outbox<Out>,
     ) {
         let Some(page) = self.pages.get_mut(id) else {
-            return self.answer_late(from, id, &response, out);
+            return self.answer_late(now, from, id, &response, out);
         };
         if page.peer != from || page.known.is_some() {
             return;
@@ -49,13 +49,14 @@ impl IncomingHandoff {
     /// Uses what is still valid in a response to a page request from an earlier layout.
     fn answer_late(
         &mut self,
+        now: Now,
         from: Seat,
         id: RequestId,
         response: &Response,
         out: &mut Outbox<Out>,
     ) {
         if let Response::Copied { records, .. } = response {
-            self.pages.allow_for(from, bytes_in(records));
+            self.pages.allow_for(now.tick, from, bytes_in(records));
         }
         let outdated = self.outdated.remove(&id).filter(|(_, owner)| *owner == from);
         if let Some((partition, _)) = outdated

@@ -17,6 +17,8 @@ use crate::rare::{Mark, reached};
 
 /// The retry interval for peers that have sent no useful response yet.
 pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(200);
+/// For how long after a bulky page the next ones of that peer get as much time.
+const ALLOWANCE_LASTS: Duration = Duration::from_secs(60);
 
 /// One shard's pages in flight.
 #[derive(Debug)]
@@ -39,8 +41,16 @@ struct Heard {
     at: Instant,
     /// When the latest of their requests was made.
     asked_at: Instant,
-    /// How much longer than the timeout its largest page may take.
-    allowance: Duration,
+    /// How much longer than the timeout its largest page may take, and when it last had a bulky one.
+    bulky: (Duration, Instant),
+}
+
+impl Heard {
+    /// The extra time for a page that is asked for `at` that moment.
+    fn allowance(&self, at: Instant) -> Duration {
+        let (allowance, since) = self.bulky;
+        if at < since + allowance + ALLOWANCE_LASTS { allowance } else { Duration::ZERO }
+    }
 }
 
 /// A page in flight.
@@ -148,10 +158,10 @@ impl<T> Pages<T> {
     }
 
     /// Notes a page of `bytes` to or from `peer`. A bulky one would otherwise time out at each attempt.
-    pub fn allow_for(&mut self, peer: Seat, bytes: u64) {
+    pub fn allow_for(&mut self, now: Instant, peer: Seat, bytes: u64) {
         if bytes >= BULKY_BYTES {
-            let allowance = &mut self.heard.entry(peer).or_default().allowance;
-            *allowance = transfer_time(2 * bytes).max(*allowance);
+            let heard = self.heard.entry(peer).or_default();
+            heard.bulky = (transfer_time(2 * bytes).max(heard.allowance(now)), now);
         }
     }
 
@@ -194,8 +204,9 @@ impl<T> Pages<T> {
     /// page within the timeout, or to one that was asked for that much later.
     pub fn given_up(&self, now: Instant) -> Vec<(RequestId, Seat)> {
         let is_given_up = |page: &Page<T>| {
-            let Heard { asked_at, allowance, .. } = self.heard(page.peer);
-            self.silence(now, page).max(asked_at.since(page.asked_at)) >= self.timeout + allowance
+            let heard = self.heard(page.peer);
+            let waited = self.silence(now, page).max(heard.asked_at.since(page.asked_at));
+            waited >= self.timeout + heard.allowance(page.asked_at)
                 && !crate::planted!("pages-are-never-given-up")
         };
         let pages = self.on_their_way.iter().filter(|(_, page)| is_given_up(page));
@@ -226,5 +237,25 @@ impl<T> Pages<T> {
     pub fn deadline(&self, may_ask: bool) -> Option<Instant> {
         let gate = self.next_turn().filter(|_| may_ask).map(|_| self.gate.opens_at());
         self.retry_at.into_iter().chain(gate).min()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::id::{ActorId, NodeId};
+
+    #[test]
+    fn the_extra_time_after_a_bulky_page_ends() {
+        let (settings, start) = (Settings::default(), Instant::default());
+        let is_given_up_in_time = |asked_at: Instant| {
+            let mut pages =
+                Pages::<()>::new(RequestIds::new(ActorId::Control, NodeId(1)), &settings);
+            pages.allow_for(start, Seat(1), 8 * BULKY_BYTES);
+            pages.send(asked_at, Page::new(PartitionId(0), Seat(1), None));
+            !pages.given_up(asked_at + settings.timeout).is_empty()
+        };
+        let asked = [start + ALLOWANCE_LASTS, start + 2 * ALLOWANCE_LASTS];
+        assert_eq!(asked.map(is_given_up_in_time), [false, true]);
     }
 }
