@@ -16,6 +16,8 @@ impl ReplicaStore {
     pub(super) fn remove_dropped(&mut self, ring: &Ring, before: Option<&Ring>) {
         let is_outsider = self.place.is_outsider();
         let has_news = before.map_or(is_outsider, |it| it.defined_at() != ring.defined_at());
+        // An outsider also removes the records of a namespace whose drop is under way.
+        let has_news = has_news && (is_outsider || !ring.lineage().dropped.is_empty());
         if !has_news || self.place.is_filled() || crate::planted!("dropped-keys-are-handed-over") {
             return;
         }
