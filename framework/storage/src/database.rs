@@ -98,6 +98,12 @@ impl Database {
         self.about.map_or(DiskFindings::Nothing, judge)
     }
 
+    /// The number of batches that were ever written to it.
+    #[must_use]
+    pub fn written(&self) -> u64 {
+        self.written
+    }
+
     /// A file beside the directory.
     pub(crate) fn beside(&self, extension: &str) -> PathBuf {
         self.directory.with_extension(extension)

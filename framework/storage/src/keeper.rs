@@ -102,6 +102,7 @@ impl DiskWriter {
     ) -> io::Result<Self> {
         let (sender, jobs) = unbounded();
         let shown = Arc::<StorageStatus>::default();
+        shown.written.store(database.written(), Ordering::Relaxed);
         let shows = Arc::clone(&shown);
         let (desk, own) = (WriteQueue(sender.clone()), WriteQueue(sender));
         let loads = reliance == Reliance::WritesAndReads;
@@ -311,6 +312,10 @@ impl<R: Fn(WriterReport)> WriterState<R> {
         if !self.pending.changes().is_empty() || self.must_sync {
             database.write(self.pending.changes(), self.must_sync)?;
             self.shown.syncs.store(database.syncs(), Ordering::Relaxed);
+            // With `always`, records are whole after a power failure that has taken what was not synced.
+            if self.must_sync || self.durability != Durability::Always {
+                self.shown.written.store(database.written(), Ordering::Relaxed);
+            }
             self.unmarked_since.get_or_insert_with(Instant::now);
         }
         if self.must_mark {

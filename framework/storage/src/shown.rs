@@ -10,6 +10,7 @@ use crate::StorageError;
 pub struct StorageStatus {
     trouble: Mutex<DiskProblems>,
     pub(crate) syncs: AtomicU64,
+    pub(crate) written: AtomicU64,
     loads: AtomicU64,
     loads_failed: AtomicU64,
 }
@@ -52,6 +53,12 @@ impl StorageStatus {
     #[must_use]
     pub fn syncs(&self) -> u64 {
         self.syncs.load(Ordering::Relaxed)
+    }
+
+    /// The least that [`Database::written`](crate::Database::written) will be at a start that finds the records whole.
+    #[must_use]
+    pub fn written(&self) -> u64 {
+        self.written.load(Ordering::Relaxed)
     }
 
     /// The number of attempts to read an evicted value.

@@ -7,7 +7,7 @@ use std::num::NonZeroU8;
 use std::time::Duration;
 
 use peer_ring_core::id::{CallerId, PartitionId};
-use peer_ring_core::reconfiguration::policy::{Define, Order};
+use peer_ring_core::reconfiguration::policy::{Change, Define, Order};
 use peer_ring_core::storage::Durability;
 use peer_ring_kv::namespace::{Consistency, Patch};
 use peer_ring_proto::hello::Protocols;
@@ -23,7 +23,7 @@ use crate::settings::limited;
 use crate::{Call, Product, Reply, Settings, Told};
 
 /// Each story, which takes a seed, with the planted bug that it shows.
-pub const STORIES: [(&str, Tell); 13] = [
+pub const STORIES: [(&str, Tell); 16] = [
     ("goes-on-without-a-late-owner", |seed| boots_late(Story::forked(seed, Protocols::OURS))),
     ("goes-on-without-a-late-owner", |seed| boots_late(Story::forked(seed, Protocols::WITH_LEVEL))),
     ("the-lost-bring-their-records", |seed| {
@@ -37,7 +37,10 @@ pub const STORIES: [(&str, Tell); 13] = [
     ("fork-is-copied", |seed| two_fork(seed, Partner::RolledBack, 5)),
     ("partner-of-a-fork-counts", |seed| two_fork(seed, Partner::Down, 5)),
     ("partner-of-a-fork-counts", is_rolled_back_between_two_that_run),
+    ("a-partner-dates-the-fork", is_refuted_by_its_partner),
+    ("ring-of-a-fork-is-adopted", returns_to_a_fork_with_more_rings),
     ("evicted-witness-is-merged", returns_to_a_fork_that_has_evicted_it),
+    ("the-given-up-never-leave", leaves_a_fork_that_has_evicted_it),
     ("a-fork-outgrows-its-witness", |seed| two_fork(seed, Partner::RolledBack, 1)),
     ("named-again-unnoticed", returns_after_a_blank),
     ("dropped-keys-are-handed-over", returns_after_a_drop),
@@ -182,20 +185,72 @@ fn is_rolled_back_between_two_that_run(seed: u64) -> Result<(), Violation> {
     give_up_fork(story, 5)
 }
 
+/// A node restarts in a fork while its partner is down. That one meets the third node first, and then brings the news.
+fn is_refuted_by_its_partner(seed: u64) -> Result<(), Violation> {
+    let (mut story, [one, other, witness]) = (Story::new(seed, Protocols::WITH_LEVEL), NODES);
+    story.fork_without_witness();
+    [one, other].into_iter().for_each(|node| story.world.crash(node));
+    story.pass(Duration::from_secs(2));
+    [other, witness].into_iter().for_each(|node| story.world.start(node));
+    story.pass(Duration::from_secs(5));
+    story.world.crash(witness);
+    story.world.start(one);
+    story.pass(Duration::from_secs(5));
+    if story.world.bytes() > 0 {
+        return Err(Violation::new("fork", "its records outlive the news".to_owned()));
+    }
+    story.world.start(witness);
+    give_up_fork(story, 5)
+}
+
+/// A fork makes more rings than the third node knows, and none of them changes the layouts that it has.
+fn returns_to_a_fork_with_more_rings(seed: u64) -> Result<(), Violation> {
+    let (mut story, [one, _, witness]) = (Story::new(seed, Protocols::WITH_LEVEL), NODES);
+    story.fork_without_witness();
+    let ring = |story: &Story, node| story.world.copy_disk(node)?.ring().cloned();
+    let known = ring(&story, witness).expect("it has a disk");
+    let weights = Vec::from_iter(known.members().iter().map(|it| (it.name.clone(), it.weight)));
+    for _ in 0..3 {
+        let change = Change { weights: weights.clone(), ..Change::default() };
+        story.world.order_for_client(one, Order::Apply { epoch: None, change });
+        story.pass(Duration::from_secs(1));
+    }
+    assert!(ring(&story, one).is_some_and(|it| it.epoch() > known.epoch()));
+    story.world.start(witness);
+    story.pass(Duration::from_secs(10));
+    let now = ring(&story, witness).expect("it has a disk");
+    if let Some(it) =
+        known.partitions().iter().find(|it| now.layout_epoch(*it) < known.layout_epoch(*it))
+    {
+        return Err(Violation::new(
+            "fork",
+            format!("the layout of {it:?} is older than its records"),
+        ));
+    }
+    give_up_fork(story, 5)
+}
+
+/// The third node is told to leave a fork that has evicted it, and has a plain record to hand over.
+fn leaves_a_fork_that_has_evicted_it(seed: u64) -> Result<(), Violation> {
+    let mut story = Story::evicting(seed, Duration::from_secs(30));
+    story.make_plain();
+    assert_eq!(story.ask("SET {0}q1 #"), Some(Told::word("OK")));
+    story.fork_without_witness();
+    story.pass(LONG);
+    story.world.start(NODES[2]);
+    story.world.leave(NODES[2]);
+    story.pass(LONG);
+    match (story.world.is_up(NODES[2]), story.ask("HGET {0}h m5-3")) {
+        (false, Some(Told::Nil)) => Ok(()),
+        other => Err(Violation::new("fork", format!("whether it runs, and its field: {other:?}"))),
+    }
+}
+
 /// The third node stays away until the fork has evicted it, and has restarted. The fork is then all that counts.
 fn returns_to_a_fork_that_has_evicted_it(seed: u64) -> Result<(), Violation> {
-    let evicts = |cluster: &mut Cluster| cluster.policy.evict_after = Some(Duration::from_secs(30));
     let (mut story, [one, other, witness]) =
-        (Story::with(seed, Protocols::WITH_LEVEL, evicts), NODES);
-    [one, other].into_iter().for_each(|node| story.world.crash(node));
-    let snapshot = story.world.copy_disk(one);
-    story.world.start(one);
-    story.write("m", 5);
-    [one, witness].into_iter().for_each(|node| story.world.crash(node));
-    story.world.roll_disk_back(one, snapshot);
-    [one, other].into_iter().for_each(|node| story.world.start(node));
-    story.pass(Duration::from_secs(8));
-    story.write("a", 1);
+        (Story::evicting(seed, Duration::from_secs(30)), NODES);
+    story.fork_without_witness();
     story.pass(LONG);
     assert_eq!(story.world.ring().map(|it| it.members().len()), Some(2));
     for node in [one, other].into_iter().filter(|_| seed % 2 == 1) {
@@ -261,23 +316,8 @@ fn returns_after_a_blank(seed: u64) -> Result<(), Violation> {
 
 /// A node has the only copy of a key, and is evicted. It returns when the namespace is dropped, and created again.
 fn returns_after_a_drop(seed: u64) -> Result<(), Violation> {
-    let evicts = |cluster: &mut Cluster| cluster.policy.evict_after = Some(Duration::from_secs(8));
-    let mut story = Story::with(seed, Protocols::WITH_LEVEL, evicts);
-    let plain = Patch {
-        consistency: Some(Consistency::Quorum),
-        w: Some(NonZeroU8::new(1)),
-        ..Patch::default()
-    };
-    let ring = story.world.ring().expect("it is founded");
-    let order = Define {
-        defined_at: ring.defined_at(),
-        name: limited().name().to_owned(),
-        definition: Some(story.settings.limited().patched(plain).in_ring()),
-        is_agreed: false,
-        waits: false,
-    };
-    story.world.order_for_client(NODES[0], Order::Define(order.into()));
-    story.pass(Duration::from_secs(15));
+    let mut story = Story::evicting(seed, Duration::from_secs(8));
+    story.make_plain();
     story.cut(NODES[2], &NODES[..2]);
     story.at = NODES[2];
     assert_eq!(story.ask("SET {0}q1 #"), Some(Told::word("OK")));
@@ -339,6 +379,43 @@ impl Story {
         story.world.black_out();
         story.world.end_blackout();
         story
+    }
+
+    fn evicting(seed: u64, after: Duration) -> Self {
+        Self::with(seed, Protocols::WITH_LEVEL, |it| it.policy.evict_after = Some(after))
+    }
+
+    /// The first node writes with the third. Then its disk is put back, and it writes with the second.
+    fn fork_without_witness(&mut self) {
+        let [one, other, witness] = NODES;
+        [one, other].into_iter().for_each(|node| self.world.crash(node));
+        let snapshot = self.world.copy_disk(one);
+        self.world.start(one);
+        self.write("m", 5);
+        [one, witness].into_iter().for_each(|node| self.world.crash(node));
+        self.world.roll_disk_back(one, snapshot);
+        [one, other].into_iter().for_each(|node| self.world.start(node));
+        self.pass(Duration::from_secs(8));
+        self.write("a", 1);
+    }
+
+    /// Has one copy suffice for a write to the namespace of the keys `q`.
+    fn make_plain(&mut self) {
+        let plain = Patch {
+            consistency: Some(Consistency::Quorum),
+            w: Some(NonZeroU8::new(1)),
+            ..Patch::default()
+        };
+        let ring = self.world.ring().expect("it is founded");
+        let order = Define {
+            defined_at: ring.defined_at(),
+            name: limited().name().to_owned(),
+            definition: Some(self.settings.limited().patched(plain).in_ring()),
+            is_agreed: false,
+            waits: false,
+        };
+        self.world.order_for_client(NODES[0], Order::Define(order.into()));
+        self.pass(Duration::from_secs(15));
     }
 
     fn pass(&mut self, span: Duration) {

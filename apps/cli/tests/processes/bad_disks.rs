@@ -54,6 +54,40 @@ fn a_node_with_a_flipped_bit_amid_its_log_does_not_count_until_it_has_recovered(
 }
 
 #[test]
+fn records_that_are_put_back_with_their_mark_alone_do_not_count() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut cluster = keeping(&folder, "");
+    let files = ["records.mark", "records/1.log"].map(|it| data(&folder, 2).join(it));
+    let noted = || {
+        let kept = fs::read(data(&folder, 2).join("node.kept")).unwrap();
+        peer_ring_proto::kept::decode(kept.into()).unwrap().1.ledger.records_written
+    };
+    let put = |value| {
+        until("it is written", PATIENCE, || {
+            cluster.http(1).put("/v1/kv/default/k?w=3", value).is_some_and(|it| it.status == 204)
+        });
+    };
+    put("outdated");
+    let snapshot = files.each_ref().map(|it| fs::read(it).unwrap());
+    put("acknowledged");
+    // Two more states: the first may have been under way.
+    for _ in 0..2 {
+        let before = noted();
+        until("its state knows of more records", PATIENCE, || {
+            cluster.http(1).put("/v1/kv/default/other?w=3", "later");
+            noted() > before
+        });
+    }
+    cluster.kill(2);
+    files.iter().zip(snapshot).for_each(|(file, bytes)| fs::write(file, bytes).unwrap());
+    cluster.launch(2);
+    until("it notices", PATIENCE, || cluster.said(2).contains("some records are missing"));
+    until("it has recovered", PATIENCE, || {
+        cluster.http(2).get("/v1/kv/default/k?r=3").is_some_and(|it| it.body == "acknowledged")
+    });
+}
+
+#[test]
 #[ignore = "it needs user namespaces; .ci/long runs it"]
 fn full_disks_refuse_writes_by_default_and_keep_all_that_were_acknowledged() {
     let Some(disks) = small_disks() else { return };

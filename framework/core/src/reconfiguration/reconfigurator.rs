@@ -9,6 +9,7 @@
 //! nodes see each other, one of them founds the cluster. `founding` explains when that is safe.
 
 mod founding;
+mod judge;
 mod message;
 mod orders;
 mod reshaping;
@@ -35,7 +36,7 @@ use crate::reconfiguration::paxos::{self, Progress as Proposed, Proposer, Voter}
 use crate::reconfiguration::policy::{
     self, Change, History, OrderRefused, Past, PeerStatuses, Plan,
 };
-use crate::reconfiguration::witness::{Reading, Witness};
+use crate::reconfiguration::witness::{Reading, Verdict, Witness};
 use crate::ring::{Definitions, Member, Ring};
 use crate::wiring::ControlSettings;
 use orders::Waiting;
@@ -91,6 +92,8 @@ pub struct Reconfigurator {
     gone: BTreeMap<Seat, NodeId>,
     history: History,
     learnt: u64,
+    /// Whether it was told to leave.
+    is_leaving: bool,
     has_left: bool,
     /// Whether the ring was published to the rest of the node. Initially false for a persisted
     /// ring.
@@ -142,6 +145,7 @@ impl Reconfigurator {
             gone: BTreeMap::new(),
             history: History::default(),
             learnt: 0,
+            is_leaving: false,
             has_left: false,
             is_entered: false,
         }
@@ -228,7 +232,7 @@ impl Reconfigurator {
         if !is_foreign && (forked.is_some() || self.was_declared_lost(ring)) {
             return out.push(Out::DeclaredLost { by: ring.members()[0].name.clone(), forked });
         }
-        if is_foreign || !self.voter.learn(Arc::clone(ring)) {
+        if is_foreign || self.outlasts(ring) || !self.voter.learn(Arc::clone(ring)) {
             return;
         }
         if before.as_ref().is_some_and(|before| before.epoch().next() < ring.epoch()) {
@@ -237,6 +241,15 @@ impl Reconfigurator {
         self.keep(out);
         self.learnt += 1;
         self.enter(now, ring, before.as_deref(), out);
+    }
+
+    /// Whether this node keeps its ring, since the later `ring` is of another history and nothing refutes its own. The
+    /// recovery that ends a fork is ahead of both.
+    fn outlasts(&self, ring: &Ring) -> bool {
+        self.ring().is_some_and(|known| ring.is_beside(known))
+            && ring.member(self.seat).is_some()
+            && self.verdict() != Verdict::RolledBack
+            && !crate::planted!("ring-of-a-fork-is-adopted")
     }
 
     /// Whether `ring` has gone on without the agreed records of this node. They may be of batches that no other node
@@ -391,7 +404,11 @@ impl Reconfigurator {
         let down = self.missed(now);
         let cluster = self.ring().map(|ring| ring.cluster()).unwrap_or_default();
         let named = self.ring().and_then(|ring| ring.member(self.seat)).map(|member| member.id);
+        // A node that is given up hands no record over until a ring names it. So it joins before it leaves.
+        let must_join = self.doubts().is_given_up && !crate::planted!("the-given-up-never-leave");
+        let leaves = self.is_sidecar() || self.is_leaving && !must_join;
         let own = self.known.own_mut();
+        own.wants = if leaves { Wants::Leave } else { Wants::Stay };
         own.cluster = cluster;
         // The next ring may name this node again. Replicas that skipped this one would take themselves for owners throughout.
         let must_see = named != Some(own.member.id) && own.epoch != Epoch::NONE;

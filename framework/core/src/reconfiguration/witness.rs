@@ -63,6 +63,8 @@ pub struct Ledger {
     pub runs: Runs,
     /// Whom it does not trust.
     pub doubts: Doubts,
+    /// How far the node's records had come, as the runtime counts and notes it. The count does not vouch for earlier ones.
+    pub records_written: u64,
 }
 
 /// What a node's records may not agree with.
@@ -135,7 +137,11 @@ impl Ledger {
         let Doubts { unheard, fork: Fork { since, shared_with, put_back }, is_given_up } =
             &self.doubts;
         let first = (self.count, self.vote, BTreeMap::<u64, [u64; 4]>::new());
-        encode(&(first, (unheard, since, shared_with), (put_back, is_given_up, &self.runs)))
+        let parts = (first, (unheard, since, shared_with), (put_back, is_given_up, &self.runs));
+        match self.records_written {
+            0 => encode(&parts),
+            written => encode(&(parts, written)),
+        }
     }
 
     /// The inverse of [`Ledger::encode`]; `None` if the bytes are malformed.
@@ -148,7 +154,8 @@ impl Ledger {
             runs.note(Seat(seat), Reading { vote, run, began, count, started: Wall::default() });
         }
         let doubts = Doubts { unheard, fork: Fork { since, shared_with, put_back }, is_given_up };
-        bytes.is_empty().then_some(Self { count, vote, runs, doubts })
+        let records_written = next_part(&mut bytes)?;
+        bytes.is_empty().then_some(Self { count, vote, runs, doubts, records_written })
     }
 
     /// Adopts `ring`, at the node on `seat` that votes as `vote`.
@@ -163,14 +170,30 @@ impl Ledger {
         former.iter().rev().skip(FORMER_MAX).for_each(|(_, seat)| _ = unheard.remove(seat));
     }
 
-    /// The fork of a node that `witness` refutes now, for the disks that were `put_back`.
-    pub(super) fn fork(&self, witness: Seat, put_back: BTreeSet<u64>) -> Fork {
-        let unheard = &self.doubts.unheard;
-        let since = unheard.get(&witness.0).or(unheard.values().min()).copied().unwrap_or_default();
+    /// The fork of a node that a member of `ring` refutes now, for the disks that were `put_back`. That `witness` is given
+    /// with its seat and vote.
+    ///
+    /// It may have been in the fork itself, and have heard of the other history from any member that this node doubts.
+    /// If it has been refuted, that may be one that the fork has evicted since.
+    pub(super) fn fork(
+        &self,
+        ring: &Ring,
+        witness: (Seat, NodeId),
+        put_back: BTreeSet<u64>,
+    ) -> Fork {
+        let ((witness, vote), unheard) = (witness, &self.doubts.unheard);
+        let of_members = unheard.iter().filter(|(seat, _)| ring.member(Seat(**seat)).is_some());
+        let first = of_members.map(|(_, since)| since).min();
+        let parted = unheard.get(&witness.0).or(first).copied().unwrap_or_default();
+        let since = match ring.member(witness).is_some_and(|it| it.vote == vote) {
+            _ if crate::planted!("a-partner-dates-the-fork") => Some(&parted),
+            true => first,
+            false => unheard.values().min(),
+        };
         let was_heard =
-            |seat: &u64| *seat != witness.0 && unheard.get(seat).is_none_or(|it| *it > since);
+            |seat: &u64| *seat != witness.0 && unheard.get(seat).is_none_or(|it| *it > parted);
         let shared_with = self.runs.0.keys().copied().filter(was_heard).collect();
-        Fork { since, shared_with, put_back }
+        Fork { since: since.copied().unwrap_or_default(), shared_with, put_back }
     }
 }
 
@@ -222,9 +245,28 @@ impl Witness {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::sample;
+
+    const MEMBERS: [&str; 4] = ["a", "b", "c", "d"];
+
+    /// The fork that the member `witness` shows, as its date and the names in it. Others are `unheard` since some time.
+    fn fork_by(witness: &str, is_refuted: bool, unheard: &[(&str, u64)]) -> (u64, String) {
+        let (ring, seat) = (sample::ring(&MEMBERS), |name| sample::seat(name).0);
+        let unheard = Vec::from_iter(unheard.iter().map(|(name, at)| (seat(name), *at)));
+        let witness = ring.member(sample::seat(witness)).unwrap();
+        let vote = NodeId(witness.vote.0 + u64::from(is_refuted));
+        let fork = ledger(&unheard).fork(&ring, (witness.seat(), vote), [].into());
+        (
+            fork.since.0,
+            MEMBERS
+                .into_iter()
+                .filter(|it| fork.shared_with.contains(&sample::seat(it).0))
+                .collect(),
+        )
+    }
 
     fn ledger(unheard: &[(u64, u64)]) -> Ledger {
-        let runs = Runs([1, 2, 3, 4].map(|seat| (seat, Vec::new())).into());
+        let runs = Runs(MEMBERS.map(|name| (sample::seat(name).0, Vec::new())).into());
         let mut ledger = Ledger { runs, ..Ledger::default() };
         ledger.doubts.unheard = unheard.iter().map(|(seat, at)| (*seat, Wall(*at))).collect();
         ledger
@@ -237,18 +279,25 @@ mod tests {
     }
 
     #[test]
-    fn a_fork_begins_with_the_first_run_that_did_not_hear_the_witness() {
-        let by = |witness| ledger(&[(1, 10), (2, 10), (3, 20)]).fork(Seat(witness), [].into());
-        assert_eq!(by(1), fork(10, &[3, 4], &[]));
-        assert_eq!(by(3), fork(20, &[4], &[]));
-        assert_eq!(by(4), fork(10, &[3], &[]));
+    fn a_fork_begins_with_the_first_doubt_and_has_those_that_were_heard_after_the_witness() {
+        let by = |witness| fork_by(witness, false, &[("a", 10), ("b", 10), ("c", 20)]);
+        assert_eq!(
+            ["a", "c", "d"].map(by),
+            [(10, "cd".into()), (10, "d".into()), (10, "c".into())]
+        );
     }
 
     #[test]
-    fn a_fork_is_dated_by_the_slowest_clock_that_took_part() {
+    fn a_former_member_dates_a_fork_only_through_a_witness_that_was_in_it() {
+        let by = |is_refuted| fork_by("d", is_refuted, &[("former", 3), ("a", 10)]);
+        assert_eq!([false, true].map(by), [(10, "bc".into()), (3, "bc".into())]);
+    }
+
+    #[test]
+    fn a_doubt_is_dated_by_the_slowest_clock_that_took_part() {
         let mut ledger = ledger(&[(1, 10)]);
         assert_eq!([12, 7].map(|wall| ledger.doubts.date_by(Wall(wall))), [false, true]);
-        assert_eq!(ledger.fork(Seat(1), [].into()).since, Wall(7));
+        assert_eq!(ledger.doubts.unheard[&1], Wall(7));
     }
 
     #[test]
@@ -269,7 +318,7 @@ mod tests {
         let bytes = [5, 1, 6, 1, 7, 1, 2, 3, 4, 1, 7, 8, 9, 1, 10];
         let reading = Reading { vote: 1, run: 2, began: 3, count: 4, started: Wall(0) };
         let runs = Runs([(7, vec![reading])].into());
-        let plain = Ledger { count: 5, vote: Some(6), runs, doubts: Doubts::default() };
+        let plain = Ledger { count: 5, vote: Some(6), runs, ..Ledger::default() };
         assert_eq!(Ledger::decode(&bytes[..9]).as_ref(), Some(&plain));
         let doubts = Doubts {
             unheard: [(7, Wall(8))].into(),
@@ -278,5 +327,12 @@ mod tests {
         };
         assert_eq!(Ledger::decode(&bytes), Some(Ledger { doubts, ..plain }));
         assert_eq!(Ledger::decode(&bytes[..14]), None);
+    }
+
+    #[test]
+    fn how_far_the_records_have_come_is_a_last_part() {
+        let noted = Ledger { records_written: 5, ..ledger(&[(1, 10)]) };
+        assert_eq!(noted.encode(), [&ledger(&[(1, 10)]).encode()[..], &[5]].concat());
+        assert_eq!(Ledger::decode(&noted.encode()), Some(noted));
     }
 }

@@ -142,17 +142,35 @@ impl Ring {
     /// A namespace which shows that this later ring does not descend from `known`, as after a disk was put back. It is gone
     /// and was never dropped, or it differs under one [date](Ring::defined_at), so a node would go on with the old one.
     pub(crate) fn contradicts<'k>(&'k self, known: &'k Self) -> Option<&'k String> {
+        if !known.is_finalized() || self.epoch() <= known.epoch() {
+            return None;
+        }
         let (ours, theirs) = self.definitions().zip(known.definitions())?;
         let dropped = &self.lineage.dropped;
         let lists_all = dropped.len() < DROPPED_MAX && !self.is_recovered_since(known);
         let is_lost = |name| lists_all && !ours.contains_key(name) && !dropped.contains_key(name);
         let is_stale =
             |name| self.defined_at() == known.defined_at() && ours.get(name) != theirs.get(name);
-        let is_compared = known.is_finalized() && self.epoch() > known.epoch();
-        theirs
-            .keys()
-            .chain(ours.keys())
-            .find(|name| is_compared && (is_lost(*name) || is_stale(*name)))
+        theirs.keys().chain(ours.keys()).find(|name| is_lost(*name) || is_stale(*name))
+    }
+
+    /// Whether this later ring is of a fork beside `known`: much the same voters, and a layout that `known` should have
+    /// and has not. Writes under that layout would lose against older records.
+    pub(crate) fn is_beside(&self, known: &Self) -> bool {
+        if !known.is_finalized() || self.epoch() <= known.epoch() {
+            return false;
+        }
+        let layout =
+            |ring: &Self, it| (ring.layout_epoch(it), ring.owners(it, ring.replicas()).to_vec());
+        let differs = |it| {
+            self.partitioning() != known.partitioning() || layout(self, it) != layout(known, it)
+        };
+        let shared = known.voters().iter().filter(|it| self.voters().contains(it)).count();
+        shared * 2 > known.voters().len()
+            && self
+                .partitions()
+                .iter()
+                .any(|it| self.layout_epoch(it) <= known.epoch() && differs(it))
     }
 
     /// This undecided ring, which removes the namespace `name`.
@@ -231,6 +249,20 @@ mod tests {
         assert_eq!(named(define(&later(base.clone()), "y", true), &known).as_deref(), Some("x"));
         let unchanged = define(&base, "a", true);
         assert_eq!(named(later(known.clone()), &unchanged).as_deref(), Some("x"));
+    }
+
+    #[test]
+    fn a_ring_is_beside_one_whose_layouts_it_has_missed_until_it_has_changed_them_all() {
+        let (base, hold) = (ring().finalized(), |ring: &Ring| ring.hold(Wall(1), true));
+        let seats = base.voters().to_vec();
+        let (known, fork) = (base.depose(Wall(1), vec![seats[0]]), hold(&hold(&base)));
+        assert!(fork.is_beside(&known) && !known.is_beside(&fork));
+        assert!(!hold(&known).is_beside(&known) && !fork.is_beside(&base));
+        assert!(!fork.recover(Wall(1), &[], seats[0]).is_beside(&known));
+        let mut rivals =
+            [0, 1].map(|at| base.recover(Wall(1), &[seats[at], seats[2]], Seat(at as u64)));
+        rivals[0] = hold(&hold(&rivals[0]));
+        assert!(!rivals[0].is_beside(&rivals[1]), "of two recoveries, the higher one wins");
     }
 
     #[test]

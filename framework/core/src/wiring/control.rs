@@ -111,7 +111,7 @@ pub enum ControlOut {
     },
     /// This node is no longer a member and holds no records that others lack. It may stop.
     Left,
-    /// The cluster has gone on without this node's agreed records. The node must stop, and may return only without them.
+    /// The cluster has gone on from a past that is not this node's. The node must stop, and an operator must discard one of the two.
     DeclaredLost {
         /// A member of that cluster.
         by: NodeName,

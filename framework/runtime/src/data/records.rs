@@ -11,7 +11,7 @@ use peer_ring_core::reconfiguration::paxos;
 use peer_ring_core::storage;
 use peer_ring_core::wiring::Shard;
 use peer_ring_storage::{
-    Database, DiskFindings, DiskWriter, Durability, Reliance, StorageError, WriteQueue,
+    Database, DiskFindings, DiskWriter, Doubt, Durability, Reliance, StorageError, WriteQueue,
     WriterReport,
 };
 
@@ -73,7 +73,13 @@ impl OpenedDatabase {
             let mut database = Database::open(&directory, shelves)?;
             // Without the ring in which they were written, records could belong to any cluster.
             let was = kept.filter(|(_, state)| state.ring.is_some());
-            let found = was.map_or(DiskFindings::Nothing, |(who, _)| database.found(who.id));
+            let found =
+                was.map_or(DiskFindings::Nothing, |(who, state)| match database.found(who.id) {
+                    DiskFindings::Whole if database.written() < state.ledger.records_written => {
+                        DiskFindings::Doubtful(Doubt::Cut)
+                    }
+                    found => found,
+                });
             if found == DiskFindings::Nothing && !database.is_empty()? {
                 let aside = database.set_aside()?;
                 tracing::warn!(

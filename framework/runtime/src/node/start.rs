@@ -73,6 +73,9 @@ impl PersistentState {
         }
         let past = PreviousRun { had_records, marker };
         let mut memory = Self { who, state: state.unwrap_or_default(), directory, past, stored };
+        if !is_the_same {
+            memory.state.ledger.records_written = 0;
+        }
         if let Some(directory) = &memory.directory {
             // Detect an unwritable disk now instead of at the first vote.
             directory.write(memory.identity(), &memory.state)?;
@@ -242,7 +245,8 @@ impl NodeParts {
             }
         };
         let votes = slot.clone();
-        let persister = slot.map(|slot| keep(slot, memory, control.clone())).transpose()?;
+        let disk = keeper.as_ref().map(DiskWriter::shown);
+        let persister = slot.map(|slot| keep(slot, memory, disk, control.clone())).transpose()?;
         links.await_discovery();
         let id = who.id;
         Ok(Self {
@@ -273,15 +277,23 @@ impl NodeParts {
     }
 }
 
-/// Starts persisting the slot's states in the node's directory.
+/// Starts persisting the slot's states in the node's directory, each with how far the records on `disk` have come.
 fn keep(
     slot: Arc<Slot>,
     mut memory: PersistentState,
+    disk: Option<Arc<StorageStatus>>,
     control: Addr<ControlHost>,
 ) -> Result<Persister, DataError> {
     let directory = memory.directory.take().expect("there is a slot when there is a directory");
     let (path, who) = (directory.path().to_owned(), memory.identity());
-    let write = move |state: &paxos::State| directory.write(who, state);
+    let write = move |state: &paxos::State| {
+        let mut state = state.clone();
+        // Before the feature level, the file must stay as earlier releases write it.
+        let disk =
+            disk.as_ref().filter(|_| state.ring.as_ref().is_some_and(|it| it.is_finalized()));
+        state.ledger.records_written = disk.map_or(0, |it| it.written());
+        directory.write(who, &state)
+    };
     let kept = move |number| control.do_send(Inputs(vec![ControlIn::Persisted(number)]));
     Persister::start(slot, write, kept).map_err(|source| DataError::Io { path, source })
 }

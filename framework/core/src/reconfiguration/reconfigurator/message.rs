@@ -126,7 +126,7 @@ pub enum Out {
     },
     /// This node is no longer a member and holds no data that others lack.
     Left,
-    /// The cluster has gone on without this node's agreed records. The node must stop, and may return only without them.
+    /// The cluster has gone on from a past that is not this node's. The node must stop, and an operator must discard one of the two.
     DeclaredLost {
         /// A member of that cluster.
         by: NodeName,

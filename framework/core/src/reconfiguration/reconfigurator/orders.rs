@@ -5,7 +5,6 @@ use std::sync::Arc;
 use crate::actor::{Now, Outbox};
 use crate::change;
 use crate::id::{CallerId, Epoch, NodeName, Seat, check_name};
-use crate::reconfiguration::node_status::Wants;
 use crate::reconfiguration::policy::{self, Change, Order, OrderRefused};
 use crate::reconfiguration::reconfigurator::{Out, Reconfigurator};
 use crate::ring::{FEATURE_LEVEL, Goal, Ring, RingError};
@@ -196,7 +195,7 @@ impl Reconfigurator {
                 return Err(RingError::NoOwners.into());
             }
         }
-        self.known.own_mut().wants = Wants::Leave;
+        self.is_leaving = true;
         self.refresh(now, out);
         Ok(self.epoch())
     }

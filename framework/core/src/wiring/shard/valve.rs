@@ -171,10 +171,11 @@ fn waits_for(word: &Word) -> WaitsFor {
             ..
         }) => WaitsFor::Kept,
         Word::Out(ShardOut::Report(Report::Progress(_) | Report::Stranded(_))) => WaitsFor::Synced,
+        Word::Out(ShardOut::Report(Report::Written)) => WaitsFor::Kept,
         Word::Out(
             ShardOut::Send { .. }
             | ShardOut::Reply { .. }
-            | ShardOut::Report(Report::OtherRing(_) | Report::Written)
+            | ShardOut::Report(Report::OtherRing(_))
             | ShardOut::Lost(..)
             | ShardOut::AppPanicked(_)
             | ShardOut::RolledBack(_)
