@@ -31,7 +31,7 @@ use actix::Addr;
 use peer_ring_core::id::{ClusterId, NodeName, Seat};
 use peer_ring_core::peer::{Lane, Message};
 use peer_ring_core::reconfiguration::policy::Stuck;
-use peer_ring_core::ring::Ring;
+use peer_ring_core::ring::{Member, Ring};
 use peer_ring_proto::hello::{Hello, HelloRefusal, PeerIdentity};
 use peer_ring_proto::{WireLimits, WireVersion, hello};
 use tokio::sync::{Semaphore, watch};
@@ -90,6 +90,12 @@ impl Links {
             let reason = refusals.said(peer.seat())?.clone();
             Some(Stuck::Refused { peer: peer.clone(), reason })
         })
+    }
+
+    /// The same for a member of `ring` that has another ring of the same epoch.
+    pub(crate) fn refused_for_its_ring(&self, ring: &Ring) -> Option<Stuck> {
+        let differs = |it: &&Member| lock(&self.0.refusals).has_another_ring(it.seat());
+        self.refused_by(std::slice::from_ref(&ring.members().iter().find(differs)?.name))
     }
 
     /// Creates the links of a node with these shards. No link is established yet.

@@ -78,9 +78,9 @@ pub enum HelloRefusal {
     #[error(
         "nodes {} and {} of one cluster are both at ring epoch {epoch}, with different rings \
          ({:016x} and {:016x}): either an operator recovered each without the other, a disk was \
-         put back to a snapshot, or this is a bug to report; stop one of the two, remove its \
-         data, and start it again, so that it joins; after a snapshot, that is the side that was \
-         put back, before it evicts the other",
+         put back to a snapshot, or this is a bug to report; stop all nodes that have one of the two \
+         rings, move their data away, and only then start them again; after a snapshot, those are \
+         the nodes that were put back or have served with them, before they evict the others",
         .ours.0, .theirs.0, .ours.1, .theirs.1
     )]
     DifferentRing {

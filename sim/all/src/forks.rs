@@ -23,7 +23,7 @@ use crate::settings::limited;
 use crate::{Call, Product, Reply, Settings, Told};
 
 /// Each story, which takes a seed, with the planted bug that it shows.
-pub const STORIES: [(&str, Tell); 16] = [
+pub const STORIES: [(&str, Tell); 18] = [
     ("goes-on-without-a-late-owner", |seed| boots_late(Story::forked(seed, Protocols::OURS))),
     ("goes-on-without-a-late-owner", |seed| boots_late(Story::forked(seed, Protocols::WITH_LEVEL))),
     ("the-lost-bring-their-records", |seed| {
@@ -39,6 +39,8 @@ pub const STORIES: [(&str, Tell); 16] = [
     ("partner-of-a-fork-counts", is_rolled_back_between_two_that_run),
     ("a-partner-dates-the-fork", is_refuted_by_its_partner),
     ("ring-of-a-fork-is-adopted", returns_to_a_fork_with_more_rings),
+    ("recovers-from-the-ring-of-a-fork", returns_to_a_fork_with_more_rings),
+    ("owners-yield-to-a-target", all_owners_fork_amid_a_move),
     ("evicted-witness-is-merged", returns_to_a_fork_that_has_evicted_it),
     ("the-given-up-never-leave", leaves_a_fork_that_has_evicted_it),
     ("a-fork-outgrows-its-witness", |seed| two_fork(seed, Partner::RolledBack, 1)),
@@ -203,7 +205,8 @@ fn is_refuted_by_its_partner(seed: u64) -> Result<(), Violation> {
     give_up_fork(story, 5)
 }
 
-/// A fork makes more rings than the third node knows, and none of them changes the layouts that it has.
+/// A fork makes more rings than the third node knows, with layouts that are older than that one's records. An operator
+/// orders the recovery at a node of the fork first.
 fn returns_to_a_fork_with_more_rings(seed: u64) -> Result<(), Violation> {
     let (mut story, [one, _, witness]) = (Story::new(seed, Protocols::WITH_LEVEL), NODES);
     story.fork_without_witness();
@@ -218,16 +221,50 @@ fn returns_to_a_fork_with_more_rings(seed: u64) -> Result<(), Violation> {
     assert!(ring(&story, one).is_some_and(|it| it.epoch() > known.epoch()));
     story.world.start(witness);
     story.pass(Duration::from_secs(10));
-    let now = ring(&story, witness).expect("it has a disk");
-    if let Some(it) =
-        known.partitions().iter().find(|it| now.layout_epoch(*it) < known.layout_epoch(*it))
-    {
-        return Err(Violation::new(
-            "fork",
-            format!("the layout of {it:?} is older than its records"),
-        ));
+    let lost = known.members().iter().filter(|it| it.seat() != story.world.seat(witness));
+    story
+        .world
+        .order_for_client(one, Order::Recover { lost: lost.map(|it| it.name.clone()).collect() });
+    story.pass(Duration::from_secs(1));
+    if ring(&story, witness).is_none_or(|now| now.fingerprint() != known.fingerprint()) {
+        return Err(Violation::new("fork", format!("{witness} has a ring of the fork")));
     }
     give_up_fork(story, 5)
+}
+
+/// All owners are in a fork, and the witness has copied the other history as their target. One of the two must be left.
+fn all_owners_fork_amid_a_move(seed: u64) -> Result<(), Violation> {
+    let mut story = Story::with(seed, Protocols::WITH_LEVEL, |it| it.nodes = 4);
+    let mut nodes = Vec::from_iter(story.world.nodes());
+    nodes.sort_by_key(|node| story.world.held(*node).map(|(_, count)| count).sum::<u64>());
+    let [target, down, one, other] = nodes[..] else { unreachable!("there are four") };
+    [down, one, other].into_iter().for_each(|node| story.world.crash(node));
+    let snapshots = [one, other].map(|node| (node, story.world.copy_disk(node)));
+    [one, other].into_iter().for_each(|node| story.world.start(node));
+    story.at = one;
+    story.write("m", 2);
+    let ring = story.world.ring().expect("it is founded");
+    let heavy = ring.member(story.world.seat(target)).map(|it| (it.name.clone(), 100 * it.weight));
+    let change = Change { weights: Vec::from_iter(heavy), ..Change::default() };
+    story.world.order_for_client(one, Order::Apply { epoch: None, change });
+    story.pass(Duration::from_secs(5));
+    assert!(story.world.held(target).any(|(_, count)| count > 0), "it has joined");
+    story.world.crash(target);
+    for (node, snapshot) in snapshots {
+        story.world.crash(node);
+        story.world.roll_disk_back(node, snapshot);
+    }
+    [one, other, down].into_iter().for_each(|node| story.world.start(node));
+    story.pass(Duration::from_secs(8));
+    story.write("a", 1);
+    story.world.start(target);
+    story.pass(Duration::from_secs(10));
+    story.world.go_on_without(target, vec![down, one, other]);
+    story.pass(Duration::from_secs(20));
+    match (story.ask("HGET {0}h m2-3"), story.ask("HGET {0}h a1-0")) {
+        (Some(Told::Nil), Some(Told::Word(_))) => story.end(),
+        other => Err(Violation::new("fork", format!("the two histories have left {other:?}"))),
+    }
 }
 
 /// The third node is told to leave a fork that has evicted it, and has a plain record to hand over.
@@ -351,12 +388,12 @@ impl Story {
     fn with(seed: u64, wire: Protocols, alter: impl FnOnce(&mut Cluster)) -> Self {
         let settings = Product::default().read_settings(SETTINGS).expect("they are valid");
         let (apps, mut cluster) = (Product::default().apps(&settings), Cluster::new(3, 3));
-        cluster.wire = vec![wire; NODES.len()];
         cluster.agreed = apps.agreed_namespaces();
         cluster.disk = Some(Duration::from_millis(1)..=Duration::from_millis(2));
         cluster.records = Some(Durability::Written);
         cluster.transfers.exchange_every = Duration::from_secs(5);
         alter(&mut cluster);
+        cluster.wire = vec![wire; cluster.nodes.into()];
         let world = World::new(seed, cluster, apps, Trace::default());
         let mut story = Self { world, settings, calls: 0, at: NODES[0] };
         story.world.found();

@@ -67,7 +67,8 @@ Recovery may lose:
     last copies there. Those copies no longer count.
 The lost nodes are removed from the ring, and other members take their places and copy what is
 left. Nodes that came back without data stay members, and vote again. Run this command on one node
-only: the node with the highest ring in `peer-ring status`. The other nodes learn of it.
+only: the node with the highest ring in `peer-ring status`, or after a snapshot, one that was not put
+back. The other nodes learn of it.
 
 If there is no ring yet, this command founds the cluster without the nodes that the others wait for
 (because they are listed, or may have founded it already). The log, `/readyz` and

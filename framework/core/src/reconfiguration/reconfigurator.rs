@@ -229,10 +229,15 @@ impl Reconfigurator {
         let (before, ring) = (self.ring().cloned(), &self.ring.adopt(ring));
         let is_foreign = before.as_ref().is_some_and(|it| it.cluster() != ring.cluster());
         let forked = before.as_ref().and_then(|known| ring.contradicts(known)).cloned();
-        if !is_foreign && (forked.is_some() || self.was_declared_lost(ring)) {
-            return out.push(Out::DeclaredLost { by: ring.members()[0].name.clone(), forked });
+        if is_foreign || self.outlasts(ring, forked.is_some()) {
+            return;
         }
-        if is_foreign || self.outlasts(ring) || !self.voter.learn(Arc::clone(ring)) {
+        if forked.is_some() || self.was_declared_lost(ring) {
+            let other = ring.members().iter().find(|it| it.seat() != self.seat);
+            let by = other.unwrap_or(&ring.members()[0]).name.clone();
+            return out.push(Out::DeclaredLost { by, forked });
+        }
+        if !self.voter.learn(Arc::clone(ring)) {
             return;
         }
         if before.as_ref().is_some_and(|before| before.epoch().next() < ring.epoch()) {
@@ -245,8 +250,8 @@ impl Reconfigurator {
 
     /// Whether this node keeps its ring, since the later `ring` is of another history and nothing refutes its own. The
     /// recovery that ends a fork is ahead of both.
-    fn outlasts(&self, ring: &Ring) -> bool {
-        self.ring().is_some_and(|known| ring.is_beside(known))
+    fn outlasts(&self, ring: &Ring, contradicts: bool) -> bool {
+        self.ring().is_some_and(|known| contradicts || ring.is_beside(known))
             && ring.member(self.seat).is_some()
             && self.verdict() != Verdict::RolledBack
             && !crate::planted!("ring-of-a-fork-is-adopted")

@@ -125,12 +125,15 @@ impl ReplicaStore {
         }
     }
 
-    /// Whether `fork` is one of this partition, and an owner or a target had no part in it. If all had, it is all that is left.
+    /// Whether `fork` is one of this partition, and an owner had no part in it. If all had, it is all that is left:
+    /// the generation that they need supersedes what a target has.
     fn meets_another_history(&self, fork: &Fork) -> bool {
         let is_forked = fork.put_back.is_empty()
             || fork.put_back.iter().any(|seat| self.place.has_replica(Seat(*seat)));
         self.place.ring().filter(|_| is_forked).is_some_and(|ring| {
-            let targets = ring.targets(self.partition, ring.target_replicas()).unwrap_or_default();
+            let targets = ring.targets(self.partition, ring.target_replicas());
+            let targets =
+                targets.filter(|_| crate::planted!("owners-yield-to-a-target")).unwrap_or_default();
             let mut all = ring.owners(self.partition, ring.replicas()).iter().chain(targets);
             all.any(|it| *it != self.seat && !fork.shared_with.contains(&it.0))
         })

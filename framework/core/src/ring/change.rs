@@ -347,9 +347,12 @@ impl Ring {
         self.parts.agreed != next.agreed || terms(&self.parts) != terms(next)
     }
 
-    /// Whether `member` has a different data identity than this ring records for its seat.
+    /// Whether `member` has other data than this ring records for its seat: by its identity, or by that of its votes,
+    /// which a node changes when it is refuted. Targets must then join again.
     fn is_news(&self, member: &Member) -> bool {
-        self.member(member.seat()).is_some_and(|known| known.id != member.id)
+        self.member(member.seat()).is_some_and(|known| {
+            known.id != member.id || self.is_finalized() && known.vote != member.vote
+        })
     }
 
     fn is_laid_out_anew(&self, next: &Self, partition: PartitionId, changed: &[Seat]) -> bool {

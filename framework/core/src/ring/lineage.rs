@@ -266,6 +266,15 @@ mod tests {
     }
 
     #[test]
+    fn a_member_with_other_votes_ends_its_layouts_from_the_feature_level_on() {
+        let ends_layout = |ring: Ring| {
+            let refuted = Member { vote: crate::id::NodeId(99), ..ring.members()[0].clone() };
+            ring.replace(Wall(1), &[refuted]).layout_epoch(PartitionId(0)) > ring.epoch()
+        };
+        assert_eq!([ring(), ring().finalized()].map(ends_layout), [false, true]);
+    }
+
+    #[test]
     fn generations_outlive_a_split_and_a_merge() {
         let ring = ring().finalized().renew(Wall(1), &[PartitionId(1)], &[]);
         let (began, none) = (ring.epoch(), Epoch::NONE);

@@ -34,6 +34,8 @@ enum RefusalReason {
     Taken,
     /// This node belongs to another cluster.
     Foreign,
+    /// The peer has another ring of the same epoch.
+    Forked,
     /// A reason that may be temporary.
     Other,
 }
@@ -43,8 +45,8 @@ impl RefusalReason {
         match code {
             RefusalCode::NameInUse | RefusalCode::NodeIdInUse => Self::Taken,
             RefusalCode::ForeignCluster | RefusalCode::FoundedApart => Self::Foreign,
+            RefusalCode::DifferentRing => Self::Forked,
             RefusalCode::IncompatibleProtocol
-            | RefusalCode::DifferentRing
             | RefusalCode::Itself
             | RefusalCode::AnotherNode
             | RefusalCode::Other => Self::Other,
@@ -85,6 +87,11 @@ impl Refusals {
         self.said.get(&peer)
     }
 
+    /// Whether `peer` rejects this node for its ring.
+    pub fn has_another_ring(&self, peer: Seat) -> bool {
+        self.refusals.get(&peer).is_some_and(|(ground, _)| *ground == RefusalReason::Forked)
+    }
+
     /// Records that `peer` could not be reached.
     pub fn not_reached(&mut self, peer: Seat) {
         self.refusals.remove(&peer);
@@ -105,7 +112,7 @@ impl Refusals {
                 RefusalReason::Foreign => {
                     self.fellows == 0 && !self.was_linked && self.is_foreign_to_all()
                 }
-                RefusalReason::Other => false,
+                RefusalReason::Forked | RefusalReason::Other => false,
             }
     }
 
@@ -128,6 +135,16 @@ mod tests {
     const NONE: Duration = Duration::ZERO;
     const LONG: Duration = Duration::from_secs(60);
     const FOREIGN: RefusalCode = RefusalCode::ForeignCluster;
+
+    #[test]
+    fn another_ring_is_known_while_the_peer_refuses_for_it_and_ends_no_node() {
+        let mut refusals = Refusals::default();
+        assert!(!refusals.refused(Seat(1), RefusalCode::DifferentRing, NONE));
+        assert!(!refusals.refused(Seat(2), RefusalCode::Other, NONE));
+        assert_eq!([1, 2].map(|it| refusals.has_another_ring(Seat(it))), [true, false]);
+        refusals.linked(Seat(1));
+        assert!(!refusals.has_another_ring(Seat(1)));
+    }
 
     #[test]
     fn a_node_that_all_peers_call_foreign_ends_when_that_has_lasted() {

@@ -280,7 +280,11 @@ impl HandleState {
             return None;
         }
         let stuck = |control: &Control| control.reconfigurator().stuck();
-        let stuck = look(&self.control, stuck).await.flatten()?;
+        let Some(stuck) = look(&self.control, stuck).await.flatten() else {
+            // Each of two rings may have a majority.
+            let ring = self.view.borrow().ring.clone()?;
+            return self.links.refused_for_its_ring(&ring);
+        };
         let silent = match &stuck {
             Stuck::Awaited { silent, .. }
             | Stuck::Founding { silent }

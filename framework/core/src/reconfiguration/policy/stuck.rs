@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use thiserror::Error;
 
 use crate::id::{Epoch, NodeName, Seat};
+use crate::reconfiguration::node_status::NodeStatus;
 use crate::reconfiguration::policy::PeerStatuses;
 use crate::reconfiguration::policy::next::{can_be_copied, has_data, sources};
 use crate::ring::{Member, Ring};
@@ -89,9 +90,10 @@ pub enum Stuck {
         "{partitions} partitions of ring {epoch} have too few owners left to be copied from: {0} \
          {1} unreachable; this clears when {0} {1} back; if {0} {1} gone for good, start nodes \
          under all of these names, with empty data directories if need be, and the remaining \
-         data is copied to them; or continue without them with `peer-ring ring recover`",
+         data is copied to them; or continue without them with `{2}`",
         names(.away),
-        is_or_are(.away)
+        is_or_are(.away),
+        order(.away)
     )]
     Copies {
         /// The ring.
@@ -174,6 +176,16 @@ impl Stuck {
         away.sort_unstable();
         lost.sort_unstable();
         Some(Self::Voters { epoch: ring.epoch(), voters: count, away, lost, returns_help })
+    }
+
+    /// For a node whose ring is that of a fork, which `witness` does not take.
+    pub(crate) fn of_fork(witness: &NodeStatus) -> Self {
+        let (peer, epoch) = (witness.member.name.clone(), witness.epoch);
+        let reason = format!(
+            "it keeps its ring {epoch}, since this node's was made with a disk that was put back to a snapshot; run \
+             `peer-ring status` on {peer}, and give the order that it names there"
+        );
+        Self::Refused { peer, reason }
     }
 
     /// Reports the partitions of `ring` with too few reachable owners to copy from, if any.

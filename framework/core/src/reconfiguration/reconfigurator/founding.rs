@@ -127,6 +127,9 @@ impl Reconfigurator {
             if ring.members().iter().any(|member| self.strangers.may_come(member.seat())) {
                 return None;
             }
+            if let Some(witness) = self.witness_with_earlier_ring() {
+                return Some(Stuck::of_fork(witness));
+            }
             return Stuck::of(ring, &self.known)
                 .or_else(|| Stuck::of_copies(ring, &self.known))
                 .or_else(|| self.endless_move(ring))

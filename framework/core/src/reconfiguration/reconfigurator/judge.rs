@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use crate::actor::{Now, Outbox};
-use crate::id::{NodeId, Seat};
+use crate::id::{Epoch, NodeId, Seat};
+use crate::reconfiguration::node_status::NodeStatus;
 use crate::reconfiguration::reconfigurator::testify::Kind;
 use crate::reconfiguration::reconfigurator::{Out, Reconfigurator};
 use crate::reconfiguration::witness::{Doubts, Fork, Reading, Runs, Testimony, Verdict};
@@ -23,6 +24,18 @@ impl Reconfigurator {
             Some(_) if self.witness.is_waiting && waits() => Verdict::Pending,
             Some(_) | None => Verdict::Trusted,
         }
+    }
+
+    /// If this node is refuted: a member that is not, and has not taken this node's ring. That may be the fork's, so a
+    /// recovery must go on from the member's.
+    pub(super) fn witness_with_earlier_ring(&self) -> Option<&NodeStatus> {
+        let ring = self.ring().filter(|_| self.verdict() == Verdict::RolledBack)?;
+        self.known.present_peers().find(|peer| {
+            let named = ring.member(peer.member.seat());
+            named.is_some_and(|it| it.vote == peer.member.vote)
+                && (Epoch::NONE.next()..ring.epoch()).contains(&peer.epoch)
+                && !crate::planted!("recovers-from-the-ring-of-a-fork")
+        })
     }
 
     pub(crate) fn doubts(&self) -> &Doubts {

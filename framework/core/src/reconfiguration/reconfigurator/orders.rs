@@ -202,6 +202,9 @@ impl Reconfigurator {
 
     fn recover(&self, now: Now, lost: &[NodeName]) -> Result<Recovery, OrderRefused> {
         let ring = Arc::clone(self.known_ring()?);
+        if let Some(witness) = self.witness_with_earlier_ring() {
+            return Err(OrderRefused::Outdated { planned: ring.epoch(), found: witness.epoch });
+        }
         let mut seats: Vec<Seat> = Vec::new();
         for name in lost {
             let member = ring.member(name.seat());

@@ -152,14 +152,19 @@ fn a_batch_that_was_only_accepted_in_a_fork_is_a_change_too() {
 }
 
 #[test]
-fn a_target_that_had_no_part_in_a_fork_is_another_history() {
+fn owners_that_were_all_in_a_fork_keep_it_until_a_move_has_settled_without_them() {
     let mut world = World::agreed();
     world.decide(2, Previous::Slot(slot(1)), forked());
     let last = world.ring.preference(PartitionId(0))[2];
     let others = world.ring.members().iter().filter(|it| it.seat() != last).cloned().collect();
     world.ring = world.ring.begin(Wall(7), others).unwrap().into();
     world.tell(In::Ring(world.ring.clone()));
-    world.roll_back(3);
+    let owners = world.ring.preference(PartitionId(0))[..3].iter().map(|it| it.0);
+    let fork = Fork { since: Wall(5), shared_with: owners.collect(), ..Fork::default() };
+    world.tell(In::RolledBack(fork.clone().into()));
+    assert!(world.has("a"));
+    world.tell(In::Ring(world.ring.settle(Wall(8)).into()));
+    world.tell(In::RolledBack(fork.into()));
     assert!(!world.has("a"));
 }
 

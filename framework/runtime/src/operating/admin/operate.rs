@@ -9,7 +9,7 @@ use axum::routing::{get, post};
 use peer_ring_core::app::App;
 use peer_ring_core::id::{Epoch, NamespaceId, NodeName};
 use peer_ring_core::key::Partitions;
-use peer_ring_core::reconfiguration::policy::{Change, Order, OrderRefused, Past, Plan};
+use peer_ring_core::reconfiguration::policy::{Change, Order, OrderRefused, Past, Plan, Stuck};
 use peer_ring_core::ring::report::Load;
 use peer_ring_core::view::{PeerState, View};
 
@@ -132,7 +132,17 @@ async fn recover<A: App + Sync>(State(handle): State<Handle<A>>, body: Bytes) ->
     };
     match lost {
         Ok(lost) if lost.is_empty() => bad_request("no lost node is named"),
-        Ok(lost) => ordered(&handle, Order::Recover { lost }).await,
+        Ok(lost) => {
+            let result = handle.order(Order::Recover { lost }).await;
+            let is_outdated =
+                matches!(result, Err(OrderError::Refused(OrderRefused::Outdated { .. })));
+            match handle.stuck().await {
+                Some(stuck @ Stuck::Refused { .. }) if is_outdated => {
+                    refuse(StatusCode::CONFLICT, "outdated", &format!("nothing was done: {stuck}"))
+                }
+                _ => decided(result),
+            }
+        }
         Err(problem) => bad_request(&problem),
     }
 }
@@ -199,7 +209,11 @@ async fn has_left<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
 }
 
 async fn ordered<A: App + Sync>(handle: &Handle<A>, order: Order) -> Response {
-    match handle.order(order).await {
+    decided(handle.order(order).await)
+}
+
+fn decided(result: Result<Epoch, OrderError>) -> Response {
+    match result {
         Ok(epoch) => Json(OrderDecided { epoch: epoch.0, warnings: Vec::new() }).into_response(),
         Err(error) => refused(&error),
     }
