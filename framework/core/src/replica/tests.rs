@@ -1,4 +1,5 @@
 mod apps;
+mod dropping;
 mod generations;
 mod laying_out;
 mod listing;

@@ -207,6 +207,13 @@ mod tests {
         ring_by(Strategy::Balanced, &members, 4, 3, None).founded_with(["n".to_owned()].into())
     }
 
+    fn define(ring: &Ring, name: &str, is_there: bool) -> Ring {
+        let (app, settings, logged_since) = (crate::id::AppId(1), Default::default(), Epoch::NONE);
+        let to =
+            is_there.then_some(Definition { app, n: 3, r: None, w: None, settings, logged_since });
+        ring.define(Wall(1), &Definitions::new(), (name, to), (false, false))
+    }
+
     #[test]
     fn a_generation_needs_the_feature_level_and_ends_the_layout_of_its_partition_alone() {
         let (old, renewed) = (ring(), [PartitionId(1)]);
@@ -228,19 +235,6 @@ mod tests {
 
     #[test]
     fn a_ring_contradicts_one_whose_namespaces_it_cannot_have_had() {
-        let define = |ring: &Ring, name, is_there: bool| {
-            let (app, settings, logged_since) =
-                (crate::id::AppId(1), Default::default(), Epoch::NONE);
-            let to = is_there.then_some(Definition {
-                app,
-                n: 3,
-                r: None,
-                w: None,
-                settings,
-                logged_since,
-            });
-            ring.define(Wall(1), &Definitions::new(), (name, to), (false, false))
-        };
         let base = define(&ring().finalized(), "a", true);
         let (known, later) = (define(&base, "x", true), |ring: Ring| ring.finalize(Wall(2)));
         let named = |ring: Ring, known| ring.contradicts(known).cloned();
@@ -249,6 +243,31 @@ mod tests {
         assert_eq!(named(define(&later(base.clone()), "y", true), &known).as_deref(), Some("x"));
         let unchanged = define(&base, "a", true);
         assert_eq!(named(later(known.clone()), &unchanged).as_deref(), Some("x"));
+    }
+
+    #[test]
+    fn a_drop_that_a_ring_has_forgotten_is_no_contradiction() {
+        let known = define(&ring().finalized(), "x", true);
+        let drop = |ring: Ring, name: usize| ring.finalize(Wall(1)).dropping(&name.to_string());
+        let later = (0..DROPPED_MAX).fold(define(&known, "x", false), drop);
+        assert_eq!((later.lineage().dropped.get("x"), later.contradicts(&known)), (None, None));
+    }
+
+    #[test]
+    fn a_ring_without_the_feature_level_remembers_no_drop() {
+        assert_eq!(*ring().dropping("x").lineage(), Lineage::default());
+    }
+
+    #[test]
+    fn a_ring_with_only_half_of_the_voters_of_another_is_not_beside_it() {
+        let base = ring().finalized();
+        let seats = base.voters().to_vec();
+        let with_voter = |ring: Ring, at: usize| {
+            ring.succeed(Wall(1), Parts { voters: vec![seats[0], seats[at]], ..ring.to_parts() })
+        };
+        let known = with_voter(base.depose(Wall(1), vec![seats[0]]), 1);
+        let fork = |at| with_voter(base.hold(Wall(1), true).hold(Wall(1), false), at);
+        assert_eq!([1, 2].map(|at| fork(at).is_beside(&known)), [true, false]);
     }
 
     #[test]

@@ -258,4 +258,14 @@ mod tests {
         let asked = [start + ALLOWANCE_LASTS, start + 2 * ALLOWANCE_LASTS];
         assert_eq!(asked.map(is_given_up_in_time), [false, true]);
     }
+
+    #[test]
+    fn a_smaller_bulky_page_does_not_shorten_the_extra_time() {
+        let (settings, now) = (Settings::default(), Instant::default());
+        let mut pages = Pages::<()>::new(RequestIds::new(ActorId::Control, NodeId(1)), &settings);
+        pages.allow_for(now, Seat(1), 8 * BULKY_BYTES);
+        pages.allow_for(now, Seat(1), BULKY_BYTES);
+        pages.send(now, Page::new(PartitionId(0), Seat(1), None));
+        assert_eq!(pages.given_up(now + settings.timeout + transfer_time(8 * BULKY_BYTES)), []);
+    }
 }

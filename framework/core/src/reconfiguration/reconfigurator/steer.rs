@@ -333,3 +333,18 @@ impl Reconfigurator {
         self.say_to_voters(now, &word, out);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_pace_opens_a_second_after_the_first_of_the_last_ten_rings() {
+        let (mut pace, at) = (Pace::default(), |ms| Instant::default() + Duration::from_millis(ms));
+        let opens_at = Vec::from_iter((0..12).map(|ms| {
+            pace.note(at(ms));
+            pace.opens_at()
+        }));
+        assert_eq!(opens_at[8..], [None, Some(at(1_000)), Some(at(1_001)), Some(at(1_002))]);
+    }
+}

@@ -19,6 +19,7 @@ mod restarts;
 mod sidecars;
 mod storm;
 mod uneasy_founding;
+mod witnesses;
 
 /// The limit on the messages that nodes exchange at one instant.
 const TALK_MAX: usize = 20_000;

@@ -176,4 +176,11 @@ mod tests {
         all.keep_last();
         assert_eq!(Vec::from_iter(all.of(SEAT).iter().map(|it| it.vote)), [5, 6, 7, 8]);
     }
+
+    #[test]
+    fn an_earlier_reading_of_a_run_does_not_lower_its_count() {
+        let mut all = runs(&[(1, 0, 5)]);
+        assert!(!all.note(SEAT, reading((1, 0, 3))));
+        assert_eq!(all, runs(&[(1, 0, 5)]));
+    }
 }

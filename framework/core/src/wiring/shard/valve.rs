@@ -270,6 +270,14 @@ mod tests {
     }
 
     #[test]
+    fn a_write_is_reported_only_once_it_is_persisted() {
+        let mut valve = Valve::new(Durability::Written);
+        let written = Word::Out(ShardOut::Report(Report::Written));
+        assert_eq!(pass(&mut valve, true, vec![written]), "1");
+        assert_eq!(kept(&mut valve, 1), "word");
+    }
+
+    #[test]
     fn while_a_disk_takes_nothing_no_more_than_so_many_answers_wait() {
         let mut valve = Valve::new(Durability::Written);
         pass(&mut valve, true, (0..WAITING_MAX + 5).map(|_| answer()).collect());

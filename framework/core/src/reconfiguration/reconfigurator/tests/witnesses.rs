@@ -1,0 +1,221 @@
+use super::*;
+use crate::reconfiguration::witness::{COUNT_EVERY, Runs, Testimony};
+use crate::ring::FEATURE_LEVEL;
+
+const LONG: Duration = Duration::from_secs(4);
+
+/// The members a, b and c, which have disks and have heard each other.
+fn three() -> Nodes {
+    let mut nodes = Nodes { has_disks: true, wire: FEATURE_LEVEL, ..Nodes::new(3) };
+    for name in ["a", "b", "c"] {
+        nodes.start(name);
+    }
+    nodes.pass(LONG);
+    nodes
+}
+
+/// The same, after b has restarted while c is down.
+fn doubting_c() -> Nodes {
+    let mut nodes = three();
+    nodes.stop("c");
+    nodes.pass(LONG);
+    assert_eq!(nodes.doubted_by("a"), []);
+    nodes.restart("b");
+    nodes
+}
+
+impl Nodes {
+    fn at(&self, name: &str) -> &Reconfigurator {
+        self.nodes[&seat(name)].control.reconfigurator()
+    }
+
+    fn doubted_by(&self, name: &str) -> Vec<Seat> {
+        self.at(name).doubts().unheard.keys().copied().map(Seat).collect()
+    }
+
+    fn restart(&mut self, name: &str) {
+        self.stop(name);
+        self.start(name);
+        self.pass(LONG);
+    }
+
+    /// Changes the records of a node, and waits until it has raised its count.
+    fn write_at(&mut self, name: &str) {
+        self.tell(seat(name), ControlIn::Shard { index: 0, report: Report::Written });
+        self.pass(COUNT_EVERY);
+    }
+
+    fn testimony_of(&self, name: &str) -> Testimony {
+        let (own, runs) = (self.at(name).witness.own, Some(self.at(name).runs().clone()));
+        Testimony { own, wall: self.now.wall, runs, ..Testimony::default() }
+    }
+
+    /// A testimony of `witness` that knows a run of `subject` far beyond its present one.
+    fn refutation_of(&self, subject: &str, witness: &str) -> Testimony {
+        let lost = Reading { run: 999, began: 999, ..self.at(subject).reading(1_000) };
+        let runs = Some(Runs([(seat(subject).0, vec![lost])].into()));
+        Testimony { runs, ..self.testimony_of(witness) }
+    }
+
+    /// Hands `body` to a, and delivers none of its answers.
+    fn say_to_a(&mut self, from: &str, body: Body) {
+        let message = Message { epoch: self.epoch(from), body };
+        self.tell(seat("a"), ControlIn::Peer { from: seat(from), message });
+    }
+
+    fn testify_to_a(&mut self, from: &str, testimony: Testimony) {
+        self.say_to_a(from, Body::Testimony(testimony.into()));
+    }
+
+    fn show_to_a(&mut self, ring: &Ring) {
+        self.say_to_a("b", Body::Ring(Arc::new(ring.clone())));
+    }
+
+    fn dismiss_a(&mut self, at: Epoch) {
+        self.testify_to_a("b", Testimony { given_up_at: Some(at), ..self.testimony_of("b") });
+    }
+}
+
+#[test]
+fn a_node_that_hears_of_a_restart_doubts_the_members_that_it_does_not_reach() {
+    assert_eq!(doubting_c().doubted_by("a"), [seat("c")]);
+}
+
+#[test]
+fn a_doubt_keeps_its_date_through_another_restart() {
+    let mut nodes = doubting_c();
+    let since = nodes.at("a").doubts().unheard[&seat("c").0];
+    nodes.restart("b");
+    assert_eq!(nodes.at("a").doubts().unheard[&seat("c").0], since);
+}
+
+#[test]
+fn a_witness_with_a_slower_clock_dates_a_doubt_earlier() {
+    let mut nodes = doubting_c();
+    nodes.testify_to_a("b", Testimony { wall: Wall(5), ..nodes.testimony_of("b") });
+    assert_eq!(nodes.at("a").doubts().unheard[&seat("c").0], Wall(5));
+}
+
+#[test]
+fn a_count_without_the_runs_ends_no_doubt() {
+    let mut nodes = doubting_c();
+    nodes.testify_to_a("c", Testimony { runs: None, ..nodes.testimony_of("c") });
+    assert_eq!(nodes.doubted_by("a"), [seat("c")]);
+    nodes.testify_to_a("c", nodes.testimony_of("c"));
+    assert_eq!(nodes.doubted_by("a"), []);
+}
+
+#[test]
+fn earlier_runs_are_remembered_until_the_last_doubt_ends() {
+    let mut nodes = doubting_c();
+    nodes.restart("b");
+    assert_eq!(nodes.at("a").runs().of(seat("b")).len(), 3);
+    nodes.testify_to_a("c", nodes.testimony_of("c"));
+    assert_eq!(nodes.at("a").runs().of(seat("b")).len(), 1);
+}
+
+#[test]
+fn a_member_that_was_heard_is_doubted_when_another_refutes_it() {
+    let mut nodes = three();
+    nodes.testify_to_a("b", nodes.refutation_of("c", "b"));
+    assert_eq!(nodes.doubted_by("a"), [seat("c")]);
+}
+
+#[test]
+fn a_restarted_node_waits_for_every_member_that_it_reaches() {
+    let mut nodes = three();
+    nodes.stop("a");
+    nodes.begin("a");
+    let verdicts = ["b", "c"].map(|witness| {
+        nodes.testify_to_a(witness, nodes.testimony_of(witness));
+        nodes.at("a").verdict()
+    });
+    assert_eq!(verdicts, [Verdict::Pending, Verdict::Trusted]);
+}
+
+#[test]
+fn a_count_is_not_told_before_it_is_synced() {
+    let mut nodes = three();
+    nodes.keeps_late = true;
+    nodes.write_at("a");
+    nodes.write_at("a");
+    let (at, number, first) = nodes.to_keep.iter().find(|it| it.0 == seat("a")).unwrap().clone();
+    nodes.tell(at, ControlIn::Persisted(number));
+    nodes.deliver();
+    assert_eq!(nodes.at("b").runs().of(at)[0].count, first.ledger.count);
+}
+
+#[test]
+fn a_member_that_misses_another_hears_of_its_count_from_a_third() {
+    let mut nodes = three();
+    nodes.cut_link(seat("b"), seat("c"));
+    nodes.pass(LONG);
+    nodes.write_at("c");
+    nodes.write_at("a");
+    assert_eq!(nodes.at("b").runs().of(seat("c")), [nodes.at("c").witness.own]);
+}
+
+#[test]
+fn a_second_refutation_does_not_take_the_first_witness_into_the_fork() {
+    let mut nodes = three();
+    let is_b_in_the_fork = ["b", "c"].map(|witness| {
+        nodes.testify_to_a(witness, nodes.refutation_of("a", witness));
+        assert_eq!(nodes.at("a").verdict(), Verdict::RolledBack);
+        nodes.at("a").doubts().fork.shared_with.contains(&seat("b").0)
+    });
+    assert_eq!(is_b_in_the_fork, [false, false]);
+}
+
+#[test]
+fn a_former_member_that_is_refuted_is_given_up() {
+    let mut nodes = three();
+    nodes.show_to_a(&nodes.ring("b").without(Wall(1), &[seat("a")], &[]).unwrap());
+    assert_eq!((nodes.members("a"), nodes.at("a").verdict()), (vec!["b", "c"], Verdict::Trusted));
+    nodes.testify_to_a("b", nodes.refutation_of("a", "b"));
+    assert_eq!(nodes.at("a").verdict(), Verdict::RolledBack);
+}
+
+#[test]
+fn a_dismissal_under_an_earlier_ring_is_ignored() {
+    let mut nodes = three();
+    let earlier = nodes.epoch("a");
+    nodes.show_to_a(&nodes.ring("a").hold(Wall(1), true));
+    let verdicts = [earlier, earlier.next()].map(|epoch| {
+        nodes.dismiss_a(epoch);
+        nodes.at("a").verdict()
+    });
+    assert_eq!(verdicts, [Verdict::Trusted, Verdict::RolledBack]);
+}
+
+#[test]
+fn a_node_stays_given_up_until_a_ring_names_its_new_vote() {
+    let mut nodes = three();
+    nodes.dismiss_a(nodes.epoch("a"));
+    nodes.show_to_a(&nodes.ring("a").hold(Wall(1), true));
+    assert!(nodes.at("a").doubts().is_given_up);
+    let renewed = nodes.at("a").known().own().member.clone();
+    nodes.show_to_a(&nodes.ring("a").replace(Wall(1), &[renewed]));
+    assert!(!nodes.at("a").doubts().is_given_up);
+}
+
+#[test]
+fn a_node_that_is_given_up_joins_before_it_leaves() {
+    let mut nodes = three();
+    nodes.dismiss_a(nodes.epoch("a"));
+    nodes.tell(seat("a"), ControlIn::Order { caller: CallerId(1), order: Order::Leave });
+    assert!(nodes.at("a").is_leaving);
+    assert_eq!(nodes.at("a").known().own().wants, Wants::Stay);
+}
+
+#[test]
+fn a_member_adopts_the_ring_of_another_history_only_once_it_is_refuted() {
+    let mut nodes = three();
+    let own = nodes.ring("a").depose(Wall(1), vec![seat("c")]);
+    let other = nodes.ring("a").hold(Wall(1), true).hold(Wall(1), false);
+    nodes.show_to_a(&own);
+    nodes.show_to_a(&other);
+    assert_eq!(nodes.epoch("a"), own.epoch());
+    nodes.testify_to_a("b", nodes.refutation_of("a", "b"));
+    nodes.show_to_a(&other);
+    assert_eq!(nodes.epoch("a"), other.epoch());
+}
