@@ -246,6 +246,17 @@ mod tests {
     use crate::id::{ActorId, NodeId};
 
     #[test]
+    fn a_page_is_given_up_when_its_peer_answers_one_that_was_asked_for_a_timeout_later() {
+        let (settings, start) = (Settings::default(), Instant::default());
+        let mut pages = Pages::<()>::new(RequestIds::new(ActorId::Control, NodeId(1)), &settings);
+        let now = start + settings.timeout;
+        let [lost, later] =
+            [start, now].map(|at| pages.send(at, Page::new(PartitionId(0), Seat(1), None)));
+        pages.hear(now, later);
+        assert_eq!(pages.given_up(now), [(lost, Seat(1))]);
+    }
+
+    #[test]
     fn the_extra_time_after_a_bulky_page_ends() {
         let (settings, start) = (Settings::default(), Instant::default());
         let is_given_up_in_time = |asked_at: Instant| {

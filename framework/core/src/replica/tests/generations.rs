@@ -194,6 +194,18 @@ fn the_last_batch_of_a_copied_owner_begins_a_checkpoint() {
 }
 
 #[test]
+fn an_heir_applies_the_batch_of_its_slot_again_if_another_has_only_accepted_it() {
+    let mut world = World::agreed();
+    world.skip_batches();
+    assert_eq!(world.renew(&[]).0, FIRST);
+    let (decided, undecided) =
+        (Batch::clone(&batch(20, &[("a", 2)])), Some(batch(30, &[("c", 3)])));
+    let theirs = Snapshot { promised: Ballot(1), slot: slot(10), undecided, decided };
+    world.store.adopt(world.now, 3, &theirs, &mut Outbox::new()).unwrap();
+    assert!(world.has("c"));
+}
+
+#[test]
 fn a_value_that_is_removed_after_the_checkpoint_comes_back() {
     let mut world = World::agreed();
     world.skip_batches();
