@@ -63,7 +63,7 @@ pub struct Ledger {
     pub runs: Runs,
     /// Whom it does not trust.
     pub doubts: Doubts,
-    /// How far the node's records had come, as the runtime counts and notes it. The count does not vouch for earlier ones.
+    /// How many batches of records the node had written. The runtime sets it, and distrusts a database with fewer.
     pub records_written: u64,
 }
 
