@@ -46,9 +46,10 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use peer_ring_core::change;
-use peer_ring_core::id::{ClusterId, Epoch, NodeId, NodeName};
+use peer_ring_core::id::{ClusterId, Epoch, NodeId, NodeName, Seat};
 use peer_ring_core::peer::Lane;
 use peer_ring_core::ring::{FEATURE_LEVEL, LOG_WIRE_MIN, Ring, SHAPE_WIRE_MIN};
+use peer_ring_core::view::View;
 
 use crate::version::WireVersion;
 
@@ -73,13 +74,21 @@ pub struct PeerIdentity {
     pub capabilities: BTreeSet<String>,
     /// The epoch of its ring.
     pub ring_epoch: Epoch,
-    /// A hash of its ring; zero while it has none.
+    /// A hash of its ring; zero while it has none, or does not [show](Self::shown_to) it.
     pub ring_fingerprint: u64,
     /// The identity that its cluster was given when it was founded; zero while it has no ring.
     pub cluster_id: ClusterId,
 }
 
 impl PeerIdentity {
+    /// This identity for `peer`, at a node whose shards have `view`. A member in doubt may link whatever ring it has: only
+    /// its testimony can show that a disk was put back, and that compares the rings before any record passes.
+    #[must_use]
+    pub fn shown_to(self, peer: Seat, view: &View) -> Self {
+        let hides = view.doubts(peer) && !peer_ring_core::planted!("forks-of-one-epoch-never-meet");
+        Self { ring_fingerprint: if hides { 0 } else { self.ring_fingerprint }, ..self }
+    }
+
     /// Whether both are the same run of one node.
     fn is_same_run(&self, other: &Self) -> bool {
         self.name == other.name && self.node == other.node && self.incarnation == other.incarnation

@@ -17,6 +17,16 @@ pub struct View {
     pub health: Arc<Health>,
 }
 
+impl View {
+    /// Whether no records pass between this node and the member `peer` until that has
+    /// [testified](crate::reconfiguration::witness).
+    #[must_use]
+    pub fn doubts(&self, peer: Seat) -> bool {
+        self.health.trust.doubts.unheard.contains_key(&peer.0)
+            && self.ring.as_ref().is_some_and(|ring| ring.member(peer).is_some())
+    }
+}
+
 /// What is known of each peer, in the order of their seats.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Health {

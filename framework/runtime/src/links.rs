@@ -32,6 +32,7 @@ use peer_ring_core::id::{ClusterId, NodeName, Seat};
 use peer_ring_core::peer::{Lane, Message};
 use peer_ring_core::reconfiguration::policy::Stuck;
 use peer_ring_core::ring::{Member, Ring};
+use peer_ring_core::view::View;
 use peer_ring_proto::hello::{Hello, HelloRefusal, PeerIdentity};
 use peer_ring_proto::{WireLimits, WireVersion, hello};
 use tokio::sync::{Semaphore, watch};
@@ -67,6 +68,8 @@ struct LinksState {
     limits: WireLimits,
     routing: Routing,
     identity: Mutex<PeerIdentity>,
+    /// The last that the shards were sent.
+    view: Mutex<View>,
     table: Mutex<LinkTable>,
     refusals: Mutex<Refusals>,
     contacts: Mutex<Contacts>,
@@ -114,6 +117,7 @@ impl Links {
             limits: config.limits,
             routing: Routing::new(config.ring.partitions),
             identity: Mutex::new(identity),
+            view: Mutex::default(),
             table: Mutex::default(),
             refusals: Mutex::default(),
             contacts: Mutex::default(),
@@ -168,6 +172,14 @@ impl Links {
         lock(&self.0.identity).clone()
     }
 
+    fn identity_for(&self, peer: &NodeName) -> PeerIdentity {
+        self.identity().shown_to(peer.seat(), &lock(&self.0.view))
+    }
+
+    pub(crate) fn set_view(&self, view: View) {
+        *lock(&self.0.view) = view;
+    }
+
     pub(crate) fn set_ring(&self, ring: &Ring) {
         let mut identity = lock(&self.0.identity);
         identity.ring_epoch = ring.epoch();
@@ -193,9 +205,9 @@ impl Links {
 
     /// Decides whether to accept a peer's hello.
     fn judge(&self, theirs: &Hello, lane: Lane) -> Result<hello::Agreement, HelloRefusal> {
-        let ours = self.identity();
-        let accepted = hello::negotiate(&ours, theirs)?;
         let name = &theirs.identity.name;
+        let ours = self.identity_for(name);
+        let accepted = hello::negotiate(&ours, theirs)?;
         if let Some(holder) = lock(&self.0.table).other_holder(name.seat(), theirs.identity.node) {
             return Err(HelloRefusal::NameInUse { name: name.clone(), holder });
         }

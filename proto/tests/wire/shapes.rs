@@ -141,6 +141,7 @@ fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
         asks: true,
         runs: Some(runs.clone()),
         given_up_at: Some(Epoch(14)),
+        ring: (Epoch(15), 16),
     };
     let testimony = word(Body::Testimony(testimony.into()));
     let ledger = Ledger { count: 5, vote: Some(6), runs, ..Ledger::default() };

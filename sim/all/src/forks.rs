@@ -23,7 +23,7 @@ use crate::settings::limited;
 use crate::{Call, Product, Reply, Settings, Told};
 
 /// Each story, which takes a seed, with the planted bug that it shows.
-pub const STORIES: [(&str, Tell); 18] = [
+pub const STORIES: [(&str, Tell); 20] = [
     ("goes-on-without-a-late-owner", |seed| boots_late(Story::forked(seed, Protocols::OURS))),
     ("goes-on-without-a-late-owner", |seed| boots_late(Story::forked(seed, Protocols::WITH_LEVEL))),
     ("the-lost-bring-their-records", |seed| {
@@ -38,8 +38,10 @@ pub const STORIES: [(&str, Tell); 18] = [
     ("partner-of-a-fork-counts", |seed| two_fork(seed, Partner::Down, 5)),
     ("partner-of-a-fork-counts", is_rolled_back_between_two_that_run),
     ("a-partner-dates-the-fork", is_refuted_by_its_partner),
-    ("ring-of-a-fork-is-adopted", returns_to_a_fork_with_more_rings),
-    ("recovers-from-the-ring-of-a-fork", returns_to_a_fork_with_more_rings),
+    ("ring-of-a-fork-is-adopted", |seed| returns_to_a_fork_with_rings(seed, 2)),
+    ("recovers-from-the-ring-of-a-fork", |seed| returns_to_a_fork_with_rings(seed, 2)),
+    ("recovers-from-the-ring-of-a-fork", |seed| returns_to_a_fork_with_rings(seed, 0)),
+    ("forks-of-one-epoch-never-meet", |seed| returns_to_a_fork_with_rings(seed, 0)),
     ("owners-yield-to-a-target", all_owners_fork_amid_a_move),
     ("evicted-witness-is-merged", returns_to_a_fork_that_has_evicted_it),
     ("the-given-up-never-leave", leaves_a_fork_that_has_evicted_it),
@@ -205,22 +207,26 @@ fn is_refuted_by_its_partner(seed: u64) -> Result<(), Violation> {
     give_up_fork(story, 5)
 }
 
-/// A fork makes more rings than the third node knows, with layouts that are older than that one's records. An operator
-/// orders the recovery at a node of the fork first.
-fn returns_to_a_fork_with_more_rings(seed: u64) -> Result<(), Violation> {
+/// A fork makes as many rings as the third node knows, and so many `more`, with layouts that are older than that one's
+/// records. An operator orders the recovery at a node of the fork first.
+fn returns_to_a_fork_with_rings(seed: u64, more: u64) -> Result<(), Violation> {
     let (mut story, [one, _, witness]) = (Story::new(seed, Protocols::WITH_LEVEL), NODES);
     story.fork_without_witness();
     let ring = |story: &Story, node| story.world.copy_disk(node)?.ring().cloned();
     let known = ring(&story, witness).expect("it has a disk");
     let weights = Vec::from_iter(known.members().iter().map(|it| (it.name.clone(), it.weight)));
-    for _ in 0..3 {
+    let epoch = |story: &Story| ring(story, one).expect("it has a disk").epoch().0;
+    for _ in epoch(&story)..known.epoch().0 + more {
         let change = Change { weights: weights.clone(), ..Change::default() };
         story.world.order_for_client(one, Order::Apply { epoch: None, change });
         story.pass(Duration::from_secs(1));
     }
-    assert!(ring(&story, one).is_some_and(|it| it.epoch() > known.epoch()));
+    assert_eq!(epoch(&story), known.epoch().0 + more);
     story.world.start(witness);
     story.pass(Duration::from_secs(10));
+    if let Some(Told::Word(_)) = story.ask("GET {0}a") {
+        return Err(Violation::new("fork", "it still serves".to_owned()));
+    }
     let lost = known.members().iter().filter(|it| it.seat() != story.world.seat(witness));
     story
         .world

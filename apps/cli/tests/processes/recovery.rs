@@ -330,6 +330,17 @@ fn a_disk_that_is_put_back_in_place_is_refuted_by_witnesses() {
 
 #[test]
 fn a_node_that_was_only_down_gives_up_what_it_wrote_with_a_disk_that_was_put_back() {
+    fork_and_recover(false);
+}
+
+#[test]
+fn a_fork_with_as_many_rings_as_its_witness_gives_up_and_refuses_the_order() {
+    fork_and_recover(true);
+}
+
+/// The disk of n3 is put back while n1 is down, and n2 serves with it. Both sides change the ring: n1's more often,
+/// unless they `are_tied`.
+fn fork_and_recover(are_tied: bool) {
     let mut cluster = Growing::new(ON_DISK);
     (0..3).for_each(|at| cluster.launch(at));
     cluster.wait_replicated();
@@ -353,20 +364,41 @@ fn a_node_that_was_only_down_gives_up_what_it_wrote_with_a_disk_that_was_put_bac
     shell(r#"cp -r "$0" "$1""#);
     cluster.launch(2);
     write(&cluster, "%7Bt%7Dfirst");
-    // Both sides change the ring. With equally many changes they would refuse each other.
-    for name in ["a", "b", "c"] {
+    for name in ["a", "b", "c"].into_iter().filter(|_| !are_tied) {
         until("the ring changes", PATIENCE, || {
             order(&cluster, &format!("namespace create {name}")).0 == Some(0)
         });
     }
+    let epoch = |cluster: &Growing, at: usize| {
+        let ring = cluster.client(at).get("/v1/ring").unwrap().body;
+        serde_json::from_str::<serde_json::Value>(&ring).unwrap()["epoch"].as_u64().unwrap()
+    };
+    let known = epoch(&cluster, 0);
     [0, 2].into_iter().for_each(|at| cluster.kill(at));
     shell(r#"find "$0" -type f -delete && cp -r "$1"/. "$0""#);
     (1..3).for_each(|at| cluster.launch(at));
     write(&cluster, "%7Bt%7Dforked");
+    let at_n2 = format!("--address {}", cluster.http(1));
+    let order_n2 = |words: &str| run(&Vec::from_iter(words.split(' ').chain(at_n2.split(' '))));
+    until("the fork has as many rings", PATIENCE, || {
+        let own = epoch(&cluster, 1);
+        let has_enough = !are_tied || own >= known;
+        if !has_enough {
+            order_n2(&format!("namespace create fork{own}"));
+        }
+        has_enough
+    });
     cluster.kill(2);
     cluster.launch(0);
     until("n2 notices", PATIENCE, || cluster.said(1).contains("as after a disk was rolled back"));
     cluster.launch(2);
+    if are_tied {
+        until("n2 sends the operator to n1", PATIENCE, || {
+            order_n2("status").1.contains("it keeps its ring")
+        });
+        let (code, said) = order_n2("ring recover --lost n2 n3 --yes");
+        assert!(code == Some(1) && said.contains("nothing was done: n1"), "{said}");
+    }
     until("it goes on", PATIENCE, || {
         order(&cluster, "ring recover --lost n2 n3 --yes").0 == Some(0)
     });

@@ -10,6 +10,7 @@
 
 mod founding;
 mod judge;
+mod learn;
 mod message;
 mod orders;
 mod reshaping;
@@ -30,13 +31,12 @@ use crate::actor::{Actor, Instant, Now, Outbox};
 use crate::id::{ClusterId, Epoch, NodeId, NodeName, PartitionId, Seat};
 use crate::membership::Fact;
 use crate::peer::Body;
-use crate::rare::{Mark, reached};
 use crate::reconfiguration::node_status::{NodeStatus, Progress, Report, Stranded, Wants};
 use crate::reconfiguration::paxos::{self, Progress as Proposed, Proposer, Voter};
 use crate::reconfiguration::policy::{
     self, Change, History, OrderRefused, Past, PeerStatuses, Plan,
 };
-use crate::reconfiguration::witness::{Reading, Verdict, Witness};
+use crate::reconfiguration::witness::{Reading, Witness};
 use crate::ring::{Definitions, Member, Ring};
 use crate::wiring::ControlSettings;
 use orders::Waiting;
@@ -222,81 +222,6 @@ impl Reconfigurator {
                 self.settled_at.get_or_insert(now.tick);
             }
         }
-    }
-
-    /// Adopts `ring` if it is the latest.
-    fn learn(&mut self, now: Now, ring: &Arc<Ring>, out: &mut Outbox<Out>) {
-        let (before, ring) = (self.ring().cloned(), &self.ring.adopt(ring));
-        let is_foreign = before.as_ref().is_some_and(|it| it.cluster() != ring.cluster());
-        let forked = before.as_ref().and_then(|known| ring.contradicts(known)).cloned();
-        if is_foreign || self.outlasts(ring, forked.is_some()) {
-            return;
-        }
-        if forked.is_some() || self.was_declared_lost(ring) {
-            let other = ring.members().iter().find(|it| it.seat() != self.seat);
-            let by = other.unwrap_or(&ring.members()[0]).name.clone();
-            return out.push(Out::DeclaredLost { by, forked });
-        }
-        if !self.voter.learn(Arc::clone(ring)) {
-            return;
-        }
-        if before.as_ref().is_some_and(|before| before.epoch().next() < ring.epoch()) {
-            reached(Mark::LearntLate);
-        }
-        self.keep(out);
-        self.learnt += 1;
-        self.enter(now, ring, before.as_deref(), out);
-    }
-
-    /// Whether this node keeps its ring, since the later `ring` is of another history and nothing refutes its own. The
-    /// recovery that ends a fork is ahead of both.
-    fn outlasts(&self, ring: &Ring, contradicts: bool) -> bool {
-        self.ring().is_some_and(|known| contradicts || ring.is_beside(known))
-            && ring.member(self.seat).is_some()
-            && self.verdict() != Verdict::RolledBack
-            && !crate::planted!("ring-of-a-fork-is-adopted")
-    }
-
-    /// Whether `ring` has gone on without the agreed records of this node. They may be of batches that no other node
-    /// has, and must not be merged with those that were decided since. With generations, its replicas see to that.
-    fn was_declared_lost(&self, ring: &Ring) -> bool {
-        let id_in = |ring: &Ring| ring.member(self.seat).map(|member| member.id);
-        self.ring().is_some_and(|known| {
-            !known.agreed().is_empty()
-                && !ring.has_generations()
-                && ring.is_recovered_since(known)
-                && id_in(known).is_some()
-                && ![id_in(known), Some(self.known.own().member.id)].contains(&id_in(ring))
-                && !crate::planted!("the-lost-bring-their-records")
-        })
-    }
-
-    /// Resumes with the ring persisted before a restart, regardless of discovery.
-    fn enter_kept(&mut self, now: Now, out: &mut Outbox<Out>) {
-        if !self.is_entered
-            && let Some(ring) = self.ring().cloned()
-        {
-            self.await_witnesses(now);
-            self.enter(now, &ring, None, out);
-        }
-    }
-
-    /// Applies all effects of a new ring.
-    fn enter(&mut self, now: Now, ring: &Arc<Ring>, before: Option<&Ring>, out: &mut Outbox<Out>) {
-        self.is_entered = true;
-        self.proposer.give_up();
-        self.noticed = None;
-        (self.adopted, self.gone) = Default::default();
-        self.targets = ring.target_seats();
-        self.stranded.retain(|_, (_, it)| is_current(it, ring));
-        self.history.add(ring, before);
-        self.pace.note(now.tick);
-        if before.is_some_and(|before| ring.deposed().len() > before.deposed().len()) {
-            reached(Mark::PrimaryDeposed);
-        }
-        out.push(Out::Ring(Arc::clone(ring)));
-        self.answer_orders(ring, out);
-        self.refresh(now, out);
     }
 
     /// Requests that the voter's state be persisted. Returns the request's number.

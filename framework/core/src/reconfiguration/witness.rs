@@ -13,6 +13,9 @@
 //! know the fork, and those count as refuted too. A node that learns of a restart doubts the members that it does not
 //! reach, since one of them may be the witness.
 //!
+//! The fork may have made rings of its own. A member that is known to have a ring of another history is a **rival**, and
+//! stays in doubt until the two have one ring. So the hello to a member in doubt need not compare rings.
+//!
 //! A witness that the fork has evicted comes too late. The members go on doubting it, and it is **given up** when it
 //! contradicts them: it sets its own agreed records aside.
 
@@ -50,6 +53,8 @@ pub struct Testimony {
     pub runs: Option<Runs>,
     /// If the receiver contradicts the sender, and is no member: the sender's ring.
     pub given_up_at: Option<Epoch>,
+    /// The epoch and the fingerprint of the sender's ring.
+    pub ring: (Epoch, u64),
 }
 
 /// The persisted part.
@@ -118,6 +123,8 @@ pub(super) struct Witness {
     pub unsynced: Vec<(u64, u64)>,
     /// The members that have testified in this run, each with its own reading.
     pub heard: BTreeMap<Seat, Reading>,
+    /// The members that have had a ring of another history, and have not testified to this node's since.
+    pub rivals: BTreeSet<Seat>,
     /// Whether it waits for witnesses.
     pub is_waiting: bool,
     /// Until when it waits although it reaches no member.
@@ -170,11 +177,11 @@ impl Ledger {
         former.iter().rev().skip(FORMER_MAX).for_each(|(_, seat)| _ = unheard.remove(seat));
     }
 
-    /// The fork of a node that a member of `ring` refutes now, for the disks that were `put_back`. That `witness` is given
-    /// with its seat and vote.
+    /// The fork that `witness`, a member of `ring` with this seat and vote, has shown to this node.
     ///
-    /// It may have been in the fork itself, and have heard of the other history from any member that this node doubts.
-    /// If it has been refuted, that may be one that the fork has evicted since.
+    /// The fork began with the earliest doubt of any member: the witness may be a partner that only passes the news on. A
+    /// witness that has a new vote was refuted itself, perhaps by a former member, so those count too. The partners are
+    /// the members that this node still trusted when it parted from the witness.
     pub(super) fn fork(
         &self,
         ring: &Ring,

@@ -160,10 +160,10 @@ impl Ring {
         if !known.is_finalized() || self.epoch() <= known.epoch() {
             return false;
         }
-        let layout =
-            |ring: &Self, it| (ring.layout_epoch(it), ring.owners(it, ring.replicas()).to_vec());
         let differs = |it| {
-            self.partitioning() != known.partitioning() || layout(self, it) != layout(known, it)
+            self.partitioning() != known.partitioning()
+                || self.layout_epoch(it) != known.layout_epoch(it)
+                || self.owners(it, self.replicas()) != known.owners(it, known.replicas())
         };
         let shared = known.voters().iter().filter(|it| self.voters().contains(it)).count();
         shared * 2 > known.voters().len()

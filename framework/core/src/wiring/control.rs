@@ -203,6 +203,18 @@ impl Control {
         &self.view
     }
 
+    /// The last [`ControlOut::View`].
+    #[must_use]
+    pub fn view_of_shards(&self) -> View {
+        let health = || Health::clone(&self.view.health).with_trust(self.trust.clone());
+        let health = match self.has_old_wire {
+            true => Arc::new(health().with_old_wire()),
+            false if self.trust != Trust::default() => Arc::new(health()),
+            false => Arc::clone(&self.view.health),
+        };
+        View { ring: self.told.clone(), health }
+    }
+
     /// The reconfigurator, with the members' statuses and the decisions made.
     #[must_use]
     pub fn reconfigurator(&self) -> &Reconfigurator {
@@ -319,13 +331,7 @@ impl Control {
             has_changed = true;
         }
         if has_changed {
-            let health = || Health::clone(&self.view.health).with_trust(self.trust.clone());
-            let health = match self.has_old_wire {
-                true => Arc::new(health().with_old_wire()),
-                false if self.trust != Trust::default() => Arc::new(health()),
-                false => Arc::clone(&self.view.health),
-            };
-            out.push(ControlOut::View(View { ring: self.told.clone(), health }));
+            out.push(ControlOut::View(self.view_of_shards()));
         }
     }
 

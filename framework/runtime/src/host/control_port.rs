@@ -116,6 +116,7 @@ impl ControlPort {
                 shard.do_send(Inputs(vec![ShardIn::View(view.clone())]));
             }
             view.ring.iter().for_each(|ring| self.links.routing().follow(ring));
+            self.links.set_view(view.clone());
             *shown = Arc::new(view);
         });
     }

@@ -188,7 +188,7 @@ impl Acceptor {
 
     async fn judge(&self, hello: &Hello, lane: Lane) -> Result<Agreement, HelloRefusal> {
         // Run the local checks before querying other nodes.
-        negotiate(&self.links.identity(), hello)?;
+        negotiate(&self.links.identity_for(&hello.identity.name), hello)?;
         self.links.check_contact(&hello.identity).await?;
         self.links.judge(hello, lane)
     }
@@ -214,7 +214,7 @@ impl Acceptor {
     ) -> Inbound {
         let links = self.links.clone();
         let shared = &links.0;
-        let (identity, protocol) = (links.identity(), accepted.protocol);
+        let (identity, protocol) = (links.identity_for(&peer.name), accepted.protocol);
         let welcome = Frame::Welcome(Welcome { identity, protocol });
         let version = spoken(accepted.protocol);
         let (outbound, frames) =

@@ -255,7 +255,7 @@ async fn shake_hands(
     address: &str,
     lane: Lane,
 ) -> Result<WelcomedStream, DialError> {
-    let ours = links.identity();
+    let ours = links.identity_for(peer);
     let (purpose, expects) = (Purpose::Link(lane), Some(peer.clone()));
     let hello = Hello { identity: ours.clone(), purpose, expects };
     let made = greet(links, address, hello).await?;

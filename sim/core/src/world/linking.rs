@@ -136,19 +136,19 @@ impl World {
     /// The wire version of two nodes, if the acceptor admits the dialler.
     fn negotiate(&self, node: NodeIndex, dialled: Hop, lane: Lane) -> Option<WireVersion> {
         let expects = Some(self.nodes[dialled.to.at()].name.clone());
-        let (identity, purpose) = (self.identity(dialled.from)?, Purpose::Link(lane));
+        let (identity, purpose) = (self.identity(dialled.from, dialled.to)?, Purpose::Link(lane));
         let hello = Hello { identity, purpose, expects };
-        let accepted = hello::negotiate(&self.identity(node)?, &hello).ok()?;
+        let accepted = hello::negotiate(&self.identity(node, dialled.from)?, &hello).ok()?;
         WireVersion::under(accepted.protocol)
     }
 
-    /// The identity that a running node presents.
-    fn identity(&self, node: NodeIndex) -> Option<PeerIdentity> {
+    /// The identity that a running node presents to `peer`.
+    fn identity(&self, node: NodeIndex, peer: NodeIndex) -> Option<PeerIdentity> {
         let machine = &self.nodes[node.at()];
         let life = machine.life.as_ref()?;
         let ring = life.control.view().ring.as_ref();
         let agreeing = ring.filter(|ring| !ring.agreed().is_empty());
-        Some(PeerIdentity {
+        let identity = PeerIdentity {
             cluster: "simulated".to_owned(),
             name: machine.name.clone(),
             node: life.id,
@@ -158,7 +158,8 @@ impl World {
             ring_epoch: ring.map(|ring| ring.epoch()).unwrap_or_default(),
             ring_fingerprint: ring.map(|ring| ring.fingerprint()).unwrap_or_default(),
             cluster_id: ring.map(|ring| ring.cluster()).unwrap_or_default(),
-        })
+        };
+        Some(identity.shown_to(self.nodes[peer.at()].seat, &life.control.view_of_shards()))
     }
 
     /// A node accepts a hello meant for another node, and drops its existing link to the sender.

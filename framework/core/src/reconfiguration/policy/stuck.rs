@@ -188,6 +188,17 @@ impl Stuck {
         Self::Refused { peer, reason }
     }
 
+    /// For a node whose ring and that of `rival` are of two histories, when no witness decides between them.
+    pub(crate) fn of_rival(rival: &NodeStatus) -> Self {
+        let (peer, epoch) = (rival.member.name.clone(), rival.epoch);
+        let reason = format!(
+            "its ring {epoch} and this node's are of two histories, so no records pass between them, and nothing shows \
+             whose disk was put back; stop all nodes that have one of the two rings, move their data directories away, and \
+             only then start them"
+        );
+        Self::Refused { peer, reason }
+    }
+
     /// Reports the partitions of `ring` with too few reachable owners to copy from, if any.
     #[must_use]
     pub fn of_copies(ring: &Ring, known: &PeerStatuses) -> Option<Self> {

@@ -127,8 +127,11 @@ impl Reconfigurator {
             if ring.members().iter().any(|member| self.strangers.may_come(member.seat())) {
                 return None;
             }
-            if let Some(witness) = self.witness_with_earlier_ring() {
+            if let Some(witness) = self.witness_with_another_ring() {
                 return Some(Stuck::of_fork(witness));
+            }
+            if let Some(rival) = self.unrefuted_rival() {
+                return Some(Stuck::of_rival(rival));
             }
             return Stuck::of(ring, &self.known)
                 .or_else(|| Stuck::of_copies(ring, &self.known))

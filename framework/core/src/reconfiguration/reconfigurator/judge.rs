@@ -28,14 +28,34 @@ impl Reconfigurator {
 
     /// If this node is refuted: a member that is not, and has not taken this node's ring. That may be the fork's, so a
     /// recovery must go on from the member's.
-    pub(super) fn witness_with_earlier_ring(&self) -> Option<&NodeStatus> {
-        let ring = self.ring().filter(|_| self.verdict() == Verdict::RolledBack)?;
-        self.known.present_peers().find(|peer| {
-            let named = ring.member(peer.member.seat());
-            named.is_some_and(|it| it.vote == peer.member.vote)
-                && (Epoch::NONE.next()..ring.epoch()).contains(&peer.epoch)
+    pub(super) fn witness_with_another_ring(&self) -> Option<&NodeStatus> {
+        let epoch = self.ring().filter(|_| self.verdict() == Verdict::RolledBack)?.epoch();
+        self.unrefuted().find(|peer| {
+            let is_tied = peer.epoch == epoch && self.witness.rivals.contains(&peer.member.seat());
+            (is_tied || (Epoch::NONE.next()..epoch).contains(&peer.epoch))
                 && !crate::planted!("recovers-from-the-ring-of-a-fork")
         })
+    }
+
+    /// A rival, if neither it nor this node is refuted. Only an operator can choose between the two.
+    pub(super) fn unrefuted_rival(&self) -> Option<&NodeStatus> {
+        let rival = self.unrefuted().find(|it| self.witness.rivals.contains(&it.member.seat()));
+        rival.filter(|_| self.verdict() == Verdict::Trusted)
+    }
+
+    /// The other members that are present with the votes that the ring names.
+    fn unrefuted(&self) -> impl Iterator<Item = &NodeStatus> {
+        self.known.present_peers().filter(|peer| {
+            let named = self.ring().and_then(|ring| ring.member(peer.member.seat()));
+            named.is_some_and(|it| it.vote == peer.member.vote)
+        })
+    }
+
+    /// Notes that `peer` has a ring of another history, if it is a member.
+    pub(super) fn note_rival(&mut self, now: Now, peer: Seat) {
+        if self.doubt(now, peer) {
+            self.witness.rivals.insert(peer);
+        }
     }
 
     pub(crate) fn doubts(&self) -> &Doubts {
@@ -67,9 +87,14 @@ impl Reconfigurator {
             true => self.weigh(now, from, said, out),
             false => self.is_contradicted(from, said),
         };
+        match self.ring_mark() {
+            own if own == said.ring => _ = self.witness.rivals.remove(&from),
+            (epoch, _) if epoch == said.ring.0 => self.note_rival(now, from),
+            _ => {}
+        }
         if is_refuted {
             self.doubt(now, from);
-        } else if said.runs.is_some() {
+        } else if said.runs.is_some() && !self.witness.rivals.contains(&from) {
             let unheard = &mut self.voter.ledger_mut().doubts.unheard;
             self.witness.has_news |= unheard.remove(&from.0).is_some();
         }

@@ -202,7 +202,7 @@ impl Reconfigurator {
 
     fn recover(&self, now: Now, lost: &[NodeName]) -> Result<Recovery, OrderRefused> {
         let ring = Arc::clone(self.known_ring()?);
-        if let Some(witness) = self.witness_with_earlier_ring() {
+        if let Some(witness) = self.witness_with_another_ring() {
             return Err(OrderRefused::Outdated { planned: ring.epoch(), found: witness.epoch });
         }
         let mut seats: Vec<Seat> = Vec::new();

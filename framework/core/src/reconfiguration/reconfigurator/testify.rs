@@ -1,7 +1,7 @@
 //! The reconfigurator as a [witness](crate::reconfiguration::witness): what it tells the others, and when.
 
 use crate::actor::{Now, Outbox};
-use crate::id::Seat;
+use crate::id::{Epoch, Seat};
 use crate::peer::Body;
 use crate::reconfiguration::reconfigurator::{Out, Reconfigurator};
 use crate::reconfiguration::witness::{COUNT_EVERY, Reading, Runs, Testimony};
@@ -42,6 +42,11 @@ impl Reconfigurator {
         Reading { vote: self.known.own().member.vote.0, count, ..self.witness.own }
     }
 
+    /// See [`Testimony::ring`].
+    pub(super) fn ring_mark(&self) -> (Epoch, u64) {
+        self.ring().map(|it| (it.epoch(), it.fingerprint())).unwrap_or_default()
+    }
+
     fn awaits(&self, peer: Seat) -> bool {
         self.doubts().unheard.contains_key(&peer.0) || !self.witness.heard.contains_key(&peer)
     }
@@ -52,8 +57,8 @@ impl Reconfigurator {
         let misses_any = self.known.present(to).is_some_and(|it| !it.down.is_empty());
         let runs = (kind != Kind::Count || asks || misses_any).then(|| self.runs().clone());
         let given_up_at = self.ring().filter(|_| kind == Kind::Dismissal).map(|it| it.epoch());
-        let testimony =
-            Testimony { own: self.witness.own, wall: now.wall, asks, runs, given_up_at };
+        let (own, ring) = (self.witness.own, self.ring_mark());
+        let testimony = Testimony { own, wall: now.wall, asks, runs, given_up_at, ring };
         out.push(Out::Say { to, body: Body::Testimony(testimony.into()) });
     }
 

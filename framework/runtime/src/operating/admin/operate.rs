@@ -134,14 +134,13 @@ async fn recover<A: App + Sync>(State(handle): State<Handle<A>>, body: Bytes) ->
         Ok(lost) if lost.is_empty() => bad_request("no lost node is named"),
         Ok(lost) => {
             let result = handle.order(Order::Recover { lost }).await;
-            let is_outdated =
-                matches!(result, Err(OrderError::Refused(OrderRefused::Outdated { .. })));
-            match handle.stuck().await {
-                Some(stuck @ Stuck::Refused { .. }) if is_outdated => {
-                    refuse(StatusCode::CONFLICT, "outdated", &format!("nothing was done: {stuck}"))
-                }
-                _ => decided(result),
+            if let Err(OrderError::Refused(OrderRefused::Outdated { .. })) = result
+                && let Some(stuck @ Stuck::Refused { .. }) = handle.stuck().await
+            {
+                let text = format!("nothing was done: {stuck}");
+                return refuse(StatusCode::CONFLICT, "outdated", &text);
             }
+            decided(result)
         }
         Err(problem) => bad_request(&problem),
     }

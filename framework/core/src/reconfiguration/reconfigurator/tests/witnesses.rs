@@ -1,6 +1,6 @@
 use super::*;
-use crate::reconfiguration::witness::{COUNT_EVERY, Runs, Testimony};
-use crate::ring::FEATURE_LEVEL;
+use crate::reconfiguration::witness::{COUNT_EVERY, Runs, Testimony, Verdict};
+use crate::ring::{Definition, FEATURE_LEVEL};
 
 const LONG: Duration = Duration::from_secs(4);
 
@@ -47,7 +47,8 @@ impl Nodes {
 
     fn testimony_of(&self, name: &str) -> Testimony {
         let (own, runs) = (self.at(name).witness.own, Some(self.at(name).runs().clone()));
-        Testimony { own, wall: self.now.wall, runs, ..Testimony::default() }
+        let ring = self.at(name).ring_mark();
+        Testimony { own, wall: self.now.wall, runs, ring, ..Testimony::default() }
     }
 
     /// A testimony of `witness` that knows a run of `subject` far beyond its present one.
@@ -69,6 +70,17 @@ impl Nodes {
 
     fn show_to_a(&mut self, ring: &Ring) {
         self.say_to_a("b", Body::Ring(Arc::new(ring.clone())));
+    }
+
+    /// Has b tell a that it has `ring`.
+    fn show_as_that_of_b(&mut self, ring: &Ring) {
+        let status = NodeStatus { epoch: ring.epoch(), ..self.at("b").known().own().clone() };
+        self.say_to_a("b", Body::NodeStatus(status.into()));
+        self.show_to_a(ring);
+    }
+
+    fn trouble_of_a(&self) -> String {
+        self.at("a").stuck().map(|it| it.to_string()).unwrap_or_default()
     }
 
     fn dismiss_a(&mut self, at: Epoch) {
@@ -218,4 +230,59 @@ fn a_member_adopts_the_ring_of_another_history_only_once_it_is_refuted() {
     nodes.testify_to_a("b", nodes.refutation_of("a", "b"));
     nodes.show_to_a(&other);
     assert_eq!(nodes.epoch("a"), other.epoch());
+}
+
+#[test]
+fn a_member_with_another_ring_of_the_same_epoch_is_doubted_until_it_has_the_same() {
+    let mut nodes = three();
+    let (epoch, fingerprint) = nodes.at("a").ring_mark();
+    let rings = [(epoch.next(), 1), (epoch, 1), (epoch.next(), 1), (epoch, fingerprint)];
+    let found = rings.map(|ring| {
+        nodes.testify_to_a("b", Testimony { ring, ..nodes.testimony_of("b") });
+        let is_said = nodes.trouble_of_a().contains("of two histories");
+        assert_eq!(nodes.nodes[&seat("a")].control.view_of_shards().doubts(seat("b")), is_said);
+        is_said
+    });
+    assert_eq!(found, [false, true, true, false]);
+}
+
+#[test]
+fn a_refuted_node_leaves_the_recovery_to_a_witness_with_another_ring_of_its_epoch() {
+    let mut nodes = three();
+    nodes.testify_to_a("b", nodes.refutation_of("a", "b"));
+    assert!(nodes.at("a").witness_with_another_ring().is_none());
+    let ring = (nodes.epoch("a"), 1);
+    nodes.testify_to_a("b", Testimony { ring, ..nodes.testimony_of("b") });
+    assert!(nodes.trouble_of_a().contains("`peer-ring status` on b"), "{}", nodes.trouble_of_a());
+}
+
+#[test]
+fn a_member_keeps_a_namespace_that_a_later_ring_never_had_and_says_so() {
+    let mut nodes = three();
+    let (app, settings, logged_since) = (crate::id::AppId(1), Default::default(), Epoch::NONE);
+    let definition = Definition { app, n: 3, r: None, w: None, settings, logged_since };
+    let define = |ring: &Ring, name| {
+        ring.define(Wall(1), &Definitions::new(), (name, Some(definition.clone())), (false, false))
+    };
+    let own = define(&nodes.ring("a"), "x");
+    let other = define(&nodes.ring("a").hold(Wall(1), true), "y");
+    assert!(!other.is_beside(&own));
+    nodes.show_to_a(&own);
+    nodes.show_as_that_of_b(&other);
+    assert_eq!((nodes.epoch("a"), nodes.doubted_by("a")), (own.epoch(), vec![seat("b")]));
+    assert!(nodes.trouble_of_a().contains("of two histories"), "{}", nodes.trouble_of_a());
+}
+
+#[test]
+fn a_rival_is_asked_under_each_new_ring_until_it_is_no_member() {
+    let mut nodes = three();
+    nodes.testify_to_a("b", Testimony { ring: (nodes.epoch("a"), 1), ..nodes.testimony_of("b") });
+    nodes.packets.clear();
+    nodes.show_to_a(&nodes.ring("a").hold(Wall(1), true));
+    let asked =
+        nodes.packets.iter().filter(|it| matches!(&it.2.body, Body::Testimony(it) if it.asks));
+    assert_eq!(Vec::from_iter(asked.map(|it| it.1)), [seat("b")]);
+    nodes.show_to_a(&nodes.ring("a").without(Wall(1), &[seat("b")], &[]).unwrap());
+    assert!(nodes.at("a").witness.rivals.is_empty());
+    assert!(!nodes.nodes[&seat("a")].control.view_of_shards().doubts(seat("b")));
 }
