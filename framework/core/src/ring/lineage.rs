@@ -285,6 +285,18 @@ mod tests {
     }
 
     #[test]
+    fn a_ring_is_beside_one_with_other_owners_under_the_same_layout_epochs() {
+        let base = ring().finalized();
+        let without = |at: usize| base.without(Wall(1), &[base.voters()[at]], &[]).unwrap();
+        let with_voters = |ring: Ring| {
+            ring.succeed(Wall(1), Parts { voters: vec![base.voters()[2]], ..ring.to_parts() })
+        };
+        let (known, fork) = (with_voters(without(0)), with_voters(without(1)).hold(Wall(1), true));
+        assert_eq!(fork.parts.layout_epochs, known.parts.layout_epochs);
+        assert!(fork.is_beside(&known));
+    }
+
+    #[test]
     fn a_member_with_other_votes_ends_its_layouts_from_the_feature_level_on() {
         let ends_layout = |ring: Ring| {
             let refuted = Member { vote: crate::id::NodeId(99), ..ring.members()[0].clone() };

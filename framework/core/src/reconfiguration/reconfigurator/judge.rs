@@ -92,9 +92,11 @@ impl Reconfigurator {
             (epoch, _) if epoch == said.ring.0 => self.note_rival(now, from),
             _ => {}
         }
+        // A later ring may be of another history. Once this node has taken it, its next count asks again.
+        let may_be_rival = self.witness.rivals.contains(&from) || said.ring.0 > self.epoch();
         if is_refuted {
             self.doubt(now, from);
-        } else if said.runs.is_some() && !self.witness.rivals.contains(&from) {
+        } else if said.runs.is_some() && !may_be_rival {
             let unheard = &mut self.voter.ledger_mut().doubts.unheard;
             self.witness.has_news |= unheard.remove(&from.0).is_some();
         }

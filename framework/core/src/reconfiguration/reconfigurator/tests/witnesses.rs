@@ -74,9 +74,19 @@ impl Nodes {
 
     /// Has b tell a that it has `ring`.
     fn show_as_that_of_b(&mut self, ring: &Ring) {
-        let status = NodeStatus { epoch: ring.epoch(), ..self.at("b").known().own().clone() };
-        self.say_to_a("b", Body::NodeStatus(status.into()));
+        self.tell_epoch_of_b(ring.epoch());
         self.show_to_a(ring);
+    }
+
+    /// Has b tell a that its ring is of `epoch`.
+    fn tell_epoch_of_b(&mut self, epoch: Epoch) {
+        let status = NodeStatus { epoch, ..self.at("b").known().own().clone() };
+        self.say_to_a("b", Body::NodeStatus(status.into()));
+    }
+
+    /// Has b testify to another ring of the epoch that a has.
+    fn make_b_a_rival(&mut self) {
+        self.testify_to_a("b", Testimony { ring: (self.epoch("a"), 1), ..self.testimony_of("b") });
     }
 
     fn trouble_of_a(&self) -> String {
@@ -285,4 +295,94 @@ fn a_rival_is_asked_under_each_new_ring_until_it_is_no_member() {
     nodes.show_to_a(&nodes.ring("a").without(Wall(1), &[seat("b")], &[]).unwrap());
     assert!(nodes.at("a").witness.rivals.is_empty());
     assert!(!nodes.nodes[&seat("a")].control.view_of_shards().doubts(seat("b")));
+}
+
+#[test]
+fn a_refuted_node_leaves_the_recovery_to_a_witness_with_an_earlier_ring_but_not_with_none() {
+    let mut nodes = three();
+    let earlier = nodes.epoch("a");
+    nodes.show_to_a(&nodes.ring("a").hold(Wall(1), true));
+    nodes.testify_to_a("b", nodes.refutation_of("a", "b"));
+    let is_left_to_b = [earlier, Epoch::NONE].map(|epoch| {
+        nodes.tell_epoch_of_b(epoch);
+        nodes.at("a").witness_with_another_ring().is_some_and(|it| it.member.seat() == seat("b"))
+    });
+    assert_eq!(is_left_to_b, [true, false]);
+}
+
+#[test]
+fn a_refuted_node_reports_no_fork_with_a_rival_whose_ring_is_later() {
+    let mut nodes = three();
+    nodes.testify_to_a("b", nodes.refutation_of("a", "b"));
+    nodes.make_b_a_rival();
+    nodes.tell_epoch_of_b(nodes.epoch("a").next());
+    assert!(nodes.at("a").witness_with_another_ring().is_none());
+    assert!(nodes.at("a").unrefuted_rival().is_none());
+}
+
+#[test]
+fn no_operator_is_asked_to_choose_once_the_rival_is_refuted() {
+    let mut nodes = three();
+    nodes.make_b_a_rival();
+    assert!(nodes.at("a").unrefuted_rival().is_some());
+    let mut status = nodes.at("b").known().own().clone();
+    status.member.vote = NodeId(99);
+    nodes.say_to_a("b", Body::NodeStatus(status.into()));
+    assert!(nodes.at("a").unrefuted_rival().is_none());
+}
+
+#[test]
+fn a_former_member_with_another_ring_is_no_rival() {
+    let mut nodes = doubting_c();
+    nodes.show_to_a(&nodes.ring("a").without(Wall(1), &[seat("c")], &[]).unwrap());
+    assert_eq!(nodes.doubted_by("a"), [seat("c")]);
+    nodes.testify_to_a("c", Testimony { ring: (nodes.epoch("a"), 1), ..nodes.testimony_of("c") });
+    assert_eq!(nodes.doubted_by("a"), []);
+}
+
+#[test]
+fn a_member_adopts_the_ring_of_another_history_that_has_evicted_it() {
+    let mut nodes = three();
+    let own = nodes.ring("a").depose(Wall(1), vec![seat("c")]);
+    let other = nodes.ring("a").without(Wall(1), &[seat("a")], &[]).unwrap().hold(Wall(1), true);
+    nodes.show_to_a(&own);
+    assert!(other.is_beside(&own));
+    nodes.show_to_a(&other);
+    assert_eq!(nodes.epoch("a"), other.epoch());
+}
+
+#[test]
+fn a_node_that_waits_for_witnesses_keeps_its_ring_against_another_history() {
+    let mut nodes = three();
+    let own = nodes.ring("a").depose(Wall(1), vec![seat("c")]);
+    let other = nodes.ring("a").hold(Wall(1), true).hold(Wall(1), false);
+    nodes.show_to_a(&own);
+    nodes.stop("a");
+    nodes.begin("a");
+    assert_eq!(nodes.at("a").verdict(), Verdict::Pending);
+    nodes.show_to_a(&other);
+    assert_eq!(nodes.epoch("a"), own.epoch());
+}
+
+#[test]
+fn two_members_that_took_different_rings_of_one_epoch_become_rivals() {
+    let mut nodes = three();
+    let other = Arc::new(nodes.ring("b").depose(Wall(1), vec![seat("c")]));
+    let message = Message { epoch: other.epoch(), body: Body::Ring(other) };
+    nodes.show_to_a(&nodes.ring("a").hold(Wall(1), true));
+    nodes.tell(seat("b"), ControlIn::Peer { from: seat("c"), message });
+    nodes.testify_to_a("b", nodes.testimony_of("b"));
+    assert_eq!(nodes.doubted_by("a"), [seat("b")]);
+}
+
+#[test]
+fn a_doubt_outlasts_a_testimony_under_a_ring_that_this_node_has_not_seen() {
+    let mut nodes = doubting_c();
+    let later = nodes.ring("a").hold(Wall(1), true);
+    let said = Testimony { ring: (later.epoch(), later.fingerprint()), ..nodes.testimony_of("c") };
+    nodes.testify_to_a("c", said.clone());
+    assert_eq!(nodes.doubted_by("a"), [seat("c")]);
+    nodes.show_to_a(&later);
+    nodes.testify_to_a("c", said);
+    assert_eq!(nodes.doubted_by("a"), []);
 }
