@@ -131,7 +131,7 @@ impl<'a, 'r> Keyspace<'a, 'r> {
 
     /// Changes the expiry of `found`, the current value of `key`.
     pub fn expire(&mut self, key: &[u8], found: Found, at: Option<Expiry>) -> Result<(), Unmet> {
-        if at.is_some_and(|at| at.0 <= self.records.wall().0) {
+        if at.is_some_and(|at| self.records.has_reached(Wall(at.0))) {
             return self.delete(Event::Del, key);
         }
         self.admit(key, found.value.len())?;

@@ -52,7 +52,7 @@
 //!     source's registers, and the higher slot stays. A target copies in the same way before it becomes
 //!     an owner. If too few others are left, a [generation](crate::ring::Ring::generation) begins.
 //! 13. **Clocks.** If a command finds a record expired, the check asks a majority for its clocks. The
-//!     command waits until they all agree, or goes to an owner whose clock has not reached the expiry.
+//!     command waits until they all agree.
 //!
 //! # Beside plain writes
 //!

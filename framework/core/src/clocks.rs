@@ -4,7 +4,8 @@
 //! would then expire early and stamps would run ahead. So each probe asks the peer for its time,
 //! and the node corrects its own clock: a time counts as reached only when a majority of all
 //! clocks, its own included, has reached it. Each reading is stored as an offset from this node's
-//! monotonic clock, which is never set.
+//! monotonic clock, which is never set. The peer read its clock at some moment of the probe's round trip, so a slow
+//! network widens the bounds, and corrects no clock that is right.
 //!
 //! The same responses give the offsets of the peers' monotonic clocks. A node uses them to send a
 //! deadline after which the peer must not start a request. The peer may sleep, or the network may
@@ -14,10 +15,11 @@ use std::time::Duration;
 
 use crate::actor::{Instant, Now, Wall};
 
-/// The clock difference, including a reading's network delay, that is tolerated without correction.
-const TOLERANCE_MS: i64 = 1_000;
+/// The clock difference that is tolerated without correction. A time to live is that much shorter or longer if one
+/// clock sets it and another ends it, and a change waits that long for a majority's clocks.
+const TOLERANCE_MS: i64 = 50;
 /// Smaller changes of the bounds are not published.
-const MOVED_MS: u64 = 100;
+const MOVED_MS: u64 = 25;
 
 /// How far a wall clock is from a monotonic one, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -187,8 +189,8 @@ mod tests {
     #[test]
     fn a_clock_alone_ahead_is_not_believed() {
         let right = 20 * HOUR_MS;
-        assert_eq!(agreed(right + HOUR_MS, &[right, right]), right + 1_000);
-        assert_eq!(agreed(right + HOUR_MS, &[right]), right + 1_000);
+        assert_eq!(agreed(right + HOUR_MS, &[right, right]), right + 50);
+        assert_eq!(agreed(right + HOUR_MS, &[right]), right + 50);
         assert_eq!(agreed(right, &[right + HOUR_MS, right]), right);
         assert_eq!(agreed(right, &[right + HOUR_MS]), right);
     }
@@ -196,20 +198,20 @@ mod tests {
     #[test]
     fn a_clock_alone_behind_is_not_believed_by_more_than_one_other() {
         let right = 20 * HOUR_MS;
-        assert_eq!(agreed(right - HOUR_MS, &[right, right]), right - 1_000);
+        assert_eq!(agreed(right - HOUR_MS, &[right, right]), right - 50);
         assert_eq!(agreed(right - HOUR_MS, &[right]), right - HOUR_MS, "it may be the right one");
-        assert_eq!(agreed(right - HOUR_MS, &[right, right, right]), right - 1_000);
+        assert_eq!(agreed(right - HOUR_MS, &[right, right, right]), right - 50);
     }
 
     #[test]
     fn clocks_that_agree_leave_each_other_alone() {
         assert_eq!(agreed(5_000, &[]), 5_000);
-        assert_eq!(agreed(5_300, &[5_000, 5_100, 4_900, 5_050]), 5_300);
+        assert_eq!(agreed(5_100, &[5_000, 5_100, 4_900, 5_050]), 5_100);
     }
 
     #[test]
     fn a_later_time_is_believed_when_a_majority_has_it() {
         let right = 20 * HOUR_MS;
-        assert_eq!(agreed(right - HOUR_MS, &[right, right, right - HOUR_MS, right]), right - 1_000);
+        assert_eq!(agreed(right - HOUR_MS, &[right, right, right - HOUR_MS, right]), right - 50);
     }
 }

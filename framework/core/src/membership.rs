@@ -165,8 +165,8 @@ pub struct Membership {
     probes: u64,
     probe_at: Option<Instant>,
     health: Arc<Health>,
-    /// How far the peers' wall clocks are from this node's monotonic one.
-    offsets: Offsets,
+    /// How far the peers' wall clocks are from this node's monotonic one, at least and at most.
+    offsets: [Offsets; 2],
     clocks: ClockBounds,
 }
 
@@ -182,7 +182,7 @@ impl Membership {
             probes: 0,
             probe_at: None,
             health: Arc::default(),
-            offsets: Offsets::default(),
+            offsets: Default::default(),
             clocks: ClockBounds::default(),
         }
     }
@@ -214,7 +214,8 @@ impl Membership {
             self.peers.get(&seat).is_none_or(|it| it.is_discovered || it.is_member || is_linked);
         if !is_known {
             let peer = self.peers.remove(&seat);
-            self.offsets.replace(peer.and_then(|peer| peer.clock), None);
+            let known = peer.map(|peer| peer.clock).unwrap_or_default();
+            (0..2).for_each(|at| self.offsets[at].replace(known[at], None));
             out.push(Out::Disconnect { seat });
             self.compare_clocks(out);
         }
@@ -250,7 +251,7 @@ impl Membership {
             state,
             id,
             heard_at: now.tick,
-            clock: None,
+            clock: [None; 2],
             tick: None,
             probed: Default::default(),
         });
@@ -328,7 +329,7 @@ impl Membership {
             peer.heard_at = now.tick;
             let known = peer.clock;
             peer.set_clocks(id, wall, tick, now.tick);
-            self.offsets.replace(known, peer.clock);
+            (0..2).for_each(|at| self.offsets[at].replace(known[at], peer.clock[at]));
             let has_moved = has_moved(peer.tick, self.health.clock(seat));
             let stays = match peer.state {
                 PeerState::Leaving => true,
@@ -349,7 +350,8 @@ impl Membership {
 
     /// Updates the bounds on this node's clock if the peers' clocks have moved.
     fn compare_clocks(&mut self, out: &mut Outbox<Out>) {
-        let clocks = self.offsets.bounds();
+        let [least, most] = self.offsets.each_ref().map(Offsets::bounds);
+        let clocks = ClockBounds { earliest: least.earliest, latest: most.latest };
         if clocks.have_moved_from(self.clocks) {
             self.clocks = clocks;
             out.push(Out::Clocks(clocks));

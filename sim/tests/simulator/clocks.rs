@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use peer_ring_kv::change::{Change, Edit};
 use peer_ring_kv::{Action, Command, Expiry, Kv, Reply};
 use peer_ring_sim::Simulation;
 use peer_ring_sim::world::NodeIndex;
@@ -53,4 +54,25 @@ fn a_clock_that_is_ahead_for_a_while_takes_no_key_away() {
     }
     sim.run_for(Duration::from_secs(2));
     assert_eq!(shown(&mut sim, "n2"), 0, "a majority's clocks say that they are over");
+}
+
+#[test]
+fn a_primary_whose_clock_is_a_little_ahead_ends_no_key_early() {
+    let mut sim = Simulation::new(7).nodes(3).app(Kv::default()).start();
+    sim.jump_clock("n1", 45);
+    sim.run_for(Duration::from_secs(2));
+    for key in 0..20_u8 {
+        let exists = |sim: &mut Simulation<Kv>, edit| {
+            let (key, change) = (key.to_string().into(), Change::new(edit).into());
+            match sim.ask("n2", command(Action::Change { key, change })).unwrap() {
+                Reply::Changed(changed) => changed.existed,
+                other => panic!("{other:?}"),
+            }
+        };
+        exists(&mut sim, Edit::Put { value: "1".into(), expires: None });
+        let ends_at = sim.world().clock(NodeIndex(1)).wall.after(Duration::from_millis(40));
+        assert!(exists(&mut sim, Edit::Expire(Some(Expiry(ends_at.0)))));
+        let is_there = exists(&mut sim, Edit::Read);
+        assert!(is_there || sim.world().clock(NodeIndex(1)).wall >= ends_at, "key {key}");
+    }
 }

@@ -257,7 +257,10 @@ fn expire<A: Arguments + ?Sized>(
     if only.gt && only.lt {
         return Err(CommandError::GtAndLt);
     }
-    Ok(KeyOp::Expire { time: unit.instant(integer(words.word(2))?, wall, name.row().name)?, only })
+    let given = integer(words.word(2))?;
+    let time = unit.instant(given, wall, name.row().name)?;
+    // No time at all is over by every clock, also at an owner that is behind this node.
+    Ok(KeyOp::Expire { time: if given > 0 { time } else { 0 }, only })
 }
 
 fn bit_offset(word: &[u8]) -> Result<u64, CommandError> {

@@ -353,6 +353,17 @@ impl Records<'_> {
         self.wall
     }
 
+    /// Whether [`Records::wall`] has reached `at`. If so, a change waits until a majority's clocks have too, as it does
+    /// for an expired record.
+    #[must_use]
+    pub fn has_reached(&self, at: Wall) -> bool {
+        // The earliest expiry stands for an immediate one, on which all clocks agree.
+        if (2..=self.wall.0).contains(&at.0) {
+            self.effects.expired.update(|latest| latest.max(at));
+        }
+        at <= self.wall
+    }
+
     /// The ring epoch under which this command runs.
     #[must_use]
     pub fn epoch(&self) -> Epoch {

@@ -19,8 +19,8 @@ pub(super) struct Peer {
     pub state: PeerState,
     pub id: Option<NodeId>,
     pub heard_at: Instant,
-    /// The offset of its wall clock from this node's monotonic clock, once reported.
-    pub clock: Option<Offset>,
+    /// The least and the most that the offset of its wall clock from this node's monotonic clock may be, once reported.
+    pub clock: [Option<Offset>; 2],
     /// The offset of its monotonic clock from this node's, once reported. A new link may lead to a
     /// new process, whose clock has restarted.
     pub tick: Option<TickOffset>,
@@ -50,7 +50,10 @@ impl Peer {
         let answered = self.probed.iter().position(|(probe, _)| *probe == id);
         let sent_at = answered.and_then(|at| self.probed.drain(..=at).next_back());
         let sent_at = sent_at.map(|(_, at)| at);
-        self.clock = wall.map(|it| stands(self.clock, |at| Offset::of(it, at), sent_at, now));
+        let [least, most] = self.clock;
+        let most = most.or(wall.zip(sent_at).map(|(it, at)| Offset::of(it, at)));
+        self.clock = [least, most]
+            .map(|known| wall.map(|it| stands(known, |at| Offset::of(it, at), sent_at, now)));
         self.tick = tick.map(|it| stands(self.tick, |at| TickOffset::of(it, at), sent_at, now));
     }
 }

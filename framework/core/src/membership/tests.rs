@@ -271,6 +271,20 @@ fn an_answer_that_was_long_on_its_way_sets_no_bounds_to_the_wall_clock_back() {
 }
 
 #[test]
+fn a_slow_network_corrects_no_clock_that_is_right() {
+    let right = |tick: Instant| Wall(1_000_000).after(Duration::from_nanos(tick.0));
+    let interval = Settings::default().probe_interval;
+    let mut world = World::linked();
+    world.pass(interval);
+    let (from, id, wall) = (seat("b"), probe_id(world.membership.probes), right(world.now.tick));
+    world.pass(interval * 9 / 10);
+    world.tell(In::ProbeAnswered { from, id, wall: Some(wall), tick: None });
+    let (tick, own) = (world.now.tick, right(world.now.tick));
+    let agreed = |wall| world.membership.clocks.agree(Now { tick, wall }).wall;
+    assert_eq!([own, Wall(own.0 + 700)].map(agreed), [own, Wall(own.0 + 50)]);
+}
+
+#[test]
 fn the_clock_of_a_peer_that_is_forgotten_sets_no_bounds_any_more() {
     let mut world = World::linked();
     let (from, id) = (seat("b"), probe_id(world.membership.probes));

@@ -1,7 +1,6 @@
 //! Making a batch: the waiting commands run at the local replica, and their reads are checked.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -10,16 +9,13 @@ use crate::change::{Batch, Check, Checked, Computed, Job, Ran, Receipt, Seen, Ta
 use crate::coordinator::proposer::{Context, Phase, Proposer};
 use crate::coordinator::proposers::{Out, Outcome, Waiting};
 use crate::hlc::Stamp;
-use crate::peer::{Entry, Refusal};
+use crate::peer::Entry;
 use crate::quorum::Replicas;
 use crate::rare::{Mark, reached};
 use crate::record::Version;
 
 /// The maximum number of commands in one batch.
 const COMMANDS_MAX: usize = 128;
-/// How long a command waits for a majority's clocks to reach an expiry that this node's has passed. If that takes
-/// longer, it goes to the other owners: one with a slower clock still has the value.
-const EXPIRY_WAIT_MAX: Duration = Duration::from_millis(250);
 
 /// A command of the batch in progress.
 pub(super) struct Taken {
@@ -167,11 +163,13 @@ impl Proposer {
             taken.expired > found.wall && !crate::planted!("lock-expires-by-a-fast-clock")
         };
         let count = self.taken.len();
-        for Taken { waiting, expired, .. } in self.taken.extract_if(.., is_early) {
+        for Taken { waiting, .. } in self.taken.extract_if(.., is_early) {
             reached(Mark::ExpiryWaits);
-            let is_ahead = found.wall.after(EXPIRY_WAIT_MAX) < expired && expired <= cx.now.wall;
-            let outcome = if is_ahead { Outcome::Unfit(Refusal::NotReady) } else { Outcome::Early };
-            cx.out.push(Out::Ended { id: waiting.id, outcome, was_proposed: false });
+            cx.out.push(Out::Ended {
+                id: waiting.id,
+                outcome: Outcome::Early,
+                was_proposed: false,
+            });
         }
         if found.newer.is_empty() && self.taken.len() == count {
             return self.propose_taken(writes, latest, cx);
