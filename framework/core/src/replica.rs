@@ -349,6 +349,7 @@ impl ReplicaStore {
         let was_orphaned = self.is_orphaned();
         self.restart_poll();
         let before = self.place.shared_ring();
+        before.iter().for_each(|before| self.set_undefined_aside(&ring, before, out));
         if self.place.set_ring(Arc::clone(&ring), self.may_hold_obsolete()) {
             if before.is_none() {
                 self.resume_checkpoint();

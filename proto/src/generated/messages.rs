@@ -892,6 +892,9 @@ pub struct Ring {
     /// For some names of namespaces, the epoch that last removed them: the postcard of a map. Empty if there is none.
     #[prost(bytes = "bytes", tag = "20")]
     pub dropped: ::prost::bytes::Bytes,
+    /// For the last 256 rings before it, the latest first, the low 32 bits of the fingerprint, little-endian.
+    #[prost(bytes = "bytes", tag = "21")]
+    pub ancestors: ::prost::bytes::Bytes,
 }
 /// The namespaces of a ring, and how far a change of them or of its partitions is.
 #[derive(Clone, PartialEq, ::prost::Message)]

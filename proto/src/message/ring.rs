@@ -33,13 +33,14 @@ const AGREED_MAX: usize = 1 << 16;
 
 /// Encodes a ring.
 pub(crate) fn encode(ring: &Ring) -> Bytes {
-    let Lineage { level, generations, absent, dropped, .. } = ring.lineage();
+    let Lineage { level, generations, absent, dropped, ancestors, .. } = ring.lineage();
     let absent = absent.iter().flat_map(|(seat, epoch)| [seat.0, epoch.0]);
     let ring = wire::Ring {
         level: *level,
         generations: from_since(ring.epoch(), generations),
         absent: absent.flat_map(u64::to_le_bytes).collect(),
         dropped: if dropped.is_empty() { Bytes::new() } else { app::encode(dropped) },
+        ancestors: ancestors.iter().flat_map(|it| it.to_le_bytes()).collect(),
         ..ring.to_parts().into()
     };
     ring.encode_to_vec().into()
@@ -51,6 +52,7 @@ pub(crate) fn decode(bytes: Bytes, limits: &WireLimits) -> Result<Ring, WireErro
     let ring = wire::Ring::decode(bytes).map_err(|error| WireError::malformed("a ring", &error))?;
     let (level, generations, mut absent, dropped) =
         (ring.level, ring.generations.clone(), ring.absent.clone(), ring.dropped.clone());
+    let ancestors = ring.ancestors.clone();
     let (parts, mut lineage) = (Parts::try_from(ring)?, Lineage::default());
     lineage.level = level;
     if !generations.is_empty() {
@@ -64,6 +66,7 @@ pub(crate) fn decode(bytes: Bytes, limits: &WireLimits) -> Result<Ring, WireErro
     if !dropped.is_empty() {
         lineage.dropped = app::decode(&dropped).map_err(|error| malformed(error.to_string()))?;
     }
+    lineage.ancestors = ancestors.as_chunks().0.iter().copied().map(u32::from_le_bytes).collect();
     let ring = Ring::from_parts(parts).and_then(|ring| ring.with_lineage(lineage));
     ring.map_err(|error| malformed(error.to_string()))
 }

@@ -152,14 +152,18 @@ fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
     let mut doubting = state.clone();
     let fork = Fork { since: Wall(9), shared_with: [10].into(), put_back: [13].into() };
     doubting.ledger.doubts = Doubts { unheard: [(7, Wall(8))].into(), fork, is_given_up: true };
+    let descendant = state.ring.as_ref().map(|ring| Arc::new(ring.hold(Wall(1), true)));
+    let descended = State { ring: descendant, ..state.clone() };
     let samples = [
         ("testimony", encode(&testimony, WireVersion::V6)),
         ("kept", kept::encode(who, &state)),
         ("doubts", kept::encode(who, &doubting)),
+        ("ancestors", kept::encode(who, &descended)),
     ];
     let golden = crate::golden::file("level", &samples);
     assert_eq!(golden, samples.map(|(word, bytes)| (word.to_owned(), bytes)));
     assert_eq!(decode(golden[0].1.clone(), &WireLimits::default()), Ok(testimony));
     assert_eq!((golden[1].1[14], kept::decode(golden[1].1.clone())), (4, Ok((who, state))));
     assert_eq!(kept::decode(golden[2].1.clone()), Ok((who, doubting)));
+    assert_eq!(kept::decode(golden[3].1.clone()), Ok((who, descended)));
 }

@@ -364,7 +364,7 @@ fn fork_and_recover(are_tied: bool) {
     shell(r#"cp -r "$0" "$1""#);
     cluster.launch(2);
     write(&cluster, "%7Bt%7Dfirst");
-    for name in ["a", "b", "c"].into_iter().filter(|_| !are_tied) {
+    for name in ["a", "b", "c"].into_iter().take(if are_tied { 1 } else { 3 }) {
         until("the ring changes", PATIENCE, || {
             order(&cluster, &format!("namespace create {name}")).0 == Some(0)
         });
@@ -380,6 +380,11 @@ fn fork_and_recover(are_tied: bool) {
     write(&cluster, "%7Bt%7Dforked");
     let at_n2 = format!("--address {}", cluster.http(1));
     let order_n2 = |words: &str| run(&Vec::from_iter(words.split(' ').chain(at_n2.split(' '))));
+    let create = "namespace create space --consistency quorum";
+    until("the fork has a namespace", PATIENCE, || order_n2(create).0 == Some(0));
+    until("it has a key", PATIENCE, || {
+        cluster.client(1).put("/v1/kv/space/k", "v").is_some_and(|it| it.status == 204)
+    });
     until("the fork has as many rings", PATIENCE, || {
         let own = epoch(&cluster, 1);
         let has_enough = !are_tied || own >= known;
@@ -406,6 +411,10 @@ fn fork_and_recover(are_tied: bool) {
     for at in 0..3 {
         assert_eq!(cluster.redis(at).ask("MGET {t}first {t}forked"), "*[v $-1]");
     }
+    assert!(cluster.said(1).contains("gone on from before a namespace was created"));
+    until("the name is free", PATIENCE, || order(&cluster, create).0 == Some(0));
+    cluster.wait_replicated();
+    assert_eq!(cluster.client(0).get("/v1/kv/space/k?r=3").unwrap().status, 404);
 }
 
 #[test]

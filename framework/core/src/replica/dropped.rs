@@ -2,16 +2,56 @@
 //!
 //! A drop deletes the keys at all owners. A former owner or a fallback may have others, and would hand them to a later
 //! namespace of that name. It must learn the present layout first, so it removes them then.
+//!
+//! The same holds for a namespace that was created by nodes which the cluster has gone on without.
 
 use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
 
+use crate::actor::Outbox;
 use crate::id::Epoch;
-use crate::replica::ReplicaStore;
+use crate::replica::{Loss, Out, ReplicaStore};
 use crate::ring::Ring;
+use crate::storage::Change;
 
 impl ReplicaStore {
+    /// Sets aside the records of the namespaces that only the history of the ring `before` has had.
+    pub(super) fn set_undefined_aside(
+        &mut self,
+        ring: &Ring,
+        before: &Ring,
+        out: &mut Outbox<Out>,
+    ) {
+        if ring.defined_at() == before.defined_at() {
+            return;
+        }
+        let names = ring.never_had(before);
+        if names.is_empty() {
+            return;
+        }
+        let (partition, mut keys, mut values) = (self.partition, Vec::new(), Vec::new());
+        self.table.scan(Bound::Unbounded, &mut |key, held| {
+            if self.apps.origin_of(key).and_then(|it| it.1).is_some_and(|it| names.contains(&it)) {
+                let (key, record) =
+                    (Bytes::copy_from_slice(key), held.cached().map(|it| it.to_record()));
+                keys.push(key.clone());
+                values.extend(held.value.is_some().then_some(Change::SetAside {
+                    partition,
+                    key,
+                    record,
+                }));
+            }
+            ControlFlow::Continue(())
+        });
+        if !values.is_empty() {
+            out.push(Out::Lost(Loss::Undefined(values.len())));
+        }
+        self.changes.iter_mut().for_each(|all| all.append(&mut values));
+        keys.into_iter().for_each(|key| self.remove(key));
+        self.hints.since.take_if(|_| self.table.stats().is_empty());
+    }
+
     /// Removes the records of the namespaces that were dropped up to `ring`, which follows the one `before`.
     pub(super) fn remove_dropped(&mut self, ring: &Ring, before: Option<&Ring>) {
         let is_outsider = self.place.is_outsider();

@@ -7,7 +7,9 @@ use crate::id::Epoch;
 use crate::key::Partitions;
 use crate::quorum::REPLICAS_MAX;
 use crate::ring::terms::Terms;
-use crate::ring::{Layout, Member, Parts, Placement, Reason, Ring, RingError, Shape, Strategy};
+use crate::ring::{
+    Layout, Lineage, Member, Parts, Placement, Reason, Ring, RingError, Shape, Strategy,
+};
 use crate::ring::{balanced, change, full, modulo, rendezvous, tokens};
 
 /// What a ring is made from.
@@ -74,7 +76,7 @@ impl Ring {
 
     /// The ring of `parts`, with this one's placement and lineage.
     pub(super) fn with(&self, parts: Parts) -> Self {
-        let lineage = self.lineage.carried(self.partitions(), &parts);
+        let lineage = Lineage::carried(self, &parts);
         Self::of(parts).descended(lineage).placed_by(self.placement.as_ref())
     }
 }

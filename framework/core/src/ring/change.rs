@@ -287,6 +287,10 @@ impl Ring {
         // The lost voters' rings may have changed any partition.
         parts.layout_epochs = vec![parts.epoch; parts.layout_epochs.len()];
         parts.shape.is_paused = false;
+        // They may also have other namespaces under the present date.
+        if self.is_finalized() && parts.shape.definitions.is_some() {
+            parts.shape.defined_at = parts.epoch;
+        }
         parts.decided_at = now;
         self.with(parts)
     }

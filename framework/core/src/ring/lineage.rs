@@ -11,7 +11,6 @@ use std::collections::BTreeMap;
 
 use crate::actor::Wall;
 use crate::id::{Epoch, PartitionId, Seat};
-use crate::key::Partitions;
 use crate::ring::{Parts, Reason, Ring, RingError};
 
 /// The feature level of this release. It brings generations and checkpoints.
@@ -19,6 +18,8 @@ pub const FEATURE_LEVEL: u32 = 7;
 
 /// How many dropped namespaces a ring remembers.
 const DROPPED_MAX: usize = 256;
+/// How many of its ancestors a ring remembers.
+const ANCESTORS_MAX: usize = 256;
 
 /// The fields of a ring besides its [`Parts`]. The default is that of a ring without a feature level.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -32,15 +33,23 @@ pub struct Lineage {
     pub absent: BTreeMap<Seat, Epoch>,
     /// For the namespaces that were removed last, the epoch of that ring. It ended the layouts of all their records.
     pub dropped: BTreeMap<String, Epoch>,
+    /// The low halves of the fingerprints of the rings before it, the latest first, back to the last jump of the epoch.
+    pub ancestors: Vec<u32>,
 }
 
 impl Lineage {
-    /// This lineage of `before` partitions, for a ring of `parts`.
-    pub(super) fn carried(&self, before: Partitions, parts: &Parts) -> Self {
-        let mut next = self.clone();
+    /// The lineage of `ring`, for a ring of `parts` that is made from it.
+    pub(super) fn carried(ring: &Ring, parts: &Parts) -> Self {
+        let (mut next, before) = (ring.lineage.clone(), ring.partitions());
+        if parts.epoch == ring.epoch().next() && ring.is_finalized() {
+            next.ancestors.insert(0, ring.mark());
+            next.ancestors.truncate(ANCESTORS_MAX);
+        } else if parts.epoch != ring.epoch() {
+            next.ancestors.clear();
+        }
         next.absent.retain(|seat, _| parts.members.iter().any(|member| member.seat() == *seat));
-        if before != parts.partitions && !self.generations.is_empty() {
-            let of = |part: PartitionId| self.generations[usize::from(part.0)];
+        if before != parts.partitions && !next.generations.is_empty() {
+            let of = |part: PartitionId| ring.lineage.generations[usize::from(part.0)];
             let latest = |it| before.across(parts.partitions, it).map(of).max().unwrap_or_default();
             next.generations = parts.partitions.iter().map(latest).collect();
         }
@@ -57,6 +66,8 @@ impl Lineage {
             say(name.as_bytes());
             say(&epoch.0.to_le_bytes());
         }
+        // Its parent's fingerprint covers the others.
+        self.ancestors.first().into_iter().for_each(|parent| say(&parent.to_le_bytes()));
     }
 }
 
@@ -82,6 +93,9 @@ impl Ring {
             || lineage.dropped.values().any(|it| *it > self.epoch())
         {
             return Err(RingError::Malformed { what: "its dropped namespaces do not fit" });
+        }
+        if lineage.ancestors.len() > ANCESTORS_MAX {
+            return Err(RingError::Malformed { what: "it has too many ancestors" });
         }
         Ok(self.descended(lineage))
     }
@@ -139,38 +153,35 @@ impl Ring {
         self.descended(lineage)
     }
 
-    /// A namespace which shows that this later ring does not descend from `known`, as after a disk was put back. It is gone
-    /// and was never dropped, or it differs under one [date](Ring::defined_at), so a node would go on with the old one.
-    pub(crate) fn contradicts<'k>(&'k self, known: &'k Self) -> Option<&'k String> {
-        if !known.is_finalized() || self.epoch() <= known.epoch() {
-            return None;
-        }
-        let (ours, theirs) = self.definitions().zip(known.definitions())?;
-        let dropped = &self.lineage.dropped;
-        let lists_all = dropped.len() < DROPPED_MAX && !self.is_recovered_since(known);
-        let is_lost = |name| lists_all && !ours.contains_key(name) && !dropped.contains_key(name);
-        let is_stale =
-            |name| self.defined_at() == known.defined_at() && ours.get(name) != theirs.get(name);
-        theirs.keys().chain(ours.keys()).find(|name| is_lost(*name) || is_stale(*name))
+    #[expect(clippy::cast_possible_truncation, reason = "the low half of a hash is one, too")]
+    fn mark(&self) -> u32 {
+        self.fingerprint as u32
     }
 
-    /// Whether this later ring is of a fork beside `known`: much the same voters, and a layout that `known` should have
-    /// and has not. Writes under that layout would lose against older records.
-    pub(crate) fn is_beside(&self, known: &Self) -> bool {
-        if !known.is_finalized() || self.epoch() <= known.epoch() {
-            return false;
-        }
-        let differs = |it| {
-            self.partitioning() != known.partitioning()
-                || self.layout_epoch(it) != known.layout_epoch(it)
-                || self.owners(it, self.replicas()) != known.owners(it, known.replicas())
+    /// Whether this later ring descends from another ring of the epoch of `known`, as after a disk was put back.
+    pub(crate) fn is_apart_from(&self, known: &Self) -> bool {
+        let between = self.epoch().0.checked_sub(known.epoch().next().0);
+        let ancestor = between.and_then(|it| self.lineage.ancestors.get(usize::try_from(it).ok()?));
+        ancestor.is_some_and(|it| *it != known.mark())
+    }
+
+    /// A namespace that differs between this later ring and `known` under one [date](Ring::defined_at). The two are of
+    /// different histories, and a node would go on with the old definition.
+    pub(crate) fn contradicts<'k>(&'k self, known: &'k Self) -> Option<&'k String> {
+        let is_later = known.is_finalized() && self.epoch() > known.epoch();
+        let (ours, theirs) = (self.definitions().zip(known.definitions()))
+            .filter(|_| is_later && self.defined_at() == known.defined_at())?;
+        theirs.keys().chain(ours.keys()).find(|name| ours.get(*name) != theirs.get(*name))
+    }
+
+    /// The namespaces of `known` that this ring neither has nor has dropped since. Another history has created them.
+    pub(crate) fn never_had<'k>(&self, known: &'k Self) -> Vec<&'k str> {
+        let is_unknown = |name: &&String| {
+            self.definitions().is_some_and(|all| !all.contains_key(*name))
+                && self.lineage.dropped.get(*name) <= known.lineage.dropped.get(*name)
         };
-        let shared = known.voters().iter().filter(|it| self.voters().contains(it)).count();
-        shared * 2 > known.voters().len()
-            && self
-                .partitions()
-                .iter()
-                .any(|it| self.layout_epoch(it) <= known.epoch() && differs(it))
+        let all = known.definitions().filter(|_| known.is_finalized());
+        all.into_iter().flat_map(BTreeMap::keys).filter(is_unknown).map(String::as_str).collect()
     }
 
     /// This undecided ring, which removes the namespace `name`.
@@ -199,6 +210,7 @@ impl Ring {
 mod tests {
     use super::*;
     use crate::id::NodeName;
+    use crate::key::Partitions;
     use crate::ring::tests::ring_by;
     use crate::ring::{Definition, Definitions, Member, Strategy};
 
@@ -234,23 +246,25 @@ mod tests {
     }
 
     #[test]
-    fn a_ring_contradicts_one_whose_namespaces_it_cannot_have_had() {
+    fn a_ring_contradicts_one_with_other_namespaces_of_the_same_date_until_a_recovery() {
         let base = define(&ring().finalized(), "a", true);
-        let (known, later) = (define(&base, "x", true), |ring: Ring| ring.finalize(Wall(2)));
-        let named = |ring: Ring, known| ring.contradicts(known).cloned();
-        assert_eq!(named(later(define(&known, "x", false)), &known), None);
-        assert_eq!(named(later(define(&known, "y", true)), &known), None);
-        assert_eq!(named(define(&later(base.clone()), "y", true), &known).as_deref(), Some("x"));
-        let unchanged = define(&base, "a", true);
-        assert_eq!(named(later(known.clone()), &unchanged).as_deref(), Some("x"));
+        let (known, later) = (define(&base, "x", true), |ring: Ring| ring.hold(Wall(2), true));
+        let named = |ring: Ring| ring.contradicts(&known).cloned();
+        assert_eq!(named(later(known.clone())), None);
+        assert_eq!(named(define(&later(base.clone()), "y", true)), None);
+        let other = define(&base, "y", true);
+        assert_eq!(named(later(other.clone())).as_deref(), Some("x"));
+        assert_eq!(named(other.recover(Wall(2), &[], Seat(0))), None);
     }
 
     #[test]
-    fn a_drop_that_a_ring_has_forgotten_is_no_contradiction() {
-        let known = define(&ring().finalized(), "x", true);
-        let drop = |ring: Ring, name: usize| ring.finalize(Wall(1)).dropping(&name.to_string());
-        let later = (0..DROPPED_MAX).fold(define(&known, "x", false), drop);
-        assert_eq!((later.lineage().dropped.get("x"), later.contradicts(&known)), (None, None));
+    fn a_ring_never_had_a_namespace_that_it_lacks_and_has_not_dropped_since() {
+        let base = define(&define(&define(&ring().finalized(), "a", true), "x", true), "x", false);
+        let known = define(&define(&base, "x", true), "y", true);
+        assert_eq!(base.recover(Wall(2), &[], Seat(0)).never_had(&known), ["x", "y"]);
+        assert!(define(&define(&known, "x", false), "y", false).never_had(&known).is_empty());
+        let old = define(&ring(), "x", true);
+        assert!(define(&old, "x", false).never_had(&old).is_empty(), "it remembers no drop");
     }
 
     #[test]
@@ -259,41 +273,23 @@ mod tests {
     }
 
     #[test]
-    fn a_ring_with_only_half_of_the_voters_of_another_is_not_beside_it() {
+    fn a_ring_is_apart_from_one_that_is_not_among_its_last_ancestors() {
         let base = ring().finalized();
-        let seats = base.voters().to_vec();
-        let with_voter = |ring: Ring, at: usize| {
-            ring.succeed(Wall(1), Parts { voters: vec![seats[0], seats[at]], ..ring.to_parts() })
-        };
-        let known = with_voter(base.depose(Wall(1), vec![seats[0]]), 1);
-        let fork = |at| with_voter(base.hold(Wall(1), true).hold(Wall(1), false), at);
-        assert_eq!([1, 2].map(|at| fork(at).is_beside(&known)), [true, false]);
+        let after =
+            |ring: &Ring, count| (0..count).fold(ring.clone(), |it, _| it.hold(Wall(1), true));
+        let known = base.hold(Wall(1), false);
+        let counts = [0, 1, 2, ANCESTORS_MAX + 1, ANCESTORS_MAX + 2];
+        let are_apart = counts.map(|count| after(&base, count).is_apart_from(&known));
+        assert_eq!(are_apart, [false, false, true, true, false]);
+        assert!(counts.iter().all(|count| !after(&known, *count).is_apart_from(&known)));
+        assert!(after(&ring(), 2).lineage().ancestors.is_empty(), "older nodes would lose them");
     }
 
     #[test]
-    fn a_ring_is_beside_one_whose_layouts_it_has_missed_until_it_has_changed_them_all() {
-        let (base, hold) = (ring().finalized(), |ring: &Ring| ring.hold(Wall(1), true));
-        let seats = base.voters().to_vec();
-        let (known, fork) = (base.depose(Wall(1), vec![seats[0]]), hold(&hold(&base)));
-        assert!(fork.is_beside(&known) && !known.is_beside(&fork));
-        assert!(!hold(&known).is_beside(&known) && !fork.is_beside(&base));
-        assert!(!fork.recover(Wall(1), &[], seats[0]).is_beside(&known));
-        let mut rivals =
-            [0, 1].map(|at| base.recover(Wall(1), &[seats[at], seats[2]], Seat(at as u64)));
-        rivals[0] = hold(&hold(&rivals[0]));
-        assert!(!rivals[0].is_beside(&rivals[1]), "of two recoveries, the higher one wins");
-    }
-
-    #[test]
-    fn a_ring_is_beside_one_with_other_owners_under_the_same_layout_epochs() {
-        let base = ring().finalized();
-        let without = |at: usize| base.without(Wall(1), &[base.voters()[at]], &[]).unwrap();
-        let with_voters = |ring: Ring| {
-            ring.succeed(Wall(1), Parts { voters: vec![base.voters()[2]], ..ring.to_parts() })
-        };
-        let (known, fork) = (with_voters(without(0)), with_voters(without(1)).hold(Wall(1), true));
-        assert_eq!(fork.parts.layout_epochs, known.parts.layout_epochs);
-        assert!(fork.is_beside(&known));
+    fn of_two_recoveries_the_higher_is_not_apart_from_the_lower() {
+        let base = ring().finalized().hold(Wall(1), true).hold(Wall(1), false);
+        let [lower, higher] = [0, 1].map(|by| base.recover(Wall(1), &[], Seat(by)));
+        assert!(!higher.is_apart_from(&lower) && !higher.hold(Wall(1), true).is_apart_from(&lower));
     }
 
     #[test]
@@ -311,7 +307,7 @@ mod tests {
         let (began, none) = (ring.epoch(), Epoch::NONE);
         for (count, wanted) in [(8, &[none, none, began, began][..]), (2, &[began, none])] {
             let parts = Parts { partitions: Partitions::new(count).unwrap(), ..ring.to_parts() };
-            let carried = ring.lineage().carried(ring.partitions(), &parts);
+            let carried = Lineage::carried(&ring, &parts);
             assert_eq!(carried.generations[..wanted.len()], *wanted);
         }
     }

@@ -165,7 +165,8 @@ impl NodePort<Control> for ControlPort {
             ControlOut::DeclaredLost { by, forked: Some(name) } => {
                 let reason = format!(
                     "the cluster's ring and this node's are of two histories, which differ in the namespace {name}, as after \
-                     a disk was put back to a snapshot; move the data directories of the side that was put back away, and start all nodes"
+                     a disk was put back to a snapshot; stop all nodes of the side that is to be given up, move their data directories away, and only then \
+                     start them; keep those, since they may have the only copies of some partitions"
                 );
                 self.stopper.fail(crate::NodeFailure::Refused { peer: by, reason });
             }

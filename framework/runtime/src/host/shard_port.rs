@@ -328,6 +328,12 @@ fn log_loss(partition: PartitionId, loss: Loss) {
             "the partition has gone on without this node's agreed records, so they are dropped here. With a data \
              directory, their values are in `records.set-aside`"
         ),
+        Loss::Undefined(values) => tracing::error!(
+            %partition,
+            values,
+            "the cluster has gone on from before a namespace was created, so its records are dropped here. With a data \
+             directory, their values are in `records.set-aside`"
+        ),
         Loss::Unchecked => tracing::error!(
             %partition,
             "a majority of the owners is lost while this node had only a part of some changes: run `peer-ring check`"

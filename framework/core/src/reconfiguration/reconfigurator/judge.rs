@@ -31,8 +31,8 @@ impl Reconfigurator {
     pub(super) fn witness_with_another_ring(&self) -> Option<&NodeStatus> {
         let epoch = self.ring().filter(|_| self.verdict() == Verdict::RolledBack)?.epoch();
         self.unrefuted().find(|peer| {
-            let is_tied = peer.epoch == epoch && self.witness.rivals.contains(&peer.member.seat());
-            (is_tied || (Epoch::NONE.next()..epoch).contains(&peer.epoch))
+            let is_rival = self.witness.rivals.contains(&peer.member.seat());
+            (is_rival || (Epoch::NONE.next()..epoch).contains(&peer.epoch))
                 && !crate::planted!("recovers-from-the-ring-of-a-fork")
         })
     }

@@ -39,12 +39,15 @@ impl Reconfigurator {
     }
 
     /// Whether this node keeps its ring, since the later `ring` is of another history and nothing refutes its own. The
-    /// recovery that ends a fork is ahead of both.
+    /// recovery that ends a fork is ahead of both. A refuted member waits for that too, if `ring` `contradicts` its own.
     fn outlasts(&self, ring: &Ring, contradicts: bool) -> bool {
-        self.ring().is_some_and(|known| contradicts || ring.is_beside(known))
-            && ring.member(self.seat).is_some()
-            && self.verdict() != Verdict::RolledBack
-            && !crate::planted!("ring-of-a-fork-is-adopted")
+        match self.verdict() {
+            Verdict::RolledBack => contradicts && ring.member(self.seat).is_some(),
+            Verdict::Trusted | Verdict::Pending => {
+                self.ring().is_some_and(|known| ring.is_apart_from(known))
+                    && !crate::planted!("ring-of-a-fork-is-adopted")
+            }
+        }
     }
 
     /// Whether `ring` has gone on without the agreed records of this node. They may be of batches that no other node

@@ -33,16 +33,23 @@ impl App for Namespaced {
     }
 }
 
-/// Whether the replica `index` keeps a record from before a drop, and one from the ring of the drop.
-fn keeps(index: usize) -> [bool; 2] {
+fn namespaced(index: usize) -> World {
     let mut world = World::of(index, false);
     world.store.apps = Apps::new();
     world.store.apps.add(Namespaced).unwrap();
+    world
+}
+
+fn define(ring: &Ring, name: &str, is_there: bool) -> Ring {
     let (app, settings, logged_since) = (AppId::of(sample::APP), Default::default(), Epoch::NONE);
-    let definition = Definition { app, n: 3, r: None, w: None, settings, logged_since };
-    let define =
-        |ring: Ring, to| ring.define(Wall(1), &Definitions::new(), (NAMESPACE, to), (false, false));
-    let ring = define(define(world.ring.finalize(Wall(1)), Some(definition)), None);
+    let to = is_there.then_some(Definition { app, n: 3, r: None, w: None, settings, logged_since });
+    ring.define(Wall(1), &Definitions::new(), (name, to), (false, false))
+}
+
+/// Whether the replica `index` keeps a record from before a drop, and one from the ring of the drop.
+fn keeps(index: usize) -> [bool; 2] {
+    let mut world = namespaced(index);
+    let ring = define(&define(&world.ring.finalize(Wall(1)), NAMESPACE, true), NAMESPACE, false);
     let mut entries = [entry("old", 1, 10), entry("new", 2, 20)];
     entries[1].record.freshness.version.epoch = ring.epoch();
     entries.iter().for_each(|it| world.store.table.put(&it.key, it.record.view()));
@@ -58,4 +65,20 @@ fn an_outsider_removes_only_the_records_from_before_a_drop() {
 #[test]
 fn an_owner_that_has_caught_up_removes_no_record_at_a_drop() {
     assert_eq!(keeps(0), [true, true]);
+}
+
+#[test]
+fn an_owner_sets_aside_only_the_namespace_that_its_next_ring_never_had() {
+    let found = [NAMESPACE, "other"].map(|forked| {
+        let mut world = namespaced(0);
+        let common = if forked == NAMESPACE { "other" } else { NAMESPACE };
+        let base = define(&world.ring.finalize(Wall(1)), common, true);
+        world.tell(In::Ring(define(&base, forked, true).into()));
+        let held = entry("a", 1, 10);
+        world.store.table.put(&held.key, held.record.view());
+        let told = world.tell(In::Ring(base.recover(Wall(1), &[], Seat(0)).into()));
+        let is_told = told.iter().any(|it| matches!(it, Out::Lost(Loss::Undefined(1))));
+        (world.store.table.get(&held.key).is_some(), is_told)
+    });
+    assert_eq!(found, [(false, true), (true, false)]);
 }

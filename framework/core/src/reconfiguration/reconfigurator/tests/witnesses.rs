@@ -24,6 +24,12 @@ fn doubting_c() -> Nodes {
     nodes
 }
 
+fn define(ring: &Ring, name: &str) -> Ring {
+    let (app, settings, logged_since) = (crate::id::AppId(1), Default::default(), Epoch::NONE);
+    let definition = Definition { app, n: 3, r: None, w: None, settings, logged_since };
+    ring.define(Wall(1), &Definitions::new(), (name, Some(definition)), (false, false))
+}
+
 impl Nodes {
     fn at(&self, name: &str) -> &Reconfigurator {
         self.nodes[&seat(name)].control.reconfigurator()
@@ -267,20 +273,28 @@ fn a_refuted_node_leaves_the_recovery_to_a_witness_with_another_ring_of_its_epoc
 }
 
 #[test]
-fn a_member_keeps_a_namespace_that_a_later_ring_never_had_and_says_so() {
+fn a_member_keeps_its_ring_against_a_later_one_of_another_history_and_says_so() {
     let mut nodes = three();
-    let (app, settings, logged_since) = (crate::id::AppId(1), Default::default(), Epoch::NONE);
-    let definition = Definition { app, n: 3, r: None, w: None, settings, logged_since };
-    let define = |ring: &Ring, name| {
-        ring.define(Wall(1), &Definitions::new(), (name, Some(definition.clone())), (false, false))
-    };
     let own = define(&nodes.ring("a"), "x");
     let other = define(&nodes.ring("a").hold(Wall(1), true), "y");
-    assert!(!other.is_beside(&own));
     nodes.show_to_a(&own);
     nodes.show_as_that_of_b(&other);
     assert_eq!((nodes.epoch("a"), nodes.doubted_by("a")), (own.epoch(), vec![seat("b")]));
     assert!(nodes.trouble_of_a().contains("of two histories"), "{}", nodes.trouble_of_a());
+}
+
+#[test]
+fn a_refuted_member_waits_for_the_recovery_if_it_would_miss_the_change_of_its_namespaces() {
+    let mut nodes = three();
+    let [own, other] = ["x", "y"].map(|name| define(&nodes.ring("a"), name));
+    nodes.show_to_a(&own);
+    nodes.testify_to_a("b", nodes.refutation_of("a", "b"));
+    nodes.show_as_that_of_b(&other.hold(Wall(1), true));
+    assert_eq!(nodes.epoch("a"), own.epoch());
+    assert!(nodes.trouble_of_a().contains("`peer-ring status` on b"), "{}", nodes.trouble_of_a());
+    let recovered = other.recover(Wall(1), &[], seat("b"));
+    nodes.show_to_a(&recovered);
+    assert_eq!(nodes.epoch("a"), recovered.epoch());
 }
 
 #[test]
@@ -311,17 +325,11 @@ fn a_refuted_node_leaves_the_recovery_to_a_witness_with_an_earlier_ring_but_not_
 }
 
 #[test]
-fn a_refuted_node_reports_no_fork_with_a_rival_whose_ring_is_later() {
+fn no_operator_is_asked_to_choose_once_either_rival_is_refuted() {
     let mut nodes = three();
     nodes.testify_to_a("b", nodes.refutation_of("a", "b"));
     nodes.make_b_a_rival();
-    nodes.tell_epoch_of_b(nodes.epoch("a").next());
-    assert!(nodes.at("a").witness_with_another_ring().is_none());
     assert!(nodes.at("a").unrefuted_rival().is_none());
-}
-
-#[test]
-fn no_operator_is_asked_to_choose_once_the_rival_is_refuted() {
     let mut nodes = three();
     nodes.make_b_a_rival();
     assert!(nodes.at("a").unrefuted_rival().is_some());
@@ -341,12 +349,14 @@ fn a_former_member_with_another_ring_is_no_rival() {
 }
 
 #[test]
-fn a_member_adopts_the_ring_of_another_history_that_has_evicted_it() {
+fn a_member_adopts_the_ring_of_another_history_that_has_evicted_it_once_it_is_given_up() {
     let mut nodes = three();
     let own = nodes.ring("a").depose(Wall(1), vec![seat("c")]);
     let other = nodes.ring("a").without(Wall(1), &[seat("a")], &[]).unwrap().hold(Wall(1), true);
     nodes.show_to_a(&own);
-    assert!(other.is_beside(&own));
+    nodes.show_to_a(&other);
+    assert_eq!(nodes.epoch("a"), own.epoch());
+    nodes.dismiss_a(other.epoch());
     nodes.show_to_a(&other);
     assert_eq!(nodes.epoch("a"), other.epoch());
 }
