@@ -349,7 +349,6 @@ impl ReplicaStore {
         let was_orphaned = self.is_orphaned();
         self.restart_poll();
         let before = self.place.shared_ring();
-        before.iter().for_each(|before| self.set_undefined_aside(&ring, before, out));
         if self.place.set_ring(Arc::clone(&ring), self.may_hold_obsolete()) {
             if before.is_none() {
                 self.resume_checkpoint();
@@ -468,6 +467,7 @@ impl Actor for ReplicaStore {
             In::Leads(counts) => self.place.set_leads(counts),
             In::Polled(fence) => self.end_poll(now, fence, out),
             In::RolledBack(fork) => self.follow_rollback(now, &fork, out),
+            In::Undefined(names) => self.set_undefined_aside(&names, out),
             In::Drop => self.drop_all(out),
         }
         if !self.checkpointer.is_whole() {

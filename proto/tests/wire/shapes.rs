@@ -151,9 +151,11 @@ fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
     );
     let mut doubting = state.clone();
     let fork = Fork { since: Wall(9), shared_with: [10].into(), put_back: [13].into() };
-    doubting.ledger.doubts = Doubts { unheard: [(7, Wall(8))].into(), fork, is_given_up: true };
+    doubting.ledger.doubts =
+        Doubts { unheard: [(7, Wall(8))].into(), fork, is_given_up: true, ..Doubts::default() };
     let descendant = state.ring.as_ref().map(|ring| Arc::new(ring.hold(Wall(1), true)));
-    let descended = State { ring: descendant, ..state.clone() };
+    let mut descended = State { ring: descendant, ..state.clone() };
+    descended.ledger.doubts.undefined.insert("forked".to_owned());
     let samples = [
         ("testimony", encode(&testimony, WireVersion::V6)),
         ("kept", kept::encode(who, &state)),

@@ -411,7 +411,7 @@ fn fork_and_recover(are_tied: bool) {
     for at in 0..3 {
         assert_eq!(cluster.redis(at).ask("MGET {t}first {t}forked"), "*[v $-1]");
     }
-    assert!(cluster.said(1).contains("gone on from before a namespace was created"));
+    assert!(cluster.said(1).contains("gone on without a namespace"));
     until("the name is free", PATIENCE, || order(&cluster, create).0 == Some(0));
     cluster.wait_replicated();
     assert_eq!(cluster.client(0).get("/v1/kv/space/k?r=3").unwrap().status, 404);

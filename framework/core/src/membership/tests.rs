@@ -271,6 +271,21 @@ fn an_answer_that_was_long_on_its_way_sets_no_bounds_to_the_wall_clock_back() {
 }
 
 #[test]
+fn a_probe_that_was_long_on_its_way_widens_no_bounds_to_the_wall_clock() {
+    let mut world = World::linked();
+    let interval = Settings::default().probe_interval;
+    // The peer reads its clock on receiving the probe, and the response takes no time.
+    let sets_bounds = [Duration::ZERO, interval * 9 / 10].map(|delay| {
+        world.pass(interval + delay);
+        let wall = Some(Wall(1_000_000).after(Duration::from_nanos(world.now.tick.0)));
+        let (from, id) = (seat("b"), probe_id(world.membership.probes));
+        let said = world.tell(In::ProbeAnswered { from, id, wall, tick: None });
+        said.iter().any(|out| matches!(out, Out::Clocks(_)))
+    });
+    assert_eq!(sets_bounds, [true, false]);
+}
+
+#[test]
 fn a_slow_network_corrects_no_clock_that_is_right() {
     let right = |tick: Instant| Wall(1_000_000).after(Duration::from_nanos(tick.0));
     let interval = Settings::default().probe_interval;
@@ -282,6 +297,25 @@ fn a_slow_network_corrects_no_clock_that_is_right() {
     let (tick, own) = (world.now.tick, right(world.now.tick));
     let agreed = |wall| world.membership.clocks.agree(Now { tick, wall }).wall;
     assert_eq!([own, Wall(own.0 + 700)].map(agreed), [own, Wall(own.0 + 50)]);
+}
+
+#[test]
+fn slow_probes_put_no_clock_forward_that_is_right() {
+    let right = |tick: Instant| Wall(1_000_000).after(Duration::from_nanos(tick.0));
+    let interval = Settings::default().probe_interval;
+    let mut world = World::linked();
+    world.see("c", "host:2");
+    world.link_up("c");
+    world.pass(interval);
+    // The peers read their clocks only at the end of the round trip.
+    world.pass(interval * 9 / 10);
+    let now = Now { wall: right(world.now.tick), ..world.now };
+    for from in ["b", "c"].map(seat) {
+        let (id, _) = *world.membership.peers[&from].probed.back().unwrap();
+        world.tell(In::ProbeAnswered { from, id, wall: Some(now.wall), tick: None });
+    }
+    let agreed = |wall| world.membership.clocks.agree(Now { wall, ..now }).wall;
+    assert_eq!([now.wall, Wall(0)].map(agreed), [now.wall, Wall(now.wall.0 - 50)]);
 }
 
 #[test]

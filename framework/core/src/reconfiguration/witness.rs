@@ -82,6 +82,9 @@ pub struct Doubts {
     pub fork: Fork,
     /// Whether it was given up or refuted as a former member, and no ring has named it since.
     pub is_given_up: bool,
+    /// The namespaces that it had before a refutation or a recovery, and that no ring has defined since. Its replicas set
+    /// their records aside, also after a crash.
+    pub undefined: BTreeSet<String>,
 }
 
 /// The time in which a node may have served with a disk that was put back, or together with such a disk.
@@ -141,13 +144,14 @@ impl Ledger {
     /// only read. The parts after that may be missing.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        let Doubts { unheard, fork: Fork { since, shared_with, put_back }, is_given_up } =
+        let Doubts { unheard, fork: Fork { since, shared_with, put_back }, is_given_up, undefined } =
             &self.doubts;
         let first = (self.count, self.vote, BTreeMap::<u64, [u64; 4]>::new());
         let parts = (first, (unheard, since, shared_with), (put_back, is_given_up, &self.runs));
-        match self.records_written {
-            0 => encode(&parts),
-            written => encode(&(parts, written)),
+        match (self.records_written, undefined.is_empty()) {
+            (0, true) => encode(&parts),
+            (written, true) => encode(&(parts, written)),
+            (written, false) => encode(&(parts, written, undefined)),
         }
     }
 
@@ -160,8 +164,9 @@ impl Ledger {
         for (seat, [vote, run, began, count]) in last {
             runs.note(Seat(seat), Reading { vote, run, began, count, started: Wall::default() });
         }
-        let doubts = Doubts { unheard, fork: Fork { since, shared_with, put_back }, is_given_up };
-        let records_written = next_part(&mut bytes)?;
+        let (records_written, undefined) = (next_part(&mut bytes)?, next_part(&mut bytes)?);
+        let fork = Fork { since, shared_with, put_back };
+        let doubts = Doubts { unheard, fork, is_given_up, undefined };
         bytes.is_empty().then_some(Self { count, vote, runs, doubts, records_written })
     }
 
@@ -330,7 +335,7 @@ mod tests {
         let doubts = Doubts {
             unheard: [(7, Wall(8))].into(),
             fork: fork(9, &[10], &[]),
-            is_given_up: false,
+            ..Doubts::default()
         };
         assert_eq!(Ledger::decode(&bytes), Some(Ledger { doubts, ..plain }));
         assert_eq!(Ledger::decode(&bytes[..14]), None);
@@ -341,5 +346,13 @@ mod tests {
         let noted = Ledger { records_written: 5, ..ledger(&[(1, 10)]) };
         assert_eq!(noted.encode(), [&ledger(&[(1, 10)]).encode()[..], &[5]].concat());
         assert_eq!(Ledger::decode(&noted.encode()), Some(noted));
+    }
+
+    #[test]
+    fn the_undefined_namespaces_follow_that() {
+        let mut ledger = Ledger::default();
+        ledger.doubts.undefined.insert("x".to_owned());
+        assert_eq!(ledger.encode(), [&Ledger::default().encode()[..], &[0, 1, 1, b'x']].concat());
+        assert_eq!(Ledger::decode(&ledger.encode()), Some(ledger));
     }
 }

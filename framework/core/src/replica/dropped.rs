@@ -10,29 +10,21 @@ use std::ops::{Bound, ControlFlow};
 use bytes::Bytes;
 
 use crate::actor::Outbox;
-use crate::id::Epoch;
 use crate::replica::{Loss, Out, ReplicaStore};
 use crate::ring::Ring;
 use crate::storage::Change;
 
 impl ReplicaStore {
-    /// Sets aside the records of the namespaces that only the history of the ring `before` has had.
-    pub(super) fn set_undefined_aside(
-        &mut self,
-        ring: &Ring,
-        before: &Ring,
-        out: &mut Outbox<Out>,
-    ) {
-        if ring.defined_at() == before.defined_at() {
-            return;
-        }
-        let names = ring.never_had(before);
-        if names.is_empty() {
-            return;
-        }
+    /// Sets aside the records of the namespaces `names`.
+    pub(super) fn set_undefined_aside(&mut self, names: &[String], out: &mut Outbox<Out>) {
         let (partition, mut keys, mut values) = (self.partition, Vec::new(), Vec::new());
         self.table.scan(Bound::Unbounded, &mut |key, held| {
-            if self.apps.origin_of(key).and_then(|it| it.1).is_some_and(|it| names.contains(&it)) {
+            if self
+                .apps
+                .origin_of(key)
+                .and_then(|it| it.1)
+                .is_some_and(|it| names.iter().any(|name| name == it))
+            {
                 let (key, record) =
                     (Bytes::copy_from_slice(key), held.cached().map(|it| it.to_record()));
                 keys.push(key.clone());
@@ -62,12 +54,15 @@ impl ReplicaStore {
             return;
         }
         // A mixed change may write a new key under an old version. Only an outsider can do without such a record.
-        let known = before.filter(|_| !is_outsider).map_or(Epoch::NONE, Ring::epoch);
+        let known = before.filter(|_| !is_outsider).map(|it| &it.lineage().dropped);
         let mut remains = Vec::new();
         self.table.scan(Bound::Unbounded, &mut |key, record| {
             let namespace = self.apps.origin_of(key).and_then(|(_, namespace)| namespace);
-            let removed_at = namespace.and_then(|it| ring.lineage().dropped.get(it));
-            if removed_at.is_some_and(|at| known.max(record.freshness.version.epoch) < *at)
+            let removed_at = namespace.and_then(|name| {
+                let at = ring.lineage().dropped.get(name);
+                at.filter(|_| at != known.and_then(|it| it.get(name)))
+            });
+            if removed_at.is_some_and(|at| record.freshness.version.epoch < *at)
                 || is_outsider && self.apps.is_dropped(key)
             {
                 remains.push(Bytes::copy_from_slice(key));

@@ -102,6 +102,8 @@ pub enum In {
     Polled(Watermark),
     /// The node's disk was rolled back, so the replica may lack what it has acknowledged.
     RolledBack(Arc<Fork>),
+    /// These namespaces are of a history that the cluster has gone on without.
+    Undefined(Arc<[String]>),
     /// Drop the records: this replica is not an owner, and all owners hold them.
     Drop,
 }

@@ -174,14 +174,9 @@ impl Ring {
         theirs.keys().chain(ours.keys()).find(|name| ours.get(*name) != theirs.get(*name))
     }
 
-    /// The namespaces of `known` that this ring neither has nor has dropped since. Another history has created them.
-    pub(crate) fn never_had<'k>(&self, known: &'k Self) -> Vec<&'k str> {
-        let is_unknown = |name: &&String| {
-            self.definitions().is_some_and(|all| !all.contains_key(*name))
-                && self.lineage.dropped.get(*name) <= known.lineage.dropped.get(*name)
-        };
-        let all = known.definitions().filter(|_| known.is_finalized());
-        all.into_iter().flat_map(BTreeMap::keys).filter(is_unknown).map(String::as_str).collect()
+    /// Whether the namespace `name` may exist under this ring.
+    pub(crate) fn defines(&self, name: &str) -> bool {
+        self.definitions().is_none_or(|all| all.contains_key(name))
     }
 
     /// This undecided ring, which removes the namespace `name`.
@@ -258,13 +253,31 @@ mod tests {
     }
 
     #[test]
-    fn a_ring_never_had_a_namespace_that_it_lacks_and_has_not_dropped_since() {
-        let base = define(&define(&define(&ring().finalized(), "a", true), "x", true), "x", false);
-        let known = define(&define(&base, "x", true), "y", true);
-        assert_eq!(base.recover(Wall(2), &[], Seat(0)).never_had(&known), ["x", "y"]);
-        assert!(define(&define(&known, "x", false), "y", false).never_had(&known).is_empty());
-        let old = define(&ring(), "x", true);
-        assert!(define(&old, "x", false).never_had(&old).is_empty(), "it remembers no drop");
+    fn a_ring_contradicts_one_that_lacks_a_namespace_of_the_same_date() {
+        let base = define(&ring().finalized(), "a", true);
+        let [known, other] = ["a", "x"].map(|name| define(&base, name, true));
+        assert_eq!(other.hold(Wall(2), true).contradicts(&known).unwrap(), "x");
+    }
+
+    #[test]
+    fn a_ring_contradicts_one_with_another_definition_of_the_same_name_and_date() {
+        let base = ring().finalized();
+        let known = define(&base, "x", true);
+        let to = Definition {
+            r: Some(std::num::NonZeroU8::MIN),
+            ..known.definitions().unwrap()["x"].clone()
+        };
+        let other = base.define(Wall(1), &Definitions::new(), ("x", Some(to)), (false, false));
+        assert_eq!(other.hold(Wall(2), true).contradicts(&known).unwrap(), "x");
+    }
+
+    #[test]
+    fn a_recovery_dates_the_namespaces_anew_from_the_feature_level_on() {
+        let is_dated_anew = |ring: Ring| {
+            let known = define(&ring, "x", true);
+            known.recover(Wall(2), &[], Seat(0)).defined_at() > known.defined_at()
+        };
+        assert_eq!([ring(), ring().finalized()].map(is_dated_anew), [false, true]);
     }
 
     #[test]
@@ -283,6 +296,20 @@ mod tests {
         assert_eq!(are_apart, [false, false, true, true, false]);
         assert!(counts.iter().all(|count| !after(&known, *count).is_apart_from(&known)));
         assert!(after(&ring(), 2).lineage().ancestors.is_empty(), "older nodes would lose them");
+    }
+
+    #[test]
+    fn a_ring_is_received_with_as_many_ancestors_as_it_remembers_and_no_more() {
+        let fits = |count| {
+            ring().with_lineage(Lineage { ancestors: vec![1; count], ..Lineage::default() }).is_ok()
+        };
+        assert_eq!([ANCESTORS_MAX, ANCESTORS_MAX + 1].map(fits), [true, false]);
+    }
+
+    #[test]
+    fn a_ring_that_is_remade_under_its_epoch_keeps_its_ancestors() {
+        let ring = ring().finalized().hold(Wall(1), true);
+        assert_eq!(ring.with(ring.to_parts()).lineage(), ring.lineage());
     }
 
     #[test]

@@ -121,6 +121,8 @@ pub struct Shard {
     is_restored: bool,
     /// Whether the replicas may rely on what was restored.
     trust: Trust,
+    /// The undefined namespaces that its replicas have been told of.
+    set_aside: Vec<String>,
     checks_positions: bool,
     /// The partitions that had records when the node last ran, if that is known.
     held_before: Option<(Partitions, BTreeSet<PartitionId>)>,
@@ -201,6 +203,7 @@ impl Shard {
             touched: Vec::new(),
             is_restored: false,
             trust: Trust::default(),
+            set_aside: Vec::new(),
             checks_positions: false,
             held_before: None,
             from_turn: Outbox::new(),
@@ -324,6 +327,7 @@ impl Shard {
             }
         }
         self.take_trust(view.health.trust());
+        self.follow_undefined();
         self.steps.push_back(Step::OutgoingHandoff(outgoing::In::Health(Arc::clone(&view.health))));
         self.steps.push_back(Step::Exchange(exchange::In::Health(Arc::clone(&view.health))));
         self.steps.push_back(Step::HintPoll(poll::In::Health(Arc::clone(&view.health))));

@@ -331,7 +331,7 @@ fn log_loss(partition: PartitionId, loss: Loss) {
         Loss::Undefined(values) => tracing::error!(
             %partition,
             values,
-            "the cluster has gone on from before a namespace was created, so its records are dropped here. With a data \
+            "the cluster has gone on without a namespace that this node had, so its records are dropped here. With a data \
              directory, their values are in `records.set-aside`"
         ),
         Loss::Unchecked => tracing::error!(

@@ -210,6 +210,23 @@ fn an_expired_value_is_no_value_and_still_a_record() {
 }
 
 #[test]
+fn a_time_that_is_reached_counts_as_an_expiry_unless_it_is_the_earliest() {
+    let found = [1, 2, 1_000, 1_001].map(|at| {
+        let mut world = World::writing(10, &[]);
+        (world.records().has_reached(Wall(at)), world.effects.expired.get().0)
+    });
+    assert_eq!(found, [(true, 0), (true, 2), (true, 1_000), (false, 0)]);
+}
+
+#[test]
+fn the_latest_time_that_a_command_has_reached_counts() {
+    let mut world = World::writing(10, &[]);
+    let records = world.records();
+    assert!(records.has_reached(Wall(900)) && records.has_reached(Wall(800)));
+    assert_eq!(world.effects.expired.get(), Wall(900));
+}
+
+#[test]
 fn what_is_no_such_value_is_none() {
     let mut world = World::with(Grant::Read, &[entry("k", 1 << 60, 10)]);
     assert_eq!(world.records().get_as::<u8>("k"), None);

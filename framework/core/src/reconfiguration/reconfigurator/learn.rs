@@ -27,15 +27,26 @@ impl Reconfigurator {
             let by = other.unwrap_or(&ring.members()[0]).name.clone();
             return out.push(Out::DeclaredLost { by, forked });
         }
+        let is_refuted = self.verdict() == Verdict::RolledBack;
         if !self.voter.learn(Arc::clone(ring)) {
             return;
         }
         if before.as_ref().is_some_and(|before| before.epoch().next() < ring.epoch()) {
             reached(Mark::LearntLate);
         }
+        before.iter().for_each(|before| self.note_undefined(ring, before, is_refuted));
         self.keep(out);
         self.learnt += 1;
         self.enter(now, ring, before.as_deref(), out);
+    }
+
+    /// Notes the namespaces of the ring `before` that `ring` lacks, if no drop may have reached this node's records.
+    fn note_undefined(&mut self, ring: &Ring, before: &Ring, is_refuted: bool) {
+        let undefined = &mut self.voter.ledger_mut().doubts.undefined;
+        if before.is_finalized() && (is_refuted || ring.is_recovered_since(before)) {
+            undefined.extend(before.definitions().into_iter().flat_map(|all| all.keys().cloned()));
+        }
+        undefined.retain(|name| !ring.defines(name));
     }
 
     /// Whether this node keeps its ring, since the later `ring` is of another history and nothing refutes its own. The

@@ -68,17 +68,33 @@ fn an_owner_that_has_caught_up_removes_no_record_at_a_drop() {
 }
 
 #[test]
-fn an_owner_sets_aside_only_the_namespace_that_its_next_ring_never_had() {
-    let found = [NAMESPACE, "other"].map(|forked| {
-        let mut world = namespaced(0);
-        let common = if forked == NAMESPACE { "other" } else { NAMESPACE };
-        let base = define(&world.ring.finalize(Wall(1)), common, true);
-        world.tell(In::Ring(define(&base, forked, true).into()));
-        let held = entry("a", 1, 10);
-        world.store.table.put(&held.key, held.record.view());
-        let told = world.tell(In::Ring(base.recover(Wall(1), &[], Seat(0)).into()));
+fn an_owner_sets_aside_only_the_values_of_an_undefined_namespace() {
+    let found = [NAMESPACE, "other"].map(|undefined| {
+        let (mut world, held, mut deleted) = (namespaced(0), entry("a", 1, 10), entry("b", 1, 10));
+        deleted.record.value = None;
+        [&held, &deleted].iter().for_each(|it| world.store.table.put(&it.key, it.record.view()));
+        world.store.changes = Some(Vec::new());
+        let told = world.tell(In::Undefined([undefined.to_owned()].into()));
         let is_told = told.iter().any(|it| matches!(it, Out::Lost(Loss::Undefined(1))));
-        (world.store.table.get(&held.key).is_some(), is_told)
+        let is_saved = matches!(
+            world.store.changes.as_deref(),
+            Some([crate::storage::Change::SetAside { key, record: Some(_), .. }, _, _]) if *key == held.key
+        );
+        (world.store.table.stats().is_empty(), is_told, is_saved)
     });
-    assert_eq!(found, [(false, true), (true, false)]);
+    assert_eq!(found, [(true, true, true), (false, false, false)]);
+}
+
+#[test]
+fn a_recovering_owner_carries_out_a_drop_that_its_longer_history_has_missed() {
+    let mut world = namespaced(0);
+    let base = define(&world.ring.finalize(Wall(1)), NAMESPACE, true);
+    let fork = base.hold(Wall(1), true).hold(Wall(1), false);
+    let held = entry("old", 1, 10);
+    world.store.table.put(&held.key, held.record.view());
+    world.tell(In::Ring(fork.into()));
+    world.tell(In::RolledBack(Default::default()));
+    let anew = define(&define(&base, NAMESPACE, false), NAMESPACE, true);
+    world.tell(In::Ring(anew.recover(Wall(1), &[], Seat(0)).into()));
+    assert!(world.store.table.get(&held.key).is_none());
 }

@@ -40,6 +40,20 @@ impl Shard {
         }
     }
 
+    /// Has all replicas set the [undefined](crate::reconfiguration::witness::Doubts::undefined) namespaces aside, once the
+    /// shard's ring lacks them.
+    pub(super) fn follow_undefined(&mut self) {
+        let is_due = |name: &&String| self.ring().is_some_and(|ring| !ring.defines(name));
+        let names = Vec::from_iter(self.trust.doubts.undefined.iter().filter(is_due).cloned());
+        if names.iter().any(|name| !self.set_aside.contains(name)) {
+            let names = Arc::from(&names[..]);
+            let own: Vec<_> = self.replicas().map(|(partition, _)| partition).collect();
+            let tell = |it| Step::Replica(it, replica::In::Undefined(Arc::clone(&names)));
+            self.steps.extend(own.into_iter().map(tell));
+        }
+        self.set_aside = names;
+    }
+
     /// Notes which of `partitions` had records when the node last ran. No other is reported as lost for being empty.
     pub fn note_held_before(&mut self, partitions: Partitions, held: BTreeSet<PartitionId>) {
         self.held_before = Some((partitions, held));
@@ -159,6 +173,24 @@ mod tests {
         shard.trust.verdict = Verdict::RolledBack;
         shard.take_trust(&Trust::default());
         assert!(matches!(shard.steps.front(), Some(Step::Replica(_, replica::In::RolledBack(_)))));
+    }
+
+    #[test]
+    fn replicas_hear_once_of_an_undefined_namespace_when_their_ring_lacks_it() {
+        let mut shard = Shard::new(shard_settings());
+        shard.trust.doubts.undefined.insert("x".to_owned());
+        let first = crate::ring::Ring::clone(&crate::sample::ring(&["a"]));
+        let lacking = Arc::new(first.clone().founded_as(&Default::default()));
+        let rings = [None, Some(Arc::new(first)), Some(lacking.clone()), Some(lacking)];
+        let are_told = rings.map(|ring| {
+            shard.ring = ring;
+            shard.follow_undefined();
+            shard
+                .steps
+                .drain(..)
+                .any(|it| matches!(it, Step::Replica(_, replica::In::Undefined(_))))
+        });
+        assert_eq!(are_told, [false, false, true, false]);
     }
 
     #[test]

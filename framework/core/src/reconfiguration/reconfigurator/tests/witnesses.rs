@@ -295,6 +295,22 @@ fn a_refuted_member_waits_for_the_recovery_if_it_would_miss_the_change_of_its_na
     let recovered = other.recover(Wall(1), &[], seat("b"));
     nodes.show_to_a(&recovered);
     assert_eq!(nodes.epoch("a"), recovered.epoch());
+    assert_eq!(nodes.kept[&seat("a")].ledger.doubts.undefined, ["x".to_owned()].into());
+    nodes.show_to_a(&define(&recovered, "x"));
+    assert!(nodes.at("a").doubts().undefined.is_empty());
+}
+
+#[test]
+fn a_refuted_node_with_other_namespaces_is_declared_lost_by_a_ring_that_has_evicted_it() {
+    let mut nodes = three();
+    let [own, other] = ["x", "y"].map(|name| define(&nodes.ring("a"), name));
+    nodes.show_to_a(&own);
+    nodes.testify_to_a("b", nodes.refutation_of("a", "b"));
+    let other = Arc::new(other.without(Wall(1), &[seat("a")], &[]).unwrap());
+    let message = Message { epoch: other.epoch(), body: Body::Ring(other) };
+    let (a, mut out) = (nodes.nodes.get_mut(&seat("a")).unwrap(), Outbox::new());
+    a.control.handle(nodes.now, ControlIn::Peer { from: seat("b"), message }, &mut out);
+    assert!(out.drain().any(|it| matches!(it, ControlOut::DeclaredLost { forked: Some(_), .. })));
 }
 
 #[test]
@@ -395,4 +411,20 @@ fn a_doubt_outlasts_a_testimony_under_a_ring_that_this_node_has_not_seen() {
     nodes.show_to_a(&later);
     nodes.testify_to_a("c", said);
     assert_eq!(nodes.doubted_by("a"), []);
+}
+
+#[test]
+fn a_namespace_that_is_gone_is_undefined_only_after_a_refutation_or_a_recovery() {
+    let found = [(false, false), (true, false), (false, true)].map(|(is_refuted, is_recovered)| {
+        let mut nodes = three();
+        let own = define(&nodes.ring("a"), "x");
+        nodes.show_to_a(&own);
+        if is_refuted {
+            nodes.testify_to_a("b", nodes.refutation_of("a", "b"));
+        }
+        let next = own.define(Wall(1), &Definitions::new(), ("x", None), (false, false));
+        nodes.show_to_a(&if is_recovered { next.recover(Wall(1), &[], seat("b")) } else { next });
+        nodes.at("a").doubts().undefined.contains("x")
+    });
+    assert_eq!(found, [false, true, true]);
 }
