@@ -275,7 +275,7 @@ fn a_refuted_node_leaves_the_recovery_to_a_witness_with_another_ring_of_its_epoc
 #[test]
 fn a_member_keeps_its_ring_against_a_later_one_of_another_history_and_says_so() {
     let mut nodes = three();
-    let own = define(&nodes.ring("a"), "x");
+    let own = define(nodes.ring("a"), "x");
     let other = define(&nodes.ring("a").hold(Wall(1), true), "y");
     nodes.show_to_a(&own);
     nodes.show_as_that_of_b(&other);
@@ -286,7 +286,7 @@ fn a_member_keeps_its_ring_against_a_later_one_of_another_history_and_says_so() 
 #[test]
 fn a_refuted_member_waits_for_the_recovery_if_it_would_miss_the_change_of_its_namespaces() {
     let mut nodes = three();
-    let [own, other] = ["x", "y"].map(|name| define(&nodes.ring("a"), name));
+    let [own, other] = ["x", "y"].map(|name| define(nodes.ring("a"), name));
     nodes.show_to_a(&own);
     nodes.testify_to_a("b", nodes.refutation_of("a", "b"));
     nodes.show_as_that_of_b(&other.hold(Wall(1), true));
@@ -303,7 +303,7 @@ fn a_refuted_member_waits_for_the_recovery_if_it_would_miss_the_change_of_its_na
 #[test]
 fn a_refuted_node_with_other_namespaces_is_declared_lost_by_a_ring_that_has_evicted_it() {
     let mut nodes = three();
-    let [own, other] = ["x", "y"].map(|name| define(&nodes.ring("a"), name));
+    let [own, other] = ["x", "y"].map(|name| define(nodes.ring("a"), name));
     nodes.show_to_a(&own);
     nodes.testify_to_a("b", nodes.refutation_of("a", "b"));
     let other = Arc::new(other.without(Wall(1), &[seat("a")], &[]).unwrap());
@@ -417,7 +417,7 @@ fn a_doubt_outlasts_a_testimony_under_a_ring_that_this_node_has_not_seen() {
 fn a_namespace_that_is_gone_is_undefined_only_after_a_refutation_or_a_recovery() {
     let found = [(false, false), (true, false), (false, true)].map(|(is_refuted, is_recovered)| {
         let mut nodes = three();
-        let own = define(&nodes.ring("a"), "x");
+        let own = define(nodes.ring("a"), "x");
         nodes.show_to_a(&own);
         if is_refuted {
             nodes.testify_to_a("b", nodes.refutation_of("a", "b"));
