@@ -3,7 +3,7 @@
 //! A drop deletes the keys at all owners. A former owner or a fallback may have others, and would hand them to a later
 //! namespace of that name. It must learn the present layout first, so it removes them then.
 //!
-//! The same holds for a namespace that was created by nodes which the cluster has gone on without.
+//! After a fork or a recovery, an owner may also have records of a namespace that the ring lacks. It sets those aside.
 
 use std::ops::{Bound, ControlFlow};
 

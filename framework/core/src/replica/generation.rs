@@ -31,7 +31,7 @@ pub enum Loss {
     Undone(usize),
     /// The partition has gone on without it, so it has set aside so many agreed values.
     Superseded(usize),
-    /// The ring has never had some of its namespaces, so it has set aside so many values.
+    /// The cluster has gone on without some of its namespaces, so it has set aside so many values.
     Undefined(usize),
     /// It has no checkpoint, and may have a part of some batches.
     Unchecked,

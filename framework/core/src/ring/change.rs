@@ -287,7 +287,7 @@ impl Ring {
         // The lost voters' rings may have changed any partition.
         parts.layout_epochs = vec![parts.epoch; parts.layout_epochs.len()];
         parts.shape.is_paused = false;
-        // They may also have other namespaces under the present date.
+        // The lost voters may have other namespaces with the same `defined_at`, and would keep them.
         if self.is_finalized() && parts.shape.definitions.is_some() {
             parts.shape.defined_at = parts.epoch;
         }

@@ -40,7 +40,8 @@ impl Reconfigurator {
         self.enter(now, ring, before.as_deref(), out);
     }
 
-    /// Notes the namespaces of the ring `before` that `ring` lacks, if no drop may have reached this node's records.
+    /// Notes the namespaces of the ring `before` that `ring` lacks, after a refutation or a recovery. This node may have
+    /// records of them that no drop has deleted.
     fn note_undefined(&mut self, ring: &Ring, before: &Ring, is_refuted: bool) {
         let undefined = &mut self.voter.ledger_mut().doubts.undefined;
         if before.is_finalized() && (is_refuted || ring.is_recovered_since(before)) {
