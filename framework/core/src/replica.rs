@@ -103,6 +103,8 @@ pub struct ReplicaStore {
     persisted: PersistedPlace,
     /// Whether the disk keeps its records by other partitions than the ring's.
     is_shelved: bool,
+    /// Whether it has inherited from several replicas, and has no ring yet.
+    is_merged: bool,
     /// Whether the position of each write is checked: in debug builds and in the simulator.
     pub(crate) checks_positions: bool,
     pressure: Pressure,
@@ -161,6 +163,7 @@ impl ReplicaStore {
             changes: None,
             persisted: PersistedPlace::default(),
             is_shelved: false,
+            is_merged: false,
             checks_positions: cfg!(debug_assertions),
             pressure: Pressure::NONE,
             full: None,
@@ -336,7 +339,7 @@ impl ReplicaStore {
             false if registers.iter().any(is_large) => (Vec::new(), Some(Bytes::new())),
             false => page::copy(table, after, until)?,
         };
-        let marks = self.collector.marks;
+        let marks = self.page_marks();
         let has_more = marks != Watermarks::NONE || !registers.is_empty();
         let marks = has_more.then(|| PageMarks { marks, is_same, registers }.into());
         if upto.is_none() && self.place.goes() && crate::planted!("deleted-before-the-ack") {
@@ -349,12 +352,16 @@ impl ReplicaStore {
         let was_orphaned = self.is_orphaned();
         self.restart_poll();
         let before = self.place.shared_ring();
+        if ring.has_generations() {
+            self.note_deletes();
+        }
         if self.place.set_ring(Arc::clone(&ring), self.may_hold_obsolete()) {
             if before.is_none() {
                 self.resume_checkpoint();
             }
             self.checkpointer.restart();
             self.follow_generation(&ring, before.as_deref(), out);
+            self.follow_merge();
             self.remove_dropped(&ring, before.as_deref());
             if self.hints.since.is_some() && crate::planted!("hint-dropped-at-replacement") {
                 self.clear();

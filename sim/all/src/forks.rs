@@ -23,7 +23,7 @@ use crate::settings::limited;
 use crate::{Call, Product, Reply, Settings, Told};
 
 /// Each story, which takes a seed, with the planted bug that it shows.
-pub const STORIES: [(&str, Tell); 20] = [
+pub const STORIES: [(&str, Tell); 21] = [
     ("goes-on-without-a-late-owner", |seed| boots_late(Story::forked(seed, Protocols::OURS))),
     ("goes-on-without-a-late-owner", |seed| boots_late(Story::forked(seed, Protocols::WITH_LEVEL))),
     ("the-lost-bring-their-records", |seed| {
@@ -34,6 +34,7 @@ pub const STORIES: [(&str, Tell); 20] = [
     }),
     ("no-checkpoint-is-kept", survives_amid_repair),
     ("rolled-back-disk-counts", is_rolled_back),
+    ("heir-vouches-by-hearsay", is_an_heir_amid_its_recovery),
     ("fork-is-copied", |seed| two_fork(seed, Partner::RolledBack, 5)),
     ("partner-of-a-fork-counts", |seed| two_fork(seed, Partner::Down, 5)),
     ("partner-of-a-fork-counts", is_rolled_back_between_two_that_run),
@@ -123,6 +124,31 @@ fn is_rolled_back(seed: u64) -> Result<(), Violation> {
         other => {
             Err(Violation::new("fork", format!("there were {bytes} bytes, and now {other:?}")))
         }
+    }
+}
+
+/// The same, and the node has copied only one owner when the other is lost. It goes back to the state with the hash.
+fn is_an_heir_amid_its_recovery(seed: u64) -> Result<(), Violation> {
+    let (mut story, [one, heir, lost]) = (Story::new(seed, Protocols::WITH_LEVEL), NODES);
+    story.world.crash(heir);
+    let snapshot = story.world.copy_disk(heir);
+    story.world.start(heir);
+    story.pass(Duration::from_secs(2));
+    assert_eq!(story.ask("DEL {0}h"), Some(Told::word(1)));
+    story.pass(LONG);
+    story.ask("SET {0}a #");
+    story.world.crash(heir);
+    story.world.roll_disk_back(heir, snapshot);
+    story.cut(heir, &[lost]);
+    story.world.start(heir);
+    story.pass(Duration::from_secs(10));
+    story.world.crash(lost);
+    story.pass(Duration::from_secs(2));
+    story.world.go_on_without(one, vec![lost]);
+    story.pass(Duration::from_secs(20));
+    match (story.ask("HLEN {0}h"), story.ask("GET {0}a")) {
+        (Some(count), Some(Told::Word(_))) if count == Told::word(0) => Ok(()),
+        other => Err(Violation::new("fork", format!("the two states have left {other:?}"))),
     }
 }
 

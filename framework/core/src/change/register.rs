@@ -8,7 +8,7 @@ use crate::actor::Instant;
 use crate::change::{Ballot, Batch, Previous, Receipts, Slot};
 use crate::hlc::Stamp;
 use crate::id::RequestId;
-use crate::replica::Provenance;
+use crate::replica::{Provenance, Watermark};
 use crate::short::ShortBytes;
 
 /// The first byte of persisted registers.
@@ -184,8 +184,12 @@ impl Registers {
         bytes.reserve(USUAL_BYTES);
         bytes.push(FORMAT);
         let bytes = postcard::to_extend(&self.0, bytes);
-        let bytes = bytes
-            .and_then(|it| if is_usual { Ok(it) } else { postcard::to_extend(&provenance, it) });
+        let bytes =
+            bytes.and_then(|it| match (provenance.deleted_below, provenance.had_registers) {
+                _ if is_usual => Ok(it),
+                (Watermark::NONE, false) => postcard::to_extend(&provenance, it),
+                rest => postcard::to_extend(&(provenance, rest), it),
+            });
         bytes.expect("a derived Serialize does not fail")
     }
 
@@ -196,7 +200,9 @@ impl Registers {
             return Default::default();
         };
         let (registers, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        (Self(registers), postcard::from_bytes(rest).unwrap_or_default())
+        let (provenance, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let (deleted_below, had_registers) = postcard::from_bytes(rest).unwrap_or_default();
+        (Self(registers), Provenance { deleted_below, had_registers, ..provenance })
     }
 }
 
@@ -275,9 +281,16 @@ mod tests {
 
     #[test]
     fn a_provenance_is_persisted_after_the_registers() {
-        let of = |checkpoint| Provenance { generation: Epoch(5), checkpoint };
-        let all = [Checkpoint::Whole, Checkpoint::Upto(Stamp(9)), Checkpoint::Unknown].map(of);
-        for (provenance, end) in all.into_iter().zip([&[0][..], &[1, 9], &[2]]) {
+        let of =
+            |checkpoint| Provenance { generation: Epoch(5), checkpoint, ..Provenance::default() };
+        let deleted_below = Watermark { epoch: Epoch(3), stamp: Stamp(4) };
+        for (provenance, end) in [
+            (of(Checkpoint::Whole), &[0][..]),
+            (of(Checkpoint::Upto(Stamp(9))), &[1, 9]),
+            (of(Checkpoint::Unknown), &[2]),
+            (Provenance { deleted_below, ..of(Checkpoint::Whole) }, &[0, 3, 4, 0]),
+            (Provenance { had_registers: true, ..of(Checkpoint::Whole) }, &[0, 0, 0, 1]),
+        ] {
             let value = Registers::default().encode(Watermarks::NONE.encode().into(), provenance);
             assert_eq!(value[Watermarks::BYTES..], [&[FORMAT, 0, 5], end].concat());
             assert_eq!(Registers::decode(&value).1, provenance);

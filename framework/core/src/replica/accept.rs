@@ -350,6 +350,8 @@ impl ReplicaStore {
         if !registers.0.is_empty() {
             self.place.stop_leading();
             registers.0.retain(|register| self.place.has_register(register.n));
+            self.checkpointer.provenance.had_registers = registers.0.is_empty()
+                && self.place.ring().is_some_and(|ring| ring.has_generations());
             *is_dirty = true;
         }
     }

@@ -102,7 +102,7 @@ impl ReplicaStore {
     }
 
     pub(super) fn clear(&mut self) {
-        self.collector.marks = Watermarks::NONE;
+        self.forget_past();
         self.hints.since = None;
         self.set_checkpoint(Checkpoint::Whole);
         self.checkpointer.newest = Stamp::ZERO;

@@ -30,7 +30,7 @@ use crate::id::{Epoch, Seat};
 use crate::peer::Entry;
 use crate::record::{Freshness, RecordRef};
 use crate::replica::table::RECORD_OVERHEAD_BYTES;
-use crate::replica::{HeldRecord, HeldValue, Out, Packed, ReplicaStore};
+use crate::replica::{HeldRecord, HeldValue, Out, Packed, ReplicaStore, Watermark};
 use crate::storage::Change;
 
 /// What the key of an image begins with, before the record's table key. No app has this id.
@@ -39,13 +39,21 @@ const IMAGES: [u8; 4] = [0; 4];
 const PAUSE_MIN: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
-/// What a replica's agreed records are a state of. The fields and their order are a persisted format.
+/// What a replica's agreed records are a state of. The fields and their order are a persisted format. The last two are
+/// left out while they have their defaults.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Provenance {
     /// The partition's [generation](crate::ring::Ring::generation).
     pub generation: Epoch,
     /// Their last whole state.
     pub checkpoint: Checkpoint,
+    /// That state has all deletes below this. It is noted when the replica may fall behind, since the watermarks that it
+    /// hears of later say nothing about that state.
+    #[serde(skip)]
+    pub deleted_below: Watermark,
+    /// Whether the replica has had registers, and has kept its records without them: as a former owner does.
+    #[serde(skip)]
+    pub had_registers: bool,
 }
 
 /// The last whole state of a replica.
@@ -156,9 +164,10 @@ impl ReplicaStore {
     /// Whether the record under `key` is written by batches alone. An app that does not tell the namespaces of its
     /// records may use no changes at all.
     pub(super) fn is_agreed(&self, key: &[u8]) -> bool {
+        let had_registers = self.checkpointer.provenance.had_registers;
         self.apps.namespace_of(key).is_some_and(|(namespace, is_told)| {
             self.place.ring().is_some_and(|ring| ring.is_agreed(namespace))
-                && (is_told || !self.acceptor.registers.0.is_empty())
+                && (is_told || had_registers || !self.acceptor.registers.0.is_empty())
         })
     }
 
@@ -179,6 +188,29 @@ impl ReplicaStore {
             self.doubt_wholeness(Proof::Covered);
         }
         ahead.is_some()
+    }
+
+    /// Notes that a repair is about to remove the records under `keys`.
+    pub(super) fn note_removal(&mut self, keys: &[Bytes]) {
+        if self.keeps_checkpoints() && keys.iter().any(|key| self.is_agreed(key)) {
+            self.doubt_wholeness(Proof::Covered);
+        }
+    }
+
+    /// Brings [`Provenance::deleted_below`] up to date, if the replica is filled and has no checkpoint to go back to.
+    pub(super) fn note_deletes(&mut self) {
+        let (marks, own) = (self.collector.marks, &mut self.checkpointer.provenance);
+        let below = marks.complete.max(marks.collected);
+        let goes_back = matches!(own.checkpoint, Checkpoint::Upto(_));
+        if below > own.deleted_below && self.place.is_filled() && !goes_back {
+            (own.deleted_below, self.acceptor.is_dirty) = (below, true);
+        }
+    }
+
+    /// Forgets what it knows about its agreed records, which are removed.
+    pub(super) fn forget_past(&mut self) {
+        let own = &mut self.checkpointer.provenance;
+        (own.deleted_below, own.had_registers, self.collector.marks) = Default::default();
     }
 
     /// Notes a decided `batch` that is about to be applied, and that may not be the next of the register `n`.
@@ -300,7 +332,7 @@ impl ReplicaStore {
     }
 
     /// Only pulls show that a replica is whole again, so there are no checkpoints without the exchange.
-    fn keeps_checkpoints(&self) -> bool {
+    pub(super) fn keeps_checkpoints(&self) -> bool {
         self.collector.is_on()
             && self.place.ring().is_some_and(|ring| ring.has_generations())
             && !crate::planted!("no-checkpoint-is-kept")
@@ -312,6 +344,7 @@ impl ReplicaStore {
             // A replica that is being filled may have plain writes already. Those need no images.
             let has_any = self.place.is_filled() || self.has_agreed_records_after(Stamp::ZERO);
             let upto = if has_any { self.checkpointer.newest } else { Stamp::ZERO };
+            self.note_deletes();
             self.set_checkpoint(Checkpoint::Upto(upto));
         }
         self.pulls.values_mut().for_each(|pull| pull.proof = pull.proof.min(most));

@@ -31,6 +31,9 @@
 //! was rolled back. It then recovers, which removes the records that were deleted since. This needs no
 //! [witness](crate::reconfiguration::witness).
 //!
+//! A source that has recovered after the loss of a majority may lack any record, so it is not complete. It still has all agreed
+//! records of its [generation](super::generation).
+//!
 //! Owners that have caught up never remove a live record because another one lacks it.
 
 use std::collections::BTreeMap;
@@ -137,6 +140,15 @@ impl ReplicaStore {
         self.collector.grace.is_some() && !self.table.stats().is_empty()
     }
 
+    /// The watermarks for its pages. The fence of a recovering replica is only one below which it has all deletes.
+    pub(super) fn page_marks(&self) -> Watermarks {
+        let marks = self.collector.marks;
+        match self.place.has_caught_up() || crate::planted!("heir-vouches-by-hearsay") {
+            true => marks,
+            false => Watermarks { fence: self.provenance().deleted_below, ..marks },
+        }
+    }
+
     /// Starts the grace period of the next fence, if there are tombstones above the last one.
     pub(super) fn plan_fence(&mut self, now: Now) {
         let Collector { marks, grace, wanted, next_fence, polled, .. } = &mut self.collector;
@@ -206,7 +218,7 @@ impl ReplicaStore {
         let own = self.collector.marks;
         let collected = own.collected.max(theirs.collected);
         let is_adopted = theirs.fence > own.fence && !self.holds_back(theirs.fence);
-        let fence = if is_adopted { theirs.fence } else { own.fence.max(collected) };
+        let fence = collected.max(if is_adopted { theirs.fence } else { own.fence });
         self.set_marks(now, Watermarks { fence, collected, ..own }, out);
     }
 
@@ -227,6 +239,9 @@ impl ReplicaStore {
 
     /// Begins to recover, since the disk was rolled back.
     pub(super) fn recover_anew(&mut self, now: Now, out: &mut Outbox<Out>) {
+        if self.keeps_checkpoints() {
+            self.note_deletes();
+        }
         self.place.distrust();
         self.pulls.clear();
         self.restart_collector(now, out);
@@ -311,19 +326,20 @@ impl ReplicaStore {
         out: &mut Outbox<Out>,
     ) -> Result<usize, Refusal> {
         let Wants { recover, generation, .. } = self.place.wants();
-        let is_heir = recover && generation == Generation::Beginning && source.is_recovering;
-        if let Some(theirs) = source.marks.as_ref().filter(|_| is_heir) {
-            self.yield_to_collection(theirs.marks.collected, out);
+        let is_heir = recover && generation == Generation::Beginning;
+        let for_heir = source.marks.as_ref().map(|it| it.marks).filter(|_| is_heir);
+        if let Some(theirs) = for_heir {
+            self.yield_to_collection(theirs.collected, out);
+            self.learn(now, theirs, out);
         }
         for (n, register) in source.marks.iter().flat_map(|marks| &marks.registers) {
             self.adopt(now, *n, register, out)?;
         }
         if source.is_recovering {
-            let (own, theirs) = (self.collector.marks, source.marks.as_ref().map(|it| it.marks));
-            // An heir may lack any record. One that has known the last collection has none that is obsolete.
-            let theirs = theirs.filter(|it| is_heir && it.fence >= own.collected);
-            theirs.into_iter().for_each(|theirs| self.learn(now, theirs, out));
-            return self.repair(records, theirs.map_or(own.collected, |_| Watermark::NONE));
+            // An heir may lack any record. One that has the deletes of the last collection has none that is obsolete.
+            let collected = self.collector.marks.collected;
+            let is_current = for_heir.is_some_and(|it| it.fence >= collected);
+            return self.repair(records, if is_current { Watermark::NONE } else { collected });
         }
         if self.place.has_caught_up() {
             return self.repair(records, self.collector.marks.obsolete_below());
@@ -332,12 +348,7 @@ impl ReplicaStore {
         if let Some(theirs) = &source.marks {
             self.learn(now, theirs.marks, out);
             if !theirs.is_same || crate::planted!("same-page-is-empty") {
-                // An owner may hold the last copy of what an incomplete source lacks.
-                let below = match self.place.is_returning() {
-                    true => theirs.marks.collected,
-                    false => theirs.marks.obsolete_below(),
-                };
-                self.remove_obsolete(records, source, below);
+                self.remove_obsolete(records, source, theirs.marks);
             }
             if source.upto.is_none() {
                 self.collector.copied = self.collector.copied.max(theirs.marks.complete);
@@ -347,20 +358,28 @@ impl ReplicaStore {
         self.merge(records, if is_early { self.collector.marks.collected } else { Watermark::NONE })
     }
 
-    /// Removes the records in the range of a page that are below `watermark` and not in the page.
-    fn remove_obsolete(&mut self, page: &[Entry], source: &PageSource, watermark: Watermark) {
-        let mut obsolete = Vec::new();
+    /// Removes the records in the range of a page that it lacks, and that `theirs` show to be obsolete.
+    fn remove_obsolete(&mut self, page: &[Entry], source: &PageSource, theirs: Watermarks) {
+        let (mut obsolete, has_generations) = (Vec::new(), self.keeps_checkpoints());
+        // An owner may hold the last copy of what an incomplete source lacks.
+        let below = |key: &[u8]| match self.place.is_returning()
+            || has_generations && self.is_agreed(key)
+        {
+            true => theirs.collected,
+            false => theirs.obsolete_below(),
+        };
         let from = source.after.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
         self.table.scan(from, &mut |key, record| {
             if source.upto.as_ref().is_some_and(|upto| key > upto) {
                 return ControlFlow::Break(());
             }
             let is_in_page = page.binary_search_by(|entry| entry.key[..].cmp(key)).is_ok();
-            if watermark.is_above(record.freshness.version) && !is_in_page {
+            if !is_in_page && below(key).is_above(record.freshness.version) {
                 obsolete.push(Bytes::copy_from_slice(key));
             }
             ControlFlow::Continue(())
         });
+        self.note_removal(&obsolete);
         for key in obsolete.into_iter().filter(|_| !crate::planted!("leftovers-stay")) {
             reached(Mark::ObsoleteRemoved);
             self.remove(key);

@@ -3,7 +3,7 @@
 //! An owner that the generation waits for is an **heir**. It goes back to its [checkpoint](super::checkpoint), so each
 //! heir has a state that the partition once had. A recovering heir then copies all the others. Of such states the
 //! latest wins in every record, so the generation begins with that one. That needs its tombstones: an heir from before
-//! their collection, such as a former owner, gives its state up.
+//! their collection, such as a former owner, gives its state up. No other heir takes a record from it that is that old.
 //!
 //! Any other replica may have batches that no heir has, which contradict what is agreed from now on. It **sets aside**
 //! all its agreed records. Its other records are merged as ever.
@@ -20,7 +20,7 @@ use crate::reconfiguration::witness::Fork;
 use crate::record::Freshness;
 use crate::replica::accept::Acceptor;
 use crate::replica::checkpoint::{image_key, stamp_of};
-use crate::replica::{Checkpoint, Out, Packed, ReplicaStore, Watermark, Watermarks};
+use crate::replica::{Checkpoint, Out, Packed, ReplicaStore, Watermark};
 use crate::ring::Ring;
 use crate::storage::Change;
 
@@ -86,11 +86,25 @@ impl ReplicaStore {
         let has_shrunk = owners.len() < ring.register(REPLICAS_MAX).into();
         if (has_gone_back || has_shrunk) && self.place.is_filled() {
             self.place.distrust();
-            self.collector.first_fence = self.collector.vouched();
-            self.collector.marks.complete = Default::default();
+        }
+        if !self.place.is_filled() {
+            let (below, marks) = (self.provenance().deleted_below, &mut self.collector.marks);
+            (marks.complete, marks.collected) = (Watermark::NONE, marks.collected.min(below));
         }
         if let Some(loss) = loss.filter(|it| !matches!(it, Loss::Undone(0) | Loss::Superseded(0))) {
             out.push(Out::Lost(loss));
+        }
+    }
+
+    /// Removes the agreed records of a former owner whose partition is merged with others. The owners have them. They are
+    /// now only as collected as the least part, so it could not tell as an heir that its records are obsolete.
+    pub(super) fn follow_merge(&mut self) {
+        if std::mem::take(&mut self.is_merged)
+            && self.place.is_outsider()
+            && self.keeps_checkpoints()
+        {
+            self.forget_all(false);
+            self.acceptor.is_dirty = true;
         }
     }
 
@@ -104,13 +118,10 @@ impl ReplicaStore {
         }
     }
 
-    /// Gives up the state of this heir if it is from before the tombstones that another heir knows to be `collected`.
+    /// Gives up the state of this heir if it is from before the tombstones that another owner knows to be `collected`.
     pub(super) fn yield_to_collection(&mut self, collected: Watermark, out: &mut Outbox<Out>) {
-        if collected <= self.collector.vouched() {
-            return;
-        }
-        self.collector.first_fence = collected;
-        if self.has_agreed_records_after(Stamp::ZERO) {
+        let known = self.provenance().deleted_below.max(self.collector.marks.collected);
+        if collected > known && self.has_agreed_records_after(Stamp::ZERO) {
             // An heir that began empty has only copies. Their owners report their own loss.
             self.give_up_state(self.provenance().checkpoint != Checkpoint::Upto(Stamp::ZERO), out);
             out.push(Out::CopyAnew);
@@ -152,7 +163,7 @@ impl ReplicaStore {
     fn forget_all(&mut self, sets_aside: bool) -> usize {
         let count = self.go_back_to(Stamp::ZERO, BTreeMap::new(), sets_aside);
         self.acceptor = Acceptor::default();
-        self.collector.marks = Watermarks::NONE;
+        self.forget_past();
         count
     }
 

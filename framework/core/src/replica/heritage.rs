@@ -27,6 +27,8 @@ pub struct Heritage {
     pub registers: Registers,
     /// Its generation and its checkpoint.
     pub provenance: Provenance,
+    /// Whether it is that of several replicas.
+    pub is_merged: bool,
 }
 
 impl Heritage {
@@ -35,7 +37,7 @@ impl Heritage {
     pub fn decode(value: &[u8]) -> Option<Self> {
         let (marks, (registers, provenance)) =
             (Watermarks::decode(value)?, Registers::decode(value));
-        Some(Self { place: PersistedPlace::default(), marks, registers, provenance })
+        Some(Self { marks, registers, provenance, ..Self::default() })
     }
 
     /// What a replica gets from `parts`, which cover its positions; nothing if there are none.
@@ -50,6 +52,8 @@ impl Heritage {
         let mut provenance = first.provenance;
         for part in parts {
             provenance.generation = provenance.generation.max(part.provenance.generation);
+            provenance.deleted_below = provenance.deleted_below.min(part.provenance.deleted_below);
+            provenance.had_registers |= part.provenance.had_registers;
             if parts.len() > 1 && part.provenance.checkpoint != Checkpoint::Whole {
                 provenance.checkpoint = Checkpoint::Unknown;
             }
@@ -65,7 +69,7 @@ impl Heritage {
                 }
             }
         }
-        Self { place, marks, registers, provenance }
+        Self { place, marks, registers, provenance, is_merged: parts.len() > 1 }
     }
 }
 
@@ -79,6 +83,7 @@ impl ReplicaStore {
             marks,
             registers: self.acceptor.registers.clone(),
             provenance: self.provenance(),
+            is_merged: false,
         }
     }
 
@@ -90,7 +95,7 @@ impl ReplicaStore {
     /// Makes a new replica the heir of the records in its table, of `images`, and of `heritage`. From now on the disk
     /// keeps its records by other partitions.
     pub fn inherit(&mut self, heritage: Heritage, images: &[Packed]) {
-        self.is_shelved = true;
+        (self.is_shelved, self.is_merged) = (true, heritage.is_merged);
         self.place.inherit(heritage.place);
         self.take_state(heritage);
         images.iter().for_each(|image| self.checkpointer.keep(image.key(), image.record()));

@@ -3,6 +3,7 @@
 //! `collect.rs` explains the protocol.
 
 use bytes::{Buf, Bytes};
+use serde::{Deserialize, Serialize};
 
 use crate::actor::Wall;
 use crate::hlc::Stamp;
@@ -10,7 +11,7 @@ use crate::id::{Epoch, NodeId};
 use crate::record::{Freshness, Version};
 
 /// A position in the order of versions.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Watermark {
     /// Versions of earlier epochs are below it.
     pub epoch: Epoch,

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::change::{Ballot, Previous, Slot, Snapshot};
-use crate::peer::Summarized;
+use crate::peer::{PageMarks, Summarized};
 use crate::reconfiguration::witness::Fork;
 
 impl World {
@@ -94,6 +94,29 @@ impl World {
         let shared_with = owners.iter().map(|it| it.0).collect();
         let fork = Fork { since: Wall(5), shared_with, ..Fork::default() };
         self.tell(In::RolledBack(fork.into()))
+    }
+
+    /// Takes an empty table as the only page of an owner that has `collected`, and is not complete.
+    fn copy_nothing(&mut self, collected: Watermark, is_recovering: bool) -> Vec<Out> {
+        let marks = Watermarks { fence: collected, collected, ..Watermarks::NONE };
+        let marks = Some(PageMarks { marks, is_same: false, registers: Vec::new() }.into());
+        let source = PageSource { is_recovering, marks, ..PageSource::default() };
+        self.tell(In::Merge { id: ID, records: Vec::new(), source })
+    }
+
+    /// The watermarks that come with its pages.
+    fn shown(&mut self) -> Watermarks {
+        let partition = PartitionId(0);
+        match self.asked(Request::Copy {
+            partition,
+            after: None,
+            until: None,
+            digest: 0,
+            node: None,
+        }) {
+            Response::Copied { marks, .. } => marks.map(|it| it.marks).unwrap_or_default(),
+            other => panic!("{other:?}"),
+        }
     }
 
     fn has(&self, key: &str) -> bool {
@@ -323,5 +346,70 @@ fn an_heir_from_before_a_collection_reports_a_loss_unless_it_has_only_copies() {
         world.store.yield_to_collection(Watermark::past(freshness(40)), &mut out);
         assert_eq!(out.drain().any(|it| matches!(it, Out::Lost(_))), !has_only_copies);
         assert!(!world.has("a"));
+    }
+}
+
+#[test]
+fn an_heir_from_before_a_collection_yields_also_to_one_that_has_recovered() {
+    for is_recovering in [true, false] {
+        let mut world = World::agreed();
+        world.roll_back(3);
+        world.renew(&[]);
+        let told = world.copy_nothing(Watermark::past(freshness(40)), is_recovering);
+        assert!(told.iter().any(|it| matches!(it, Out::Lost(Loss::Superseded(2)))), "{told:?}");
+        assert!(!world.has("a"));
+    }
+}
+
+#[test]
+fn a_recovery_removes_what_an_incomplete_owner_has_collected_and_a_generation_undoes_that() {
+    let mut world = World::agreed();
+    world.roll_back(3);
+    world.copy_nothing(Watermark::past(freshness(40)), false);
+    assert!(!world.has("a"));
+    let mut world = world.restarted();
+    assert_eq!(world.renew(&[]).0, FIRST);
+    assert_eq!(world.shown(), Watermarks::NONE, "that state has not seen the collection");
+}
+
+#[test]
+fn an_heir_vouches_for_the_collections_of_its_checkpoint() {
+    let [own, later] = [20, 40].map(|it| Watermark::past(freshness(it)));
+    for has_gap in [false, true] {
+        let mut world = World::agreed();
+        let marks = Watermarks { fence: later, complete: own, collected: Watermark::NONE };
+        world.store.collector.marks = marks;
+        if has_gap {
+            world.skip_batches();
+        } else {
+            world.roll_back(3);
+        }
+        world.store.collector.marks.collected = later;
+        let mut world = world.restarted();
+        world.renew(&[]);
+        assert_eq!(world.shown().fence, own);
+        world.copy_nothing(own, true);
+        assert!(world.has("a"));
+        world.copy_nothing(later, true);
+        assert!(!world.has("a"));
+        assert_eq!(world.store.provenance().deleted_below, Watermark::NONE);
+    }
+}
+
+#[test]
+fn a_former_owner_knows_its_records_as_agreed_and_keeps_none_through_a_merge() {
+    for parts in [1, 2] {
+        let mut world = World::agreed();
+        let mut seats = world.ring.members().iter().map(|it| it.seat());
+        let outsider = seats.find(|it| !world.ring.has_replica(PartitionId(0), *it));
+        let mut former = World::new(outsider.unwrap(), NodeId::default(), world.ring.clone());
+        former.store.collect_after(Some(Duration::from_secs(1)));
+        let heritage = Heritage::of(world.now, &vec![&world.store.heritage(); parts]);
+        former.store.table.fill(world.store.drain().collect());
+        former.store.inherit(heritage, &[]);
+        former.tell(In::Ring(world.ring));
+        assert!(former.store.registers().0.is_empty());
+        let loss = (parts == 1).then_some(Loss::Superseded(2));
+        assert_eq!(former.renew(&[]), ([None; 3], loss));
     }
 }

@@ -81,7 +81,7 @@ impl ShelfKey {
 
 impl Estate {
     fn encode(&self) -> Bytes {
-        let Heritage { place, marks, registers, provenance } = &self.heritage;
+        let Heritage { place, marks, registers, provenance, .. } = &self.heritage;
         let mut value = vec![FORMAT];
         value.put_u32_le(self.generation);
         value.put_u32_le(self.partitions.count());
