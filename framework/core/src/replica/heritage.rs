@@ -138,4 +138,16 @@ mod tests {
             [[9, 8, 2], [5, 4, 3]].map(|it| Heritage { marks: marks(it), ..Heritage::default() });
         assert_eq!(Heritage::of(Now::default(), &[&one, &other]).marks, marks([9, 4, 2]));
     }
+
+    #[test]
+    fn a_merged_partition_has_the_deletes_of_all_parts_and_had_the_registers_of_any() {
+        let [one, other] = [(9, false), (5, true)].map(|(stamp, had_registers)| {
+            let deleted_below = Watermark { stamp: Stamp(stamp), ..Watermark::NONE };
+            let provenance = Provenance { deleted_below, had_registers, ..Provenance::default() };
+            Heritage { provenance, ..Heritage::default() }
+        });
+        for parts in [[&one, &other], [&other, &one]] {
+            assert_eq!(Heritage::of(Now::default(), &parts).provenance, other.provenance);
+        }
+    }
 }

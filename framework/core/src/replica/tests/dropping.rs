@@ -86,6 +86,17 @@ fn an_owner_sets_aside_only_the_values_of_an_undefined_namespace() {
 }
 
 #[test]
+fn a_fallback_with_only_tombstones_of_an_undefined_namespace_has_no_loss_and_no_hints_left() {
+    let (mut world, mut deleted) = (namespaced(3), entry("a", 1, 10));
+    deleted.record.value = None;
+    world.store.table.put(&deleted.key, deleted.record.view());
+    world.store.hints.since = Some(world.now.tick);
+    let told = world.tell(In::Undefined([NAMESPACE.to_owned()].into()));
+    assert!(!told.iter().any(|it| matches!(it, Out::Lost(_))), "{told:?}");
+    assert!(world.store.hints.since.is_none());
+}
+
+#[test]
 fn a_recovering_owner_carries_out_a_drop_that_its_longer_history_has_missed() {
     let mut world = namespaced(0);
     let base = define(&world.ring.finalize(Wall(1)), NAMESPACE, true);

@@ -104,6 +104,25 @@ impl World {
         self.tell(In::Merge { id: ID, records: Vec::new(), source })
     }
 
+    /// Takes `records` as the only page of another heir, which shows `marks`.
+    fn copy_heir(&mut self, records: Vec<Entry>, marks: Watermarks) {
+        let marks = Some(PageMarks { marks, is_same: false, registers: Vec::new() }.into());
+        let source = PageSource { is_recovering: true, marks, ..PageSource::default() };
+        self.tell(In::Merge { id: ID, records, source });
+    }
+
+    /// The replica `index` of `ring`, which has inherited the records from as many `parts` like this one.
+    fn passed_on(mut self, index: usize, parts: usize, ring: Arc<Ring>) -> Self {
+        let seat = ring.preference(PartitionId(0))[index];
+        let mut next = Self::new(seat, NodeId::default(), ring.clone());
+        next.store.collect_after(Some(Duration::from_secs(1)));
+        next.store.note_changes();
+        next.store.table.fill(self.store.drain().collect());
+        next.store.inherit(Heritage::of(self.now, &vec![&self.store.heritage(); parts]), &[]);
+        next.tell(In::Ring(ring));
+        next
+    }
+
     /// The watermarks that come with its pages.
     fn shown(&mut self) -> Watermarks {
         let partition = PartitionId(0);
@@ -135,6 +154,20 @@ fn slot(number: u64) -> Slot {
 fn batch(stamp: u64, writes: &[(&str, u64)]) -> Arc<Batch> {
     let writes = writes.iter().map(|(key, value)| entry(key, *value, stamp)).collect();
     Arc::new(Batch { writes, latest: Stamp(stamp), ..Batch::default() })
+}
+
+fn past(stamp: u64) -> Watermark {
+    Watermark::past(freshness(stamp))
+}
+
+fn collected(stamp: u64) -> Watermarks {
+    Watermarks { fence: past(stamp), complete: past(stamp), collected: past(stamp) }
+}
+
+/// A ring with agreed records that is not finalized, and so has no generations.
+fn unfinalized() -> Arc<Ring> {
+    let ring = Ring::clone(&sample::ring(&["a", "b", "c", "d"]));
+    ring.founded_with([sample::APP.to_owned()].into()).into()
 }
 
 fn forked() -> Arc<Batch> {
@@ -411,5 +444,130 @@ fn a_former_owner_knows_its_records_as_agreed_and_keeps_none_through_a_merge() {
         assert!(former.store.registers().0.is_empty());
         let loss = (parts == 1).then_some(Loss::Superseded(2));
         assert_eq!(former.renew(&[]), ([None; 3], loss));
+    }
+}
+
+#[test]
+fn an_owner_that_recovers_for_a_generation_vouches_for_its_last_collection() {
+    for complete in [past(20), Watermark::NONE] {
+        let mut world = World::agreed_among(&["a", "b"]);
+        world.store.collector.marks = Watermarks { complete, ..collected(20) };
+        world.renew(&[]);
+        assert_eq!(world.shown(), Watermarks { complete: Watermark::NONE, ..collected(20) });
+    }
+}
+
+#[test]
+fn the_deletes_that_a_replica_has_are_persisted_and_never_lowered() {
+    let mut world = World::agreed();
+    world.store.note_marks_and_registers();
+    for stamp in [20, 15] {
+        world.store.collector.marks = collected(stamp);
+        world.store.note_deletes();
+    }
+    world.store.collector.marks = Watermarks::NONE;
+    assert_eq!(world.restarted().store.provenance().deleted_below, past(20));
+}
+
+#[test]
+fn an_owner_that_has_caught_up_shows_its_fence() {
+    let mut world = World::agreed();
+    world.store.collector.marks.fence = past(20);
+    assert_eq!(world.shown().fence, past(20));
+}
+
+#[test]
+fn an_heir_takes_old_records_only_from_one_that_has_the_last_collection() {
+    for (fence, is_taken) in [(20, false), (40, true)] {
+        let mut world = World::agreed();
+        world.renew(&[world.store.seat]);
+        world.store.acceptor.registers.entry(3);
+        world.copy_heir(vec![entry("a", 1, 10)], collected(40));
+        world
+            .copy_heir(vec![entry("b", 1, 10)], Watermarks { fence: past(fence), ..collected(20) });
+        world.copy_heir(Vec::new(), collected(40));
+        assert_eq!([world.has("a"), world.has("b")], [true, is_taken]);
+    }
+}
+
+#[test]
+fn only_a_recovering_heir_yields_to_a_collection() {
+    let (mut recovering, mut whole) = (World::agreed(), World::agreed());
+    recovering.roll_back(3);
+    whole.renew(&[]);
+    for mut world in [recovering, whole] {
+        world.copy_nothing(past(40), true);
+        assert!(world.has("a"));
+    }
+}
+
+#[test]
+fn the_fence_of_an_heir_is_not_below_what_is_collected() {
+    let mut world = World::agreed();
+    world.renew(&[world.store.seat]);
+    world.copy_heir(Vec::new(), Watermarks { fence: past(20), ..collected(40) });
+    assert_eq!(world.store.watermarks().fence, past(40));
+}
+
+#[test]
+fn a_record_that_is_not_agreed_yields_only_to_a_complete_owner_and_needs_no_checkpoint() {
+    let mut world = World::agreed();
+    world.store.acceptor.registers.0.clear();
+    world.roll_back(3);
+    world.copy_nothing(past(40), false);
+    assert!(world.has("a"));
+    let marks = PageMarks { marks: collected(40), is_same: false, registers: Vec::new() };
+    let source = PageSource { marks: Some(marks.into()), ..PageSource::default() };
+    world.tell(In::Merge { id: ID, records: Vec::new(), source });
+    assert!(!world.has("a") && world.is_whole());
+}
+
+#[test]
+fn a_former_owner_that_drops_its_records_forgets_what_they_were() {
+    let mut world = World::agreed();
+    world.store.checkpointer.provenance.deleted_below = past(20);
+    let ring = world.ring.clone();
+    let mut former = world.passed_on(3, 1, ring);
+    assert!(former.store.provenance().had_registers);
+    former.tell(In::Drop);
+    assert_eq!(former.store.provenance(), Provenance::default());
+}
+
+#[test]
+fn an_owner_keeps_its_records_through_a_merge_and_when_it_leaves_later() {
+    let world = World::agreed();
+    let ring = world.ring.clone();
+    let mut owner = world.passed_on(0, 2, ring.clone());
+    assert!(owner.has("a"));
+    assert_eq!(owner.store.provenance(), Provenance::default());
+    let others =
+        ring.members().iter().filter(|it| it.seat() != owner.store.seat).cloned().collect();
+    owner.tell(In::Ring(ring.begin(Wall(7), others).unwrap().settle(Wall(8)).into()));
+    assert!(owner.store.place.is_outsider() && owner.has("a"));
+}
+
+#[test]
+fn a_former_owner_persists_what_a_merge_makes_it_forget_and_sets_nothing_aside() {
+    let mut world = World::agreed();
+    world.store.collector.marks = collected(20);
+    let ring = world.ring.clone();
+    let former = world.passed_on(3, 2, ring);
+    let mut changes = former.store.changes.iter().flatten();
+    assert!(!changes.any(|it| matches!(it, Change::SetAside { .. })));
+    assert_eq!(former.restarted().store.watermarks(), Watermarks::NONE);
+}
+
+#[test]
+fn without_generations_a_replica_has_no_provenance_and_keeps_its_agreed_records() {
+    for index in [0, 3] {
+        let mut world = World::agreed();
+        world.store.collector.marks = collected(5);
+        let mut world = world.passed_on(index, 2, unfinalized());
+        world.roll_back(3);
+        if index == 0 {
+            world.copy_nothing(past(40), false);
+        }
+        assert!(world.has("a"));
+        assert_eq!(world.store.provenance(), Provenance::default());
     }
 }

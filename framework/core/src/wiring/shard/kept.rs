@@ -165,6 +165,7 @@ mod tests {
     use crate::actor::Wall;
     use crate::id::RequestId;
     use crate::sample::seat;
+    use crate::view::{Health, View};
     use crate::wiring::tests::{response, shard_settings};
 
     #[test]
@@ -191,6 +192,31 @@ mod tests {
                 .any(|it| matches!(it, Step::Replica(_, replica::In::Undefined(_))))
         });
         assert_eq!(are_told, [false, false, true, false]);
+    }
+
+    #[test]
+    fn replicas_hear_of_a_further_undefined_namespace_and_of_one_that_is_undefined_again() {
+        let mut shard = Shard::new(shard_settings());
+        let first = crate::ring::Ring::clone(&crate::sample::ring(&["a"]));
+        shard.ring = Some(Arc::new(first.founded_as(&Default::default())));
+        let are_told = [&["x"][..], &["x", "y"], &["y"], &["x", "y"]].map(|names| {
+            shard.trust.doubts.undefined = names.iter().map(ToString::to_string).collect();
+            shard.follow_undefined();
+            shard.steps.drain(..).count() > 0
+        });
+        assert_eq!(are_told, [true, true, false, true]);
+    }
+
+    #[test]
+    fn a_view_brings_its_undefined_namespaces_to_the_replicas() {
+        let (mut shard, mut trust) = (Shard::new(shard_settings()), Trust::default());
+        trust.doubts.undefined.insert("x".to_owned());
+        let first = crate::ring::Ring::clone(&crate::sample::ring(&["a"]));
+        let ring = Some(Arc::new(first.founded_as(&Default::default())));
+        let health = Arc::new(Health::default().with_trust(trust));
+        shard.set_view(Now::default(), View { ring, health });
+        let mut steps = shard.steps.iter();
+        assert!(steps.any(|it| matches!(it, Step::Replica(_, replica::In::Undefined(_)))));
     }
 
     #[test]

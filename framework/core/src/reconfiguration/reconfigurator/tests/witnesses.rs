@@ -428,3 +428,20 @@ fn a_namespace_that_is_gone_is_undefined_only_after_a_refutation_or_a_recovery()
     });
     assert_eq!(found, [false, true, true]);
 }
+
+#[test]
+fn no_namespace_is_undefined_before_the_ring_is_finalized() {
+    let mut nodes = Nodes { has_disks: true, ..Nodes::new(3) };
+    for name in ["a", "b", "c"] {
+        nodes.start(name);
+    }
+    nodes.pass(LONG);
+    let own = define(nodes.ring("a"), "x");
+    assert!(!own.is_finalized());
+    nodes.show_to_a(&own);
+    let next = own.define(Wall(1), &Definitions::new(), ("x", None), (false, false));
+    let recovered = next.recover(Wall(1), &[], seat("b"));
+    nodes.show_to_a(&recovered);
+    assert_eq!(nodes.epoch("a"), recovered.epoch());
+    assert!(nodes.at("a").doubts().undefined.is_empty());
+}
