@@ -322,7 +322,7 @@ impl ReplicaStore {
                 self.doubt_collection();
             }
         } else {
-            self.merge(&theirs.decided.writes, self.ignored_below(Origin::Here))?;
+            self.merge(&theirs.decided.writes, self.collector.marks.collected)?;
             self.acceptor.change(n).note_receipts(now.tick, &theirs.decided);
         }
         // A replica that has gone back to its checkpoint lacks the batch of its own slot. To others this is no news.

@@ -237,13 +237,15 @@ impl ReplicaStore {
     /// Takes the image of the record under `key`, which is about to be replaced by one of `freshness`, or removed.
     #[cold]
     pub(super) fn preserve(&mut self, key: &Bytes, freshness: Option<Freshness>) {
-        let Checkpoint::Upto(upto) = self.checkpointer.provenance.checkpoint else {
+        let Provenance { checkpoint: Checkpoint::Upto(upto), deleted_below, .. } =
+            self.provenance()
+        else {
             return;
         };
         let held = self.table.get(key);
         let is_changed = match (held, freshness) {
             (Some(held), Some(new)) => held.freshness < new,
-            (Some(held), None) => held.value.is_some(),
+            (Some(held), None) => held.value.is_some() || !deleted_below.covers(held.freshness),
             (None, new) => new.is_some(),
         };
         if !is_changed || self.checkpointer.images.contains_key(key) {

@@ -332,14 +332,17 @@ impl ReplicaStore {
             self.yield_to_collection(theirs.collected, out);
             self.learn(now, theirs, out);
         }
-        for (n, register) in source.marks.iter().flat_map(|marks| &marks.registers) {
+        // An heir may lack any record. One that has the deletes of the last collection has none that is obsolete. Any
+        // other gives up its votes too.
+        let collected = self.collector.marks.collected;
+        let is_current = for_heir.map(|it| it.fence >= collected || !source.is_recovering);
+        let marks = source.marks.iter().filter(|_| is_current != Some(false));
+        for (n, register) in marks.flat_map(|marks| &marks.registers) {
             self.adopt(now, *n, register, out)?;
         }
         if source.is_recovering {
-            // An heir may lack any record. One that has the deletes of the last collection has none that is obsolete.
-            let collected = self.collector.marks.collected;
-            let is_current = for_heir.is_some_and(|it| it.fence >= collected);
-            return self.repair(records, if is_current { Watermark::NONE } else { collected });
+            let obsolete = if is_current == Some(true) { Watermark::NONE } else { collected };
+            return self.repair(records, obsolete);
         }
         if self.place.has_caught_up() {
             return self.repair(records, self.collector.marks.obsolete_below());
@@ -455,6 +458,12 @@ impl ReplicaStore {
     pub(super) fn collect(&mut self, key: Bytes) {
         reached(Mark::TombstoneCollected);
         self.collector.removed += 1;
+        // Its own state may be from before this collection, and then needs the tombstone.
+        if !self.place.is_filled()
+            && self.collector.marks.collected > self.provenance().deleted_below
+        {
+            self.note_removal(std::slice::from_ref(&key));
+        }
         self.remove(key);
     }
 }

@@ -121,7 +121,7 @@ impl ReplicaStore {
     /// Gives up the state of this heir if it is from before the tombstones that another owner knows to be `collected`.
     pub(super) fn yield_to_collection(&mut self, collected: Watermark, out: &mut Outbox<Out>) {
         let known = self.provenance().deleted_below.max(self.collector.marks.collected);
-        if collected > known && self.has_agreed_records_after(Stamp::ZERO) {
+        if collected > known && (!self.is_settled() || self.has_agreed_records_after(Stamp::ZERO)) {
             // An heir that began empty has only copies. Their owners report their own loss.
             self.give_up_state(self.provenance().checkpoint != Checkpoint::Upto(Stamp::ZERO), out);
             out.push(Out::CopyAnew);

@@ -138,6 +138,24 @@ impl World {
         }
     }
 
+    /// Takes the only page of `other`.
+    fn copy_from(&mut self, other: &mut Self) {
+        let partition = PartitionId(0);
+        let request = Request::Copy { partition, after: None, until: None, digest: 0, node: None };
+        let Response::Copied { records, is_recovering, marks, .. } = other.asked(request) else {
+            panic!("no page")
+        };
+        let source = PageSource { is_recovering, marks, ..PageSource::default() };
+        self.tell(In::Merge { id: ID, records, source });
+    }
+
+    /// Applies the batch `delete a, b=2` at the stamp 30.
+    fn delete_a(&mut self) {
+        let mut next = Batch::clone(&batch(30, &[("a", 0), ("b", 2)]));
+        next.writes[0].record.value = None;
+        self.decide(2, Previous::Slot(slot(1)), next.into());
+    }
+
     fn has(&self, key: &str) -> bool {
         self.store.table().get(&table_key_of(key)).is_some()
     }
@@ -570,4 +588,66 @@ fn without_generations_a_replica_has_no_provenance_and_keeps_its_agreed_records(
         assert!(world.has("a"));
         assert_eq!(world.store.provenance(), Provenance::default());
     }
+}
+
+#[test]
+fn the_last_batch_of_a_stale_heir_brings_no_deleted_key_back() {
+    let (mut stale, mut current) = (World::agreed().restarted(), World::agreed());
+    stale.roll_back(3);
+    current.delete_a();
+    current.store.learn(current.now, collected(40), &mut Outbox::new());
+    current.store.collector.marks = collected(40);
+    current.skip_batches();
+    stale.renew(&[]);
+    assert_eq!(current.renew(&[]).0, [None, Some(2), None]);
+    assert!(!current.has("a") && current.store.is_recovering());
+    current.copy_from(&mut stale);
+    stale.copy_from(&mut current);
+    assert_eq!([current.has("a"), stale.has("a")], [false; 2], "a=1 is back beside b=2");
+}
+
+#[test]
+fn an_heir_that_has_removed_tombstones_in_a_recovery_takes_no_deleted_key_back() {
+    let (mut stale, mut later) = (World::agreed(), World::agreed());
+    stale.decide(2, Previous::Slot(slot(1)), batch(20, &[]));
+    stale.roll_back(3);
+    later.delete_a();
+    later.roll_back(3);
+    // One page of an owner that has collected, which is then lost.
+    let marks = PageMarks { marks: collected(40), is_same: true, registers: Vec::new() };
+    let source = PageSource { marks: Some(marks.into()), ..PageSource::default() };
+    later.tell(In::Merge { id: ID, records: Vec::new(), source });
+    stale.renew(&[]);
+    assert_eq!(later.renew(&[]).0, [None, Some(2), None]);
+    later.copy_from(&mut stale);
+    let held = later.store.table().get(&table_key_of("a"));
+    assert!(held.is_none_or(|it| it.value.is_none()), "a=1 is back beside b=2");
+}
+
+#[test]
+fn a_stale_heir_gives_up_its_undecided_batch_and_no_other_heir_takes_that() {
+    let (mut stale, mut current) = (World::agreed(), World::agreed());
+    let undecided = Some(batch(20, &[("a", 7)]));
+    stale.store.acceptor.registers.entry(3).accept(slot(9), undecided);
+    stale.store.table.clear();
+    current.store.collector.marks = collected(40);
+    for world in [&mut stale, &mut current] {
+        world.roll_back(3);
+        world.renew(&[]);
+    }
+    assert!(!stale.store.is_settled());
+    current.copy_from(&mut stale);
+    assert!(current.store.is_settled());
+    stale.copy_from(&mut current);
+    assert!(stale.store.is_settled());
+}
+
+#[test]
+fn a_recovery_takes_no_collected_key_from_the_last_batch_of_an_owner_that_is_behind() {
+    let (mut stale, mut current) = (World::agreed(), World::agreed());
+    current.delete_a();
+    current.store.learn(current.now, collected(40), &mut Outbox::new());
+    [&mut stale, &mut current].into_iter().for_each(|world| _ = world.roll_back(3));
+    current.copy_from(&mut stale);
+    assert!(!current.has("a"));
 }
