@@ -14,6 +14,7 @@ mod checkpoint;
 mod close;
 mod collect;
 mod compute;
+mod copying;
 mod counts;
 mod digest;
 mod dropped;

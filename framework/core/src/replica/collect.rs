@@ -20,7 +20,7 @@
 //!
 //! - A delayed message brings one, or a former owner hands one over. It is ignored.
 //! - A replica that recovers or joins has one left from earlier. It removes the old records that
-//!   the pages of a complete source lack, and serves no read until then.
+//!   the pages of a complete source lack (`copying.rs`), and serves no read until then.
 //! - A command touches a value that it read before the delete. The touch does nothing.
 //!
 //! An undecided [change](crate::change) may still bring a record below the fence. So an owner that
@@ -31,25 +31,19 @@
 //! was rolled back. It then recovers, which removes the records that were deleted since. This needs no
 //! [witness](crate::reconfiguration::witness).
 //!
-//! A source that has recovered after the loss of a majority may lack any record, so it is not complete. It still has all agreed
-//! records of its [generation](super::generation).
-//!
 //! Owners that have caught up never remove a live record because another one lacks it.
 
 use std::collections::BTreeMap;
-use std::ops::{Bound, ControlFlow};
+use std::ops::ControlFlow;
 use std::time::Duration;
 
 use bytes::Bytes;
 
 use crate::actor::{Instant, Now, Outbox, earliest};
 use crate::id::Seat;
-use crate::peer::{Entry, Refusal};
 use crate::rare::{Mark, reached};
 use crate::record::RecordRef;
-use crate::replica::{
-    Generation, Origin, Out, PageSource, ReplicaStore, Wants, Watermark, Watermarks,
-};
+use crate::replica::{Origin, Out, ReplicaStore, Watermark, Watermarks};
 
 /// The number of tombstones examined in one step of a removal, and the pause between steps.
 const STEP_RECORDS_MAX: usize = 4096;
@@ -84,7 +78,7 @@ pub(super) struct Collector {
     /// Each owner's watermarks at the start of the last pull that was completed in this layout.
     pulled: BTreeMap<Seat, Watermarks>,
     /// How complete the best source was that this replica has copied in this layout.
-    copied: Watermark,
+    pub copied: Watermark,
     /// The key at which the removal continues, and when.
     removal: Option<(Bytes, Instant)>,
 }
@@ -138,15 +132,6 @@ impl ReplicaStore {
     /// Whether its leftover records may include some whose tombstones others have collected.
     pub(super) fn may_hold_obsolete(&self) -> bool {
         self.collector.grace.is_some() && !self.table.stats().is_empty()
-    }
-
-    /// The watermarks for its pages. The fence of a recovering replica is only one below which it has all deletes.
-    pub(super) fn page_marks(&self) -> Watermarks {
-        let marks = self.collector.marks;
-        match self.place.has_caught_up() || crate::planted!("heir-vouches-by-hearsay") {
-            true => marks,
-            false => Watermarks { fence: self.provenance().deleted_below, ..marks },
-        }
     }
 
     /// Starts the grace period of the next fence, if there are tombstones above the last one.
@@ -314,78 +299,6 @@ impl ReplicaStore {
             // No owner pulls from a former owner, so its records are new to all of them.
             Origin::Peer(seat) if !self.place.has_replica(seat) => self.collector.marks.fence,
             Origin::Peer(_) | Origin::Here => self.collector.marks.obsolete_below(),
-        }
-    }
-
-    /// Merges a page of an incoming handoff. Returns the number of new records.
-    pub(super) fn merge_page(
-        &mut self,
-        now: Now,
-        records: &[Entry],
-        source: &PageSource,
-        out: &mut Outbox<Out>,
-    ) -> Result<usize, Refusal> {
-        let Wants { recover, generation, .. } = self.place.wants();
-        let is_heir = recover && generation == Generation::Beginning;
-        let for_heir = source.marks.as_ref().map(|it| it.marks).filter(|_| is_heir);
-        if let Some(theirs) = for_heir {
-            self.yield_to_collection(theirs.collected, out);
-            self.learn(now, theirs, out);
-        }
-        // An heir may lack any record. One that has the deletes of the last collection has none that is obsolete. Any
-        // other gives up its votes too.
-        let collected = self.collector.marks.collected;
-        let is_current = for_heir.map(|it| it.fence >= collected || !source.is_recovering);
-        let marks = source.marks.iter().filter(|_| is_current != Some(false));
-        for (n, register) in marks.flat_map(|marks| &marks.registers) {
-            self.adopt(now, *n, register, out)?;
-        }
-        if source.is_recovering {
-            let obsolete = if is_current == Some(true) { Watermark::NONE } else { collected };
-            return self.repair(records, obsolete);
-        }
-        if self.place.has_caught_up() {
-            return self.repair(records, self.collector.marks.obsolete_below());
-        }
-        self.note_repair(records);
-        if let Some(theirs) = &source.marks {
-            self.learn(now, theirs.marks, out);
-            if !theirs.is_same || crate::planted!("same-page-is-empty") {
-                self.remove_obsolete(records, source, theirs.marks);
-            }
-            if source.upto.is_none() {
-                self.collector.copied = self.collector.copied.max(theirs.marks.complete);
-            }
-        }
-        let is_early = crate::planted!("watermark-before-the-pages");
-        self.merge(records, if is_early { self.collector.marks.collected } else { Watermark::NONE })
-    }
-
-    /// Removes the records in the range of a page that it lacks, and that `theirs` show to be obsolete.
-    fn remove_obsolete(&mut self, page: &[Entry], source: &PageSource, theirs: Watermarks) {
-        let (mut obsolete, has_generations) = (Vec::new(), self.keeps_checkpoints());
-        // An owner may hold the last copy of what an incomplete source lacks.
-        let below = |key: &[u8]| match self.place.is_returning()
-            || has_generations && self.is_agreed(key)
-        {
-            true => theirs.collected,
-            false => theirs.obsolete_below(),
-        };
-        let from = source.after.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
-        self.table.scan(from, &mut |key, record| {
-            if source.upto.as_ref().is_some_and(|upto| key > upto) {
-                return ControlFlow::Break(());
-            }
-            let is_in_page = page.binary_search_by(|entry| entry.key[..].cmp(key)).is_ok();
-            if !is_in_page && below(key).is_above(record.freshness.version) {
-                obsolete.push(Bytes::copy_from_slice(key));
-            }
-            ControlFlow::Continue(())
-        });
-        self.note_removal(&obsolete);
-        for key in obsolete.into_iter().filter(|_| !crate::planted!("leftovers-stay")) {
-            reached(Mark::ObsoleteRemoved);
-            self.remove(key);
         }
     }
 

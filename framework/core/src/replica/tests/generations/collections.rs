@@ -1,0 +1,351 @@
+//! Heirs whose states have a collection of tombstones between them.
+
+use super::*;
+use crate::peer::PageMarks;
+
+impl World {
+    /// Takes an empty table as the only page of an owner that has `collected`, and is not complete.
+    fn copy_nothing(&mut self, collected: Watermark, is_recovering: bool) -> Vec<Out> {
+        let marks = Watermarks { fence: collected, collected, ..Watermarks::NONE };
+        let marks = Some(PageMarks { marks, is_same: false, registers: Vec::new() }.into());
+        let source = PageSource { is_recovering, marks, ..PageSource::default() };
+        self.tell(In::Merge { id: ID, records: Vec::new(), source })
+    }
+
+    /// Takes `records` as the only page of another heir, which shows `marks`.
+    fn copy_heir(&mut self, records: Vec<Entry>, marks: Watermarks) {
+        let marks = Some(PageMarks { marks, is_same: false, registers: Vec::new() }.into());
+        let source = PageSource { is_recovering: true, marks, ..PageSource::default() };
+        self.tell(In::Merge { id: ID, records, source });
+    }
+
+    /// The replica `index` of `ring`, which has inherited the records from as many `parts` like this one.
+    fn passed_on(mut self, index: usize, parts: usize, ring: Arc<Ring>) -> Self {
+        let seat = ring.preference(PartitionId(0))[index];
+        let mut next = Self::new(seat, NodeId::default(), ring.clone());
+        next.store.collect_after(Some(Duration::from_secs(1)));
+        next.store.note_changes();
+        next.store.table.fill(self.store.drain().collect());
+        next.store.inherit(Heritage::of(self.now, &vec![&self.store.heritage(); parts]), &[]);
+        next.tell(In::Ring(ring));
+        next
+    }
+
+    /// The watermarks that come with its pages.
+    fn shown(&mut self) -> Watermarks {
+        let partition = PartitionId(0);
+        match self.asked(Request::Copy {
+            partition,
+            after: None,
+            until: None,
+            digest: 0,
+            node: None,
+        }) {
+            Response::Copied { marks, .. } => marks.map(|it| it.marks).unwrap_or_default(),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    /// Takes the only page of `other`.
+    fn copy_from(&mut self, other: &mut Self) {
+        let partition = PartitionId(0);
+        let request = Request::Copy { partition, after: None, until: None, digest: 0, node: None };
+        let Response::Copied { records, is_recovering, marks, .. } = other.asked(request) else {
+            panic!("no page")
+        };
+        let source = PageSource { is_recovering, marks, ..PageSource::default() };
+        self.tell(In::Merge { id: ID, records, source });
+    }
+
+    /// Applies the batch `delete a, b=2` at the stamp 30.
+    fn delete_a(&mut self) {
+        let mut next = Batch::clone(&batch(30, &[("a", 0), ("b", 2)]));
+        next.writes[0].record.value = None;
+        self.decide(2, Previous::Slot(slot(1)), next.into());
+    }
+}
+
+fn past(stamp: u64) -> Watermark {
+    Watermark::past(freshness(stamp))
+}
+
+fn collected(stamp: u64) -> Watermarks {
+    Watermarks { fence: past(stamp), complete: past(stamp), collected: past(stamp) }
+}
+
+/// A ring with agreed records that is not finalized, and so has no generations.
+fn unfinalized() -> Arc<Ring> {
+    let ring = Ring::clone(&sample::ring(&["a", "b", "c", "d"]));
+    ring.founded_with([sample::APP.to_owned()].into()).into()
+}
+
+#[test]
+fn an_heir_from_before_a_collection_reports_a_loss_unless_it_has_only_copies() {
+    for has_only_copies in [false, true] {
+        let mut world = World::agreed();
+        world.roll_back(3);
+        if has_only_copies {
+            world.renew(&[world.store.seat]);
+            let copied = Batch::clone(&batch(30, &[("a", 3)]));
+            let theirs = Snapshot { slot: slot(3), decided: copied, ..Snapshot::default() };
+            world.store.adopt(world.now, 3, &theirs, &mut Outbox::new()).unwrap();
+        }
+        assert!(world.has("a"));
+        let mut out = Outbox::new();
+        world.store.yield_to_collection(Watermark::past(freshness(40)), &mut out);
+        assert_eq!(out.drain().any(|it| matches!(it, Out::Lost(_))), !has_only_copies);
+        assert!(!world.has("a"));
+    }
+}
+
+#[test]
+fn an_heir_from_before_a_collection_yields_also_to_one_that_has_recovered() {
+    for is_recovering in [true, false] {
+        let mut world = World::agreed();
+        world.roll_back(3);
+        world.renew(&[]);
+        let told = world.copy_nothing(Watermark::past(freshness(40)), is_recovering);
+        assert!(told.iter().any(|it| matches!(it, Out::Lost(Loss::Superseded(2)))), "{told:?}");
+        assert!(!world.has("a"));
+    }
+}
+
+#[test]
+fn a_recovery_removes_what_an_incomplete_owner_has_collected_and_a_generation_undoes_that() {
+    let mut world = World::agreed();
+    world.roll_back(3);
+    world.copy_nothing(Watermark::past(freshness(40)), false);
+    assert!(!world.has("a"));
+    let mut world = world.restarted();
+    assert_eq!(world.renew(&[]).0, FIRST);
+    assert_eq!(world.shown(), Watermarks::NONE, "that state has not seen the collection");
+}
+
+#[test]
+fn an_heir_vouches_for_the_collections_of_its_checkpoint() {
+    let [own, later] = [20, 40].map(|it| Watermark::past(freshness(it)));
+    for has_gap in [false, true] {
+        let mut world = World::agreed();
+        let marks = Watermarks { fence: later, complete: own, collected: Watermark::NONE };
+        world.store.collector.marks = marks;
+        if has_gap {
+            world.skip_batches();
+        } else {
+            world.roll_back(3);
+        }
+        world.store.collector.marks.collected = later;
+        let mut world = world.restarted();
+        world.renew(&[]);
+        assert_eq!(world.shown().fence, own);
+        world.copy_nothing(own, true);
+        assert!(world.has("a"));
+        world.copy_nothing(later, true);
+        assert!(!world.has("a"));
+        assert_eq!(world.store.provenance().deleted_below, Watermark::NONE);
+    }
+}
+
+#[test]
+fn a_former_owner_knows_its_records_as_agreed_and_keeps_none_through_a_merge() {
+    for parts in [1, 2] {
+        let mut world = World::agreed();
+        let mut seats = world.ring.members().iter().map(|it| it.seat());
+        let outsider = seats.find(|it| !world.ring.has_replica(PartitionId(0), *it));
+        let mut former = World::new(outsider.unwrap(), NodeId::default(), world.ring.clone());
+        former.store.collect_after(Some(Duration::from_secs(1)));
+        let heritage = Heritage::of(world.now, &vec![&world.store.heritage(); parts]);
+        former.store.table.fill(world.store.drain().collect());
+        former.store.inherit(heritage, &[]);
+        former.tell(In::Ring(world.ring));
+        assert!(former.store.registers().0.is_empty());
+        let loss = (parts == 1).then_some(Loss::Superseded(2));
+        assert_eq!(former.renew(&[]), ([None; 3], loss));
+    }
+}
+
+#[test]
+fn an_owner_that_recovers_for_a_generation_vouches_for_its_last_collection() {
+    for complete in [past(20), Watermark::NONE] {
+        let mut world = World::agreed_among(&["a", "b"]);
+        world.store.collector.marks = Watermarks { complete, ..collected(20) };
+        world.renew(&[]);
+        assert_eq!(world.shown(), Watermarks { complete: Watermark::NONE, ..collected(20) });
+    }
+}
+
+#[test]
+fn the_deletes_that_a_replica_has_are_persisted_and_never_lowered() {
+    let mut world = World::agreed();
+    world.store.note_marks_and_registers();
+    for stamp in [20, 15] {
+        world.store.collector.marks = collected(stamp);
+        world.store.note_deletes();
+    }
+    world.store.collector.marks = Watermarks::NONE;
+    assert_eq!(world.restarted().store.provenance().deleted_below, past(20));
+}
+
+#[test]
+fn an_owner_that_has_caught_up_shows_its_fence() {
+    let mut world = World::agreed();
+    world.store.collector.marks.fence = past(20);
+    assert_eq!(world.shown().fence, past(20));
+}
+
+#[test]
+fn an_heir_takes_old_records_only_from_one_that_has_the_last_collection() {
+    for (fence, is_taken) in [(20, false), (40, true)] {
+        let mut world = World::agreed();
+        world.renew(&[world.store.seat]);
+        world.store.acceptor.registers.entry(3);
+        world.copy_heir(vec![entry("a", 1, 10)], collected(40));
+        world
+            .copy_heir(vec![entry("b", 1, 10)], Watermarks { fence: past(fence), ..collected(20) });
+        world.copy_heir(Vec::new(), collected(40));
+        assert_eq!([world.has("a"), world.has("b")], [true, is_taken]);
+    }
+}
+
+#[test]
+fn only_a_recovering_heir_yields_to_a_collection() {
+    let (mut recovering, mut whole) = (World::agreed(), World::agreed());
+    recovering.roll_back(3);
+    whole.renew(&[]);
+    for mut world in [recovering, whole] {
+        world.copy_nothing(past(40), true);
+        assert!(world.has("a"));
+    }
+}
+
+#[test]
+fn the_fence_of_an_heir_is_not_below_what_is_collected() {
+    let mut world = World::agreed();
+    world.renew(&[world.store.seat]);
+    world.copy_heir(Vec::new(), Watermarks { fence: past(20), ..collected(40) });
+    assert_eq!(world.store.watermarks().fence, past(40));
+}
+
+#[test]
+fn a_record_that_is_not_agreed_yields_only_to_a_complete_owner_and_needs_no_checkpoint() {
+    let mut world = World::agreed();
+    world.store.acceptor.registers.0.clear();
+    world.roll_back(3);
+    world.copy_nothing(past(40), false);
+    assert!(world.has("a"));
+    let marks = PageMarks { marks: collected(40), is_same: false, registers: Vec::new() };
+    let source = PageSource { marks: Some(marks.into()), ..PageSource::default() };
+    world.tell(In::Merge { id: ID, records: Vec::new(), source });
+    assert!(!world.has("a") && world.is_whole());
+}
+
+#[test]
+fn a_former_owner_that_drops_its_records_forgets_what_they_were() {
+    let mut world = World::agreed();
+    world.store.checkpointer.provenance.deleted_below = past(20);
+    let ring = world.ring.clone();
+    let mut former = world.passed_on(3, 1, ring);
+    assert!(former.store.provenance().had_registers);
+    former.tell(In::Drop);
+    assert_eq!(former.store.provenance(), Provenance::default());
+}
+
+#[test]
+fn an_owner_keeps_its_records_through_a_merge_and_when_it_leaves_later() {
+    let world = World::agreed();
+    let ring = world.ring.clone();
+    let mut owner = world.passed_on(0, 2, ring.clone());
+    assert!(owner.has("a"));
+    assert_eq!(owner.store.provenance(), Provenance::default());
+    let others =
+        ring.members().iter().filter(|it| it.seat() != owner.store.seat).cloned().collect();
+    owner.tell(In::Ring(ring.begin(Wall(7), others).unwrap().settle(Wall(8)).into()));
+    assert!(owner.store.place.is_outsider() && owner.has("a"));
+}
+
+#[test]
+fn a_former_owner_persists_what_a_merge_makes_it_forget_and_sets_nothing_aside() {
+    let mut world = World::agreed();
+    world.store.collector.marks = collected(20);
+    let ring = world.ring.clone();
+    let former = world.passed_on(3, 2, ring);
+    let mut changes = former.store.changes.iter().flatten();
+    assert!(!changes.any(|it| matches!(it, Change::SetAside { .. })));
+    assert_eq!(former.restarted().store.watermarks(), Watermarks::NONE);
+}
+
+#[test]
+fn without_generations_a_replica_has_no_provenance_and_keeps_its_agreed_records() {
+    for index in [0, 3] {
+        let mut world = World::agreed();
+        world.store.collector.marks = collected(5);
+        let mut world = world.passed_on(index, 2, unfinalized());
+        world.roll_back(3);
+        if index == 0 {
+            world.copy_nothing(past(40), false);
+        }
+        assert!(world.has("a"));
+        assert_eq!(world.store.provenance(), Provenance::default());
+    }
+}
+
+#[test]
+fn the_last_batch_of_a_stale_heir_brings_no_deleted_key_back() {
+    let (mut stale, mut current) = (World::agreed().restarted(), World::agreed());
+    stale.roll_back(3);
+    current.delete_a();
+    current.store.learn(current.now, collected(40), &mut Outbox::new());
+    current.store.collector.marks = collected(40);
+    current.skip_batches();
+    stale.renew(&[]);
+    assert_eq!(current.renew(&[]).0, [None, Some(2), None]);
+    assert!(!current.has("a") && current.store.is_recovering());
+    current.copy_from(&mut stale);
+    stale.copy_from(&mut current);
+    assert_eq!([current.has("a"), stale.has("a")], [false; 2], "a=1 is back beside b=2");
+}
+
+#[test]
+fn an_heir_that_has_removed_tombstones_in_a_recovery_takes_no_deleted_key_back() {
+    let (mut stale, mut later) = (World::agreed(), World::agreed());
+    stale.decide(2, Previous::Slot(slot(1)), batch(20, &[]));
+    stale.roll_back(3);
+    later.delete_a();
+    later.roll_back(3);
+    // One page of an owner that has collected, which is then lost.
+    let marks = PageMarks { marks: collected(40), is_same: true, registers: Vec::new() };
+    let source = PageSource { marks: Some(marks.into()), ..PageSource::default() };
+    later.tell(In::Merge { id: ID, records: Vec::new(), source });
+    stale.renew(&[]);
+    assert_eq!(later.renew(&[]).0, [None, Some(2), None]);
+    later.copy_from(&mut stale);
+    let held = later.store.table().get(&table_key_of("a"));
+    assert!(held.is_none_or(|it| it.value.is_none()), "a=1 is back beside b=2");
+}
+
+#[test]
+fn a_stale_heir_gives_up_its_undecided_batch_and_no_other_heir_takes_that() {
+    let (mut stale, mut current) = (World::agreed(), World::agreed());
+    let undecided = Some(batch(20, &[("a", 7)]));
+    stale.store.acceptor.registers.entry(3).accept(slot(9), undecided);
+    stale.store.table.clear();
+    current.store.collector.marks = collected(40);
+    for world in [&mut stale, &mut current] {
+        world.roll_back(3);
+        world.renew(&[]);
+    }
+    assert!(!stale.store.is_settled());
+    current.copy_from(&mut stale);
+    assert!(current.store.is_settled());
+    stale.copy_from(&mut current);
+    assert!(stale.store.is_settled());
+}
+
+#[test]
+fn a_recovery_takes_no_collected_key_from_the_last_batch_of_an_owner_that_is_behind() {
+    let (mut stale, mut current) = (World::agreed(), World::agreed());
+    current.delete_a();
+    current.store.learn(current.now, collected(40), &mut Outbox::new());
+    [&mut stale, &mut current].into_iter().for_each(|world| _ = world.roll_back(3));
+    current.copy_from(&mut stale);
+    assert!(!current.has("a"));
+}
