@@ -208,8 +208,8 @@ impl StatusRow {
         }
         if *lost > 0 {
             lines.push(format!(
-                "lost: the data in {} of {address}: no owner still had it when the \
-                 node came back",
+                "lost: the data in {} of {address}, if there was any: no owner has a record \
+                 of them left",
                 partitions(*lost)
             ));
         }
