@@ -242,7 +242,9 @@ impl Work {
     }
 
     /// The next owner and page to request. Prefers `first`, so that a started pass finishes, and
-    /// otherwise takes the first eligible owner. If clients wait, a deposed owner comes last.
+    /// otherwise takes the first eligible owner. If clients wait, a deposed owner comes after the
+    /// others. Recovering owners come last, and take turns: at a low rate, the first of them has
+    /// always rested by the time of the next page.
     pub fn next(
         &mut self,
         now: Instant,
@@ -257,7 +259,8 @@ impl Work {
         let is_urgent = self.is_urgent();
         let rank = |other: &&mut Other| {
             let Other { owner, place, is_deposed, .. } = **other;
-            (Some(owner) != first, !other.is_walked(), is_urgent && is_deposed, place)
+            let turn = (other.source == Source::Recovering).then(|| other.asking.rests_until());
+            (Some(owner) != first, !other.is_walked(), turn, is_urgent && is_deposed, place)
         };
         let others = self.others.iter_mut().filter(may_be_asked);
         let other = others.min_by_key(rank)?;

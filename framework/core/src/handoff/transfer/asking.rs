@@ -43,6 +43,11 @@ impl Asking {
         self.asked_at
     }
 
+    /// When its last backoff ends.
+    pub fn rests_until(&self) -> Instant {
+        self.rests_until
+    }
+
     /// Records that the page has arrived.
     pub fn end(&mut self) {
         self.asked_at = None;
