@@ -39,8 +39,8 @@ const IMAGES: [u8; 4] = [0; 4];
 const PAUSE_MIN: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
-/// What a replica's agreed records are a state of. The fields and their order are a persisted format. The last two are
-/// left out while they have their defaults.
+/// What a replica's agreed records are a state of. The fields and their order are a persisted format. Serde skips the last
+/// two: [`Registers`](crate::change::Registers) append them unless both have their defaults.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Provenance {
     /// The partition's [generation](crate::ring::Ring::generation).

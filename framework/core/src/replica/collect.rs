@@ -20,7 +20,8 @@
 //!
 //! - A delayed message brings one, or a former owner hands one over. It is ignored.
 //! - A replica that recovers or joins has one left from earlier. It removes the old records that
-//!   the pages of a complete source lack (`copying.rs`), and serves no read until then.
+//!   the pages of a complete source lack, and serves no read until then. With generations, any source
+//!   that has caught up will do for agreed records (`copying.rs`).
 //! - A command touches a value that it read before the delete. The touch does nothing.
 //!
 //! An undecided [change](crate::change) may still bring a record below the fence. So an owner that

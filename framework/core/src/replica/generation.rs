@@ -3,7 +3,7 @@
 //! An owner that the generation waits for is an **heir**. It goes back to its [checkpoint](super::checkpoint), so each
 //! heir has a state that the partition once had. A recovering heir then copies all the others. Of such states the
 //! latest wins in every record, so the generation begins with that one. That needs its tombstones: an heir from before
-//! their collection, such as a former owner, gives its state up. No other heir takes a record from it that is that old.
+//! their collection, such as a former owner, gives its state up. The other heirs ignore its records below that collection.
 //!
 //! Any other replica may have batches that no heir has, which contradict what is agreed from now on. It **sets aside**
 //! all its agreed records. Its other records are merged as ever.
@@ -96,8 +96,8 @@ impl ReplicaStore {
         }
     }
 
-    /// Removes the agreed records of a former owner whose partition is merged with others. The owners have them. They are
-    /// now only as collected as the least part, so it could not tell as an heir that its records are obsolete.
+    /// Removes the agreed records of a former owner whose partition is merged with others. The owners have them.
+    /// A merged partition has the lowest `collected` of its parts, which would not show an heir that they are obsolete.
     pub(super) fn follow_merge(&mut self) {
         if std::mem::take(&mut self.is_merged)
             && self.place.is_outsider()

@@ -243,8 +243,8 @@ impl Work {
 
     /// The next owner and page to request. Prefers `first`, so that a started pass finishes, and
     /// otherwise takes the first eligible owner. If clients wait, a deposed owner comes after the
-    /// others. Recovering owners come last, and take turns: at a low rate, the first of them has
-    /// always rested by the time of the next page.
+    /// others. Recovering owners come last, and take turns. Otherwise a low transfer rate
+    /// would outlast the backoff of the first one, and no other would be asked.
     pub fn next(
         &mut self,
         now: Instant,
