@@ -104,8 +104,6 @@ pub struct ReplicaStore {
     persisted: PersistedPlace,
     /// Whether the disk keeps its records by other partitions than the ring's.
     is_shelved: bool,
-    /// Whether it has inherited from several replicas, and has no ring yet.
-    is_merged: bool,
     /// Whether the position of each write is checked: in debug builds and in the simulator.
     pub(crate) checks_positions: bool,
     pressure: Pressure,
@@ -164,7 +162,6 @@ impl ReplicaStore {
             changes: None,
             persisted: PersistedPlace::default(),
             is_shelved: false,
-            is_merged: false,
             checks_positions: cfg!(debug_assertions),
             pressure: Pressure::NONE,
             full: None,
@@ -361,8 +358,8 @@ impl ReplicaStore {
                 self.resume_checkpoint();
             }
             self.checkpointer.restart();
+            self.follow_merge(out);
             self.follow_generation(&ring, before.as_deref(), out);
-            self.follow_merge();
             self.remove_dropped(&ring, before.as_deref());
             if self.hints.since.is_some() && crate::planted!("hint-dropped-at-replacement") {
                 self.clear();

@@ -184,12 +184,12 @@ impl Registers {
         bytes.reserve(USUAL_BYTES);
         bytes.push(FORMAT);
         let bytes = postcard::to_extend(&self.0, bytes);
-        let bytes =
-            bytes.and_then(|it| match (provenance.deleted_below, provenance.had_registers) {
-                _ if is_usual => Ok(it),
-                (Watermark::NONE, false) => postcard::to_extend(&provenance, it),
-                rest => postcard::to_extend(&(provenance, rest), it),
-            });
+        let tail = (provenance.deleted_below, provenance.had_registers, provenance.predates_merge);
+        let bytes = bytes.and_then(|it| match tail {
+            _ if is_usual => Ok(it),
+            (Watermark::NONE, false, false) => postcard::to_extend(&provenance, it),
+            _ => postcard::to_extend(&(provenance, tail), it),
+        });
         bytes.expect("a derived Serialize does not fail")
     }
 
@@ -201,8 +201,10 @@ impl Registers {
         };
         let (registers, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let (provenance, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let (deleted_below, had_registers) = postcard::from_bytes(rest).unwrap_or_default();
-        (Self(registers), Provenance { deleted_below, had_registers, ..provenance })
+        let ((deleted_below, had_registers), rest) =
+            postcard::take_from_bytes(rest).unwrap_or_default();
+        let predates_merge = postcard::from_bytes(rest).unwrap_or_default();
+        (Self(registers), Provenance { deleted_below, had_registers, predates_merge, ..provenance })
     }
 }
 
@@ -288,12 +290,16 @@ mod tests {
             (of(Checkpoint::Whole), &[0][..]),
             (of(Checkpoint::Upto(Stamp(9))), &[1, 9]),
             (of(Checkpoint::Unknown), &[2]),
-            (Provenance { deleted_below, ..of(Checkpoint::Whole) }, &[0, 3, 4, 0]),
-            (Provenance { had_registers: true, ..of(Checkpoint::Whole) }, &[0, 0, 0, 1]),
+            (Provenance { deleted_below, ..of(Checkpoint::Whole) }, &[0, 3, 4, 0, 0]),
+            (Provenance { had_registers: true, ..of(Checkpoint::Whole) }, &[0, 0, 0, 1, 0]),
+            (Provenance { predates_merge: true, ..of(Checkpoint::Whole) }, &[0, 0, 0, 0, 1]),
         ] {
             let value = Registers::default().encode(Watermarks::NONE.encode().into(), provenance);
             assert_eq!(value[Watermarks::BYTES..], [&[FORMAT, 0, 5], end].concat());
             assert_eq!(Registers::decode(&value).1, provenance);
         }
+        let shorter = [&Watermarks::NONE.encode()[..], &[FORMAT, 0, 5, 0, 3, 4, 1]].concat();
+        let expected = Provenance { deleted_below, had_registers: true, ..of(Checkpoint::Whole) };
+        assert_eq!(Registers::decode(&shorter).1, expected);
     }
 }

@@ -30,7 +30,7 @@ use crate::id::{Epoch, Seat};
 use crate::peer::Entry;
 use crate::record::{Freshness, RecordRef};
 use crate::replica::table::RECORD_OVERHEAD_BYTES;
-use crate::replica::{HeldRecord, HeldValue, Out, Packed, ReplicaStore, Watermark};
+use crate::replica::{HeldRecord, HeldValue, Out, Packed, ReplicaStore, Watermark, Watermarks};
 use crate::storage::Change;
 
 /// What the key of an image begins with, before the record's table key. No app has this id.
@@ -40,7 +40,7 @@ const PAUSE_MIN: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// What a replica's agreed records are a state of. The fields and their order are a persisted format. Serde skips the last
-/// two: [`Registers`](crate::change::Registers) append them unless both have their defaults.
+/// three: [`Registers`](crate::change::Registers) append them unless all have their defaults.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Provenance {
     /// The partition's [generation](crate::ring::Ring::generation).
@@ -54,6 +54,10 @@ pub struct Provenance {
     /// Whether the replica has had registers, and has kept its records without them: as a former owner does.
     #[serde(skip)]
     pub had_registers: bool,
+    /// Whether they are a former owner's, and partitions have been merged since. This is also noted without generations:
+    /// earlier releases ignore what follows the registers.
+    #[serde(skip)]
+    pub predates_merge: bool,
 }
 
 /// The last whole state of a replica.
@@ -210,7 +214,8 @@ impl ReplicaStore {
     /// Forgets what it knows about its agreed records, which are removed.
     pub(super) fn forget_past(&mut self) {
         let own = &mut self.checkpointer.provenance;
-        (own.deleted_below, own.had_registers, self.collector.marks) = Default::default();
+        (own.deleted_below, own.had_registers, own.predates_merge) = Default::default();
+        self.collector.marks = Watermarks::NONE;
     }
 
     /// Notes a decided `batch` that is about to be applied, and that may not be the next of the register `n`.
@@ -280,6 +285,7 @@ impl ReplicaStore {
 
     /// Notes that the replica has recovered or joined. Going back to before that would lose all its records.
     pub(super) fn note_filled_checkpoint(&mut self) {
+        self.set_predates_merge(false);
         if self.checkpointer.provenance.checkpoint == Checkpoint::Upto(Stamp::ZERO) {
             self.set_checkpoint(Checkpoint::Unknown);
         }

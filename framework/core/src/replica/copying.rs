@@ -31,6 +31,13 @@ impl ReplicaStore {
         source: &PageSource,
         out: &mut Outbox<Out>,
     ) -> Result<usize, Refusal> {
+        if let Some(theirs) = &source.marks
+            && !source.is_recovering
+            && self.provenance().predates_merge
+        {
+            self.yield_to_fence(theirs.marks.fence, out);
+            return Ok(0);
+        }
         let Wants { recover, generation, .. } = self.place.wants();
         let is_heir = recover && generation == Generation::Beginning;
         let for_heir = source.marks.as_ref().map(|it| it.marks).filter(|_| is_heir);

@@ -96,18 +96,6 @@ impl ReplicaStore {
         }
     }
 
-    /// Removes the agreed records of a former owner whose partition is merged with others. The owners have them.
-    /// A merged partition has the lowest `collected` of its parts, which would not show an heir that they are obsolete.
-    pub(super) fn follow_merge(&mut self) {
-        if std::mem::take(&mut self.is_merged)
-            && self.place.is_outsider()
-            && self.keeps_checkpoints()
-        {
-            self.forget_all(false);
-            self.acceptor.is_dirty = true;
-        }
-    }
-
     /// Recovers after a rollback of the disk. Batches that were decided on its old records contradict those of the others.
     pub(super) fn follow_rollback(&mut self, now: Now, fork: &Fork, out: &mut Outbox<Out>) {
         if self.meets_another_history(fork) && self.has_changed_after(Stamp::at(fork.since)) {
@@ -129,7 +117,7 @@ impl ReplicaStore {
         }
     }
 
-    fn give_up_state(&mut self, sets_aside: bool, out: &mut Outbox<Out>) {
+    pub(super) fn give_up_state(&mut self, sets_aside: bool, out: &mut Outbox<Out>) {
         let count = self.forget_all(sets_aside);
         self.acceptor.is_dirty = true;
         self.set_checkpoint(Checkpoint::Whole);
@@ -160,7 +148,7 @@ impl ReplicaStore {
     }
 
     /// Forgets the agreed records, and the votes on them. Returns the number of values that it `sets_aside`.
-    fn forget_all(&mut self, sets_aside: bool) -> usize {
+    pub(super) fn forget_all(&mut self, sets_aside: bool) -> usize {
         let count = self.go_back_to(Stamp::ZERO, BTreeMap::new(), sets_aside);
         self.acceptor = Acceptor::default();
         self.forget_past();

@@ -5,14 +5,21 @@
 //! highest fence of its parts, and is as complete and as collected as the least of them. Until it has
 //! caught up with the fence, it cannot tell whether a key without a record was deleted. A touch of such a
 //! key waits.
+//!
+//! A merge waits for the handovers of all members, but not for that of a node which has left. The lowest `collected` hides
+//! which of its records are obsolete. Its handover is still safe, since owners take nothing new from it below their fence.
+//! So it keeps the records that [predate the merge](Provenance::predates_merge), unless it becomes a target or an owner again.
 
 use std::ops::{Bound, ControlFlow};
 
-use crate::actor::Now;
+use bytes::Bytes;
+
+use crate::actor::{Now, Outbox};
 use crate::change::Registers;
 use crate::replica::checkpoint::stamp_of;
 use crate::replica::{
-    Checkpoint, HeldRecord, Packed, Provenance, ReplicaCounts, ReplicaStore, Watermark, Watermarks,
+    Checkpoint, HeldRecord, Out, Packed, Provenance, ReplicaCounts, ReplicaStore, Watermark,
+    Watermarks,
 };
 use crate::storage::PersistedPlace;
 
@@ -27,8 +34,6 @@ pub struct Heritage {
     pub registers: Registers,
     /// Its generation and its checkpoint.
     pub provenance: Provenance,
-    /// Whether it is that of several replicas.
-    pub is_merged: bool,
 }
 
 impl Heritage {
@@ -54,6 +59,7 @@ impl Heritage {
             provenance.generation = provenance.generation.max(part.provenance.generation);
             provenance.deleted_below = provenance.deleted_below.min(part.provenance.deleted_below);
             provenance.had_registers |= part.provenance.had_registers;
+            provenance.predates_merge |= part.provenance.predates_merge;
             if parts.len() > 1 && part.provenance.checkpoint != Checkpoint::Whole {
                 provenance.checkpoint = Checkpoint::Unknown;
             }
@@ -69,7 +75,9 @@ impl Heritage {
                 }
             }
         }
-        Self { place, marks, registers, provenance, is_merged: parts.len() > 1 }
+        let is_outsider = |it: &&Self| !it.place.is_owner && it.place.joined.is_none();
+        provenance.predates_merge |= parts.len() > 1 && parts.iter().all(is_outsider);
+        Self { place, marks, registers, provenance }
     }
 }
 
@@ -83,7 +91,6 @@ impl ReplicaStore {
             marks,
             registers: self.acceptor.registers.clone(),
             provenance: self.provenance(),
-            is_merged: false,
         }
     }
 
@@ -94,8 +101,9 @@ impl ReplicaStore {
 
     /// Makes a new replica the heir of the records in its table, of `images`, and of `heritage`. From now on the disk
     /// keeps its records by other partitions.
-    pub fn inherit(&mut self, heritage: Heritage, images: &[Packed]) {
-        (self.is_shelved, self.is_merged) = (true, heritage.is_merged);
+    pub fn inherit(&mut self, mut heritage: Heritage, images: &[Packed]) {
+        heritage.provenance.predates_merge &= !self.table.stats().is_empty();
+        self.is_shelved = true;
         self.place.inherit(heritage.place);
         self.take_state(heritage);
         images.iter().for_each(|image| self.checkpointer.keep(image.key(), image.record()));
@@ -113,6 +121,42 @@ impl ReplicaStore {
     pub(super) fn take_state(&mut self, Heritage { marks, registers, provenance, .. }: Heritage) {
         (self.collector.marks, self.collector.first_fence) = (marks, marks.fence);
         (self.acceptor.registers, self.checkpointer.provenance) = (registers, provenance);
+    }
+
+    /// Reviews the records that predate a merge under a new layout. An owner sets the agreed ones aside, since others may
+    /// copy them at once.
+    pub(super) fn follow_merge(&mut self, out: &mut Outbox<Out>) {
+        let predates = self.provenance().predates_merge
+            && self.may_hold_obsolete()
+            && !crate::planted!("leftovers-outlive-a-merge");
+        let is_owner = self.place.wants().recover;
+        self.set_predates_merge(predates && !is_owner);
+        if predates && is_owner && self.keeps_checkpoints() {
+            self.give_up_state(true, out);
+        }
+    }
+
+    /// Of a target's records that predate a merge, removes the agreed ones and all below an owner's `fence`. The target has
+    /// not counted yet, and copies those that the owners still have.
+    pub(super) fn yield_to_fence(&mut self, fence: Watermark, out: &mut Outbox<Out>) {
+        self.forget_all(false);
+        self.acceptor.is_dirty = true;
+        self.set_checkpoint(Checkpoint::Whole);
+        let mut old = Vec::new();
+        self.table.scan(Bound::Unbounded, &mut |key, held| {
+            if fence.is_above(held.freshness.version) {
+                old.push(Bytes::copy_from_slice(key));
+            }
+            ControlFlow::Continue(())
+        });
+        old.into_iter().for_each(|key| self.remove(key));
+        out.push(Out::CopyAnew);
+        out.push(Out::Wants(self.place.wants()));
+    }
+
+    pub(super) fn set_predates_merge(&mut self, predates: bool) {
+        let own = &mut self.checkpointer.provenance.predates_merge;
+        self.acceptor.is_dirty |= std::mem::replace(own, predates) != predates;
     }
 
     /// Drops all that it has inherited.

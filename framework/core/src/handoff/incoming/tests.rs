@@ -3,6 +3,7 @@ mod joining;
 
 use std::sync::Arc;
 
+use super::work::Source;
 use super::*;
 use crate::handoff::transfer::Kind;
 use crate::id::RequestId;
@@ -452,4 +453,20 @@ fn an_answer_that_comes_after_the_next_ring_still_tells_who_is_blank() {
     world.has_data(1);
     assert!(world.copying.was_forgotten(PartitionId(0)));
     assert!(!world.copying.has_copied(PartitionId(0)));
+}
+
+#[test]
+fn recovering_owners_take_turns_although_each_has_rested_by_the_next_page() {
+    let (ring, mut now) = (sample::ring(&["a", "b", "c"]), Now::default().tick);
+    let owners = ring.preference(PartitionId(0));
+    let mut work = Work::new(now, PartitionId(0), owners[0], &ring, ReplicaCounts::ALL, None);
+    work.set_wants(FILL);
+    let asked = [(); 4].map(|()| {
+        let (owner, _) = work.next(now, None, |_| true).unwrap();
+        work.learn(owner, Source::Recovering);
+        work.rest(now, owner, RETRY_PAUSE);
+        now = now + 2 * RETRY_PAUSE;
+        owner
+    });
+    assert_eq!(asked, [1, 2, 1, 2].map(|at| owners[at]));
 }

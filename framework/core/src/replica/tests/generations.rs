@@ -1,6 +1,7 @@
 //! Checkpoints, and what a new generation makes of them.
 
 mod collections;
+mod former;
 
 use super::*;
 use crate::change::{Ballot, Previous, Slot, Snapshot};

@@ -4,31 +4,22 @@ use super::*;
 use crate::peer::PageMarks;
 
 impl World {
-    /// Takes an empty table as the only page of an owner that has `collected`, and is not complete.
-    fn copy_nothing(&mut self, collected: Watermark, is_recovering: bool) -> Vec<Out> {
-        let marks = Watermarks { fence: collected, collected, ..Watermarks::NONE };
+    /// Takes `records` as the only page of an owner that shows `marks`.
+    pub(super) fn take_page(
+        &mut self,
+        records: Vec<Entry>,
+        marks: Watermarks,
+        is_recovering: bool,
+    ) -> Vec<Out> {
         let marks = Some(PageMarks { marks, is_same: false, registers: Vec::new() }.into());
         let source = PageSource { is_recovering, marks, ..PageSource::default() };
-        self.tell(In::Merge { id: ID, records: Vec::new(), source })
+        self.tell(In::Merge { id: ID, records, source })
     }
 
-    /// Takes `records` as the only page of another heir, which shows `marks`.
-    fn copy_heir(&mut self, records: Vec<Entry>, marks: Watermarks) {
-        let marks = Some(PageMarks { marks, is_same: false, registers: Vec::new() }.into());
-        let source = PageSource { is_recovering: true, marks, ..PageSource::default() };
-        self.tell(In::Merge { id: ID, records, source });
-    }
-
-    /// The replica `index` of `ring`, which has inherited the records from as many `parts` like this one.
-    fn passed_on(mut self, index: usize, parts: usize, ring: Arc<Ring>) -> Self {
-        let seat = ring.preference(PartitionId(0))[index];
-        let mut next = Self::new(seat, NodeId::default(), ring.clone());
-        next.store.collect_after(Some(Duration::from_secs(1)));
-        next.store.note_changes();
-        next.store.table.fill(self.store.drain().collect());
-        next.store.inherit(Heritage::of(self.now, &vec![&self.store.heritage(); parts]), &[]);
-        next.tell(In::Ring(ring));
-        next
+    /// The same for an empty table of an owner that has `collected`, and is not complete.
+    pub(super) fn copy_nothing(&mut self, collected: Watermark, is_recovering: bool) -> Vec<Out> {
+        let marks = Watermarks { fence: collected, collected, ..Watermarks::NONE };
+        self.take_page(Vec::new(), marks, is_recovering)
     }
 
     /// The watermarks that come with its pages.
@@ -65,18 +56,12 @@ impl World {
     }
 }
 
-fn past(stamp: u64) -> Watermark {
+pub(super) fn past(stamp: u64) -> Watermark {
     Watermark::past(freshness(stamp))
 }
 
-fn collected(stamp: u64) -> Watermarks {
+pub(super) fn collected(stamp: u64) -> Watermarks {
     Watermarks { fence: past(stamp), complete: past(stamp), collected: past(stamp) }
-}
-
-/// A ring with agreed records that is not finalized, and so has no generations.
-fn unfinalized() -> Arc<Ring> {
-    let ring = Ring::clone(&sample::ring(&["a", "b", "c", "d"]));
-    ring.founded_with([sample::APP.to_owned()].into()).into()
 }
 
 #[test]
@@ -146,24 +131,6 @@ fn an_heir_vouches_for_the_collections_of_its_checkpoint() {
 }
 
 #[test]
-fn a_former_owner_knows_its_records_as_agreed_and_keeps_none_through_a_merge() {
-    for parts in [1, 2] {
-        let mut world = World::agreed();
-        let mut seats = world.ring.members().iter().map(|it| it.seat());
-        let outsider = seats.find(|it| !world.ring.has_replica(PartitionId(0), *it));
-        let mut former = World::new(outsider.unwrap(), NodeId::default(), world.ring.clone());
-        former.store.collect_after(Some(Duration::from_secs(1)));
-        let heritage = Heritage::of(world.now, &vec![&world.store.heritage(); parts]);
-        former.store.table.fill(world.store.drain().collect());
-        former.store.inherit(heritage, &[]);
-        former.tell(In::Ring(world.ring));
-        assert!(former.store.registers().0.is_empty());
-        let loss = (parts == 1).then_some(Loss::Superseded(2));
-        assert_eq!(former.renew(&[]), ([None; 3], loss));
-    }
-}
-
-#[test]
 fn an_owner_that_recovers_for_a_generation_vouches_for_its_last_collection() {
     for complete in [past(20), Watermark::NONE] {
         let mut world = World::agreed_among(&["a", "b"]);
@@ -198,10 +165,13 @@ fn an_heir_takes_old_records_only_from_one_that_has_the_last_collection() {
         let mut world = World::agreed();
         world.renew(&[world.store.seat]);
         world.store.acceptor.registers.entry(3);
-        world.copy_heir(vec![entry("a", 1, 10)], collected(40));
-        world
-            .copy_heir(vec![entry("b", 1, 10)], Watermarks { fence: past(fence), ..collected(20) });
-        world.copy_heir(Vec::new(), collected(40));
+        world.take_page(vec![entry("a", 1, 10)], collected(40), true);
+        world.take_page(
+            vec![entry("b", 1, 10)],
+            Watermarks { fence: past(fence), ..collected(20) },
+            true,
+        );
+        world.take_page(Vec::new(), collected(40), true);
         assert_eq!([world.has("a"), world.has("b")], [true, is_taken]);
     }
 }
@@ -221,7 +191,7 @@ fn only_a_recovering_heir_yields_to_a_collection() {
 fn the_fence_of_an_heir_is_not_below_what_is_collected() {
     let mut world = World::agreed();
     world.renew(&[world.store.seat]);
-    world.copy_heir(Vec::new(), Watermarks { fence: past(20), ..collected(40) });
+    world.take_page(Vec::new(), Watermarks { fence: past(20), ..collected(40) }, true);
     assert_eq!(world.store.watermarks().fence, past(40));
 }
 
@@ -232,60 +202,8 @@ fn a_record_that_is_not_agreed_yields_only_to_a_complete_owner_and_needs_no_chec
     world.roll_back(3);
     world.copy_nothing(past(40), false);
     assert!(world.has("a"));
-    let marks = PageMarks { marks: collected(40), is_same: false, registers: Vec::new() };
-    let source = PageSource { marks: Some(marks.into()), ..PageSource::default() };
-    world.tell(In::Merge { id: ID, records: Vec::new(), source });
+    world.take_page(Vec::new(), collected(40), false);
     assert!(!world.has("a") && world.is_whole());
-}
-
-#[test]
-fn a_former_owner_that_drops_its_records_forgets_what_they_were() {
-    let mut world = World::agreed();
-    world.store.checkpointer.provenance.deleted_below = past(20);
-    let ring = world.ring.clone();
-    let mut former = world.passed_on(3, 1, ring);
-    assert!(former.store.provenance().had_registers);
-    former.tell(In::Drop);
-    assert_eq!(former.store.provenance(), Provenance::default());
-}
-
-#[test]
-fn an_owner_keeps_its_records_through_a_merge_and_when_it_leaves_later() {
-    let world = World::agreed();
-    let ring = world.ring.clone();
-    let mut owner = world.passed_on(0, 2, ring.clone());
-    assert!(owner.has("a"));
-    assert_eq!(owner.store.provenance(), Provenance::default());
-    let others =
-        ring.members().iter().filter(|it| it.seat() != owner.store.seat).cloned().collect();
-    owner.tell(In::Ring(ring.begin(Wall(7), others).unwrap().settle(Wall(8)).into()));
-    assert!(owner.store.place.is_outsider() && owner.has("a"));
-}
-
-#[test]
-fn a_former_owner_persists_what_a_merge_makes_it_forget_and_sets_nothing_aside() {
-    let mut world = World::agreed();
-    world.store.collector.marks = collected(20);
-    let ring = world.ring.clone();
-    let former = world.passed_on(3, 2, ring);
-    let mut changes = former.store.changes.iter().flatten();
-    assert!(!changes.any(|it| matches!(it, Change::SetAside { .. })));
-    assert_eq!(former.restarted().store.watermarks(), Watermarks::NONE);
-}
-
-#[test]
-fn without_generations_a_replica_has_no_provenance_and_keeps_its_agreed_records() {
-    for index in [0, 3] {
-        let mut world = World::agreed();
-        world.store.collector.marks = collected(5);
-        let mut world = world.passed_on(index, 2, unfinalized());
-        world.roll_back(3);
-        if index == 0 {
-            world.copy_nothing(past(40), false);
-        }
-        assert!(world.has("a"));
-        assert_eq!(world.store.provenance(), Provenance::default());
-    }
 }
 
 #[test]
