@@ -121,10 +121,12 @@ impl World {
         Some((id, after))
     }
 
-    /// The owner responds. If another owner was asked instead, first waits for that one.
+    /// The owner responds. If others were asked instead, first waits for its turn.
     fn answer(&mut self, index: usize, records: Vec<Entry>, has_more: bool, is_recovering: bool) {
-        if !self.asked.iter().any(|(to, ..)| *to == self.owner(index)) {
-            self.pass(RETRY_PAUSE);
+        for _ in 1..self.ring.members().len() {
+            if !self.asked.iter().any(|(to, ..)| *to == self.owner(index)) {
+                self.pass(RETRY_PAUSE);
+            }
         }
         let (id, _) = self.take_asked(index).expect("was asked");
         let upto = records.last().filter(|_| has_more).map(|entry| entry.key.clone());
@@ -469,4 +471,33 @@ fn recovering_owners_take_turns_although_each_has_rested_by_the_next_page() {
         owner
     });
     assert_eq!(asked, [1, 2, 1, 2].map(|at| owners[at]));
+}
+
+/// The copying of a recovering primary among three owners, and their seats. The second is deposed.
+fn work_with_a_deposed_owner() -> (Work, Vec<Seat>) {
+    let ring = sample::ring(&["a", "b", "c"]);
+    let owners = ring.preference(PartitionId(0)).to_vec();
+    let ring = ring.depose(crate::actor::Wall(1), vec![owners[1]]);
+    let now = Now::default().tick;
+    let mut work = Work::new(now, PartitionId(0), owners[0], &ring, ReplicaCounts::ALL, None);
+    work.set_wants(FILL);
+    (work, owners)
+}
+
+#[test]
+fn a_recovering_owner_comes_after_a_deposed_one_unless_its_pass_has_begun() {
+    for (first, asked) in [(None, 1), (Some(2), 2)] {
+        let (mut work, owners) = work_with_a_deposed_owner();
+        work.learn(owners[2], Source::Recovering);
+        let rested = work.rest(Now::default().tick, owners[2], RETRY_PAUSE).unwrap();
+        let next = work.next(rested, first.map(|at| owners[at]), |_| true);
+        assert_eq!(next, Some((owners[asked], None)));
+    }
+}
+
+#[test]
+fn a_deposed_owner_comes_after_one_that_has_failed_and_rested() {
+    let (mut work, owners) = work_with_a_deposed_owner();
+    let rested = work.rest(Now::default().tick, owners[2], RETRY_PAUSE).unwrap();
+    assert_eq!(work.next(rested, None, |_| true), Some((owners[2], None)));
 }

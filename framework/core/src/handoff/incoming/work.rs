@@ -243,8 +243,8 @@ impl Work {
 
     /// The next owner and page to request. Prefers `first`, so that a started pass finishes, and
     /// otherwise takes the first eligible owner. If clients wait, a deposed owner comes after the
-    /// others. Recovering owners come last, and take turns. Otherwise a low transfer rate
-    /// would outlast the backoff of the first one, and no other would be asked.
+    /// others. Otherwise, and while an owner is recovering, those whose last page was of no use come last,
+    /// and take turns: a slow transfer outlasts the backoff of the first one, so no other would be asked.
     pub fn next(
         &mut self,
         now: Instant,
@@ -257,10 +257,11 @@ impl Work {
                 && may_be_asked(other.owner)
         };
         let is_urgent = self.is_urgent();
+        let has_turns = !is_urgent || self.others.iter().any(|it| it.source == Source::Recovering);
         let rank = |other: &&mut Other| {
             let Other { owner, place, is_deposed, .. } = **other;
-            let turn = (other.source == Source::Recovering).then(|| other.asking.rests_until());
-            (Some(owner) != first, !other.is_walked(), turn, is_urgent && is_deposed, place)
+            let turn = other.asking.rested_until().filter(|_| has_turns);
+            (Some(owner) != first, turn, !other.is_walked(), is_urgent && is_deposed, place)
         };
         let others = self.others.iter_mut().filter(may_be_asked);
         let other = others.min_by_key(rank)?;

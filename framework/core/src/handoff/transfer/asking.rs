@@ -43,9 +43,9 @@ impl Asking {
         self.asked_at
     }
 
-    /// When its last backoff ends.
-    pub fn rests_until(&self) -> Instant {
-        self.rests_until
+    /// When its last backoff ends, unless a useful response has come since.
+    pub fn rested_until(&self) -> Option<Instant> {
+        (self.rest > REST_FIRST).then_some(self.rests_until)
     }
 
     /// Records that the page has arrived.

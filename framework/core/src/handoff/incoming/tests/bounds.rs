@@ -111,3 +111,33 @@ fn a_bulky_page_that_came_too_late_is_waited_for_the_next_time() {
     world.pass(SILENCE_MAX * 4);
     assert!(!waiting.is_empty() && waiting.iter().all(|id| world.copying.pages.has(*id)));
 }
+
+#[test]
+fn under_load_an_owner_that_is_down_does_not_take_every_turn() {
+    for (down, is_recovering) in [(1, false), (2, false), (1, true), (2, true)] {
+        let ring = sample::ring_of(32, &["a", "b", "c"]);
+        let seat = ring.preference(PartitionId(0))[0];
+        let mut world = World::at(seat, ring.clone(), &[], Settings::default());
+        let (up, down) = (world.owner(3 - down), world.owner(down));
+        world.copying.expect_owners();
+        world.tell(In::ForegroundBusy(true));
+        let wanted = ring.partitions().iter().filter(|it| ring.preference(*it)[0] != seat);
+        let wanted = Vec::from_iter(wanted);
+        wanted.iter().for_each(|&partition| world.tell(In::Wants { partition, wants: FILL }));
+        for step in 0..2_000 {
+            let is_recovering = is_recovering && step < 1_000;
+            world.answer_all(up, || Response::Copied {
+                records: Vec::new(),
+                upto: None,
+                is_recovering,
+                marks: None,
+            });
+            while let Some(at) = world.asked.iter().position(|(to, ..)| *to == down) {
+                let (_, id, _) = world.asked.remove(at);
+                world.tell(In::Undelivered { id });
+            }
+            world.pass(Duration::from_millis(10));
+        }
+        assert_eq!(world.wanted(), wanted.len(), "only the owner that is down is left to copy");
+    }
+}
