@@ -2,7 +2,8 @@
 //!
 //! Records are lost if all owners of a partition lose them at once. If no node has any records, the
 //! cluster may always have been empty. So a node with a data directory notes there which partitions
-//! had any: one byte for each, 1 or 0. An empty file, as earlier releases write it, stands for all.
+//! had any: one byte for each, 1 or 0, or 2 if it is no owner and cannot tell. An empty file, as earlier releases write
+//! it, stands for all.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -34,11 +35,11 @@ pub(crate) struct PreviousRun {
 }
 
 impl PreviousRun {
-    /// The partitions of the last run, and those of them that had records, if that is known.
+    /// The partitions of the last run, and those of them that may have had records, if that is known.
     pub fn held(&self) -> Option<(Partitions, BTreeSet<PartitionId>)> {
         let flags = self.marker.as_ref()?.details().filter(|it| it.contains(&1))?;
         let partitions = Partitions::any(u32::try_from(flags.len()).ok()?)?;
-        Some((partitions, partitions.iter().filter(|it| flags[usize::from(it.0)] == 1).collect()))
+        Some((partitions, partitions.iter().filter(|it| flags[usize::from(it.0)] != 0).collect()))
     }
 }
 
@@ -95,7 +96,11 @@ impl HandleState {
             shard.do_send(Look(Box::new(move |shard: &Shard| {
                 let mut flags = vec![0; shard.partitions().count() as usize];
                 shard.replicas().for_each(|(at, it)| {
-                    flags[usize::from(at.0)] = (it.stats().records > 0).into()
+                    flags[usize::from(at.0)] = match it.stats().records {
+                        0 if it.has_caught_up() => 0,
+                        0 => 2,
+                        _ => 1,
+                    }
                 });
                 _ = sender.send(flags);
             })));
