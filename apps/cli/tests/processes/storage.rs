@@ -7,6 +7,8 @@ use std::time::Duration;
 use std::{fs, io};
 
 use peer_ring_core::key::Partitions;
+use peer_ring_core::record::RecordRef;
+use peer_ring_core::replica::{Heritage, Watermark, Watermarks};
 use peer_ring_storage::Database;
 use peer_ring_testkit::redis::inline::Redis;
 use peer_ring_testkit::{PATIENCE, until};
@@ -281,6 +283,25 @@ fn what_earlier_releases_stored_opens_whole() {
             assert!(answer.contains(&format!(r#""remaining":{left},"#)), "{answer}");
         }
     }
+}
+
+#[test]
+fn the_deletes_that_a_checkpoint_has_noted_are_read() {
+    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/11b985a/records");
+    let (folder, partitions, mut count) = (tempfile::tempdir().unwrap(), Partitions::default(), 0);
+    copy(&golden, folder.path()).unwrap();
+    let database = Database::open(folder.path(), partitions).unwrap();
+    for partition in partitions.iter() {
+        let note = |key: &[u8], record: RecordRef<'_>| {
+            let heritage =
+                record.value.filter(|_| key == Watermarks::KEY).and_then(Heritage::decode);
+            count += usize::from(
+                heritage.is_some_and(|it| it.provenance.deleted_below > Watermark::NONE),
+            );
+        };
+        database.read(partition, note).unwrap();
+    }
+    assert_eq!(count, 1);
 }
 
 #[test]
