@@ -9,6 +9,7 @@
 //! records are from earlier layouts, and so are older. See `place.rs` for the other states.
 
 mod accept;
+mod aside;
 mod changes;
 mod checkpoint;
 mod close;
@@ -358,9 +359,14 @@ impl ReplicaStore {
                 self.resume_checkpoint();
             }
             self.checkpointer.restart();
+            let is_recovered = self.provenance().generation != ring.generation(self.partition)
+                || before.as_ref().is_some_and(|it| ring.is_recovered_since(it));
             self.follow_merge(out);
             self.follow_generation(&ring, before.as_deref(), out);
             self.remove_dropped(&ring, before.as_deref());
+            if is_recovered {
+                self.doubt_handover(out);
+            }
             if self.hints.since.is_some() && crate::planted!("hint-dropped-at-replacement") {
                 self.clear();
             }

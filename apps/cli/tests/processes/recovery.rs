@@ -248,6 +248,63 @@ fn a_node_that_was_declared_lost_sets_its_records_aside_and_joins_again() {
 }
 
 #[test]
+fn it_sets_its_plain_records_aside_too_and_also_after_a_change_of_partitions() {
+    for partitions in [None, Some(2)] {
+        let mut cluster =
+            Growing::new(&format!("{ON_DISK}namespaces: {{plain: {{consistency: quorum}}}}\n"));
+        (0..3).for_each(|at| cluster.launch(at));
+        cluster.wait_replicated();
+        cluster.kill(0);
+        until("the two others take a write", PATIENCE, || {
+            cluster
+                .client(1)
+                .put("/v1/kv/plain/lost", "its value")
+                .is_some_and(|it| it.status == 204)
+        });
+        (1..3).for_each(|at| cluster.kill(at));
+        cluster.launch(0);
+        recover_alone(&mut cluster);
+        cluster.wait_replicated();
+        if let Some(partitions) = partitions {
+            let (code, said) = order(&cluster, &format!("ring apply --partitions {partitions}"));
+            assert_eq!(code, Some(0), "{said}");
+            until("the partitions are merged", PATIENCE, || {
+                cluster
+                    .client(0)
+                    .get("/v1/ring")
+                    .is_some_and(|it| it.body.contains(r#""partitions":2"#))
+            });
+        }
+        cluster.launch(1);
+        let aside = cluster.config(1).with_file_name("2/records.set-aside");
+        until("the value is set aside, and the log says so", PATIENCE, || {
+            std::fs::read_to_string(&aside).is_ok_and(|it| it.ends_with("lost\tits value\n"))
+                && cluster.said(1).contains("records.set-aside")
+        });
+    }
+}
+
+#[test]
+fn a_survivor_that_has_restarted_reports_the_loss_of_partitions_that_it_never_owned() {
+    let mut cluster = Growing::new(&ON_DISK.replace("expect: 3", "expect: 4"));
+    (0..4).for_each(|at| cluster.launch(at));
+    cluster.wait_replicated();
+    let marker = cluster.config(0).with_file_name("1/holds-records");
+    until("it has noted the records of its three partitions", PATIENCE, || {
+        (0..40).for_each(|at| _ = cluster.client(0).put(&format!("/v1/kv/default/{at}"), "v"));
+        std::fs::read(&marker).is_ok_and(|flags| flags.iter().filter(|it| **it == 1).count() == 3)
+    });
+    (0..4).for_each(|at| cluster.kill(at));
+    cluster.launch(0);
+    until("the order is taken", PATIENCE, || {
+        order(&cluster, "ring recover --lost n2 n3 n4 --yes").0 == Some(0)
+    });
+    until("it says so", PATIENCE, || {
+        order(&cluster, "status").1.contains("lost: the data in 1 partition")
+    });
+}
+
+#[test]
 fn before_an_upgrade_is_final_a_node_that_was_declared_lost_stops_and_brings_nothing_back() {
     let mut cluster = return_after_a_recovery(OLDER);
     until("it says why it stops", PATIENCE, || {

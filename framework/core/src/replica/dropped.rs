@@ -2,48 +2,15 @@
 //!
 //! A drop deletes the keys at all owners. A former owner or a fallback may have others, and would hand them to a later
 //! namespace of that name. It must learn the present layout first, so it removes them then.
-//!
-//! After a fork or a recovery, an owner may also have records of a namespace that the ring lacks. It sets those aside.
 
 use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
 
-use crate::actor::Outbox;
-use crate::replica::{Loss, Out, ReplicaStore};
+use crate::replica::ReplicaStore;
 use crate::ring::Ring;
-use crate::storage::Change;
 
 impl ReplicaStore {
-    /// Sets aside the records of the namespaces `names`.
-    pub(super) fn set_undefined_aside(&mut self, names: &[String], out: &mut Outbox<Out>) {
-        let (partition, mut keys, mut values) = (self.partition, Vec::new(), Vec::new());
-        self.table.scan(Bound::Unbounded, &mut |key, held| {
-            if self
-                .apps
-                .origin_of(key)
-                .and_then(|it| it.1)
-                .is_some_and(|it| names.iter().any(|name| name == it))
-            {
-                let (key, record) =
-                    (Bytes::copy_from_slice(key), held.cached().map(|it| it.to_record()));
-                keys.push(key.clone());
-                values.extend(held.value.is_some().then_some(Change::SetAside {
-                    partition,
-                    key,
-                    record,
-                }));
-            }
-            ControlFlow::Continue(())
-        });
-        if !values.is_empty() {
-            out.push(Out::Lost(Loss::Undefined(values.len())));
-        }
-        self.changes.iter_mut().for_each(|all| all.append(&mut values));
-        keys.into_iter().for_each(|key| self.remove(key));
-        self.hints.since.take_if(|_| self.table.stats().is_empty());
-    }
-
     /// Removes the records of the namespaces that were dropped up to `ring`, which follows the one `before`.
     pub(super) fn remove_dropped(&mut self, ring: &Ring, before: Option<&Ring>) {
         let is_outsider = self.place.is_outsider();

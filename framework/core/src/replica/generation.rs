@@ -29,8 +29,10 @@ use crate::storage::Change;
 pub enum Loss {
     /// It went back to its checkpoint, and has set aside so many later values.
     Undone(usize),
-    /// The partition has gone on without it, so it has set aside so many agreed values.
+    /// The partition has gone on without it, so it has set aside so many values.
     Superseded(usize),
+    /// The same for so many values that it still hands over.
+    Doubtful(usize),
     /// The cluster has gone on without some of its namespaces, so it has set aside so many values.
     Undefined(usize),
     /// It has no checkpoint, and may have a part of some batches.
@@ -117,7 +119,7 @@ impl ReplicaStore {
         }
     }
 
-    pub(super) fn give_up_state(&mut self, sets_aside: bool, out: &mut Outbox<Out>) {
+    fn give_up_state(&mut self, sets_aside: bool, out: &mut Outbox<Out>) {
         let count = self.forget_all(sets_aside);
         self.acceptor.is_dirty = true;
         self.set_checkpoint(Checkpoint::Whole);

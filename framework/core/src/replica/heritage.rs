@@ -18,7 +18,7 @@ use crate::actor::{Now, Outbox};
 use crate::change::Registers;
 use crate::replica::checkpoint::stamp_of;
 use crate::replica::{
-    Checkpoint, HeldRecord, Out, Packed, Provenance, ReplicaCounts, ReplicaStore, Watermark,
+    Checkpoint, HeldRecord, Loss, Out, Packed, Provenance, ReplicaCounts, ReplicaStore, Watermark,
     Watermarks,
 };
 use crate::storage::PersistedPlace;
@@ -123,16 +123,18 @@ impl ReplicaStore {
         (self.acceptor.registers, self.checkpointer.provenance) = (registers, provenance);
     }
 
-    /// Reviews the records that predate a merge under a new layout. An owner sets the agreed ones aside, since others may
-    /// copy them at once.
+    /// Reviews the records that predate a merge under a new layout. An owner that has not joined sets them aside, since others
+    /// may copy them at once.
     pub(super) fn follow_merge(&mut self, out: &mut Outbox<Out>) {
         let predates = self.provenance().predates_merge
             && self.may_hold_obsolete()
             && !crate::planted!("leftovers-outlive-a-merge");
-        let is_owner = self.place.wants().recover;
-        self.set_predates_merge(predates && !is_owner);
-        if predates && is_owner && self.keeps_checkpoints() {
-            self.give_up_state(true, out);
+        self.set_predates_merge(predates);
+        if predates
+            && self.place.wants().recover
+            && let Some(loss) = self.set_all_aside()
+        {
+            out.push(Out::Lost(loss));
         }
     }
 
@@ -159,10 +161,10 @@ impl ReplicaStore {
         self.acceptor.is_dirty |= std::mem::replace(own, predates) != predates;
     }
 
-    /// Drops all that it has inherited.
-    pub fn disinherit(&mut self) {
+    /// Drops all that it has inherited, and sets the values aside.
+    pub fn disinherit(&mut self) -> Option<Loss> {
         self.place.inherit(PersistedPlace::default());
-        self.clear();
+        self.set_all_aside()
     }
 }
 
@@ -191,7 +193,8 @@ mod tests {
             Heritage { provenance, ..Heritage::default() }
         });
         for parts in [[&one, &other], [&other, &one]] {
-            assert_eq!(Heritage::of(Now::default(), &parts).provenance, other.provenance);
+            let merged = Provenance { predates_merge: true, ..other.provenance };
+            assert_eq!(Heritage::of(Now::default(), &parts).provenance, merged);
         }
     }
 }

@@ -325,8 +325,14 @@ fn log_loss(partition: PartitionId, loss: Loss) {
         Loss::Superseded(values) => tracing::error!(
             %partition,
             values,
-            "the partition has gone on without this node's agreed records, so they are dropped here. With a data \
+            "the partition has gone on without some records of this node, so they are dropped here. With a data \
              directory, their values are in `records.set-aside`"
+        ),
+        Loss::Doubtful(values) => tracing::warn!(
+            %partition,
+            values,
+            "the partition has gone on without this node, and its owners may take older records of this node for deleted. \
+             With a data directory, a copy of their values is in `records.set-aside`"
         ),
         Loss::Undefined(values) => tracing::error!(
             %partition,

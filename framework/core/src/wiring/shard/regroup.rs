@@ -8,7 +8,7 @@
 //! that heals a disk on which an earlier release has misplaced some.
 //!
 //! Every member has reported under the paused ring before the switch. A node that has not seen that
-//! ring was out of the cluster, or has started from a backup. It drops its records: the merged
+//! ring was out of the cluster, or has started from a backup. It sets its records aside: the merged
 //! watermarks could not tell which of them were deleted since.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -110,7 +110,7 @@ impl Shard {
             == usize::from(self.shards)
         {
             let parcels = self.regrouping.parcels.extract_if(.., |it| is_due(it)).collect();
-            self.take_over(now, &ring, parcels);
+            self.take_over(now, &ring, parcels, out);
             let held = std::mem::take(&mut self.regrouping.held);
             held.into_iter().for_each(|input| self.handle(now, input, out));
         }
@@ -158,7 +158,13 @@ impl Shard {
         }
     }
 
-    fn take_over(&mut self, now: Now, ring: &Ring, mut parcels: Vec<Parcel>) {
+    fn take_over(
+        &mut self,
+        now: Now,
+        ring: &Ring,
+        mut parcels: Vec<Parcel>,
+        out: &mut Outbox<ShardOut>,
+    ) {
         self.begin_anew(ring);
         let estates: Vec<_> = parcels.iter().map(|parcel| Arc::clone(&parcel.estates)).collect();
         let damaged = parcels.iter().flat_map(|parcel| parcel.damaged.iter().copied()).collect();
@@ -185,8 +191,11 @@ impl Shard {
                 let is_trusted = has_place && estates.are_trusted(partition, self.node);
                 let place = if is_trusted { heritage.place } else { PersistedPlace::default() };
                 store.inherit(Heritage { place, ..heritage }, &images);
-                if own.is_none() && self.has_missed_the_pause(ring) {
-                    store.disinherit();
+                if own.is_none()
+                    && self.has_missed_the_pause(ring)
+                    && let Some(loss) = store.disinherit()
+                {
+                    out.push(ShardOut::Lost(partition, loss));
                 }
             }
             self.cache.iter_mut().for_each(|cache| cache.count(partition, &store));

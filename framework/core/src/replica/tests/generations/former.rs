@@ -171,9 +171,158 @@ fn without_generations_a_replica_notes_only_a_merge_and_keeps_its_agreed_records
         assert!(world.has("a"));
         let noted = Provenance { predates_merge: index == 3, ..Provenance::default() };
         assert_eq!(world.store.provenance(), noted);
-        if index == 3 {
-            world.follow(world.moving().settle(Wall(8)));
-            assert!(world.has("a") && world.store.provenance() == Provenance::default());
-        }
     }
+}
+
+#[test]
+fn a_merge_is_noted_if_all_parts_are_outsiders_or_any_has_noted_one() {
+    let outsider = Heritage::default();
+    let (mut owner, mut joined, mut noted) = (outsider.clone(), outsider.clone(), outsider.clone());
+    (owner.place.is_owner, joined.place.joined) = (true, ReplicaCounts::ALL);
+    noted.provenance.predates_merge = true;
+    for (parts, predates) in [
+        ([&outsider, &outsider], true),
+        ([&outsider, &owner], false),
+        ([&joined, &joined], false),
+        ([&owner, &noted], true),
+    ] {
+        assert_eq!(Heritage::of(Now::default(), &parts).provenance.predates_merge, predates);
+    }
+}
+
+#[test]
+fn a_replica_without_records_persists_nothing_about_a_merge() {
+    let mut empty = World::former(1);
+    empty.tell(In::Drop);
+    let part = empty.store.heritage();
+    empty.store.inherit(Heritage::of(empty.now, &[&part, &part]), &[]);
+    assert!(!empty.store.provenance().predates_merge);
+}
+
+#[test]
+fn without_collections_a_target_counts_at_once_and_gives_up_nothing() {
+    let mut former = World::former(2);
+    former.store.collect_after(None);
+    former.follow(former.moving());
+    former.copy_nothing(past(40), false);
+    assert!(former.store.place.counts() && former.has("a"));
+}
+
+#[test]
+fn an_unnamed_node_keeps_what_predates_a_merge() {
+    let mut former = World::former(2);
+    let other = Member { id: NodeId(5), ..former.ring.member(former.store.seat).unwrap().clone() };
+    former.follow(former.moving().settle(Wall(8)).replace(Wall(9), &[other]));
+    assert!(former.has("a") && former.store.provenance().predates_merge);
+}
+
+#[test]
+fn a_target_gives_up_its_votes_and_watermarks_and_takes_nothing_from_that_page() {
+    let mut former = World::former(2);
+    former.follow(former.moving());
+    former.store.acceptor.registers = World::agreed().store.registers().clone();
+    former.store.collector.marks = collected(5);
+    former.store.set_checkpoint(Checkpoint::Unknown);
+    let marks = Watermarks { fence: past(40), ..Watermarks::NONE };
+    let told = former.take_page(vec![entry("c", 3, 50)], marks, false);
+    assert!(told.iter().any(|it| matches!(it, Out::Wants(Wants { join: true, .. }))));
+    assert!(former.store.registers().0.is_empty() && former.is_whole() && !former.has("c"));
+    assert_eq!(former.store.watermarks(), Watermarks::NONE);
+}
+
+/// A former owner of two merged parts. Its records are not agreed, and `b` is a tombstone.
+fn plain_former() -> World {
+    let mut world = World::agreed();
+    world.store.acceptor.registers.0.clear();
+    let mut deleted = entry("b", 0, 20);
+    deleted.record.value = None;
+    world.store.table.put(&deleted.key, deleted.record.view());
+    let ring = world.ring.clone();
+    world.passed_on(3, 2, ring)
+}
+
+#[test]
+fn values_and_tombstones_below_the_fence_are_removed_from_the_disk_too() {
+    let mut former = plain_former();
+    former.follow(former.moving());
+    former.take_page(Vec::new(), Watermarks { fence: past(40), ..Watermarks::NONE }, false);
+    for name in ["a", "b"] {
+        let mut changes = former.store.changes.iter().flatten();
+        let wanted = table_key_of(name);
+        assert!(changes.any(|it| matches!(it, Change::Removed { key, .. } if *key == wanted)));
+    }
+}
+
+#[test]
+fn that_nothing_predates_a_merge_any_more_is_persisted() {
+    let ends: [fn(&mut World); 2] = [
+        |it| _ = it.copy_nothing(past(5), false),
+        |it| _ = it.tell(In::Joined(ReplicaCounts::ALL)),
+    ];
+    for end in ends {
+        let mut former = World::agreed().passed_on(3, 2, unfinalized());
+        former.follow(former.moving());
+        former.store.set_checkpoint(Checkpoint::Whole);
+        former.store.take_changes(&mut Vec::new());
+        end(&mut former);
+        assert!(former.store.acceptor.is_dirty && !former.store.provenance().predates_merge);
+    }
+}
+
+#[test]
+fn a_new_layout_leaves_changed_registers_to_be_persisted() {
+    let mut world = World::agreed();
+    assert!(world.store.acceptor.is_dirty);
+    world.store.follow_merge(&mut Outbox::new());
+    assert!(world.store.acceptor.is_dirty);
+}
+
+#[test]
+fn an_heir_sets_aside_what_predates_a_merge_before_it_looks_at_its_checkpoint() {
+    let mut former = World::former(2);
+    former.store.set_checkpoint(Checkpoint::Unknown);
+    former.ring = former.moving().settle(Wall(8)).into();
+    assert_eq!(former.renew(&[]), ([None; 3], Some(Loss::Superseded(2))));
+}
+
+#[test]
+fn an_owner_again_sets_its_other_records_aside_too() {
+    for mut former in [plain_former(), World::agreed().passed_on(3, 2, unfinalized())] {
+        former.follow(former.moving().settle(Wall(8)));
+        assert!(former.store.table().stats().is_empty() && former.set_aside() > 0);
+        assert_eq!(former.store.provenance(), Provenance::default());
+    }
+}
+
+#[test]
+fn only_the_fence_of_the_owner_decides_what_a_target_gives_up() {
+    let mut former = plain_former();
+    former.follow(former.moving());
+    former.store.collector.marks.fence = past(40);
+    former.copy_nothing(past(5), false);
+    assert!(former.has("a"));
+}
+
+#[test]
+fn after_a_recovery_a_former_owner_keeps_its_other_records_and_sets_a_copy_aside_once() {
+    for (ring, index) in [(World::agreed().ring, 3), (unfinalized(), 3), (unfinalized(), 0)] {
+        let mut world = World::agreed();
+        world.store.acceptor.registers.0.clear();
+        let mut world = world.passed_on(index, 1, ring);
+        let told = world.follow(world.ring.recover(Wall(5), &[], world.store.seat));
+        let is_told = told.iter().any(|it| matches!(it, Out::Lost(Loss::Doubtful(2))));
+        world.follow(world.moving());
+        assert!(world.has("a"));
+        assert_eq!((is_told, world.set_aside()), if index == 3 { (true, 2) } else { (false, 0) });
+    }
+}
+
+#[test]
+fn so_it_does_if_only_the_generation_shows_the_recovery() {
+    let mut world = World::agreed();
+    world.store.acceptor.registers.0.clear();
+    let ring = world.ring.clone();
+    let mut former = world.passed_on(3, 1, ring);
+    former.follow(former.ring.renew(Wall(5), &[PartitionId(0)], &[]).finalize(Wall(6)));
+    assert!(former.has("a") && former.set_aside() == 2);
 }
