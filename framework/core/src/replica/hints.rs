@@ -84,8 +84,9 @@ impl ReplicaStore {
         let held_for = self.hints.since.map_or(Duration::ZERO, |since| now.tick.since(since));
         let is_too_late = self.hints.window.is_some_and(|window| held_for >= window);
         let has_no_room = self.pressure.are_hints_full || self.pressure.room < Room::Free;
-        // A switch of shape counts on there being no hint.
-        if is_too_late || has_no_room || self.place.is_paused() {
+        // A switch of shape counts on there being no hint. Records that predate a merge may all be set aside.
+        if is_too_late || has_no_room || self.place.is_paused() || self.provenance().predates_merge
+        {
             reached(Mark::HintRefused);
             self.hints.refused += 1;
             return Err(Refusal::Overloaded.into());

@@ -501,3 +501,19 @@ fn a_deposed_owner_comes_after_one_that_has_failed_and_rested() {
     let rested = work.rest(Now::default().tick, owners[2], RETRY_PAUSE).unwrap();
     assert_eq!(work.next(rested, None, |_| true), Some((owners[2], None)));
 }
+
+#[test]
+fn an_owner_that_fails_in_a_pass_comes_last_until_a_page_is_of_use() {
+    for (is_of_use, asked) in [(false, 2), (true, 0)] {
+        let (ring, now) = (sample::ring(&["a", "b", "c"]), Now::default().tick);
+        let owners = ring.preference(PartitionId(0));
+        let mut work = Work::new(now, PartitionId(0), owners[1], &ring, ReplicaCounts::ALL, None);
+        work.set_wants(FILL);
+        work.learn(owners[0], Source::Walking(Default::default()));
+        let rested = work.rest(now, owners[0], RETRY_PAUSE).unwrap();
+        if is_of_use {
+            work.learn(owners[0], Source::Walking(Default::default()));
+        }
+        assert_eq!(work.next(rested, None, |_| true), Some((owners[asked], None)));
+    }
+}

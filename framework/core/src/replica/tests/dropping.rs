@@ -109,3 +109,14 @@ fn a_recovering_owner_carries_out_a_drop_that_its_longer_history_has_missed() {
     world.tell(In::Ring(anew.recover(Wall(1), &[], Seat(0)).into()));
     assert!(world.store.table.get(&held.key).is_none());
 }
+
+#[test]
+fn after_a_recovery_an_outsider_sets_nothing_aside_that_was_dropped() {
+    let mut world = namespaced(3);
+    let ring = define(&define(&world.ring.finalize(Wall(1)), NAMESPACE, true), NAMESPACE, false);
+    let mut entries = [entry("old", 1, 10), entry("new", 2, 20)];
+    entries[1].record.freshness.version.epoch = ring.epoch();
+    entries.iter().for_each(|it| world.store.table.put(&it.key, it.record.view()));
+    let told = world.tell(In::Ring(ring.recover(Wall(1), &[], Seat(0)).into()));
+    assert!(told.iter().any(|it| matches!(it, Out::Lost(Loss::Doubtful(1)))), "{told:?}");
+}

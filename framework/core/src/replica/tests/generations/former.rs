@@ -326,3 +326,74 @@ fn so_it_does_if_only_the_generation_shows_the_recovery() {
     former.follow(former.ring.renew(Wall(5), &[PartitionId(0)], &[]).finalize(Wall(6)));
     assert!(former.has("a") && former.set_aside() == 2);
 }
+
+fn loss_in(told: &[Out]) -> Option<Loss> {
+    told.iter().find_map(|it| if let Out::Lost(loss) = it { Some(*loss) } else { None })
+}
+
+#[test]
+fn so_does_an_unnamed_node() {
+    let mut former = World::agreed().passed_on(3, 1, unfinalized());
+    let other = Member { id: NodeId(5), ..former.ring.member(former.store.seat).unwrap().clone() };
+    former.follow(former.moving().settle(Wall(8)).replace(Wall(9), &[other]));
+    let told = former.follow(former.ring.recover(Wall(10), &[], former.store.seat));
+    assert_eq!(loss_in(&told), Some(Loss::Doubtful(2)));
+}
+
+#[test]
+fn a_recovery_shows_in_a_later_ring_too_and_is_no_loss_without_records() {
+    for (is_empty, loss) in [(false, Some(Loss::Doubtful(2))), (true, None)] {
+        let mut former = World::agreed().passed_on(3, 1, unfinalized());
+        if is_empty {
+            former.tell(In::Drop);
+        }
+        let (seat, first) = (former.store.seat, former.ring.preference(PartitionId(0))[0]);
+        let later = former.ring.recover(Wall(5), &[], seat).depose(Wall(6), vec![first]);
+        assert_eq!(loss_in(&former.follow(later)), loss);
+    }
+}
+
+#[test]
+fn an_evicted_value_is_set_aside_before_it_is_removed_from_the_disk() {
+    let mut former = World::former(2);
+    // The first round may spare it.
+    for _ in 0..2 {
+        former.store.evict(u64::MAX, &|_| false);
+    }
+    former.follow(former.moving().settle(Wall(8)));
+    let (mut changes, a) = (former.store.changes.iter().flatten(), table_key_of("a"));
+    assert!(
+        changes.any(|it| matches!(it, Change::SetAside { key, record: None, .. } if *key == a))
+    );
+    assert!(changes.any(|it| matches!(it, Change::Removed { key, .. } if *key == a)));
+}
+
+#[test]
+fn a_disinherited_owner_gives_up_its_votes_and_its_place() {
+    let mut world = World::agreed();
+    assert_eq!(world.store.disinherit(), Some(Loss::Superseded(2)));
+    assert!(world.store.registers().0.is_empty() && !world.store.has_caught_up());
+}
+
+#[test]
+fn disinherited_tombstones_are_dropped_and_are_no_loss() {
+    let mut former = plain_former();
+    former.store.table.remove(&table_key_of("a"));
+    assert_eq!(former.store.disinherit(), None);
+    assert!(!former.has("b"));
+}
+
+#[test]
+fn a_former_owner_takes_no_hint_among_records_that_predate_a_merge() {
+    for parts in [1, 2] {
+        let mut former = World::former(parts);
+        former.store.set_apps(&sample::loose_apps());
+        former.store.take_hints_for(Some(Duration::from_secs(1)));
+        let request = execute(&set("c", 3), Some(50));
+        former.tell(In::Request { from: former.peer(), id: ID, epoch: former.since(), request });
+        assert_eq!(
+            (former.store.hints.refused, former.has("c")),
+            if parts == 1 { (0, true) } else { (1, false) }
+        );
+    }
+}
