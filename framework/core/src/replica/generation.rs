@@ -6,7 +6,7 @@
 //! their collection, such as a former owner, gives its state up. The other heirs ignore its records below that collection.
 //!
 //! Any other replica may have batches that no heir has, which contradict what is agreed from now on. It **sets aside**
-//! all its agreed records. Its other records are merged as ever.
+//! all its agreed records. Its other records are merged, and a former owner also sets a copy of them aside (`aside.rs`).
 
 use std::collections::BTreeMap;
 
@@ -31,7 +31,7 @@ pub enum Loss {
     Undone(usize),
     /// The partition has gone on without it, so it has set aside so many values.
     Superseded(usize),
-    /// The same for so many values that it still hands over.
+    /// The partition has gone on without it. It still hands over so many values, and has set a copy of them aside.
     Doubtful(usize),
     /// The cluster has gone on without some of its namespaces, so it has set aside so many values.
     Undefined(usize),

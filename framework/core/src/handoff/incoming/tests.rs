@@ -121,12 +121,10 @@ impl World {
         Some((id, after))
     }
 
-    /// The owner responds. If others were asked instead, first waits for its turn.
+    /// The owner responds. If another owner was asked instead, first waits for that one.
     fn answer(&mut self, index: usize, records: Vec<Entry>, has_more: bool, is_recovering: bool) {
-        for _ in 1..self.ring.members().len() {
-            if !self.asked.iter().any(|(to, ..)| *to == self.owner(index)) {
-                self.pass(RETRY_PAUSE);
-            }
+        if !self.asked.iter().any(|(to, ..)| *to == self.owner(index)) {
+            self.pass(RETRY_PAUSE);
         }
         let (id, _) = self.take_asked(index).expect("was asked");
         let upto = records.last().filter(|_| has_more).map(|entry| entry.key.clone());
@@ -228,6 +226,8 @@ fn a_cluster_of_five_begins_with_a_majority() {
     world.is_recovering(1);
     world.pass(GONE_AFTER);
     assert!(!world.has_caught_up());
+    // The three other owners have their turns first.
+    (0..3).for_each(|_| world.pass(RETRY_PAUSE));
     world.is_recovering(2);
     world.pass(RETRY_PAUSE);
     assert!(world.has_caught_up());

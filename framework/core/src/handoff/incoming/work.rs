@@ -243,8 +243,10 @@ impl Work {
 
     /// The next owner and page to request. Prefers `first`, so that a started pass finishes, and
     /// otherwise takes the first eligible owner. If clients wait, a deposed owner comes after the
-    /// others. Otherwise, and while an owner is recovering, those whose last page was of no use come last,
-    /// and take turns: a slow transfer outlasts the backoff of the first one, so no other would be asked.
+    /// others.
+    ///
+    /// If no client waits, or an owner is recovering, the owners whose last page was of no use come last, and take
+    /// turns. In a slow transfer the first of them has always rested by the next page, and would get every request.
     pub fn next(
         &mut self,
         now: Instant,
