@@ -283,7 +283,8 @@ pub struct PageMarks {
     pub marks: Watermarks,
     /// Whether the records are omitted because the receiver has the same.
     pub is_same: bool,
-    /// With the first page: the sender's registers, by replica count.
+    /// With the first page: the sender's registers, by replica count. An empty one in any page shows that the partition
+    /// has had changes.
     pub registers: Vec<(u8, Snapshot)>,
 }
 

@@ -327,7 +327,7 @@ impl ReplicaStore {
         digest: u64,
     ) -> Result<Response, CacheMiss> {
         let table = self.table.as_ref();
-        let registers = if after.is_none() { self.snapshots()? } else { Vec::new() };
+        let mut registers = if after.is_none() { self.snapshots()? } else { Vec::new() };
         let is_large = |(_, it): &(u8, Snapshot)| {
             it.decided.is_large() || it.undecided.as_deref().is_some_and(Batch::is_large)
         };
@@ -338,6 +338,9 @@ impl ReplicaStore {
             false if registers.iter().any(is_large) => (Vec::new(), Some(Bytes::new())),
             false => page::copy(table, after, until)?,
         };
+        if registers.is_empty() {
+            registers.extend(self.sign_of_changes(&records, after.is_none()));
+        }
         let marks = self.page_marks();
         let has_more = marks != Watermarks::NONE || !registers.is_empty();
         let marks = has_more.then(|| PageMarks { marks, is_same, registers }.into());

@@ -406,6 +406,7 @@ pub struct Copied {
     #[prost(bool, tag = "6")]
     pub is_same: bool,
     /// From protocol 4 on, with watermarks, in the first page: the sender's registers.
+    /// With generations, an empty one in any page shows that the partition has had changes.
     #[prost(message, repeated, tag = "7")]
     pub registers: ::prost::alloc::vec::Vec<Register>,
 }

@@ -315,6 +315,9 @@ impl ReplicaStore {
         let own = self.acceptor.registers.entry(n).slot;
         self.note_copied_batch(n, &theirs.decided);
         if theirs.slot > own {
+            if theirs.undecided.is_some() {
+                self.note_copied_acceptance();
+            }
             self.apply(now, n, &theirs.decided)?;
             let slot =
                 if crate::planted!("repair-copies-value-not-ballot") { own } else { theirs.slot };

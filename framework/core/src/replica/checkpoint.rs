@@ -51,7 +51,8 @@ pub struct Provenance {
     /// hears of later say nothing about that state.
     #[serde(skip)]
     pub deleted_below: Watermark,
-    /// Whether the replica has had registers, and has kept its records without them: as a former owner does.
+    /// Whether the partition has had changes, although the replica has no registers. A former owner keeps its records without
+    /// them, and an heir may copy records before it copies a register.
     #[serde(skip)]
     pub had_registers: bool,
     /// Whether they are a former owner's, and partitions have been merged since. This is also noted without generations:
@@ -168,11 +169,20 @@ impl ReplicaStore {
     /// Whether the record under `key` is written by batches alone. An app that does not tell the namespaces of its
     /// records may use no changes at all.
     pub(super) fn is_agreed(&self, key: &[u8]) -> bool {
-        let had_registers = self.checkpointer.provenance.had_registers;
         self.apps.namespace_of(key).is_some_and(|(namespace, is_told)| {
             self.place.ring().is_some_and(|ring| ring.is_agreed(namespace))
-                && (is_told || had_registers || !self.acceptor.registers.0.is_empty())
+                && (is_told || self.knows_of_changes())
         })
+    }
+
+    /// Whether the app of the record under `key` tells its namespace.
+    pub(super) fn is_told(&self, key: &[u8]) -> bool {
+        self.apps.namespace_of(key).is_some_and(|(_, is_told)| is_told)
+    }
+
+    /// Whether the replica knows that its partition has had a change.
+    pub(super) fn knows_of_changes(&self) -> bool {
+        self.checkpointer.provenance.had_registers || !self.acceptor.registers.0.is_empty()
     }
 
     /// Notes `records` that a repair is about to merge. Returns whether any of them is from ahead.
@@ -237,6 +247,14 @@ impl ReplicaStore {
             self.note_jump(n, batch);
         }
         self.note_repair(&batch.writes);
+    }
+
+    /// Notes that the replica is about to accept an undecided batch of an owner that is being copied. It may lack the state
+    /// that this batch was computed from, so a generation that begins before it is filled must drop the batch.
+    pub(super) fn note_copied_acceptance(&mut self) {
+        if !self.place.is_filled() && self.keeps_checkpoints() {
+            self.doubt_wholeness(Proof::Covered);
+        }
     }
 
     /// Takes the image of the record under `key`, which is about to be replaced by one of `freshness`, or removed.
@@ -362,10 +380,36 @@ impl ReplicaStore {
         }
     }
 
+    /// Whether its last whole state has a write or a touch of a batch that is not below `mark`. Batches are applied in the
+    /// order of their versions, so that state has all agreed deletes below `mark`, whichever watermarks it has heard of.
+    pub(super) fn was_whole_after(&self, mark: Watermark) -> bool {
+        // An app that does not tell the namespaces of its records may have plain writes among them. Those say nothing about a
+        // replica that has left, or was rolled back, before the fence. Nor can it have a batch that a complete owner lacks.
+        let (images, knew_fence) = (&self.checkpointer.images, self.collector.vouched() >= mark);
+        let is_after = |key: &[u8], it: Freshness| {
+            (!mark.is_above(it.version) || it.touched >= mark.stamp)
+                && (knew_fence || self.is_told(key))
+        };
+        match self.provenance().checkpoint {
+            Checkpoint::Whole => self.has_agreed_record(is_after),
+            Checkpoint::Upto(upto) => {
+                let is_own = |key: &[u8], it| stamp_of(it) <= upto && !images.contains_key(key);
+                let mut agreed = images.iter().filter(|(key, _)| self.is_agreed(key));
+                agreed.any(|(key, image)| is_after(key, image.record().freshness))
+                    || self.has_agreed_record(|key, it| is_after(key, it) && is_own(key, it))
+            }
+            Checkpoint::Unknown => false,
+        }
+    }
+
     pub(super) fn has_agreed_records_after(&self, stamp: Stamp) -> bool {
+        self.has_agreed_record(|_, it| stamp_of(it) > stamp)
+    }
+
+    fn has_agreed_record(&self, is_wanted: impl Fn(&[u8], Freshness) -> bool) -> bool {
         let mut has_any = false;
         self.table.scan(Bound::Unbounded, &mut |key, held| {
-            has_any = stamp_of(held.freshness) > stamp && self.is_agreed(key);
+            has_any = is_wanted(key, held.freshness) && self.is_agreed(key);
             if has_any { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         });
         has_any

@@ -9,7 +9,9 @@ use std::ops::{Bound, ControlFlow};
 use bytes::Bytes;
 
 use crate::actor::{Now, Outbox};
+use crate::change::Snapshot;
 use crate::peer::{Entry, Refusal};
+use crate::quorum::REPLICAS_MAX;
 use crate::rare::{Mark, reached};
 use crate::replica::{Generation, Out, PageSource, ReplicaStore, Wants, Watermark, Watermarks};
 
@@ -21,6 +23,22 @@ impl ReplicaStore {
             true => marks,
             false => Watermarks { fence: self.provenance().deleted_below, ..marks },
         }
+    }
+
+    /// An empty register for a page of `records` that has no other, if only a register shows them to be agreed. The first page
+    /// of a source that has caught up is enough. One that recovers may have copied both since its first page.
+    pub(super) fn sign_of_changes(
+        &self,
+        records: &[Entry],
+        is_first: bool,
+    ) -> Option<(u8, Snapshot)> {
+        let needs_sign = |it: &Entry| !self.is_told(&it.key) && self.is_agreed(&it.key);
+        let is_needed = match self.place.has_caught_up() {
+            true => is_first && self.knows_of_changes(),
+            false => records.iter().any(needs_sign),
+        };
+        let ring = self.place.ring().filter(|_| is_needed && self.keeps_checkpoints())?;
+        Some((ring.register(REPLICAS_MAX), Snapshot::default()))
     }
 
     /// Merges a page of an incoming handoff. Returns the number of new records.
@@ -42,16 +60,22 @@ impl ReplicaStore {
         let is_heir = recover && generation == Generation::Beginning;
         let for_heir = source.marks.as_ref().map(|it| it.marks).filter(|_| is_heir);
         if let Some(theirs) = for_heir {
-            self.yield_to_collection(theirs.collected, out);
+            let has_yielded = self.yield_to_collection(theirs.collected, out);
             self.learn(now, theirs, out);
+            if has_yielded {
+                return Ok(0);
+            }
         }
         // An heir may lack any record. One that has the deletes of the last collection has none that is obsolete. Any
         // other gives up its votes too.
         let collected = self.collector.marks.collected;
         let is_current = for_heir.map(|it| it.fence >= collected || !source.is_recovering);
-        let marks = source.marks.iter().filter(|_| is_current != Some(false));
-        for (n, register) in marks.flat_map(|marks| &marks.registers) {
-            self.adopt(now, *n, register, out)?;
+        for (n, register) in source.marks.iter().flat_map(|marks| &marks.registers) {
+            if is_current != Some(false) && source.after.is_none() {
+                self.adopt(now, *n, register, out)?;
+            } else if !self.knows_of_changes() {
+                (self.checkpointer.provenance.had_registers, self.acceptor.is_dirty) = (true, true);
+            }
         }
         if source.is_recovering {
             let obsolete = if is_current == Some(true) { Watermark::NONE } else { collected };

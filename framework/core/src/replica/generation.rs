@@ -4,6 +4,7 @@
 //! heir has a state that the partition once had. A recovering heir then copies all the others. Of such states the
 //! latest wins in every record, so the generation begins with that one. That needs its tombstones: an heir from before
 //! their collection, such as a former owner, gives its state up. The other heirs ignore its records below that collection.
+//! They take any other record at once, so an heir that has one keeps its state: that is from after the collection.
 //!
 //! Any other replica may have batches that no heir has, which contradict what is agreed from now on. It **sets aside**
 //! all its agreed records. Its other records are merged, and a former owner also sets a copy of them aside (`aside.rs`).
@@ -109,17 +110,27 @@ impl ReplicaStore {
     }
 
     /// Gives up the state of this heir if it is from before the tombstones that another owner knows to be `collected`.
-    pub(super) fn yield_to_collection(&mut self, collected: Watermark, out: &mut Outbox<Out>) {
+    /// Returns whether it has, and so begins all its copies again.
+    pub(super) fn yield_to_collection(
+        &mut self,
+        collected: Watermark,
+        out: &mut Outbox<Out>,
+    ) -> bool {
         let known = self.provenance().deleted_below.max(self.collector.marks.collected);
-        if collected > known && (!self.is_settled() || self.has_agreed_records_after(Stamp::ZERO)) {
+        let yields = collected > known
+            && (!self.is_settled() || self.has_agreed_records_after(Stamp::ZERO))
+            && !self.was_whole_after(collected);
+        if yields {
             // An heir that began empty has only copies. Their owners report their own loss.
             self.give_up_state(self.provenance().checkpoint != Checkpoint::Upto(Stamp::ZERO), out);
             out.push(Out::CopyAnew);
             out.push(Out::Wants(self.place.wants()));
         }
+        yields
     }
 
-    fn give_up_state(&mut self, sets_aside: bool, out: &mut Outbox<Out>) {
+    /// Drops its agreed records, its votes and its checkpoint. It reports the values that it `sets_aside`.
+    pub(super) fn give_up_state(&mut self, sets_aside: bool, out: &mut Outbox<Out>) {
         let count = self.forget_all(sets_aside);
         self.acceptor.is_dirty = true;
         self.set_checkpoint(Checkpoint::Whole);
@@ -150,7 +161,7 @@ impl ReplicaStore {
     }
 
     /// Forgets the agreed records, and the votes on them. Returns the number of values that it `sets_aside`.
-    pub(super) fn forget_all(&mut self, sets_aside: bool) -> usize {
+    fn forget_all(&mut self, sets_aside: bool) -> usize {
         let count = self.go_back_to(Stamp::ZERO, BTreeMap::new(), sets_aside);
         self.acceptor = Acceptor::default();
         self.forget_past();

@@ -141,9 +141,7 @@ impl ReplicaStore {
     /// Of a target's records that predate a merge, removes the agreed ones and all below an owner's `fence`. The target has
     /// not counted yet, and copies those that the owners still have.
     pub(super) fn yield_to_fence(&mut self, fence: Watermark, out: &mut Outbox<Out>) {
-        self.forget_all(false);
-        self.acceptor.is_dirty = true;
-        self.set_checkpoint(Checkpoint::Whole);
+        self.give_up_state(false, out);
         let mut old = Vec::new();
         self.table.scan(Bound::Unbounded, &mut |key, held| {
             if fence.is_above(held.freshness.version) {

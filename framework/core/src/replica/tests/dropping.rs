@@ -5,11 +5,11 @@ use crate::app::{App, Plan};
 use crate::key::Key;
 use crate::ring::{Definition, Definitions};
 
-const NAMESPACE: &str = "space";
+pub(super) const NAMESPACE: &str = "space";
 
 /// A notes app whose records are all in one namespace.
 #[derive(Clone)]
-struct Namespaced;
+pub(super) struct Namespaced;
 
 impl App for Namespaced {
     const NAME: &'static str = sample::APP;

@@ -2,6 +2,7 @@
 
 mod collections;
 mod former;
+mod interleaved;
 
 use super::*;
 use crate::change::{Ballot, Previous, Slot, Snapshot};
@@ -16,7 +17,10 @@ impl World {
 
     fn agreed_among(names: &[&str]) -> Self {
         let ring = Ring::clone(&sample::ring(names));
-        let ring = Arc::new(ring.founded_with([sample::APP.to_owned()].into()).finalized());
+        let ring = Arc::new(
+            ring.founded_with([sample::APP, super::dropping::NAMESPACE].map(str::to_owned).into())
+                .finalized(),
+        );
         let mut world =
             Self::new(ring.preference(PartitionId(0))[0], NodeId::default(), ring.clone());
         world.store.collect_after(Some(Duration::from_secs(1)));
@@ -66,10 +70,14 @@ impl World {
         let told = self.tell(In::Ring(self.ring.clone()));
         let loss =
             told.iter().find_map(|it| if let Out::Lost(loss) = it { Some(*loss) } else { None });
-        let value = |key| {
+        (self.values(), loss)
+    }
+
+    /// Those of `a`, `b` and `c`.
+    fn values(&self) -> [Option<u64>; 3] {
+        ["a", "b", "c"].map(|key| {
             crate::app::decode(self.store.table().get(&table_key_of(key))?.cached()?.value?).ok()
-        };
-        (["a", "b", "c"].map(value), loss)
+        })
     }
 
     /// The same replica after a restart.

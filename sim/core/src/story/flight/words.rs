@@ -213,7 +213,7 @@ impl<'a> Words<'a> {
                 format!("partition {partition} was rolled back, and recovers")
             }
             ShardOut::Lost(partition, loss) => {
-                format!("partition {partition} begins a generation: {loss:?}")
+                format!("partition {partition} reports a loss: {loss:?}")
             }
             ShardOut::AppPanicked(AppPanic { app, message, .. }) => {
                 format!("say that the app {app} panicked: {message}")

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::peer::PageMarks;
+use crate::replica::tests::dropping::Namespaced;
 
 impl World {
     /// Takes `records` as the only page of an owner that shows `marks`.
@@ -266,4 +267,68 @@ fn a_recovery_takes_no_collected_key_from_the_last_batch_of_an_owner_that_is_beh
     [&mut stale, &mut current].into_iter().for_each(|world| _ = world.roll_back(3));
     current.copy_from(&mut stale);
     assert!(!current.has("a"));
+}
+
+/// An heir that recovers. It has applied `last` after the batch `a=1 b=1`, and knows the fence past 40, but no collection.
+fn heir_after(last: Arc<Batch>) -> World {
+    let mut world = World::agreed();
+    world.decide(2, Previous::Slot(slot(1)), last);
+    world.store.collector.first_fence = past(40);
+    world.roll_back(3);
+    world.renew(&[]);
+    world
+}
+
+fn is_superseded(told: &[Out]) -> bool {
+    told.iter().any(|it| matches!(it, Out::Lost(Loss::Superseded(_))))
+}
+
+#[test]
+fn a_write_a_delete_or_a_touch_shows_that_a_state_is_from_after_a_collection() {
+    for (stamp, yields) in [(40, true), (41, false)] {
+        let write = entry("b", 2, stamp);
+        let (mut delete, mut touch) = (write.clone(), entry("b", 1, 10));
+        (delete.record.value, touch.record.freshness.touched) = (None, Stamp(stamp));
+        for last in [write, delete, touch] {
+            let last = Batch { writes: vec![last], latest: Stamp(stamp), ..Batch::default() };
+            let mut heir = heir_after(last.into());
+            assert_eq!(is_superseded(&heir.copy_nothing(past(40), true)), yields);
+            assert_eq!(heir.has("a"), !yields);
+        }
+    }
+}
+
+#[test]
+fn an_heir_without_a_checkpoint_yields_to_a_collection_whatever_it_has() {
+    let mut heir = heir_after(batch(50, &[("b", 2)]));
+    heir.store.set_checkpoint(Checkpoint::Unknown);
+    assert!(is_superseded(&heir.copy_nothing(past(40), true)));
+}
+
+#[test]
+fn what_an_heir_has_copied_says_nothing_about_its_own_state() {
+    for (own, yields) in [(20, true), (50, false)] {
+        // The copy replaces its own record, or stands beside it. It may be older than a record that is not agreed.
+        for (key, newest) in [("b", own), ("c", own), ("b", 70), ("c", 70)] {
+            let mut heir = heir_after(batch(own, &[("b", 2)]));
+            heir.store.checkpointer.newest = Stamp(newest);
+            let decided = Batch::clone(&batch(60, &[(key, 3)]));
+            let theirs = Snapshot { slot: slot(3), decided, ..Snapshot::default() };
+            heir.store.adopt(heir.now, 3, &theirs, &mut Outbox::new()).unwrap();
+            assert_eq!(is_superseded(&heir.copy_nothing(past(40), true)), yields, "{own} {key}");
+        }
+    }
+}
+
+#[test]
+fn without_the_fence_a_later_record_counts_only_if_the_app_tells_that_it_is_agreed() {
+    for is_told in [false, true] {
+        let mut heir = heir_after(batch(50, &[("b", 2)]));
+        heir.store.collector.first_fence = past(39);
+        if is_told {
+            heir.store.apps = Apps::new();
+            heir.store.apps.add(Namespaced).unwrap();
+        }
+        assert_eq!(is_superseded(&heir.copy_nothing(past(40), true)), !is_told);
+    }
 }

@@ -318,7 +318,7 @@ fn after_a_recovery_a_former_owner_keeps_its_other_records_and_sets_a_copy_aside
 }
 
 #[test]
-fn so_it_does_if_only_the_generation_shows_the_recovery() {
+fn a_former_owner_sets_a_copy_aside_if_only_the_generation_shows_the_recovery() {
     let mut world = World::agreed();
     world.store.acceptor.registers.0.clear();
     let ring = world.ring.clone();
@@ -332,7 +332,7 @@ fn loss_in(told: &[Out]) -> Option<Loss> {
 }
 
 #[test]
-fn so_does_an_unnamed_node() {
+fn after_a_recovery_an_unnamed_node_sets_a_copy_aside() {
     let mut former = World::agreed().passed_on(3, 1, unfinalized());
     let other = Member { id: NodeId(5), ..former.ring.member(former.store.seat).unwrap().clone() };
     former.follow(former.moving().settle(Wall(8)).replace(Wall(9), &[other]));
