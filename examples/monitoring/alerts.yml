@@ -20,7 +20,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has found that writes were lost, or may be"
-          page: all-is-lost
+          page: check-for-damage
       - alert: PeerRingStaleReads
         expr: increase(peer_ring_canary_checks_total{outcome="stale"}[15m]) > 0
         labels: {severity: critical}
