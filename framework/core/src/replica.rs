@@ -339,7 +339,7 @@ impl ReplicaStore {
             false => page::copy(table, after, until)?,
         };
         if registers.is_empty() {
-            registers.extend(self.sign_of_changes(&records, after.is_none()));
+            registers.extend(self.sign_of_changes(&records));
         }
         let marks = self.page_marks();
         let has_more = marks != Watermarks::NONE || !registers.is_empty();
@@ -471,6 +471,7 @@ impl Actor for ReplicaStore {
                 out.push(Out::Pulled { id, state });
             }
             In::CaughtUp(counts) => {
+                self.drop_outdated_batches();
                 self.place.set_caught_up(counts);
                 self.note_filled(now, out);
             }

@@ -10,7 +10,7 @@ mod control;
 mod shard;
 
 pub use control::{Control, ControlIn, ControlOut, ControlSettings};
-pub use shard::{Owned, Parcel, Shard, ShardIn, ShardOut, ShardSettings, ShelfKey};
+pub use shard::{Owned, Parcel, Shard, ShardIn, ShardOut, ShardSettings, ShelfKey, after_gap};
 
 use crate::id::{ActorId, PartitionId};
 use crate::key::Partitions;

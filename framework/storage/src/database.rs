@@ -86,6 +86,12 @@ impl Database {
         self.tables.open()?.is_empty()
     }
 
+    /// Whether frames are missing from the middle of a log. [`Database::begin`] forgets that for a new identity.
+    #[must_use]
+    pub fn has_gap(&self) -> bool {
+        self.has_gap
+    }
+
     /// Reports how far the node with data identity `id` can trust these records.
     #[must_use]
     pub fn found(&self, id: NodeId) -> DiskFindings {

@@ -60,6 +60,11 @@ impl Slot {
         Self { number: self.number + 1, ..self }
     }
 
+    /// A slot above all that the proposer of its ballot can have reached.
+    pub(crate) fn last(self) -> Self {
+        Self { number: u64::MAX / 2, ..self }
+    }
+
     /// Whether it is the first of its ballot, and so finishes what earlier ballots have left.
     #[must_use]
     pub fn is_first(self) -> bool {

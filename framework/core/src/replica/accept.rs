@@ -312,7 +312,7 @@ impl ReplicaStore {
             return Ok(());
         }
         theirs.undecided.iter().try_for_each(|it| changes::check_credible(&it.writes))?;
-        let own = self.acceptor.registers.entry(n).slot;
+        let Register { slot: own, latest: own_latest, .. } = *self.acceptor.registers.entry(n);
         self.note_copied_batch(n, &theirs.decided);
         if theirs.slot > own {
             if theirs.undecided.is_some() {
@@ -340,7 +340,12 @@ impl ReplicaStore {
         {
             self.apply_undecided(now, n, out);
         }
+        let is_heir = self.is_recovering_heir();
         let register = self.acceptor.change(n);
+        // The stamp beside an undecided batch tells which state it was computed from.
+        if is_heir && register.undecided.is_some() {
+            register.latest = if theirs.slot > own { theirs.decided.latest } else { own_latest };
+        }
         register.promised = register.promised.max(theirs.promised);
         // The source may have dropped what this replica once accepted.
         register.horizon = register.slot;

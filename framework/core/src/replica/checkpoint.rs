@@ -211,12 +211,14 @@ impl ReplicaStore {
         }
     }
 
-    /// Brings [`Provenance::deleted_below`] up to date, if the replica is filled and has no checkpoint to go back to.
+    /// Brings [`Provenance::deleted_below`] up to date, if the replica has no checkpoint to go back to. One that is not filled
+    /// may only have heard of a collection. It is complete only as its disk says, until its first ring.
     pub(super) fn note_deletes(&mut self) {
         let (marks, own) = (self.collector.marks, &mut self.checkpointer.provenance);
-        let below = marks.complete.max(marks.collected);
+        let collected = if self.place.is_filled() { marks.collected } else { Watermark::NONE };
+        let below = marks.complete.max(collected);
         let goes_back = matches!(own.checkpoint, Checkpoint::Upto(_));
-        if below > own.deleted_below && self.place.is_filled() && !goes_back {
+        if below > own.deleted_below && !goes_back {
             (own.deleted_below, self.acceptor.is_dirty) = (below, true);
         }
     }
@@ -383,12 +385,10 @@ impl ReplicaStore {
     /// Whether its last whole state has a write or a touch of a batch that is not below `mark`. Batches are applied in the
     /// order of their versions, so that state has all agreed deletes below `mark`, whichever watermarks it has heard of.
     pub(super) fn was_whole_after(&self, mark: Watermark) -> bool {
-        // An app that does not tell the namespaces of its records may have plain writes among them. Those say nothing about a
-        // replica that has left, or was rolled back, before the fence. Nor can it have a batch that a complete owner lacks.
-        let (images, knew_fence) = (&self.checkpointer.images, self.collector.vouched() >= mark);
+        let images = &self.checkpointer.images;
+        // An app that does not tell the namespaces of its records may have plain writes among them.
         let is_after = |key: &[u8], it: Freshness| {
-            (!mark.is_above(it.version) || it.touched >= mark.stamp)
-                && (knew_fence || self.is_told(key))
+            (!mark.is_above(it.version) || it.touched >= mark.stamp) && self.is_told(key)
         };
         match self.provenance().checkpoint {
             Checkpoint::Whole => self.has_agreed_record(is_after),
@@ -406,7 +406,7 @@ impl ReplicaStore {
         self.has_agreed_record(|_, it| stamp_of(it) > stamp)
     }
 
-    fn has_agreed_record(&self, is_wanted: impl Fn(&[u8], Freshness) -> bool) -> bool {
+    pub(super) fn has_agreed_record(&self, is_wanted: impl Fn(&[u8], Freshness) -> bool) -> bool {
         let mut has_any = false;
         self.table.scan(Bound::Unbounded, &mut |key, held| {
             has_any = is_wanted(key, held.freshness) && self.is_agreed(key);

@@ -13,7 +13,7 @@ use crate::change::Snapshot;
 use crate::peer::{Entry, Refusal};
 use crate::quorum::REPLICAS_MAX;
 use crate::rare::{Mark, reached};
-use crate::replica::{Generation, Out, PageSource, ReplicaStore, Wants, Watermark, Watermarks};
+use crate::replica::{Out, PageSource, ReplicaStore, Watermark, Watermarks};
 
 impl ReplicaStore {
     /// The watermarks for its pages. The fence of a recovering replica is only one below which it has all deletes.
@@ -25,19 +25,12 @@ impl ReplicaStore {
         }
     }
 
-    /// An empty register for a page of `records` that has no other, if only a register shows them to be agreed. The first page
-    /// of a source that has caught up is enough. One that recovers may have copied both since its first page.
-    pub(super) fn sign_of_changes(
-        &self,
-        records: &[Entry],
-        is_first: bool,
-    ) -> Option<(u8, Snapshot)> {
+    /// An empty register for a page of `records`, if only a register shows some of them to be agreed. The receiver needs a
+    /// checkpoint for those, and the first page may have had no register that it could adopt.
+    pub(super) fn sign_of_changes(&self, records: &[Entry]) -> Option<(u8, Snapshot)> {
         let needs_sign = |it: &Entry| !self.is_told(&it.key) && self.is_agreed(&it.key);
-        let is_needed = match self.place.has_caught_up() {
-            true => is_first && self.knows_of_changes(),
-            false => records.iter().any(needs_sign),
-        };
-        let ring = self.place.ring().filter(|_| is_needed && self.keeps_checkpoints())?;
+        let is_needed = self.keeps_checkpoints() && records.iter().any(needs_sign);
+        let ring = self.place.ring().filter(|_| is_needed)?;
         Some((ring.register(REPLICAS_MAX), Snapshot::default()))
     }
 
@@ -56,9 +49,8 @@ impl ReplicaStore {
             self.yield_to_fence(theirs.marks.fence, out);
             return Ok(0);
         }
-        let Wants { recover, generation, .. } = self.place.wants();
-        let is_heir = recover && generation == Generation::Beginning;
-        let for_heir = source.marks.as_ref().map(|it| it.marks).filter(|_| is_heir);
+        let for_heir =
+            source.marks.as_ref().map(|it| it.marks).filter(|_| self.is_recovering_heir());
         if let Some(theirs) = for_heir {
             let has_yielded = self.yield_to_collection(theirs.collected, out);
             self.learn(now, theirs, out);
@@ -71,7 +63,7 @@ impl ReplicaStore {
         let collected = self.collector.marks.collected;
         let is_current = for_heir.map(|it| it.fence >= collected || !source.is_recovering);
         for (n, register) in source.marks.iter().flat_map(|marks| &marks.registers) {
-            if is_current != Some(false) && source.after.is_none() {
+            if is_current != Some(false) && *register != Snapshot::default() {
                 self.adopt(now, *n, register, out)?;
             } else if !self.knows_of_changes() {
                 (self.checkpointer.provenance.had_registers, self.acceptor.is_dirty) = (true, true);

@@ -5,15 +5,17 @@
 //! latest wins in every record, so the generation begins with that one. That needs its tombstones: an heir from before
 //! their collection, such as a former owner, gives its state up. The other heirs ignore its records below that collection.
 //! They take any other record at once, so an heir that has one keeps its state: that is from after the collection.
+//! An undecided batch goes on only if it was computed from the state with which the generation begins.
 //!
 //! Any other replica may have batches that no heir has, which contradict what is agreed from now on. It **sets aside**
 //! all its agreed records. Its other records are merged, and a former owner also sets a copy of them aside (`aside.rs`).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
 use crate::actor::{Now, Outbox};
+use crate::change::Register;
 use crate::hlc::Stamp;
 use crate::id::Seat;
 use crate::quorum::REPLICAS_MAX;
@@ -21,7 +23,7 @@ use crate::reconfiguration::witness::Fork;
 use crate::record::Freshness;
 use crate::replica::accept::Acceptor;
 use crate::replica::checkpoint::{image_key, stamp_of};
-use crate::replica::{Checkpoint, Out, Packed, ReplicaStore, Watermark};
+use crate::replica::{Checkpoint, Generation, Out, Packed, ReplicaStore, Wants, Watermark};
 use crate::ring::Ring;
 use crate::storage::Change;
 
@@ -82,7 +84,11 @@ impl ReplicaStore {
         if has_gone_back {
             self.set_checkpoint(Checkpoint::Whole);
             for register in &mut self.acceptor.registers.0 {
-                (register.undecided, register.decided_keys) = (None, Vec::new());
+                register.decided_keys.clear();
+                // Without its batch, the slot would pass for decided.
+                if register.undecided.take().is_some() {
+                    register.slot.number = 0;
+                }
             }
         }
         // With fewer owners than before, heirs that differ could be a majority.
@@ -96,6 +102,39 @@ impl ReplicaStore {
         }
         if let Some(loss) = loss.filter(|it| !matches!(it, Loss::Undone(0) | Loss::Superseded(0))) {
             out.push(Out::Lost(loss));
+        }
+    }
+
+    /// Whether it copies the other heirs, in the layout with which its generation begins.
+    pub(super) fn is_recovering_heir(&self) -> bool {
+        let Wants { recover, generation, .. } = self.place.wants();
+        recover && generation == Generation::Beginning
+    }
+
+    /// Drops the undecided batches that were computed from an earlier state than this heir has copied. The slot that has
+    /// outbid such a batch may be lost, and its records not. The heir takes a slot that outranks the batch at other owners too.
+    pub(super) fn drop_outdated_batches(&mut self) {
+        let is_outdated = |register: &&Register| {
+            let writes = register.undecided.as_ref().map_or(&[][..], |batch| &batch.writes);
+            let namespace_of = |key: &[u8]| self.apps.namespace_of(key).map(|(it, _)| it);
+            let namespaces: BTreeSet<_> = writes.iter().map(|it| namespace_of(&it.key)).collect();
+            let is_its_own = |key: &[u8], freshness| {
+                let at = writes.binary_search_by(|it| it.key[..].cmp(key));
+                at.is_ok_and(|at| writes[at].record.freshness == freshness)
+            };
+            !writes.is_empty()
+                && self.has_agreed_record(|key, it| {
+                    stamp_of(it) > register.latest
+                        && namespaces.contains(&namespace_of(key))
+                        && !is_its_own(key, it)
+                })
+        };
+        let registers = self.acceptor.registers.0.iter().filter(|_| self.is_recovering_heir());
+        for n in registers.filter(is_outdated).map(|it| it.n).collect::<Vec<_>>() {
+            let register = self.acceptor.registers.entry(n);
+            register.accept(register.slot.last(), None);
+            self.acceptor.is_dirty = true;
+            self.doubt_collection();
         }
     }
 

@@ -45,6 +45,18 @@ impl Heritage {
         Some(Self { marks, registers, provenance, ..Self::default() })
     }
 
+    /// The inverse of [`Heritage::decode`].
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        self.registers.encode(self.marks.encode().into(), self.provenance)
+    }
+
+    /// Takes back that the records are a whole state, and that they have any delete.
+    pub(crate) fn doubt(&mut self) {
+        let Provenance { checkpoint, deleted_below, .. } = &mut self.provenance;
+        (*checkpoint, *deleted_below) = (Checkpoint::Unknown, Watermark::NONE);
+        self.marks.complete = Watermark::NONE;
+    }
+
     /// What a replica gets from `parts`, which cover its positions; nothing if there are none.
     #[must_use]
     pub fn of(now: Now, parts: &[&Self]) -> Self {

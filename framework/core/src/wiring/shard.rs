@@ -26,7 +26,7 @@ use std::sync::Arc;
 pub use message::{ShardIn, ShardOut, ShardSettings};
 pub use progress::Owned;
 pub use regroup::Parcel;
-pub use shelves::ShelfKey;
+pub use shelves::{ShelfKey, after_gap};
 
 use crate::actor::{Actor, Instant, Now, Outbox, earliest};
 use crate::app::Apps;

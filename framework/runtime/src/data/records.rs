@@ -8,8 +8,9 @@ use std::time::Instant;
 use peer_ring_core::id::NodeId;
 use peer_ring_core::identity::{Identity, PersistedIdentity};
 use peer_ring_core::reconfiguration::paxos;
+use peer_ring_core::record::RecordRef;
 use peer_ring_core::storage;
-use peer_ring_core::wiring::Shard;
+use peer_ring_core::wiring::{Shard, after_gap};
 use peer_ring_storage::{
     Database, DiskFindings, DiskWriter, Doubt, Durability, Reliance, StorageError, WriteQueue,
     WriterReport,
@@ -37,6 +38,7 @@ pub enum WhenFull {
 pub(crate) struct OpenedDatabase {
     database: Database,
     found: DiskFindings,
+    has_gap: bool,
     durability: Durability,
     reliance: Reliance,
 }
@@ -89,7 +91,13 @@ impl OpenedDatabase {
                 );
                 database = Database::open(&directory, shelves)?;
             }
-            Ok::<_, StorageError>(Self { database, found, durability, reliance })
+            Ok::<_, StorageError>(Self {
+                has_gap: database.has_gap(),
+                database,
+                found,
+                durability,
+                reliance,
+            })
         };
         match open() {
             Ok(stored) => Ok(Ok(stored)),
@@ -146,12 +154,12 @@ impl OpenedDatabase {
         begin: impl FnOnce(Result<Vec<Shard>, StorageError>, &WriteQueue) + Send + 'static,
         report: impl Fn(WriterReport) + Clone + Send + 'static,
     ) -> io::Result<DiskWriter> {
-        let Self { database, found, durability, reliance } = self;
+        let Self { database, found, has_gap, durability, reliance } = self;
         let first = move |database: &Database, desk: &WriteQueue| {
             let read = match found {
                 DiskFindings::Nothing => Ok(()),
                 DiskFindings::Whole | DiskFindings::Doubtful(_) => {
-                    read(database, who, &mut shards, flight.as_ref())
+                    read((database, has_gap), who, &mut shards, flight.as_ref())
                 }
             };
             begin(read.map(|()| shards), desk);
@@ -162,7 +170,7 @@ impl OpenedDatabase {
 
 /// Loads the records from disk into the shards, with one thread per shard.
 fn read(
-    database: &Database,
+    (database, has_gap): (&Database, bool),
     who: Identity,
     shards: &mut [Shard],
     flight: Option<&Flight>,
@@ -176,6 +184,8 @@ fn read(
         for partition in partitions {
             let lost = database.read(partition, |key, record| {
                 records += 1;
+                let doubted = record.value.filter(|_| has_gap).and_then(|it| after_gap(key, it));
+                let record = RecordRef { value: doubted.as_deref().or(record.value), ..record };
                 flight = flight.filter(|flight| flight.hold(index, partition, key, record));
                 shard.load(partition, key, record);
             })?;

@@ -3,6 +3,7 @@
 mod collections;
 mod former;
 mod interleaved;
+mod outbid;
 
 use super::*;
 use crate::change::{Ballot, Previous, Slot, Snapshot};
@@ -107,6 +108,12 @@ impl World {
         self.tell(In::RolledBack(fork.into()))
     }
 
+    /// Replaces its app by one that tells the namespace of its records.
+    fn tell_namespaces(&mut self) {
+        self.store.apps = Apps::new();
+        self.store.apps.add(super::dropping::Namespaced).unwrap();
+    }
+
     fn has(&self, key: &str) -> bool {
         self.store.table().get(&table_key_of(key)).is_some()
     }
@@ -202,6 +209,26 @@ fn the_last_batch_of_a_copied_owner_begins_a_checkpoint() {
     let theirs = Snapshot { promised: Ballot(1), slot: slot(3), undecided: None, decided };
     world.store.adopt(world.now, 3, &theirs, &mut Outbox::new()).unwrap();
     assert!(!world.is_whole());
+}
+
+#[test]
+fn a_copied_slot_without_new_records_begins_a_checkpoint_only_if_it_is_undecided_in_a_recovery() {
+    for (is_recovering, is_undecided) in [(true, true), (true, false), (false, true)] {
+        let mut world = World::agreed();
+        let last = world.ring.preference(PartitionId(0))[2];
+        let others = world.ring.members().iter().filter(|it| it.seat() != last).cloned().collect();
+        world.ring = world.ring.begin(Wall(7), others).unwrap().into();
+        world.tell(In::Ring(world.ring.clone()));
+        if is_recovering {
+            world.roll_back(3);
+        }
+        let decided = Batch::clone(&batch(10, &[("a", 1), ("b", 1)]));
+        let undecided = is_undecided.then(|| batch(20, &[("c", 3)]));
+        let theirs = Snapshot { promised: Ballot(1), slot: slot(2), undecided, decided };
+        world.store.adopt(world.now, 3, &theirs, &mut Outbox::new()).unwrap();
+        assert_eq!(world.store.is_settled(), !is_undecided);
+        assert_eq!(world.is_whole(), !(is_recovering && is_undecided));
+    }
 }
 
 #[test]

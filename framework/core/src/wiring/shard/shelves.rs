@@ -81,7 +81,7 @@ impl ShelfKey {
 
 impl Estate {
     fn encode(&self) -> Bytes {
-        let Heritage { place, marks, registers, provenance, .. } = &self.heritage;
+        let place = self.heritage.place;
         let mut value = vec![FORMAT];
         value.put_u32_le(self.generation);
         value.put_u32_le(self.partitions.count());
@@ -89,8 +89,8 @@ impl Estate {
         value.put_u8(place.is_owner.into());
         value.put_u32_le(place.caught_up.bits());
         value.put_u32_le(place.joined.bits());
-        value.put(marks.encode());
-        registers.encode(value, *provenance).into()
+        value.extend(self.heritage.encode());
+        value.into()
     }
 
     fn decode(mut key: &[u8], value: &[u8]) -> Option<Self> {
@@ -104,6 +104,20 @@ impl Estate {
         let heritage = Heritage { place, ..Heritage::decode(rest)? };
         Some(Self { generation, partitions, partition, node, heritage })
     }
+}
+
+/// What a shard is to load in place of a `value` from a log that lacks frames in its middle; `None` if the value stays. Those
+/// frames may have had any write or delete, so no replica vouches for its records in a [generation](Ring::generation).
+#[must_use]
+pub fn after_gap(key: &[u8], value: &[u8]) -> Option<Bytes> {
+    if key == Watermarks::KEY {
+        let mut heritage = Heritage::decode(value)?;
+        heritage.doubt();
+        return Some(heritage.encode().into());
+    }
+    let mut estate = Estate::decode(Some(key).filter(|it| ShelfKey::is_of_estate(it))?, value)?;
+    estate.heritage.doubt();
+    Some(estate.encode())
 }
 
 /// A shard's view of its disk.
@@ -257,5 +271,36 @@ impl<'a> Estates<'a> {
         let parts = self.before.values().next().into_iter();
         let parts = parts.flat_map(|any| any.partitions.across(self.ring.partitions(), partition));
         parts.map(|it| self.before.get(&it).copied()).collect::<Option<_>>().unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::hlc::Stamp;
+    use crate::replica::{Checkpoint, Watermark};
+
+    #[test]
+    fn after_a_gap_no_replica_vouches_for_its_records() {
+        let mark = Watermark { epoch: Epoch(1), stamp: Stamp(5) };
+        let marks = Watermarks { fence: mark, complete: mark, collected: mark };
+        let mut heritage = Heritage { marks, ..Heritage::default() };
+        (heritage.provenance.generation, heritage.provenance.deleted_below) = (Epoch(1), mark);
+        let (partitions, partition) = (Partitions::new(2).unwrap(), PartitionId(1));
+        let estate = Estate { generation: 1, partitions, partition, node: NodeId(3), heritage };
+
+        let (own, key) = (estate.heritage.encode(), [0, 1, 1]);
+        let shelved = Estate::decode(&key, &after_gap(&key, &estate.encode()).unwrap()).unwrap();
+        assert_eq!((shelved.node, shelved.partitions), (estate.node, partitions));
+        for it in [Heritage::decode(&after_gap(b"", &own).unwrap()).unwrap(), shelved.heritage] {
+            assert_eq!(it.marks, Watermarks { complete: Watermark::NONE, ..marks });
+            let crate::replica::Provenance { generation, checkpoint, deleted_below, .. } =
+                it.provenance;
+            assert_eq!(
+                (generation, checkpoint, deleted_below),
+                (Epoch(1), Checkpoint::Unknown, Watermark::NONE)
+            );
+        }
+        assert_eq!(after_gap(b"a record", &estate.encode()), None);
     }
 }

@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::peer::PageMarks;
-use crate::replica::tests::dropping::Namespaced;
 
 impl World {
     /// Takes `records` as the only page of an owner that shows `marks`.
@@ -39,7 +38,7 @@ impl World {
     }
 
     /// Takes the only page of `other`.
-    fn copy_from(&mut self, other: &mut Self) {
+    pub(super) fn copy_from(&mut self, other: &mut Self) {
         let partition = PartitionId(0);
         let request = Request::Copy { partition, after: None, until: None, digest: 0, node: None };
         let Response::Copied { records, is_recovering, marks, .. } = other.asked(request) else {
@@ -269,11 +268,11 @@ fn a_recovery_takes_no_collected_key_from_the_last_batch_of_an_owner_that_is_beh
     assert!(!current.has("a"));
 }
 
-/// An heir that recovers. It has applied `last` after the batch `a=1 b=1`, and knows the fence past 40, but no collection.
-fn heir_after(last: Arc<Batch>) -> World {
+/// An heir that recovers. It has applied `last` after the batch `a=1 b=1`, and has heard of no collection.
+pub(super) fn heir_after(last: Arc<Batch>) -> World {
     let mut world = World::agreed();
     world.decide(2, Previous::Slot(slot(1)), last);
-    world.store.collector.first_fence = past(40);
+    world.tell_namespaces();
     world.roll_back(3);
     world.renew(&[]);
     world
@@ -321,14 +320,35 @@ fn what_an_heir_has_copied_says_nothing_about_its_own_state() {
 }
 
 #[test]
-fn without_the_fence_a_later_record_counts_only_if_the_app_tells_that_it_is_agreed() {
-    for is_told in [false, true] {
-        let mut heir = heir_after(batch(50, &[("b", 2)]));
-        heir.store.collector.first_fence = past(39);
-        if is_told {
-            heir.store.apps = Apps::new();
-            heir.store.apps.add(Namespaced).unwrap();
+fn a_later_record_counts_only_if_the_app_tells_that_it_is_agreed() {
+    let mut heir = heir_after(batch(50, &[("b", 2)]));
+    heir.store.apps = sample::apps();
+    assert!(is_superseded(&heir.copy_nothing(past(40), true)));
+}
+
+#[test]
+fn after_a_power_failure_an_heir_vouches_for_what_it_was_complete_for() {
+    let mut world = World::agreed();
+    world.store.collector.marks = Watermarks { complete: past(20), ..collected(40) };
+    world.store.note_marks_and_registers();
+    world.store.place.distrust();
+    world.store.persisted.is_owner = false;
+    let mut world = world.restarted();
+    assert!(world.store.is_recovering());
+    world.renew(&[]);
+    assert_eq!(world.shown().fence, past(20));
+}
+
+#[test]
+fn a_record_that_is_not_agreed_says_nothing_about_a_collection_and_nor_does_its_image() {
+    let plain = |stamp| Entry { key: Bytes::from_static(b"of no app"), ..entry("d", 4, stamp) };
+    for has_image in [false, true] {
+        let mut heir = heir_after(batch(20, &[("b", 2)]));
+        heir.store.repair(&[plain(50)], Watermark::NONE).unwrap();
+        if has_image {
+            heir.store.repair(&[entry("c", 3, 60), plain(60)], Watermark::NONE).unwrap();
         }
-        assert_eq!(is_superseded(&heir.copy_nothing(past(40), true)), !is_told);
+        assert_eq!(heir.store.checkpoint_bytes() > 0, has_image);
+        assert!(is_superseded(&heir.copy_nothing(past(40), true)), "{has_image}");
     }
 }

@@ -1,6 +1,9 @@
 //! Three heirs from any moments of one history copy each other, a record at a time and in any order.
 
+mod pages;
+
 use proptest::prelude::*;
+use proptest::sample::select;
 use proptest::test_runner::RngSeed;
 
 use super::collections::{collected, past};
@@ -11,41 +14,74 @@ const BATCHES: u64 = 6;
 
 /// What a batch does with each key: nothing, a delete, or a write.
 type Writes = [Option<bool>; 3];
+type Values = [Option<u64>; 3];
 
-/// The batches after `a=1 b=1`. The stamp of a batch is ten times its number, and that is also what it writes.
+/// The batches after `a=1 b=1`. The stamp of a batch is ten times its number, and it writes that number.
 #[derive(Debug)]
-struct History(Vec<Writes>);
+struct History {
+    batches: Vec<Writes>,
+    /// The last batch of the first ballot. That ballot has then proposed `outbid`, which writes zero.
+    first_ballot_until: u64,
+    outbid: Writes,
+    /// Whether the app tells the namespace of its records.
+    is_told: bool,
+}
+
+fn batch_of(writes: Writes, value: u64, stamp: u64) -> Arc<Batch> {
+    let writes = KEYS.iter().zip(writes).filter_map(|(key, is_write)| {
+        let mut entry = entry(key, value, stamp);
+        entry.record.value.take_if(|_| is_write == Some(false));
+        is_write.map(|_| entry)
+    });
+    Arc::new(Batch { writes: writes.collect(), latest: Stamp(stamp), ..Batch::default() })
+}
+
+fn after(before: Values, writes: Writes, value: u64) -> Values {
+    std::array::from_fn(|at| writes[at].map_or(before[at], |it| it.then_some(value)))
+}
 
 impl History {
-    fn batch(&self, number: u64) -> Arc<Batch> {
-        let writes = KEYS.iter().zip(self.0[number as usize - 2]).filter_map(|(key, is_write)| {
-            let mut entry = entry(key, number, 10 * number);
-            entry.record.value.take_if(|_| is_write == Some(false));
-            is_write.map(|_| entry)
-        });
-        Arc::new(Batch { writes: writes.collect(), latest: Stamp(10 * number), ..Batch::default() })
+    fn batch(&self, number: u64) -> (Slot, Arc<Batch>) {
+        let ballot = Ballot(1 + u64::from(number > self.first_ballot_until));
+        let writes = self.batches[usize::try_from(number).unwrap() - 2];
+        (Slot { ballot, number }, batch_of(writes, number, 10 * number))
     }
 
     /// The values after so many batches.
-    fn state(&self, batches: u64) -> [Option<u64>; 3] {
+    fn state(&self, batches: u64) -> Values {
         let first = if batches == 0 { [None; 3] } else { FIRST };
-        (2..=batches).zip(&self.0).fold(first, |before, (number, writes)| {
-            std::array::from_fn(|at| writes[at].map_or(before[at], |it| it.then_some(number)))
-        })
+        (2..=batches)
+            .zip(&self.batches)
+            .fold(first, |it, (number, writes)| after(it, *writes, number))
     }
+
+    /// Whether the partition had these values, or would have had them without the second ballot.
+    fn allows(&self, values: Values) -> bool {
+        (0..=BATCHES).any(|it| self.state(it) == values)
+            || after(self.state(self.first_ballot_until), self.outbid, 0) == values
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Undecided {
+    Next,
+    /// With a stamp that is so much above that of the batch before.
+    Outbid(u64),
 }
 
 /// What the disk of an heir has: so many batches, if any, and watermarks past so many of them.
 #[derive(Clone, Copy, Debug)]
 struct Disk {
     applied: u64,
-    /// The fence at its last start.
-    fence: u64,
+    /// How many of the last ones it has only pulled, so that its register is behind its records.
+    pulled: u64,
     complete: u64,
     collected: u64,
-    has_accepted_the_next: bool,
+    undecided: Option<Undecided>,
     /// Whether it is that of a former owner, which has no registers.
     has_left: bool,
+    /// Whether its node has lost nothing, and so copies nothing.
+    survives: bool,
 }
 
 /// One pass over the records of another heir.
@@ -64,28 +100,45 @@ struct Heir {
 impl Heir {
     fn with(disk: Disk, history: &History) -> Self {
         let mut world = World::agreed();
+        if history.is_told {
+            world.tell_namespaces();
+        }
+        let World { store, now, .. } = &mut world;
         for number in 2..=disk.applied {
-            world.decide(number, Previous::Slot(slot(number - 1)), history.batch(number));
+            let (slot, batch) = history.batch(number);
+            store.merge(&batch.writes, Watermark::NONE).unwrap();
+            if number + disk.pulled <= disk.applied {
+                let register = store.acceptor.registers.entry(3);
+                register.accept(slot, None);
+                register.note_applied(now.tick, &batch);
+            }
         }
         if disk.collected > 0 {
-            world.store.learn(world.now, collected(10 * disk.collected), &mut Outbox::new());
+            store.learn(*now, collected(10 * disk.collected), &mut Outbox::new());
         }
         if disk.complete > 0 {
-            let marks = &mut world.store.collector.marks;
+            let marks = &mut store.collector.marks;
             (marks.fence, marks.complete) = (past(10 * disk.complete), past(10 * disk.complete));
         }
-        if disk.fence > 0 {
-            world.store.collector.first_fence = past(10 * disk.fence);
-        }
-        if disk.has_accepted_the_next && (1..BATCHES).contains(&disk.applied) {
-            let next = disk.applied + 1;
-            world.store.acceptor.registers.entry(3).accept(slot(next), Some(history.batch(next)));
+        let undecided = match disk.undecided.filter(|_| disk.pulled == 0) {
+            Some(Undecided::Outbid(by)) if disk.applied == history.first_ballot_until => {
+                Some((slot(disk.applied + 1), batch_of(history.outbid, 0, 10 * disk.applied + by)))
+            }
+            Some(_) if (1..BATCHES).contains(&disk.applied) => {
+                Some(history.batch(disk.applied + 1))
+            }
+            Some(_) | None => None,
+        };
+        if let Some((slot, batch)) = undecided {
+            store.acceptor.registers.entry(3).accept(slot, Some(batch));
         }
         if disk.has_left {
-            world.store.acceptor.registers.0.clear();
-            world.store.checkpointer.provenance.had_registers = true;
+            store.acceptor.registers.0.clear();
+            store.checkpointer.provenance.had_registers = true;
         }
-        world.roll_back(3);
+        if !disk.survives {
+            world.roll_back(3);
+        }
         let absent = [world.store.seat];
         world.renew(if disk.applied == 0 { &absent } else { &[] });
         Self { world, passes: Default::default() }
@@ -102,13 +155,9 @@ impl Heir {
             return;
         };
         // A pass begins again when its source has caught up.
-        if std::mem::replace(&mut pass.is_from_recovering, page.is_recovering) != page.is_recovering
-            && pass.pages > 0
-        {
-            pass.pages = 0;
-            return;
-        }
-        pass.pages += 1;
+        let was_recovering = std::mem::replace(&mut pass.is_from_recovering, page.is_recovering);
+        let goes_on = pass.pages == 0 || was_recovering == page.is_recovering;
+        pass.pages = if goes_on { pass.pages + 1 } else { 0 };
         let told = self.world.tell(In::Merge { id: ID, records, source: page });
         if told.iter().any(|it| matches!(it, Out::CopyAnew)) {
             self.passes = Default::default();
@@ -148,41 +197,52 @@ fn finish(heirs: &mut [Heir; 3]) {
     assert!(heirs.iter().all(|it| it.world.store.has_caught_up()));
 }
 
-/// Applies the last batch of the highest slot everywhere, as the next proposer does.
-fn settle(heirs: &mut [Heir; 3]) {
-    let all = heirs.iter().flat_map(|it| it.world.store.snapshots().unwrap());
-    let Some((_, last)) = all.max_by_key(|(_, it)| (it.slot, it.undecided.is_some())) else {
-        return;
-    };
-    for Heir { world: World { store, .. }, .. } in heirs {
-        let writes = &last.undecided.as_deref().unwrap_or(&last.decided).writes;
-        store.merge(writes, store.watermarks().collected).unwrap();
-    }
+/// The values of a proposer that has finished the highest slot of itself and of one other owner, and has copied that owner.
+fn settle(heirs: &mut [Heir; 3], majority: [usize; 2]) -> Values {
+    let [Heir { world: proposer, .. }, Heir { world: other, .. }] =
+        heirs.get_disjoint_mut(majority).unwrap();
+    let promises = [&proposer, &other].into_iter().flat_map(|it| it.store.snapshots().unwrap());
+    let highest = promises.max_by_key(|(_, it)| (it.slot, it.undecided.is_none()));
+    let mut records: Vec<_> = (0..KEYS.len()).flat_map(|at| other.page(at).0).collect();
+    records
+        .extend(highest.and_then(|(_, it)| it.undecided).iter().flat_map(|it| it.writes.clone()));
+    proposer.store.merge(&records, Watermark::NONE).unwrap();
+    proposer.values()
 }
 
-fn histories() -> impl Strategy<Value = History> {
-    prop::collection::vec(any::<Writes>(), BATCHES as usize - 1).prop_map(History)
-}
-
-fn disks() -> impl Strategy<Value = [Disk; 3]> {
-    let disk = (0..=BATCHES, 0..=BATCHES, 0..=BATCHES, any::<bool>(), prop::bool::weighted(0.2));
-    let disk = disk.prop_map(|(applied, complete, collected, has_accepted_the_next, has_left)| {
-        let complete = complete % (applied + 1);
-        Disk {
-            applied,
-            fence: 0,
-            complete,
-            collected: collected.min(complete),
-            has_accepted_the_next,
-            has_left,
-        }
-    });
-    // An owner that is complete has all that another one had before it knew that fence.
-    prop::array::uniform3(disk).prop_map(|all| {
-        all.map(|disk| {
-            let earlier = all.iter().filter(|it| it.applied < disk.applied);
-            Disk { fence: earlier.map(|it| it.complete).max().unwrap_or(0), ..disk }
-        })
+fn cases() -> impl Strategy<Value = (History, [Disk; 3])> {
+    let batches = prop::collection::vec(any::<Writes>(), usize::try_from(BATCHES).unwrap() - 1);
+    let history = (batches, 1..=BATCHES, any::<Writes>(), any::<bool>()).prop_map(
+        |(batches, first_ballot_until, outbid, is_told)| History {
+            batches,
+            first_ballot_until,
+            outbid,
+            is_told,
+        },
+    );
+    let undecided = select(vec![
+        None,
+        Some(Undecided::Next),
+        Some(Undecided::Outbid(5)),
+        Some(Undecided::Outbid(15)),
+    ]);
+    let (count, rarely) = (0..=BATCHES, prop::bool::weighted(0.2));
+    let disk = (prop::array::uniform3(count), select(vec![0, 0, 1, 2]), undecided, rarely)
+        .prop_map(|([applied, complete, collected], pulled, undecided, has_left)| {
+            let complete = complete % (applied + 1);
+            let collected = collected.min(complete);
+            Disk { applied, pulled, complete, collected, undecided, has_left, survives: false }
+        });
+    (history, prop::array::uniform3(disk), any::<bool>()).prop_map(|(history, all, survives)| {
+        // Owners collect when all are complete on disk. Only the app's namespaces tell a snapshot from just before that.
+        let mut disks = all.map(|disk| {
+            let earlier = all.iter().filter(|it| it.applied < disk.applied && !history.is_told);
+            Disk { complete: earlier.map(|it| it.complete).fold(disk.complete, u64::max), ..disk }
+        });
+        let Disk { applied, complete, has_left, .. } = disks[1];
+        disks[1].survives =
+            survives && applied > 0 && !has_left && all.iter().all(|it| it.collected <= complete);
+        (history, disks)
     })
 }
 
@@ -190,21 +250,29 @@ fn steps() -> impl Strategy<Value = Vec<usize>> {
     prop::collection::vec(0..6_usize, 0..60)
 }
 
+fn majorities() -> impl Strategy<Value = [usize; 2]> {
+    (0..3_usize, 1..3_usize).prop_map(|(proposer, further)| [proposer, (proposer + further) % 3])
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::with_cases(1_000) })]
 
     #[test]
-    fn all_end_in_the_latest_state(history in histories(), disks in disks(), steps in steps()) {
+    fn all_end_in_the_latest_state((history, disks) in cases(), steps in steps(), majority in majorities()) {
         let mut heirs = disks.map(|disk| Heir::with(disk, &history));
         copy(&mut heirs, steps);
         finish(&mut heirs);
         let latest = history.state(disks.iter().map(|it| it.applied).max().unwrap());
-        prop_assert_eq!(heirs.map(|it| it.world.values()), [latest; 3]);
+        for (heir, _) in heirs.iter().zip(disks).filter(|(_, disk)| !disk.survives) {
+            prop_assert_eq!(heir.world.values(), latest);
+        }
+        let values = settle(&mut heirs, majority);
+        prop_assert!(history.allows(values), "{values:?}");
     }
 
     #[test]
-    fn if_one_is_lost_meanwhile_each_ends_in_a_state_of_the_history_or_says_that_it_may_not(
-        history in histories(), disks in disks(), before in steps(), after in steps()
+    fn if_one_is_lost_meanwhile_the_others_go_on_from_a_state_of_the_history_or_say_that_they_may_not(
+        (history, disks) in cases(), before in steps(), after in steps(), majority in majorities()
     ) {
         let mut heirs = disks.map(|disk| Heir::with(disk, &history));
         copy(&mut heirs, before);
@@ -217,71 +285,7 @@ proptest! {
         }
         copy(&mut heirs, after);
         finish(&mut heirs);
-        settle(&mut heirs);
-        for values in heirs.map(|it| it.world.values()) {
-            let was_once = (0..=BATCHES).any(|it| history.state(it) == values);
-            prop_assert!(was_once || is_unchecked, "{values:?}");
-        }
+        let values = settle(&mut heirs, majority);
+        prop_assert!(history.allows(values) || is_unchecked, "{values:?}");
     }
-}
-
-const BLANK: Disk = Disk {
-    applied: 0,
-    fence: 0,
-    complete: 0,
-    collected: 0,
-    has_accepted_the_next: false,
-    has_left: false,
-};
-
-/// The history in which the second batch deletes `a`, and each later one writes `c`.
-fn history() -> History {
-    let later = [[None, None, Some(true)]; BATCHES as usize - 2];
-    History([[Some(false), None, None]].into_iter().chain(later).collect())
-}
-
-fn heir(disk: Disk) -> World {
-    Heir::with(disk, &history()).world
-}
-
-impl World {
-    fn take(&mut self, (records, source): (Vec<Entry>, PageSource)) {
-        self.tell(In::Merge { id: ID, records, source });
-    }
-}
-
-#[test]
-fn an_heir_that_has_copied_an_undecided_batch_and_not_its_state_drops_it_for_a_generation() {
-    let mut blank = heir(BLANK);
-    let source =
-        Disk { applied: 2, complete: 2, collected: 2, has_accepted_the_next: true, ..BLANK };
-    blank.take(heir(source).page(0));
-    assert!(blank.store.table().stats().is_empty() && !blank.store.is_settled());
-    blank.renew(&[]);
-    assert!(blank.store.is_settled());
-}
-
-#[test]
-fn any_page_of_an_heir_shows_that_its_records_are_agreed() {
-    for (has_left, at) in [(false, 1), (true, 1), (true, 0)] {
-        let mut blank = heir(BLANK);
-        blank.take(heir(Disk { applied: 1, has_left, ..BLANK }).page(at));
-        assert!(blank.has(KEYS[at]));
-        assert_eq!(blank.restarted().renew(&[]).0, [None; 3], "{has_left} {at}");
-    }
-}
-
-#[test]
-fn of_an_owner_that_has_caught_up_only_the_first_page_shows_that() {
-    let mut owner = heir(Disk { applied: 1, has_left: true, ..BLANK });
-    owner.tell(In::CaughtUp(ReplicaCounts::ALL));
-    let registers = [0, 1].map(|at| owner.page(at).1.marks.map_or(0, |it| it.registers.len()));
-    assert_eq!(registers, [1, 0]);
-}
-
-#[test]
-fn an_heir_takes_nothing_from_the_page_for_which_it_gives_up_its_state() {
-    let mut stale = heir(Disk { applied: 1, ..BLANK });
-    stale.take(heir(Disk { applied: 3, complete: 2, collected: 2, ..BLANK }).page(2));
-    assert_eq!((stale.values(), stale.store.watermarks().collected), ([None; 3], past(20)));
 }

@@ -1,0 +1,127 @@
+//! What single pages between such heirs show, and what is undone of them.
+
+use super::*;
+
+const BLANK: Disk = Disk {
+    applied: 0,
+    pulled: 0,
+    complete: 0,
+    collected: 0,
+    undecided: None,
+    has_left: false,
+    survives: false,
+};
+
+/// The history in which the second batch deletes `a`, and each later one writes `c`.
+fn history() -> History {
+    let later = [[None, None, Some(true)]; BATCHES as usize - 2];
+    let batches = [[Some(false), None, None]].into_iter().chain(later).collect();
+    History { batches, first_ballot_until: BATCHES, outbid: [None; 3], is_told: false }
+}
+
+fn heir(disk: Disk) -> World {
+    Heir::with(disk, &history()).world
+}
+
+impl World {
+    fn take(&mut self, (records, source): (Vec<Entry>, PageSource)) {
+        self.tell(In::Merge { id: ID, records, source });
+    }
+}
+
+#[test]
+fn an_heir_that_has_copied_an_undecided_batch_and_not_its_state_drops_it_for_a_generation() {
+    let mut blank = heir(BLANK);
+    let source =
+        Disk { applied: 2, complete: 2, collected: 2, undecided: Some(Undecided::Next), ..BLANK };
+    blank.take(heir(source).page(0));
+    assert!(blank.store.table().stats().is_empty() && !blank.store.is_settled());
+    blank.renew(&[]);
+    assert!(blank.store.is_settled());
+}
+
+#[test]
+fn any_page_of_an_heir_shows_that_its_records_are_agreed() {
+    for (has_left, at) in [(false, 1), (true, 1), (true, 0)] {
+        let mut blank = heir(BLANK);
+        blank.take(heir(Disk { applied: 1, has_left, ..BLANK }).page(at));
+        assert!(blank.has(KEYS[at]));
+        assert_eq!(blank.restarted().renew(&[]).0, [None; 3], "{has_left} {at}");
+    }
+}
+
+#[test]
+fn a_page_of_a_source_that_has_caught_up_during_the_pass_is_undone_too() {
+    let (mut blank, mut source) = (heir(BLANK), heir(BLANK));
+    blank.take(source.page(0));
+    let mut third = heir(Disk { applied: 1, ..BLANK });
+    (0..KEYS.len()).for_each(|at| source.take(third.page(at)));
+    source.tell(In::CaughtUp(ReplicaCounts::ALL));
+    blank.take(source.page(1));
+    blank.take(source.page(0));
+    assert_eq!(blank.renew(&[]).0, [None; 3]);
+}
+
+#[test]
+fn an_heir_takes_nothing_from_the_page_for_which_it_gives_up_its_state() {
+    let mut stale = heir(Disk { applied: 1, ..BLANK });
+    stale.take(heir(Disk { applied: 3, complete: 2, collected: 2, ..BLANK }).page(2));
+    assert_eq!((stale.values(), stale.store.watermarks().collected), ([None; 3], past(20)));
+}
+
+/// The replica counts of the registers in each page of `source`.
+fn registers_shown(source: &mut World) -> [Vec<u8>; 3] {
+    [0, 1, 2].map(|at| {
+        let marks = source.page(at).1.marks;
+        marks.iter().flat_map(|it| &it.registers).map(|(n, _)| *n).collect()
+    })
+}
+
+#[test]
+fn a_page_with_agreed_records_shows_one_register_which_is_that_of_all_owners() {
+    for has_left in [false, true] {
+        let mut source = heir(Disk { applied: 1, has_left, ..BLANK });
+        assert_eq!(registers_shown(&mut source), [vec![3], vec![3], vec![]], "{has_left}");
+    }
+}
+
+#[test]
+fn no_page_shows_a_register_without_changes_or_without_checkpoints() {
+    let causes: [fn(&mut ReplicaStore); 2] =
+        [|it| it.checkpointer.provenance.had_registers = false, |it| it.collect_after(None)];
+    for cause in causes {
+        let mut source = heir(Disk { applied: 1, has_left: true, ..BLANK });
+        cause(&mut source.store);
+        assert!(registers_shown(&mut source).iter().all(Vec::is_empty));
+        source.tell(In::CaughtUp(ReplicaCounts::ALL));
+        assert!(registers_shown(&mut source).iter().all(Vec::is_empty));
+    }
+}
+
+#[test]
+fn records_that_tell_their_namespace_need_no_empty_register() {
+    let mut source = heir(Disk { applied: 1, ..BLANK });
+    source.tell_namespaces();
+    assert_eq!(registers_shown(&mut source), [vec![3], vec![], vec![]]);
+}
+
+#[test]
+fn the_register_of_a_later_page_is_not_adopted_and_is_noted_only_by_an_heir_without_any() {
+    for applied in [0, 1] {
+        let mut world = heir(Disk { applied, ..BLANK });
+        world.take(heir(Disk { applied: 1, ..BLANK }).page(1));
+        assert_eq!(world.store.registers().0.is_empty(), applied == 0);
+        assert_eq!(world.store.provenance().had_registers, applied == 0);
+    }
+}
+
+#[test]
+fn the_register_of_a_stale_heir_still_shows_changes_and_that_is_persisted() {
+    let mut blank = heir(BLANK);
+    blank.take_page(Vec::new(), collected(20), true);
+    blank.store.note_marks_and_registers();
+    let (_, source) = heir(Disk { applied: 1, ..BLANK }).page(0);
+    blank.take((Vec::new(), source));
+    assert!(blank.store.registers().0.is_empty());
+    assert!(blank.restarted().store.provenance().had_registers);
+}
