@@ -33,6 +33,7 @@ pub struct Database {
     written: u64,
     /// Whether a log was found damaged. The mark, which is up to a second behind, may not show that.
     has_gap: bool,
+    skips_frames: bool,
     mark: Option<MarkFile>,
     /// Why accepted records were lost, if any were. All later writes fail.
     lost: Option<&'static str>,
@@ -48,9 +49,9 @@ impl Database {
         fs::create_dir_all(directory).map_err(failed)?;
         let shared = SharedTables::at(directory);
         let tables = shared.open()?;
-        let mut last = 0;
+        let (mut last, mut skips_frames) = (0, tables.has_gap()?);
         for (number, file) in log::files(directory).map_err(failed)? {
-            tables.merge(&file)?;
+            skips_frames |= tables.merge(&file)?;
             last = number;
         }
         let about = tables.about()?;
@@ -64,6 +65,7 @@ impl Database {
             about,
             written: tables.written()?,
             has_gap: tables.has_gap()?,
+            skips_frames,
             tables: shared,
             merger: None,
             log: ActiveLog::after(directory, partitions, last),
@@ -86,10 +88,11 @@ impl Database {
         self.tables.open()?.is_empty()
     }
 
-    /// Whether frames are missing from the middle of a log. [`Database::begin`] forgets that for a new identity.
+    /// Whether the records that it has found may include frames that come after a missing one. Otherwise they are as they
+    /// once were, even if the last log is damaged.
     #[must_use]
-    pub fn has_gap(&self) -> bool {
-        self.has_gap
+    pub fn skips_frames(&self) -> bool {
+        self.skips_frames
     }
 
     /// Reports how far the node with data identity `id` can trust these records.

@@ -125,8 +125,9 @@ impl<'a> NetChanges<'a> {
 }
 
 impl Tables {
-    /// Merges a log file and removes it. A file with an unreadable part is renamed instead.
-    pub fn merge(&self, file: &Path) -> Result<(), StorageError> {
+    /// Merges a log file and removes it. A file with an unreadable part is renamed instead. Returns whether it has
+    /// taken frames that come after a missing one.
+    pub fn merge(&self, file: &Path) -> Result<bool, StorageError> {
         let io = |source| StorageError::Io { path: file.to_owned(), source };
         let bytes = fs::read(file).map_err(io)?;
         let mut outcome = NetChanges::default();
@@ -139,11 +140,11 @@ impl Tables {
         let has_gap = read.skips || !read.is_whole && log::has_frame_after(&bytes, read.last);
         self.take(&outcome, read.last, has_gap).map_err(|source| self.failed(source))?;
         if read.is_whole {
-            return fs::remove_file(file).map_err(io);
+            return fs::remove_file(file).map(|()| read.skips).map_err(io);
         }
         let rest = file.with_extension("torn");
         tracing::warn!(file = %rest.display(), "a log does not end with what was acknowledged last, or is damaged");
-        fs::rename(file, rest).map_err(io)
+        fs::rename(file, rest).map(|()| read.skips).map_err(io)
     }
 
     /// Applies the outcome of a log file whose last frame has the number `last`.
@@ -209,5 +210,25 @@ mod tests {
         merger.merge(second.clone(), 2);
         drop(merger);
         assert!(second.exists());
+    }
+
+    #[test]
+    fn frames_are_skipped_only_if_a_file_follows_the_damaged_one() {
+        for has_next_file in [false, true] {
+            let folder = tempfile::tempdir().unwrap();
+            let mut log = log::ActiveLog::after(folder.path(), Partitions::default(), 0);
+            let changes = [Change::Cleared(PartitionId(0))];
+            (1..=2).for_each(|number| log.append(number, &changes).unwrap());
+            let damaged = log.turn().unwrap();
+            if has_next_file {
+                log.append(3, &changes).unwrap();
+                log.turn().unwrap();
+            }
+            let mut bytes = fs::read(&damaged).unwrap();
+            bytes[2] ^= 1;
+            fs::write(damaged, bytes).unwrap();
+            let database = crate::Database::open(folder.path(), Partitions::default()).unwrap();
+            assert_eq!(database.skips_frames(), has_next_file);
+        }
     }
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::change::Receipt;
 use crate::hlc::Stamp;
 use crate::peer::Entry;
-use crate::replica::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX, bytes_in};
+use crate::replica::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX, Watermark, bytes_in};
 
 /// From this size on, a message takes so long that the usual waits do not apply to it.
 pub(crate) const BULKY_BYTES: u64 = 1 << 20;
@@ -31,6 +31,12 @@ pub struct Batch {
 }
 
 impl Batch {
+    /// Whether it is from before the collection up to `collected`. An old version alone may be that of a mixed change.
+    pub(crate) fn is_below(&self, collected: Watermark) -> bool {
+        self.latest < collected.stamp
+            && self.writes.iter().any(|it| collected.is_above(it.record.freshness.version))
+    }
+
     /// How much longer than usual it may take to get here and to go on.
     pub(crate) fn delay(&self) -> Duration {
         let bytes = bytes_in(&self.writes);

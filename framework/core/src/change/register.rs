@@ -104,6 +104,13 @@ impl Register {
         is_dropped
     }
 
+    /// Takes back the acceptance of an undecided batch. Without the batch, its slot would pass for decided.
+    pub fn forget_undecided(&mut self) {
+        if self.undecided.take().is_some() {
+            self.slot.number = 0;
+        }
+    }
+
     /// Notes that `batch` is decided, and that its records are in the table.
     pub fn note_applied(&mut self, now: Instant, batch: &Batch) {
         self.decided_keys.clear();

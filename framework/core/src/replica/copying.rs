@@ -53,6 +53,7 @@ impl ReplicaStore {
             source.marks.as_ref().map(|it| it.marks).filter(|_| self.is_recovering_heir());
         if let Some(theirs) = for_heir {
             let has_yielded = self.yield_to_collection(theirs.collected, out);
+            self.forget_batches_below(theirs.collected);
             self.learn(now, theirs, out);
             if has_yielded {
                 return Ok(0);
@@ -63,7 +64,10 @@ impl ReplicaStore {
         let collected = self.collector.marks.collected;
         let is_current = for_heir.map(|it| it.fence >= collected || !source.is_recovering);
         for (n, register) in source.marks.iter().flat_map(|marks| &marks.registers) {
-            if is_current != Some(false) && *register != Snapshot::default() {
+            // A current heir may have adopted the batch of a stale one before it heard of the collection.
+            let is_below = register.undecided.as_ref().is_some_and(|it| it.is_below(collected));
+            let is_stale = is_current.is_some_and(|is_current| !is_current || is_below);
+            if !is_stale && *register != Snapshot::default() {
                 self.adopt(now, *n, register, out)?;
             } else if !self.knows_of_changes() {
                 (self.checkpointer.provenance.had_registers, self.acceptor.is_dirty) = (true, true);

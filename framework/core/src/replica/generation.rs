@@ -85,10 +85,7 @@ impl ReplicaStore {
             self.set_checkpoint(Checkpoint::Whole);
             for register in &mut self.acceptor.registers.0 {
                 register.decided_keys.clear();
-                // Without its batch, the slot would pass for decided.
-                if register.undecided.take().is_some() {
-                    register.slot.number = 0;
-                }
+                register.forget_undecided();
             }
         }
         // With fewer owners than before, heirs that differ could be a majority.
@@ -122,7 +119,9 @@ impl ReplicaStore {
                 let at = writes.binary_search_by(|it| it.key[..].cmp(key));
                 at.is_ok_and(|at| writes[at].record.freshness == freshness)
             };
-            !writes.is_empty()
+            // Other heirs may have gone on. Their ballots are of this layout, and must not be outranked.
+            register.slot.ballot.epoch() < self.place.layout_epoch()
+                && !writes.is_empty()
                 && self.has_agreed_record(|key, it| {
                     stamp_of(it) > register.latest
                         && namespaces.contains(&namespace_of(key))
@@ -166,6 +165,16 @@ impl ReplicaStore {
             out.push(Out::Wants(self.place.wants()));
         }
         yields
+    }
+
+    /// Forgets the undecided batches from before a collection, which has removed the tombstones of what they write.
+    pub(super) fn forget_batches_below(&mut self, collected: Watermark) {
+        for register in &mut self.acceptor.registers.0 {
+            if register.undecided.as_deref().is_some_and(|it| it.is_below(collected)) {
+                register.forget_undecided();
+                self.acceptor.is_dirty = true;
+            }
+        }
     }
 
     /// Drops its agreed records, its votes and its checkpoint. It reports the values that it `sets_aside`.

@@ -133,6 +133,8 @@ impl ReplicaStore {
     pub(super) fn take_state(&mut self, Heritage { marks, registers, provenance, .. }: Heritage) {
         (self.collector.marks, self.collector.first_fence) = (marks, marks.fence);
         (self.acceptor.registers, self.checkpointer.provenance) = (registers, provenance);
+        // After a gap in the log, the disk still has the checkpoint from before.
+        self.acceptor.is_dirty |= provenance.checkpoint == Checkpoint::Unknown;
     }
 
     /// Reviews the records that predate a merge under a new layout. An owner that has not joined sets them aside, since others

@@ -38,7 +38,6 @@ pub enum WhenFull {
 pub(crate) struct OpenedDatabase {
     database: Database,
     found: DiskFindings,
-    has_gap: bool,
     durability: Durability,
     reliance: Reliance,
 }
@@ -91,13 +90,7 @@ impl OpenedDatabase {
                 );
                 database = Database::open(&directory, shelves)?;
             }
-            Ok::<_, StorageError>(Self {
-                has_gap: database.has_gap(),
-                database,
-                found,
-                durability,
-                reliance,
-            })
+            Ok::<_, StorageError>(Self { database, found, durability, reliance })
         };
         match open() {
             Ok(stored) => Ok(Ok(stored)),
@@ -154,12 +147,12 @@ impl OpenedDatabase {
         begin: impl FnOnce(Result<Vec<Shard>, StorageError>, &WriteQueue) + Send + 'static,
         report: impl Fn(WriterReport) + Clone + Send + 'static,
     ) -> io::Result<DiskWriter> {
-        let Self { database, found, has_gap, durability, reliance } = self;
+        let Self { database, found, durability, reliance } = self;
         let first = move |database: &Database, desk: &WriteQueue| {
             let read = match found {
                 DiskFindings::Nothing => Ok(()),
                 DiskFindings::Whole | DiskFindings::Doubtful(_) => {
-                    read((database, has_gap), who, &mut shards, flight.as_ref())
+                    read(database, who, &mut shards, flight.as_ref())
                 }
             };
             begin(read.map(|()| shards), desk);
@@ -170,7 +163,7 @@ impl OpenedDatabase {
 
 /// Loads the records from disk into the shards, with one thread per shard.
 fn read(
-    (database, has_gap): (&Database, bool),
+    database: &Database,
     who: Identity,
     shards: &mut [Shard],
     flight: Option<&Flight>,
@@ -184,7 +177,8 @@ fn read(
         for partition in partitions {
             let lost = database.read(partition, |key, record| {
                 records += 1;
-                let doubted = record.value.filter(|_| has_gap).and_then(|it| after_gap(key, it));
+                let value = record.value.filter(|_| database.skips_frames());
+                let doubted = value.and_then(|value| after_gap(key, value));
                 let record = RecordRef { value: doubted.as_deref().or(record.value), ..record };
                 flight = flight.filter(|flight| flight.hold(index, partition, key, record));
                 shard.load(partition, key, record);

@@ -3,6 +3,7 @@
 mod collections;
 mod former;
 mod interleaved;
+mod late;
 mod outbid;
 
 use super::*;

@@ -352,3 +352,56 @@ fn a_record_that_is_not_agreed_says_nothing_about_a_collection_and_nor_does_its_
         assert!(is_superseded(&heir.copy_nothing(past(40), true)), "{has_image}");
     }
 }
+
+#[test]
+fn the_doubt_after_a_gap_is_persisted_also_without_registers() {
+    let mut before = World::agreed();
+    before.store.acceptor.registers.0.clear();
+    before.store.checkpointer.provenance.had_registers = true;
+    before.store.collector.marks = collected(20);
+    let value = crate::wiring::after_gap(Watermarks::KEY, &before.store.heritage().encode());
+    let mut world = World::new(before.store.seat, NodeId(5), before.ring.clone());
+    world.store.collect_after(Some(Duration::from_secs(1)));
+    world.store.note_changes();
+    world
+        .store
+        .load(Watermarks::KEY, RecordRef { freshness: Freshness::NONE, value: value.as_deref() });
+    world.tell(In::Ring(before.ring));
+    assert_eq!(world.store.provenance().checkpoint, Checkpoint::Unknown);
+    assert_eq!(world.restarted().store.provenance().checkpoint, Checkpoint::Unknown);
+}
+
+#[test]
+fn an_heir_forgets_an_undecided_batch_only_if_its_stamps_and_a_version_are_below_a_collection() {
+    let (mut touch, mut newer) = (Batch::clone(&batch(20, &[("c", 3)])), entry("c", 3, 20));
+    (touch.latest, newer.record.freshness.version.epoch) = (Stamp(41), Epoch(9));
+    let of_a_later_layout = Batch { writes: vec![newer], latest: Stamp(20), ..Batch::default() };
+    for (undecided, stays) in
+        [(batch(40, &[("c", 3)]), false), (touch.into(), true), (of_a_later_layout.into(), true)]
+    {
+        let mut heir = World::agreed();
+        heir.store.collector.marks.complete = past(40);
+        heir.roll_back(3);
+        heir.renew(&[]);
+        heir.store.acceptor.registers.entry(3).accept(slot(2), Some(undecided));
+        heir.store.note_marks_and_registers();
+        heir.copy_nothing(past(40), true);
+        assert_eq!(heir.store.registers().decided(3), (!stays).then(|| slot(0)));
+    }
+}
+
+#[test]
+fn an_heir_does_not_apply_a_batch_from_before_its_collection_that_a_current_heir_has_adopted() {
+    let (mut heir, mut source) = (World::agreed(), World::agreed());
+    heir.decide(2, Previous::Slot(slot(1)), batch(20, &[("c", 3)]));
+    heir.store.remove(table_key_of("c"));
+    heir.store.collector.marks = collected(40);
+    source.store.collector.marks.complete = past(40);
+    for world in [&mut heir, &mut source] {
+        world.roll_back(3);
+        world.renew(&[]);
+    }
+    source.store.acceptor.registers.entry(3).accept(slot(2), Some(batch(20, &[("c", 3)])));
+    heir.copy_from(&mut source);
+    assert!(!heir.has("c"));
+}

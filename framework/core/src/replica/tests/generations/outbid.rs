@@ -1,7 +1,10 @@
 //! Heirs of which one holds an undecided batch that a later ballot has outbid.
 
-use super::collections::{collected, heir_after};
+use super::collections::{collected, heir_after, past};
 use super::*;
+use crate::app::{App, Plan, table_key};
+use crate::key::Key;
+use crate::replica::tests::dropping::NAMESPACE;
 
 /// An heir that has applied `a=2 b=2` under the second ballot.
 fn heir_of_the_second_ballot() -> World {
@@ -116,4 +119,102 @@ fn the_stamp_of_a_lower_slot_does_not_hide_that_a_batch_is_outdated() {
         heir.tell(In::CaughtUp(ReplicaCounts::ALL));
         assert!(heir.store.is_settled(), "{holds_it}");
     }
+}
+
+/// An heir that holds the outbid batch, and has caught up with `copied`.
+fn holder_after(copied: Entry, add_apps: impl FnOnce(&mut Apps)) -> World {
+    let mut holder = outbid_owner();
+    add_apps(&mut holder.store.apps);
+    holder.roll_back(3);
+    holder.renew(&[]);
+    holder.take_page(vec![copied], Watermarks::NONE, true);
+    holder.tell(In::CaughtUp(ReplicaCounts::ALL));
+    holder
+}
+
+#[test]
+fn an_heir_that_drops_a_batch_outranks_its_ballot_and_no_later_one() {
+    let decided = holder_after(entry("a", 2, 50), |_| ()).store.registers().decided(3).unwrap();
+    assert!(slot(1 << 60) < decided && decided < Slot { ballot: Ballot(2), number: 0 });
+}
+
+#[test]
+fn an_heir_that_drops_a_batch_adopts_no_fence_before_it_has_pulled() {
+    let mut holder = holder_after(entry("a", 2, 50), |_| ());
+    holder.store.learn(
+        holder.now,
+        Watermarks { fence: past(60), ..Watermarks::NONE },
+        &mut Outbox::new(),
+    );
+    assert_eq!(holder.store.watermarks().fence, Watermark::NONE);
+}
+
+#[test]
+fn a_later_touch_outdates_a_batch_too() {
+    let mut touched = entry("a", 1, 10);
+    touched.record.freshness.touched = Stamp(50);
+    assert!(holder_after(touched, |_| ()).store.is_settled());
+}
+
+/// A notes app with an agreed namespace of its own.
+#[derive(Clone)]
+struct Neighbour;
+
+impl App for Neighbour {
+    const NAME: &'static str = NAMESPACE;
+    type Command = Note;
+    type Reply = Option<u64>;
+
+    fn key(note: &Note) -> Key {
+        sample::Notes::key(note)
+    }
+
+    fn plan(&self, note: &Note) -> Plan {
+        sample::Notes.plan(note)
+    }
+
+    fn handle(&mut self, records: &mut Records<'_>, note: Note) -> Option<u64> {
+        sample::Notes.handle(records, note)
+    }
+}
+
+#[test]
+fn a_later_record_of_another_agreed_namespace_outdates_no_batch() {
+    let key = table_key(AppId::of(NAMESPACE), b"a");
+    let copied = Entry { key: key.clone(), ..entry("a", 2, 50) };
+    let holder = holder_after(copied, |apps| apps.add(Neighbour).unwrap());
+    assert!(holder.store.is_agreed(&key) && !holder.store.is_settled());
+}
+
+#[test]
+fn a_copied_stamp_is_held_back_only_by_an_heir_with_an_undecided_batch() {
+    for (is_heir, is_undecided, latest) in [(true, true, 10), (true, false, 50), (false, true, 50)]
+    {
+        let mut world = if is_undecided { outbid_owner() } else { World::agreed() };
+        world.roll_back(3);
+        if is_heir {
+            world.renew(&[]);
+        }
+        let decided = Batch::clone(&batch(50, &[]));
+        let theirs = Snapshot { slot: slot(1), decided, ..Snapshot::default() };
+        world.store.adopt(world.now, 3, &theirs, &mut Outbox::new()).unwrap();
+        assert_eq!(world.store.registers().get(3).unwrap().latest, Stamp(latest));
+    }
+}
+
+#[test]
+fn an_heir_that_goes_back_without_its_batch_keeps_the_ballot_and_claims_none_of_its_slots() {
+    let mut world = World::agreed();
+    world.skip_batches();
+    world.store.acceptor.registers.entry(3).accept(slot(11), Some(batch(45, &[("b", 7)])));
+    world.renew(&[]);
+    assert_eq!(world.store.registers().decided(3), Some(slot(0)));
+}
+
+#[test]
+fn a_doubt_leaves_the_votes() {
+    let mut heritage = outbid_owner().store.heritage();
+    let before = heritage.registers.clone();
+    heritage.doubt();
+    assert_eq!(heritage.registers, before);
 }
