@@ -33,7 +33,6 @@ pub struct Database {
     written: u64,
     /// Whether a log was found damaged. The mark, which is up to a second behind, may not show that.
     has_gap: bool,
-    skips_frames: bool,
     mark: Option<MarkFile>,
     /// Why accepted records were lost, if any were. All later writes fail.
     lost: Option<&'static str>,
@@ -54,6 +53,10 @@ impl Database {
             skips_frames |= tables.merge(&file)?;
             last = number;
         }
+        // Damage in the last log alone leaves the records as they once were.
+        if skips_frames {
+            tables.doubt_replicas()?;
+        }
         let about = tables.about()?;
         if about.is_none() && !tables.is_empty()? {
             let problem =
@@ -65,7 +68,6 @@ impl Database {
             about,
             written: tables.written()?,
             has_gap: tables.has_gap()?,
-            skips_frames,
             tables: shared,
             merger: None,
             log: ActiveLog::after(directory, partitions, last),
@@ -86,13 +88,6 @@ impl Database {
     /// [`StorageError`] if the tables cannot be read.
     pub fn is_empty(&self) -> Result<bool, StorageError> {
         self.tables.open()?.is_empty()
-    }
-
-    /// Whether the records that it has found may include frames that come after a missing one. Otherwise they are as they
-    /// once were, even if the last log is damaged.
-    #[must_use]
-    pub fn skips_frames(&self) -> bool {
-        self.skips_frames
     }
 
     /// Reports how far the node with data identity `id` can trust these records.

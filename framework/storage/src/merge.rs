@@ -9,10 +9,13 @@ use std::time::Duration;
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, unbounded};
 use fjall::PersistMode;
+use peer_ring_core::record::{Record, RecordRef};
+use peer_ring_core::replica::Watermarks;
+use peer_ring_core::wiring::{ShelfKey, after_gap};
 
 use crate::log::{self, LogEntry, LogEntryKind};
 use crate::tables::{GAP, SharedTables, Tables, WRITTEN};
-use crate::{StorageError, long_key};
+use crate::{StorageError, format, long_key};
 
 /// The delay before a failed merge is retried.
 const PAUSE: Duration = Duration::from_secs(5);
@@ -147,6 +150,28 @@ impl Tables {
         fs::rename(file, rest).map(|()| read.skips).map_err(io)
     }
 
+    /// Rewrites the state of each replica for records that include frames [after a missing one](after_gap).
+    pub fn doubt_replicas(&self) -> Result<(), StorageError> {
+        let mut states = Vec::new();
+        for guard in self.records.iter() {
+            let key = guard.key().map_err(|source| self.failed(source))?;
+            let own = key.get(format::POSITION_BYTES..);
+            if let Some(own) = own.filter(|it| *it == Watermarks::KEY || ShelfKey::is_of_estate(it))
+                && let Some(Record { freshness, value: Some(value) }) = self.record(&key)?
+                && let Some(value) = after_gap(own, &value)
+            {
+                let mut entry = key.to_vec();
+                format::put_record(&mut entry, 0, RecordRef { freshness, value: Some(&value) });
+                states.push((key.len(), entry));
+            }
+        }
+        let mut outcome = NetChanges::default();
+        for (key, value) in states.iter().map(|(at, entry)| entry.split_at(*at)) {
+            outcome.take(LogEntry { kind: LogEntryKind::Record, key, value });
+        }
+        self.take(&outcome, self.written()?, true).map_err(|source| self.failed(source))
+    }
+
     /// Applies the outcome of a log file whose last frame has the number `last`.
     fn take<'a>(&self, outcome: &NetChanges<'a>, last: u64, has_gap: bool) -> fjall::Result<()> {
         let NetChanges { records, places, cleared, .. } = outcome;
@@ -188,8 +213,9 @@ impl Tables {
 
 #[cfg(test)]
 mod tests {
-    use peer_ring_core::id::PartitionId;
+    use peer_ring_core::id::{NodeId, PartitionId};
     use peer_ring_core::key::Partitions;
+    use peer_ring_core::record::Freshness;
     use peer_ring_core::storage::Change;
 
     use super::*;
@@ -213,22 +239,43 @@ mod tests {
     }
 
     #[test]
-    fn frames_are_skipped_only_if_a_file_follows_the_damaged_one() {
+    fn replicas_are_in_doubt_for_good_only_if_a_file_follows_the_damaged_one() {
+        let (partitions, partition) = (Partitions::default(), PartitionId(7));
+        let state = Watermarks::NONE.encode();
+        let estate = [&[1, 0, 0, 0, 0, 2][..], &[0; 20], &state].concat().into();
+        let found = [(&b""[..], state.clone()), (&[0, 1, 0], estate), (b"a record", state)];
+        let changes = found.clone().map(|(key, value)| {
+            let record = Record { freshness: Freshness::NONE, value: Some(value) };
+            Change::Record { partition, key: key.into(), record }
+        });
         for has_next_file in [false, true] {
             let folder = tempfile::tempdir().unwrap();
-            let mut log = log::ActiveLog::after(folder.path(), Partitions::default(), 0);
-            let changes = [Change::Cleared(PartitionId(0))];
-            (1..=2).for_each(|number| log.append(number, &changes).unwrap());
+            let directory = folder.path().join("records");
+            let open = || crate::Database::open(&directory, partitions).unwrap();
+            open().begin(NodeId(1), false, false).unwrap();
+            let mut log = log::ActiveLog::after(&directory, partitions, 0);
+            log.append(1, &changes).unwrap();
+            log.turn().unwrap();
+            (2..=3).for_each(|number| log.append(number, &changes).unwrap());
             let damaged = log.turn().unwrap();
             if has_next_file {
-                log.append(3, &changes).unwrap();
+                log.append(4, &changes[..1]).unwrap();
                 log.turn().unwrap();
             }
             let mut bytes = fs::read(&damaged).unwrap();
             bytes[2] ^= 1;
             fs::write(damaged, bytes).unwrap();
-            let database = crate::Database::open(folder.path(), Partitions::default()).unwrap();
-            assert_eq!(database.skips_frames(), has_next_file);
+
+            // The node is killed before its first write.
+            open().begin(NodeId(2), false, false).unwrap();
+            let mut values = Vec::new();
+            open().read(partition, |_, it| values.push(it.value.unwrap().to_vec())).unwrap();
+            let [state, estate, record] = found.clone().map(|(_, value)| value);
+            let doubted = |key: &[u8], value: bytes::Bytes| match has_next_file {
+                true => after_gap(key, &value).filter(|it| *it != value).unwrap(),
+                false => value,
+            };
+            assert_eq!(values, [doubted(b"", state), doubted(&[0, 1, 0], estate), record]);
         }
     }
 }

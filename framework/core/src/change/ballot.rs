@@ -49,7 +49,8 @@ impl fmt::Display for Ballot {
 pub struct Slot {
     /// The ballot under which it is made.
     pub ballot: Ballot,
-    /// Its number under that ballot, from one.
+    /// Its number under that ballot. Proposals count from one. An heir that has dropped a batch may hold zero, or a number
+    /// that no proposal reaches.
     pub number: u64,
 }
 

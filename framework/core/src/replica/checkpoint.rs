@@ -211,8 +211,8 @@ impl ReplicaStore {
         }
     }
 
-    /// Brings [`Provenance::deleted_below`] up to date, if the replica has no checkpoint to go back to. One that is not filled
-    /// may only have heard of a collection. It is complete only as its disk says, until its first ring.
+    /// Brings [`Provenance::deleted_below`] up to date, unless the replica has a checkpoint to go back to. What is collected
+    /// counts only once the replica is filled: until then it may have the watermark from another owner, without the deletes.
     pub(super) fn note_deletes(&mut self) {
         let (marks, own) = (self.collector.marks, &mut self.checkpointer.provenance);
         let collected = if self.place.is_filled() { marks.collected } else { Watermark::NONE };
@@ -382,21 +382,18 @@ impl ReplicaStore {
         }
     }
 
-    /// Whether its last whole state has a write or a touch of a batch that is not below `mark`. Batches are applied in the
-    /// order of their versions, so that state has all agreed deletes below `mark`, whichever watermarks it has heard of.
+    /// Whether its last whole state has an agreed write or touch that is not below `mark`. The state may then be from after
+    /// that collection, whichever watermarks it has heard of.
     pub(super) fn was_whole_after(&self, mark: Watermark) -> bool {
         let images = &self.checkpointer.images;
-        // An app that does not tell the namespaces of its records may have plain writes among them.
-        let is_after = |key: &[u8], it: Freshness| {
-            (!mark.is_above(it.version) || it.touched >= mark.stamp) && self.is_told(key)
-        };
+        let is_after = |it: Freshness| !mark.is_above(it.version) || it.touched >= mark.stamp;
         match self.provenance().checkpoint {
-            Checkpoint::Whole => self.has_agreed_record(is_after),
+            Checkpoint::Whole => self.has_agreed_record(|_, it| is_after(it)),
             Checkpoint::Upto(upto) => {
                 let is_own = |key: &[u8], it| stamp_of(it) <= upto && !images.contains_key(key);
                 let mut agreed = images.iter().filter(|(key, _)| self.is_agreed(key));
-                agreed.any(|(key, image)| is_after(key, image.record().freshness))
-                    || self.has_agreed_record(|key, it| is_after(key, it) && is_own(key, it))
+                agreed.any(|(_, image)| is_after(image.record().freshness))
+                    || self.has_agreed_record(|key, it| is_after(it) && is_own(key, it))
             }
             Checkpoint::Unknown => false,
         }

@@ -51,27 +51,17 @@ impl ReplicaStore {
         }
         let for_heir =
             source.marks.as_ref().map(|it| it.marks).filter(|_| self.is_recovering_heir());
-        if let Some(theirs) = for_heir {
-            let has_yielded = self.yield_to_collection(theirs.collected, out);
-            self.forget_batches_below(theirs.collected);
-            self.learn(now, theirs, out);
-            if has_yielded {
-                return Ok(0);
-            }
+        if for_heir.is_some_and(|theirs| self.follow_collection(now, theirs, out)) {
+            return Ok(0);
         }
-        // An heir may lack any record. One that has the deletes of the last collection has none that is obsolete. Any
-        // other gives up its votes too.
+        // An heir may lack any record. One that has the deletes of the last collection has none that is obsolete.
         let collected = self.collector.marks.collected;
         let is_current = for_heir.map(|it| it.fence >= collected || !source.is_recovering);
-        for (n, register) in source.marks.iter().flat_map(|marks| &marks.registers) {
-            // A current heir may have adopted the batch of a stale one before it heard of the collection.
-            let is_below = register.undecided.as_ref().is_some_and(|it| it.is_below(collected));
-            let is_stale = is_current.is_some_and(|is_current| !is_current || is_below);
-            if !is_stale && *register != Snapshot::default() {
-                self.adopt(now, *n, register, out)?;
-            } else if !self.knows_of_changes() {
-                (self.checkpointer.provenance.had_registers, self.acceptor.is_dirty) = (true, true);
-            }
+        self.adopt_registers(now, source, is_current, out)?;
+        match is_current {
+            Some(true) => self.check_against_current(records, source, out),
+            Some(false) => self.note_skipped_touches(records),
+            None => {}
         }
         if source.is_recovering {
             let obsolete = if is_current == Some(true) { Watermark::NONE } else { collected };
@@ -94,12 +84,64 @@ impl ReplicaStore {
         self.merge(records, if is_early { self.collector.marks.collected } else { Watermark::NONE })
     }
 
+    /// Adopts the registers in a page. An heir takes no votes from a source that is not current.
+    fn adopt_registers(
+        &mut self,
+        now: Now,
+        source: &PageSource,
+        is_current: Option<bool>,
+        out: &mut Outbox<Out>,
+    ) -> Result<(), Refusal> {
+        let collected = self.collector.marks.collected;
+        for (n, register) in source.marks.iter().flat_map(|marks| &marks.registers) {
+            // A current heir may have adopted the batch of a stale one before it heard of the collection.
+            let is_below = register.undecided.as_ref().is_some_and(|it| it.is_below(collected));
+            let is_stale = is_current.is_some_and(|is_current| !is_current || is_below);
+            if !is_stale && *register != Snapshot::default() {
+                self.adopt(now, *n, register, out)?;
+            } else if !self.knows_of_changes() {
+                (self.checkpointer.provenance.had_registers, self.acceptor.is_dirty) = (true, true);
+            }
+        }
+        Ok(())
+    }
+
+    /// A current heir has exactly those agreed records below the collection that are not deleted. So this heir removes the
+    /// others, unless it has those deletes itself. After the last page it can tell which of the skipped touches count.
+    fn check_against_current(
+        &mut self,
+        page: &[Entry],
+        source: &PageSource,
+        out: &mut Outbox<Out>,
+    ) {
+        let collected = self.collector.marks.collected;
+        let differs = source.marks.as_ref().is_some_and(|it| !it.is_same);
+        if source.is_recovering && differs && collected > self.provenance().deleted_below {
+            self.remove_obsolete(page, source, Watermarks { collected, ..Watermarks::NONE });
+        }
+        if source.upto.is_none() && std::mem::take(&mut self.collector.has_skipped_touch) {
+            out.push(Out::CopyAnew);
+            out.push(Out::Wants(self.place.wants()));
+        }
+    }
+
+    /// Notes whether this heir is about to ignore an old value that a batch may have touched after the collection.
+    fn note_skipped_touches(&mut self, page: &[Entry]) {
+        let collected = self.collector.marks.collected;
+        self.collector.has_skipped_touch |= page.iter().any(|Entry { key, record }| {
+            collected.is_above(record.freshness.version)
+                && record.freshness.touched >= collected.stamp
+                && self.table.get(key).is_none()
+                && self.is_agreed(key)
+        });
+    }
+
     /// Removes the records in the range of a page that it lacks, and that `theirs` show to be obsolete.
     fn remove_obsolete(&mut self, page: &[Entry], source: &PageSource, theirs: Watermarks) {
         let (mut obsolete, has_generations) = (Vec::new(), self.keeps_checkpoints());
         // An owner may hold the last copy of what an incomplete source lacks.
         let below = |key: &[u8]| match self.place.is_returning()
-            || has_generations && self.is_agreed(key)
+            || has_generations && (self.is_agreed(key) || self.apps.is_dropped(key))
         {
             true => theirs.collected,
             false => theirs.obsolete_below(),

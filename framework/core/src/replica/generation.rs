@@ -4,7 +4,8 @@
 //! heir has a state that the partition once had. A recovering heir then copies all the others. Of such states the
 //! latest wins in every record, so the generation begins with that one. That needs its tombstones: an heir from before
 //! their collection, such as a former owner, gives its state up. The other heirs ignore its records below that collection.
-//! They take any other record at once, so an heir that has one keeps its state: that is from after the collection.
+//! They take any other record at once, so an heir that has one keeps its state. It removes those of its records below the
+//! collection that a **current** heir lacks: one that is known to have the deletes.
 //! An undecided batch goes on only if it was computed from the state with which the generation begins.
 //!
 //! Any other replica may have batches that no heir has, which contradict what is agreed from now on. It **sets aside**
@@ -23,7 +24,9 @@ use crate::reconfiguration::witness::Fork;
 use crate::record::Freshness;
 use crate::replica::accept::Acceptor;
 use crate::replica::checkpoint::{image_key, stamp_of};
-use crate::replica::{Checkpoint, Generation, Out, Packed, ReplicaStore, Wants, Watermark};
+use crate::replica::{
+    Checkpoint, Generation, Out, Packed, ReplicaStore, Wants, Watermark, Watermarks,
+};
 use crate::ring::Ring;
 use crate::storage::Change;
 
@@ -147,6 +150,19 @@ impl ReplicaStore {
         }
     }
 
+    /// Takes over the collection that the watermarks of another heir show. Returns whether it gives up its state for that.
+    pub(super) fn follow_collection(
+        &mut self,
+        now: Now,
+        theirs: Watermarks,
+        out: &mut Outbox<Out>,
+    ) -> bool {
+        let has_yielded = self.yield_to_collection(theirs.collected, out);
+        self.forget_batches_below(theirs.collected);
+        self.learn(now, theirs, out);
+        has_yielded
+    }
+
     /// Gives up the state of this heir if it is from before the tombstones that another owner knows to be `collected`.
     /// Returns whether it has, and so begins all its copies again.
     pub(super) fn yield_to_collection(
@@ -168,7 +184,7 @@ impl ReplicaStore {
     }
 
     /// Forgets the undecided batches from before a collection, which has removed the tombstones of what they write.
-    pub(super) fn forget_batches_below(&mut self, collected: Watermark) {
+    fn forget_batches_below(&mut self, collected: Watermark) {
         for register in &mut self.acceptor.registers.0 {
             if register.undecided.as_deref().is_some_and(|it| it.is_below(collected)) {
                 register.forget_undecided();

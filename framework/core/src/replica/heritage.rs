@@ -45,12 +45,13 @@ impl Heritage {
         Some(Self { marks, registers, provenance, ..Self::default() })
     }
 
-    /// The inverse of [`Heritage::decode`].
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        self.registers.encode(self.marks.encode().into(), self.provenance)
+    /// Appends to `bytes` what [`Heritage::decode`] reads.
+    pub(crate) fn encode(&self, mut bytes: Vec<u8>) -> Vec<u8> {
+        bytes.extend_from_slice(&self.marks.encode());
+        self.registers.encode(bytes, self.provenance)
     }
 
-    /// Takes back that the records are a whole state, and that they have any delete.
+    /// Notes that the records may lack any write or delete. The votes stay.
     pub(crate) fn doubt(&mut self) {
         let Provenance { checkpoint, deleted_below, .. } = &mut self.provenance;
         (*checkpoint, *deleted_below) = (Checkpoint::Unknown, Watermark::NONE);
@@ -133,8 +134,6 @@ impl ReplicaStore {
     pub(super) fn take_state(&mut self, Heritage { marks, registers, provenance, .. }: Heritage) {
         (self.collector.marks, self.collector.first_fence) = (marks, marks.fence);
         (self.acceptor.registers, self.checkpointer.provenance) = (registers, provenance);
-        // After a gap in the log, the disk still has the checkpoint from before.
-        self.acceptor.is_dirty |= provenance.checkpoint == Checkpoint::Unknown;
     }
 
     /// Reviews the records that predate a merge under a new layout. An owner that has not joined sets them aside, since others

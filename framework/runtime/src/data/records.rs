@@ -10,7 +10,7 @@ use peer_ring_core::identity::{Identity, PersistedIdentity};
 use peer_ring_core::reconfiguration::paxos;
 use peer_ring_core::record::RecordRef;
 use peer_ring_core::storage;
-use peer_ring_core::wiring::{Shard, after_gap};
+use peer_ring_core::wiring::Shard;
 use peer_ring_storage::{
     Database, DiskFindings, DiskWriter, Doubt, Durability, Reliance, StorageError, WriteQueue,
     WriterReport,
@@ -177,9 +177,6 @@ fn read(
         for partition in partitions {
             let lost = database.read(partition, |key, record| {
                 records += 1;
-                let value = record.value.filter(|_| database.skips_frames());
-                let doubted = value.and_then(|value| after_gap(key, value));
-                let record = RecordRef { value: doubted.as_deref().or(record.value), ..record };
                 flight = flight.filter(|flight| flight.hold(index, partition, key, record));
                 shard.load(partition, key, record);
             })?;

@@ -89,8 +89,7 @@ impl Estate {
         value.put_u8(place.is_owner.into());
         value.put_u32_le(place.caught_up.bits());
         value.put_u32_le(place.joined.bits());
-        value.extend(self.heritage.encode());
-        value.into()
+        self.heritage.encode(value).into()
     }
 
     fn decode(mut key: &[u8], value: &[u8]) -> Option<Self> {
@@ -106,14 +105,14 @@ impl Estate {
     }
 }
 
-/// What a shard is to load in place of a `value` from a log that lacks frames in its middle; `None` if the value stays. Those
+/// What replaces a `value` from a log that lacks frames in its middle; `None` if the value stays. Those
 /// frames may have had any write or delete, so no replica vouches for its records in a [generation](Ring::generation).
 #[must_use]
 pub fn after_gap(key: &[u8], value: &[u8]) -> Option<Bytes> {
     if key == Watermarks::KEY {
         let mut heritage = Heritage::decode(value)?;
         heritage.doubt();
-        return Some(heritage.encode().into());
+        return Some(heritage.encode(Vec::new()).into());
     }
     let mut estate = Estate::decode(Some(key).filter(|it| ShelfKey::is_of_estate(it))?, value)?;
     estate.heritage.doubt();
@@ -289,7 +288,7 @@ mod tests {
         let (partitions, partition) = (Partitions::new(2).unwrap(), PartitionId(1));
         let estate = Estate { generation: 1, partitions, partition, node: NodeId(3), heritage };
 
-        let (own, key) = (estate.heritage.encode(), [0, 1, 1]);
+        let (own, key) = (estate.heritage.encode(Vec::new()), [0, 1, 1]);
         let shelved = Estate::decode(&key, &after_gap(&key, &estate.encode()).unwrap()).unwrap();
         assert_eq!((shelved.node, shelved.partitions), (estate.node, partitions));
         for it in [Heritage::decode(&after_gap(b"", &own).unwrap()).unwrap(), shelved.heritage] {

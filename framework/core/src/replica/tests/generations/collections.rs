@@ -167,11 +167,11 @@ fn an_heir_takes_old_records_only_from_one_that_has_the_last_collection() {
         world.store.acceptor.registers.entry(3);
         world.take_page(vec![entry("a", 1, 10)], collected(40), true);
         world.take_page(
-            vec![entry("b", 1, 10)],
+            vec![entry("a", 1, 10), entry("b", 1, 10)],
             Watermarks { fence: past(fence), ..collected(20) },
             true,
         );
-        world.take_page(Vec::new(), collected(40), true);
+        world.take_page(Vec::new(), Watermarks { collected: past(40), ..Watermarks::NONE }, true);
         assert_eq!([world.has("a"), world.has("b")], [true, is_taken]);
     }
 }
@@ -291,7 +291,8 @@ fn a_write_a_delete_or_a_touch_shows_that_a_state_is_from_after_a_collection() {
         for last in [write, delete, touch] {
             let last = Batch { writes: vec![last], latest: Stamp(stamp), ..Batch::default() };
             let mut heir = heir_after(last.into());
-            assert_eq!(is_superseded(&heir.copy_nothing(past(40), true)), yields);
+            let heard = Watermarks { collected: past(40), ..Watermarks::NONE };
+            assert_eq!(is_superseded(&heir.take_page(Vec::new(), heard, true)), yields);
             assert_eq!(heir.has("a"), !yields);
         }
     }
@@ -320,13 +321,6 @@ fn what_an_heir_has_copied_says_nothing_about_its_own_state() {
 }
 
 #[test]
-fn a_later_record_counts_only_if_the_app_tells_that_it_is_agreed() {
-    let mut heir = heir_after(batch(50, &[("b", 2)]));
-    heir.store.apps = sample::apps();
-    assert!(is_superseded(&heir.copy_nothing(past(40), true)));
-}
-
-#[test]
 fn after_a_power_failure_an_heir_vouches_for_what_it_was_complete_for() {
     let mut world = World::agreed();
     world.store.collector.marks = Watermarks { complete: past(20), ..collected(40) };
@@ -351,24 +345,6 @@ fn a_record_that_is_not_agreed_says_nothing_about_a_collection_and_nor_does_its_
         assert_eq!(heir.store.checkpoint_bytes() > 0, has_image);
         assert!(is_superseded(&heir.copy_nothing(past(40), true)), "{has_image}");
     }
-}
-
-#[test]
-fn the_doubt_after_a_gap_is_persisted_also_without_registers() {
-    let mut before = World::agreed();
-    before.store.acceptor.registers.0.clear();
-    before.store.checkpointer.provenance.had_registers = true;
-    before.store.collector.marks = collected(20);
-    let value = crate::wiring::after_gap(Watermarks::KEY, &before.store.heritage().encode());
-    let mut world = World::new(before.store.seat, NodeId(5), before.ring.clone());
-    world.store.collect_after(Some(Duration::from_secs(1)));
-    world.store.note_changes();
-    world
-        .store
-        .load(Watermarks::KEY, RecordRef { freshness: Freshness::NONE, value: value.as_deref() });
-    world.tell(In::Ring(before.ring));
-    assert_eq!(world.store.provenance().checkpoint, Checkpoint::Unknown);
-    assert_eq!(world.restarted().store.provenance().checkpoint, Checkpoint::Unknown);
 }
 
 #[test]

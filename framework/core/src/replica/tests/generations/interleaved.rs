@@ -80,6 +80,8 @@ struct Disk {
     undecided: Option<Undecided>,
     /// Whether it is that of a former owner, which has no registers.
     has_left: bool,
+    /// Whether it has a plain write that is later than all batches.
+    has_plain_write: bool,
     /// Whether its node has lost nothing, and so copies nothing.
     survives: bool,
 }
@@ -119,6 +121,9 @@ impl Heir {
         if disk.complete > 0 {
             let marks = &mut store.collector.marks;
             (marks.fence, marks.complete) = (past(10 * disk.complete), past(10 * disk.complete));
+        }
+        if disk.has_plain_write && !history.is_told && disk.applied > 0 {
+            store.merge(&[entry("d", 1, 100)], Watermark::NONE).unwrap();
         }
         let undecided = match disk.undecided.filter(|_| disk.pulled == 0) {
             Some(Undecided::Outbid(by)) if disk.applied == history.first_ballot_until => {
@@ -174,8 +179,9 @@ impl World {
         let after = at.checked_sub(1).map(|it| table_key_of(KEYS[it]));
         let until = (at + 1 < KEYS.len()).then(|| table_key_of(KEYS[at]));
         let partition = PartitionId(0);
+        // No page has this digest, not even an empty one.
         let request =
-            Request::Copy { partition, after: after.clone(), until, digest: 0, node: None };
+            Request::Copy { partition, after: after.clone(), until, digest: 1, node: None };
         let Response::Copied { records, upto, is_recovering, marks } = self.asked(request) else {
             panic!("no page")
         };
@@ -227,23 +233,33 @@ fn cases() -> impl Strategy<Value = (History, [Disk; 3])> {
         Some(Undecided::Outbid(15)),
     ]);
     let (count, rarely) = (0..=BATCHES, prop::bool::weighted(0.2));
-    let disk = (prop::array::uniform3(count), select(vec![0, 0, 1, 2]), undecided, rarely)
-        .prop_map(|([applied, complete, collected], pulled, undecided, has_left)| {
+    let (counts, pulled) = (prop::array::uniform3(count), select(vec![0, 0, 1, 2]));
+    let disk = (counts, pulled, undecided, [rarely; 2]).prop_map(
+        |([applied, complete, collected], pulled, undecided, [has_left, has_plain_write])| {
             let complete = complete % (applied + 1);
-            let collected = collected.min(complete);
-            Disk { applied, pulled, complete, collected, undecided, has_left, survives: false }
-        });
-    (history, prop::array::uniform3(disk), any::<bool>()).prop_map(|(history, all, survives)| {
-        // Owners collect when all are complete on disk. Only the app's namespaces tell a snapshot from just before that.
-        let mut disks = all.map(|disk| {
-            let earlier = all.iter().filter(|it| it.applied < disk.applied && !history.is_told);
-            Disk { complete: earlier.map(|it| it.complete).fold(disk.complete, u64::max), ..disk }
-        });
-        let Disk { applied, complete, has_left, .. } = disks[1];
-        disks[1].survives =
-            survives && applied > 0 && !has_left && all.iter().all(|it| it.collected <= complete);
-        (history, disks)
-    })
+            let (collected, survives) = (collected.min(complete), false);
+            Disk {
+                applied,
+                pulled,
+                complete,
+                collected,
+                undecided,
+                has_left,
+                has_plain_write,
+                survives,
+            }
+        },
+    );
+    (history, prop::array::uniform3(disk), any::<bool>()).prop_map(
+        |(history, mut disks, survives)| {
+            let Disk { applied, complete, has_left, .. } = disks[1];
+            disks[1].survives = survives
+                && applied > 0
+                && !has_left
+                && disks.iter().all(|it| it.collected <= complete);
+            (history, disks)
+        },
+    )
 }
 
 fn steps() -> impl Strategy<Value = Vec<usize>> {

@@ -9,6 +9,7 @@ const BLANK: Disk = Disk {
     collected: 0,
     undecided: None,
     has_left: false,
+    has_plain_write: false,
     survives: false,
 };
 
@@ -124,4 +125,61 @@ fn the_register_of_a_stale_heir_still_shows_changes_and_that_is_persisted() {
     blank.take((Vec::new(), source));
     assert!(blank.store.registers().0.is_empty());
     assert!(blank.restarted().store.provenance().had_registers);
+}
+
+/// A disk that has collected the delete of `a`, and lacks the later batches.
+const COLLECTED: Disk = Disk { applied: 2, complete: 2, collected: 2, ..BLANK };
+
+#[test]
+fn an_heir_whose_later_records_others_have_taken_keeps_the_rest_of_their_batch() {
+    let mut history = history();
+    history.batches[1] = [None, Some(true), Some(true)];
+    let disks = [BLANK, Disk { applied: 3, ..BLANK }, COLLECTED];
+    let mut heirs = disks.map(|disk| Heir::with(disk, &history));
+    // The blank heir hears of the collection, and takes two pages of the latest heir before that does.
+    copy(&mut heirs, [3, 3, 0, 0, 0, 0, 1, 1]);
+    finish(&mut heirs);
+    assert_eq!(heirs.map(|it| it.world.values()), [[None, Some(3), Some(3)]; 3]);
+}
+
+#[test]
+fn an_heir_that_keeps_its_state_for_a_plain_write_removes_what_was_deleted_until_the_next_generation()
+ {
+    let stale = || heir(Disk { applied: 1, has_plain_write: true, ..BLANK });
+    let (mut world, mut current) = (stale(), heir(COLLECTED));
+    let mut blank = heir(BLANK);
+    blank.take(current.page(0));
+    (0..KEYS.len()).for_each(|at| world.take(blank.page(at)));
+    assert_eq!(world.values(), FIRST, "a blank heir lacks any record");
+
+    let mut world = world.restarted();
+    (0..KEYS.len()).for_each(|at| world.take(current.page(at)));
+    assert_eq!((world.values(), world.has("d")), ([None, Some(1), None], true));
+    assert_eq!(world.renew(&[]).0, FIRST);
+}
+
+#[test]
+fn an_heir_that_has_the_deletes_removes_nothing_that_another_lacks() {
+    let mut damaged = heir(COLLECTED);
+    damaged.store.table.remove(&table_key_of("b"));
+    let mut world = heir(Disk { collected: 0, ..COLLECTED });
+    (0..KEYS.len()).for_each(|at| world.take(damaged.page(at)));
+    assert!(world.has("b"));
+}
+
+#[test]
+fn a_touch_of_a_value_from_before_a_collection_reaches_an_heir_in_any_order() {
+    let touched =
+        |world: &World| world.store.table().get(&table_key_of("b")).unwrap().freshness.touched;
+    let mut touch = entry("b", 1, 10);
+    touch.record.freshness.touched = Stamp(30);
+    let survivor = Disk { survives: true, ..COLLECTED };
+    let mut heirs =
+        [BLANK, Disk { applied: 2, ..BLANK }, survivor].map(|it| Heir::with(it, &history()));
+    heirs[1].world.store.merge(&[touch], Watermark::NONE).unwrap();
+    // The blank heir hears of the collection, passes over the touch, and only then gets the value.
+    copy(&mut heirs, [3, 3, 0, 0, 0, 0, 0, 0]);
+    copy(&mut heirs, [3, 3, 3, 3]);
+    finish(&mut heirs);
+    assert_eq!([touched(&heirs[0].world), touched(&heirs[1].world)], [Stamp(30); 2]);
 }
