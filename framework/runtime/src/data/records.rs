@@ -8,7 +8,6 @@ use std::time::Instant;
 use peer_ring_core::id::NodeId;
 use peer_ring_core::identity::{Identity, PersistedIdentity};
 use peer_ring_core::reconfiguration::paxos;
-use peer_ring_core::record::RecordRef;
 use peer_ring_core::storage;
 use peer_ring_core::wiring::Shard;
 use peer_ring_storage::{

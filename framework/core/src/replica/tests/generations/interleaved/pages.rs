@@ -143,19 +143,16 @@ fn an_heir_whose_later_records_others_have_taken_keeps_the_rest_of_their_batch()
 }
 
 #[test]
-fn an_heir_that_keeps_its_state_for_a_plain_write_removes_what_was_deleted_until_the_next_generation()
- {
-    let stale = || heir(Disk { applied: 1, has_plain_write: true, ..BLANK });
-    let (mut world, mut current) = (stale(), heir(COLLECTED));
-    let mut blank = heir(BLANK);
+fn an_heir_that_keeps_its_state_for_a_plain_write_removes_what_a_current_heir_lacks() {
+    let mut world = heir(Disk { applied: 1, has_plain_write: true, ..BLANK });
+    let (mut current, mut blank) = (heir(COLLECTED), heir(BLANK));
     blank.take(current.page(0));
     (0..KEYS.len()).for_each(|at| world.take(blank.page(at)));
     assert_eq!(world.values(), FIRST, "a blank heir lacks any record");
 
-    let mut world = world.restarted();
     (0..KEYS.len()).for_each(|at| world.take(current.page(at)));
     assert_eq!((world.values(), world.has("d")), ([None, Some(1), None], true));
-    assert_eq!(world.renew(&[]).0, FIRST);
+    assert_eq!(world.restarted().renew(&[]).0, FIRST);
 }
 
 #[test]
