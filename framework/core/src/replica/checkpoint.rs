@@ -382,18 +382,20 @@ impl ReplicaStore {
         }
     }
 
-    /// Whether its last whole state has an agreed write or touch that is not below `mark`. The state may then be from after
-    /// that collection, whichever watermarks it has heard of.
-    pub(super) fn was_whole_after(&self, mark: Watermark) -> bool {
+    /// Whether its last whole state has a write or a touch that is not below `mark`, under an agreed key that `counts`.
+    /// Batches are applied in the order of their versions. So if a batch made it, the state has all agreed deletes below `mark`.
+    pub(super) fn was_whole_after(&self, mark: Watermark, counts: impl Fn(&[u8]) -> bool) -> bool {
         let images = &self.checkpointer.images;
-        let is_after = |it: Freshness| !mark.is_above(it.version) || it.touched >= mark.stamp;
+        let is_after = |key: &[u8], it: Freshness| {
+            (!mark.is_above(it.version) || it.touched >= mark.stamp) && counts(key)
+        };
         match self.provenance().checkpoint {
-            Checkpoint::Whole => self.has_agreed_record(|_, it| is_after(it)),
+            Checkpoint::Whole => self.has_agreed_record(is_after),
             Checkpoint::Upto(upto) => {
                 let is_own = |key: &[u8], it| stamp_of(it) <= upto && !images.contains_key(key);
                 let mut agreed = images.iter().filter(|(key, _)| self.is_agreed(key));
-                agreed.any(|(_, image)| is_after(image.record().freshness))
-                    || self.has_agreed_record(|key, it| is_after(it) && is_own(key, it))
+                agreed.any(|(key, image)| is_after(key, image.record().freshness))
+                    || self.has_agreed_record(|key, it| is_after(key, it) && is_own(key, it))
             }
             Checkpoint::Unknown => false,
         }

@@ -80,6 +80,8 @@ pub(super) struct Collector {
     pulled: BTreeMap<Seat, Watermarks>,
     /// How complete the best source was that this replica has copied in this layout.
     pub copied: Watermark,
+    /// Whether it is an heir that has kept a state which may be from before the last collection (`generation.rs`).
+    pub may_lack_deletes: bool,
     /// Whether it is an heir that has ignored a touch, since it lacked the value (`copying.rs`).
     pub has_skipped_touch: bool,
     /// The key at which the removal continues, and when.

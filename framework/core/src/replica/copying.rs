@@ -107,7 +107,7 @@ impl ReplicaStore {
     }
 
     /// A current heir has exactly those agreed records below the collection that are not deleted. So this heir removes the
-    /// others, unless it has those deletes itself. After the last page it can tell which of the skipped touches count.
+    /// others, if it may lack their deletes. After the last page it can tell which of the skipped touches count.
     fn check_against_current(
         &mut self,
         page: &[Entry],
@@ -116,7 +116,7 @@ impl ReplicaStore {
     ) {
         let collected = self.collector.marks.collected;
         let differs = source.marks.as_ref().is_some_and(|it| !it.is_same);
-        if source.is_recovering && differs && collected > self.provenance().deleted_below {
+        if source.is_recovering && differs && self.collector.may_lack_deletes {
             self.remove_obsolete(page, source, Watermarks { collected, ..Watermarks::NONE });
         }
         if source.upto.is_none() && std::mem::take(&mut self.collector.has_skipped_touch) {

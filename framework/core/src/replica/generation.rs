@@ -4,8 +4,8 @@
 //! heir has a state that the partition once had. A recovering heir then copies all the others. Of such states the
 //! latest wins in every record, so the generation begins with that one. That needs its tombstones: an heir from before
 //! their collection, such as a former owner, gives its state up. The other heirs ignore its records below that collection.
-//! They take any other record at once, so an heir that has one keeps its state. It removes those of its records below the
-//! collection that a **current** heir lacks: one that is known to have the deletes.
+//! They take any other record at once, so an heir that has one keeps its state. If that record may be a plain write,
+//! the heir removes what a **current** heir lacks below the collection: one that is known to have the deletes.
 //! An undecided batch goes on only if it was computed from the state with which the generation begins.
 //!
 //! Any other replica may have batches that no heir has, which contradict what is agreed from now on. It **sets aside**
@@ -58,6 +58,7 @@ impl ReplicaStore {
             return;
         }
         self.place.begin_generation();
+        (self.collector.may_lack_deletes, self.collector.has_skipped_touch) = (false, false);
         let owners = ring.owners(self.partition, ring.replicas());
         let id_in = |ring: &Ring| ring.member(self.seat).map(|member| member.id);
         // Another node may have had this seat when the generation began.
@@ -170,10 +171,15 @@ impl ReplicaStore {
         collected: Watermark,
         out: &mut Outbox<Out>,
     ) -> bool {
-        let known = self.provenance().deleted_below.max(self.collector.marks.collected);
-        let yields = collected > known
-            && (!self.is_settled() || self.has_agreed_records_after(Stamp::ZERO))
-            && !self.was_whole_after(collected);
+        if collected <= self.provenance().deleted_below.max(self.collector.marks.collected) {
+            return false;
+        }
+        // A later record may be a plain write, unless its app tells that it is agreed.
+        let has_deletes = self.was_whole_after(collected, |key| self.is_told(key));
+        self.collector.may_lack_deletes = !has_deletes && self.was_whole_after(collected, |_| true);
+        let yields = !has_deletes
+            && !self.collector.may_lack_deletes
+            && (!self.is_settled() || self.has_agreed_records_after(Stamp::ZERO));
         if yields {
             // An heir that began empty has only copies. Their owners report their own loss.
             self.give_up_state(self.provenance().checkpoint != Checkpoint::Upto(Stamp::ZERO), out);

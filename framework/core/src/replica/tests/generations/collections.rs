@@ -167,11 +167,11 @@ fn an_heir_takes_old_records_only_from_one_that_has_the_last_collection() {
         world.store.acceptor.registers.entry(3);
         world.take_page(vec![entry("a", 1, 10)], collected(40), true);
         world.take_page(
-            vec![entry("a", 1, 10), entry("b", 1, 10)],
+            vec![entry("b", 1, 10)],
             Watermarks { fence: past(fence), ..collected(20) },
             true,
         );
-        world.take_page(Vec::new(), Watermarks { collected: past(40), ..Watermarks::NONE }, true);
+        world.take_page(Vec::new(), collected(40), true);
         assert_eq!([world.has("a"), world.has("b")], [true, is_taken]);
     }
 }
@@ -291,8 +291,7 @@ fn a_write_a_delete_or_a_touch_shows_that_a_state_is_from_after_a_collection() {
         for last in [write, delete, touch] {
             let last = Batch { writes: vec![last], latest: Stamp(stamp), ..Batch::default() };
             let mut heir = heir_after(last.into());
-            let heard = Watermarks { collected: past(40), ..Watermarks::NONE };
-            assert_eq!(is_superseded(&heir.take_page(Vec::new(), heard, true)), yields);
+            assert_eq!(is_superseded(&heir.copy_nothing(past(40), true)), yields);
             assert_eq!(heir.has("a"), !yields);
         }
     }
@@ -380,4 +379,16 @@ fn an_heir_does_not_apply_a_batch_from_before_its_collection_that_a_current_heir
     source.store.acceptor.registers.entry(3).accept(slot(2), Some(batch(20, &[("c", 3)])));
     heir.copy_from(&mut source);
     assert!(!heir.has("c"));
+}
+
+#[test]
+fn an_heir_persists_that_it_has_forgotten_a_batch() {
+    let mut heir = World::agreed();
+    heir.store.collector.marks = collected(40);
+    heir.roll_back(3);
+    heir.renew(&[]);
+    heir.store.acceptor.registers.entry(3).accept(slot(2), Some(batch(20, &[("c", 3)])));
+    heir.store.note_marks_and_registers();
+    heir.copy_nothing(past(40), true);
+    assert!(heir.restarted().store.is_settled());
 }

@@ -159,24 +159,136 @@ fn an_heir_that_keeps_its_state_for_a_plain_write_removes_what_a_current_heir_la
 fn an_heir_that_has_the_deletes_removes_nothing_that_another_lacks() {
     let mut damaged = heir(COLLECTED);
     damaged.store.table.remove(&table_key_of("b"));
-    let mut world = heir(Disk { collected: 0, ..COLLECTED });
-    (0..KEYS.len()).for_each(|at| world.take(damaged.page(at)));
-    assert!(world.has("b"));
+    let mut later = heir(Disk { applied: 3, ..BLANK });
+    later.tell_namespaces();
+    for mut world in [heir(Disk { collected: 0, ..COLLECTED }), later] {
+        (0..KEYS.len()).for_each(|at| world.take(damaged.page(at)));
+        assert!(world.has("b"));
+    }
 }
 
 #[test]
 fn a_touch_of_a_value_from_before_a_collection_reaches_an_heir_in_any_order() {
     let touched =
         |world: &World| world.store.table().get(&table_key_of("b")).unwrap().freshness.touched;
-    let mut touch = entry("b", 1, 10);
-    touch.record.freshness.touched = Stamp(30);
     let survivor = Disk { survives: true, ..COLLECTED };
     let mut heirs =
         [BLANK, Disk { applied: 2, ..BLANK }, survivor].map(|it| Heir::with(it, &history()));
-    heirs[1].world.store.merge(&[touch], Watermark::NONE).unwrap();
+    heirs[1].world.store.merge(&[touch("b", 10, 30)], Watermark::NONE).unwrap();
     // The blank heir hears of the collection, passes over the touch, and only then gets the value.
     copy(&mut heirs, [3, 3, 0, 0, 0, 0, 0, 0]);
     copy(&mut heirs, [3, 3, 3, 3]);
     finish(&mut heirs);
     assert_eq!([touched(&heirs[0].world), touched(&heirs[1].world)], [Stamp(30); 2]);
+}
+
+#[test]
+fn an_heir_removes_nothing_for_a_page_that_is_the_same() {
+    let mut world = heir(Disk { applied: 3, ..BLANK });
+    let (_, mut source) = heir(COLLECTED).page(1);
+    source.marks.as_mut().unwrap().is_same = true;
+    world.take((Vec::new(), source));
+    assert!(world.has("b"));
+}
+
+/// An app whose namespace is dropped.
+#[derive(Clone)]
+struct Dropped;
+
+impl crate::app::App for Dropped {
+    const NAME: &'static str = sample::APP;
+    type Command = Note;
+    type Reply = Option<u64>;
+
+    fn key(note: &Note) -> crate::key::Key {
+        sample::Notes::key(note)
+    }
+
+    fn plan(&self, note: &Note) -> crate::app::Plan {
+        sample::Notes.plan(note)
+    }
+
+    fn handle(&mut self, records: &mut Records<'_>, note: Note) -> Option<u64> {
+        sample::Notes.handle(records, note)
+    }
+
+    fn namespace_of_record(_: &[u8]) -> Option<&str> {
+        Some("dropped")
+    }
+
+    fn is_dropped(&self, _: &str) -> bool {
+        true
+    }
+}
+
+#[test]
+fn an_heir_removes_a_dropped_record_that_a_current_heir_lacks() {
+    let mut world = heir(Disk { applied: 1, has_plain_write: true, ..BLANK });
+    world.take(heir(COLLECTED).page(2));
+    world.store.apps = Apps::new();
+    world.store.apps.add(Dropped).unwrap();
+    world.copy_nothing(past(20), true);
+    assert_eq!(world.values(), [None; 3]);
+}
+
+fn of_no_app(entry: Entry) -> Entry {
+    Entry { key: Bytes::from_static(b"of no app"), ..entry }
+}
+
+#[test]
+fn an_heir_keeps_a_record_that_is_not_agreed_although_a_current_heir_lacks_it() {
+    let (mut world, plain) = (heir(Disk { applied: 3, ..BLANK }), of_no_app(entry("d", 1, 10)));
+    world.store.merge(std::slice::from_ref(&plain), Watermark::NONE).unwrap();
+    world.copy_nothing(past(20), true);
+    assert!(!world.has("b") && world.store.table().get(&plain.key).is_some());
+}
+
+fn touch(key: &str, written: u64, touched: u64) -> Entry {
+    let mut entry = entry(key, 1, written);
+    entry.record.freshness.touched = Stamp(touched);
+    entry
+}
+
+/// After which pages of a current heir, in two passes, a blank one copies anew. A stale heir has shown it `record` before.
+fn copies_anew_after(record: Entry) -> Vec<usize> {
+    let (mut world, mut current) = (heir(BLANK), heir(COLLECTED));
+    (0..2).for_each(|at| world.take(current.page(at)));
+    for records in [vec![record], Vec::new()] {
+        world.take_page(records, Watermarks { collected: past(20), ..Watermarks::NONE }, true);
+    }
+    let is_anew = |at: &usize| {
+        let (records, source) = current.page(at % KEYS.len());
+        let told = world.tell(In::Merge { id: ID, records, source });
+        told.windows(2).any(|it| matches!(it, [Out::CopyAnew, Out::Wants(_)]))
+    };
+    (0..2 * KEYS.len()).filter(is_anew).collect()
+}
+
+#[test]
+fn a_skipped_touch_begins_the_copies_again_once_after_the_last_page_of_a_current_heir() {
+    assert_eq!(copies_anew_after(touch("c", 10, 21)), [2]);
+}
+
+#[test]
+fn no_other_record_of_a_stale_heir_begins_the_copies_again() {
+    let (early, held, later) = (touch("c", 10, 20), touch("b", 10, 30), touch("c", 25, 30));
+    for record in [early, held, later, of_no_app(touch("c", 10, 30))] {
+        assert!(copies_anew_after(record.clone()).is_empty(), "{record:?}");
+    }
+}
+
+#[test]
+fn a_record_that_is_damaged_on_an_earlier_disk_stays_with_all_heirs() {
+    let ends = [false, true].map(|survives| {
+        let latest = Disk { applied: 3, survives, ..COLLECTED };
+        let mut heirs = [BLANK, latest, COLLECTED].map(|it| Heir::with(it, &history()));
+        heirs[2].world.store.table.remove(&table_key_of("b"));
+        // The blank heir copies the latest one, then the damaged one, and is the first to catch up.
+        copy(&mut heirs, [0; 6].into_iter().chain([3; 6]));
+        // The damaged one copies the latest one first, too.
+        copy(&mut heirs, [5; 6]);
+        finish(&mut heirs);
+        heirs.map(|it| it.world.values())
+    });
+    assert_eq!(ends, [[[None, Some(1), Some(3)]; 3]; 2]);
 }
