@@ -194,6 +194,9 @@ impl Registers {
         let tail = (provenance.deleted_below, provenance.had_registers, provenance.predates_merge);
         let bytes = bytes.and_then(|it| match tail {
             _ if is_usual => Ok(it),
+            _ if provenance.repaired != Stamp::ZERO => {
+                postcard::to_extend(&(provenance, tail, provenance.repaired), it)
+            }
             (Watermark::NONE, false, false) => postcard::to_extend(&provenance, it),
             _ => postcard::to_extend(&(provenance, tail), it),
         });
@@ -210,8 +213,11 @@ impl Registers {
         let (provenance, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let ((deleted_below, had_registers), rest) =
             postcard::take_from_bytes(rest).unwrap_or_default();
-        let predates_merge = postcard::from_bytes(rest).unwrap_or_default();
-        (Self(registers), Provenance { deleted_below, had_registers, predates_merge, ..provenance })
+        let (predates_merge, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let repaired = postcard::from_bytes(rest).unwrap_or_default();
+        let provenance =
+            Provenance { deleted_below, had_registers, predates_merge, repaired, ..provenance };
+        (Self(registers), provenance)
     }
 }
 
@@ -300,6 +306,7 @@ mod tests {
             (Provenance { deleted_below, ..of(Checkpoint::Whole) }, &[0, 3, 4, 0, 0]),
             (Provenance { had_registers: true, ..of(Checkpoint::Whole) }, &[0, 0, 0, 1, 0]),
             (Provenance { predates_merge: true, ..of(Checkpoint::Whole) }, &[0, 0, 0, 0, 1]),
+            (Provenance { repaired: Stamp(7), ..of(Checkpoint::Whole) }, &[0, 0, 0, 0, 0, 7]),
         ] {
             let value = Registers::default().encode(Watermarks::NONE.encode().into(), provenance);
             assert_eq!(value[Watermarks::BYTES..], [&[FORMAT, 0, 5], end].concat());

@@ -70,6 +70,8 @@ pub struct Computed {
     pub latest: Stamp,
     /// The reads that a majority must confirm.
     pub check: Check,
+    /// Whether the replica has records that are later than the last batch. A higher ballot may have decided them.
+    pub is_ahead: bool,
 }
 
 /// The result of one command.

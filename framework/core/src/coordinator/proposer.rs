@@ -77,6 +77,10 @@ struct Term {
     receipts: Receipts,
     /// The acceptors that need the records of `last`.
     behind: Replicas,
+    /// Whether the commands in progress may have read what a higher ballot has decided.
+    is_in_doubt: bool,
+    /// Their batch, until an empty one has shown that the ballot still holds ([rule 14](crate::change)).
+    held_back: Option<Arc<Batch>>,
 }
 
 /// What a round is for.
@@ -243,7 +247,15 @@ impl Proposer {
                 let (slot, behind) = (Slot { ballot, number: 0 }, self.quorums.all());
                 let Snapshot { undecided, decided, .. } = *highest;
                 let last = Arc::new(decided);
-                self.term = Some(Term { slot, decided: slot, last, receipts, behind });
+                self.term = Some(Term {
+                    slot,
+                    decided: slot,
+                    last,
+                    receipts,
+                    behind,
+                    is_in_doubt: false,
+                    held_back: None,
+                });
                 self.has_failed = true;
                 cx.out.push(Out::Prepared);
                 match undecided.filter(|_| !crate::planted!("undecided-is-not-finished")) {
@@ -303,6 +315,9 @@ impl Proposer {
                 tally: round.final_tally(),
                 has_writes,
             });
+        }
+        if let Some(next) = self.term().held_back.take() {
+            return self.propose(next, cx);
         }
         self.has_failed &= batch.receipts.is_empty() || slot.is_first();
         for Taken { waiting, reply, .. } in self.taken.drain(..) {

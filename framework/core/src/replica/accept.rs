@@ -229,6 +229,7 @@ impl ReplicaStore {
                 self.apply(now, n, previous)?;
             }
         }
+        self.note_acceptance(n);
         if self.acceptor.change(n).accept(slot, Some(Arc::clone(batch))) {
             reached(Mark::UndecidedDropped);
             self.doubt_collection();

@@ -15,6 +15,9 @@
 //! pulls that began after it, from enough owners to meet every majority. A record from ahead is whole once the replica
 //! has applied a batch with a later stamp. If no batch comes, it is whole after **quiet** pulls from as many owners:
 //! they brought nothing from ahead, and none of these owners had an undecided batch.
+//!
+//! Its register is then behind its records, so it may still accept a batch of a ballot that is outbid. That batch does not
+//! fit the records, and once their tombstones are collected nothing shows it. So the acceptance begins a checkpoint too.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, ControlFlow};
@@ -40,7 +43,7 @@ const PAUSE_MIN: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// What a replica's agreed records are a state of. The fields and their order are a persisted format. Serde skips the last
-/// three: [`Registers`](crate::change::Registers) append them unless all have their defaults.
+/// four: [`Registers`](crate::change::Registers) append them unless all have their defaults.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Provenance {
     /// The partition's [generation](crate::ring::Ring::generation).
@@ -59,6 +62,9 @@ pub struct Provenance {
     /// earlier releases ignore what follows the registers.
     #[serde(skip)]
     pub predates_merge: bool,
+    /// The latest stamp that a repair has brought from ahead; zero once the replica accepts a batch that follows it.
+    #[serde(skip)]
+    pub repaired: Stamp,
 }
 
 /// The last whole state of a replica.
@@ -198,10 +204,31 @@ impl ReplicaStore {
         };
         let ahead = records.iter().filter(is_ahead).map(|it| stamp_of(it.record.freshness)).max();
         if let Some(ahead) = ahead {
-            self.checkpointer.ahead = self.checkpointer.ahead.max(ahead);
-            self.doubt_wholeness(Proof::Covered);
+            self.note_ahead(ahead);
         }
         ahead.is_some()
+    }
+
+    fn note_ahead(&mut self, stamp: Stamp) {
+        let Checkpointer { ahead, provenance, .. } = &mut self.checkpointer;
+        (*ahead, provenance.repaired) = (stamp.max(*ahead), stamp.max(provenance.repaired));
+        self.doubt_wholeness(Proof::Covered);
+    }
+
+    /// Whether a repair has brought records that are later than the last batch of the register `n`.
+    pub(super) fn is_ahead_of(&self, n: u8) -> bool {
+        self.acceptor.registers.get(n).is_some_and(|it| it.latest < self.provenance().repaired)
+    }
+
+    /// Notes that the replica is about to accept a proposal in the register `n`, whose predecessor it has applied.
+    #[inline]
+    pub(super) fn note_acceptance(&mut self, n: u8) {
+        let repaired = self.checkpointer.provenance.repaired;
+        if repaired == Stamp::ZERO || repaired <= self.applied() {
+            self.checkpointer.provenance.repaired = Stamp::ZERO;
+        } else if self.is_ahead_of(n) && self.keeps_checkpoints() {
+            self.note_ahead(repaired);
+        }
     }
 
     /// Notes that a repair is about to remove the records under `keys`.
@@ -226,7 +253,11 @@ impl ReplicaStore {
     /// Forgets what it knows about its agreed records, which are removed.
     pub(super) fn forget_past(&mut self) {
         let own = &mut self.checkpointer.provenance;
-        (own.deleted_below, own.had_registers, own.predates_merge) = Default::default();
+        *own = Provenance {
+            generation: own.generation,
+            checkpoint: own.checkpoint,
+            ..Provenance::default()
+        };
         self.collector.marks = Watermarks::NONE;
     }
 

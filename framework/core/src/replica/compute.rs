@@ -59,7 +59,7 @@ impl ReplicaStore {
         let fence = self.collector.marks.fence;
         let mut version = Version { stamp: job.version.stamp.max(fence.stamp), ..job.version };
         let (mut computed, mut bytes) = (Computed::default(), 0);
-        computed.check.fence = fence;
+        (computed.check.fence, computed.is_ahead) = (fence, self.is_ahead_of(n));
         // Most batches have one command. Growing would allocate for four, and the last batch stays in memory.
         computed.results.reserve_exact(job.commands.len());
         computed.writes.reserve_exact(job.commands.len());

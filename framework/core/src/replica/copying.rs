@@ -9,7 +9,7 @@ use std::ops::{Bound, ControlFlow};
 use bytes::Bytes;
 
 use crate::actor::{Now, Outbox};
-use crate::change::Snapshot;
+use crate::change::{Slot, Snapshot};
 use crate::peer::{Entry, Refusal};
 use crate::quorum::REPLICAS_MAX;
 use crate::rare::{Mark, reached};
@@ -98,12 +98,23 @@ impl ReplicaStore {
             let is_below = register.undecided.as_ref().is_some_and(|it| it.is_below(collected));
             let is_stale = is_current.is_some_and(|is_current| !is_current || is_below);
             if !is_stale && *register != Snapshot::default() {
-                self.adopt(now, *n, register, out)?;
+                let judges = is_current.is_some() && source.is_recovering;
+                let without = judges.then(|| self.without_outdated_batch(*n, register)).flatten();
+                self.adopt(now, *n, without.as_ref().unwrap_or(register), out)?;
             } else if !self.knows_of_changes() {
                 (self.checkpointer.provenance.had_registers, self.acceptor.is_dirty) = (true, true);
             }
         }
         Ok(())
+    }
+
+    /// The register of a recovering heir without its slot, if this one would take an outdated batch with that. The proof
+    /// may be a tombstone that is collected before the copies end. The source drops the batch by itself.
+    fn without_outdated_batch(&self, n: u8, theirs: &Snapshot) -> Option<Snapshot> {
+        let Snapshot { slot, undecided, decided, .. } = theirs;
+        let is_higher = self.acceptor.registers.get(n).is_none_or(|own| own.slot < *slot);
+        (is_higher && self.is_outdated(*slot, undecided.as_deref(), decided.latest))
+            .then(|| Snapshot { slot: Slot::default(), undecided: None, ..theirs.clone() })
     }
 
     /// A current heir has exactly those agreed records below the collection that are not deleted. So this heir removes the

@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 
 use crate::actor::{Now, Outbox};
-use crate::change::Register;
+use crate::change::{Batch, Register, Slot};
 use crate::hlc::Stamp;
 use crate::id::Seat;
 use crate::quorum::REPLICAS_MAX;
@@ -83,7 +83,8 @@ impl ReplicaStore {
             Checkpoint::Unknown => Some(Loss::Unchecked),
             Checkpoint::Whole => None,
         };
-        (self.checkpointer.provenance.generation, self.acceptor.is_dirty) = (generation, true);
+        let own = &mut self.checkpointer.provenance;
+        (own.generation, own.repaired, self.acceptor.is_dirty) = (generation, Stamp::ZERO, true);
         let has_gone_back = matches!(loss, Some(Loss::Undone(_) | Loss::Superseded(_)));
         if has_gone_back {
             self.set_checkpoint(Checkpoint::Whole);
@@ -115,23 +116,8 @@ impl ReplicaStore {
     /// Drops the undecided batches that were computed from an earlier state than this heir has copied. The slot that has
     /// outbid such a batch may be lost, and its records not. The heir takes a slot that outranks the batch at other owners too.
     pub(super) fn drop_outdated_batches(&mut self) {
-        let is_outdated = |register: &&Register| {
-            let writes = register.undecided.as_ref().map_or(&[][..], |batch| &batch.writes);
-            let namespace_of = |key: &[u8]| self.apps.namespace_of(key).map(|(it, _)| it);
-            let namespaces: BTreeSet<_> = writes.iter().map(|it| namespace_of(&it.key)).collect();
-            let is_its_own = |key: &[u8], freshness| {
-                let at = writes.binary_search_by(|it| it.key[..].cmp(key));
-                at.is_ok_and(|at| writes[at].record.freshness == freshness)
-            };
-            // Other heirs may have gone on. Their ballots are of this layout, and must not be outranked.
-            register.slot.ballot.epoch() < self.place.layout_epoch()
-                && !writes.is_empty()
-                && self.has_agreed_record(|key, it| {
-                    stamp_of(it) > register.latest
-                        && namespaces.contains(&namespace_of(key))
-                        && !is_its_own(key, it)
-                })
-        };
+        let is_outdated =
+            |it: &&Register| self.is_outdated(it.slot, it.undecided.as_deref(), it.latest);
         let registers = self.acceptor.registers.0.iter().filter(|_| self.is_recovering_heir());
         for n in registers.filter(is_outdated).map(|it| it.n).collect::<Vec<_>>() {
             let register = self.acceptor.registers.entry(n);
@@ -139,6 +125,25 @@ impl ReplicaStore {
             self.acceptor.is_dirty = true;
             self.doubt_collection();
         }
+    }
+
+    /// Whether the records are later than those up to `base`, from which the `undecided` batch in `slot` was computed.
+    pub(super) fn is_outdated(&self, slot: Slot, undecided: Option<&Batch>, base: Stamp) -> bool {
+        let writes = undecided.map_or(&[][..], |batch| &batch.writes);
+        let namespace_of = |key: &[u8]| self.apps.namespace_of(key).map(|(it, _)| it);
+        let namespaces: BTreeSet<_> = writes.iter().map(|it| namespace_of(&it.key)).collect();
+        let is_its_own = |key: &[u8], freshness| {
+            let at = writes.binary_search_by(|it| it.key[..].cmp(key));
+            at.is_ok_and(|at| writes[at].record.freshness == freshness)
+        };
+        // Other heirs may have gone on. Their ballots are of this layout, and must not be outranked.
+        slot.ballot.epoch() < self.place.layout_epoch()
+            && !writes.is_empty()
+            && self.has_agreed_record(|key, it| {
+                stamp_of(it) > base
+                    && namespaces.contains(&namespace_of(key))
+                    && !is_its_own(key, it)
+            })
     }
 
     /// Recovers after a rollback of the disk. Batches that were decided on its old records contradict those of the others.
@@ -159,7 +164,7 @@ impl ReplicaStore {
         out: &mut Outbox<Out>,
     ) -> bool {
         let has_yielded = self.yield_to_collection(theirs.collected, out);
-        self.forget_batches_below(theirs.collected);
+        self.forget_batches(|_, batch| batch.is_below(theirs.collected));
         self.learn(now, theirs, out);
         has_yielded
     }
@@ -177,6 +182,10 @@ impl ReplicaStore {
         // A later record may be a plain write, unless its app tells that it is agreed.
         let has_deletes = self.was_whole_after(collected, |key| self.is_told(key));
         self.collector.may_lack_deletes = !has_deletes && self.was_whole_after(collected, |_| true);
+        if self.collector.may_lack_deletes {
+            // It will get no tombstone that shows a batch to be outdated.
+            self.forget_batches(|base, _| base.next() < collected.stamp);
+        }
         let yields = !has_deletes
             && !self.collector.may_lack_deletes
             && (!self.is_settled() || self.has_agreed_records_after(Stamp::ZERO));
@@ -189,10 +198,10 @@ impl ReplicaStore {
         yields
     }
 
-    /// Forgets the undecided batches from before a collection, which has removed the tombstones of what they write.
-    fn forget_batches_below(&mut self, collected: Watermark) {
+    /// Forgets the undecided batches from before a collection. `is_before` also gets the stamp of the batch before each.
+    fn forget_batches(&mut self, is_before: impl Fn(Stamp, &Batch) -> bool) {
         for register in &mut self.acceptor.registers.0 {
-            if register.undecided.as_deref().is_some_and(|it| it.is_below(collected)) {
+            if register.undecided.as_deref().is_some_and(|it| is_before(register.latest, it)) {
                 register.forget_undecided();
                 self.acceptor.is_dirty = true;
             }

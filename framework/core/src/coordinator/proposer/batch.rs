@@ -119,7 +119,8 @@ impl Proposer {
     }
 
     pub(super) fn computed(&mut self, computed: Computed, cx: &mut Context<'_>) {
-        let Computed { results, writes, latest, mut check } = computed;
+        let Computed { results, writes, latest, mut check, is_ahead } = computed;
+        self.term().is_in_doubt = is_ahead;
         let (mut results, mut left_over) = (results.into_iter(), Vec::new());
         let is_over = |taken: &mut Taken| {
             let outcome = match taken.ticket().map(|_| results.next()) {
@@ -191,6 +192,10 @@ impl Proposer {
         let is_skipped = writes.is_empty() && crate::planted!("failed-compare-skips-accept");
         let batch =
             Arc::new(Batch { writes, receipts, latest: latest.max(self.term().last.latest) });
+        if self.term().is_in_doubt && !batch.writes.is_empty() {
+            self.term().held_back = Some(batch);
+            return self.propose_nothing(cx);
+        }
         if !is_skipped {
             return self.propose(batch, cx);
         }

@@ -1,7 +1,9 @@
-//! When a shard's proposers want to be woken. The rest of a change is tested in the simulator.
+//! When a shard's proposers want to be woken, and what they hold back. The rest of a change is tested in the simulator.
 
 use super::*;
-use crate::change::{Ballot, TaskResult};
+use crate::change::{
+    Ballot, Command, Computed, Ran, Snapshot, Step, Task, TaskResult, Ticket, Vote, Voted,
+};
 use crate::coordinator::proposers::{In, Out, Waiting};
 
 #[test]
@@ -20,4 +22,61 @@ fn a_proposer_wakes_by_itself_to_ask_silent_acceptors_again() {
     proposers.wake(Now { tick: proposers.deadline().unwrap(), ..now }, out);
     let asked = out.drain().map(|it| if let Out::Send { to, .. } = it { to } else { panic!() });
     assert_eq!(Vec::from_iter(asked), [world.owner(1), world.owner(2)]);
+}
+
+/// What a proposer does with one command: the number of writes in each proposal, and `None` for the command's end.
+/// All acceptors agree to the first `granted` proposals, and are then outbid.
+fn proposals(is_ahead: bool, granted: usize) -> Vec<Option<usize>> {
+    let (world, register @ (partition, n)) = (World::primary(), (PartitionId(0), 3));
+    let mut proposers = Proposers::new(world.owner(0), NodeId(7), ActorId::Shard(0));
+    let (app, bytes) = (AppId::of(sample::APP), Bytes::new());
+    let command = Command { app, bytes, is_mixed: false, is_plain: false };
+    let change = Some((Ticket { origin: NodeId(6), number: 1, floor: 1 }, command));
+    let waiting = Waiting { id: RequestId(1), deadline: world.now.tick + millis(5_000), change };
+    let view = In::View(world.coordinator.view.clone());
+    let mut inputs = std::collections::VecDeque::from([view, In::Submit(register, waiting)]);
+    let (mut seen, out) = (Vec::new(), &mut Outbox::new());
+    let done = |id, result| In::TaskDone { id, result: Ok(Box::new(result)) };
+    let voted = |vote| Response::Voted(Voted { partition, n, vote }.into());
+    while let Some(input) = inputs.pop_front() {
+        proposers.handle(world.now, input, out);
+        for output in out.drain() {
+            match output {
+                Out::Task { id, task: Task::Volunteer, .. } => {
+                    inputs.push_back(done(id, TaskResult::Fit(Ballot::default())));
+                }
+                Out::Task { id, .. } => {
+                    let results =
+                        vec![Ran::Done { reply: Bytes::new(), expired: crate::actor::Wall(0) }];
+                    let writes = vec![entry("a", 1, 10)];
+                    let computed = Computed { results, writes, is_ahead, ..Computed::default() };
+                    inputs.push_back(done(id, TaskResult::Computed(computed)));
+                }
+                Out::Send { to, id, request: Request::Change(request), .. } => {
+                    let response = match &request.step {
+                        Step::Prepare(_) => voted(Vote::Promise(Snapshot::default())),
+                        Step::Propose { batch, .. } => {
+                            seen.extend((to == world.owner(0)).then_some(Some(batch.writes.len())));
+                            match seen.len() <= granted {
+                                true => Response::Applied,
+                                false => voted(Vote::Outbid(Ballot(u64::MAX))),
+                            }
+                        }
+                        Step::Check(_) | Step::Decide(_) => continue,
+                    };
+                    inputs.push_back(In::Answer { from: to, id, response });
+                }
+                Out::Ended { .. } => seen.push(None),
+                _ => {}
+            }
+        }
+    }
+    seen
+}
+
+#[test]
+fn what_was_computed_from_records_ahead_is_proposed_only_after_an_empty_batch_is_decided() {
+    assert_eq!(proposals(false, 9), [Some(0), Some(1), None]);
+    assert_eq!(proposals(true, 9), [Some(0), Some(0), Some(1), None]);
+    assert_eq!(proposals(true, 1), [Some(0), Some(0), None]);
 }

@@ -1,5 +1,6 @@
 //! Three heirs from any moments of one history copy each other, a record at a time and in any order.
 
+mod outbid;
 mod pages;
 
 use proptest::prelude::*;
@@ -86,6 +87,27 @@ struct Disk {
     survives: bool,
 }
 
+const BLANK: Disk = Disk {
+    applied: 0,
+    pulled: 0,
+    complete: 0,
+    collected: 0,
+    undecided: None,
+    has_left: false,
+    has_plain_write: false,
+    survives: false,
+};
+
+/// The history in which the second batch deletes `a`, and each later one writes `c`.
+fn history() -> History {
+    let later = [[None, None, Some(true)]; BATCHES as usize - 2];
+    let batches = [[Some(false), None, None]].into_iter().chain(later).collect();
+    History { batches, first_ballot_until: BATCHES, outbid: [None; 3], is_told: false }
+}
+
+/// A disk that has collected the delete of `a`, and lacks the later batches.
+const COLLECTED: Disk = Disk { applied: 2, complete: 2, collected: 2, ..BLANK };
+
 /// One pass over the records of another heir.
 #[derive(Default)]
 struct Pass {
@@ -108,11 +130,14 @@ impl Heir {
         let World { store, now, .. } = &mut world;
         for number in 2..=disk.applied {
             let (slot, batch) = history.batch(number);
-            store.merge(&batch.writes, Watermark::NONE).unwrap();
             if number + disk.pulled <= disk.applied {
+                store.merge(&batch.writes, Watermark::NONE).unwrap();
                 let register = store.acceptor.registers.entry(3);
                 register.accept(slot, None);
                 register.note_applied(now.tick, &batch);
+            } else {
+                store.repair(&batch.writes, Watermark::NONE).unwrap();
+                store.set_checkpoint(Checkpoint::Whole);
             }
         }
         if disk.collected > 0 {
@@ -125,21 +150,23 @@ impl Heir {
         if disk.has_plain_write && !history.is_told && disk.applied > 0 {
             store.merge(&[entry("d", 1, 100)], Watermark::NONE).unwrap();
         }
-        let undecided = match disk.undecided.filter(|_| disk.pulled == 0) {
-            Some(Undecided::Outbid(by)) if disk.applied == history.first_ballot_until => {
-                Some((slot(disk.applied + 1), batch_of(history.outbid, 0, 10 * disk.applied + by)))
+        let last = store.acceptor.registers.entry(3).slot;
+        let undecided = match disk.undecided {
+            Some(Undecided::Outbid(by)) if last.number == history.first_ballot_until => {
+                Some((last.next(), batch_of(history.outbid, 0, 10 * last.number + by)))
             }
-            Some(_) if (1..BATCHES).contains(&disk.applied) => {
-                Some(history.batch(disk.applied + 1))
-            }
+            Some(_) if last.number < BATCHES => Some(history.batch(last.number + 1)),
             Some(_) | None => None,
         };
         if let Some((slot, batch)) = undecided {
-            store.acceptor.registers.entry(3).accept(slot, Some(batch));
+            let (step, partition) =
+                (Step::Propose { slot, previous: Previous::Slot(last), batch }, PartitionId(0));
+            world.asked(Request::Change(ChangeRequest { partition, n: 3, step }));
+            assert!(!world.store.is_settled());
         }
         if disk.has_left {
-            store.acceptor.registers.0.clear();
-            store.checkpointer.provenance.had_registers = true;
+            world.store.acceptor.registers.0.clear();
+            world.store.checkpointer.provenance.had_registers = true;
         }
         if !disk.survives {
             world.roll_back(3);
@@ -174,6 +201,10 @@ impl Heir {
 }
 
 impl World {
+    fn take(&mut self, (records, source): (Vec<Entry>, PageSource)) {
+        self.tell(In::Merge { id: ID, records, source });
+    }
+
     /// The page that has the key `at`, and no other.
     fn page(&mut self, at: usize) -> (Vec<Entry>, PageSource) {
         let after = at.checked_sub(1).map(|it| table_key_of(KEYS[it]));
@@ -250,16 +281,16 @@ fn cases() -> impl Strategy<Value = (History, [Disk; 3])> {
             }
         },
     );
-    (history, prop::array::uniform3(disk), any::<bool>()).prop_map(
-        |(history, mut disks, survives)| {
-            let Disk { applied, complete, has_left, .. } = disks[1];
-            disks[1].survives = survives
-                && applied > 0
-                && !has_left
-                && disks.iter().all(|it| it.collected <= complete);
-            (history, disks)
-        },
-    )
+    (history, prop::array::uniform3(disk), any::<bool>())
+        .prop_map(|(history, disks, survives)| (history, with_survivor(disks, survives)))
+}
+
+/// Lets the second disk survive if it `survives`, and if the others have not collected without it.
+fn with_survivor(mut disks: [Disk; 3], survives: bool) -> [Disk; 3] {
+    let Disk { applied, complete, has_left, .. } = disks[1];
+    disks[1].survives =
+        survives && applied > 0 && !has_left && disks.iter().all(|it| it.collected <= complete);
+    disks
 }
 
 fn steps() -> impl Strategy<Value = Vec<usize>> {

@@ -3,6 +3,7 @@
 use super::collections::{collected, heir_after, past};
 use super::*;
 use crate::app::{App, Plan, table_key};
+use crate::change::{Job, Task, TaskResult};
 use crate::key::Key;
 use crate::replica::tests::dropping::NAMESPACE;
 
@@ -217,4 +218,53 @@ fn a_doubt_leaves_the_votes() {
     let before = heritage.registers.clone();
     heritage.doubt();
     assert_eq!(heritage.registers, before);
+}
+
+/// An owner that is whole with a record that it has only pulled.
+fn owner_that_is_ahead() -> World {
+    let mut world = World::agreed();
+    world.apply(vec![entry("a", 2, 20)]);
+    world.pull(true, |_| ());
+    assert!(world.is_whole());
+    world
+}
+
+#[test]
+fn an_acceptance_begins_a_checkpoint_if_the_records_are_ahead_of_the_batch_before() {
+    for (has_restarted, before) in [(false, 10), (true, 10), (false, 20)] {
+        let mut world =
+            if has_restarted { owner_that_is_ahead().restarted() } else { owner_that_is_ahead() };
+        world.store.acceptor.registers.entry(3).latest = Stamp(before);
+        let (previous, batch) = (Previous::Slot(slot(1)), batch(45, &[("b", 7)]));
+        let step = Step::Propose { slot: slot(2), previous, batch };
+        world.asked(Request::Change(ChangeRequest { partition: PartitionId(0), n: 3, step }));
+        assert_eq!(world.is_whole(), before == 20);
+        assert_eq!(world.store.provenance().repaired == Stamp::ZERO, before == 20);
+        world.renew(&[]);
+        assert_eq!(world.store.is_settled(), before == 10);
+        assert_eq!(world.store.provenance().repaired, Stamp::ZERO);
+    }
+}
+
+#[test]
+fn a_proposer_is_told_that_its_records_are_ahead_until_a_later_batch_is_decided() {
+    let is_ahead = |world: &mut World, number, newer| {
+        let version = Version { epoch: world.since(), ..version(60) };
+        let job = Job {
+            previous: slot(number),
+            version,
+            commands: Vec::new(),
+            newer,
+            is_after_failure: false,
+        };
+        let result = world.store.do_task(world.now, 3, &Task::Compute(job), &mut Outbox::new());
+        let Ok(TaskResult::Computed(computed)) = result else { panic!("not computed") };
+        computed.is_ahead
+    };
+    assert!(!is_ahead(&mut World::agreed(), 1, vec![entry("d", 2, 10)]));
+    assert!(is_ahead(&mut World::agreed(), 1, vec![entry("d", 2, 11)]));
+    let mut world = owner_that_is_ahead();
+    assert!(is_ahead(&mut world, 1, Vec::new()));
+    world.decide(2, Previous::Slot(slot(1)), batch(20, &[("a", 2)]));
+    assert!(world.is_whole() && !is_ahead(&mut world, 2, Vec::new()));
 }

@@ -2,32 +2,8 @@
 
 use super::*;
 
-const BLANK: Disk = Disk {
-    applied: 0,
-    pulled: 0,
-    complete: 0,
-    collected: 0,
-    undecided: None,
-    has_left: false,
-    has_plain_write: false,
-    survives: false,
-};
-
-/// The history in which the second batch deletes `a`, and each later one writes `c`.
-fn history() -> History {
-    let later = [[None, None, Some(true)]; BATCHES as usize - 2];
-    let batches = [[Some(false), None, None]].into_iter().chain(later).collect();
-    History { batches, first_ballot_until: BATCHES, outbid: [None; 3], is_told: false }
-}
-
 fn heir(disk: Disk) -> World {
     Heir::with(disk, &history()).world
-}
-
-impl World {
-    fn take(&mut self, (records, source): (Vec<Entry>, PageSource)) {
-        self.tell(In::Merge { id: ID, records, source });
-    }
 }
 
 #[test]
@@ -126,9 +102,6 @@ fn the_register_of_a_stale_heir_still_shows_changes_and_that_is_persisted() {
     assert!(blank.store.registers().0.is_empty());
     assert!(blank.restarted().store.provenance().had_registers);
 }
-
-/// A disk that has collected the delete of `a`, and lacks the later batches.
-const COLLECTED: Disk = Disk { applied: 2, complete: 2, collected: 2, ..BLANK };
 
 #[test]
 fn an_heir_whose_later_records_others_have_taken_keeps_the_rest_of_their_batch() {
