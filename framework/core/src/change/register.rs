@@ -192,11 +192,10 @@ impl Registers {
         bytes.push(FORMAT);
         let bytes = postcard::to_extend(&self.0, bytes);
         let tail = (provenance.deleted_below, provenance.had_registers, provenance.predates_merge);
+        let rare = (provenance.repaired, provenance.is_heir);
         let bytes = bytes.and_then(|it| match tail {
             _ if is_usual => Ok(it),
-            _ if provenance.repaired != Stamp::ZERO => {
-                postcard::to_extend(&(provenance, tail, provenance.repaired), it)
-            }
+            _ if rare != Default::default() => postcard::to_extend(&(provenance, tail, rare), it),
             (Watermark::NONE, false, false) => postcard::to_extend(&provenance, it),
             _ => postcard::to_extend(&(provenance, tail), it),
         });
@@ -214,9 +213,15 @@ impl Registers {
         let ((deleted_below, had_registers), rest) =
             postcard::take_from_bytes(rest).unwrap_or_default();
         let (predates_merge, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let repaired = postcard::from_bytes(rest).unwrap_or_default();
-        let provenance =
-            Provenance { deleted_below, had_registers, predates_merge, repaired, ..provenance };
+        let (repaired, is_heir) = postcard::from_bytes(rest).unwrap_or_default();
+        let provenance = Provenance {
+            deleted_below,
+            had_registers,
+            predates_merge,
+            repaired,
+            is_heir,
+            ..provenance
+        };
         (Self(registers), provenance)
     }
 }
@@ -306,7 +311,8 @@ mod tests {
             (Provenance { deleted_below, ..of(Checkpoint::Whole) }, &[0, 3, 4, 0, 0]),
             (Provenance { had_registers: true, ..of(Checkpoint::Whole) }, &[0, 0, 0, 1, 0]),
             (Provenance { predates_merge: true, ..of(Checkpoint::Whole) }, &[0, 0, 0, 0, 1]),
-            (Provenance { repaired: Stamp(7), ..of(Checkpoint::Whole) }, &[0, 0, 0, 0, 0, 7]),
+            (Provenance { repaired: Stamp(7), ..of(Checkpoint::Whole) }, &[0, 0, 0, 0, 0, 7, 0]),
+            (Provenance { is_heir: true, ..of(Checkpoint::Whole) }, &[0, 0, 0, 0, 0, 0, 1]),
         ] {
             let value = Registers::default().encode(Watermarks::NONE.encode().into(), provenance);
             assert_eq!(value[Watermarks::BYTES..], [&[FORMAT, 0, 5], end].concat());

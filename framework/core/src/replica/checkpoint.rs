@@ -43,7 +43,7 @@ const PAUSE_MIN: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// What a replica's agreed records are a state of. The fields and their order are a persisted format. Serde skips the last
-/// four: [`Registers`](crate::change::Registers) append them unless all have their defaults.
+/// five: [`Registers`](crate::change::Registers) append them unless all have their defaults.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Provenance {
     /// The partition's [generation](crate::ring::Ring::generation).
@@ -65,6 +65,9 @@ pub struct Provenance {
     /// The latest stamp that a repair has brought from ahead; zero once the replica accepts a batch that follows it.
     #[serde(skip)]
     pub repaired: Stamp,
+    /// Whether the replica has been recovering since its generation began.
+    #[serde(skip)]
+    pub is_heir: bool,
 }
 
 /// The last whole state of a replica.
@@ -253,11 +256,8 @@ impl ReplicaStore {
     /// Forgets what it knows about its agreed records, which are removed.
     pub(super) fn forget_past(&mut self) {
         let own = &mut self.checkpointer.provenance;
-        *own = Provenance {
-            generation: own.generation,
-            checkpoint: own.checkpoint,
-            ..Provenance::default()
-        };
+        (own.deleted_below, own.had_registers, own.predates_merge, own.repaired) =
+            Default::default();
         self.collector.marks = Watermarks::NONE;
     }
 
@@ -337,6 +337,7 @@ impl ReplicaStore {
     /// Notes that the replica has recovered or joined. Going back to before that would lose all its records.
     pub(super) fn note_filled_checkpoint(&mut self) {
         self.set_predates_merge(false);
+        self.acceptor.is_dirty |= std::mem::take(&mut self.checkpointer.provenance.is_heir);
         if self.checkpointer.provenance.checkpoint == Checkpoint::Upto(Stamp::ZERO) {
             self.set_checkpoint(Checkpoint::Unknown);
         }

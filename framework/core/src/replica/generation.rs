@@ -98,6 +98,7 @@ impl ReplicaStore {
         if (has_gone_back || has_shrunk) && self.place.is_filled() {
             self.place.distrust();
         }
+        self.checkpointer.provenance.is_heir = self.begins_by_recovering();
         if !self.place.is_filled() {
             let (below, marks) = (self.provenance().deleted_below, &mut self.collector.marks);
             (marks.complete, marks.collected) = (Watermark::NONE, marks.collected.min(below));
@@ -107,8 +108,12 @@ impl ReplicaStore {
         }
     }
 
-    /// Whether it copies the other heirs, in the layout with which its generation begins.
+    /// Whether it copies the other heirs. That outlasts a restart, and the layout with which its generation begins.
     pub(super) fn is_recovering_heir(&self) -> bool {
+        self.begins_by_recovering() || self.provenance().is_heir && self.place.wants().recover
+    }
+
+    fn begins_by_recovering(&self) -> bool {
         let Wants { recover, generation, .. } = self.place.wants();
         recover && generation == Generation::Beginning
     }
@@ -136,8 +141,8 @@ impl ReplicaStore {
             let at = writes.binary_search_by(|it| it.key[..].cmp(key));
             at.is_ok_and(|at| writes[at].record.freshness == freshness)
         };
-        // Other heirs may have gone on. Their ballots are of this layout, and must not be outranked.
-        slot.ballot.epoch() < self.place.layout_epoch()
+        // Other heirs may have gone on. Their ballots are of this generation, and must not be outranked.
+        slot.ballot.epoch() < self.provenance().generation
             && !writes.is_empty()
             && self.has_agreed_record(|key, it| {
                 stamp_of(it) > base

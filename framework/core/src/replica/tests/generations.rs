@@ -87,6 +87,7 @@ impl World {
         let (mut changes, mut disk) = (Vec::new(), BTreeMap::new());
         self.store.take_changes(&mut changes);
         let mut next = Self::new(self.store.seat, NodeId::default(), self.ring.clone());
+        next.store.apps = self.store.apps.clone();
         for change in changes {
             match change {
                 Change::Record { key, record, .. } => _ = disk.insert(key, record),

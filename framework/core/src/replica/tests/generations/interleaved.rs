@@ -190,6 +190,10 @@ impl Heir {
         let was_recovering = std::mem::replace(&mut pass.is_from_recovering, page.is_recovering);
         let goes_on = pass.pages == 0 || was_recovering == page.is_recovering;
         pass.pages = if goes_on { pass.pages + 1 } else { 0 };
+        // After a restart, only the pass over a source that has caught up counts.
+        if page.is_recovering && self.world.store.place.wants().generation == Generation::Running {
+            pass.pages %= KEYS.len();
+        }
         let told = self.world.tell(In::Merge { id: ID, records, source: page });
         if told.iter().any(|it| matches!(it, Out::CopyAnew)) {
             self.passes = Default::default();
@@ -227,6 +231,22 @@ fn copy(heirs: &mut [Heir; 3], steps: impl IntoIterator<Item = usize>) {
         let [to, from] = heirs.get_disjoint_mut([to, (to + 1 + which) % 3]).unwrap();
         to.step(which, &mut from.world);
     }
+}
+
+/// Restarts the `chosen` heir, whose passes begin again. With two, the partition would need another generation.
+fn restart(heirs: [Heir; 3], chosen: Option<usize>) -> [Heir; 3] {
+    let mut indexes = 0..;
+    heirs.map(|mut heir| {
+        if indexes.next() != chosen {
+            return heir;
+        }
+        heir.world.store.note_marks_and_registers();
+        Heir { world: heir.world.restarted(), passes: Default::default() }
+    })
+}
+
+fn restarts() -> impl Strategy<Value = Option<usize>> {
+    prop::option::of(0..3_usize)
 }
 
 fn finish(heirs: &mut [Heir; 3]) {
@@ -305,9 +325,13 @@ proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::with_cases(1_000) })]
 
     #[test]
-    fn all_end_in_the_latest_state((history, disks) in cases(), steps in steps(), majority in majorities()) {
+    fn all_end_in_the_latest_state(
+        (history, disks) in cases(), before in steps(), restarts in restarts(), after in steps(), majority in majorities()
+    ) {
         let mut heirs = disks.map(|disk| Heir::with(disk, &history));
-        copy(&mut heirs, steps);
+        copy(&mut heirs, before);
+        let mut heirs = restart(heirs, restarts);
+        copy(&mut heirs, after);
         finish(&mut heirs);
         let latest = history.state(disks.iter().map(|it| it.applied).max().unwrap());
         for (heir, _) in heirs.iter().zip(disks).filter(|(_, disk)| !disk.survives) {
@@ -319,11 +343,11 @@ proptest! {
 
     #[test]
     fn if_one_is_lost_meanwhile_the_others_go_on_from_a_state_of_the_history_or_say_that_they_may_not(
-        (history, disks) in cases(), before in steps(), after in steps(), majority in majorities()
+        (history, disks) in cases(), before in steps(), restarts in restarts(), after in steps(), majority in majorities()
     ) {
         let mut heirs = disks.map(|disk| Heir::with(disk, &history));
         copy(&mut heirs, before);
-        let mut is_unchecked = false;
+        let (mut heirs, mut is_unchecked) = (restart(heirs, restarts), false);
         for (at, heir) in heirs.iter_mut().enumerate() {
             let absent = [heir.world.store.seat];
             let (_, loss) = heir.world.renew(if at == 0 { &absent } else { &[] });

@@ -41,6 +41,16 @@ fn a_survivor_that_has_accepted_the_batch_after_the_collection_forgets_it() {
 }
 
 #[test]
+fn a_holder_that_restarts_amid_its_copies_is_an_heir_until_it_has_caught_up() {
+    let history = outbid_history();
+    let mut heirs = restart([HOLDER, PULLED, PULLED].map(|it| Heir::with(it, &history)), Some(0));
+    finish(&mut heirs);
+    assert_eq!(settle(&mut heirs, [0, 1]), history.state(2));
+    heirs[0].world.roll_back(3);
+    assert!(!heirs[0].world.store.is_recovering_heir());
+}
+
+#[test]
 fn an_heir_that_passes_over_the_batch_takes_the_receipts_before_it() {
     let ticket = Ticket { origin: NodeId(6), number: 8, floor: 7 };
     let receipts = vec![Receipt::new(ticket, &Bytes::from("reply"), Duration::from_secs(1))];
@@ -102,11 +112,13 @@ proptest! {
         disks in disks(),
         is_told in any::<bool>(),
         runs in prop::collection::vec((0..6_usize, 1..=6_usize), 0..10),
+        restarts in restarts(),
         majority in majorities(),
     ) {
         let history = History { is_told, ..outbid_history() };
         let mut heirs = disks.map(|disk| Heir::with(disk, &history));
         copy(&mut heirs, runs.into_iter().flat_map(|(pass, steps)| vec![pass; steps]));
+        let mut heirs = restart(heirs, restarts);
         finish(&mut heirs);
         let values = settle(&mut heirs, majority);
         prop_assert!(history.allows(values), "{values:?}");
