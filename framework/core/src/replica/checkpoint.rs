@@ -213,6 +213,7 @@ impl ReplicaStore {
     }
 
     fn note_ahead(&mut self, stamp: Stamp) {
+        self.acceptor.is_dirty |= stamp > self.provenance().repaired;
         let Checkpointer { ahead, provenance, .. } = &mut self.checkpointer;
         (*ahead, provenance.repaired) = (stamp.max(*ahead), stamp.max(provenance.repaired));
         self.doubt_wholeness(Proof::Covered);
@@ -347,7 +348,8 @@ impl ReplicaStore {
     pub(super) fn resume_checkpoint(&mut self) {
         let Checkpointer { provenance, newest, .. } = self.checkpointer;
         if provenance.checkpoint != Checkpoint::Whole {
-            (self.checkpointer.has_gap, self.checkpointer.ahead) = (true, newest);
+            (self.checkpointer.has_gap, self.checkpointer.ahead) =
+                (true, newest.max(provenance.repaired));
         }
         if !matches!(provenance.checkpoint, Checkpoint::Upto(_)) {
             self.drop_images();

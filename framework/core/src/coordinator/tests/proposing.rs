@@ -27,14 +27,22 @@ fn a_proposer_wakes_by_itself_to_ask_silent_acceptors_again() {
 /// What a proposer does with one command: the number of writes in each proposal, and `None` for the command's end.
 /// All acceptors agree to the first `granted` proposals, and are then outbid.
 fn proposals(is_ahead: bool, granted: usize) -> Vec<Option<usize>> {
+    proposals_of(&[(is_ahead, 1)], granted)
+}
+
+/// The same for one command after another: whether each is computed from records ahead, and how many it writes.
+fn proposals_of(commands: &[(bool, usize)], granted: usize) -> Vec<Option<usize>> {
     let (world, register @ (partition, n)) = (World::primary(), (PartitionId(0), 3));
     let mut proposers = Proposers::new(world.owner(0), NodeId(7), ActorId::Shard(0));
     let (app, bytes) = (AppId::of(sample::APP), Bytes::new());
     let command = Command { app, bytes, is_mixed: false, is_plain: false };
-    let change = Some((Ticket { origin: NodeId(6), number: 1, floor: 1 }, command));
-    let waiting = Waiting { id: RequestId(1), deadline: world.now.tick + millis(5_000), change };
+    let submit = |number| {
+        let change = Some((Ticket { origin: NodeId(6), number, floor: 1 }, command.clone()));
+        let deadline = world.now.tick + millis(5_000);
+        In::Submit(register, Waiting { id: RequestId(number), deadline, change })
+    };
     let view = In::View(world.coordinator.view.clone());
-    let mut inputs = std::collections::VecDeque::from([view, In::Submit(register, waiting)]);
+    let (mut inputs, mut ended) = (std::collections::VecDeque::from([view, submit(1)]), 0);
     let (mut seen, out) = (Vec::new(), &mut Outbox::new());
     let done = |id, result| In::TaskDone { id, result: Ok(Box::new(result)) };
     let voted = |vote| Response::Voted(Voted { partition, n, vote }.into());
@@ -48,7 +56,8 @@ fn proposals(is_ahead: bool, granted: usize) -> Vec<Option<usize>> {
                 Out::Task { id, .. } => {
                     let results =
                         vec![Ran::Done { reply: Bytes::new(), expired: crate::actor::Wall(0) }];
-                    let writes = vec![entry("a", 1, 10)];
+                    let (is_ahead, count) = commands[ended];
+                    let writes = vec![entry("a", 1, 10); count];
                     let computed = Computed { results, writes, is_ahead, ..Computed::default() };
                     inputs.push_back(done(id, TaskResult::Computed(computed)));
                 }
@@ -66,7 +75,11 @@ fn proposals(is_ahead: bool, granted: usize) -> Vec<Option<usize>> {
                     };
                     inputs.push_back(In::Answer { from: to, id, response });
                 }
-                Out::Ended { .. } => seen.push(None),
+                Out::Ended { .. } => {
+                    seen.push(None);
+                    ended += 1;
+                    inputs.extend((ended < commands.len()).then(|| submit(ended as u64 + 1)));
+                }
                 _ => {}
             }
         }
@@ -79,4 +92,15 @@ fn what_was_computed_from_records_ahead_is_proposed_only_after_an_empty_batch_is
     assert_eq!(proposals(false, 9), [Some(0), Some(1), None]);
     assert_eq!(proposals(true, 9), [Some(0), Some(0), Some(1), None]);
     assert_eq!(proposals(true, 1), [Some(0), Some(0), None]);
+}
+
+#[test]
+fn a_batch_without_writes_is_not_held_back() {
+    assert_eq!(proposals_of(&[(true, 0)], 9), [Some(0), Some(0), None]);
+}
+
+#[test]
+fn a_doubt_ends_with_its_batch() {
+    let seen = proposals_of(&[(true, 1), (false, 1)], 9);
+    assert_eq!(seen, [Some(0), Some(0), Some(1), None, Some(1), None]);
 }

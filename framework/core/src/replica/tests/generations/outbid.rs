@@ -268,3 +268,79 @@ fn a_proposer_is_told_that_its_records_are_ahead_until_a_later_batch_is_decided(
     world.decide(2, Previous::Slot(slot(1)), batch(20, &[("a", 2)]));
     assert!(world.is_whole() && !is_ahead(&mut world, 2, Vec::new()));
 }
+
+/// Has it accept `b=7` after the first batch.
+fn accept_outbid_batch(world: &mut World) {
+    let (previous, batch) = (Previous::Slot(slot(1)), batch(45, &[("b", 7)]));
+    let step = Step::Propose { slot: slot(2), previous, batch };
+    world.asked(Request::Change(ChangeRequest { partition: PartitionId(0), n: 3, step }));
+    assert!(!world.store.is_settled());
+}
+
+#[test]
+fn a_repair_during_a_checkpoint_is_remembered_after_a_restart() {
+    let mut world = World::agreed();
+    world.store.note_jump(3, &batch(15, &[]));
+    let mut written = Vec::new();
+    world.store.take_changes(&mut written);
+    world.store.changes = Some(written);
+    world.apply(vec![entry("a", 2, 20)]);
+    assert_eq!(world.store.provenance().repaired, Stamp(20));
+    assert_eq!(world.restarted().store.provenance().repaired, Stamp(20));
+}
+
+#[test]
+fn the_checkpoint_of_an_acceptance_outlasts_a_restart_without_the_tombstone() {
+    for has_restarted in [false, true] {
+        let mut world = World::agreed();
+        let mut delete = entry("a", 0, 20);
+        delete.record.value = None;
+        world.apply(vec![delete]);
+        world.pull(true, |_| ());
+        assert!(world.is_whole());
+        world.store.remove(table_key_of("a"));
+        accept_outbid_batch(&mut world);
+        let mut world = if has_restarted { world.restarted() } else { world };
+        assert!(!world.is_whole());
+        world.pull(true, |_| ());
+        let is_whole = world.is_whole();
+        let (values, _) = world.renew(&[]);
+        assert!(world.store.is_settled(), "{has_restarted} {is_whole} {values:?}");
+    }
+}
+
+#[test]
+fn an_earlier_repair_does_not_hide_a_later_one() {
+    let mut world = World::agreed();
+    world.apply(vec![entry("a", 2, 30)]);
+    world.apply(vec![entry("b", 2, 20)]);
+    assert_eq!(world.store.provenance().repaired, Stamp(30));
+}
+
+#[test]
+fn a_pull_does_not_end_the_checkpoint_of_an_acceptance() {
+    let mut world = owner_that_is_ahead();
+    accept_outbid_batch(&mut world);
+    world.pull(true, |_| ());
+    assert!(!world.is_whole());
+}
+
+#[test]
+fn a_replica_that_gives_up_its_state_forgets_its_repairs_and_keeps_its_generation() {
+    let mut world = World::agreed();
+    world.renew(&[]);
+    let generation = world.store.provenance().generation;
+    world.apply(vec![entry("a", 2, 20)]);
+    assert_eq!(world.store.provenance().repaired, Stamp(20));
+    world.store.give_up_state(true, &mut Outbox::new());
+    let own = world.store.provenance();
+    assert_eq!((own.generation, own.repaired), (generation, Stamp::ZERO));
+}
+
+#[test]
+fn a_narrow_register_that_has_gone_on_needs_no_checkpoint_and_forgets_no_repair() {
+    let mut world = owner_that_is_ahead();
+    world.store.acceptor.registers.entry(1).latest = Stamp(30);
+    world.store.note_acceptance(1);
+    assert!(world.is_whole() && world.store.is_ahead_of(3));
+}

@@ -124,3 +124,34 @@ proptest! {
         prop_assert!(history.allows(values), "{values:?}");
     }
 }
+
+#[test]
+fn an_heir_that_passes_over_the_batch_keeps_the_promise_beside_it() {
+    let disks = [HOLDER, Disk { collected: 0, ..PULLED }];
+    let [mut holder, mut world] = disks.map(|it| Heir::with(it, &outbid_history()).world);
+    holder.store.acceptor.registers.entry(3).promised = Ballot(9);
+    world.take(holder.page(0));
+    assert_eq!(world.store.registers().promised(3), Ballot(9));
+}
+
+#[test]
+fn a_holder_with_a_plain_write_forgets_the_batch_as_soon_as_it_hears_of_the_collection() {
+    let mut world = Heir::with(Disk { has_plain_write: true, ..HOLDER }, &outbid_history()).world;
+    let marks = Heir::with(PULLED, &outbid_history()).world.store.page_marks();
+    assert!(!world.store.is_settled());
+    assert!(!world.store.follow_collection(world.now, marks, &mut Outbox::new()));
+    assert!(world.store.collector.may_lack_deletes && world.store.is_settled());
+}
+
+#[test]
+fn an_heir_with_a_later_record_applies_the_batch_of_a_slot_that_it_knows_to_be_decided() {
+    let first = Disk { applied: 1, ..BLANK };
+    let disks = [
+        Disk { undecided: Some(Undecided::Next), ..first },
+        Disk { has_plain_write: true, ..first },
+    ];
+    let [mut holder, mut world] = disks.map(|it| Heir::with(it, &history()).world);
+    world.store.acceptor.registers.entry(3).accept(slot(2), None);
+    world.take(holder.page(0));
+    assert_eq!(world.values(), history().state(2));
+}
