@@ -65,7 +65,7 @@ pub struct Provenance {
     /// The latest stamp that a repair has brought from ahead; zero once the replica accepts a batch that follows it.
     #[serde(skip)]
     pub repaired: Stamp,
-    /// Whether the replica has been recovering since its generation began.
+    /// Whether the replica is an heir of its generation that has yet to catch up.
     #[serde(skip)]
     pub is_heir: bool,
 }

@@ -233,6 +233,7 @@ impl ReplicaStore {
             self.note_deletes();
         }
         self.place.distrust();
+        self.note_recovery();
         self.pulls.clear();
         self.restart_collector(now, out);
         out.push(Out::RolledBack);

@@ -98,7 +98,10 @@ impl ReplicaStore {
         if (has_gone_back || has_shrunk) && self.place.is_filled() {
             self.place.distrust();
         }
-        self.checkpointer.provenance.is_heir = self.begins_by_recovering();
+        // It may have missed the layout with which the generation began.
+        let has_votes = is_heir && !self.place.is_filled() && self.knows_of_changes();
+        self.checkpointer.provenance.is_heir = has_votes;
+        self.note_recovery();
         if !self.place.is_filled() {
             let (below, marks) = (self.provenance().deleted_below, &mut self.collector.marks);
             (marks.complete, marks.collected) = (Watermark::NONE, marks.collected.min(below));
@@ -110,12 +113,14 @@ impl ReplicaStore {
 
     /// Whether it copies the other heirs. That outlasts a restart, and the layout with which its generation begins.
     pub(super) fn is_recovering_heir(&self) -> bool {
-        self.begins_by_recovering() || self.provenance().is_heir && self.place.wants().recover
+        self.provenance().is_heir && self.place.wants().recover
     }
 
-    fn begins_by_recovering(&self) -> bool {
-        let Wants { recover, generation, .. } = self.place.wants();
-        recover && generation == Generation::Beginning
+    /// Notes that it is an heir, if it recovers in the layout with which its generation begins.
+    pub(super) fn note_recovery(&mut self) {
+        if let Wants { recover: true, generation: Generation::Beginning, .. } = self.place.wants() {
+            (self.checkpointer.provenance.is_heir, self.acceptor.is_dirty) = (true, true);
+        }
     }
 
     /// Drops the undecided batches that were computed from an earlier state than this heir has copied. The slot that has

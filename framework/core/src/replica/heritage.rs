@@ -73,6 +73,8 @@ impl Heritage {
             provenance.deleted_below = provenance.deleted_below.min(part.provenance.deleted_below);
             provenance.had_registers |= part.provenance.had_registers;
             provenance.predates_merge |= part.provenance.predates_merge;
+            provenance.repaired = provenance.repaired.max(part.provenance.repaired);
+            provenance.is_heir |= part.provenance.is_heir;
             if parts.len() > 1 && part.provenance.checkpoint != Checkpoint::Whole {
                 provenance.checkpoint = Checkpoint::Unknown;
             }
@@ -194,6 +196,16 @@ mod tests {
         let [one, other] =
             [[9, 8, 2], [5, 4, 3]].map(|it| Heritage { marks: marks(it), ..Heritage::default() });
         assert_eq!(Heritage::of(Now::default(), &[&one, &other]).marks, marks([9, 4, 2]));
+    }
+
+    #[test]
+    fn a_merged_partition_has_the_latest_repair_and_is_an_heir_if_any_part_is() {
+        let provenance = Provenance { repaired: Stamp(7), is_heir: true, ..Provenance::default() };
+        let (one, other) = (Heritage { provenance, ..Heritage::default() }, Heritage::default());
+        for parts in [[&one, &other], [&other, &one]] {
+            let merged = Heritage::of(Now::default(), &parts).provenance;
+            assert_eq!((merged.repaired, merged.is_heir), (Stamp(7), true));
+        }
     }
 
     #[test]

@@ -123,6 +123,13 @@ struct Heir {
 
 impl Heir {
     fn with(disk: Disk, history: &History) -> Self {
+        let mut world = Self::before_generation(disk, history);
+        let absent = [world.store.seat];
+        world.renew(if disk.applied == 0 { &absent } else { &[] });
+        Self { world, passes: Default::default() }
+    }
+
+    fn before_generation(disk: Disk, history: &History) -> World {
         let mut world = World::agreed();
         if history.is_told {
             world.tell_namespaces();
@@ -171,9 +178,7 @@ impl Heir {
         if !disk.survives {
             world.roll_back(3);
         }
-        let absent = [world.store.seat];
-        world.renew(if disk.applied == 0 { &absent } else { &[] });
-        Self { world, passes: Default::default() }
+        world
     }
 
     /// Asks `source` for a page, or takes the one that it has asked for.

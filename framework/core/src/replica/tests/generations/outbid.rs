@@ -344,3 +344,14 @@ fn a_narrow_register_that_has_gone_on_needs_no_checkpoint_and_forgets_no_repair(
     world.store.note_acceptance(1);
     assert!(world.is_whole() && world.store.is_ahead_of(3));
 }
+
+#[test]
+fn a_checkpoint_that_was_persisted_without_its_repair_waits_for_the_newest_record() {
+    let mut world = World::agreed();
+    world.apply(vec![entry("a", 2, 20)]);
+    world.store.checkpointer.provenance.repaired = Stamp::ZERO;
+    world.store.note_marks_and_registers();
+    let mut world = world.restarted();
+    world.pull(false, |_| ());
+    assert!(!world.is_whole());
+}

@@ -155,3 +155,86 @@ fn an_heir_with_a_later_record_applies_the_batch_of_a_slot_that_it_knows_to_be_d
     world.take(holder.page(0));
     assert_eq!(world.values(), history().state(2));
 }
+
+/// Tells it of a layout that follows `ring` in the same generation: another owner has a new identity.
+fn change_layout(world: &mut World, ring: &Ring) {
+    let other = ring.member(ring.preference(PartitionId(0))[1]).unwrap();
+    world.ring = ring.replace(Wall(9), &[Member { id: NodeId(5), ..other.clone() }]).into();
+    world.tell(In::Ring(world.ring.clone()));
+    assert_eq!(world.store.place.wants().generation, Generation::Running);
+}
+
+#[test]
+fn a_holder_that_misses_the_first_layout_of_its_generation_is_an_heir() {
+    let history = outbid_history();
+    let mut heirs = [HOLDER, PULLED, PULLED].map(|it| Heir::with(it, &history));
+    copy(&mut heirs, [1, 4, 2, 5].repeat(24));
+    assert!(heirs[1..].iter().all(|it| it.world.store.has_caught_up()));
+    // It has lost the write of its generation in another power failure.
+    heirs[0].world = Heir::before_generation(HOLDER, &history);
+    let ring = heirs[1].world.ring.clone();
+    change_layout(&mut heirs[0].world, &ring);
+    finish(&mut heirs);
+    assert_eq!(settle(&mut heirs, [0, 1]), history.state(2));
+}
+
+#[test]
+fn a_holder_that_learns_of_its_rollback_after_the_generation_is_an_heir_after_a_restart() {
+    let history = outbid_history();
+    for chosen in [None, Some(0)] {
+        let disks = [Disk { survives: true, ..HOLDER }, PULLED, PULLED];
+        let mut heirs = disks.map(|it| Heir::with(it, &history));
+        heirs[0].world.roll_back(3);
+        let mut heirs = restart(heirs, chosen);
+        finish(&mut heirs);
+        assert_eq!(settle(&mut heirs, [0, 1]), history.state(2), "{chosen:?}");
+    }
+}
+
+#[test]
+fn an_heir_drops_an_outdated_batch_under_a_later_layout_unless_it_is_of_its_generation() {
+    let mut world = Heir::with(HOLDER, &outbid_history()).world;
+    let ring = world.ring.clone();
+    change_layout(&mut world, &ring);
+    assert!(world.store.is_recovering_heir());
+    world.store.merge(&[entry("a", 2, 20)], Watermark::NONE).unwrap();
+    let batch = batch(25, &[("b", 0)]);
+    let generation = world.store.provenance().generation;
+    let ballot = (0..64).map(|it| Ballot(generation.0 << it)).find(|it| it.epoch() == generation);
+    let own = Slot { ballot: ballot.unwrap(), number: 2 };
+    assert!(world.store.is_outdated(slot(2), Some(&batch), Stamp(10)));
+    assert!(!world.store.is_outdated(own, Some(&batch), Stamp(10)));
+}
+
+#[test]
+fn an_heir_that_has_given_up_its_state_is_still_one_after_a_restart() {
+    let mut world = Heir::with(HOLDER, &outbid_history()).world;
+    world.store.give_up_state(true, &mut Outbox::new());
+    world.store.note_marks_and_registers();
+    assert!(world.restarted().store.is_recovering_heir());
+}
+
+#[test]
+fn an_heir_that_has_caught_up_is_none_after_a_restart() {
+    let mut world = Heir::with(Disk { applied: 1, ..BLANK }, &history()).world;
+    world.store.note_marks_and_registers();
+    world.tell(In::CaughtUp(ReplicaCounts::ALL));
+    assert!(!world.restarted().store.provenance().is_heir);
+}
+
+#[test]
+fn a_survivor_is_no_heir_in_a_later_recovery() {
+    let mut world = Heir::with(Disk { survives: true, ..COLLECTED }, &history()).world;
+    let ring = world.ring.clone();
+    change_layout(&mut world, &ring);
+    world.roll_back(3);
+    assert!(!world.store.is_recovering_heir());
+}
+
+#[test]
+fn an_heir_that_is_no_longer_named_judges_nothing() {
+    let mut world = Heir::with(HOLDER, &outbid_history()).world;
+    let other = Member { id: NodeId(5), ..world.ring.member(world.store.seat).unwrap().clone() };
+    world.tell(In::Ring(world.ring.replace(Wall(9), &[other]).into()));
+    assert!(!world.store.is_recovering_heir());
+}
