@@ -53,9 +53,10 @@
 //!     an owner. If too few others are left, a [generation](crate::ring::Ring::generation) begins.
 //! 13. **Clocks.** If a command finds a record expired, the check asks a majority for its clocks. The
 //!     command waits until they all agree.
-//! 14. **A batch fits the state of each acceptor that takes it**, or a generation could finish it on another. A repair
-//!     may bring an outbid proposer the records of a higher ballot. So after a repair from ahead, it has an empty batch
-//!     decided before it proposes what it has computed.
+//! 14. **No proposal builds on the records of a higher ballot.** A repair may bring an outbid
+//!     proposer such records. An acceptor may lack them, and a generation would finish the batch on its state. So if a
+//!     repair has brought records that are later than the last batch, the proposer first has an empty batch decided.
+//!     That fails if it is outbid.
 //!
 //! # Beside plain writes
 //!

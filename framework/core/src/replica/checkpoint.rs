@@ -43,7 +43,7 @@ const PAUSE_MIN: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// What a replica's agreed records are a state of. The fields and their order are a persisted format. Serde skips the last
-/// five: [`Registers`](crate::change::Registers) append them unless all have their defaults.
+/// five: [`Registers`](crate::change::Registers) append them, and leave out defaults at the end.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Provenance {
     /// The partition's [generation](crate::ring::Ring::generation).

@@ -108,8 +108,8 @@ impl ReplicaStore {
         Ok(())
     }
 
-    /// The register of a recovering heir without its slot, if this one would take an outdated batch with that. The proof
-    /// may be a tombstone that is collected before the copies end. The source drops the batch by itself.
+    /// `theirs` without its slot and its undecided batch, if adopting it would bring this heir an outdated batch. That is
+    /// decided now: the tombstone that shows it may be collected before the copies end. The source drops the batch by itself.
     fn without_outdated_batch(&self, n: u8, theirs: &Snapshot) -> Option<Snapshot> {
         let Snapshot { slot, undecided, decided, .. } = theirs;
         let is_higher = self.acceptor.registers.get(n).is_none_or(|own| own.slot < *slot);

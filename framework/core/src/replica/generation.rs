@@ -111,7 +111,7 @@ impl ReplicaStore {
         }
     }
 
-    /// Whether it copies the other heirs. That outlasts a restart, and the layout with which its generation begins.
+    /// Whether it is an heir that still copies the others, also after a restart or under a later layout.
     pub(super) fn is_recovering_heir(&self) -> bool {
         self.provenance().is_heir && self.place.wants().recover
     }
@@ -208,7 +208,7 @@ impl ReplicaStore {
         yields
     }
 
-    /// Forgets the undecided batches from before a collection. `is_before` also gets the stamp of the batch before each.
+    /// Forgets the undecided batches that `is_before` picks. It gets each with the stamp of the state that it was computed from.
     fn forget_batches(&mut self, is_before: impl Fn(Stamp, &Batch) -> bool) {
         for register in &mut self.acceptor.registers.0 {
             if register.undecided.as_deref().is_some_and(|it| is_before(register.latest, it)) {
