@@ -111,9 +111,12 @@ impl ReplicaStore {
         }
     }
 
-    /// Whether it is an heir that still copies the others, also after a restart or under a later layout.
+    /// Whether it is an heir that still copies the others, also after a restart or under a later layout. So is any
+    /// recovering owner with an undecided batch from before its generation: it may have learnt of a rollback only since.
     pub(super) fn is_recovering_heir(&self) -> bool {
-        self.provenance().is_heir && self.place.wants().recover
+        let (own, mut undecided) = (self.provenance(), self.acceptor.registers.undecided());
+        self.place.wants().recover
+            && (own.is_heir || undecided.any(|(slot, _)| slot.ballot.epoch() < own.generation))
     }
 
     /// Notes that it is an heir, if it recovers in the layout with which its generation begins.

@@ -8,6 +8,7 @@ use proptest::sample::select;
 use proptest::test_runner::RngSeed;
 
 use super::collections::{collected, past};
+use super::outbid::Neighbour;
 use super::*;
 
 const KEYS: [&str; 3] = ["a", "b", "c"];
@@ -26,6 +27,8 @@ struct History {
     outbid: Writes,
     /// Whether the app tells the namespace of its records.
     is_told: bool,
+    /// Whether plain writes go to another agreed namespace than the batches.
+    has_neighbour: bool,
 }
 
 fn batch_of(writes: Writes, value: u64, stamp: u64) -> Arc<Batch> {
@@ -102,7 +105,13 @@ const BLANK: Disk = Disk {
 fn history() -> History {
     let later = [[None, None, Some(true)]; BATCHES as usize - 2];
     let batches = [[Some(false), None, None]].into_iter().chain(later).collect();
-    History { batches, first_ballot_until: BATCHES, outbid: [None; 3], is_told: false }
+    History {
+        batches,
+        first_ballot_until: BATCHES,
+        outbid: [None; 3],
+        is_told: false,
+        has_neighbour: false,
+    }
 }
 
 /// A disk that has collected the delete of `a`, and lacks the later batches.
@@ -135,6 +144,9 @@ impl Heir {
             world.tell_namespaces();
         }
         let World { store, now, .. } = &mut world;
+        if history.has_neighbour {
+            store.apps.add(Neighbour).unwrap();
+        }
         for number in 2..=disk.applied {
             let (slot, batch) = history.batch(number);
             if number + disk.pulled <= disk.applied {
@@ -155,7 +167,8 @@ impl Heir {
             (marks.fence, marks.complete) = (past(10 * disk.complete), past(10 * disk.complete));
         }
         if disk.has_plain_write && !history.is_told && disk.applied > 0 {
-            store.merge(&[entry("d", 1, 100)], Watermark::NONE).unwrap();
+            let write = if history.has_neighbour { Neighbour::entry } else { entry };
+            store.merge(&[write("d", 1, 100)], Watermark::NONE).unwrap();
         }
         let last = store.acceptor.registers.entry(3).slot;
         let undecided = match disk.undecided {
@@ -280,6 +293,7 @@ fn cases() -> impl Strategy<Value = (History, [Disk; 3])> {
             first_ballot_until,
             outbid,
             is_told,
+            has_neighbour: false,
         },
     );
     let undecided = select(vec![

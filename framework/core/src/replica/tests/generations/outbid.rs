@@ -159,7 +159,7 @@ fn a_later_touch_outdates_a_batch_too() {
 
 /// A notes app with an agreed namespace of its own.
 #[derive(Clone)]
-struct Neighbour;
+pub(super) struct Neighbour;
 
 impl App for Neighbour {
     const NAME: &'static str = NAMESPACE;
@@ -179,10 +179,17 @@ impl App for Neighbour {
     }
 }
 
+impl Neighbour {
+    /// A record in its namespace.
+    pub(super) fn entry(key: &str, value: u64, stamp: u64) -> Entry {
+        Entry { key: table_key(AppId::of(NAMESPACE), key.as_bytes()), ..entry(key, value, stamp) }
+    }
+}
+
 #[test]
 fn a_later_record_of_another_agreed_namespace_outdates_no_batch() {
-    let key = table_key(AppId::of(NAMESPACE), b"a");
-    let copied = Entry { key: key.clone(), ..entry("a", 2, 50) };
+    let copied = Neighbour::entry("a", 2, 50);
+    let key = copied.key.clone();
     let holder = holder_after(copied, |apps| apps.add(Neighbour).unwrap());
     assert!(holder.store.is_agreed(&key) && !holder.store.is_settled());
 }

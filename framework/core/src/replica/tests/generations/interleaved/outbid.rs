@@ -12,32 +12,36 @@ fn outbid_history() -> History {
 }
 
 /// Asserts that no order of the first three passes and no majority ends in a state that the partition never had.
-fn assert_whole(disks: [Disk; 3]) {
-    let history = outbid_history();
+fn assert_whole(disks: [Disk; 3], history: &History) {
     for order in 0..216 {
-        let mut heirs = disks.map(|it| Heir::with(it, &history));
+        let mut heirs = disks.map(|it| Heir::with(it, history));
         copy(&mut heirs, [order % 6, order / 6 % 6, order / 36].into_iter().flat_map(|it| [it; 6]));
         finish(&mut heirs);
         for majority in [[0, 1], [1, 2], [2, 0]] {
             let values = settle(&mut heirs, majority);
-            assert!(history.allows(values), "{values:?} {order} {majority:?}");
+            assert!(history.allows(values), "{values:?} {order} {majority:?} {history:?}");
         }
     }
 }
 
 #[test]
 fn an_heir_that_still_has_the_tombstone_does_not_pass_the_batch_on() {
-    assert_whole([HOLDER, Disk { collected: 0, ..PULLED }, PULLED]);
+    assert_whole([HOLDER, Disk { collected: 0, ..PULLED }, PULLED], &outbid_history());
 }
 
 #[test]
 fn a_holder_that_keeps_its_state_for_a_plain_write_forgets_the_batch() {
-    assert_whole([Disk { has_plain_write: true, ..HOLDER }, BLANK, PULLED]);
+    // In the namespace of the batch, the plain write itself outdates it.
+    for has_neighbour in [false, true] {
+        let history = History { has_neighbour, ..outbid_history() };
+        assert_whole([Disk { has_plain_write: true, ..HOLDER }, BLANK, PULLED], &history);
+    }
 }
 
 #[test]
 fn a_survivor_that_has_accepted_the_batch_after_the_collection_forgets_it() {
-    assert_whole([BLANK, Disk { undecided: HOLDER.undecided, survives: true, ..PULLED }, BLANK]);
+    let survivor = Disk { undecided: HOLDER.undecided, survives: true, ..PULLED };
+    assert_whole([BLANK, survivor, BLANK], &outbid_history());
 }
 
 #[test]
@@ -237,4 +241,61 @@ fn an_heir_that_is_no_longer_named_judges_nothing() {
     let other = Member { id: NodeId(5), ..world.ring.member(world.store.seat).unwrap().clone() };
     world.tell(In::Ring(world.ring.replace(Wall(9), &[other]).into()));
     assert!(!world.store.is_recovering_heir());
+}
+
+#[test]
+fn an_owner_that_becomes_an_heir_by_a_rollback_persists_that() {
+    let mut world = Heir::with(Disk { survives: true, ..HOLDER }, &outbid_history()).world;
+    let mut written = Vec::new();
+    world.store.take_changes(&mut written);
+    world.store.changes = Some(written);
+    world.roll_back(3);
+    assert!(world.restarted().store.is_recovering_heir());
+}
+
+/// Tells it of a generation only with the second layout of that.
+fn miss_first_layout(world: &mut World, absent: &[Seat]) {
+    let ring = world.ring.renew(Wall(5), &[PartitionId(0)], absent);
+    change_layout(world, &ring);
+}
+
+#[test]
+fn an_owner_that_was_not_awaited_is_no_heir_under_a_later_layout() {
+    // The second time, it was an heir of the generation before.
+    for was_heir in [false, true] {
+        let mut world = Heir::before_generation(HOLDER, &outbid_history());
+        if was_heir {
+            world.renew(&[]);
+        }
+        let absent = [world.store.seat];
+        miss_first_layout(&mut world, &absent);
+        assert!(world.store.place.wants().recover);
+        assert!(!world.store.is_recovering_heir(), "{was_heir}");
+    }
+}
+
+#[test]
+fn an_owner_that_knows_of_no_change_is_an_heir_only_with_the_first_layout() {
+    for is_late in [false, true] {
+        let mut world = Heir::before_generation(Disk { applied: 1, ..BLANK }, &history());
+        world.store.acceptor.registers.0.clear();
+        world.store.checkpointer.provenance.had_registers = false;
+        if is_late {
+            miss_first_layout(&mut world, &[]);
+        } else {
+            world.renew(&[]);
+        }
+        assert!(world.store.place.wants().recover);
+        assert_eq!(world.store.is_recovering_heir(), !is_late);
+    }
+}
+
+#[test]
+fn a_holder_that_learns_of_its_rollback_only_after_a_restart_judges_its_batch() {
+    let history = outbid_history();
+    let disks = [Disk { survives: true, ..HOLDER }, PULLED, PULLED];
+    let mut heirs = restart(disks.map(|it| Heir::with(it, &history)), Some(0));
+    heirs[0].world.roll_back(3);
+    finish(&mut heirs);
+    assert_eq!(settle(&mut heirs, [0, 1]), history.state(2));
 }
