@@ -10,6 +10,7 @@ use bytes::Bytes;
 
 use crate::actor::{Now, Outbox};
 use crate::change::{Slot, Snapshot};
+use crate::id::Epoch;
 use crate::peer::{Entry, Refusal};
 use crate::quorum::REPLICAS_MAX;
 use crate::rare::{Mark, reached};
@@ -96,7 +97,10 @@ impl ReplicaStore {
         for (n, register) in source.marks.iter().flat_map(|marks| &marks.registers) {
             // A current heir may have adopted the batch of a stale one before it heard of the collection.
             let is_below = register.undecided.as_ref().is_some_and(|it| it.is_below(collected));
-            let is_stale = is_current.is_some_and(|is_current| !is_current || is_below);
+            let is_stale = match is_current {
+                Some(is_current) => !is_current || is_below,
+                None => source.is_recovering && self.waits_for_heirs(*n),
+            };
             if !is_stale && *register != Snapshot::default() {
                 let judges = is_current.is_some() && source.is_recovering;
                 let without = judges.then(|| self.without_outdated_batch(*n, register)).flatten();
@@ -106,6 +110,15 @@ impl ReplicaStore {
             }
         }
         Ok(())
+    }
+
+    /// Whether this replica, which is no heir, leaves the register `n` of a recovering source alone. That source may be an
+    /// heir that has yet to judge its votes. Those that count come with the copies of owners that have caught up. Only a
+    /// register of fewer owners may have to do without such copies.
+    fn waits_for_heirs(&self, n: u8) -> bool {
+        let owners = self.place.ring().map(|ring| ring.owners(self.partition, ring.replicas()));
+        self.provenance().generation != Epoch::NONE
+            && owners.is_some_and(|all| usize::from(n) >= all.len())
     }
 
     /// `theirs` without its slot and its undecided batch, if adopting it would bring this heir an outdated batch. That is

@@ -263,8 +263,60 @@ fn restart(heirs: [Heir; 3], chosen: Option<usize>) -> [Heir; 3] {
     })
 }
 
-fn restarts() -> impl Strategy<Value = Option<usize>> {
-    prop::option::of(0..3_usize)
+/// Tells it of a layout that follows `ring` in the same generation: another owner has a new identity.
+fn change_layout(world: &mut World, ring: &Ring) {
+    let other = ring.member(ring.preference(PartitionId(0))[1]).unwrap();
+    world.ring = ring.replace(Wall(9), &[Member { id: NodeId(5), ..other.clone() }]).into();
+    world.tell(In::Ring(world.ring.clone()));
+    assert_eq!(world.store.place.wants().generation, Generation::Running);
+}
+
+/// What befalls one heir. Afterwards it is not in the layout with which its generation began.
+#[derive(Clone, Copy, Debug)]
+enum Incident {
+    Restart,
+    Layout,
+    /// It restarts, and recovers again if it had caught up.
+    Rollback,
+    /// The same before any copy. Until then it takes itself for a survivor, however old its disk is.
+    LateRollback,
+}
+
+type Befalls = Option<(usize, Incident)>;
+
+fn incidents() -> impl Strategy<Value = Befalls> {
+    use Incident::*;
+    prop::option::weighted(0.7, (0..3_usize, select(vec![Restart, Layout, Rollback, LateRollback])))
+}
+
+/// The heirs with these `disks` after the `steps` and the incident.
+fn heirs_after(
+    mut disks: [Disk; 3],
+    history: &History,
+    steps: impl IntoIterator<Item = usize>,
+    befalls: Befalls,
+) -> [Heir; 3] {
+    if let Some((at, Incident::LateRollback)) = befalls {
+        disks[at].survives = true;
+        return heirs_after(disks, history, Vec::new(), Some((at, Incident::Rollback)));
+    }
+    let mut heirs = disks.map(|disk| Heir::with(disk, history));
+    copy(&mut heirs, steps);
+    match befalls {
+        None => {}
+        Some((at, Incident::Layout)) => {
+            let Heir { world, passes } = &mut heirs[at];
+            change_layout(world, &world.ring.clone());
+            *passes = Default::default();
+        }
+        Some((at, incident)) => {
+            heirs = restart(heirs, Some(at));
+            if matches!(incident, Incident::Rollback) {
+                heirs[at].world.roll_back(3);
+            }
+        }
+    }
+    heirs
 }
 
 fn finish(heirs: &mut [Heir; 3]) {
@@ -345,11 +397,9 @@ proptest! {
 
     #[test]
     fn all_end_in_the_latest_state(
-        (history, disks) in cases(), before in steps(), restarts in restarts(), after in steps(), majority in majorities()
+        (history, disks) in cases(), before in steps(), befalls in incidents(), after in steps(), majority in majorities()
     ) {
-        let mut heirs = disks.map(|disk| Heir::with(disk, &history));
-        copy(&mut heirs, before);
-        let mut heirs = restart(heirs, restarts);
+        let mut heirs = heirs_after(disks, &history, before, befalls);
         copy(&mut heirs, after);
         finish(&mut heirs);
         let latest = history.state(disks.iter().map(|it| it.applied).max().unwrap());
@@ -362,11 +412,9 @@ proptest! {
 
     #[test]
     fn if_one_is_lost_meanwhile_the_others_go_on_from_a_state_of_the_history_or_say_that_they_may_not(
-        (history, disks) in cases(), before in steps(), restarts in restarts(), after in steps(), majority in majorities()
+        (history, disks) in cases(), before in steps(), befalls in incidents(), after in steps(), majority in majorities()
     ) {
-        let mut heirs = disks.map(|disk| Heir::with(disk, &history));
-        copy(&mut heirs, before);
-        let (mut heirs, mut is_unchecked) = (restart(heirs, restarts), false);
+        let (mut heirs, mut is_unchecked) = (heirs_after(disks, &history, before, befalls), false);
         for (at, heir) in heirs.iter_mut().enumerate() {
             let absent = [heir.world.store.seat];
             let (_, loss) = heir.world.renew(if at == 0 { &absent } else { &[] });

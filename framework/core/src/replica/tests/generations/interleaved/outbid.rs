@@ -116,13 +116,12 @@ proptest! {
         disks in disks(),
         is_told in any::<bool>(),
         runs in prop::collection::vec((0..6_usize, 1..=6_usize), 0..10),
-        restarts in restarts(),
+        befalls in incidents(),
         majority in majorities(),
     ) {
         let history = History { is_told, ..outbid_history() };
-        let mut heirs = disks.map(|disk| Heir::with(disk, &history));
-        copy(&mut heirs, runs.into_iter().flat_map(|(pass, steps)| vec![pass; steps]));
-        let mut heirs = restart(heirs, restarts);
+        let steps = runs.into_iter().flat_map(|(pass, steps)| vec![pass; steps]);
+        let mut heirs = heirs_after(disks, &history, steps, befalls);
         finish(&mut heirs);
         let values = settle(&mut heirs, majority);
         prop_assert!(history.allows(values), "{values:?}");
@@ -158,14 +157,6 @@ fn an_heir_with_a_later_record_applies_the_batch_of_a_slot_that_it_knows_to_be_d
     world.store.acceptor.registers.entry(3).accept(slot(2), None);
     world.take(holder.page(0));
     assert_eq!(world.values(), history().state(2));
-}
-
-/// Tells it of a layout that follows `ring` in the same generation: another owner has a new identity.
-fn change_layout(world: &mut World, ring: &Ring) {
-    let other = ring.member(ring.preference(PartitionId(0))[1]).unwrap();
-    world.ring = ring.replace(Wall(9), &[Member { id: NodeId(5), ..other.clone() }]).into();
-    world.tell(In::Ring(world.ring.clone()));
-    assert_eq!(world.store.place.wants().generation, Generation::Running);
 }
 
 #[test]
@@ -298,4 +289,18 @@ fn a_holder_that_learns_of_its_rollback_only_after_a_restart_judges_its_batch() 
     heirs[0].world.roll_back(3);
     finish(&mut heirs);
     assert_eq!(settle(&mut heirs, [0, 1]), history.state(2));
+}
+
+#[test]
+fn an_owner_that_is_no_heir_takes_no_batch_from_one_that_still_recovers() {
+    let (history, befalls) = (outbid_history(), Some((1, Incident::LateRollback)));
+    for collected in [0, 2] {
+        let disks = [HOLDER, Disk { collected, ..PULLED }, PULLED];
+        let mut heirs = heirs_after(disks, &history, [], befalls);
+        let page = heirs[0].world.page(0);
+        heirs[1].world.take(page);
+        assert!(heirs[1].world.store.is_settled());
+        finish(&mut heirs);
+        assert_eq!(settle(&mut heirs, [1, 2]), history.state(2));
+    }
 }
