@@ -304,3 +304,40 @@ fn an_owner_that_is_no_heir_takes_no_batch_from_one_that_still_recovers() {
         assert_eq!(settle(&mut heirs, [1, 2]), history.state(2));
     }
 }
+
+/// An owner that survives the beginning of its generation, restarts, and only then learns of its rollback.
+fn rolled_back_late(disk: Disk) -> World {
+    let mut world = Heir::with(Disk { survives: true, ..disk }, &outbid_history()).world;
+    world.store.note_marks_and_registers();
+    let mut world = world.restarted();
+    assert!(!world.store.is_recovering_heir());
+    world.roll_back(3);
+    world
+}
+
+#[test]
+fn only_a_batch_from_before_the_generation_makes_an_heir_in_whichever_register() {
+    let mut world = rolled_back_late(COLLECTED);
+    let ballot = Ballot(0).next(world.store.provenance().generation, 0);
+    let batch = batch(25, &[("b", 0)]);
+    let registers = &mut world.store.acceptor.registers;
+    registers.entry(3).accept(Slot { ballot, number: 2 }, Some(Arc::clone(&batch)));
+    assert!(!world.store.is_recovering_heir());
+    world.store.acceptor.registers.entry(5).accept(slot(2), Some(batch));
+    assert!(world.store.is_recovering_heir());
+}
+
+#[test]
+fn a_holder_that_is_rolled_back_late_drops_its_batch_for_a_copied_tombstone() {
+    // The later stamp in the source's register must not pass for the base of the batch.
+    for latest in [10, 20] {
+        let mut world = rolled_back_late(HOLDER);
+        let disk = Disk { collected: 0, survives: true, ..PULLED };
+        let mut source = Heir::with(disk, &outbid_history()).world;
+        source.store.acceptor.registers.entry(3).latest = Stamp(latest);
+        world.copy_from(&mut source);
+        assert!(!world.store.is_settled());
+        world.tell(In::CaughtUp(ReplicaCounts::ALL));
+        assert!(world.store.is_settled(), "{latest}");
+    }
+}
