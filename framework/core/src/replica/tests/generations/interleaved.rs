@@ -1,5 +1,6 @@
 //! Three heirs from any moments of one history copy each other, a record at a time and in any order.
 
+mod others;
 mod outbid;
 mod pages;
 
