@@ -157,13 +157,14 @@ impl IncomingHandoff {
         works.map(|(&partition, work)| work.describe(self.pages.turns.has(partition)))
     }
 
-    /// Whether a majority of the owners of `partition` lost their records at once.
+    /// Whether a majority of the owners of `partition` lost their records at once. For records with a smaller replica count,
+    /// only the owners that keep them count.
     #[must_use]
     pub fn was_forgotten(&self, partition: PartitionId) -> bool {
-        self.works.get(&partition).is_some_and(Work::was_forgotten)
+        self.works.get(&partition).and_then(Work::forgotten_owners).is_some()
     }
 
-    /// Whether an owner of `partition` that never lost its records has been copied.
+    /// Whether one of those owners that never lost its records has been copied.
     #[must_use]
     pub fn has_copied(&self, partition: PartitionId) -> bool {
         self.works.get(&partition).is_some_and(Work::has_copied)

@@ -417,6 +417,37 @@ fn records_that_lie_on_few_owners_are_copied_from_enough_of_those() {
 }
 
 #[test]
+fn the_loss_of_most_owners_of_a_smaller_replica_count_is_reported_by_those() {
+    // The replica count, this owner's place, the other owner that is lost, and what it reports.
+    for (n, place, lost, is_forgotten, has_copied) in [
+        (3, 0, 1, true, true),
+        (3, 0, 3, false, true),
+        (3, 3, 1, false, true),
+        (4, 0, 1, false, true),
+        (2, 1, 0, true, false),
+        (1, 0, 4, true, false),
+        (1, 1, 0, false, true),
+    ] {
+        let ring = sample::ring_with(1, 5, &["a", "b", "c", "d", "e"]);
+        let seat = ring.preference(PartitionId(0))[place];
+        let mut world = World::at(seat, ring, &[n], Settings::default());
+        world.want(FILL);
+        world.hear_recovering(lost, 7);
+        for _ in 0..20 {
+            let asked = (0..5).find(|it| world.asked.iter().any(|to| to.0 == world.owner(*it)));
+            match asked {
+                Some(owner) => world.answer(owner, Vec::new(), false, owner == lost),
+                None => world.pass(RETRY_PAUSE),
+            }
+        }
+        assert!(world.has_caught_up(), "{n} {place} {lost}");
+        let found =
+            (world.copying.was_forgotten(PartitionId(0)), world.copying.has_copied(PartitionId(0)));
+        assert_eq!(found, (is_forgotten, has_copied), "{n} {place} {lost}");
+    }
+}
+
+#[test]
 fn a_late_owner_has_no_records_that_lie_on_the_first_few() {
     let ring = sample::ring_with(1, 5, &["a", "b", "c", "d", "e"]);
     let mut world = World::at(ring.preference(PartitionId(0))[4], ring, &[3], Settings::default());

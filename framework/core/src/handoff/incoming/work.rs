@@ -7,6 +7,7 @@ use bytes::Bytes;
 use crate::actor::Instant;
 use crate::handoff::transfer::{Asking, Kind, Transfer, TransferBudget, Waits};
 use crate::id::{Epoch, NodeId, PartitionId, Seat};
+use crate::quorum::REPLICAS_MAX;
 use crate::rare::{Mark, reached};
 use crate::reconfiguration::node_status::Stranded;
 use crate::replica::{Generation, ReplicaCounts, Wants};
@@ -322,7 +323,9 @@ impl Work {
     }
 
     fn salvages(&self) -> bool {
-        self.wants.recover && self.was_forgotten() && !crate::planted!("one-page-is-salvaged")
+        self.wants.recover
+            && self.lost_among(self.owners) > self.owners / 2
+            && !crate::planted!("one-page-is-salvaged")
     }
 
     /// Whether no page request in flight is younger than `span`.
@@ -408,7 +411,7 @@ impl Work {
         let copying = count(|it| matches!(it.source, Source::Walking(_)));
         let unread = count(|it| it.source == Source::Recovering && it.salvage != Salvage::Done);
         let unknown = count(|it| it.source == Source::Unknown && !it.is_absent);
-        let lost = 1 + count(|it| it.was_recovering);
+        let lost = self.lost_among(owners);
         let has_waited = match self.wants.generation {
             Generation::Running if owners == self.owners => false,
             Generation::Beginning if owners == self.owners => unknown == 0,
@@ -428,16 +431,23 @@ impl Work {
         is_new
     }
 
-    /// Whether a majority of the owners, including this replica, were recovering at some time since
-    /// it started.
-    pub fn was_forgotten(&self) -> bool {
-        let others = self.others.iter().filter(|it| it.was_recovering).count();
-        1 + others > self.owners / 2
+    /// How many of the first `owners` owners, including this replica, were recovering at some time since it started.
+    fn lost_among(&self, owners: usize) -> usize {
+        1 + self.others.iter().filter(|it| it.place < owners && it.was_recovering).count()
     }
 
-    /// Whether another owner that had its records was copied.
+    /// The fewest owners that keep some records, include this replica, and have lost a majority.
+    pub fn forgotten_owners(&self) -> Option<usize> {
+        let counts = (1..=REPLICAS_MAX).filter(|n| self.known.contains(*n));
+        let mut owners = counts.map(|n| usize::from(n).min(self.owners));
+        owners.find(|&it| self.place.unwrap_or_default() < it && self.lost_among(it) > it / 2)
+    }
+
+    /// Whether another of those owners had its records, and was copied.
     pub fn has_copied(&self) -> bool {
-        self.others.iter().any(|it| it.source == Source::Copied && !it.was_recovering)
+        let owners = self.forgotten_owners().unwrap_or(self.owners);
+        let mut others = self.others.iter().filter(|it| it.place < owners);
+        others.any(|it| it.source == Source::Copied && !it.was_recovering)
     }
 
     /// The replica counts for which enough owners are copied that this replica holds every write
