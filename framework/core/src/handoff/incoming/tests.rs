@@ -447,6 +447,61 @@ fn the_loss_of_most_owners_of_a_smaller_replica_count_is_reported_by_those() {
     }
 }
 
+/// The first of five owners, just started. The replica counts `counts` are also in use.
+fn first_of_five(counts: &[u8]) -> World {
+    let ring = sample::ring_with(1, 5, &["a", "b", "c", "d", "e"]);
+    let seat = ring.preference(PartitionId(0))[0];
+    let mut world = World::at(seat, ring, counts, Settings::default());
+    world.want(FILL);
+    world
+}
+
+/// Answers requests for a while with empty pages, except that each owner in `lost` is recovering
+/// and has more than a page.
+fn answer_all(world: &mut World, lost: &[usize]) {
+    for _ in 0..20 {
+        match (0..5).find(|it| world.asked.iter().any(|to| to.0 == world.owner(*it))) {
+            Some(owner) if lost.contains(&owner) => {
+                world.answer(owner, vec![entry("k", 1, 10)], true, true);
+            }
+            Some(owner) => world.is_same(owner),
+            None => world.pass(RETRY_PAUSE),
+        }
+    }
+}
+
+#[test]
+fn the_loss_of_most_owners_of_a_smaller_replica_count_waits_for_no_salvage() {
+    let mut world = first_of_five(&[3]);
+    answer_all(&mut world, &[1]);
+    assert!(world.copying.was_forgotten(PartitionId(0)));
+    assert!(world.has_caught_up());
+}
+
+#[test]
+fn the_smallest_replica_count_that_is_lost_decides_whose_copy_counts() {
+    let mut world = first_of_five(&[1, 3]);
+    answer_all(&mut world, &[1]);
+    assert!(world.copying.was_forgotten(PartitionId(0)));
+    assert!(!world.copying.has_copied(PartitionId(0)), "the third owner never kept those of n = 1");
+}
+
+#[test]
+fn a_lost_owner_beyond_a_smaller_replica_count_does_not_end_the_wait_for_one_within() {
+    let mut world = first_of_five(&[3]);
+    world.hear_recovering(3, 7);
+    // The third owner is silent, and may have the only copy of a write to the first three.
+    let end = world.now.tick + GONE_AFTER * 2;
+    while world.now.tick < end {
+        let is_asked = |it: &usize| world.asked.iter().any(|to| to.0 == world.owner(*it));
+        match [1, 3, 4].into_iter().find(is_asked) {
+            Some(owner) => world.is_same(owner),
+            None => world.pass(RETRY_PAUSE),
+        }
+    }
+    assert!(!world.has_caught_up());
+}
+
 #[test]
 fn a_late_owner_has_no_records_that_lie_on_the_first_few() {
     let ring = sample::ring_with(1, 5, &["a", "b", "c", "d", "e"]);
