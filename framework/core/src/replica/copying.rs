@@ -112,9 +112,9 @@ impl ReplicaStore {
         Ok(())
     }
 
-    /// Whether this replica, which is no heir, leaves the register `n` of a recovering source alone. That source may be an
-    /// heir that has yet to judge its votes. Those that count come with the copies of owners that have caught up. Only a
-    /// register of fewer owners may have to do without such copies.
+    /// Whether a replica that is no heir ignores the register `n` of a recovering source. That source may be an heir with an
+    /// outdated batch. The replica gets the register later, from owners that have caught up. A register of fewer than all
+    /// owners is never ignored: its recovery may end without such a copy.
     fn waits_for_heirs(&self, n: u8) -> bool {
         let owners = self.place.ring().map(|ring| ring.owners(self.partition, ring.replicas()));
         self.provenance().generation != Epoch::NONE

@@ -52,7 +52,8 @@ pub struct NodeStats {
     pub partitions_lost: u64,
     /// Partitions where a majority of owners had lost their records when this node restarted, while
     /// the others still had some. Writes acknowledged only by that majority are lost. Counted only
-    /// if the node has records, or its data directory shows that it had some.
+    /// if the node has records, or its data directory shows that it had some. For records with a smaller
+    /// replica count, only the owners that keep them count.
     pub partitions_in_doubt: u64,
     /// Whether the node casts no votes because it cannot persist them.
     pub is_mute: bool,

@@ -436,7 +436,7 @@ impl Work {
         1 + self.others.iter().filter(|it| it.place < owners && it.was_recovering).count()
     }
 
-    /// The fewest owners that keep some records, include this replica, and have lost a majority.
+    /// The smallest replica count in use whose owners include this replica and have lost a majority, as a number of owners.
     pub fn forgotten_owners(&self) -> Option<usize> {
         let counts = (1..=REPLICAS_MAX).filter(|n| self.known.contains(*n));
         let mut owners = counts.map(|n| usize::from(n).min(self.owners));

@@ -272,7 +272,7 @@ fn change_layout(world: &mut World, ring: &Ring) {
     assert_eq!(world.store.place.wants().generation, Generation::Running);
 }
 
-/// What befalls one heir. Afterwards it is not in the layout with which its generation began.
+/// What happens to one heir. Afterwards it is not in the layout with which its generation began.
 #[derive(Clone, Copy, Debug)]
 enum Incident {
     Restart,
@@ -283,9 +283,7 @@ enum Incident {
     LateRollback,
 }
 
-type Befalls = Option<(usize, Incident)>;
-
-fn incidents() -> impl Strategy<Value = Befalls> {
+fn incidents() -> impl Strategy<Value = Option<(usize, Incident)>> {
     use Incident::*;
     prop::option::weighted(0.7, (0..3_usize, select(vec![Restart, Layout, Rollback, LateRollback])))
 }
@@ -295,24 +293,24 @@ fn heirs_after(
     mut disks: [Disk; 3],
     history: &History,
     steps: impl IntoIterator<Item = usize>,
-    befalls: Befalls,
+    incident: Option<(usize, Incident)>,
 ) -> [Heir; 3] {
-    if let Some((at, Incident::LateRollback)) = befalls {
+    if let Some((at, Incident::LateRollback)) = incident {
         disks[at].survives = true;
         return heirs_after(disks, history, Vec::new(), Some((at, Incident::Rollback)));
     }
     let mut heirs = disks.map(|disk| Heir::with(disk, history));
     copy(&mut heirs, steps);
-    match befalls {
+    match incident {
         None => {}
         Some((at, Incident::Layout)) => {
             let Heir { world, passes } = &mut heirs[at];
             change_layout(world, &world.ring.clone());
             *passes = Default::default();
         }
-        Some((at, incident)) => {
+        Some((at, kind)) => {
             heirs = restart(heirs, Some(at));
-            if matches!(incident, Incident::Rollback) {
+            if matches!(kind, Incident::Rollback) {
                 heirs[at].world.roll_back(3);
             }
         }
@@ -398,9 +396,9 @@ proptest! {
 
     #[test]
     fn all_end_in_the_latest_state(
-        (history, disks) in cases(), before in steps(), befalls in incidents(), after in steps(), majority in majorities()
+        (history, disks) in cases(), before in steps(), incident in incidents(), after in steps(), majority in majorities()
     ) {
-        let mut heirs = heirs_after(disks, &history, before, befalls);
+        let mut heirs = heirs_after(disks, &history, before, incident);
         copy(&mut heirs, after);
         finish(&mut heirs);
         let latest = history.state(disks.iter().map(|it| it.applied).max().unwrap());
@@ -413,9 +411,9 @@ proptest! {
 
     #[test]
     fn if_one_is_lost_meanwhile_the_others_go_on_from_a_state_of_the_history_or_say_that_they_may_not(
-        (history, disks) in cases(), before in steps(), befalls in incidents(), after in steps(), majority in majorities()
+        (history, disks) in cases(), before in steps(), incident in incidents(), after in steps(), majority in majorities()
     ) {
-        let (mut heirs, mut is_unchecked) = (heirs_after(disks, &history, before, befalls), false);
+        let (mut heirs, mut is_unchecked) = (heirs_after(disks, &history, before, incident), false);
         for (at, heir) in heirs.iter_mut().enumerate() {
             let absent = [heir.world.store.seat];
             let (_, loss) = heir.world.renew(if at == 0 { &absent } else { &[] });

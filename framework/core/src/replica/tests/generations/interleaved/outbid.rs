@@ -116,12 +116,12 @@ proptest! {
         disks in disks(),
         is_told in any::<bool>(),
         runs in prop::collection::vec((0..6_usize, 1..=6_usize), 0..10),
-        befalls in incidents(),
+        incident in incidents(),
         majority in majorities(),
     ) {
         let history = History { is_told, ..outbid_history() };
         let steps = runs.into_iter().flat_map(|(pass, steps)| vec![pass; steps]);
-        let mut heirs = heirs_after(disks, &history, steps, befalls);
+        let mut heirs = heirs_after(disks, &history, steps, incident);
         finish(&mut heirs);
         let values = settle(&mut heirs, majority);
         prop_assert!(history.allows(values), "{values:?}");
@@ -293,10 +293,10 @@ fn a_holder_that_learns_of_its_rollback_only_after_a_restart_judges_its_batch() 
 
 #[test]
 fn an_owner_that_is_no_heir_takes_no_batch_from_one_that_still_recovers() {
-    let (history, befalls) = (outbid_history(), Some((1, Incident::LateRollback)));
+    let (history, incident) = (outbid_history(), Some((1, Incident::LateRollback)));
     for collected in [0, 2] {
         let disks = [HOLDER, Disk { collected, ..PULLED }, PULLED];
-        let mut heirs = heirs_after(disks, &history, [], befalls);
+        let mut heirs = heirs_after(disks, &history, [], incident);
         let page = heirs[0].world.page(0);
         heirs[1].world.take(page);
         assert!(heirs[1].world.store.is_settled());
