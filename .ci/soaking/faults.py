@@ -88,7 +88,8 @@ class Cluster:
             time.sleep(0.3)
 
     def check(self, node: Node, is_after_loss: bool) -> list[str]:
-        return check_damage(*self.command(node, "check"), is_after_loss)
+        """A suspect key fails the check, unless a majority was lost. Even then it excuses no wrong reply."""
+        return check_damage(*self.command(node, "check", *["--accept"] * is_after_loss), is_after_loss)
 
     def snapshot(self) -> None:
         """Copies the directory of the next node to be rolled back, as a snapshot of its disk would."""

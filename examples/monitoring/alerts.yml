@@ -16,7 +16,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} fails more than 1 % of its requests"
       - alert: PeerRingDataLost
-        expr: peer_ring_partitions_lost + peer_ring_partitions_in_doubt > 0
+        expr: peer_ring_partitions_lost + peer_ring_partitions_in_doubt + peer_ring_partitions_suspect > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has found that writes were lost, or may be"

@@ -1,13 +1,14 @@
-//! `peer-ring check`: finds the damaged collections and queues of a running cluster, and repairs them.
+//! `peer-ring check`: finds the damaged collections and queues of a running cluster, and repairs them. It also
+//! names the keys that may be torn.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::time::Instant;
 
 use anyhow::anyhow;
 use bytes::Bytes;
 use clap::Args;
 use futures::stream::{self, TryStreamExt};
-use peer_ring_kv::check::{KeyRequest, KeyStatus, ListedKey};
+use peer_ring_kv::check::{KeyRequest, KeyStatus, ListedKey, SuspectKey};
 
 use crate::backup::is_among;
 use crate::backup::progress::{BackupProgress, key_in, keys};
@@ -29,6 +30,10 @@ result may lack elements, and may have some that were removed. It cannot be undo
 the key, consider restoring that. Commands on a key fail during its repair. An interrupted repair
 goes on when the command is run again.
 
+Where a majority was lost and no whole state was kept, each key is named as suspect: with the other
+keys of its hash tag, it may be in a state that it never had. The exit code is then 65 too. Correct or
+restore those keys, and run the command with --accept. They are then no longer named.
+
 All nodes must run a release that has this command.
 
 Examples:
@@ -41,6 +46,9 @@ pub struct CheckArgs {
     /// Rebuild each damaged key from what is left of it.
     #[arg(long)]
     repair: bool,
+    /// Name the suspect keys once more, and then take them as they are.
+    #[arg(long, conflicts_with = "namespace")]
+    accept: bool,
     #[command(flatten)]
     remote: RemoteNode,
 }
@@ -51,23 +59,34 @@ struct DamagedKey {
     key: Bytes,
 }
 
+/// What the walk over the partitions has found.
+#[derive(Default)]
+struct Findings {
+    collections: u64,
+    damaged: Vec<DamagedKey>,
+    suspects: u64,
+}
+
 /// Checks a cluster.
 ///
 /// # Errors
-/// A partition cannot be read, a node is of an earlier release, or damaged keys are left.
+/// A partition cannot be read, a node is of an earlier release, or damaged or suspect keys are left.
 pub fn check(options: &CheckArgs) -> Result<Exit, CommandFailure> {
     runtime()?.block_on(run(options))
 }
 
-async fn run(CheckArgs { namespace, repair, remote }: &CheckArgs) -> Result<Exit, CommandFailure> {
+async fn run(
+    CheckArgs { namespace, repair, accept, remote }: &CheckArgs,
+) -> Result<Exit, CommandFailure> {
     let began = Instant::now();
     let settings = remote.settings().await?;
     if let Some(unknown) = namespace.iter().find(|it| !is_among(it, &settings.namespaces)) {
         let known = settings.namespaces.join(", ");
         return Err(anyhow!("there is no namespace {unknown}; the namespaces are {known}").into());
     }
-    let ring = remote.ring().await?;
-    let (count, damaged) = find_damage(remote, ring.owners.len(), namespace).await?;
+    let (ring, seen) = (remote.ring().await?, remote.suspects().await?);
+    let Findings { collections: count, damaged, suspects } =
+        find_damage(remote, ring.owners.len(), namespace).await?;
     let after = remote.ring().await?;
     if (after.generation, after.cluster_id) != (ring.generation, ring.cluster_id) {
         let cause = anyhow!("the partitions have changed meanwhile; run the command again");
@@ -82,6 +101,22 @@ async fn run(CheckArgs { namespace, repair, remote }: &CheckArgs) -> Result<Exit
     for key in damaged.iter().filter(|_| *repair) {
         left -= u64::from(rebuild(remote, key).await?);
     }
+    let is_listed = !seen.suspects.is_empty();
+    if *accept && is_listed {
+        remote.accept(&seen).await?;
+        say(format_args!("accepted: {}", keys(suspects)));
+    } else if suspects > 0 {
+        let text = format!(
+            "{} may be torn; correct or restore them, and then run `peer-ring check --accept`",
+            keys(suspects)
+        );
+        if left == 0 {
+            return Err(anyhow!(text)).or_exit(Exit::Data);
+        }
+        say(text);
+    } else if is_listed && namespace.is_empty() {
+        say("the suspect partitions have no such key; `peer-ring check --accept` ends the alert");
+    }
     let advice = match repair {
         true => "delete such a key, or restore it from a backup",
         false => {
@@ -94,20 +129,24 @@ async fn run(CheckArgs { namespace, repair, remote }: &CheckArgs) -> Result<Exit
     }
 }
 
-/// Checks the partitions, several at a time. Returns the number of collections, and the damaged ones.
+/// Checks the partitions, several at a time.
 async fn find_damage(
     remote: &RemoteNode,
     partitions: usize,
     only: &[String],
-) -> Result<(u64, Vec<DamagedKey>), CommandFailure> {
+) -> Result<Findings, CommandFailure> {
     let progress = BackupProgress::new(partitions as u64, "partitions");
-    let (count, damaged) = (Cell::new(0), RefCell::new(Vec::new()));
+    let found = RefCell::new(Findings::default());
     let each = async |partition: usize| {
         for namespace in remote.namespaces_to_check(partition).await? {
             let mut from = (only.is_empty() || is_among(&namespace, only)).then_some(0);
             while let Some(slot) = from {
                 let page = remote.check_page(partition, &namespace, slot).await?;
-                count.update(|count| count + page.sound + page.others.len() as u64);
+                found.borrow_mut().collections += page.sound + page.others.len() as u64;
+                found.borrow_mut().suspects += page.suspects.len() as u64;
+                for SuspectKey { 0: key, .. } in &page.suspects {
+                    progress.say(format_args!("suspect: {}", key_in(&namespace, key)));
+                }
                 for ListedKey { key, kind, damage, .. } in page.others {
                     let damage = match damage {
                         None => damage_of(remote, &namespace, &key).await?,
@@ -116,7 +155,10 @@ async fn find_damage(
                     let Some(reason) = damage else { continue };
                     let named = key_in(&namespace, &key);
                     progress.say(format_args!("damaged: {kind} {named}: {reason}"));
-                    damaged.borrow_mut().push(DamagedKey { namespace: namespace.clone(), key });
+                    found
+                        .borrow_mut()
+                        .damaged
+                        .push(DamagedKey { namespace: namespace.clone(), key });
                 }
                 from = page.next;
             }
@@ -125,7 +167,7 @@ async fn find_damage(
         Ok::<_, CommandFailure>(())
     };
     stream::iter((0..partitions).map(Ok)).try_for_each_concurrent(REQUESTS_MAX, each).await?;
-    Ok((count.get(), damaged.into_inner()))
+    Ok(found.into_inner())
 }
 
 /// Repairs a key, checks it again, and says what has become of it. Returns whether it is sound.

@@ -75,6 +75,8 @@ struct StatusRow {
     partitions_lost: u64,
     /// Partitions for which only a minority of the owners still had records at that time.
     partitions_in_doubt: u64,
+    /// Partitions with hash tags that may be torn.
+    partitions_suspect: u64,
     /// The Unix time in seconds at which a certificate of the node expires first.
     certificate_expires_at: Option<u64>,
     /// Whether a file of certificates or users failed to reload.
@@ -184,6 +186,7 @@ async fn ask(node: NodeClient<'_>) -> Result<StatusRow, CommandFailure> {
         partitions_under_replicated: count("peer_ring_partitions_under_replicated"),
         partitions_lost: count("peer_ring_partitions_lost"),
         partitions_in_doubt: count("peer_ring_partitions_in_doubt"),
+        partitions_suspect: count("peer_ring_partitions_suspect"),
         certificate_expires_at: Some(count("peer_ring_certificate_expires_at_seconds"))
             .filter(|at| *at > 0),
         is_unfinalized: count("peer_ring_upgrade_unfinalized") > 0,
@@ -218,6 +221,12 @@ impl StatusRow {
                 "in doubt: {} of {address}: a majority of the owners had lost all or the last of \
                  their records; writes that the others had missed are lost, if there were any",
                 partitions(self.partitions_in_doubt)
+            ));
+        }
+        if self.partitions_suspect > 0 {
+            lines.push(format!(
+                "suspect: {}, according to {address}: keys may be torn; `peer-ring check` names them",
+                partitions(self.partitions_suspect)
             ));
         }
         let soon = (UNIX_EPOCH.elapsed().unwrap_or_default() + EXPIRY_WARNING).as_secs();
@@ -358,6 +367,7 @@ peer_ring_link_wire_version{peer=\"n3\",lane=\"foreground\"} 1
             partitions_under_replicated: 3,
             partitions_lost: 1_024,
             partitions_in_doubt: 7,
+            partitions_suspect: 1,
             certificate_expires_at: None,
             is_unfinalized: false,
             has_invalid_files: false,
@@ -378,6 +388,7 @@ h:2      -        -            -        -      -          -  -        no answer
             "{warnings:?}"
         );
         assert!(warnings[2].starts_with("in doubt: 7 partitions of h:1"), "{warnings:?}");
+        assert!(warnings[3].starts_with("suspect: 1 partition, according to h:1"), "{warnings:?}");
         assert_eq!(table(&[status], &["h:2"]), expected);
     }
 }

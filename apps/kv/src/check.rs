@@ -33,9 +33,19 @@ pub struct CheckedPage {
     pub sound: u64,
     /// The damaged ones, and the large ones, which are not checked yet.
     pub others: Vec<ListedKey>,
+    /// All its keys, of any type, if the ring lists them as [suspects](peer_ring::core::ring::Suspects).
+    #[serde(default)]
+    pub suspects: Vec<SuspectKey>,
     /// The slot at which the next page starts; `None` after the last page.
     pub next: Option<u64>,
 }
+
+/// A key whose hash tag may be in a state that it never had. In JSON, it is in Base64.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SuspectKey(
+    #[serde(serialize_with = "to_base64", deserialize_with = "from_base64")] pub Bytes,
+);
 
 /// A collection that is not known to be sound.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -117,6 +127,11 @@ pub(crate) async fn page(
 ) -> Result<CheckedPage, Failure> {
     let stored = export::stored(handle, namespace, start, from).await?;
     let mut page = CheckedPage { next: stored.next, ..CheckedPage::default() };
+    let ring = handle.view().ring.clone();
+    if ring.is_some_and(|it| it.is_suspect(namespace.configured_name(), it.partition(start))) {
+        page.suspects = stored.entries.iter().map(|it| SuspectKey(it.key.clone())).collect();
+        page.suspects.dedup();
+    }
     for head in stored.entries {
         let Some(kind) = Kind::of(&head.value) else { continue };
         let is_small = collection::bytes_of(&head.value) <= SMALL_BYTES_MAX;

@@ -31,6 +31,7 @@ mod page;
 mod place;
 mod pull;
 mod room;
+mod suspect;
 mod sweep;
 mod table;
 mod transfer_request;
@@ -357,10 +358,10 @@ impl ReplicaStore {
         if ring.has_generations() {
             self.note_deletes();
         }
-        if self.place.set_ring(Arc::clone(&ring), self.may_hold_obsolete()) {
-            if before.is_none() {
-                self.resume_checkpoint();
-            }
+        let has_new_layout = self.place.set_ring(Arc::clone(&ring), self.may_hold_obsolete());
+        self.follow_tracking(before.is_none());
+        before.iter().for_each(|before| self.recount_suspects(&ring, before));
+        if has_new_layout {
             self.checkpointer.restart();
             let is_recovered = self.provenance().generation != ring.generation(self.partition)
                 || before.as_ref().is_some_and(|it| ring.is_recovered_since(it));
@@ -384,6 +385,7 @@ impl ReplicaStore {
             out.push(Out::Wants(self.place.wants()));
             out.push(Out::Orphaned(self.is_orphaned()));
         }
+        self.report_suspects(out);
     }
 
     fn drop_all(&mut self, out: &mut Outbox<Out>) {
@@ -469,6 +471,10 @@ impl Actor for ReplicaStore {
             In::Pulled { from, id, response } => {
                 let state = self.pulled(now, from, response, out);
                 out.push(Out::Pulled { id, state });
+            }
+            In::Forgotten(counts) => {
+                self.suspect_forgotten(counts, out);
+                self.report_suspects(out);
             }
             In::CaughtUp(counts) => {
                 self.drop_outdated_batches();

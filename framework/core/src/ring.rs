@@ -12,7 +12,7 @@
 //! ring settles with the new lists. A cancelled move settles with the old ones.
 //!
 //! A ring also has a [`Shape`]: its namespaces and its number of partitions. `reshape.rs` changes that.
-//! Its [`Lineage`] holds the feature level, and the generations of the partitions.
+//! Its [`Lineage`] holds the feature level, the generations of the partitions, and the [`Suspects`].
 
 pub mod balanced;
 mod blueprint;
@@ -38,6 +38,7 @@ mod shape;
 #[cfg(test)]
 mod story;
 pub mod strategy;
+mod suspects;
 mod terms;
 #[cfg(test)]
 mod tests;
@@ -63,6 +64,8 @@ pub use shape::{
     Shape,
 };
 pub use strategy::Strategy;
+pub use suspects::Suspects;
+pub(crate) use suspects::UNDEFINED;
 
 /// The assignment of partitions to members at one epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]

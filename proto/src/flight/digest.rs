@@ -85,6 +85,10 @@ impl Digested for ShardOut {
                 put_stranded(into, stranded);
             }
             Self::Report(Report::Written) => into.push(14),
+            Self::Report(Report::Suspect { epoch, partition, counts }) => {
+                into.push(15);
+                put_shown(into, format_args!("{epoch} {partition} {counts:?}"));
+            }
             Self::Lost(partition, loss) => {
                 into.push(13);
                 put_shown(into, format_args!("{partition} {loss:?}"));

@@ -12,6 +12,7 @@ use peer_ring_core::key::Key;
 use peer_ring_core::membership::{Fact, Sighting};
 use peer_ring_core::peer::{Lane, Message};
 use peer_ring_core::reconfiguration::node_status::{Progress, Report, Stranded};
+use peer_ring_core::replica::ReplicaCounts;
 use peer_ring_core::storage::Loaded;
 use peer_ring_core::wiring::{ControlIn, ShardIn};
 use prost::Message as _;
@@ -56,6 +57,8 @@ mod kind {
     pub(super) const STRANDED: u8 = 26;
     pub(super) const FINALIZE: u8 = 27;
     pub(super) const WRITTEN: u8 = 28;
+    pub(super) const SUSPECT: u8 = 29;
+    pub(super) const ACCEPT_SUSPECTS: u8 = 30;
 }
 
 /// An input that can be recorded.
@@ -103,6 +106,17 @@ impl Recorded for ControlIn {
                 put_stranded(into, stranded);
             }
             Self::Shard { index, report: Report::Written } => into.extend([kind::WRITTEN, *index]),
+            Self::Shard { index, report: Report::Suspect { epoch, partition, counts } } => {
+                into.extend([kind::SUSPECT, *index]);
+                put_u64(into, epoch.0);
+                put_u32(into, partition.0.into());
+                put_u32(into, counts.bits());
+            }
+            Self::AcceptSuspects { caller, epoch } => {
+                into.push(kind::ACCEPT_SUSPECTS);
+                put_u64(into, caller.0);
+                put_u64(into, epoch.0);
+            }
             Self::Finalize { caller } => {
                 into.push(kind::FINALIZE);
                 put_u64(into, caller.0);
@@ -286,6 +300,14 @@ fn take_stranded(cursor: &mut Cursor) -> Result<Stranded, FlightError> {
     Ok(Stranded { partition, layout_epoch, absent })
 }
 
+fn take_suspect(cursor: &mut Cursor) -> Result<Report, FlightError> {
+    let epoch = Epoch(cursor.u64("epoch")?);
+    let Ok(partition) = cursor.u32("partition")?.try_into().map(PartitionId) else {
+        return cursor.wrong("partition");
+    };
+    Ok(Report::Suspect { epoch, partition, counts: ReplicaCounts::of_bits(cursor.u32("counts")?) })
+}
+
 fn put_ask(into: &mut Vec<u8>, ask: &Ask) {
     let Ask { app, key, plan, namespace, defined_at, command, timeout } = ask;
     into.extend_from_slice(&app.0.to_le_bytes());
@@ -363,6 +385,13 @@ fn take_control(cursor: &mut Cursor, kind: u8) -> Result<ControlIn, FlightError>
             ControlIn::Shard { index, report: Report::Stranded(take_stranded(cursor)?) }
         }
         kind::WRITTEN => ControlIn::Shard { index: cursor.u8("shard")?, report: Report::Written },
+        kind::SUSPECT => {
+            ControlIn::Shard { index: cursor.u8("shard")?, report: take_suspect(cursor)? }
+        }
+        kind::ACCEPT_SUSPECTS => {
+            let caller = CallerId(cursor.u64("caller")?);
+            ControlIn::AcceptSuspects { caller, epoch: Epoch(cursor.u64("epoch")?) }
+        }
         kind::FINALIZE => ControlIn::Finalize { caller: CallerId(cursor.u64("caller")?) },
         kind::ORDER => {
             let caller = CallerId(cursor.u64("caller")?);

@@ -896,6 +896,14 @@ pub struct Ring {
     /// For the last 256 rings before it, the latest first, the low 32 bits of the fingerprint, little-endian.
     #[prost(bytes = "bytes", tag = "21")]
     pub ancestors: ::prost::bytes::Bytes,
+    /// The namespaces and partitions that may be torn, by replica count: the postcard of a map. Empty if there are none.
+    #[prost(bytes = "bytes", tag = "22")]
+    pub suspects: ::prost::bytes::Bytes,
+    /// The last ring that one node has decided alone, and the identity of that node's votes. Zero if there is none.
+    #[prost(uint64, tag = "23")]
+    pub imposed_at: u64,
+    #[prost(fixed64, tag = "24")]
+    pub imposed_by: u64,
 }
 /// The namespaces of a ring, and how far a change of them or of its partitions is.
 #[derive(Clone, PartialEq, ::prost::Message)]

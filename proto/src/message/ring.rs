@@ -10,7 +10,7 @@ use std::iter;
 use bytes::{Buf, Bytes};
 use peer_ring_core::actor::Wall;
 use peer_ring_core::app;
-use peer_ring_core::id::{ClusterId, Epoch, Seat};
+use peer_ring_core::id::{ClusterId, Epoch, NodeId, Seat};
 use peer_ring_core::key::Partitions;
 use peer_ring_core::quorum::REPLICAS_MAX;
 use peer_ring_core::ring::{Layout, Lineage, Member, Parts, Reason, Ring, Shape, Strategy};
@@ -33,7 +33,9 @@ const AGREED_MAX: usize = 1 << 16;
 
 /// Encodes a ring.
 pub(crate) fn encode(ring: &Ring) -> Bytes {
-    let Lineage { level, generations, absent, dropped, ancestors, .. } = ring.lineage();
+    let Lineage { level, generations, absent, dropped, ancestors, suspects, imposed, .. } =
+        ring.lineage();
+    let (imposed_at, imposed_by) = imposed.map_or((0, 0), |(at, by)| (at.0, by.0));
     let absent = absent.iter().flat_map(|(seat, epoch)| [seat.0, epoch.0]);
     let ring = wire::Ring {
         level: *level,
@@ -41,6 +43,9 @@ pub(crate) fn encode(ring: &Ring) -> Bytes {
         absent: absent.flat_map(u64::to_le_bytes).collect(),
         dropped: if dropped.is_empty() { Bytes::new() } else { app::encode(dropped) },
         ancestors: ancestors.iter().flat_map(|it| it.to_le_bytes()).collect(),
+        suspects: if suspects.is_empty() { Bytes::new() } else { app::encode(suspects) },
+        imposed_at,
+        imposed_by,
         ..ring.to_parts().into()
     };
     ring.encode_to_vec().into()
@@ -52,9 +57,11 @@ pub(crate) fn decode(bytes: Bytes, limits: &WireLimits) -> Result<Ring, WireErro
     let ring = wire::Ring::decode(bytes).map_err(|error| WireError::malformed("a ring", &error))?;
     let (level, generations, mut absent, dropped) =
         (ring.level, ring.generations.clone(), ring.absent.clone(), ring.dropped.clone());
-    let ancestors = ring.ancestors.clone();
+    let (ancestors, suspects) = (ring.ancestors.clone(), ring.suspects.clone());
+    let imposed =
+        (ring.imposed_at > 0).then_some((Epoch(ring.imposed_at), NodeId(ring.imposed_by)));
     let (parts, mut lineage) = (Parts::try_from(ring)?, Lineage::default());
-    lineage.level = level;
+    (lineage.level, lineage.imposed) = (level, imposed);
     if !generations.is_empty() {
         lineage.generations = to_since(parts.epoch, parts.partitions, generations)?;
     }
@@ -65,6 +72,9 @@ pub(crate) fn decode(bytes: Bytes, limits: &WireLimits) -> Result<Ring, WireErro
     let malformed = |detail| WireError::Malformed { what: "a ring", detail };
     if !dropped.is_empty() {
         lineage.dropped = app::decode(&dropped).map_err(|error| malformed(error.to_string()))?;
+    }
+    if !suspects.is_empty() {
+        lineage.suspects = app::decode(&suspects).map_err(|error| malformed(error.to_string()))?;
     }
     lineage.ancestors = ancestors.as_chunks().0.iter().copied().map(u32::from_le_bytes).collect();
     let ring = Ring::from_parts(parts).and_then(|ring| ring.with_lineage(lineage));

@@ -13,7 +13,7 @@ use peer_ring_core::reconfiguration::witness::{Doubts, Fork, Ledger, Reading, Ru
 use peer_ring_core::ring::{
     Definition, Definitions, Goal, Partitioning, Parts, Reason, Ring, Shape,
 };
-use peer_ring_core::ring::{FEATURE_LEVEL, Lineage};
+use peer_ring_core::ring::{FEATURE_LEVEL, Lineage, Suspects};
 use peer_ring_proto::hello::Protocols;
 use peer_ring_proto::{WireLimits, WireVersion, decode, encode, kept};
 
@@ -156,11 +156,18 @@ fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
     let descendant = state.ring.as_ref().map(|ring| Arc::new(ring.hold(Wall(1), true)));
     let mut descended = State { ring: descendant, ..state.clone() };
     descended.ledger.doubts.undefined.insert("forked".to_owned());
+    let ring = Ring::clone(state.ring.as_ref().unwrap());
+    let (mut lineage, mut group) = (ring.lineage().clone(), Suspects::default());
+    (group.namespaces, group.partitions) = (["torn".to_owned()].into(), [1].into());
+    (lineage.suspects, lineage.imposed) = ([(3, group)].into(), Some((Epoch(2), NodeId(17))));
+    let suspecting =
+        State { ring: Some(ring.with_lineage(lineage).unwrap().into()), ..state.clone() };
     let samples = [
         ("testimony", encode(&testimony, WireVersion::V6)),
         ("kept", kept::encode(who, &state)),
         ("doubts", kept::encode(who, &doubting)),
         ("ancestors", kept::encode(who, &descended)),
+        ("suspects", kept::encode(who, &suspecting)),
     ];
     let golden = crate::golden::file("level", &samples);
     assert_eq!(golden, samples.map(|(word, bytes)| (word.to_owned(), bytes)));
@@ -168,4 +175,5 @@ fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
     assert_eq!((golden[1].1[14], kept::decode(golden[1].1.clone())), (4, Ok((who, state))));
     assert_eq!(kept::decode(golden[2].1.clone()), Ok((who, doubting)));
     assert_eq!(kept::decode(golden[3].1.clone()), Ok((who, descended)));
+    assert_eq!(kept::decode(golden[4].1.clone()), Ok((who, suspecting)));
 }

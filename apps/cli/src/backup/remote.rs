@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::anyhow;
 use bytes::Bytes;
 use clap::Args;
-use peer_ring::admin::api::{ErrorBody, RingReport};
+use peer_ring::admin::api::{ErrorBody, RingReport, SuspectList};
 use peer_ring_kv::backup::{Page, Restored, StoreSettings};
 use peer_ring_kv::check::{CheckedPage, KeyRequest, KeyStatus};
 use peer_ring_kv::namespace::{NamespaceList, NamespaceReport};
@@ -28,6 +28,7 @@ const TRANSIENT: [u16; 5] = [408, 429, 502, 503, 504];
 
 /// How the routes of a check begin.
 const CHECK: &str = "/v1/check";
+const SUSPECTS: &str = "/v1/ring/suspects";
 
 /// The node through which the cluster is read or written.
 #[derive(Clone, Debug, Args)]
@@ -56,6 +57,16 @@ impl RemoteNode {
     /// The current ring.
     pub async fn ring(&self) -> Result<RingReport, CommandFailure> {
         self.ask("GET", "/v1/ring", &[], json).await
+    }
+
+    /// The suspects of the current ring.
+    pub async fn suspects(&self) -> Result<SuspectList, CommandFailure> {
+        self.ask("GET", SUSPECTS, &[], json).await
+    }
+
+    /// Takes the suspects off the ring, unless they are others than those that were `seen`.
+    pub async fn accept(&self, seen: &SuspectList) -> Result<(), CommandFailure> {
+        self.whom.post("/v1/ring/accept", &serde_json::to_string(seen)?).await.map(drop)
     }
 
     /// The settings of all namespaces; none from a release that does not list them.
@@ -158,7 +169,7 @@ impl RemoteNode {
                     rejection(status, &body)
                 }
                 Ok(NodeAnswer { status: 404, body })
-                    if path.starts_with(CHECK) && is_unknown_route(&body) =>
+                    if (path.starts_with(CHECK) || path == SUSPECTS) && is_unknown_route(&body) =>
                 {
                     let cause = anyhow!(
                         "{address} runs a release that cannot check collections; upgrade all nodes first"

@@ -1,5 +1,6 @@
-//! Damaged collections are named, left out of a backup, and repaired.
+//! Damaged collections are named, left out of a backup, and repaired. Keys that may be torn are named too.
 
+use std::collections::BTreeSet;
 use std::ops::{Bound, ControlFlow};
 
 use peer_ring::{App, Config, Key, Node, Plan, Records};
@@ -186,4 +187,48 @@ fn a_check_needs_the_right_to_read_and_a_repair_the_right_to_write() {
     for body in ["", r#"{"key": "?"}"#, r#"{"key": "aw==", "cursor": "/w=="}"#] {
         assert_eq!(status(&reader, "verify", body), 400, "{body}");
     }
+}
+
+#[test]
+fn keys_that_may_be_torn_are_named_by_every_node_until_they_are_accepted() {
+    let mut cluster = Growing::new(
+        "ring: {bootstrap_expect: 3, partitions: 8}\ndata: {directory: '{folder}/{at}'}\n\
+         transfers: {fill_all_owners: true}\nnamespaces: {default: {}, single: {n: 1}}",
+    );
+    (0..3).for_each(|at| cluster.launch(at));
+    cluster.wait_replicated();
+    for (key, namespace) in (0..40).flat_map(|key| [(key, "default"), (key, "single")]) {
+        let put = cluster.client(0).put(&format!("/v1/kv/{namespace}/k{key}"), "v");
+        assert_eq!(put.unwrap().status, 204);
+    }
+    expect(&cluster, "repair", 0, &[]);
+    cluster.wait_replicated();
+    expect(&cluster, "check --accept", 0, &["damaged: 0"]);
+    let is_first_at_n3 = |key: &usize| {
+        let owners = cluster.client(0).get(&format!("/v1/ring/owners/k{key}")).unwrap();
+        owners.body.contains(r#""owners":["n3""#)
+    };
+    let of_n3 = (0..40).filter(is_first_at_n3).map(|key| format!(r#"suspect: "k{key}" in single"#));
+    let wanted = BTreeSet::from_iter(of_n3);
+
+    cluster.kill(2);
+    std::fs::remove_dir_all(cluster.config(2).with_file_name("3")).unwrap();
+    grow(&mut cluster, 2);
+    (0..3).for_each(|at| cluster.kill(at));
+    (0..3).for_each(|at| cluster.launch(at));
+    cluster.wait_replicated();
+    expect(&cluster, "status", 0, &["suspect: "]);
+    expect(&cluster, "ring apply --partitions 16", 0, &[]);
+    cluster.wait_replicated();
+    let said = expect(&cluster, "check", 65, &["may be torn", "--accept"]);
+    let named = said.lines().filter(|it| it.starts_with("suspect: ")).map(str::to_owned);
+    assert_eq!(BTreeSet::from_iter(named), wanted);
+    expect(&cluster, "check --namespace default", 0, &[]);
+
+    let unseen = cluster.client(1).post("/v1/ring/accept", r#"{"suspects": []}"#).unwrap();
+    assert_eq!(unseen.status, 409, "{unseen:?}");
+    expect(&cluster, "check --accept", 0, &[&format!("accepted: {} keys", wanted.len())]);
+    cluster.wait_replicated();
+    assert!(!expect(&cluster, "check", 0, &[]).contains("suspect"));
+    assert_eq!(cluster.metric(2, "peer_ring_partitions_suspect"), Some(0));
 }

@@ -265,7 +265,16 @@ impl Apps {
     /// The union of all apps' [`App::replica_counts`].
     #[must_use]
     pub fn replica_counts(&self) -> BTreeSet<u8> {
-        self.0.iter().flat_map(|(_, app)| app.replica_counts()).collect()
+        self.replica_counts_of(|_| true)
+    }
+
+    /// The same for the apps that are `chosen`.
+    pub(crate) fn replica_counts_of(&self, chosen: impl Fn(AppId) -> bool) -> BTreeSet<u8> {
+        self.0
+            .iter()
+            .filter(|(id, _)| chosen(*id))
+            .flat_map(|(_, app)| app.replica_counts())
+            .collect()
     }
 
     /// The union of all apps' [`App::agreed_namespaces`].

@@ -8,7 +8,7 @@ use crate::actor::Instant;
 use crate::change::{Ballot, Batch, Previous, Receipts, Slot};
 use crate::hlc::Stamp;
 use crate::id::RequestId;
-use crate::replica::{Provenance, Watermark};
+use crate::replica::{Provenance, ReplicaCounts, Watermark};
 use crate::short::ShortBytes;
 
 /// The first byte of persisted registers.
@@ -195,6 +195,9 @@ impl Registers {
         let rare = (provenance.repaired, provenance.is_heir);
         let bytes = bytes.and_then(|it| match tail {
             _ if is_usual => Ok(it),
+            _ if !provenance.suspect.is_none() => {
+                postcard::to_extend(&(provenance, tail, rare, provenance.suspect.bits()), it)
+            }
             _ if rare != Default::default() => postcard::to_extend(&(provenance, tail, rare), it),
             (Watermark::NONE, false, false) => postcard::to_extend(&provenance, it),
             _ => postcard::to_extend(&(provenance, tail), it),
@@ -213,13 +216,15 @@ impl Registers {
         let ((deleted_below, had_registers), rest) =
             postcard::take_from_bytes(rest).unwrap_or_default();
         let (predates_merge, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let (repaired, is_heir) = postcard::from_bytes(rest).unwrap_or_default();
+        let ((repaired, is_heir), rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let suspect = ReplicaCounts::of_bits(postcard::from_bytes(rest).unwrap_or_default());
         let provenance = Provenance {
             deleted_below,
             had_registers,
             predates_merge,
             repaired,
             is_heir,
+            suspect,
             ..provenance
         };
         (Self(registers), provenance)
@@ -313,6 +318,10 @@ mod tests {
             (Provenance { predates_merge: true, ..of(Checkpoint::Whole) }, &[0, 0, 0, 0, 1]),
             (Provenance { repaired: Stamp(7), ..of(Checkpoint::Whole) }, &[0, 0, 0, 0, 0, 7, 0]),
             (Provenance { is_heir: true, ..of(Checkpoint::Whole) }, &[0, 0, 0, 0, 0, 0, 1]),
+            (
+                Provenance { suspect: ReplicaCounts::only(3), ..of(Checkpoint::Whole) },
+                &[0, 0, 0, 0, 0, 0, 0, 8],
+            ),
         ] {
             let value = Registers::default().encode(Watermarks::NONE.encode().into(), provenance);
             assert_eq!(value[Watermarks::BYTES..], [&[FORMAT, 0, 5], end].concat());

@@ -164,6 +164,12 @@ impl IncomingHandoff {
         self.works.get(&partition).and_then(Work::forgotten_owners).is_some()
     }
 
+    /// Those of `counts` that have lost a majority of their owners in `partition`, and get no generation for that.
+    #[must_use]
+    pub fn forgotten_among(&self, partition: PartitionId, counts: ReplicaCounts) -> ReplicaCounts {
+        self.works.get(&partition).map_or(ReplicaCounts::NONE, |it| it.forgotten_among(counts))
+    }
+
     /// Whether one of those owners that never lost its records has been copied.
     #[must_use]
     pub fn has_copied(&self, partition: PartitionId) -> bool {

@@ -1,6 +1,7 @@
 //! The status that a node sends to every peer, on each change and periodically.
 
 use crate::id::{ClusterId, Epoch, PartitionId, Seat};
+use crate::replica::ReplicaCounts;
 use crate::ring::Member;
 
 /// A node's self-reported status.
@@ -84,6 +85,15 @@ pub enum Report {
     Written,
     /// A partition cannot go on without a new generation.
     Stranded(Stranded),
+    /// The next ring must list further [suspects](crate::ring::Suspects).
+    Suspect {
+        /// The ring that lacks them.
+        epoch: Epoch,
+        /// Where they are.
+        partition: PartitionId,
+        /// The replica counts of their namespaces.
+        counts: ReplicaCounts,
+    },
 }
 
 /// A partition of which a majority of the owners is recovering.

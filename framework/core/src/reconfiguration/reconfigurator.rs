@@ -37,6 +37,7 @@ use crate::reconfiguration::policy::{
     self, Change, History, OrderRefused, Past, PeerStatuses, Plan,
 };
 use crate::reconfiguration::witness::{Reading, Witness};
+use crate::replica::ReplicaCounts;
 use crate::ring::{Definitions, Member, Ring};
 use crate::wiring::ControlSettings;
 use orders::Waiting;
@@ -66,6 +67,10 @@ pub struct Reconfigurator {
     progress: Vec<Progress>,
     /// The partitions that wait for a generation, each with the shard that has said so.
     stranded: BTreeMap<PartitionId, (u8, Stranded)>,
+    /// The suspects that the shards have reported under the current ring.
+    suspects: BTreeMap<PartitionId, ReplicaCounts>,
+    /// See [`Reconfigurator::forgotten_partitions`].
+    forgotten: Option<usize>,
     /// The targets of the partitions that are moving in the current ring.
     targets: BTreeSet<Seat>,
     /// Since when each member has been unreachable for a majority of the voters.
@@ -128,6 +133,8 @@ impl Reconfigurator {
             known,
             progress: vec![Progress::default(); usize::from(shards)],
             stranded: BTreeMap::new(),
+            suspects: BTreeMap::new(),
+            forgotten: None,
             targets: BTreeSet::new(),
             down_since: BTreeMap::new(),
             watched_at: Instant::default(),
@@ -319,6 +326,9 @@ impl Reconfigurator {
                     self.stranded.insert(stranded.partition, (index, stranded));
                 }
             }
+            Report::Suspect { epoch, partition, counts } => {
+                self.suspects.extend((epoch == self.epoch()).then_some((partition, counts)));
+            }
             Report::OtherRing(peer) => self.compare_rings(now, peer, out),
         }
     }
@@ -410,11 +420,12 @@ impl Actor for Reconfigurator {
             }
             In::Testimony { from, testimony } => self.hear_testimony(now, from, &testimony, out),
             In::NodeStatus(status) => return self.heard_status(now, status, out),
-            In::Ring(ring) => self.learn(now, &ring, out),
+            In::Ring(ring) => self.hear_ring(now, &ring, out),
             In::Paxos { from, word } => self.hear(now, from, word, out),
             In::Shard { index, report } => self.report(now, index, report, out),
             In::Order { caller, order } => self.order(now, caller, order, out),
             In::Finalize { caller } => self.finalize(now, caller, out),
+            In::AcceptSuspects { caller, epoch } => self.accept_suspects(now, caller, epoch, out),
             In::Persisted(number) => self.kept(now, number, out),
             In::Unkept(is_unkept) => {
                 self.known.own_mut().is_unkept = is_unkept;

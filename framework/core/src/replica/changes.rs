@@ -83,7 +83,7 @@ impl ReplicaStore {
     pub(super) fn note_marks_and_registers(&mut self) {
         self.acceptor.is_dirty = false;
         if self.changes.is_some() {
-            let (marks, provenance) = (self.collector.marks, self.checkpointer.provenance);
+            let (marks, provenance) = (self.collector.marks, self.provenance_to_persist());
             let value = self.acceptor.registers.encode(marks.encode().into(), provenance);
             let record = Record { freshness: Freshness::NONE, value: Some(value.into()) };
             self.note(|| Entry { key: Bytes::from_static(Watermarks::KEY), record });

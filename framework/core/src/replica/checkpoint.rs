@@ -33,7 +33,9 @@ use crate::id::{Epoch, Seat};
 use crate::peer::Entry;
 use crate::record::{Freshness, RecordRef};
 use crate::replica::table::RECORD_OVERHEAD_BYTES;
-use crate::replica::{HeldRecord, HeldValue, Out, Packed, ReplicaStore, Watermark, Watermarks};
+use crate::replica::{
+    HeldRecord, HeldValue, Out, Packed, ReplicaCounts, ReplicaStore, Watermark, Watermarks,
+};
 use crate::storage::Change;
 
 /// What the key of an image begins with, before the record's table key. No app has this id.
@@ -43,7 +45,7 @@ const PAUSE_MIN: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// What a replica's agreed records are a state of. The fields and their order are a persisted format. Serde skips the last
-/// five: [`Registers`](crate::change::Registers) append them, and leave out defaults at the end.
+/// six: [`Registers`](crate::change::Registers) append them, and leave out defaults at the end.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Provenance {
     /// The partition's [generation](crate::ring::Ring::generation).
@@ -68,6 +70,9 @@ pub struct Provenance {
     /// Whether the replica is an heir of its generation that has yet to catch up.
     #[serde(skip)]
     pub is_heir: bool,
+    /// The replica counts of the [suspects](crate::ring::Suspects) that its ring does not list yet.
+    #[serde(skip)]
+    pub suspect: ReplicaCounts,
 }
 
 /// The last whole state of a replica.
@@ -78,7 +83,8 @@ pub enum Checkpoint {
     Whole,
     /// The records up to this stamp, with their images in the place of those that are replaced.
     Upto(Stamp),
-    /// It is not known. There was no memory for its images, or the replica was filled while changes went on.
+    /// It is not known. There was no memory for its images, the replica was filled while changes went on, its disk is
+    /// damaged, or it has kept no checkpoints until now.
     Unknown,
 }
 
@@ -91,6 +97,8 @@ pub(super) struct Checkpointer {
     image_bytes: u64,
     /// Whether the values of images are only on disk.
     pub evicts: bool,
+    /// Whether the records may have lost their wholeness unnoticed.
+    is_untracked: bool,
     /// The latest stamp that the table has held, and that a repair has brought.
     pub newest: Stamp,
     ahead: Stamp,
@@ -344,8 +352,47 @@ impl ReplicaStore {
         }
     }
 
+    /// Notes that some of its records were found damaged, before its first ring.
+    pub fn note_damage(&mut self) {
+        self.checkpointer.is_untracked = true;
+    }
+
+    /// Follows whether it keeps checkpoints under a new ring, which may be its first. If it begins to, it knows no whole
+    /// state until pulls show one.
+    pub(super) fn follow_tracking(&mut self, is_first: bool) {
+        let keeps = self.keeps_checkpoints();
+        let was_untracked = std::mem::replace(&mut self.checkpointer.is_untracked, !keeps);
+        let begins =
+            was_untracked && keeps && (self.knows_of_changes() || !self.table.stats().is_empty());
+        if begins {
+            self.set_checkpoint(Checkpoint::Unknown);
+        } else if self.lacks_exchange() && self.provenance().checkpoint == Checkpoint::Unknown {
+            // The disk says so all the while.
+            self.checkpointer.provenance.checkpoint = Checkpoint::Whole;
+        } else if self.lacks_exchange() {
+            self.acceptor.is_dirty |= !was_untracked && self.knows_of_changes();
+        }
+        if begins || is_first {
+            self.resume_checkpoint();
+        }
+    }
+
+    /// Its provenance for the disk. The node may start again with the exchange on.
+    pub(super) fn provenance_to_persist(&self) -> Provenance {
+        let own = self.provenance();
+        if self.lacks_exchange() {
+            Provenance { checkpoint: Checkpoint::Unknown, ..own }
+        } else {
+            own
+        }
+    }
+
+    fn lacks_exchange(&self) -> bool {
+        !self.collector.is_on() && self.place.ring().is_some_and(|ring| ring.has_generations())
+    }
+
     /// Goes on with a checkpoint that was persisted or inherited. What had been proved is forgotten.
-    pub(super) fn resume_checkpoint(&mut self) {
+    fn resume_checkpoint(&mut self) {
         let Checkpointer { provenance, newest, .. } = self.checkpointer;
         if provenance.checkpoint != Checkpoint::Whole {
             (self.checkpointer.has_gap, self.checkpointer.ahead) =

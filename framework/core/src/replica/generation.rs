@@ -41,7 +41,7 @@ pub enum Loss {
     Doubtful(usize),
     /// The cluster has gone on without some of its namespaces, so it has set aside so many values.
     Undefined(usize),
-    /// It has no checkpoint, and may have a part of some batches.
+    /// It knows no whole state of some namespaces, so they become [suspects](crate::ring::Suspects).
     Unchecked,
 }
 
@@ -80,8 +80,7 @@ impl ReplicaStore {
                 let images = self.checkpointer.take_images();
                 Some(Loss::Undone(self.go_back_to(stamp, images, sets_aside)))
             }
-            Checkpoint::Unknown => Some(Loss::Unchecked),
-            Checkpoint::Whole => None,
+            Checkpoint::Unknown | Checkpoint::Whole => None,
         };
         let own = &mut self.checkpointer.provenance;
         (own.generation, own.repaired, self.acceptor.is_dirty) = (generation, Stamp::ZERO, true);
@@ -108,6 +107,9 @@ impl ReplicaStore {
         }
         if let Some(loss) = loss.filter(|it| !matches!(it, Loss::Undone(0) | Loss::Superseded(0))) {
             out.push(Out::Lost(loss));
+        }
+        if is_heir {
+            self.suspect_as_heir(ring, before, out);
         }
     }
 

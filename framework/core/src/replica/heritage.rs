@@ -75,6 +75,7 @@ impl Heritage {
             provenance.predates_merge |= part.provenance.predates_merge;
             provenance.repaired = provenance.repaired.max(part.provenance.repaired);
             provenance.is_heir |= part.provenance.is_heir;
+            provenance.suspect = provenance.suspect.and(part.provenance.suspect);
             if parts.len() > 1 && part.provenance.checkpoint != Checkpoint::Whole {
                 provenance.checkpoint = Checkpoint::Unknown;
             }
@@ -105,7 +106,7 @@ impl ReplicaStore {
             place,
             marks,
             registers: self.acceptor.registers.clone(),
-            provenance: self.provenance(),
+            provenance: self.provenance_to_persist(),
         }
     }
 
@@ -200,7 +201,12 @@ mod tests {
 
     #[test]
     fn a_merged_partition_has_the_latest_repair_and_is_an_heir_if_any_part_is() {
-        let provenance = Provenance { repaired: Stamp(7), is_heir: true, ..Provenance::default() };
+        let provenance = Provenance {
+            repaired: Stamp(7),
+            is_heir: true,
+            suspect: ReplicaCounts::only(2),
+            ..Provenance::default()
+        };
         let (one, other) = (Heritage { provenance, ..Heritage::default() }, Heritage::default());
         for parts in [[&one, &other], [&other, &one]] {
             let merged = Heritage::of(Now::default(), &parts).provenance;

@@ -90,6 +90,8 @@ pub enum In {
         /// The response.
         response: Response,
     },
+    /// Most of the owners for these replica counts were lost, and no generation begins. It comes before [`In::CaughtUp`].
+    Forgotten(ReplicaCounts),
     /// This replica now holds the writes acknowledged before it started, for these replica counts.
     CaughtUp(ReplicaCounts),
     /// This future owner now holds the writes that the owners acknowledged, for these replica
@@ -273,6 +275,8 @@ pub enum Out {
     RolledBack,
     /// A new generation has cost the replica records.
     Lost(Loss),
+    /// The ring must list the agreed namespaces with these replica counts as [suspects](crate::ring::Suspects) here.
+    Suspect(ReplicaCounts),
     /// The replica may have a part of some batch, and needs pulls from the other owners.
     WantsPulls,
     /// A batch that the replica has accepted was decided under another layout. Its proposer takes it for applied.

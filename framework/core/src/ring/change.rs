@@ -44,7 +44,7 @@ pub enum Reason {
     Recovered,
     /// An operator changed the consistency of a namespace.
     Consistency,
-    /// A namespace was created, changed or removed.
+    /// A namespace was created, changed or removed. Or it has become [suspect](super::Suspects), or was accepted.
     Defined,
     /// An operator ordered another number of partitions, or a namespace that needs a move.
     Reshaping,

@@ -10,8 +10,10 @@
 use std::collections::BTreeMap;
 
 use crate::actor::Wall;
-use crate::id::{Epoch, PartitionId, Seat};
-use crate::ring::{Parts, Reason, Ring, RingError};
+use crate::app::encode;
+use crate::id::{Epoch, NodeId, PartitionId, Seat};
+use crate::quorum::REPLICAS_MAX;
+use crate::ring::{Parts, Reason, Ring, RingError, Suspects};
 
 /// The feature level of this release. It brings generations and checkpoints.
 pub const FEATURE_LEVEL: u32 = 7;
@@ -35,6 +37,10 @@ pub struct Lineage {
     pub dropped: BTreeMap<String, Epoch>,
     /// The low halves of the fingerprints of the rings before it, the latest first, back to the last jump of the epoch.
     pub ancestors: Vec<u32>,
+    /// What may be torn, by the replica count that its namespaces had then.
+    pub suspects: BTreeMap<u8, Suspects>,
+    /// The last ring that one node has decided alone, in a recovery, and the identity of that node's votes.
+    pub imposed: Option<(Epoch, NodeId)>,
 }
 
 impl Lineage {
@@ -53,6 +59,9 @@ impl Lineage {
             let latest = |it| before.across(parts.partitions, it).map(of).max().unwrap_or_default();
             next.generations = parts.partitions.iter().map(latest).collect();
         }
+        if before != parts.partitions {
+            next.suspects.values_mut().for_each(|it| it.regroup(before, parts.partitions));
+        }
         next
     }
 
@@ -68,6 +77,9 @@ impl Lineage {
         }
         // Its parent's fingerprint covers the others.
         self.ancestors.first().into_iter().for_each(|parent| say(&parent.to_le_bytes()));
+        if !self.suspects.is_empty() || self.imposed.is_some() {
+            say(&encode(&(&self.suspects, self.imposed)));
+        }
     }
 }
 
@@ -96,6 +108,11 @@ impl Ring {
         }
         if lineage.ancestors.len() > ANCESTORS_MAX {
             return Err(RingError::Malformed { what: "it has too many ancestors" });
+        }
+        let is_beyond = |it: &u16| u32::from(*it) >= self.partitions().count();
+        let mut suspects = lineage.suspects.iter();
+        if suspects.any(|(n, it)| *n > REPLICAS_MAX || it.partitions.iter().any(is_beyond)) {
+            return Err(RingError::Malformed { what: "its suspects do not fit" });
         }
         Ok(self.descended(lineage))
     }
@@ -153,6 +170,13 @@ impl Ring {
         self.descended(lineage)
     }
 
+    /// This undecided ring, which the node that votes as `vote` decides alone.
+    pub(crate) fn imposed_by(self, vote: NodeId) -> Self {
+        let imposed = self.is_finalized().then_some((self.epoch(), vote));
+        let lineage = Lineage { imposed, ..self.lineage.clone() };
+        self.descended(lineage)
+    }
+
     #[expect(clippy::cast_possible_truncation, reason = "the low half of a hash is one, too")]
     fn mark(&self) -> u32 {
         self.fingerprint as u32
@@ -186,6 +210,7 @@ impl Ring {
         }
         let mut lineage = self.lineage.clone();
         lineage.dropped.insert(name.to_owned(), self.epoch());
+        lineage.suspects.retain(|_, it| !(it.namespaces.remove(name) && it.namespaces.is_empty()));
         if lineage.dropped.len() > DROPPED_MAX {
             let oldest = lineage.dropped.values().min().copied();
             lineage.dropped.retain(|_, epoch| Some(*epoch) > oldest);

@@ -62,6 +62,13 @@ pub enum ControlIn {
         /// The caller to reply to.
         caller: CallerId,
     },
+    /// An operator's order to take the suspects off the ring.
+    AcceptSuspects {
+        /// The caller to reply to.
+        caller: CallerId,
+        /// The ring whose suspects the operator has seen.
+        epoch: Epoch,
+    },
     /// The [`ControlOut::Keep`] with this number and all earlier ones have completed.
     Persisted(u64),
     /// Whether this node's disk fails to persist records, so that its copies do not count.
@@ -422,6 +429,9 @@ impl Actor for Control {
             }
             ControlIn::Finalize { caller } => {
                 self.tell_reconfigurator(now, reconfigurator::In::Finalize { caller });
+            }
+            ControlIn::AcceptSuspects { caller, epoch } => {
+                self.tell_reconfigurator(now, reconfigurator::In::AcceptSuspects { caller, epoch });
             }
             ControlIn::Persisted(number) => {
                 self.tell_reconfigurator(now, reconfigurator::In::Persisted(number))

@@ -8,7 +8,7 @@ use ahash::AHashMap;
 use futures::channel::oneshot;
 use peer_ring_core::actor::{Now, Outbox};
 use peer_ring_core::id::{CallerId, Epoch, NodeId, Seat};
-use peer_ring_core::reconfiguration::policy::{Order, OrderRefused};
+use peer_ring_core::reconfiguration::policy::OrderRefused;
 use peer_ring_core::ring::Ring;
 use peer_ring_core::ring::report::Crowding;
 use peer_ring_core::view::View;
@@ -30,8 +30,8 @@ const ORDERS_MAX: usize = 64;
 
 /// An operator's order, and where its answer goes.
 pub struct OperatorOrder {
-    /// The order; `None` finalizes an upgrade.
-    pub order: Option<Order>,
+    /// Makes the order, for its caller.
+    pub order: Box<dyn FnOnce(CallerId) -> ControlIn + Send>,
     /// The reply channel. It is closed without an answer if too many orders are waiting.
     pub reply: oneshot::Sender<OrderResult>,
 }
@@ -60,6 +60,7 @@ pub struct ControlPort {
     keeps: Option<Arc<Slot>>,
     operators: AHashMap<CallerId, oneshot::Sender<OrderResult>>,
     orders: u64,
+    has_logged_rollback: bool,
     stopper: Stopper,
 }
 
@@ -72,7 +73,17 @@ impl ControlPort {
         stopper: Stopper,
     ) -> Self {
         let (links_up, operators) = (AHashMap::new(), AHashMap::new());
-        Self { links, shards, links_up, shown, keeps, operators, orders: 0, stopper }
+        Self {
+            links,
+            shards,
+            links_up,
+            shown,
+            keeps,
+            operators,
+            orders: 0,
+            has_logged_rollback: false,
+            stopper,
+        }
     }
 
     /// Sends over this link from now on.
@@ -188,13 +199,20 @@ impl NodePort<Control> for ControlPort {
         if self.operators.len() < ORDERS_MAX {
             self.operators.insert(caller, reply);
         }
-        Some(
-            order
-                .map_or(ControlIn::Finalize { caller }, |order| ControlIn::Order { caller, order }),
-        )
+        Some(order(caller))
     }
 
-    fn look(&mut self, _: &Control) {}
+    fn look(&mut self, control: &Control) {
+        if let Some(partitions) = control.reconfigurator().forgotten_partitions()
+            && !std::mem::replace(&mut self.has_logged_rollback, true)
+        {
+            tracing::error!(
+                partitions,
+                "records may be lost: this node has forgotten a ring that it had decided alone, as after its disk was put \
+                 back to a snapshot. What it has acknowledged since is lost in these partitions, which have no other owner"
+            );
+        }
+    }
 
     fn report(&self, _: &Control) {}
 
@@ -206,7 +224,9 @@ impl NodePort<Control> for ControlPort {
             ControlIn::Peer { message, .. } => message.kind(),
             ControlIn::Leave => "the node's stop",
             ControlIn::Shard { .. } => "a shard's report",
-            ControlIn::Order { .. } | ControlIn::Finalize { .. } => "an operator's order",
+            ControlIn::Order { .. }
+            | ControlIn::Finalize { .. }
+            | ControlIn::AcceptSuspects { .. } => "an operator's order",
             ControlIn::Persisted(_) => "a persistence confirmation",
             ControlIn::Unkept(_) => "a disk failure or recovery",
         }

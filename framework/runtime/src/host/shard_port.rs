@@ -295,7 +295,10 @@ impl ShardPort {
     fn tell(&mut self, report: Report) {
         match &report {
             Report::Progress(progress) => self.progress = Some(*progress),
-            Report::OtherRing(_) | Report::Written | Report::Stranded(_) => {}
+            Report::OtherRing(_)
+            | Report::Written
+            | Report::Stranded(_)
+            | Report::Suspect { .. } => {}
         }
         if let Some(control) = self.control.get() {
             control.do_send(Inputs(vec![ControlIn::Shard { index: self.index, report }]));
@@ -342,7 +345,8 @@ fn log_loss(partition: PartitionId, loss: Loss) {
         ),
         Loss::Unchecked => tracing::error!(
             %partition,
-            "a majority of the owners is lost while this node had only a part of some changes: run `peer-ring check`"
+            "a majority of the owners is lost, and this node may have only a part of some changes: `peer-ring check` names \
+             the keys that may be torn"
         ),
     }
 }

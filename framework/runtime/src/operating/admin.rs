@@ -15,6 +15,8 @@
 //! | `POST /v1/ring/cancel` | cancels the change in progress and suspends further changes |
 //! | `POST /v1/ring/finalize` | finalizes an upgrade, which rules out a rollback |
 //! | `POST /v1/ring/recover` | continues without permanently lost voters: `{"lost": ["n2"]}` |
+//! | `GET /v1/ring/suspects` | the namespaces and partitions whose keys may be torn |
+//! | `POST /v1/ring/accept` | takes those off the ring. The body is the list that was seen |
 //! | `GET /v1/ring/history` | earlier rings |
 //! | `POST /v1/ring/consistency` | sets a namespace's consistency: `{"namespace": "default", "consistency": "agreed"}`, or `"quorum"` |
 //! | `GET /v1/transfers` | transfers to and from this node, and its peers' progress |

@@ -21,6 +21,7 @@ pub(crate) struct NodeMetrics {
     registry: Mutex<Registry>,
     latest: LatestCounts,
     unfinalized: Gauge,
+    suspect: Gauge,
 }
 
 /// The counts that the node's own metrics are made from.
@@ -35,11 +36,14 @@ impl NodeMetrics {
         let (unfinalized, help) =
             (Gauge::default(), "Whether the ring lacks this release's feature level");
         registry.register("upgrade_unfinalized", help, unfinalized.clone());
-        Self { registry: Mutex::new(registry), latest, unfinalized }
+        let (suspect, help) = (Gauge::default(), "Partitions with hash tags that may be torn");
+        registry.register("partitions_suspect", help, suspect.clone());
+        Self { registry: Mutex::new(registry), latest, unfinalized, suspect }
     }
 
     pub(crate) fn note_ring(&self, ring: Option<&Ring>) {
         self.unfinalized.set(ring.is_some_and(|ring| !ring.is_finalized()).into());
+        self.suspect.set(ring.map_or(0, Ring::suspect_partitions).try_into().unwrap_or(i64::MAX));
     }
 
     pub(crate) fn register(&self, add: impl FnOnce(&mut Registry)) {

@@ -7,11 +7,11 @@ use actix::Addr;
 use futures::channel::oneshot;
 use peer_ring_core::actor::Actor;
 use peer_ring_core::handoff::transfer::Transfer;
-use peer_ring_core::id::{Epoch, PartitionId, Seat};
+use peer_ring_core::id::{CallerId, Epoch, PartitionId, Seat};
 use peer_ring_core::key::Partitions;
 use peer_ring_core::reconfiguration::node_status::NodeStatus;
 use peer_ring_core::reconfiguration::policy::{Change, Order, OrderRefused, Past, Plan, Stuck};
-use peer_ring_core::wiring::{Control, Shard, ShardIn};
+use peer_ring_core::wiring::{Control, ControlIn, Shard, ShardIn};
 use thiserror::Error;
 
 use crate::handle::{Handle, HandleState};
@@ -57,7 +57,16 @@ impl<A> Handle<A> {
     /// # Errors
     /// [`OrderError`] if a member is older or unreachable, the ring has that level already, or the outcome is unknown.
     pub async fn finalize_upgrade(&self) -> Result<Epoch, OrderError> {
-        self.shared.submit(None).await
+        self.shared.submit(|caller| ControlIn::Finalize { caller }).await
+    }
+
+    /// Takes the [suspects](peer_ring_core::ring::Suspects) of the ring of `epoch` as they are, so that no ring names them
+    /// any more.
+    ///
+    /// # Errors
+    /// [`OrderError`] if the ring is another one by now, it has no suspects, or the outcome is unknown.
+    pub async fn accept_suspects(&self, epoch: Epoch) -> Result<Epoch, OrderError> {
+        self.shared.submit(move |caller| ControlIn::AcceptSuspects { caller, epoch }).await
     }
 
     /// Computes what `change` would do to the ring, together with the changes already due.
@@ -234,12 +243,15 @@ impl HandleState {
         if matches!(order, Order::Repartition { .. }) {
             self.check_positions()?;
         }
-        self.submit(Some(order)).await
+        self.submit(|caller| ControlIn::Order { caller, order }).await
     }
 
-    async fn submit(&self, order: Option<Order>) -> Result<Epoch, OrderError> {
+    async fn submit(
+        &self,
+        order: impl FnOnce(CallerId) -> ControlIn + Send + 'static,
+    ) -> Result<Epoch, OrderError> {
         let (reply, answer) = oneshot::channel();
-        let call = Calls::new(vec![OperatorOrder { order, reply }]);
+        let call = Calls::new(vec![OperatorOrder { order: Box::new(order), reply }]);
         self.control.try_send(call).map_err(|_| OrderError::Stopping)?;
         match tokio::time::timeout(ORDER_TIMEOUT, answer).await {
             Ok(Ok(decided)) => Ok(decided?),
@@ -256,6 +268,12 @@ impl HandleState {
             // A stopped node never completes its handoff.
             std::future::pending().await
         }
+    }
+
+    /// How many partitions have lost what this node alone had, by a rollback that only a ring has shown.
+    pub(crate) async fn forgotten_partitions(&self) -> u64 {
+        let count = |control: &Control| control.reconfigurator().forgotten_partitions();
+        look(&self.control, count).await.flatten().unwrap_or_default() as u64
     }
 
     pub(crate) async fn ring_stats(&self) -> RingStats {

@@ -162,6 +162,13 @@ impl HandleState {
             let plural = if count == 1 { "" } else { "s" };
             format!("when {} started, {count} partition{plural} {what}", self.name)
         }));
+        if let count @ 1.. =
+            self.view.borrow().ring.as_ref().map_or(0, |it| it.suspect_partitions())
+        {
+            troubles.push(format!(
+                "partitions with keys that may be torn: {count}; run `peer-ring check`"
+            ));
+        }
         troubles.extend(self.hint_trouble().await.into_iter().chain(self.memory_trouble().await));
         let mut overview = NodeOverview {
             name: self.name.to_string(),

@@ -11,7 +11,8 @@ use tempfile::TempDir;
 use super::{add_user, fail, succeed};
 use crate::harness::growing::Growing;
 
-const ORDERS: [&str; 6] = [
+const ORDERS: [&str; 7] = [
+    "/v1/ring/accept",
     "/v1/leave",
     "/v1/ring/finalize",
     "/v1/ring/apply",

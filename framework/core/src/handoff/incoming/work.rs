@@ -443,6 +443,19 @@ impl Work {
         owners.find(|&it| self.place.unwrap_or_default() < it && self.lost_among(it) > it / 2)
     }
 
+    /// Those of `counts` that are for fewer than all owners, this replica among them, and have lost a majority. It has none
+    /// while a generation begins, whose heirs answer for all counts.
+    pub fn forgotten_among(&self, counts: ReplicaCounts) -> ReplicaCounts {
+        let fewer = self.place.unwrap_or_default() + 1..self.owners;
+        ReplicaCounts::such_that(|n| {
+            let owners = usize::from(n);
+            self.wants.generation == Generation::Running
+                && counts.contains(n)
+                && fewer.contains(&owners)
+                && self.lost_among(owners) > owners / 2
+        })
+    }
+
     /// Whether another of those owners had its records, and was copied.
     pub fn has_copied(&self) -> bool {
         let owners = self.forgotten_owners().unwrap_or(self.owners);

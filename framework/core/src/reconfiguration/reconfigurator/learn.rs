@@ -9,6 +9,37 @@ use crate::reconfiguration::witness::Verdict;
 use crate::ring::Ring;
 
 impl Reconfigurator {
+    /// If this node has forgotten a ring that it had decided alone, as after its disk was put back: the number of
+    /// partitions that have no other owner. What it acknowledged there under that ring is lost.
+    #[must_use]
+    pub fn forgotten_partitions(&self) -> Option<usize> {
+        self.forgotten
+    }
+
+    /// Learns a ring from a peer. Where no other member is a witness, the ring itself may show that the disk was put back.
+    pub(super) fn hear_ring(&mut self, now: Now, ring: &Arc<Ring>, out: &mut Outbox<Out>) {
+        if self.has_forgotten(ring) {
+            let is_alone = |it: &_| ring.owners(*it, ring.replicas()) == [self.seat];
+            let count = ring.partitions().iter().filter(is_alone).count();
+            self.forgotten = self.forgotten.max(Some(count));
+        }
+        self.learn(now, ring, out);
+    }
+
+    /// Whether `ring` descends from one that only this node can have decided, and that it does not know.
+    fn has_forgotten(&self, ring: &Ring) -> bool {
+        let is_earlier =
+            |it: &&Arc<Ring>| it.cluster() == ring.cluster() && it.epoch() < ring.epoch();
+        let Some(known) = self.ring().filter(is_earlier) else { return false };
+        let is_its_own =
+            |(epoch, vote)| epoch > known.epoch() && vote == self.known.own().member.vote;
+        let was_needed = known.voters() == [self.seat]
+            && self.voter.counts()
+            && self.voter.state().accepted.is_none()
+            && !ring.is_recovered_since(known);
+        was_needed || ring.lineage().imposed.is_some_and(is_its_own)
+    }
+
     /// Adopts `ring` if it is the latest.
     pub(super) fn learn(&mut self, now: Now, ring: &Arc<Ring>, out: &mut Outbox<Out>) {
         let (before, ring) = (self.ring().cloned(), &self.ring.adopt(ring));
@@ -94,6 +125,7 @@ impl Reconfigurator {
         (self.adopted, self.gone) = Default::default();
         self.targets = ring.target_seats();
         self.stranded.retain(|_, (_, it)| is_current(it, ring));
+        self.suspects.clear();
         self.history.add(ring, before);
         self.pace.note(now.tick);
         if before.is_some_and(|before| ring.deposed().len() > before.deposed().len()) {

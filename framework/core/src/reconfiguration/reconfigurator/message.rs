@@ -92,6 +92,13 @@ pub enum In {
         /// The caller to reply to.
         caller: CallerId,
     },
+    /// An operator's order to take the suspects off the ring.
+    AcceptSuspects {
+        /// The caller to reply to.
+        caller: CallerId,
+        /// The ring whose suspects the operator has seen.
+        epoch: Epoch,
+    },
     /// All state up to this number is persisted.
     Persisted(u64),
     /// Whether this node is unable to write records to disk.

@@ -74,6 +74,23 @@ impl Reconfigurator {
         self.propose_for(now, caller, result, out);
     }
 
+    pub(super) fn accept_suspects(
+        &mut self,
+        now: Now,
+        caller: CallerId,
+        seen: Epoch,
+        out: &mut Outbox<Out>,
+    ) {
+        let result =
+            self.planned_ring(Some(seen)).and_then(|ring| match ring.suspect_partitions() {
+                _ if self.is_sidecar() => Err(OrderRefused::Sidecar),
+                0 => Err(OrderRefused::Nothing),
+                _ if ring.is_paused() => Err(OrderRefused::Busy),
+                _ => Ok(ring.accept_suspects(now.wall).into()),
+            });
+        self.propose_for(now, caller, result, out);
+    }
+
     fn propose_for(
         &mut self,
         now: Now,
@@ -247,7 +264,8 @@ impl Reconfigurator {
         }
         let all_stay = gone.is_empty() || crate::planted!("the-lost-go-on-voting");
         let ring = if all_stay { ring } else { ring.without(now.wall, &gone, &away)?.into() };
-        let next = ring.recover(now.wall, &seats, self.seat);
+        let vote = self.known.own().member.vote;
+        let next = ring.recover(now.wall, &seats, self.seat).imposed_by(vote);
         Ok(Recovery::Imposed(next.renewed(&stranded, &[]).into()))
     }
 }

@@ -17,6 +17,8 @@ use crate::ring::{Member, Ring, Tenure};
 const JOINER_PATIENCE: Duration = Duration::from_secs(30);
 /// How long the reports of stranded partitions are gathered for one ring.
 const STRANDED_DELAY: Duration = Duration::from_millis(50);
+/// The same for suspects, for which no client waits.
+const SUSPECTS_DELAY: Duration = Duration::from_millis(200);
 
 /// A change that is waiting to be proposed.
 #[derive(Debug)]
@@ -36,6 +38,8 @@ enum What {
     Next(Next),
     /// A generation for each stranded partition.
     Renew,
+    /// The suspects that the shards have reported.
+    Suspect,
 }
 
 /// When the last rings came. A member whose links keep breaking would be deposed and reinstated at each round trip.
@@ -71,8 +75,9 @@ impl Reconfigurator {
             Some(noticed) if noticed.what == what => noticed.since,
             Some(_) | None => now.tick,
         };
-        // Clients wait for the end of a pause, and for a generation.
-        let is_awaited = self.ring().is_some_and(|ring| ring.is_paused()) || what == What::Renew;
+        // Clients wait for the end of a pause, and for a generation. Other nodes may not know of a suspect.
+        let is_awaited = self.ring().is_some_and(|ring| ring.is_paused())
+            || matches!(what, What::Renew | What::Suspect);
         let patience = self.settings.patience / if is_awaited { 8 } else { 1 };
         let is_paced = matches!(what, What::Next(Next::Depose(_)));
         let opens_at = self.pace.opens_at().filter(|_| is_paced).unwrap_or_default();
@@ -159,6 +164,9 @@ impl Reconfigurator {
         }
         if !self.stranded.is_empty() {
             return Some((What::Renew, STRANDED_DELAY));
+        }
+        if !self.suspects.is_empty() {
+            return Some((What::Suspect, SUSPECTS_DELAY));
         }
         if ring.is_moving() {
             if ring.is_altering() && step.is_some() {
@@ -261,14 +269,14 @@ impl Reconfigurator {
         let before = |name: &NodeName| *name < own;
         let count = match (what, self.ring()) {
             (What::Found(founders), _) => founders.iter().filter(|it| before(&it.name)).count(),
-            (What::Next(_) | What::Renew, Some(ring)) => {
+            (What::Next(_) | What::Renew | What::Suspect, Some(ring)) => {
                 let is_voter = ring.voters().contains(&self.seat);
                 let voters = ring.voters().iter().filter(|seat| self.known.is_there(**seat));
                 let names = voters.filter_map(|seat| ring.member(*seat)).map(|it| &it.name);
                 // Non-voters come after all voters.
                 names.filter(|name| !is_voter || before(name)).count()
             }
-            (What::Next(_) | What::Renew, None) => 0,
+            (What::Next(_) | What::Renew | What::Suspect, None) => 0,
         };
         u32::try_from(count).unwrap_or(u32::MAX)
     }
@@ -284,6 +292,9 @@ impl Reconfigurator {
                 let absent = self.stranded.values().flat_map(|(_, it)| it.absent.iter().copied());
                 let ring = self.ring().expect("its partitions are stranded");
                 Ok(ring.renew(now.wall, &partitions, &absent.collect::<Vec<_>>()))
+            }
+            What::Suspect => {
+                Ok(self.ring().expect("they are of a ring").suspect(now.wall, &self.suspects))
             }
             What::Next(next) => {
                 let ring = self.ring().expect("something comes next");

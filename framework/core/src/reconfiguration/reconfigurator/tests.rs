@@ -18,6 +18,7 @@ mod orders;
 mod restarts;
 mod sidecars;
 mod storm;
+mod suspects;
 mod uneasy_founding;
 mod witnesses;
 

@@ -5,6 +5,7 @@ mod former;
 mod interleaved;
 mod late;
 mod outbid;
+mod suspects;
 
 use super::*;
 use crate::change::{Ballot, Previous, Slot, Snapshot};

@@ -88,7 +88,8 @@ impl Shard {
 
     /// Notes that records of `partition` were found damaged. Its place must not be restored either.
     pub fn note_damage(&mut self, partition: PartitionId) {
-        if self.has(partition) {
+        if let Some(Some(store)) = self.replicas.get_mut(usize::from(partition.0)) {
+            store.note_damage();
             self.shelves.note_damage(partition);
         }
     }

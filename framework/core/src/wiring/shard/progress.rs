@@ -73,8 +73,10 @@ impl Shard {
             progress.bytes += replica.stats().bytes;
         }
         let hinted = self.owned().hinted as usize;
+        // Who waits for the cluster to be replicated must then find the suspects in its ring.
+        let unlisted = self.replicas().filter(|(_, it)| it.has_unlisted_suspects()).count();
         let under_replicated =
-            self.outgoing.under_replicated() + self.overdue_pulls().len() + hinted;
+            self.outgoing.under_replicated() + self.overdue_pulls().len() + hinted + unlisted;
         progress.under_replicated = u32::try_from(under_replicated).unwrap_or(u32::MAX);
         progress
     }

@@ -182,6 +182,9 @@ impl Shard {
             if self.is_restored {
                 store.restore(PersistedPlace::default());
             }
+            if estates.is_damaged(partition) {
+                store.note_damage();
+            }
             if ring.partitioning().generation > 0 {
                 let own = estates.own(partition);
                 let heritage = match own {

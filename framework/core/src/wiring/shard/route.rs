@@ -253,6 +253,10 @@ impl Shard {
                 replica::Out::Panicked(panic) => out.push(ShardOut::AppPanicked(panic)),
                 replica::Out::RolledBack => out.push(ShardOut::RolledBack(partition)),
                 replica::Out::Lost(loss) => out.push(ShardOut::Lost(partition, loss)),
+                replica::Out::Suspect(counts) => {
+                    let epoch = self.epoch();
+                    out.push(ShardOut::Report(Report::Suspect { epoch, partition, counts }));
+                }
                 replica::Out::MissedDecision => self.doubt_own(partition),
                 replica::Out::WantsPulls => {
                     self.steps.push_back(Step::Exchange(exchange::In::Wanted(partition)));
@@ -353,6 +357,11 @@ impl Shard {
                     match kind {
                         Kind::Recover => {
                             self.note_recovered(partition);
+                            let forgotten = self.incoming.forgotten_among(partition, counts);
+                            if !forgotten.is_none() {
+                                let input = replica::In::Forgotten(forgotten);
+                                self.steps.push_back(Step::Replica(partition, input));
+                            }
                             replica::In::CaughtUp(counts)
                         }
                         Kind::Join => replica::In::Joined(counts),
@@ -395,6 +404,7 @@ fn is_request(input: &replica::In) -> bool {
 fn is_about_moves(input: &replica::In) -> bool {
     match input {
         replica::In::Ring(_)
+        | replica::In::Forgotten(_)
         | replica::In::CaughtUp(_)
         | replica::In::Joined(_)
         | replica::In::RolledBack(_)

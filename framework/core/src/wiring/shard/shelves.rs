@@ -261,9 +261,14 @@ impl<'a> Estates<'a> {
     /// Whether the place in the estates of `partition` holds for `node`, which has all its records.
     pub fn are_trusted(&self, partition: PartitionId, node: NodeId) -> bool {
         let estates = self.own(partition).map_or_else(|| self.parts(partition), |it| vec![it]);
+        estates.iter().all(|it| it.node == node) && !self.is_damaged(partition)
+    }
+
+    /// Whether a shelf with records of `partition` is damaged.
+    pub fn is_damaged(&self, partition: PartitionId) -> bool {
         let mut shelves =
             self.ring.partitioning().founded.across(self.ring.partitions(), partition);
-        estates.iter().all(|it| it.node == node) && !shelves.any(|it| self.damaged.contains(&it))
+        shelves.any(|it| self.damaged.contains(&it))
     }
 
     fn parts(&self, partition: PartitionId) -> Vec<&Estate> {

@@ -175,7 +175,7 @@ fn waits_for(word: &Word) -> WaitsFor {
         Word::Out(
             ShardOut::Send { .. }
             | ShardOut::Reply { .. }
-            | ShardOut::Report(Report::OtherRing(_))
+            | ShardOut::Report(Report::OtherRing(_) | Report::Suspect { .. })
             | ShardOut::Lost(..)
             | ShardOut::AppPanicked(_)
             | ShardOut::RolledBack(_)

@@ -288,7 +288,11 @@ fn a_node_says_how_far_it_is_whenever_that_changes() {
     cluster.rest(600);
     let said = cluster.reports.iter().filter_map(|(whose, report)| match report {
         Report::Progress(progress) if *whose == seat("d") => Some(*progress),
-        Report::Progress(_) | Report::OtherRing(_) | Report::Written | Report::Stranded(_) => None,
+        Report::Progress(_)
+        | Report::OtherRing(_)
+        | Report::Written
+        | Report::Stranded(_)
+        | Report::Suspect { .. } => None,
     });
     let said: Vec<_> = said.collect();
     let [first, .., last] = said[..] else { panic!("{said:?}") };

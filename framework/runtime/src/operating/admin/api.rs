@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use peer_ring_core::ring::{Strategy, Tenure, report};
+use peer_ring_core::ring::{Strategy, Suspects, Tenure, report};
 use serde::{Deserialize, Serialize};
 
 /// `GET /v1/ring`.
@@ -174,6 +174,13 @@ pub struct ApplyOrder {
 #[serde(deny_unknown_fields)]
 pub struct RecoverOrder {
     pub lost: Vec<String>,
+}
+
+/// `GET /v1/ring/suspects`, and the request of `POST /v1/ring/accept`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SuspectList {
+    pub suspects: Vec<Suspects>,
 }
 
 /// The request of `POST /v1/repair`.

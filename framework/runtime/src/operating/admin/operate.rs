@@ -10,15 +10,16 @@ use peer_ring_core::app::App;
 use peer_ring_core::id::{Epoch, NamespaceId, NodeName};
 use peer_ring_core::key::Partitions;
 use peer_ring_core::reconfiguration::policy::{Change, Order, OrderRefused, Past, Plan, Stuck};
+use peer_ring_core::ring::Ring;
 use peer_ring_core::ring::report::Load;
 use peer_ring_core::view::{PeerState, View};
 
 use super::api::{
     ApplyOrder, ChangePlan, ConsistencyOrder, HasLeft, OrderDecided, PastRing, ProcessId,
-    RecoverOrder, RingHistory,
+    RecoverOrder, RingHistory, SuspectList,
 };
 use super::repair::repair;
-use super::{percent_decoded, refuse};
+use super::{no_ring, percent_decoded, refuse};
 use crate::handle::Handle;
 use crate::operating::orders::OrderError;
 
@@ -52,6 +53,8 @@ pub(super) fn router<A: App + Sync>() -> axum::Router<Handle<A>> {
         .route("/v1/ring/finalize", post(finalize))
         .route("/v1/ring/recover", post(recover))
         .route("/v1/ring/consistency", post(set_consistency))
+        .route("/v1/ring/suspects", get(suspects))
+        .route("/v1/ring/accept", post(accept))
         .route("/v1/ring/history", get(history))
         .route("/v1/repair", post(repair))
         .route("/v1/leave", get(has_left).post(leave))
@@ -123,6 +126,32 @@ async fn cancel<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
 
 async fn finalize<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
     ensure(&handle, || handle.finalize_upgrade()).await
+}
+
+async fn suspects<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
+    handle.view().ring.as_ref().map_or_else(no_ring, |ring| Json(suspects_of(ring)).into_response())
+}
+
+/// Accepts no suspect that the operator has not seen.
+async fn accept<A: App + Sync>(State(handle): State<Handle<A>>, body: Bytes) -> Response {
+    let seen: SuspectList = match serde_json::from_slice(&body) {
+        Ok(seen) => seen,
+        Err(error) => return bad_request(&error.to_string()),
+    };
+    let as_seen = || {
+        let ring = handle.view().ring.clone();
+        ring.filter(|it| it.suspect_partitions() == 0 || suspects_of(it) == seen)
+            .map(|it| it.epoch())
+    };
+    if handle.view().ring.is_some() && as_seen().is_none() {
+        let text = "nothing was done: the suspects have changed meanwhile; look at them again";
+        return refuse(StatusCode::CONFLICT, "outdated", text);
+    }
+    ensure(&handle, || handle.accept_suspects(as_seen().unwrap_or_default())).await
+}
+
+fn suspects_of(ring: &Ring) -> SuspectList {
+    SuspectList { suspects: ring.lineage().suspects.values().cloned().collect() }
 }
 
 async fn recover<A: App + Sync>(State(handle): State<Handle<A>>, body: Bytes) -> Response {

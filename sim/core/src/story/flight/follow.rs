@@ -48,7 +48,7 @@ impl<'a> Follow<'a> {
             | TurnInput::Control(
                 ControlIn::Order { .. } | ControlIn::Finalize { .. } | ControlIn::Persisted(_),
             )
-            | TurnInput::Control(ControlIn::Unkept(_))
+            | TurnInput::Control(ControlIn::AcceptSuspects { .. } | ControlIn::Unkept(_))
             | TurnInput::NextView(_)
             | TurnInput::Wake(_) => false,
         };

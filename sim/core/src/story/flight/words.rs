@@ -135,6 +135,9 @@ impl<'a> Words<'a> {
             ControlIn::Shard { index, report } => {
                 format!("shard {index} reports {}", self.report(report))
             }
+            ControlIn::AcceptSuspects { caller, epoch } => {
+                format!("operator {} accepts the suspects of ring {epoch}", caller.0)
+            }
             ControlIn::Finalize { caller } => {
                 format!("operator {} finalizes the upgrade", caller.0)
             }
@@ -269,6 +272,9 @@ impl<'a> Words<'a> {
             }
             Report::Written => "that records were written".to_owned(),
             Report::Stranded(it) => format!("that partition {} needs a generation", it.partition),
+            Report::Suspect { partition, counts, .. } => {
+                format!("that partition {partition} may be torn, for the replica counts {counts:?}")
+            }
             Report::OtherRing(peer) => format!("that {} knows another ring", self.name(*peer)),
         }
     }

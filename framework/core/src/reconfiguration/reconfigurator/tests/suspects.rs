@@ -1,0 +1,96 @@
+use super::*;
+use crate::ring::FEATURE_LEVEL;
+
+const LONG: Duration = Duration::from_secs(4);
+
+/// The members a, b and c, with disks and an agreed namespace.
+fn three() -> Nodes {
+    let mut nodes = Nodes { has_disks: true, wire: FEATURE_LEVEL, ..Nodes::new(3) };
+    ["a", "b", "c"].into_iter().for_each(|name| nodes.start(name));
+    nodes.pass(LONG);
+    nodes.order("a", Order::SetAgreed { namespace: "x".to_owned(), is_agreed: true });
+    nodes.pass(LONG);
+    nodes
+}
+
+fn report(nodes: &mut Nodes, epoch: Epoch, partition: u16) {
+    let (partition, counts) = (PartitionId(partition), ReplicaCounts::ALL);
+    let report = Report::Suspect { epoch, partition, counts };
+    nodes.tell(seat("c"), ControlIn::Shard { index: 0, report });
+}
+
+fn accept(nodes: &mut Nodes, epoch: Epoch) -> Result<Epoch, OrderRefused> {
+    nodes.tell(seat("b"), ControlIn::AcceptSuspects { caller: CallerId(99), epoch });
+    nodes.pass(LONG);
+    nodes.answers.remove(&CallerId(99)).unwrap()
+}
+
+/// The node `a` goes on alone, and returns its state from before that.
+fn recover(nodes: &mut Nodes) -> paxos::State {
+    ["b", "c"].into_iter().for_each(|name| nodes.stop(name));
+    nodes.pass(LONG);
+    let snapshot = nodes.kept[&seat("a")].clone();
+    nodes.order("a", Order::Recover { lost: vec![name("b"), name("c")] });
+    nodes.pass(LONG);
+    snapshot
+}
+
+/// What `a` has forgotten if it starts from `state`, and hears of `ring`.
+fn forgotten(nodes: &mut Nodes, state: &paxos::State, ring: &Ring) -> Option<usize> {
+    nodes.stop("a");
+    nodes.kept.insert(seat("a"), state.clone());
+    nodes.start("a");
+    let message = Message { epoch: ring.epoch(), body: Body::Ring(Arc::new(ring.clone())) };
+    nodes.tell(seat("a"), ControlIn::Peer { from: seat("b"), message });
+    nodes.nodes[&seat("a")].control.reconfigurator().forgotten_partitions()
+}
+
+#[test]
+fn the_suspects_that_are_reported_under_the_current_ring_go_into_one_ring() {
+    let mut nodes = three();
+    let epoch = nodes.epoch("c");
+    [(epoch, 0), (epoch, 1), (Epoch(1), 2)]
+        .into_iter()
+        .for_each(|it| report(&mut nodes, it.0, it.1));
+    nodes.pass(LONG);
+    let ring = nodes.ring("a");
+    assert_eq!([0, 1, 2].map(|it| ring.is_suspect("x", PartitionId(it))), [true, true, false]);
+    assert_eq!(ring.epoch(), epoch.next());
+}
+
+#[test]
+fn an_operator_accepts_only_the_suspects_of_the_ring_that_was_seen() {
+    let mut nodes = three();
+    let planned = nodes.epoch("c");
+    assert_eq!(accept(&mut nodes, planned), Err(OrderRefused::Nothing));
+    report(&mut nodes, planned, 0);
+    nodes.pass(LONG);
+    let found = planned.next();
+    assert_eq!(accept(&mut nodes, planned), Err(OrderRefused::Outdated { planned, found }));
+    assert_eq!(accept(&mut nodes, found), Ok(found.next()));
+    assert_eq!((nodes.ring("c").suspect_partitions(), nodes.epoch("c")), (0, found.next()));
+}
+
+#[test]
+fn a_sole_survivor_notices_that_it_has_forgotten_its_own_recovery() {
+    let mut nodes = three();
+    let snapshot = recover(&mut nodes);
+    let (ring, all) = (nodes.ring("a").clone(), nodes.partitions as usize);
+    assert_eq!(nodes.nodes[&seat("a")].control.reconfigurator().forgotten_partitions(), None);
+    assert_eq!(forgotten(&mut nodes, &snapshot, &ring.hold(Wall(1), true)), Some(all));
+    assert_eq!(forgotten(&mut nodes, &snapshot, &ring.imposed_by(NodeId(77))), None);
+}
+
+#[test]
+fn a_sole_voter_notices_a_ring_that_it_has_not_voted_for() {
+    let mut nodes = three();
+    recover(&mut nodes);
+    let (mut state, known) = (nodes.kept[&seat("a")].clone(), nodes.ring("a").clone());
+    let next = known.hold(Wall(1), true);
+    assert_eq!(forgotten(&mut nodes, &state, &next), Some(nodes.partitions as usize));
+    assert_eq!(forgotten(&mut nodes, &state, &known), None);
+    let by_another = known.recover(Wall(1), &[], seat("b")).imposed_by(NodeId(77));
+    assert_eq!(forgotten(&mut nodes, &state, &by_another), None);
+    state.accepted = Some((paxos::Ballot::default(), next.clone().into()));
+    assert_eq!(forgotten(&mut nodes, &state, &next), None);
+}

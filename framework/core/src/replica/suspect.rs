@@ -1,0 +1,108 @@
+//! What a replica reports when it goes on after the loss of a majority, and its agreed records may be torn.
+//!
+//! A [generation](super::generation) begins with a whole state if each heir knows its last one. An heir does not if its
+//! checkpoint is unknown, or the exchange is off. Nor does it for a namespace on fewer than all owners: the other owners
+//! get those records by repair alone, and the loss of most of its own owners begins no generation.
+//!
+//! The replica then notes the replica counts that are concerned, and reports them under each ring until one lists their
+//! namespaces as [suspects](crate::ring::Suspects).
+
+use crate::actor::Outbox;
+use crate::quorum::REPLICAS_MAX;
+use crate::replica::{Checkpoint, Loss, Out, ReplicaCounts, ReplicaStore};
+use crate::ring::{Ring, UNDEFINED};
+
+impl ReplicaStore {
+    /// Whether it has suspects that its ring does not list yet.
+    #[must_use]
+    pub fn has_unlisted_suspects(&self) -> bool {
+        !self.provenance().suspect.is_none()
+    }
+
+    /// Reports what this heir cannot vouch for, in the generation of `ring`. It has known the ring `before`.
+    pub(super) fn suspect_as_heir(
+        &mut self,
+        ring: &Ring,
+        before: Option<&Ring>,
+        out: &mut Outbox<Out>,
+    ) {
+        let owners = |it: &Ring| it.owners(self.partition, it.replicas()).len();
+        let most = owners(ring).max(before.map_or(ring.replicas().into(), owners));
+        let (counts, if_held) = match self.provenance().checkpoint {
+            Checkpoint::Unknown => (ReplicaCounts::ALL, ReplicaCounts::NONE),
+            _ if !self.collector.is_on() => (ReplicaCounts::NONE, ReplicaCounts::ALL),
+            _ if crate::planted!("a-smaller-n-is-whole") => return,
+            Checkpoint::Whole | Checkpoint::Upto(_) => {
+                (ReplicaCounts::NONE, ReplicaCounts::such_that(|n| usize::from(n) < most))
+            }
+        };
+        self.suspect(counts, if_held, out);
+    }
+
+    /// Reports that it is about to recover for `counts`, although most of their owners were lost. An owner that it has not
+    /// copied may have a part of their records, even if this replica has none. For a single copy, that takes the exchange.
+    pub(super) fn suspect_forgotten(&mut self, counts: ReplicaCounts, out: &mut Outbox<Out>) {
+        let counts = counts.without(self.place.persisted().caught_up);
+        let beyond_one = counts.without(ReplicaCounts::only(1));
+        if !crate::planted!("a-smaller-n-is-whole") {
+            self.suspect(if self.collector.is_on() { counts } else { beyond_one }, counts, out);
+        }
+    }
+
+    /// Keeps up with the namespaces whose replica count has changed since the ring `before`, and are not listed yet.
+    pub(super) fn recount_suspects(&mut self, ring: &Ring, before: &Ring) {
+        let own = &mut self.checkpointer.provenance.suspect;
+        if !own.is_none() {
+            *own = own.and(before.agreed_with(*own).map(|(name, _)| ring.count_of(name)).collect());
+            self.acceptor.is_dirty = true;
+        }
+    }
+
+    /// Reports its suspects, unless its ring lists them.
+    pub(super) fn report_suspects(&mut self, out: &mut Outbox<Out>) {
+        let counts = self.provenance().suspect;
+        let Some(ring) = self.place.ring().filter(|_| !counts.is_none()) else { return };
+        if ring.agreed_with(counts).all(|(name, _)| ring.is_suspect(name, self.partition)) {
+            (self.checkpointer.provenance.suspect, self.acceptor.is_dirty) =
+                (ReplicaCounts::NONE, true);
+        } else {
+            out.push(Out::Suspect(counts));
+        }
+    }
+
+    /// Suspects the agreed namespaces with `counts`, and those with a count in `if_held` if it has a record with that count.
+    fn suspect(&mut self, counts: ReplicaCounts, if_held: ReplicaCounts, out: &mut Outbox<Out>) {
+        let Some(ring) = self.place.ring().filter(|it| it.has_generations()) else { return };
+        let (used, undefined) = (self.undefined_counts(ring), ReplicaCounts::only(UNDEFINED));
+        let in_use = |counts: ReplicaCounts| {
+            let counts = if counts.has_any(used) {
+                counts.and(undefined)
+            } else {
+                counts.without(undefined)
+            };
+            ReplicaCounts::from_iter(ring.agreed_with(counts).map(|(_, n)| n))
+        };
+        let count_of = |key: &[u8]| {
+            let (app, told) = self.apps.origin_of(key)?;
+            Some(ring.count_of(told.unwrap_or(app.name())))
+        };
+        let if_held = in_use(if_held);
+        let is_held =
+            |n| if_held.contains(n) && self.has_agreed_record(|key, _| count_of(key) == Some(n));
+        let counts = in_use(counts).and(ReplicaCounts::such_that(is_held));
+        if !counts.is_none() {
+            let own = &mut self.checkpointer.provenance;
+            (own.suspect, self.acceptor.is_dirty) = (own.suspect.and(counts), true);
+            out.push(Out::Lost(Loss::Unchecked));
+        }
+    }
+
+    /// The replica counts that the namespaces without a definition may have.
+    fn undefined_counts(&self, ring: &Ring) -> ReplicaCounts {
+        let defined = || ring.definitions().into_iter().flat_map(|all| all.values());
+        let declared = self.apps.replica_counts_of(|app| defined().all(|it| it.app != app));
+        let registers = self.acceptor.registers.0.iter().map(|it| it.n);
+        let unexplained = registers.filter(|n| defined().all(|it| it.n != *n));
+        declared.into_iter().chain(unexplained).chain([REPLICAS_MAX]).collect()
+    }
+}

@@ -1,0 +1,174 @@
+//! What is reported where no whole state is known.
+
+use super::*;
+use crate::replica::tests::dropping::NAMESPACE;
+use crate::ring::{Definition, Definitions, UNDEFINED};
+
+impl World {
+    /// The same as [`World::agreed`], with its records in a namespace of `n` replicas.
+    fn with_n(n: u8) -> Self {
+        let mut world = Self::agreed();
+        world.tell_namespaces();
+        world.define(NAMESPACE, n);
+        world
+    }
+
+    fn define(&mut self, name: &str, n: u8) {
+        let (app, settings, logged_since) = (AppId::of(sample::APP), Bytes::new(), Epoch::NONE);
+        let to = Some(Definition { app, n, r: None, w: None, settings, logged_since });
+        self.adopt(self.ring.define(Wall(1), &Definitions::new(), (name, to), (true, false)));
+    }
+
+    /// Returns the counts that it reports under `ring`, apart from those of namespaces without a definition.
+    fn adopt(&mut self, ring: Ring) -> Vec<u8> {
+        self.ring = ring.into();
+        reported(&self.tell(In::Ring(self.ring.clone())))
+    }
+
+    fn suspects_of_a_generation(&mut self) -> Vec<u8> {
+        self.adopt(self.ring.renew(Wall(5), &[PartitionId(0)], &[]))
+    }
+
+    /// Its suspects when it recovers for `counts` without most of their owners.
+    fn suspects_without(&mut self, counts: &[u8]) -> Vec<u8> {
+        self.store.place.distrust();
+        reported(&self.tell(In::Forgotten(counts.iter().copied().collect())))
+    }
+}
+
+fn reported(told: &[Out]) -> Vec<u8> {
+    let has = |n: &u8| told.iter().any(|it| matches!(it, Out::Suspect(all) if all.contains(*n)));
+    (UNDEFINED + 1..=3).filter(has).collect()
+}
+
+#[test]
+fn a_generation_makes_suspects_of_the_namespaces_on_fewer_owners_that_have_records() {
+    for (n, wanted) in [(2, &[2][..]), (3, &[])] {
+        let mut world = World::with_n(n);
+        world.define("empty", 1);
+        assert_eq!(world.suspects_of_a_generation(), wanted);
+    }
+}
+
+#[test]
+fn the_owners_before_a_recovery_tell_whether_a_namespace_was_on_all() {
+    let mut world = World::with_n(2);
+    let others =
+        world.ring.members().iter().map(|it| it.seat()).filter(|it| *it != world.store.seat);
+    let alone = world.ring.without(Wall(5), &Vec::from_iter(others), &[]).unwrap();
+    assert_eq!(world.adopt(alone.renewed(&[PartitionId(0)], &[])), [2]);
+}
+
+#[test]
+fn an_app_without_definitions_is_suspect_if_it_has_a_smaller_register() {
+    for (n, wanted) in [(2, true), (3, false)] {
+        let mut world = World::agreed();
+        world.store.acceptor.registers.entry(n);
+        world.suspects_of_a_generation();
+        assert_eq!(world.store.provenance().suspect.contains(UNDEFINED), wanted);
+    }
+}
+
+#[test]
+fn without_the_exchange_a_generation_makes_suspects_of_all_that_have_records() {
+    let mut world = World::with_n(3);
+    world.define("empty", 1);
+    world.store.collect_after(None);
+    assert_eq!(world.suspects_of_a_generation(), [3]);
+}
+
+#[test]
+fn an_owner_that_is_no_heir_has_no_suspects() {
+    let mut world = World::with_n(2);
+    assert_eq!(world.adopt(world.ring.renew(Wall(5), &[PartitionId(0)], &[world.store.seat])), []);
+}
+
+#[test]
+fn the_loss_of_most_of_fewer_owners_makes_suspects_even_without_records() {
+    let mut world = World::with_n(3);
+    ["one", "two"].into_iter().zip(1..).for_each(|(name, n)| world.define(name, n));
+    assert_eq!(reported(&world.tell(In::Forgotten(ReplicaCounts::ALL))), [], "it has caught up");
+    assert_eq!(world.suspects_without(&[1]), [1]);
+    assert_eq!(world.suspects_without(&[2]), [1, 2]);
+}
+
+#[test]
+fn without_the_exchange_a_lost_single_copy_leaves_nothing_to_suspect() {
+    for (n, wanted) in [(3, &[2][..]), (1, &[1, 2])] {
+        let mut world = World::with_n(n);
+        ["one", "two"].into_iter().zip(1..).for_each(|(name, n)| world.define(name, n));
+        world.store.collect_after(None);
+        assert_eq!(world.suspects_without(&[1, 2]), wanted);
+    }
+}
+
+#[test]
+fn suspects_are_reported_under_each_ring_and_after_a_restart_until_one_lists_them() {
+    let mut world = World::with_n(2);
+    world.suspects_of_a_generation();
+    let mut world = world.restarted();
+    assert_eq!(world.adopt(world.ring.hold(Wall(6), true)), [2]);
+    let listing = |ring: &Ring, at| {
+        ring.suspect(Wall(7), &[(PartitionId(at), ReplicaCounts::only(2))].into())
+    };
+    assert_eq!(world.adopt(listing(&world.ring, 1)), [2]);
+    assert!(world.store.has_unlisted_suspects());
+    assert_eq!(world.adopt(listing(&world.ring, 0)), []);
+    assert_eq!(world.adopt(world.ring.accept_suspects(Wall(8))), []);
+    assert!(!world.store.has_unlisted_suspects());
+}
+
+#[test]
+fn a_replica_that_begins_to_keep_checkpoints_is_whole_only_after_pulls() {
+    for restarts in [false, true] {
+        let mut world = World::with_n(3);
+        world.store.collect_after(None);
+        world.adopt(world.ring.hold(Wall(2), true));
+        world.skip_batches();
+        assert!(world.is_whole());
+        if restarts {
+            world = world.restarted();
+        } else {
+            world.store.collect_after(Some(Duration::from_secs(1)));
+            world.adopt(world.ring.hold(Wall(2), false));
+        }
+        assert!(world.store.has_gap() && !world.is_whole());
+        world.pull(true, |_| ());
+        assert!(world.is_whole());
+    }
+}
+
+#[test]
+fn an_heir_with_damaged_records_makes_suspects_of_all() {
+    let mut world = World::with_n(3);
+    world.define("empty", 1);
+    world.store.note_damage();
+    assert_eq!(world.suspects_of_a_generation(), [1, 3]);
+}
+
+#[test]
+fn a_suspect_that_gets_a_definition_before_it_is_listed_is_still_reported() {
+    let mut world = World::agreed();
+    world.store.collect_after(None);
+    assert_eq!(world.suspects_of_a_generation(), []);
+    world.define(sample::APP, 2);
+    assert_eq!(world.adopt(world.ring.hold(Wall(6), true)), [2]);
+}
+
+#[test]
+fn the_register_of_a_defined_namespace_casts_no_suspicion_on_other_apps() {
+    let mut world = World::with_n(2);
+    world.store.acceptor.registers.entry(2);
+    world.suspects_without(&[2]);
+    assert_eq!(world.store.provenance().suspect, ReplicaCounts::only(2));
+}
+
+#[test]
+fn the_disk_knows_no_whole_state_from_the_moment_that_the_exchange_is_off() {
+    let mut world = World::with_n(3);
+    world.store.note_marks_and_registers();
+    world.store.collect_after(None);
+    world.adopt(world.ring.hold(Wall(2), true));
+    assert_eq!(world.store.heritage().provenance.checkpoint, Checkpoint::Unknown);
+    assert!(!world.restarted().is_whole());
+}
