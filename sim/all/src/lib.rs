@@ -63,6 +63,7 @@ pub const BUGS: &[(&str, &[&str])] = &[
     ("no-checkpoint-is-kept", &[MODEL, trees::NAME]),
     ("witnesses-are-not-heard", &[MODEL, trees::NAME, "registers", "votes"]),
     ("checkpoint-ends-at-once", &[MODEL, trees::NAME]),
+    ("a-smaller-n-is-whole", &[MODEL, trees::NAME, "registers"]),
 ];
 
 const LOAD_MAX: Duration = Duration::from_millis(10);

@@ -22,9 +22,8 @@ pub(crate) fn add(plan: &mut Plan<Product>, stream: &mut Stream) {
     cluster.records = Some(cluster.records.unwrap_or(Durability::Written));
     crate::turn_exchange_on(cluster);
     plan.switches.extend((stream.below(2) == 0).then_some((Mark::PageCutShort, 500)));
-    // No generation mends damage, and none is begun for a namespace on fewer than all owners.
-    // The operator knows only of the nodes that are lost here.
-    let left_out = [Kind::BitRot, Kind::Alter, Kind::Recover, Kind::Replace, Kind::Evict];
+    // A rollback that meets a loss may go unnoticed. The operator knows only of the nodes that are lost here.
+    let left_out = [Kind::BitRot, Kind::Recover, Kind::Replace, Kind::Evict];
     plan.faults.retain(|it| !left_out.contains(&it.fault.kind()));
     let mut nodes: Vec<_> = cluster.founders().collect();
     stream.shuffle(&mut nodes);
@@ -32,8 +31,8 @@ pub(crate) fn add(plan: &mut Plan<Product>, stream: &mut Stream) {
     let latest = plan.heal.since(Time::ZERO).saturating_sub(RECOVERED_WITHIN);
     let at = Time::ZERO + stream.span(&(latest * 2 / 3..=latest)).max(RECOVERED_WITHIN);
     let (spared, mut faults) = (nodes[0], Vec::new());
+    let down = Time::ZERO + Duration::from_secs(1);
     if stream.below(2) == 0 {
-        let down = Time::ZERO + Duration::from_secs(1);
         let before = millis(*stream.pick(&[20, 100, 500]), stream);
         faults.push((down, at.since(down) - before, Fault::Crash(Crash { node: spared })));
     }
@@ -47,6 +46,20 @@ pub(crate) fn add(plan: &mut Plan<Product>, stream: &mut Stream) {
         for node in others.collect::<Vec<_>>().into_iter().chain(lost) {
             let lasts = millis(*stream.pick(&[50, 2_000]), stream);
             faults.push((at + millis(5, stream), lasts, Fault::Unsynced(Unsynced { node })));
+        }
+    }
+    // The namespaces are on fewer than all owners. Two nodes are a majority of three of them, and not of all.
+    let founders = cluster.founders().count() as u8;
+    if founders > cluster.ring.replicas && stream.below(3) == 0 {
+        cluster.ring.replicas = founders;
+        if stream.below(3) > 0 {
+            cluster.records = Some(Durability::Written);
+            let mut others = Vec::from_iter(cluster.founders().filter(|it| *it != spared));
+            stream.shuffle(&mut others);
+            let loses_power =
+                |node: &_| (at, millis(50, stream), Fault::Unsynced(Unsynced { node: *node }));
+            faults = others[..2].iter().map(loses_power).collect();
+            faults.push((down, at.since(down), Fault::Crash(Crash { node: spared })));
         }
     }
     let first = next_id(plan);
