@@ -151,6 +151,20 @@ mod tests {
     }
 
     #[test]
+    fn a_report_leaves_the_suspects_with_other_counts_as_they_are() {
+        let reported = [(PartitionId(0), ReplicaCounts::only(2))].into();
+        let ring = suspecting().1.suspect(Wall(3), &reported);
+        assert_eq!(["two", "three"].map(|name| named(&ring, name)), [&[0, 1, 3][..], &[3]]);
+    }
+
+    #[test]
+    fn a_dropped_namespace_leaves_the_others_with_its_count_suspect() {
+        let ring = define(&suspecting().0, "other", Some(2), true);
+        let ring = ring.suspect(Wall(2), &[(PartitionId(1), ReplicaCounts::only(2))].into());
+        assert_eq!(named(&define(&ring, "two", None, false), "other"), [1]);
+    }
+
+    #[test]
     fn suspects_outlive_a_split_and_a_merge() {
         let ring = suspecting().1;
         for (count, wanted) in [(8, &[6, 7][..]), (2, &[1])] {

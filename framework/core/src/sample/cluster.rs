@@ -14,6 +14,7 @@ use crate::handoff::transfer;
 use crate::id::{ActorId, CallerId, NodeId, PartitionId, Seat};
 use crate::peer::{Body, Message};
 use crate::reconfiguration::node_status::Report;
+use crate::replica::Loss;
 use crate::ring::Ring;
 use crate::sample::{self, Note, seat};
 use crate::view::{Health, PeerHealth, PeerState, View};
@@ -340,6 +341,8 @@ impl Cluster {
                 }
                 ShardOut::Announce { .. } => unreachable!("its apps announce nothing"),
                 ShardOut::Parcel { .. } => unreachable!("a node has one shard"),
+                // It costs no records, and shows in the reports.
+                ShardOut::Lost(_, Loss::Unchecked) => {}
                 ShardOut::Lost(partition, loss) => panic!("{partition} has lost records: {loss:?}"),
                 ShardOut::RolledBack(partition) => panic!("{partition} is rolled back"),
                 ShardOut::AppPanicked(panic) => panic!("{panic:?}"),

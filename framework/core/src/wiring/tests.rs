@@ -7,6 +7,7 @@ mod hints;
 mod memory;
 mod moving;
 mod storm;
+mod suspects;
 
 use std::time::Duration;
 

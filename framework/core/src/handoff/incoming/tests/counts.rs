@@ -66,6 +66,17 @@ fn the_loss_of_most_owners_of_a_smaller_replica_count_is_reported_by_those() {
 }
 
 #[test]
+fn only_counts_for_fewer_than_all_owners_that_have_lost_a_majority_are_forgotten() {
+    for (lost, wanted) in [(&[][..], &[1][..]), (&[2], &[1, 3]), (&[1, 2], &[1, 2, 3, 4])] {
+        let mut world = one_of_five(0, &[]);
+        world.want(Wants { generation: crate::replica::Generation::Running, ..FILL });
+        answer_all(&mut world, lost);
+        let found = world.copying.forgotten_among(PartitionId(0), ReplicaCounts::ALL);
+        assert_eq!(found, wanted.iter().copied().collect(), "{lost:?}");
+    }
+}
+
+#[test]
 fn the_loss_of_most_owners_of_a_smaller_replica_count_waits_for_no_salvage() {
     let mut world = one_of_five(0, &[3]);
     answer_all(&mut world, &[1]);

@@ -94,3 +94,26 @@ fn a_sole_voter_notices_a_ring_that_it_has_not_voted_for() {
     state.accepted = Some((paxos::Ballot::default(), next.clone().into()));
     assert_eq!(forgotten(&mut nodes, &state, &next), None);
 }
+
+#[test]
+fn no_suspects_are_accepted_during_a_pause() {
+    let mut nodes = three();
+    let ring = nodes.ring("b").suspect(Wall(1), &[(PartitionId(0), ReplicaCounts::ALL)].into());
+    let to = crate::key::Partitions::new(ring.partitions().count() * 2).unwrap();
+    let mut ring = ring.repartition(Wall(1), to).unwrap();
+    while !ring.is_paused() {
+        ring = ring.step(Wall(1)).unwrap();
+    }
+    let message = Message { epoch: ring.epoch(), body: Body::Ring(Arc::new(ring.clone())) };
+    nodes.tell(seat("b"), ControlIn::Peer { from: seat("a"), message });
+    assert_eq!(accept(&mut nodes, ring.epoch()), Err(OrderRefused::Busy));
+}
+
+#[test]
+fn the_last_voter_lists_its_suspects_without_the_usual_patience() {
+    let mut nodes = three();
+    let epoch = nodes.epoch("c");
+    report(&mut nodes, epoch, 0);
+    nodes.pass(Duration::from_millis(600));
+    assert_eq!(nodes.ring("a").suspect_partitions(), 1);
+}

@@ -172,3 +172,12 @@ fn the_disk_knows_no_whole_state_from_the_moment_that_the_exchange_is_off() {
     assert_eq!(world.store.heritage().provenance.checkpoint, Checkpoint::Unknown);
     assert!(!world.restarted().is_whole());
 }
+
+#[test]
+fn suspects_are_reported_until_the_ring_lists_all_of_them() {
+    let mut world = World::with_n(2);
+    world.define("one", 1);
+    world.suspects_without(&[1, 2]);
+    let some = world.ring.suspect(Wall(7), &[(PartitionId(0), ReplicaCounts::only(2))].into());
+    assert_eq!(world.adopt(some), [1, 2]);
+}
