@@ -40,12 +40,16 @@ impl ReplicaStore {
     }
 
     /// Reports that it is about to recover for `counts`, although most of their owners were lost. An owner that it has not
-    /// copied may have a part of their records, even if this replica has none. For a single copy, that takes the exchange.
+    /// copied may have a part of their records, even if this replica has none.
+    ///
+    /// For a single copy, that takes the exchange. And an owner that has only moved to the first place may be asked about a
+    /// namespace that was created since.
     pub(super) fn suspect_forgotten(&mut self, counts: ReplicaCounts, out: &mut Outbox<Out>) {
         let counts = counts.without(self.place.persisted().caught_up);
-        let beyond_one = counts.without(ReplicaCounts::only(1));
+        let may_lack_all = self.collector.is_on() && !self.place.has_caught_up();
+        let certain = if may_lack_all { counts } else { counts.without(ReplicaCounts::only(1)) };
         if !crate::planted!("a-smaller-n-is-whole") {
-            self.suspect(if self.collector.is_on() { counts } else { beyond_one }, counts, out);
+            self.suspect(certain, counts, out);
         }
     }
 

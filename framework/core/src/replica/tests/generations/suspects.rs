@@ -181,3 +181,14 @@ fn suspects_are_reported_until_the_ring_lists_all_of_them() {
     let some = world.ring.suspect(Wall(7), &[(PartitionId(0), ReplicaCounts::only(2))].into());
     assert_eq!(world.adopt(some), [1, 2]);
 }
+
+#[test]
+fn an_owner_that_has_moved_to_the_first_place_suspects_only_the_single_copies_that_it_has() {
+    for (n, wanted) in [(3, &[][..]), (1, &[1])] {
+        let mut world = World::with_n(n);
+        world.define("new", 1);
+        world.store.place.distrust();
+        world.tell(In::CaughtUp(ReplicaCounts::only(3)));
+        assert_eq!(reported(&world.tell(In::Forgotten(ReplicaCounts::only(1)))), wanted);
+    }
+}
