@@ -15,7 +15,7 @@ use crate::world::time::Moment;
 pub struct Renewal {
     /// When a node first followed the ring with the new generation.
     pub at: Moment,
-    /// Whether every heir had a checkpoint. Otherwise one has reported that its keys may be in no such state.
+    /// Whether a whole state was known. Otherwise an owner has reported that its keys may be in no such state.
     pub is_checked: bool,
     positions: RangeInclusive<u64>,
 }
@@ -84,8 +84,9 @@ impl World {
         }
     }
 
+    /// Notes a suspect. Without the exchange every generation has those, so a schedule that turns it off gets no excuse.
     pub(super) fn note_unchecked(&mut self, partition: PartitionId) {
-        let renewal = Renewal::new(self.now, false, self.partitions(), partition);
+        let renewal = Renewal::new(self.now, !self.exchanges(), self.partitions(), partition);
         self.renewals.iter_mut().for_each(|all| all.push(renewal.clone()));
     }
 }
