@@ -17,28 +17,29 @@ use crate::exit::{CommandFailure, Exit, OrExit, say};
 use crate::table::thousands;
 use crate::whom::runtime;
 
-/// Verifies every collection and queue of a running cluster, and repairs the damaged ones if asked.
+/// Names the damaged and the suspect keys of a running cluster, and repairs the damaged ones if asked.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-A list, hash, set, sorted set, stream or queue can be damaged when a majority of its owners has lost
-writes: after a power failure, or after `ring recover`. Each damaged key is named, with the reason,
-and the exit code is 65 if any is left; 1 means that the check has failed. Clients are served
-meanwhile. Without --repair, nothing is written.
+A list, hash, set, sorted set, stream or queue can be damaged when a majority of its owners has
+lost writes: after a power failure, or after `ring recover`. Each damaged key is named, with the
+reason, and the exit code is 65 if any is left; 1 means that the check has failed. Clients are
+served meanwhile. Without --repair, nothing is written.
 
---repair rebuilds each damaged key from the pages that are left, and says what it could not save. The
-result may lack elements, and may have some that were removed. It cannot be undone: if a backup has
-the key, consider restoring that. Commands on a key fail during its repair. An interrupted repair
-goes on when the command is run again.
+--repair rebuilds each damaged key from the pages that are left, and says what it could not save.
+The result may lack elements, and may have some that were removed. It cannot be undone: if a backup
+has the key, consider restoring that. Commands on a key fail during its repair. An interrupted
+repair goes on when the command is run again.
 
 Where a majority was lost and no whole state was kept, each key is named as suspect: with the other
-keys of its hash tag, it may be in a state that it never had. The exit code is then 65 too. Correct or
-restore those keys, and run the command with --accept. They are then no longer named.
+keys of its hash tag, it may be in a state that it never had. The exit code is then 65 too. Correct
+or restore those keys, and run the command with --accept. They are then no longer named.
 
 All nodes must run a release that has this command.
 
 Examples:
   peer-ring check
-  peer-ring check --namespace sessions --repair")]
+  peer-ring check --namespace sessions --repair
+  peer-ring check --accept")]
 pub struct CheckArgs {
     /// Check only this namespace, with all its databases. May be repeated.
     #[arg(long, value_name = "NAME")]
@@ -46,7 +47,7 @@ pub struct CheckArgs {
     /// Rebuild each damaged key from what is left of it.
     #[arg(long)]
     repair: bool,
-    /// Name the suspect keys once more, and then take them as they are.
+    /// Name the suspect keys of all namespaces once more, and then take them as they are.
     #[arg(long, conflicts_with = "namespace")]
     accept: bool,
     #[command(flatten)]
@@ -93,8 +94,13 @@ async fn run(
         return Err(cause.into());
     }
     let (count, found, time) = (thousands(count), thousands(damaged.len() as u64), began.elapsed());
+    let also = if suspects > 0 {
+        format!("; suspect keys: {}", thousands(suspects))
+    } else {
+        String::new()
+    };
     say(format_args!(
-        "collections and queue shards checked: {count}, in {time:.1?}; damaged: {found}"
+        "collections and queue shards checked: {count}, in {time:.1?}; damaged: {found}{also}"
     ));
 
     let mut left = damaged.len() as u64;
@@ -105,9 +111,11 @@ async fn run(
     if *accept && is_listed {
         remote.accept(&seen).await?;
         say(format_args!("accepted: {}", keys(suspects)));
+    } else if *accept && suspects == 0 {
+        say("there is nothing to accept");
     } else if suspects > 0 {
         let text = format!(
-            "{} may be torn; correct or restore them, and then run `peer-ring check --accept`",
+            "{} may be torn; correct or restore what is wrong, and then run `peer-ring check --accept`",
             keys(suspects)
         );
         if left == 0 {

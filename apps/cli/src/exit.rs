@@ -19,7 +19,7 @@ Exit codes:
   3    `sim`: a cluster did not recover after the faults ended
   4    `flight replay`: the replay diverged from the recording
   64   invalid command line
-  65   invalid input file; `check`: some keys are damaged
+  65   invalid input file; `check`: some keys are damaged or suspect
   69   no response from the address
   70   the node stopped unexpectedly
   71   an address or a data directory is in use, or another operating system error

@@ -203,7 +203,7 @@ fn keys_that_may_be_torn_are_named_by_every_node_until_they_are_accepted() {
     }
     expect(&cluster, "repair", 0, &[]);
     cluster.wait_replicated();
-    expect(&cluster, "check --accept", 0, &["damaged: 0"]);
+    expect(&cluster, "check --accept", 0, &["nothing to accept"]);
     let is_first_at_n3 = |key: &usize| {
         let owners = cluster.client(0).get(&format!("/v1/ring/owners/k{key}")).unwrap();
         owners.body.contains(r#""owners":["n3""#)
@@ -220,7 +220,7 @@ fn keys_that_may_be_torn_are_named_by_every_node_until_they_are_accepted() {
     expect(&cluster, "status", 0, &["suspect: "]);
     expect(&cluster, "ring apply --partitions 16", 0, &[]);
     cluster.wait_replicated();
-    let said = expect(&cluster, "check", 65, &["may be torn", "--accept"]);
+    let said = expect(&cluster, "check", 65, &["suspect keys: ", "may be torn", "--accept"]);
     let named = said.lines().filter(|it| it.starts_with("suspect: ")).map(str::to_owned);
     assert_eq!(BTreeSet::from_iter(named), wanted);
     expect(&cluster, "check --namespace default", 0, &[]);

@@ -345,8 +345,8 @@ fn log_loss(partition: PartitionId, loss: Loss) {
         ),
         Loss::Unchecked => tracing::error!(
             %partition,
-            "a majority of the owners is lost, and this node may have only a part of some changes: `peer-ring check` names \
-             the keys that may be torn"
+            "a majority of the owners is lost, and this node may have only a part of some changes: the partition becomes \
+             suspect, and `peer-ring check` names the keys that may be torn"
         ),
     }
 }
