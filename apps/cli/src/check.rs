@@ -23,7 +23,7 @@ use crate::whom::runtime;
 A list, hash, set, sorted set, stream or queue can be damaged when a majority of its owners has
 lost writes: after a power failure, or after `ring recover`. Each damaged key is named, with the
 reason, and the exit code is 65 if any is left; 1 means that the check has failed. Clients are
-served meanwhile. Without --repair, nothing is written.
+served meanwhile. Without --repair, no key is written.
 
 --repair rebuilds each damaged key from the pages that are left, and says what it could not save.
 The result may lack elements, and may have some that were removed. It cannot be undone: if a backup

@@ -22,7 +22,7 @@ pub(crate) fn add(plan: &mut Plan<Product>, stream: &mut Stream) {
     cluster.records = Some(cluster.records.unwrap_or(Durability::Written));
     crate::turn_exchange_on(cluster);
     plan.switches.extend((stream.below(2) == 0).then_some((Mark::PageCutShort, 500)));
-    // A rollback that meets a loss may go unnoticed. The operator knows only of the nodes that are lost here.
+    // No generation mends damage. The operator knows only of the nodes that are lost here.
     let left_out = [Kind::BitRot, Kind::Recover, Kind::Replace, Kind::Evict];
     plan.faults.retain(|it| !left_out.contains(&it.fault.kind()));
     let mut nodes: Vec<_> = cluster.founders().collect();

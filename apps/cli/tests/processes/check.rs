@@ -190,7 +190,7 @@ fn a_check_needs_the_right_to_read_and_a_repair_the_right_to_write() {
 }
 
 #[test]
-fn keys_that_may_be_torn_are_named_by_every_node_until_they_are_accepted() {
+fn keys_that_may_be_torn_are_named_by_another_node_until_they_are_accepted() {
     let mut cluster = Growing::new(
         "ring: {bootstrap_expect: 3, partitions: 8}\ndata: {directory: '{folder}/{at}'}\n\
          transfers: {fill_all_owners: true}\nnamespaces: {default: {}, single: {n: 1}}",

@@ -97,7 +97,7 @@ pub(super) struct Checkpointer {
     image_bytes: u64,
     /// Whether the values of images are only on disk.
     pub evicts: bool,
-    /// Whether the records may have lost their wholeness unnoticed.
+    /// Whether it has kept no checkpoints under its last ring, or has loaded a damaged disk.
     is_untracked: bool,
     /// The latest stamp that the table has held, and that a repair has brought.
     pub newest: Stamp,
@@ -367,7 +367,7 @@ impl ReplicaStore {
         if begins {
             self.set_checkpoint(Checkpoint::Unknown);
         } else if self.lacks_exchange() && self.provenance().checkpoint == Checkpoint::Unknown {
-            // The disk says so all the while.
+            // `provenance_to_persist` wrote that. Without the exchange, no pull could end it.
             self.checkpointer.provenance.checkpoint = Checkpoint::Whole;
         } else if self.lacks_exchange() {
             self.acceptor.is_dirty |= !was_untracked && self.knows_of_changes();
@@ -377,7 +377,8 @@ impl ReplicaStore {
         }
     }
 
-    /// Its provenance for the disk. The node may start again with the exchange on.
+    /// Its provenance for the disk. Without the exchange the checkpoint is unknown there, since the node may start again
+    /// with the exchange on.
     pub(super) fn provenance_to_persist(&self) -> Provenance {
         let own = self.provenance();
         if self.lacks_exchange() {

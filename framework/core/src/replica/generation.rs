@@ -30,7 +30,7 @@ use crate::replica::{
 use crate::ring::Ring;
 use crate::storage::Change;
 
-/// What a new generation has cost a replica.
+/// What the loss of a majority has cost a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Loss {
     /// It went back to its checkpoint, and has set aside so many later values.

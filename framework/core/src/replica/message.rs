@@ -273,7 +273,7 @@ pub enum Out {
     Panicked(AppPanic),
     /// The replica has found that it runs on an earlier state of its disk, and recovers.
     RolledBack,
-    /// A new generation has cost the replica records.
+    /// The loss of a majority has cost the replica records, or its last whole state.
     Lost(Loss),
     /// The ring must list the agreed namespaces with these replica counts as [suspects](crate::ring::Suspects) here.
     Suspect(ReplicaCounts),

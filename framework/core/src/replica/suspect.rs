@@ -42,8 +42,8 @@ impl ReplicaStore {
     /// Reports that it is about to recover for `counts`, although most of their owners were lost. An owner that it has not
     /// copied may have a part of their records, even if this replica has none.
     ///
-    /// For a single copy, that takes the exchange. And an owner that has only moved to the first place may be asked about a
-    /// namespace that was created since.
+    /// `n` = 1 needs a record here in two cases. Without the exchange, no other owner has any. And an owner that has only
+    /// moved to the first place may be asked about a namespace that was created after the loss.
     pub(super) fn suspect_forgotten(&mut self, counts: ReplicaCounts, out: &mut Outbox<Out>) {
         let counts = counts.without(self.place.persisted().caught_up);
         let may_lack_all = self.collector.is_on() && !self.place.has_caught_up();
@@ -53,7 +53,7 @@ impl ReplicaStore {
         }
     }
 
-    /// Keeps up with the namespaces whose replica count has changed since the ring `before`, and are not listed yet.
+    /// Adds the new replica count of each unlisted suspect whose count has changed since the ring `before`.
     pub(super) fn recount_suspects(&mut self, ring: &Ring, before: &Ring) {
         let own = &mut self.checkpointer.provenance.suspect;
         if !own.is_none() {

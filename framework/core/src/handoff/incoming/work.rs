@@ -443,8 +443,8 @@ impl Work {
         owners.find(|&it| self.place.unwrap_or_default() < it && self.lost_among(it) > it / 2)
     }
 
-    /// Those of `counts` that are for fewer than all owners, this replica among them, and have lost a majority. It has none
-    /// while a generation begins, whose heirs answer for all counts.
+    /// Those of `counts` whose owners have lost a majority, include this replica, and are fewer than all owners. There are
+    /// none while a generation begins: its heirs report their own suspects.
     pub fn forgotten_among(&self, counts: ReplicaCounts) -> ReplicaCounts {
         let fewer = self.place.unwrap_or_default() + 1..self.owners;
         ReplicaCounts::such_that(|n| {

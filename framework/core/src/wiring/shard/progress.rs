@@ -73,7 +73,7 @@ impl Shard {
             progress.bytes += replica.stats().bytes;
         }
         let hinted = self.owned().hinted as usize;
-        // Who waits for the cluster to be replicated must then find the suspects in its ring.
+        // These count, so that a check after `wait --replicated` finds all suspects in the ring.
         let unlisted = self.replicas().filter(|(_, it)| it.has_unlisted_suspects()).count();
         let under_replicated =
             self.outgoing.under_replicated() + self.overdue_pulls().len() + hinted + unlisted;
