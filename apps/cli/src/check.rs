@@ -93,6 +93,9 @@ async fn run(
         let cause = anyhow!("the partitions have changed meanwhile; run the command again");
         return Err(cause.into());
     }
+    if remote.suspects().await? != seen {
+        return Err(anyhow!("the suspects have changed meanwhile; run the command again").into());
+    }
     let (count, found, time) = (thousands(count), thousands(damaged.len() as u64), began.elapsed());
     let also = if suspects > 0 {
         format!("; suspect keys: {}", thousands(suspects))

@@ -904,6 +904,9 @@ pub struct Ring {
     pub imposed_at: u64,
     #[prost(fixed64, tag = "24")]
     pub imposed_by: u64,
+    /// The last ring that took reports of suspects. Zero once they are accepted.
+    #[prost(uint64, tag = "25")]
+    pub suspected_at: u64,
 }
 /// The namespaces of a ring, and how far a change of them or of its partitions is.
 #[derive(Clone, PartialEq, ::prost::Message)]

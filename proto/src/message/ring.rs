@@ -46,6 +46,7 @@ pub(crate) fn encode(ring: &Ring) -> Bytes {
         suspects: if suspects.is_empty() { Bytes::new() } else { app::encode(suspects) },
         imposed_at,
         imposed_by,
+        suspected_at: ring.lineage().suspected_at.0,
         ..ring.to_parts().into()
     };
     ring.encode_to_vec().into()
@@ -58,10 +59,11 @@ pub(crate) fn decode(bytes: Bytes, limits: &WireLimits) -> Result<Ring, WireErro
     let (level, generations, mut absent, dropped) =
         (ring.level, ring.generations.clone(), ring.absent.clone(), ring.dropped.clone());
     let (ancestors, suspects) = (ring.ancestors.clone(), ring.suspects.clone());
+    let suspected_at = Epoch(ring.suspected_at);
     let imposed =
         (ring.imposed_at > 0).then_some((Epoch(ring.imposed_at), NodeId(ring.imposed_by)));
     let (parts, mut lineage) = (Parts::try_from(ring)?, Lineage::default());
-    (lineage.level, lineage.imposed) = (level, imposed);
+    (lineage.level, lineage.imposed, lineage.suspected_at) = (level, imposed, suspected_at);
     if !generations.is_empty() {
         lineage.generations = to_since(parts.epoch, parts.partitions, generations)?;
     }

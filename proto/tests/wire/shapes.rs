@@ -160,14 +160,20 @@ fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
     let (mut lineage, mut group) = (ring.lineage().clone(), Suspects::default());
     (group.namespaces, group.partitions) = (["torn".to_owned()].into(), [1].into());
     (lineage.suspects, lineage.imposed) = ([(3, group)].into(), Some((Epoch(2), NodeId(17))));
-    let suspecting =
-        State { ring: Some(ring.with_lineage(lineage).unwrap().into()), ..state.clone() };
+    let with = |lineage: &Lineage| State {
+        ring: Some(ring.clone().with_lineage(lineage.clone()).unwrap().into()),
+        ..state.clone()
+    };
+    let suspecting = with(&lineage);
+    lineage.suspected_at = Epoch(3);
+    let dated = with(&lineage);
     let samples = [
         ("testimony", encode(&testimony, WireVersion::V6)),
         ("kept", kept::encode(who, &state)),
         ("doubts", kept::encode(who, &doubting)),
         ("ancestors", kept::encode(who, &descended)),
         ("suspects", kept::encode(who, &suspecting)),
+        ("dated-suspects", kept::encode(who, &dated)),
     ];
     let golden = crate::golden::file("level", &samples);
     assert_eq!(golden, samples.map(|(word, bytes)| (word.to_owned(), bytes)));
@@ -176,4 +182,5 @@ fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
     assert_eq!(kept::decode(golden[2].1.clone()), Ok((who, doubting)));
     assert_eq!(kept::decode(golden[3].1.clone()), Ok((who, descended)));
     assert_eq!(kept::decode(golden[4].1.clone()), Ok((who, suspecting)));
+    assert_eq!(kept::decode(golden[5].1.clone()), Ok((who, dated)));
 }

@@ -225,8 +225,15 @@ fn keys_that_may_be_torn_are_named_by_another_node_until_they_are_accepted() {
     assert_eq!(BTreeSet::from_iter(named), wanted);
     expect(&cluster, "check --namespace default", 0, &[]);
 
-    let unseen = cluster.client(1).post("/v1/ring/accept", r#"{"suspects": []}"#).unwrap();
-    assert_eq!(unseen.status, 409, "{unseen:?}");
+    let before_the_second_loss = cluster.client(1).get("/v1/ring/suspects").unwrap().body;
+    cluster.kill(2);
+    std::fs::remove_dir_all(cluster.config(2).with_file_name("3")).unwrap();
+    grow(&mut cluster, 2);
+    cluster.wait_replicated();
+    for seen in [r#"{"suspects": []}"#, &before_the_second_loss] {
+        let refused = cluster.client(1).post("/v1/ring/accept", seen).unwrap();
+        assert_eq!(refused.status, 409, "{refused:?}");
+    }
     expect(&cluster, "check --accept", 0, &[&format!("accepted: {} keys", wanted.len())]);
     cluster.wait_replicated();
     assert!(!expect(&cluster, "check", 0, &[]).contains("suspect"));

@@ -92,6 +92,8 @@ pub enum Checkpoint {
 #[derive(Default)]
 pub(super) struct Checkpointer {
     pub provenance: Provenance,
+    /// The ring under which it first reported the suspects of its provenance.
+    pub reported_under: Option<Epoch>,
     /// By table key. An image without a version stands for no record.
     pub images: BTreeMap<Bytes, Packed>,
     image_bytes: u64,

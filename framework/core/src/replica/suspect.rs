@@ -5,7 +5,8 @@
 //! get those records by repair alone, and the loss of most of its own owners begins no generation.
 //!
 //! The replica then notes the replica counts that are concerned, and reports them under each ring until one lists their
-//! namespaces as [suspects](crate::ring::Suspects).
+//! namespaces as [suspects](crate::ring::Suspects). A list from before the loss does not count: an operator may be about to
+//! accept it.
 
 use crate::actor::Outbox;
 use crate::quorum::REPLICAS_MAX;
@@ -62,11 +63,15 @@ impl ReplicaStore {
         }
     }
 
-    /// Reports its suspects, unless its ring lists them.
+    /// Reports its suspects, unless its ring has listed them since.
     pub(super) fn report_suspects(&mut self, out: &mut Outbox<Out>) {
         let counts = self.provenance().suspect;
         let Some(ring) = self.place.ring().filter(|_| !counts.is_none()) else { return };
-        if ring.agreed_with(counts).all(|(name, _)| ring.is_suspect(name, self.partition)) {
+        let since = *self.checkpointer.reported_under.get_or_insert(ring.epoch());
+        let is_new = ring.lineage().suspected_at > since;
+        if ring.agreed_with(counts).all(|(name, _)| is_new && ring.is_suspect(name, self.partition))
+        {
+            self.checkpointer.reported_under = None;
             (self.checkpointer.provenance.suspect, self.acceptor.is_dirty) =
                 (ReplicaCounts::NONE, true);
         } else {
@@ -95,6 +100,7 @@ impl ReplicaStore {
             |n| if_held.contains(n) && self.has_agreed_record(|key, _| count_of(key) == Some(n));
         let counts = in_use(counts).and(ReplicaCounts::such_that(is_held));
         if !counts.is_none() {
+            self.checkpointer.reported_under = None;
             let own = &mut self.checkpointer.provenance;
             (own.suspect, self.acceptor.is_dirty) = (own.suspect.and(counts), true);
             out.push(Out::Lost(Loss::Unchecked));

@@ -39,6 +39,8 @@ pub struct Lineage {
     pub ancestors: Vec<u32>,
     /// What may be torn, by the replica count that its namespaces had then.
     pub suspects: BTreeMap<u8, Suspects>,
+    /// The last ring that took reports of suspects. It tells a second loss of the same ones from the first.
+    pub suspected_at: Epoch,
     /// The last ring that one node has decided alone, in a recovery, and the identity of that node's votes.
     pub imposed: Option<(Epoch, NodeId)>,
 }
@@ -79,6 +81,9 @@ impl Lineage {
         self.ancestors.first().into_iter().for_each(|parent| say(&parent.to_le_bytes()));
         if !self.suspects.is_empty() || self.imposed.is_some() {
             say(&encode(&(&self.suspects, self.imposed)));
+        }
+        if self.suspected_at != Epoch::NONE {
+            say(&self.suspected_at.0.to_le_bytes());
         }
     }
 }

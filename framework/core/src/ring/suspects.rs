@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::actor::Wall;
-use crate::id::PartitionId;
+use crate::id::{Epoch, PartitionId};
 use crate::key::Partitions;
 use crate::replica::ReplicaCounts;
 use crate::ring::{Lineage, Parts, Reason, Ring};
@@ -79,17 +79,22 @@ impl Ring {
             let own = reported.iter().filter(|(_, counts)| counts.contains(*n));
             group.partitions.extend(own.map(|(partition, _)| partition.0));
         }
-        self.with_suspects(now, suspects)
+        self.with_suspects(now, suspects, self.epoch().next())
     }
 
     /// The next ring, which has no suspects.
     pub(crate) fn accept_suspects(&self, now: Wall) -> Self {
-        self.with_suspects(now, BTreeMap::new())
+        self.with_suspects(now, BTreeMap::new(), Epoch::NONE)
     }
 
-    fn with_suspects(&self, now: Wall, suspects: BTreeMap<u8, Suspects>) -> Self {
+    fn with_suspects(
+        &self,
+        now: Wall,
+        suspects: BTreeMap<u8, Suspects>,
+        suspected_at: Epoch,
+    ) -> Self {
         let next = self.succeed(now, Parts { reason: Reason::Defined, ..self.to_parts() });
-        let lineage = Lineage { suspects, ..next.lineage.clone() };
+        let lineage = Lineage { suspects, suspected_at, ..next.lineage.clone() };
         next.descended(lineage)
     }
 }
@@ -97,7 +102,7 @@ impl Ring {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::id::{AppId, Epoch, NodeName};
+    use crate::id::{AppId, NodeName};
     use crate::ring::tests::ring_by;
     use crate::ring::{Definition, Definitions, Member, Strategy};
 

@@ -181,6 +181,9 @@ pub struct RecoverOrder {
 #[non_exhaustive]
 pub struct SuspectList {
     pub suspects: Vec<Suspects>,
+    /// The epoch of the last ring that took reports of suspects.
+    #[serde(default)]
+    pub suspected_at: u64,
 }
 
 /// The request of `POST /v1/repair`.

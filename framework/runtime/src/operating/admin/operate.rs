@@ -151,7 +151,8 @@ async fn accept<A: App + Sync>(State(handle): State<Handle<A>>, body: Bytes) -> 
 }
 
 fn suspects_of(ring: &Ring) -> SuspectList {
-    SuspectList { suspects: ring.lineage().suspects.values().cloned().collect() }
+    let suspects = ring.lineage().suspects.values().cloned().collect();
+    SuspectList { suspects, suspected_at: ring.lineage().suspected_at.0 }
 }
 
 async fn recover<A: App + Sync>(State(handle): State<Handle<A>>, body: Bytes) -> Response {

@@ -192,3 +192,15 @@ fn an_owner_that_has_moved_to_the_first_place_suspects_only_the_single_copies_th
         assert_eq!(reported(&world.tell(In::Forgotten(ReplicaCounts::only(1)))), wanted);
     }
 }
+
+#[test]
+fn a_second_loss_is_reported_until_a_later_ring_than_its_own_has_taken_reports() {
+    let listing =
+        |ring: &Ring| ring.suspect(Wall(7), &[(PartitionId(0), ReplicaCounts::only(2))].into());
+    let mut world = World::with_n(2);
+    world.suspects_without(&[2]);
+    assert_eq!(world.adopt(listing(&world.ring)), []);
+    assert_eq!(world.suspects_without(&[2]), [2]);
+    assert_eq!(world.adopt(world.ring.hold(Wall(8), true)), [2]);
+    assert_eq!(world.adopt(listing(&world.ring)), []);
+}
