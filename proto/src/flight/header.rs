@@ -22,7 +22,7 @@ use crate::version::WireVersion;
 ///
 /// Actors of another build may decide differently, so a replay by another build is of little use
 /// anyway.
-pub const VERSION: u32 = 12;
+pub const VERSION: u32 = 13;
 
 const MAGIC: &[u8; 16] = b"peer-ring flight";
 const WHAT: &str = "the header";
@@ -59,6 +59,7 @@ impl RecordingHeader {
         let control = ControlSettings {
             agreed: Default::default(),
             definitions: Default::default(),
+            declared_counts: Default::default(),
             me: Member { id: node, vote: node, ..Member::new(name) },
             founding: ClusterId(node.0),
             membership: membership::Settings::default(),

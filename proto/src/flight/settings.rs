@@ -26,7 +26,7 @@ use crate::wire;
 /// Encodes the control actor's settings.
 pub(super) fn put_control(into: &mut Vec<u8>, settings: &ControlSettings) {
     let ControlSettings { me, founding, membership, ring, agreed, definitions, .. } = settings;
-    let ControlSettings { policy, wire, shards, kept, .. } = settings;
+    let ControlSettings { declared_counts, policy, wire, shards, kept, .. } = settings;
     put_bytes(into, &wire::Member::from(me.clone()).encode_to_vec());
     put_u64(into, founding.0);
     put_membership(into, membership);
@@ -34,6 +34,7 @@ pub(super) fn put_control(into: &mut Vec<u8>, settings: &ControlSettings) {
     put_u64(into, agreed.len() as u64);
     agreed.iter().for_each(|name| put_bytes(into, name.as_bytes()));
     put_definitions(into, definitions);
+    put_bytes(into, &Vec::from_iter(declared_counts.iter().copied()));
     put_policy(into, policy);
     put_u32(into, *wire);
     into.push(*shards);
@@ -52,6 +53,7 @@ pub(super) fn take_control(cursor: &mut Cursor) -> Result<ControlSettings, Fligh
         agreed.insert(cursor.text("namespaces")?);
     }
     let definitions = take_definitions(cursor)?;
+    let declared_counts = cursor.bytes("replica counts")?.into_iter().collect();
     let policy = take_policy(cursor)?;
     let wire = cursor.u32("newest wire")?;
     let shards = cursor.u8("shards")?;
@@ -66,6 +68,7 @@ pub(super) fn take_control(cursor: &mut Cursor) -> Result<ControlSettings, Fligh
         ring,
         agreed,
         definitions,
+        declared_counts,
         policy,
         wire,
         shards,

@@ -268,7 +268,16 @@ impl Apps {
         self.replica_counts_of(|_| true)
     }
 
-    /// The same for the apps that are `chosen`.
+    /// The same for the apps that have agreed namespaces, and no [`App::definitions`].
+    #[must_use]
+    pub fn declared_counts(&self) -> BTreeSet<u8> {
+        let apps = self.0.iter().map(|(_, app)| app);
+        apps.filter(|app| app.definitions().is_empty() && !app.agreed_namespaces().is_empty())
+            .flat_map(|app| app.replica_counts())
+            .collect()
+    }
+
+    /// The replica counts of the apps that are `chosen`.
     pub(crate) fn replica_counts_of(&self, chosen: impl Fn(AppId) -> bool) -> BTreeSet<u8> {
         self.0
             .iter()

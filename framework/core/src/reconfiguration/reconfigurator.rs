@@ -57,6 +57,8 @@ pub struct Reconfigurator {
     agreed: BTreeSet<String>,
     /// The namespaces that this node is configured with, for a ring that has none.
     definitions: Definitions,
+    /// The replica counts of the apps that have no definitions.
+    declared_counts: BTreeSet<u8>,
     settings: policy::Settings,
     voter: Voter,
     proposer: Proposer,
@@ -110,7 +112,7 @@ impl Reconfigurator {
     #[must_use]
     pub fn new(settings: ControlSettings) -> Self {
         let ControlSettings { mut me, founding, ring, agreed, definitions, policy, .. } = settings;
-        let ControlSettings { wire, shards, mut kept, .. } = settings;
+        let ControlSettings { declared_counts, wire, shards, mut kept, .. } = settings;
         kept.ring = kept.ring.map(|kept| ring.adopt(&kept));
         let (seat, count) = (me.seat(), kept.ledger.count);
         me.vote = kept.vote(me.vote);
@@ -125,6 +127,7 @@ impl Reconfigurator {
             ring,
             agreed,
             definitions,
+            declared_counts,
             settings: policy,
             voter: Voter::new(seat, me.vote, kept),
             proposer: Proposer::new(seat, start_of(founding, me.id)),

@@ -144,6 +144,8 @@ pub struct ControlSettings {
     pub agreed: BTreeSet<String>,
     /// The namespaces that a ring without any gets: a new one, or an old one at its first order.
     pub definitions: Definitions,
+    /// The replica counts that its agreed namespaces without a definition may have.
+    pub declared_counts: BTreeSet<u8>,
     /// When the ring changes.
     pub policy: policy::Settings,
     /// The newest wire protocol version that this node supports.

@@ -80,6 +80,7 @@ impl Config {
             ring: self.ring.clone(),
             agreed: apps.agreed_namespaces(),
             definitions: apps.definitions(),
+            declared_counts: apps.declared_counts(),
             policy: self.policy(),
             wire: Protocols::up_to(self.links.wire_max).max,
             shards: self.threads,

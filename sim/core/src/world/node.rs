@@ -220,7 +220,9 @@ impl Node {
             ..Member::new(self.name.clone())
         };
         let settings = self.control_settings(cluster, me, state.unwrap_or_default());
-        let mut control = Control::new(ControlSettings { definitions, ..settings });
+        let declared_counts = apps.declared_counts();
+        let mut control =
+            Control::new(ControlSettings { definitions, declared_counts, ..settings });
         if durability.is_some() {
             control = control.keeping_records();
         }
@@ -263,6 +265,7 @@ impl Node {
             ring: cluster.ring.clone(),
             agreed: cluster.agreed.clone(),
             definitions: Definitions::new(),
+            declared_counts: BTreeSet::new(),
             policy: policy::Settings {
                 bootstrap_expect,
                 alone_for,

@@ -211,15 +211,16 @@ pub fn starves_without(ring: &Ring, known: &PeerStatuses, gone: &[Seat]) -> bool
 }
 
 /// The partitions that need a generation without the members `gone`. Either only those members have some acknowledged
-/// write, or the partition is left with fewer owners, of which no majority may have it.
+/// write, or the partition is left with fewer owners, of which no majority may have it. That is judged for all owners, and
+/// for the first of them by each of the replica `counts`.
 pub(crate) fn stranded_without(
     ring: &Ring,
     known: &PeerStatuses,
     gone: &[Seat],
+    mut counts: BTreeSet<u8>,
 ) -> Vec<PartitionId> {
     let sources = sources_without(ring, known, gone);
-    let agreed = ring.agreed().iter().filter_map(|name| Some(ring.definitions()?.get(name)?.n));
-    let counts: BTreeSet<_> = agreed.chain([ring.replicas()]).collect();
+    counts.insert(ring.replicas());
     let next = ring.without(ring.decided_at(), gone, &[]).ok();
     let is_stranded = |partition: &PartitionId| {
         let left = next.as_ref().map_or(0, |it| it.owners(*partition, it.replicas()).len());

@@ -1,5 +1,6 @@
 //! Handling of operators' orders.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::actor::{Now, Outbox};
@@ -217,6 +218,13 @@ impl Reconfigurator {
         Ok(self.epoch())
     }
 
+    /// The replica counts of the agreed namespaces of `ring`.
+    fn agreed_counts(&self, ring: &Ring) -> BTreeSet<u8> {
+        let defined = ring.definitions().unwrap_or(&self.definitions);
+        let of = |name| defined.get(name).map_or(self.declared_counts.clone(), |it| [it.n].into());
+        ring.agreed().iter().flat_map(of).collect()
+    }
+
     fn recover(&self, now: Now, lost: &[NodeName]) -> Result<Recovery, OrderRefused> {
         let ring = Arc::clone(self.known_ring()?);
         if let Some(witness) = self.witness_with_another_ring() {
@@ -236,7 +244,8 @@ impl Reconfigurator {
         let gone: Vec<_> =
             seats.iter().copied().filter(|it| self.known.present(*it).is_none()).collect();
         let away = self.known.unreachable(ring.members().iter().map(|it| it.seat()));
-        let stranded = policy::stranded_without(&ring, &self.known, &gone);
+        let stranded =
+            policy::stranded_without(&ring, &self.known, &gone, self.agreed_counts(&ring));
         let voters = ring.voters();
         let left = voters.iter().filter(|seat| !seats.contains(seat)).count();
         if left * 2 > voters.len() && !crate::planted!("recovers-without-need") {

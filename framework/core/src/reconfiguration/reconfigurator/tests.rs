@@ -46,6 +46,8 @@ struct Nodes {
     settings: policy::Settings,
     /// Whether a node keeps its identity and votes across restarts.
     has_disks: bool,
+    definitions: crate::ring::Definitions,
+    declared_counts: BTreeSet<u8>,
     kept: BTreeMap<Seat, paxos::State>,
     /// A node that receives no rings.
     uninformed: Option<Seat>,
@@ -88,6 +90,8 @@ impl Nodes {
             unready: BTreeSet::new(),
             expect,
             partitions: 8,
+            definitions: Default::default(),
+            declared_counts: BTreeSet::new(),
             wire: 2,
             impossible: None,
             first_fact: None,
@@ -145,7 +149,8 @@ impl Nodes {
         let control = Control::new(ControlSettings {
             me: Member { id, vote: id, ..Member::new(name(text)) },
             founding: ClusterId(self.ids),
-            definitions: Default::default(),
+            definitions: self.definitions.clone(),
+            declared_counts: self.declared_counts.clone(),
             membership: membership::Settings::default(),
             ring,
             policy: policy::Settings { bootstrap_expect: self.expect, ..self.settings.clone() },

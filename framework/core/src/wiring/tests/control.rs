@@ -47,6 +47,7 @@ fn settings(kept: paxos::State) -> ControlSettings {
         me: ring.member(seat("a")).unwrap().clone(),
         founding: ClusterId(1),
         definitions: Default::default(),
+        declared_counts: Default::default(),
         membership: membership::Settings::default(),
         ring: reconfigurator::Settings { partitions: ring.partitions(), ..Default::default() },
         policy: policy::Settings::default(),

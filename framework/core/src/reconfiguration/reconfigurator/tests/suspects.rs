@@ -1,5 +1,6 @@
 use super::*;
-use crate::ring::FEATURE_LEVEL;
+use crate::id::AppId;
+use crate::ring::{Definition, FEATURE_LEVEL};
 
 const LONG: Duration = Duration::from_secs(4);
 
@@ -116,4 +117,38 @@ fn the_last_voter_lists_its_suspects_without_the_usual_patience() {
     report(&mut nodes, epoch, 0);
     nodes.pass(Duration::from_millis(600));
     assert_eq!(nodes.ring("a").suspect_partitions(), 1);
+}
+
+#[test]
+fn a_recovery_begins_generations_for_the_counts_of_namespaces_that_the_ring_does_not_define() {
+    const NAMES: [&str; 6] = ["a", "b", "c", "d", "e", "f"];
+    let (app, settings, logged_since) = (AppId(1), bytes::Bytes::new(), Epoch::NONE);
+    let single = Definition { app, n: 1, r: None, w: None, settings, logged_since };
+    for (declared, configured, has_single) in
+        [(3, None, false), (1, None, true), (3, Some("x"), true), (3, Some("plain"), false)]
+    {
+        let mut nodes =
+            Nodes { has_disks: true, wire: FEATURE_LEVEL, partitions: 64, ..Nodes::new(6) };
+        NAMES.into_iter().for_each(|name| nodes.start(name));
+        nodes.pass(LONG);
+        nodes.order("a", Order::SetAgreed { namespace: "x".to_owned(), is_agreed: true });
+        nodes.pass(LONG);
+        nodes.declared_counts = [declared].into();
+        nodes.definitions.extend(configured.map(|name| (name.to_owned(), single.clone())));
+        nodes.stop("a");
+        nodes.start("a");
+        nodes.pass(LONG);
+        ["e", "f"].into_iter().for_each(|name| nodes.stop(name));
+        nodes.pass(LONG);
+        let before = nodes.ring("a").clone();
+        nodes.order("a", Order::Recover { lost: vec![name("e"), name("f")] });
+        nodes.pass(LONG);
+        for partition in before.partitions().iter() {
+            let owners = before.owners(partition, 3);
+            let is_gone = |it: &&Seat| [seat("e"), seat("f")].contains(it);
+            let is_lost =
+                owners.iter().filter(is_gone).count() == 2 || has_single && is_gone(&&owners[0]);
+            assert_eq!(nodes.ring("a").generation(partition) > Epoch::NONE, is_lost);
+        }
+    }
 }
