@@ -33,6 +33,11 @@ pub trait ErasedApp: Send {
     /// See [`App::agreed_namespaces`].
     fn agreed_namespaces(&self) -> Vec<String>;
 
+    /// Whether `namespace` is one of its own that is agreed, or may be made so; see [`App::check_agreed`].
+    fn may_agree(&self, namespace: &str) -> bool {
+        self.agreed_namespaces().iter().any(|it| it == namespace)
+    }
+
     /// See [`App::POSITION`].
     fn position(&self) -> Option<fn(&[u8]) -> Key>;
 
@@ -168,6 +173,11 @@ impl<A: App> ErasedApp for A {
         App::agreed_namespaces(self)
     }
 
+    fn may_agree(&self, namespace: &str) -> bool {
+        App::agreed_namespaces(self).iter().any(|it| it == namespace)
+            || self.check_agreed(namespace).is_ok()
+    }
+
     fn position(&self) -> Option<fn(&[u8]) -> Key> {
         A::POSITION
     }
@@ -268,22 +278,22 @@ impl Apps {
         self.replica_counts_of(|_| true)
     }
 
-    /// The same for the apps that have agreed namespaces, and no [`App::definitions`].
+    /// The same for the apps that may have an agreed namespace which is not among their [`App::definitions`].
     #[must_use]
     pub fn declared_counts(&self) -> BTreeSet<u8> {
-        let apps = self.0.iter().map(|(_, app)| app);
-        apps.filter(|app| app.definitions().is_empty() && !app.agreed_namespaces().is_empty())
-            .flat_map(|app| app.replica_counts())
-            .collect()
+        self.replica_counts_of(|app| {
+            let defined = app.definitions();
+            defined.is_empty() || app.agreed_namespaces().iter().any(|it| !defined.contains_key(it))
+        })
     }
 
-    /// The replica counts of the apps that are `chosen`.
-    pub(crate) fn replica_counts_of(&self, chosen: impl Fn(AppId) -> bool) -> BTreeSet<u8> {
-        self.0
-            .iter()
-            .filter(|(id, _)| chosen(*id))
-            .flat_map(|(_, app)| app.replica_counts())
-            .collect()
+    /// The same for the apps that are `chosen`.
+    pub(crate) fn replica_counts_of(
+        &self,
+        chosen: impl Fn(&dyn ErasedApp) -> bool,
+    ) -> BTreeSet<u8> {
+        let apps = self.0.iter().map(|(_, app)| app.as_ref());
+        apps.filter(|app| chosen(*app)).flat_map(|app| app.replica_counts()).collect()
     }
 
     /// The union of all apps' [`App::agreed_namespaces`].
@@ -621,6 +631,66 @@ mod tests {
         assert_eq!(apps.get(AppId::of("longest")).unwrap().name(), "longest");
         assert_eq!(apps.get_mut(AppId::of(sample::APP)).unwrap().name(), sample::APP);
         assert!(apps.get(AppId(1)).is_none());
+    }
+
+    #[derive(Clone)]
+    struct Single {
+        agreed: Option<&'static str>,
+        defined: Option<&'static str>,
+    }
+
+    impl App for Single {
+        const NAME: &'static str = "single";
+        type Command = ();
+        type Reply = ();
+
+        fn key((): &()) -> Key {
+            Key::at(0)
+        }
+
+        fn plan(&self, (): &()) -> Plan {
+            Plan::read(1, 1)
+        }
+
+        fn handle(&mut self, _: &mut Records<'_>, (): ()) {}
+
+        fn replica_counts(&self) -> Vec<u8> {
+            vec![1]
+        }
+
+        fn agreed_namespaces(&self) -> Vec<String> {
+            self.agreed.map(str::to_owned).into_iter().collect()
+        }
+
+        fn check_agreed(&self, namespace: &str) -> Result<(), String> {
+            if namespace == "later" { Ok(()) } else { Err(String::new()) }
+        }
+
+        fn definitions(&self) -> Definitions {
+            let (app, settings) = (AppId::of(Self::NAME), Bytes::new());
+            let logged_since = crate::id::Epoch::NONE;
+            let own =
+                crate::ring::Definition { app, n: 1, r: None, w: None, settings, logged_since };
+            self.defined.map(|name| (name.to_owned(), own)).into_iter().collect()
+        }
+    }
+
+    #[test]
+    fn the_counts_of_an_app_are_declared_unless_it_defines_all_that_may_be_agreed() {
+        let (a, b) = (Some("a"), Some("b"));
+        for (agreed, defined, wanted) in
+            [(a, None, &[1][..]), (None, None, &[1]), (a, b, &[1]), (a, a, &[]), (None, a, &[])]
+        {
+            let mut apps = Apps::new();
+            apps.add(Single { agreed, defined }).unwrap();
+            assert_eq!(Vec::from_iter(apps.declared_counts()), wanted);
+        }
+    }
+
+    #[test]
+    fn an_app_may_agree_on_its_agreed_namespaces_and_on_those_that_it_allows() {
+        let app = Single { agreed: Some("a"), defined: None };
+        assert_eq!(["a", "later", "other"].map(|it| app.may_agree(it)), [true, true, false]);
     }
 
     #[test]

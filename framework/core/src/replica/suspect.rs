@@ -58,7 +58,8 @@ impl ReplicaStore {
     pub(super) fn recount_suspects(&mut self, ring: &Ring, before: &Ring) {
         let own = &mut self.checkpointer.provenance.suspect;
         if !own.is_none() {
-            *own = own.and(before.agreed_with(*own).map(|(name, _)| ring.count_of(name)).collect());
+            let left = before.agreed_with(*own).filter(|(name, _)| ring.defines(name));
+            *own = own.and(left.map(|(name, _)| ring.count_of(name)).collect());
             self.acceptor.is_dirty = true;
         }
     }
@@ -107,10 +108,11 @@ impl ReplicaStore {
         }
     }
 
-    /// The replica counts that the namespaces without a definition may have.
+    /// The replica counts that the agreed namespaces without a definition may have.
     fn undefined_counts(&self, ring: &Ring) -> ReplicaCounts {
         let defined = || ring.definitions().into_iter().flat_map(|all| all.values());
-        let declared = self.apps.replica_counts_of(|app| defined().all(|it| it.app != app));
+        let undefined = || ring.agreed_with(ReplicaCounts::only(UNDEFINED));
+        let declared = self.apps.replica_counts_of(|app| undefined().any(|it| app.may_agree(it.0)));
         let registers = self.acceptor.registers.0.iter().map(|it| it.n);
         let unexplained = registers.filter(|n| defined().all(|it| it.n != *n));
         declared.into_iter().chain(unexplained).chain([REPLICAS_MAX]).collect()

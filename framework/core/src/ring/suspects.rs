@@ -170,6 +170,13 @@ mod tests {
     }
 
     #[test]
+    fn the_date_of_the_suspects_is_part_of_the_fingerprint() {
+        let ring = suspecting().1;
+        let earlier = Lineage { suspected_at: Epoch(1), ..ring.lineage().clone() };
+        assert_ne!(ring.clone().with_lineage(earlier).unwrap().fingerprint(), ring.fingerprint());
+    }
+
+    #[test]
     fn suspects_outlive_a_split_and_a_merge() {
         let ring = suspecting().1;
         for (count, wanted) in [(8, &[6, 7][..]), (2, &[1])] {

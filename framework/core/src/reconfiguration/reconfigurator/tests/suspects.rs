@@ -152,3 +152,27 @@ fn a_recovery_begins_generations_for_the_counts_of_namespaces_that_the_ring_does
         }
     }
 }
+
+#[test]
+fn a_recovery_takes_the_count_of_a_namespace_from_the_ring_before_the_configuration() {
+    let (app, settings, logged_since) = (AppId(1), bytes::Bytes::new(), Epoch::NONE);
+    let single = Definition { app, n: 1, r: None, w: None, settings, logged_since };
+    let mut nodes = Nodes { has_disks: true, wire: FEATURE_LEVEL, partitions: 64, ..Nodes::new(6) };
+    nodes.definitions.insert("x".to_owned(), single.clone());
+    ["a", "b", "c", "d", "e", "f"].into_iter().for_each(|name| nodes.start(name));
+    nodes.pass(LONG);
+    nodes.order("a", Order::SetAgreed { namespace: "x".to_owned(), is_agreed: true });
+    nodes.pass(LONG);
+    nodes.definitions.insert("x".to_owned(), Definition { n: 3, ..single });
+    nodes.stop("a");
+    nodes.start("a");
+    nodes.pass(LONG);
+    ["e", "f"].into_iter().for_each(|name| nodes.stop(name));
+    nodes.pass(LONG);
+    let before = nodes.ring("a").clone();
+    nodes.order("a", Order::Recover { lost: vec![name("e"), name("f")] });
+    nodes.pass(LONG);
+    for partition in before.partitions().iter().filter(|it| before.owners(*it, 1) == [seat("e")]) {
+        assert!(nodes.ring("a").generation(partition) > Epoch::NONE);
+    }
+}

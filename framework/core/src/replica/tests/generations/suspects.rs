@@ -204,3 +204,50 @@ fn a_second_loss_is_reported_until_a_later_ring_than_its_own_has_taken_reports()
     assert_eq!(world.adopt(world.ring.hold(Wall(8), true)), [2]);
     assert_eq!(world.adopt(listing(&world.ring)), []);
 }
+
+#[test]
+fn a_list_from_before_a_second_loss_does_not_end_its_report_after_a_restart() {
+    let mut world = World::with_n(2);
+    world.adopt(world.ring.suspect(Wall(4), &[(PartitionId(0), ReplicaCounts::only(2))].into()));
+    world.suspects_of_a_generation();
+    let mut world = world.restarted();
+    assert_eq!(world.adopt(world.ring.hold(Wall(6), true)), [2]);
+}
+
+#[test]
+fn a_second_loss_needs_a_later_list_even_if_the_first_is_still_reported() {
+    let mut world = World::with_n(2);
+    world.define("one", 1);
+    world.suspects_without(&[1, 2]);
+    world.adopt(world.ring.suspect(Wall(7), &[(PartitionId(0), ReplicaCounts::only(2))].into()));
+    world.suspects_without(&[2]);
+    let dropped = world.ring.define(Wall(8), &Definitions::new(), ("one", None), (false, false));
+    assert!(world.adopt(dropped).contains(&2));
+}
+
+#[test]
+fn a_replica_that_misses_the_ring_that_lists_its_suspects_stops_at_the_next() {
+    let mut world = World::with_n(2);
+    assert_eq!(world.suspects_without(&[2]), [2]);
+    let missed = world.ring.suspect(Wall(7), &[(PartitionId(0), ReplicaCounts::only(2))].into());
+    assert_eq!(world.adopt(missed.hold(Wall(8), true)), []);
+}
+
+#[test]
+fn a_suspect_that_ceases_to_be_agreed_before_it_is_listed_is_no_longer_reported() {
+    let mut world = World::with_n(2);
+    assert_eq!(world.suspects_without(&[2]), [2]);
+    let same = world.ring.definitions().unwrap().get(NAMESPACE).cloned();
+    let plain = world.ring.define(Wall(8), &Definitions::new(), (NAMESPACE, same), (false, false));
+    assert_eq!(world.adopt(plain), []);
+    assert!(!world.store.has_unlisted_suspects());
+}
+
+#[test]
+fn a_suspect_that_is_dropped_before_it_is_listed_casts_no_suspicion_on_other_apps() {
+    let mut world = World::with_n(3);
+    world.define("two", 2);
+    world.suspects_without(&[2]);
+    world.adopt(world.ring.define(Wall(8), &Definitions::new(), ("two", None), (false, false)));
+    assert!(!world.store.has_unlisted_suspects());
+}
