@@ -144,7 +144,7 @@ async fn accept<A: App + Sync>(State(handle): State<Handle<A>>, body: Bytes) -> 
             .map(|it| it.epoch())
     };
     if handle.view().ring.is_some() && as_seen().is_none() {
-        let text = "nothing was done: the list is not that of the ring, which may have changed; look at the suspects again";
+        let text = "nothing was done: this is not the current list, as after another loss; look at the suspects again";
         return refuse(StatusCode::CONFLICT, "outdated", text);
     }
     ensure(&handle, || handle.accept_suspects(as_seen().unwrap_or_default())).await
