@@ -407,7 +407,7 @@ impl HandleState {
         // If the node neither remembers nor finds any records, there may never have been any.
         let is_known = self.past.had_records || sum.table.records > 0;
         let found = if is_known { sum.moved } else { Default::default() };
-        let (ring, forgotten) = (self.ring_stats().await, self.forgotten_partitions().await);
+        let (ring, doubted) = (self.ring_stats().await, self.doubted_by_rings().await);
         let missing_links = self.missing_links(&links);
         let is_mute = self.vote_trouble().is_some();
         let shown = self.records.as_ref();
@@ -421,7 +421,7 @@ impl HandleState {
             frames_damaged,
             memory_bytes_max: self.tuning.borrow().memory_bytes_max,
             partitions_lost: found.found_empty,
-            partitions_in_doubt: found.filled_by_few.max(forgotten),
+            partitions_in_doubt: found.filled_by_few.max(doubted),
             is_mute,
             records_syncs: shown.map_or(0, |shown| shown.syncs()),
             values_loaded: shown.map_or(0, |shown| shown.loads()),

@@ -19,8 +19,8 @@ mod stuck;
 
 pub use history::History;
 pub use known::PeerStatuses;
-pub(crate) use next::stranded_without;
 pub use next::{Next, Target, can_evict, deposed, starves_without, target};
+pub(crate) use next::{outnumbered, stranded_without};
 pub use order::{Change, Define, Order, OrderRefused, Past, Plan};
 pub use plan::{MEMBER_DOWN, has_left, ordered, plan, plan_goal, waits};
 pub use settings::{ChangeMode, Settings};

@@ -73,6 +73,8 @@ pub struct Reconfigurator {
     suspects: BTreeMap<PartitionId, ReplicaCounts>,
     /// See [`Reconfigurator::forgotten_partitions`].
     forgotten: Option<usize>,
+    /// The most partitions that one recovery has left without a majority of their owners.
+    outnumbered: usize,
     /// The targets of the partitions that are moving in the current ring.
     targets: BTreeSet<Seat>,
     /// Since when each member has been unreachable for a majority of the voters.
@@ -138,6 +140,7 @@ impl Reconfigurator {
             stranded: BTreeMap::new(),
             suspects: BTreeMap::new(),
             forgotten: None,
+            outnumbered: 0,
             targets: BTreeSet::new(),
             down_since: BTreeMap::new(),
             watched_at: Instant::default(),

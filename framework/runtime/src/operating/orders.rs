@@ -270,10 +270,10 @@ impl HandleState {
         }
     }
 
-    /// How many partitions have lost what this node alone had, by a rollback that only a ring has shown.
-    pub(crate) async fn forgotten_partitions(&self) -> u64 {
-        let count = |control: &Control| control.reconfigurator().forgotten_partitions();
-        look(&self.control, count).await.flatten().unwrap_or_default() as u64
+    /// How many partitions may have lost writes, by a recovery or a rollback that only a ring has shown.
+    pub(crate) async fn doubted_by_rings(&self) -> u64 {
+        let count = |control: &Control| control.reconfigurator().partitions_in_doubt();
+        look(&self.control, count).await.unwrap_or_default() as u64
     }
 
     pub(crate) async fn ring_stats(&self) -> RingStats {

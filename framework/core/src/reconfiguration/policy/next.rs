@@ -234,6 +234,18 @@ pub(crate) fn stranded_without(
     ring.partitions().iter().filter(is_stranded).collect()
 }
 
+/// How many partitions of the ring `before` may have writes that no member of the ring `after` has. That is judged for all
+/// owners, and for the first of them by each of the replica `counts`.
+pub(crate) fn outnumbered(before: &Ring, after: &Ring, mut counts: BTreeSet<u8>) -> usize {
+    counts.insert(before.replicas());
+    let left = after.members().iter().map(Member::seat).collect();
+    let is_outnumbered = |partition: &PartitionId| {
+        let mut lists = counts.iter().map(|n| before.owners(*partition, before.replicas().min(*n)));
+        lists.any(|it| !can_be_copied(it, &left))
+    };
+    before.partitions().iter().filter(is_outnumbered).count()
+}
+
 fn sources_without(ring: &Ring, known: &PeerStatuses, gone: &[Seat]) -> BTreeSet<Seat> {
     // A member that is only away may return with its records.
     let is_away = |seat: &Seat| known.present(*seat).is_none() && !gone.contains(seat);

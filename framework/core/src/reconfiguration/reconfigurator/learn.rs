@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::actor::{Now, Outbox};
 use crate::rare::{Mark, reached};
+use crate::reconfiguration::policy;
 use crate::reconfiguration::reconfigurator::{Out, Reconfigurator, is_current};
 use crate::reconfiguration::witness::Verdict;
 use crate::ring::Ring;
@@ -14,6 +15,12 @@ impl Reconfigurator {
     #[must_use]
     pub fn forgotten_partitions(&self) -> Option<usize> {
         self.forgotten
+    }
+
+    /// How many partitions may have lost writes, by what the rings since this node's start have shown.
+    #[must_use]
+    pub fn partitions_in_doubt(&self) -> usize {
+        self.outnumbered.max(self.forgotten.unwrap_or_default())
     }
 
     /// Learns a ring from a peer. Where no other member is a witness, the ring itself may show that the disk was put back.
@@ -66,6 +73,12 @@ impl Reconfigurator {
             reached(Mark::LearntLate);
         }
         before.iter().for_each(|before| self.note_undefined(ring, before, is_refuted));
+        if let Some(before) = before.as_ref().filter(|it| ring.is_recovered_since(it)) {
+            let defined = before.definitions().unwrap_or(&self.definitions).values();
+            let counts = defined.map(|it| it.n).chain(self.declared_counts.iter().copied());
+            let count = policy::outnumbered(before, ring, counts.collect());
+            self.outnumbered = self.outnumbered.max(count);
+        }
         self.keep(out);
         self.learnt += 1;
         self.enter(now, ring, before.as_deref(), out);

@@ -176,3 +176,34 @@ fn a_recovery_takes_the_count_of_a_namespace_from_the_ring_before_the_configurat
         assert!(nodes.ring("a").generation(partition) > Epoch::NONE);
     }
 }
+
+#[test]
+fn each_survivor_counts_the_partitions_that_a_recovery_leaves_without_most_owners_of_any_namespace()
+{
+    let (app, settings, logged_since) = (AppId(1), bytes::Bytes::new(), Epoch::NONE);
+    let plain = Definition { app, n: 1, r: None, w: None, settings, logged_since };
+    for (declared, defined) in [(3, 3), (1, 3), (3, 1)] {
+        let mut nodes = Nodes { wire: FEATURE_LEVEL, partitions: 64, ..Nodes::new(6) };
+        nodes.declared_counts = [declared].into();
+        nodes.definitions.insert("plain".to_owned(), Definition { n: defined, ..plain.clone() });
+        ["a", "b", "c", "d", "e", "f"].into_iter().for_each(|name| nodes.start(name));
+        nodes.pass(LONG);
+        ["e", "f"].into_iter().for_each(|name| nodes.stop(name));
+        nodes.pass(LONG);
+        let in_doubt = |nodes: &Nodes| {
+            let of = |at| nodes.nodes[&seat(at)].control.reconfigurator().partitions_in_doubt();
+            ["a", "d"].map(of)
+        };
+        assert_eq!(in_doubt(&nodes), [0, 0]);
+        let before = nodes.ring("a").clone();
+        nodes.order("a", Order::Recover { lost: vec![name("e"), name("f")] });
+        nodes.pass(LONG);
+        let is_gone = |it: &&Seat| [seat("e"), seat("f")].contains(it);
+        let is_lost = |owners: &&[Seat]| {
+            owners.iter().filter(is_gone).count() == 2
+                || declared.min(defined) == 1 && is_gone(&&owners[0])
+        };
+        let lost = before.partitions().iter().map(|it| before.owners(it, 3)).filter(is_lost);
+        assert_eq!(in_doubt(&nodes), [lost.count(); 2]);
+    }
+}
