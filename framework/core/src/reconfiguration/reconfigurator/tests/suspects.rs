@@ -207,3 +207,82 @@ fn each_survivor_counts_the_partitions_that_a_recovery_leaves_without_most_owner
         assert_eq!(in_doubt(&nodes), [lost.count(); 2]);
     }
 }
+
+/// The members a to f, with disks and the declared replica `counts`.
+fn six(counts: &[u8]) -> Nodes {
+    let mut nodes = Nodes { has_disks: true, wire: FEATURE_LEVEL, partitions: 64, ..Nodes::new(6) };
+    nodes.declared_counts = counts.iter().copied().collect();
+    ["a", "b", "c", "d", "e", "f"].into_iter().for_each(|name| nodes.start(name));
+    nodes.pass(LONG);
+    nodes
+}
+
+/// Goes on without e and f. Returns how many partitions had most of their first `n` owners among them.
+fn lose_two(nodes: &mut Nodes, n: u8) -> usize {
+    ["e", "f"].into_iter().for_each(|name| nodes.stop(name));
+    nodes.pass(LONG);
+    let before = nodes.ring("a").clone();
+    nodes.order("a", Order::Recover { lost: vec![name("e"), name("f")] });
+    nodes.pass(LONG);
+    let is_gone = |it: &&Seat| [seat("e"), seat("f")].contains(it);
+    let gone = |it| before.owners(it, n).iter().filter(is_gone).count();
+    let lost = before.partitions().iter().filter(|it| gone(*it) * 2 > n.into()).count();
+    assert!(lost > 0);
+    lost
+}
+
+fn in_doubt(nodes: &Nodes, at: &str) -> usize {
+    nodes.nodes[&seat(at)].control.reconfigurator().partitions_in_doubt()
+}
+
+#[test]
+fn a_recovery_is_judged_for_all_owners_even_if_no_count_is_declared() {
+    let mut nodes = six(&[]);
+    let lost = lose_two(&mut nodes, 3);
+    assert_eq!(in_doubt(&nodes, "a"), lost);
+}
+
+#[test]
+fn a_later_recovery_that_gives_up_nothing_leaves_the_partitions_in_doubt() {
+    let mut nodes = six(&[3]);
+    let lost = lose_two(&mut nodes, 3);
+    let ring = nodes.ring("a").without(Wall(1), &[seat("d")], &[]).unwrap();
+    let epoch = ring.epoch();
+    let message = Message { epoch, body: Body::Ring(Arc::new(ring)) };
+    nodes.tell(seat("a"), ControlIn::Peer { from: seat("b"), message });
+    assert_eq!((nodes.epoch("a"), in_doubt(&nodes, "a")), (epoch, lost));
+}
+
+#[test]
+fn a_member_that_leaves_casts_no_doubt_even_at_a_node_that_missed_the_move() {
+    let (mut nodes, mut behind) = (six(&[1]), six(&[1]));
+    nodes.order("f", Order::Leave);
+    nodes.pass(LONG);
+    assert_eq!(nodes.members("a"), ["a", "b", "c", "d", "e"]);
+    let epoch = nodes.epoch("a");
+    let message = Message { epoch, body: Body::Ring(Arc::new(nodes.ring("a").clone())) };
+    behind.tell(seat("a"), ControlIn::Peer { from: seat("b"), message });
+    assert_eq!(behind.epoch("a"), epoch);
+    assert_eq!([in_doubt(&nodes, "a"), in_doubt(&behind, "a")], [0, 0]);
+}
+
+#[test]
+fn a_survivor_counts_by_the_definitions_of_the_ring_before_those_of_its_configuration() {
+    let (app, settings, logged_since) = (AppId(1), bytes::Bytes::new(), Epoch::NONE);
+    let single = Some(Definition { app, n: 1, r: None, w: None, settings, logged_since });
+    let mut nodes = six(&[]);
+    let ring = nodes.ring("a").define(Wall(1), &Default::default(), ("x", single), (false, false));
+    let message = Message { epoch: ring.epoch(), body: Body::Ring(Arc::new(ring)) };
+    nodes.tell(seat("a"), ControlIn::Peer { from: seat("b"), message });
+    let lost = lose_two(&mut nodes, 1);
+    assert!(in_doubt(&nodes, "a") >= lost);
+}
+
+#[test]
+fn the_partitions_that_a_sole_survivor_has_forgotten_are_in_doubt() {
+    let mut nodes = three();
+    recover(&mut nodes);
+    let (state, next) = (nodes.kept[&seat("a")].clone(), nodes.ring("a").hold(Wall(1), true));
+    forgotten(&mut nodes, &state, &next);
+    assert_eq!(in_doubt(&nodes, "a"), nodes.partitions as usize);
+}

@@ -1,6 +1,8 @@
 //! What is reported where no whole state is known.
 
 use super::*;
+use crate::app::{App, Plan};
+use crate::key::Key;
 use crate::replica::tests::dropping::NAMESPACE;
 use crate::ring::{Definition, Definitions, UNDEFINED};
 
@@ -250,4 +252,54 @@ fn a_suspect_that_is_dropped_before_it_is_listed_casts_no_suspicion_on_other_app
     world.suspects_without(&[2]);
     world.adopt(world.ring.define(Wall(8), &Definitions::new(), ("two", None), (false, false)));
     assert!(!world.store.has_unlisted_suspects());
+}
+
+/// A plain app with single copies. An operator may make its namespace `later` agreed.
+#[derive(Clone)]
+struct Single;
+
+impl App for Single {
+    const NAME: &'static str = "single";
+    type Command = ();
+    type Reply = ();
+
+    fn key((): &()) -> Key {
+        Key::at(0)
+    }
+
+    fn plan(&self, (): &()) -> Plan {
+        Plan::read(1, 1)
+    }
+
+    fn handle(&mut self, _: &mut Records<'_>, (): ()) {}
+
+    fn replica_counts(&self) -> Vec<u8> {
+        vec![1]
+    }
+
+    fn agreed_namespaces(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn check_agreed(&self, namespace: &str) -> Result<(), String> {
+        if namespace == "later" { Ok(()) } else { Err(String::new()) }
+    }
+}
+
+#[test]
+fn the_counts_of_an_app_make_suspects_only_while_it_has_an_agreed_namespace_without_a_definition() {
+    for (is_agreed, is_defined, wanted) in
+        [(false, false, false), (true, false, true), (true, true, false)]
+    {
+        let mut world = World::with_n(3);
+        world.store.apps.add(Single).unwrap();
+        if is_defined {
+            world.define("later", 3);
+        } else if is_agreed {
+            let agreed = world.ring.agreed().iter().cloned().chain(["later".to_owned()]);
+            world.adopt(world.ring.agree_on(Wall(2), agreed.collect()));
+        }
+        world.suspects_without(&[1]);
+        assert_eq!(world.store.provenance().suspect.contains(UNDEFINED), wanted);
+    }
 }
