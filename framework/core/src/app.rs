@@ -96,7 +96,7 @@ pub trait App: Clone + Send + 'static {
     /// Omitting this loses no data: a node also learns the counts from the plans of the commands it
     /// runs. But a node that lost its data or takes over a partition then delays those commands
     /// until it has the acknowledged records. If the counts are declared, it fetches those records
-    /// first. And only for a declared count is it reported when most of those owners are lost.
+    /// first. The loss of most of those `n` owners may go unreported unless the count is declared.
     fn replica_counts(&self) -> Vec<u8> {
         Vec::new()
     }

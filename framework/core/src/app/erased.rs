@@ -633,66 +633,6 @@ mod tests {
         assert!(apps.get(AppId(1)).is_none());
     }
 
-    #[derive(Clone)]
-    struct Single {
-        agreed: Option<&'static str>,
-        defined: Option<&'static str>,
-    }
-
-    impl App for Single {
-        const NAME: &'static str = "single";
-        type Command = ();
-        type Reply = ();
-
-        fn key((): &()) -> Key {
-            Key::at(0)
-        }
-
-        fn plan(&self, (): &()) -> Plan {
-            Plan::read(1, 1)
-        }
-
-        fn handle(&mut self, _: &mut Records<'_>, (): ()) {}
-
-        fn replica_counts(&self) -> Vec<u8> {
-            vec![1]
-        }
-
-        fn agreed_namespaces(&self) -> Vec<String> {
-            self.agreed.map(str::to_owned).into_iter().collect()
-        }
-
-        fn check_agreed(&self, namespace: &str) -> Result<(), String> {
-            if namespace == "later" { Ok(()) } else { Err(String::new()) }
-        }
-
-        fn definitions(&self) -> Definitions {
-            let (app, settings) = (AppId::of(Self::NAME), Bytes::new());
-            let logged_since = crate::id::Epoch::NONE;
-            let own =
-                crate::ring::Definition { app, n: 1, r: None, w: None, settings, logged_since };
-            self.defined.map(|name| (name.to_owned(), own)).into_iter().collect()
-        }
-    }
-
-    #[test]
-    fn the_counts_of_an_app_are_declared_unless_it_defines_all_that_may_be_agreed() {
-        let (a, b) = (Some("a"), Some("b"));
-        for (agreed, defined, wanted) in
-            [(a, None, &[1][..]), (None, None, &[1]), (a, b, &[1]), (a, a, &[]), (None, a, &[])]
-        {
-            let mut apps = Apps::new();
-            apps.add(Single { agreed, defined }).unwrap();
-            assert_eq!(Vec::from_iter(apps.declared_counts()), wanted);
-        }
-    }
-
-    #[test]
-    fn an_app_may_agree_on_its_agreed_namespaces_and_on_those_that_it_allows() {
-        let app = Single { agreed: Some("a"), defined: None };
-        assert_eq!(["a", "later", "other"].map(|it| app.may_agree(it)), [true, true, false]);
-    }
-
     #[test]
     fn a_plan_that_panics_is_a_refusal_and_says_of_which_command() {
         let mut apps = Apps::new();

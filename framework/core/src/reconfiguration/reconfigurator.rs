@@ -57,7 +57,7 @@ pub struct Reconfigurator {
     agreed: BTreeSet<String>,
     /// The namespaces that this node is configured with, for a ring that has none.
     definitions: Definitions,
-    /// The replica counts of the apps that have no definitions.
+    /// The replica counts that agreed namespaces without a definition may have.
     declared_counts: BTreeSet<u8>,
     settings: policy::Settings,
     voter: Voter,

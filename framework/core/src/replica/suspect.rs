@@ -64,7 +64,7 @@ impl ReplicaStore {
         }
     }
 
-    /// Reports its suspects, unless its ring has listed them since.
+    /// Reports its suspects, unless a ring has listed them after the loss.
     pub(super) fn report_suspects(&mut self, out: &mut Outbox<Out>) {
         let counts = self.provenance().suspect;
         let Some(ring) = self.place.ring().filter(|_| !counts.is_none()) else { return };

@@ -212,7 +212,7 @@ pub fn starves_without(ring: &Ring, known: &PeerStatuses, gone: &[Seat]) -> bool
 
 /// The partitions that need a generation without the members `gone`. Either only those members have some acknowledged
 /// write, or the partition is left with fewer owners, of which no majority may have it. That is judged for all owners, and
-/// for the first of them by each of the replica `counts`.
+/// for the first `n` of them for each `n` in `counts`.
 pub(crate) fn stranded_without(
     ring: &Ring,
     known: &PeerStatuses,
@@ -235,7 +235,7 @@ pub(crate) fn stranded_without(
 }
 
 /// How many partitions of the ring `before` may have writes that no member of the ring `after` has. That is judged for all
-/// owners, and for the first of them by each of the replica `counts`.
+/// owners, and for the first `n` of them for each `n` in `counts`.
 pub(crate) fn outnumbered(before: &Ring, after: &Ring, mut counts: BTreeSet<u8>) -> usize {
     counts.insert(before.replicas());
     let left = after.members().iter().map(Member::seat).collect();

@@ -121,16 +121,12 @@ fn the_last_voter_lists_its_suspects_without_the_usual_patience() {
 
 #[test]
 fn a_recovery_begins_generations_for_the_counts_of_namespaces_that_the_ring_does_not_define() {
-    const NAMES: [&str; 6] = ["a", "b", "c", "d", "e", "f"];
     let (app, settings, logged_since) = (AppId(1), bytes::Bytes::new(), Epoch::NONE);
     let single = Definition { app, n: 1, r: None, w: None, settings, logged_since };
     for (declared, configured, has_single) in
         [(3, None, false), (1, None, true), (3, Some("x"), true), (3, Some("plain"), false)]
     {
-        let mut nodes =
-            Nodes { has_disks: true, wire: FEATURE_LEVEL, partitions: 64, ..Nodes::new(6) };
-        NAMES.into_iter().for_each(|name| nodes.start(name));
-        nodes.pass(LONG);
+        let mut nodes = six(&[]);
         nodes.order("a", Order::SetAgreed { namespace: "x".to_owned(), is_agreed: true });
         nodes.pass(LONG);
         nodes.declared_counts = [declared].into();
@@ -138,11 +134,8 @@ fn a_recovery_begins_generations_for_the_counts_of_namespaces_that_the_ring_does
         nodes.stop("a");
         nodes.start("a");
         nodes.pass(LONG);
-        ["e", "f"].into_iter().for_each(|name| nodes.stop(name));
-        nodes.pass(LONG);
         let before = nodes.ring("a").clone();
-        nodes.order("a", Order::Recover { lost: vec![name("e"), name("f")] });
-        nodes.pass(LONG);
+        lose_two(&mut nodes, 3);
         for partition in before.partitions().iter() {
             let owners = before.owners(partition, 3);
             let is_gone = |it: &&Seat| [seat("e"), seat("f")].contains(it);
@@ -167,11 +160,8 @@ fn a_recovery_takes_the_count_of_a_namespace_from_the_ring_before_the_configurat
     nodes.stop("a");
     nodes.start("a");
     nodes.pass(LONG);
-    ["e", "f"].into_iter().for_each(|name| nodes.stop(name));
-    nodes.pass(LONG);
     let before = nodes.ring("a").clone();
-    nodes.order("a", Order::Recover { lost: vec![name("e"), name("f")] });
-    nodes.pass(LONG);
+    lose_two(&mut nodes, 1);
     for partition in before.partitions().iter().filter(|it| before.owners(*it, 1) == [seat("e")]) {
         assert!(nodes.ring("a").generation(partition) > Epoch::NONE);
     }

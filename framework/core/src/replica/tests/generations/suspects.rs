@@ -1,7 +1,7 @@
 //! What is reported where no whole state is known.
 
 use super::*;
-use crate::app::{App, Plan};
+use crate::app::{App, Apps, ErasedApp, Plan};
 use crate::key::Key;
 use crate::replica::tests::dropping::NAMESPACE;
 use crate::ring::{Definition, Definitions, UNDEFINED};
@@ -254,9 +254,12 @@ fn a_suspect_that_is_dropped_before_it_is_listed_casts_no_suspicion_on_other_app
     assert!(!world.store.has_unlisted_suspects());
 }
 
-/// A plain app with single copies. An operator may make its namespace `later` agreed.
+/// An app with single copies. An operator may make its namespace `later` agreed.
 #[derive(Clone)]
-struct Single;
+struct Single {
+    agreed: Option<&'static str>,
+    defined: Option<&'static str>,
+}
 
 impl App for Single {
     const NAME: &'static str = "single";
@@ -278,12 +281,37 @@ impl App for Single {
     }
 
     fn agreed_namespaces(&self) -> Vec<String> {
-        Vec::new()
+        self.agreed.map(str::to_owned).into_iter().collect()
     }
 
     fn check_agreed(&self, namespace: &str) -> Result<(), String> {
         if namespace == "later" { Ok(()) } else { Err(String::new()) }
     }
+
+    fn definitions(&self) -> Definitions {
+        let (app, settings) = (AppId::of(Self::NAME), Bytes::new());
+        let logged_since = Epoch::NONE;
+        let own = Definition { app, n: 1, r: None, w: None, settings, logged_since };
+        self.defined.map(|name| (name.to_owned(), own)).into_iter().collect()
+    }
+}
+
+#[test]
+fn the_counts_of_an_app_are_declared_unless_it_defines_all_that_may_be_agreed() {
+    let (a, b) = (Some("a"), Some("b"));
+    for (agreed, defined, wanted) in
+        [(a, None, &[1][..]), (None, None, &[1]), (a, b, &[1]), (a, a, &[]), (None, a, &[])]
+    {
+        let mut apps = Apps::new();
+        apps.add(Single { agreed, defined }).unwrap();
+        assert_eq!(Vec::from_iter(apps.declared_counts()), wanted);
+    }
+}
+
+#[test]
+fn an_app_may_agree_on_its_agreed_namespaces_and_on_those_that_it_allows() {
+    let app = Single { agreed: Some("a"), defined: None };
+    assert_eq!(["a", "later", "other"].map(|it| app.may_agree(it)), [true, true, false]);
 }
 
 #[test]
@@ -292,7 +320,7 @@ fn the_counts_of_an_app_make_suspects_only_while_it_has_an_agreed_namespace_with
         [(false, false, false), (true, false, true), (true, true, false)]
     {
         let mut world = World::with_n(3);
-        world.store.apps.add(Single).unwrap();
+        world.store.apps.add(Single { agreed: None, defined: None }).unwrap();
         if is_defined {
             world.define("later", 3);
         } else if is_agreed {
