@@ -907,6 +907,9 @@ pub struct Ring {
     /// The last ring that took reports of suspects. Zero once they are accepted.
     #[prost(uint64, tag = "25")]
     pub suspected_at: u64,
+    /// By partition, the last recovery that went on without most of its owners, in runs as in `since`. Empty if none has.
+    #[prost(bytes = "bytes", tag = "26")]
+    pub given_up: ::prost::bytes::Bytes,
 }
 /// The namespaces of a ring, and how far a change of them or of its partitions is.
 #[derive(Clone, PartialEq, ::prost::Message)]

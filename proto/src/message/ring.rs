@@ -47,6 +47,7 @@ pub(crate) fn encode(ring: &Ring) -> Bytes {
         imposed_at,
         imposed_by,
         suspected_at: ring.lineage().suspected_at.0,
+        given_up: from_since(ring.epoch(), &ring.lineage().given_up),
         ..ring.to_parts().into()
     };
     ring.encode_to_vec().into()
@@ -59,13 +60,17 @@ pub(crate) fn decode(bytes: Bytes, limits: &WireLimits) -> Result<Ring, WireErro
     let (level, generations, mut absent, dropped) =
         (ring.level, ring.generations.clone(), ring.absent.clone(), ring.dropped.clone());
     let (ancestors, suspects) = (ring.ancestors.clone(), ring.suspects.clone());
-    let suspected_at = Epoch(ring.suspected_at);
+    let (suspected_at, given_up) = (Epoch(ring.suspected_at), ring.given_up.clone());
     let imposed =
         (ring.imposed_at > 0).then_some((Epoch(ring.imposed_at), NodeId(ring.imposed_by)));
     let (parts, mut lineage) = (Parts::try_from(ring)?, Lineage::default());
     (lineage.level, lineage.imposed, lineage.suspected_at) = (level, imposed, suspected_at);
-    if !generations.is_empty() {
-        lineage.generations = to_since(parts.epoch, parts.partitions, generations)?;
+    for (runs, epochs) in
+        [(generations, &mut lineage.generations), (given_up, &mut lineage.given_up)]
+    {
+        if !runs.is_empty() {
+            *epochs = to_since(parts.epoch, parts.partitions, runs)?;
+        }
     }
     check_count("absent members of a ring", absent.len() / 16, parts.members.len())?;
     while let (Ok(seat), Ok(epoch)) = (absent.try_get_u64_le(), absent.try_get_u64_le()) {

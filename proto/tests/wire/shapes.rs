@@ -4,7 +4,7 @@ use std::num::NonZeroU8;
 use std::sync::Arc;
 
 use peer_ring_core::actor::Wall;
-use peer_ring_core::id::{AppId, Epoch, NodeId};
+use peer_ring_core::id::{AppId, Epoch, NodeId, PartitionId};
 use peer_ring_core::identity::PersistedIdentity;
 use peer_ring_core::key::Partitions;
 use peer_ring_core::peer::{Body, Message};
@@ -167,6 +167,9 @@ fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
     let suspecting = with(&lineage);
     lineage.suspected_at = Epoch(3);
     let dated = with(&lineage);
+    let last = |it: PartitionId| if it.0 == 1 { Epoch(2) } else { Epoch::NONE };
+    lineage.given_up = ring.partitions().iter().map(last).collect();
+    let recovered = with(&lineage);
     let samples = [
         ("testimony", encode(&testimony, WireVersion::V6)),
         ("kept", kept::encode(who, &state)),
@@ -174,6 +177,7 @@ fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
         ("ancestors", kept::encode(who, &descended)),
         ("suspects", kept::encode(who, &suspecting)),
         ("dated-suspects", kept::encode(who, &dated)),
+        ("given-up", kept::encode(who, &recovered)),
     ];
     let golden = crate::golden::file("level", &samples);
     assert_eq!(golden, samples.map(|(word, bytes)| (word.to_owned(), bytes)));
@@ -183,4 +187,5 @@ fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
     assert_eq!(kept::decode(golden[3].1.clone()), Ok((who, descended)));
     assert_eq!(kept::decode(golden[4].1.clone()), Ok((who, suspecting)));
     assert_eq!(kept::decode(golden[5].1.clone()), Ok((who, dated)));
+    assert_eq!(kept::decode(golden[6].1.clone()), Ok((who, recovered)));
 }

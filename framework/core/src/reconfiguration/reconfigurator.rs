@@ -73,7 +73,7 @@ pub struct Reconfigurator {
     suspects: BTreeMap<PartitionId, ReplicaCounts>,
     /// See [`Reconfigurator::forgotten_partitions`].
     forgotten: Option<usize>,
-    /// The most partitions that one recovery has left without a majority of their owners.
+    /// The most partitions that one recovery by this node gave up, under a ring that could not list them.
     outnumbered: usize,
     /// The targets of the partitions that are moving in the current ring.
     targets: BTreeSet<Seat>,
@@ -104,9 +104,9 @@ pub struct Reconfigurator {
     /// Whether it was told to leave.
     is_leaving: bool,
     has_left: bool,
-    /// Whether the ring was published to the rest of the node. Initially false for a persisted
-    /// ring.
-    is_entered: bool,
+    /// The epoch of the first ring since the start. `None` until a ring was published to the rest of the node, even a
+    /// persisted one.
+    first_epoch: Option<Epoch>,
 }
 
 impl Reconfigurator {
@@ -160,7 +160,7 @@ impl Reconfigurator {
             learnt: 0,
             is_leaving: false,
             has_left: false,
-            is_entered: false,
+            first_epoch: None,
         }
     }
 
@@ -445,7 +445,7 @@ impl Actor for Reconfigurator {
     fn deadline(&self) -> Option<Instant> {
         let noticed = self.noticed.as_ref().filter(|_| !self.proposer.is_busy());
         let due = noticed.map(|noticed| noticed.due);
-        let kept = (!self.is_entered && self.ring().is_some()).then(Instant::default);
+        let kept = (self.first_epoch.is_none() && self.ring().is_some()).then(Instant::default);
         let again = Some(self.told.again_at());
         [
             kept,

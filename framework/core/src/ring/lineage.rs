@@ -43,6 +43,8 @@ pub struct Lineage {
     pub suspected_at: Epoch,
     /// The last ring that one node has decided alone, in a recovery, and the identity of that node's votes.
     pub imposed: Option<(Epoch, NodeId)>,
+    /// By partition, the last recovery that went on without most owners of some of its records. Empty if none has.
+    pub given_up: Vec<Epoch>,
 }
 
 impl Lineage {
@@ -56,12 +58,14 @@ impl Lineage {
             next.ancestors.clear();
         }
         next.absent.retain(|seat, _| parts.members.iter().any(|member| member.seat() == *seat));
-        if before != parts.partitions && !next.generations.is_empty() {
-            let of = |part: PartitionId| ring.lineage.generations[usize::from(part.0)];
-            let latest = |it| before.across(parts.partitions, it).map(of).max().unwrap_or_default();
-            next.generations = parts.partitions.iter().map(latest).collect();
-        }
         if before != parts.partitions {
+            for epochs in [&mut next.generations, &mut next.given_up] {
+                if !epochs.is_empty() {
+                    let of = |part: PartitionId| epochs[usize::from(part.0)];
+                    let latest = |it| before.across(parts.partitions, it).map(of).max();
+                    *epochs = parts.partitions.iter().filter_map(latest).collect();
+                }
+            }
             next.suspects.values_mut().for_each(|it| it.regroup(before, parts.partitions));
         }
         next
@@ -85,6 +89,7 @@ impl Lineage {
         if self.suspected_at != Epoch::NONE {
             say(&self.suspected_at.0.to_le_bytes());
         }
+        self.given_up.iter().for_each(|it| say(&it.0.to_le_bytes()));
     }
 }
 
@@ -100,11 +105,14 @@ impl Ring {
     /// # Errors
     /// [`RingError::Malformed`] when `lineage` does not fit.
     pub fn with_lineage(self, lineage: Lineage) -> Result<Self, RingError> {
-        let Lineage { generations, .. } = &lineage;
-        let is_whole =
-            generations.is_empty() || generations.len() == self.parts.layout_epochs.len();
-        if !is_whole || generations.iter().zip(&self.parts.layout_epochs).any(|(it, at)| it > at) {
+        let (Lineage { generations, given_up, .. }, layouts) =
+            (&lineage, &self.parts.layout_epochs);
+        let is_whole = |epochs: &[Epoch]| epochs.is_empty() || epochs.len() == layouts.len();
+        if !is_whole(generations) || generations.iter().zip(layouts).any(|(it, at)| it > at) {
             return Err(RingError::Malformed { what: "its generations do not fit its layouts" });
+        }
+        if !is_whole(given_up) || given_up.iter().any(|it| *it > self.epoch()) {
+            return Err(RingError::Malformed { what: "the partitions that it gave up do not fit" });
         }
         if lineage.dropped.len() > DROPPED_MAX
             || lineage.dropped.values().any(|it| *it > self.epoch())
@@ -173,6 +181,22 @@ impl Ring {
         }
         lineage.absent.extend(absent.iter().map(|seat| (*seat, epoch)));
         self.descended(lineage)
+    }
+
+    /// This undecided ring, which goes on without most owners of some records of `partitions`.
+    pub(crate) fn giving_up(self, partitions: &[PartitionId]) -> Self {
+        if !self.is_finalized() || partitions.is_empty() {
+            return self;
+        }
+        let mut lineage = self.lineage.clone();
+        lineage.given_up.resize(self.parts.layout_epochs.len(), Epoch::NONE);
+        partitions.iter().for_each(|it| lineage.given_up[usize::from(it.0)] = self.epoch());
+        self.descended(lineage)
+    }
+
+    /// How many partitions the recoveries after `epoch` have [given up](Lineage::given_up).
+    pub(crate) fn given_up_after(&self, epoch: Epoch) -> usize {
+        self.lineage.given_up.iter().filter(|it| **it > epoch).count()
     }
 
     /// This undecided ring, which the node that votes as `vote` decides alone.
@@ -359,13 +383,28 @@ mod tests {
     }
 
     #[test]
-    fn generations_outlive_a_split_and_a_merge() {
-        let ring = ring().finalized().renew(Wall(1), &[PartitionId(1)], &[]);
+    fn what_was_given_up_needs_the_feature_level_and_must_fit_the_ring() {
+        let lost = [PartitionId(1)];
+        assert_eq!(*ring().giving_up(&lost).lineage(), Lineage::default());
+        let (plain, epoch) = (ring().finalized(), ring().epoch());
+        assert_eq!(plain.clone().giving_up(&[]), plain);
+        assert_ne!(plain.clone().giving_up(&lost).fingerprint(), plain.fingerprint());
+        let fits =
+            |given_up| ring().with_lineage(Lineage { given_up, ..Lineage::default() }).is_ok();
+        let lists = [vec![epoch; 4], vec![epoch; 3], vec![epoch.next(); 4]];
+        assert_eq!(lists.map(fits), [true, false, false]);
+    }
+
+    #[test]
+    fn generations_and_what_was_given_up_outlive_a_split_and_a_merge() {
+        let lost = [PartitionId(1)];
+        let ring = ring().finalized().renew(Wall(1), &lost, &[]).giving_up(&lost);
         let (began, none) = (ring.epoch(), Epoch::NONE);
         for (count, wanted) in [(8, &[none, none, began, began][..]), (2, &[began, none])] {
             let parts = Parts { partitions: Partitions::new(count).unwrap(), ..ring.to_parts() };
             let carried = Lineage::carried(&ring, &parts);
             assert_eq!(carried.generations[..wanted.len()], *wanted);
+            assert_eq!(carried.given_up, carried.generations);
         }
     }
 }

@@ -225,8 +225,7 @@ pub(crate) fn stranded_without(
     let is_stranded = |partition: &PartitionId| {
         let left = next.as_ref().map_or(0, |it| it.owners(*partition, it.replicas()).len());
         let shrinks = |owners: &[Seat]| (2..owners.len()).contains(&left);
-        let mut lists = counts.iter().map(|n| ring.owners(*partition, ring.replicas().min(*n)));
-        lists.any(|it| {
+        owner_lists(ring, *partition, &counts).any(|it| {
             it.iter().any(|seat| gone.contains(seat))
                 && (shrinks(it) || !can_be_copied(it, &sources))
         })
@@ -234,16 +233,27 @@ pub(crate) fn stranded_without(
     ring.partitions().iter().filter(is_stranded).collect()
 }
 
-/// How many partitions of the ring `before` may have writes that no member of the ring `after` has. That is judged for all
-/// owners, and for the first `n` of them for each `n` in `counts`.
-pub(crate) fn outnumbered(before: &Ring, after: &Ring, mut counts: BTreeSet<u8>) -> usize {
-    counts.insert(before.replicas());
-    let left = after.members().iter().map(Member::seat).collect();
+/// The partitions that may have writes which only the members `lost` had. That is judged as in [`stranded_without`].
+pub(crate) fn outnumbered(
+    ring: &Ring,
+    lost: &[Seat],
+    mut counts: BTreeSet<u8>,
+) -> Vec<PartitionId> {
+    counts.insert(ring.replicas());
+    let left = ring.members().iter().map(Member::seat).filter(|it| !lost.contains(it)).collect();
     let is_outnumbered = |partition: &PartitionId| {
-        let mut lists = counts.iter().map(|n| before.owners(*partition, before.replicas().min(*n)));
-        lists.any(|it| !can_be_copied(it, &left))
+        owner_lists(ring, *partition, &counts).any(|it| !can_be_copied(it, &left))
     };
-    before.partitions().iter().filter(is_outnumbered).count()
+    ring.partitions().iter().filter(is_outnumbered).collect()
+}
+
+/// For each `n` in `counts`, the first `n` owners of `partition`.
+fn owner_lists<'r>(
+    ring: &'r Ring,
+    partition: PartitionId,
+    counts: &'r BTreeSet<u8>,
+) -> impl Iterator<Item = &'r [Seat]> {
+    counts.iter().map(move |n| ring.owners(partition, ring.replicas().min(*n)))
 }
 
 fn sources_without(ring: &Ring, known: &PeerStatuses, gone: &[Seat]) -> BTreeSet<Seat> {

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use crate::actor::{Now, Outbox};
 use crate::rare::{Mark, reached};
-use crate::reconfiguration::policy;
 use crate::reconfiguration::reconfigurator::{Out, Reconfigurator, is_current};
 use crate::reconfiguration::witness::Verdict;
 use crate::ring::Ring;
@@ -20,7 +19,8 @@ impl Reconfigurator {
     /// How many partitions may have lost writes, by what the rings since this node's start have shown.
     #[must_use]
     pub fn partitions_in_doubt(&self) -> usize {
-        self.outnumbered.max(self.forgotten.unwrap_or_default())
+        let given_up = self.ring().zip(self.first_epoch).map(|(ring, it)| ring.given_up_after(it));
+        given_up.max(self.forgotten).unwrap_or_default().max(self.outnumbered)
     }
 
     /// Learns a ring from a peer. Where no other member is a witness, the ring itself may show that the disk was put back.
@@ -73,12 +73,6 @@ impl Reconfigurator {
             reached(Mark::LearntLate);
         }
         before.iter().for_each(|before| self.note_undefined(ring, before, is_refuted));
-        if let Some(before) = before.as_ref().filter(|it| ring.is_recovered_since(it)) {
-            let defined = before.definitions().unwrap_or(&self.definitions).values();
-            let counts = defined.map(|it| it.n).chain(self.declared_counts.iter().copied());
-            let count = policy::outnumbered(before, ring, counts.collect());
-            self.outnumbered = self.outnumbered.max(count);
-        }
         self.keep(out);
         self.learnt += 1;
         self.enter(now, ring, before.as_deref(), out);
@@ -122,7 +116,7 @@ impl Reconfigurator {
 
     /// Resumes with the ring persisted before a restart, regardless of discovery.
     pub(super) fn enter_kept(&mut self, now: Now, out: &mut Outbox<Out>) {
-        if !self.is_entered
+        if self.first_epoch.is_none()
             && let Some(ring) = self.ring().cloned()
         {
             self.await_witnesses(now);
@@ -132,7 +126,7 @@ impl Reconfigurator {
 
     /// Applies all effects of a new ring.
     fn enter(&mut self, now: Now, ring: &Arc<Ring>, before: Option<&Ring>, out: &mut Outbox<Out>) {
-        self.is_entered = true;
+        self.first_epoch.get_or_insert(before.unwrap_or(ring).epoch());
         self.proposer.give_up();
         self.noticed = None;
         (self.adopted, self.gone) = Default::default();

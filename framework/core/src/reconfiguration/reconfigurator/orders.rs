@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::actor::{Now, Outbox};
 use crate::change;
-use crate::id::{CallerId, Epoch, NodeName, Seat, check_name};
+use crate::id::{CallerId, Epoch, NodeName, PartitionId, Seat, check_name};
 use crate::reconfiguration::policy::{self, Change, Order, OrderRefused};
 use crate::reconfiguration::reconfigurator::{Out, Reconfigurator};
 use crate::ring::{FEATURE_LEVEL, Goal, Ring, RingError};
@@ -225,7 +225,7 @@ impl Reconfigurator {
         ring.agreed().iter().flat_map(of).collect()
     }
 
-    fn recover(&self, now: Now, lost: &[NodeName]) -> Result<Recovery, OrderRefused> {
+    fn recover(&mut self, now: Now, lost: &[NodeName]) -> Result<Recovery, OrderRefused> {
         let ring = Arc::clone(self.known_ring()?);
         if let Some(witness) = self.witness_with_another_ring() {
             return Err(OrderRefused::Outdated { planned: ring.epoch(), found: witness.epoch });
@@ -246,6 +246,9 @@ impl Reconfigurator {
         let away = self.known.unreachable(ring.members().iter().map(|it| it.seat()));
         let stranded =
             policy::stranded_without(&ring, &self.known, &gone, self.agreed_counts(&ring));
+        let defined = ring.definitions().unwrap_or(&self.definitions).values();
+        let counts = defined.map(|it| it.n).chain(self.declared_counts.iter().copied());
+        let given_up = policy::outnumbered(&ring, &seats, counts.collect());
         let voters = ring.voters();
         let left = voters.iter().filter(|seat| !seats.contains(seat)).count();
         if left * 2 > voters.len() && !crate::planted!("recovers-without-need") {
@@ -255,7 +258,7 @@ impl Reconfigurator {
                 return Err(OrderRefused::NotNeeded);
             }
             let next = ring.without(now.wall, &gone, &away)?;
-            return Ok(Recovery::Proposed(next.renewed(&stranded, &[]).into()));
+            return Ok(Recovery::Proposed(self.conclude(next, &stranded, &given_up)));
         }
         let ring = match left {
             // No voter remains, so the members that have returned become the voters.
@@ -275,6 +278,19 @@ impl Reconfigurator {
         let ring = if all_stay { ring } else { ring.without(now.wall, &gone, &away)?.into() };
         let vote = self.known.own().member.vote;
         let next = ring.recover(now.wall, &seats, self.seat).imposed_by(vote);
-        Ok(Recovery::Imposed(next.renewed(&stranded, &[]).into()))
+        Ok(Recovery::Imposed(self.conclude(next, &stranded, &given_up)))
+    }
+
+    /// The `ring` of a recovery, with its generations and what it gives up.
+    fn conclude(
+        &mut self,
+        ring: Ring,
+        stranded: &[PartitionId],
+        given_up: &[PartitionId],
+    ) -> Arc<Ring> {
+        if !ring.is_finalized() {
+            self.outnumbered = self.outnumbered.max(given_up.len());
+        }
+        ring.renewed(stranded, &[]).giving_up(given_up).into()
     }
 }

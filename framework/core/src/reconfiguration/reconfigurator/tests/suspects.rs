@@ -276,3 +276,64 @@ fn the_partitions_that_a_sole_survivor_has_forgotten_are_in_doubt() {
     forgotten(&mut nodes, &state, &next);
     assert_eq!(in_doubt(&nodes, "a"), nodes.partitions as usize);
 }
+
+fn show(nodes: &mut Nodes, at: &str, ring: &Ring) {
+    let message = Message { epoch: ring.epoch(), body: Body::Ring(Arc::new(ring.clone())) };
+    nodes.tell(seat(at), ControlIn::Peer { from: seat("b"), message });
+    assert_eq!(nodes.epoch(at), ring.epoch());
+}
+
+#[test]
+fn a_survivor_that_misses_the_ring_of_a_recovery_counts_what_it_gave_up() {
+    let (mut nodes, mut behind) = (six(&[3]), six(&[3]));
+    let lost = lose_two(&mut nodes, 3);
+    show(&mut behind, "d", &nodes.ring("a").hold(Wall(1), true));
+    assert_eq!(in_doubt(&behind, "d"), lost);
+}
+
+#[test]
+fn a_member_that_leaves_before_a_generation_casts_no_doubt_at_a_node_that_missed_the_move() {
+    let (mut nodes, mut behind) = (six(&[1]), six(&[1]));
+    nodes.order("f", Order::Leave);
+    nodes.pass(LONG);
+    show(&mut behind, "a", &nodes.ring("a").renew(Wall(1), &[], &[]));
+    assert_eq!(in_doubt(&behind, "a"), 0);
+}
+
+#[test]
+fn a_survivor_counts_the_partitions_of_all_recoveries_since_its_start() {
+    let mut nodes = six(&[]);
+    for (partitions, wanted) in [([0, 1], 2), ([1, 2], 3)] {
+        let ring = nodes.ring("a").hold(Wall(1), true).giving_up(&partitions.map(PartitionId));
+        show(&mut nodes, "a", &ring);
+        assert_eq!(in_doubt(&nodes, "a"), wanted);
+    }
+    nodes.stop("a");
+    nodes.start("a");
+    nodes.pass(LONG);
+    assert_eq!(in_doubt(&nodes, "a"), 0);
+}
+
+#[test]
+fn a_survivor_counts_the_partitions_of_lost_members_that_are_back_without_their_data() {
+    let mut nodes = three();
+    for name in ["b", "c"] {
+        nodes.stop(name);
+        nodes.kept.remove(&seat(name));
+    }
+    ["b", "c"].into_iter().for_each(|name| nodes.start(name));
+    nodes.pass(LONG);
+    nodes.order("a", Order::Recover { lost: vec![name("b"), name("c")] });
+    nodes.pass(LONG);
+    assert_eq!(nodes.members("a"), ["a", "b", "c"]);
+    assert_eq!(in_doubt(&nodes, "a"), nodes.partitions as usize);
+}
+
+#[test]
+fn without_the_feature_level_the_node_that_takes_the_order_counts() {
+    let mut nodes = Nodes { wire: FEATURE_LEVEL - 1, partitions: 64, ..Nodes::new(6) };
+    ["a", "b", "c", "d", "e", "f"].into_iter().for_each(|name| nodes.start(name));
+    nodes.pass(LONG);
+    let lost = lose_two(&mut nodes, 3);
+    assert_eq!((in_doubt(&nodes, "a"), nodes.ring("a").lineage()), (lost, &Default::default()));
+}
