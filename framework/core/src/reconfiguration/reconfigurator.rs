@@ -75,6 +75,8 @@ pub struct Reconfigurator {
     forgotten: Option<usize>,
     /// The most partitions that one recovery by this node gave up, under a ring that could not list them.
     outnumbered: usize,
+    /// Such a ring while it is undecided, and that number.
+    giving_up: Option<(Arc<Ring>, usize)>,
     /// The targets of the partitions that are moving in the current ring.
     targets: BTreeSet<Seat>,
     /// Since when each member has been unreachable for a majority of the voters.
@@ -141,6 +143,7 @@ impl Reconfigurator {
             suspects: BTreeMap::new(),
             forgotten: None,
             outnumbered: 0,
+            giving_up: None,
             targets: BTreeSet::new(),
             down_since: BTreeMap::new(),
             watched_at: Instant::default(),

@@ -396,6 +396,12 @@ mod tests {
     }
 
     #[test]
+    fn the_fingerprint_tells_which_partitions_were_given_up() {
+        let of = |partition| ring().finalized().giving_up(&[PartitionId(partition)]).fingerprint();
+        assert_ne!(of(0), of(1));
+    }
+
+    #[test]
     fn generations_and_what_was_given_up_outlive_a_split_and_a_merge() {
         let lost = [PartitionId(1)];
         let ring = ring().finalized().renew(Wall(1), &lost, &[]).giving_up(&lost);

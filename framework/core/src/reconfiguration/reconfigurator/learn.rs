@@ -126,7 +126,13 @@ impl Reconfigurator {
 
     /// Applies all effects of a new ring.
     fn enter(&mut self, now: Now, ring: &Arc<Ring>, before: Option<&Ring>, out: &mut Outbox<Out>) {
-        self.first_epoch.get_or_insert(before.unwrap_or(ring).epoch());
+        self.first_epoch.get_or_insert(ring.epoch());
+        // If this node has missed the ring of that epoch, it may have been the recovery's.
+        if let Some((own, count)) = self.giving_up.take_if(|it| it.0.epoch() <= ring.epoch())
+            && (own.epoch() < ring.epoch() || own.fingerprint() == ring.fingerprint())
+        {
+            self.outnumbered = self.outnumbered.max(count);
+        }
         self.proposer.give_up();
         self.noticed = None;
         (self.adopted, self.gone) = Default::default();

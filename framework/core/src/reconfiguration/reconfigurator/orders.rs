@@ -288,9 +288,8 @@ impl Reconfigurator {
         stranded: &[PartitionId],
         given_up: &[PartitionId],
     ) -> Arc<Ring> {
-        if !ring.is_finalized() {
-            self.outnumbered = self.outnumbered.max(given_up.len());
-        }
-        ring.renewed(stranded, &[]).giving_up(given_up).into()
+        let ring = Arc::new(ring.renewed(stranded, &[]).giving_up(given_up));
+        self.giving_up = (!ring.is_finalized()).then(|| (Arc::clone(&ring), given_up.len()));
+        ring
     }
 }

@@ -337,3 +337,62 @@ fn without_the_feature_level_the_node_that_takes_the_order_counts() {
     let lost = lose_two(&mut nodes, 3);
     assert_eq!((in_doubt(&nodes, "a"), nodes.ring("a").lineage()), (lost, &Default::default()));
 }
+
+#[test]
+fn without_the_feature_level_a_later_recovery_leaves_the_partitions_in_doubt() {
+    let mut nodes = Nodes { wire: FEATURE_LEVEL - 1, partitions: 64, ..Nodes::new(4) };
+    ["a", "b", "c", "d"].into_iter().for_each(|name| nodes.start(name));
+    nodes.pass(LONG);
+    let counts = [&["c", "d"][..], &["b"]].map(|lost| {
+        lost.iter().for_each(|name| nodes.stop(name));
+        nodes.pass(LONG);
+        nodes.order("a", Order::Recover { lost: lost.iter().map(|it| name(it)).collect() });
+        nodes.pass(LONG);
+        in_doubt(&nodes, "a")
+    });
+    assert_eq!(nodes.members("a"), ["a"]);
+    assert!(counts[0] > 0);
+    assert_eq!(counts[1], counts[0]);
+}
+
+#[test]
+fn a_recovery_that_is_not_decided_casts_no_doubt() {
+    let mut nodes = six(&[3]);
+    ["e", "f"].into_iter().for_each(|name| nodes.stop(name));
+    nodes.pass(LONG);
+    let (epoch, order) = (nodes.epoch("a"), Order::Recover { lost: vec![name("e"), name("f")] });
+    nodes.tell(seat("a"), ControlIn::Order { caller: CallerId(99), order });
+    assert_eq!((nodes.epoch("a"), in_doubt(&nodes, "a")), (epoch, 0));
+    nodes.pass(LONG);
+    assert!(in_doubt(&nodes, "a") > 0);
+}
+
+#[test]
+fn a_survivor_counts_a_partition_that_is_given_up_again_after_its_start() {
+    let mut nodes = six(&[]);
+    for _ in 0..2 {
+        let ring = nodes.ring("a").hold(Wall(1), true).giving_up(&[PartitionId(0)]);
+        show(&mut nodes, "a", &ring);
+        assert_eq!(in_doubt(&nodes, "a"), 1);
+        nodes.stop("a");
+        nodes.start("a");
+        assert_eq!(in_doubt(&nodes, "a"), 0);
+    }
+}
+
+#[test]
+fn without_the_feature_level_a_recovery_counts_unless_another_ring_has_taken_its_place() {
+    for (rings, counts) in [(1, false), (2, true)] {
+        let mut nodes = Nodes { wire: FEATURE_LEVEL - 1, partitions: 64, ..Nodes::new(6) };
+        ["a", "b", "c", "d", "e", "f"].into_iter().for_each(|name| nodes.start(name));
+        nodes.pass(LONG);
+        ["e", "f"].into_iter().for_each(|name| nodes.stop(name));
+        nodes.pass(LONG);
+        let order = Order::Recover { lost: vec![name("e"), name("f")] };
+        nodes.tell(seat("a"), ControlIn::Order { caller: CallerId(99), order });
+        assert_eq!(in_doubt(&nodes, "a"), 0);
+        let other = (0..rings).fold(nodes.ring("a").clone(), |it, _| it.hold(Wall(1), true));
+        show(&mut nodes, "a", &other);
+        assert_eq!(in_doubt(&nodes, "a") > 0, counts);
+    }
+}
