@@ -75,7 +75,7 @@ pub struct Reconfigurator {
     forgotten: Option<usize>,
     /// The most partitions that one recovery by this node gave up, under a ring that could not list them.
     outnumbered: usize,
-    /// Such a ring while it is undecided, and that number.
+    /// The undecided ring of this node's recovery, if it cannot list the partitions that it gives up, and their number.
     giving_up: Option<(Arc<Ring>, usize)>,
     /// The targets of the partitions that are moving in the current ring.
     targets: BTreeSet<Seat>,
@@ -106,8 +106,8 @@ pub struct Reconfigurator {
     /// Whether it was told to leave.
     is_leaving: bool,
     has_left: bool,
-    /// The epoch of the first ring since the start. `None` until a ring was published to the rest of the node, even a
-    /// persisted one.
+    /// The epoch of the first ring since the start. `None` until the rest of the node was told of a ring, even if one
+    /// was persisted.
     first_epoch: Option<Epoch>,
 }
 

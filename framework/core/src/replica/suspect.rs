@@ -6,8 +6,8 @@
 //!
 //! The replica then notes the replica counts that are concerned, and reports them under each ring until one lists their
 //! namespaces as [suspects](crate::ring::Suspects). A list from before the loss does not count: an operator may be about to
-//! accept it. A ring after the first report is later than the loss, since an emptied or refuted node recovers only under a ring
-//! that names it anew. A node with a damaged disk recovers under the ring that it has kept.
+//! accept it. An emptied or refuted node recovers only under a ring that names it anew, so any later list is from after its
+//! loss. A node with a damaged disk has no such proof: it recovers under the ring that it has kept.
 
 use crate::actor::Outbox;
 use crate::quorum::REPLICAS_MAX;

@@ -233,7 +233,8 @@ pub(crate) fn stranded_without(
     ring.partitions().iter().filter(is_stranded).collect()
 }
 
-/// The partitions that may have writes which only the members `lost` had. That is judged as in [`stranded_without`].
+/// The partitions that may have writes which only the members `lost` had. That is judged for all owners, and for the first
+/// `n` of them for each `n` in `counts`.
 pub(crate) fn outnumbered(
     ring: &Ring,
     lost: &[Seat],
