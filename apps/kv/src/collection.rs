@@ -9,7 +9,7 @@
 //! their keys and never scan, so many of them share one batch.
 //!
 //! A head may be deleted, overwritten, evicted or expire without regard to its pages. These are then **orphans**,
-//! which a sweep finds and deletes (`orphans.rs`).
+//! which a sweep finds and deletes (`orphans.rs`). It also frees what a large removal has cut off (`detached.rs`).
 //!
 //! When a majority loses writes, a tree may be left with pages of different histories. `check.rs` finds that, and
 //! `repair.rs` rebuilds the tree.
@@ -19,12 +19,14 @@
 //! | head | that of a string | [`MARK`], the fields of `Head` in postcard, the root page |
 //! | page | `ff fc`, the namespace, the id, the page's number | see `page.rs` |
 //! | anchor | the same, with the number 0 | the database and the key of the head |
+//! | marker | the same, with 2^63 plus the number of a detached branch | one byte, zero |
 //!
 //! The namespace has its length in front. An id is the key's position, a stamp, and a counter of four bytes. Other
 //! numbers in keys have eight bytes. All are big-endian.
 
 mod call;
 mod check;
+mod detached;
 mod dump;
 pub(crate) mod entries;
 mod inspection;
@@ -223,6 +225,11 @@ impl Collection<'_> {
         (self.head.meta, self.expires) = (other.head.meta.clone(), other.expires);
         self.note(Event::CopyTo);
         Ok(())
+    }
+
+    /// Takes the expiry of `other`, whose place it takes.
+    pub fn expire_like(&mut self, other: &Collection<'_>) {
+        self.expires = other.expires;
     }
 
     /// Adds an entry of another collection of its kind.

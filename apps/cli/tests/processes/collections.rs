@@ -65,6 +65,23 @@ fn the_pages_of_a_collection_go_with_it_however_it_goes() {
 }
 
 #[test]
+fn a_backlog_of_more_pages_than_a_command_may_free_is_trimmed_at_once_and_freed_later() {
+    let cluster = cluster_of(1, "");
+    let (mut redis, records) =
+        (cluster.redis(0), || cluster.metric(0, "peer_ring_records").unwrap());
+    fill(&mut redis, "RPUSH list #", 45_000);
+    fill(&mut redis, "ZADD sorted @ #", 3_000);
+    assert!(records() > 10_000);
+    let lines = "EXPIRE sorted 1000\r\nLTRIM list 20000 20009\r\nZREMRANGEBYRANK sorted 5 -6";
+    assert_eq!(redis.send(lines).take(3), [":1", "+OK", ":2990"]);
+    until("only the pages of twenty elements are left", PATIENCE, || records() < 40);
+    assert_eq!([redis.ask("LLEN list"), redis.ask("ZCARD sorted")], [":10", ":10"]);
+    assert_eq!(redis.ask("LINDEX list 9"), format!("{:0>500}", 20_009));
+    assert_eq!(redis.ask(&format!("ZRANK sorted {:0>500}", 2_999)), ":9");
+    assert_ne!(redis.ask("TTL sorted"), ":-1");
+}
+
+#[test]
 fn a_backup_has_collections_and_queues_whole() {
     let (from, to) = (cluster_of(1, ""), cluster_of(1, ""));
     let mut redis = from.redis(0);

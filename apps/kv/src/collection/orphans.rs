@@ -10,6 +10,7 @@ use peer_ring_core::app::Records;
 use peer_ring_core::key::Key;
 use serde::{Deserialize, Serialize};
 
+use super::detached::{DETACHED, STEP_MARKERS_MAX, release};
 use super::{Head, Id, PAGES, page_key, pages_of, position_of, split_page_key};
 use crate::app::{RecordKey, record_key};
 use crate::history::Log;
@@ -32,7 +33,7 @@ pub struct Orphans {
     pub next: Option<Bytes>,
 }
 
-/// Some pages of a collection that seems to be gone.
+/// Some pages of a collection that seems to be gone, or some markers of one that is not.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Orphan {
     /// The collection's namespace.
@@ -56,6 +57,9 @@ impl Orphans {
                 last = orphan.numbers.last().copied().unwrap_or(last);
                 room -= orphan.numbers.len();
                 found.push(orphan.clone());
+            } else if let Some(detached) = orphan.detached(records) {
+                (last, room) = (detached.numbers.last().copied().unwrap_or(last), 0);
+                found.push(detached);
             }
             from = page_key(&orphan.namespace, &orphan.id, last);
             from.push(0);
@@ -72,9 +76,34 @@ impl Orphan {
         position_of(&self.id)
     }
 
+    /// The first markers of its collection, from its own first number on.
+    fn detached(&self, records: &Records<'_>) -> Option<Self> {
+        let from = page_key(&self.namespace, &self.id, DETACHED.max(*self.numbers.first()?));
+        pages_from(records, &from, STEP_MARKERS_MAX)
+            .filter(|it| (&it.namespace, it.id) == (&self.namespace, self.id))
+    }
+
+    /// Frees the branches of those of its numbers that are markers. Returns how many pages that deletes.
+    fn release(&self, records: &mut Records<'_>) -> u64 {
+        let (key, mut deleted) = (|number| page_key(&self.namespace, &self.id, number), 0);
+        records.use_reserve();
+        for marker in self.numbers.iter().take(STEP_MARKERS_MAX) {
+            for (number, page) in
+                release(*marker, |it| records.get(key(it)).map(|page| page.to_vec()))
+            {
+                deleted += u64::from(page.is_none());
+                match page {
+                    Some(page) => records.put(key(number), page.into_bytes()),
+                    None => _ = records.delete(key(number)),
+                }
+            }
+        }
+        deleted
+    }
+
     /// Deletes the pages, unless a head refers to them. Returns how many.
     pub(super) fn delete(&self, records: &mut Records<'_>) -> u64 {
-        let Some(vacant) = self.lost_head(records) else { return 0 };
+        let Some(vacant) = self.lost_head(records) else { return self.release(records) };
         // An owner with a slower clock, or one that has not evicted the head yet, must not find it again.
         if let Some(key) = vacant {
             records.delete(key);

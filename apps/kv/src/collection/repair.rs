@@ -16,6 +16,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::CollectionError::{self, Damaged};
+use super::detached::{DETACHED, STEP_MARKERS_MAX, release};
 use super::entries::{decode, encode, key_of};
 use super::page::{Child, Page, Weight};
 use super::rules::{self, Fate, Rules};
@@ -86,6 +87,9 @@ pub(super) fn step(store: &impl RawStore, key: &Bytes, kind: Kind) -> Result<Opt
     let mut collection = store.open(key, kind)?;
     let rules = rules::of(&collection.head)?;
     let Some(mut rebuild) = Rebuild::behind(collection.root()) else {
+        if free_detached(store, &mut collection) {
+            return store.commit(collection).map(|()| None);
+        }
         let report = Report::new(kind, collection.len());
         return begin(store, collection, Vec::new(), (0, report)).map(|()| None);
     };
@@ -99,6 +103,18 @@ pub(super) fn step(store: &impl RawStore, key: &Bytes, kind: Kind) -> Result<Opt
         Err(Damaged) => restart(store, key, kind).map(|()| None),
         Err(error) => Err(error),
     }
+}
+
+/// Frees some detached branches, whose leaves would pass for strays. Returns whether there were any.
+fn free_detached(store: &impl RawStore, collection: &mut Collection<'_>) -> bool {
+    let Some((id, _)) = collection.head.pages else { return false };
+    let markers = store.page_numbers(&id, DETACHED + 1..u64::MAX, STEP_MARKERS_MAX);
+    for marker in &markers {
+        let writes = release(*marker, |number| store.page(&id, number, &mut std::iter::empty()));
+        writes.into_iter().for_each(|(number, page)| collection.overwrite(number, page));
+        collection.note(Event::Restore);
+    }
+    !markers.is_empty()
 }
 
 /// Makes the root an ordinary old page, the first to be read. The pages `later` are read after those below it.

@@ -238,7 +238,7 @@ impl<'s> Tree<'s> {
         Ok(found)
     }
 
-    /// Removes the entries of these ranks. A leaf that goes as a whole is not read.
+    /// Removes the entries of these ranks. A leaf that goes as a whole is not read, and nor are most branches of a large range.
     pub fn remove_ranks(&mut self, ranks: Range<u64>) -> Result<()> {
         if ranks.is_empty() {
             return Ok(());

@@ -4,10 +4,13 @@ use std::ops::{ControlFlow, Range};
 
 use super::{At, PREFETCHED_BYTES_MAX, Pages, Result, Visit, Write};
 use crate::collection::CollectionError::Damaged;
+use crate::collection::detached::DETACHED;
 use crate::collection::page::{Child, LEAF_BYTES_MAX, Page};
 
 /// While it holds so many pages, a tree does not keep the leaves that it only reads.
 const HELD_PAGES_MAX: usize = 64;
+/// A command that has freed so many pages [detaches](crate::collection::detached) the branches that it removes.
+const FREED_PAGES_MAX: usize = 256;
 
 /// The child of a branch under which a place lies.
 pub(super) struct Way<'k> {
@@ -141,6 +144,11 @@ impl Pages<'_> {
         }
         for (child, ranks, span) in overlaps(page, ranks).into_iter().rev() {
             let is_whole = ranks == (0..child.weight.count);
+            if is_whole && page.height() > 1 && self.freed.len() >= FREED_PAGES_MAX {
+                self.held.insert(DETACHED | child.number, (Page::empty(0), true));
+                page.remove(span);
+                continue;
+            }
             if !is_whole || page.height() > 1 {
                 let (mut below, _) = self.take(child, page)?;
                 self.remove(&mut below, ranks)?;

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use proptest::prelude::*;
 
 use super::*;
+use crate::collection::detached::{DETACHED, release};
 
 /// A stored tree.
 #[derive(Default)]
@@ -53,13 +54,21 @@ impl Disk {
         let Writes { root, pages, next_number } = tree.into_writes();
         let bytes = root.end() + pages.iter().flat_map(|it| &it.1).map(Page::end).sum::<usize>();
         (self.root, self.next_number) = (root.into_bytes(), next_number);
+        self.write(pages);
+        // What the sweep does.
+        while let Some((&marker, _)) = self.pages.range(DETACHED..).next() {
+            self.write(release(marker, |number| self.pages.get(&number).cloned()));
+        }
+        (self.reads.get(), bytes)
+    }
+
+    fn write(&mut self, pages: impl IntoIterator<Item = (u64, Option<Page>)>) {
         for (number, page) in pages {
             match page {
                 Some(page) => drop(self.pages.insert(number, page.into_bytes())),
                 None => drop(self.pages.remove(&number).expect("only a stored page is deleted")),
             }
         }
-        (self.reads.get(), bytes)
     }
 
     /// Checks the weights and sizes under `page`, and returns the number of pages there.

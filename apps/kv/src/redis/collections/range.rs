@@ -10,6 +10,9 @@ use crate::history::Event;
 use crate::redis::command::Name;
 use crate::redis::{CommandError, Value};
 
+/// A removal of more members than this, and than it leaves, writes the set anew from those that are left.
+const REMOVED_IN_PLACE_MAX: u64 = 1_000;
+
 /// What the ends of a range are.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum By {
@@ -62,9 +65,18 @@ impl<'s> Call<'s> {
         let (span, mut set) = (self.span(by, [2, 3])?, self.open(1)?);
         let ranks = span.ranks(&mut set)?;
         let count = ranks.end - ranks.start;
-        if count > 0 && count == set.members() {
-            set = self.store.replace(&self.words[1], self.kind())?;
-            set.note(event);
+        let left = set.members() - count;
+        // Each member that goes is looked up by itself. If few stay, they are copied, and the sweep frees the old pages.
+        if count > 0 && left == 0 || count > left.max(REMOVED_IN_PLACE_MAX) {
+            let mut kept = self.store.replace(&self.words[1], self.kind())?;
+            for part in [0..ranks.start, ranks.end..set.members()] {
+                for (member, score) in read(&mut set, part)? {
+                    kept.set_score(&member, score)?;
+                }
+            }
+            kept.expire_like(&set);
+            kept.note(event);
+            set = kept;
         } else {
             take(&mut set, ranks, event)?;
         }
