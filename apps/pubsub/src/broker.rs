@@ -48,6 +48,8 @@ pub(crate) struct Broker {
     subscription_bytes: usize,
     pub neighbours: Neighbours,
     peers: BTreeMap<Seat, Peer>,
+    /// Until when publishers wait for the members that it has not met yet.
+    met_by: Instant,
     syncs: BTreeMap<u64, Sync>,
     /// The last number given to a message, a stream or a sync.
     number: u64,
@@ -71,6 +73,7 @@ impl Broker {
             subscription_bytes: 0,
             neighbours: Neighbours::default(),
             peers: BTreeMap::new(),
+            met_by: Instant::default(),
             syncs: BTreeMap::new(),
             // An answer to an earlier run of this node must match no sync.
             number: run >> 2,

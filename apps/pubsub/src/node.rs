@@ -119,7 +119,8 @@ impl PubSub {
 
     /// Publishes a message. Returns the number of subscriptions that it is on its way to, on all nodes that are up.
     ///
-    /// It waits, a second at most, for a peer that is behind.
+    /// It waits, a second at most, for a peer that is behind. In the node's first three seconds it also waits for the links to
+    /// all members.
     ///
     /// # Errors
     /// The topic or the message is too large, or the node has no ring yet.

@@ -16,6 +16,8 @@ use crate::message::Space;
 
 /// No client waits longer for a peer.
 const PATIENCE: Duration = Duration::from_secs(1);
+/// After its start, a node waits so long for its links to the members. Any of them may have subscribers.
+const MET_WITHIN: Duration = Duration::from_secs(3);
 const PING_EVERY: Duration = Duration::from_secs(2);
 /// Longer than any message is under way.
 const ORIGIN_KEPT_FOR: Duration = Duration::from_secs(600);
@@ -79,6 +81,9 @@ impl Peer {
 
 impl Broker {
     pub fn set_neighbours(&mut self, now: Instant, neighbours: Neighbours) {
+        if self.neighbours.ring.is_none() {
+            self.met_by = now + MET_WITHIN;
+        }
         self.neighbours = neighbours;
         for seat in self.peers.keys().copied().collect::<Vec<_>>() {
             let is_up = self.neighbours.up.contains(&seat);
@@ -257,7 +262,7 @@ impl Broker {
         Ticket(number)
     }
 
-    /// Until when publishers should wait, unless a packet comes: for a peer's interests, or for room.
+    /// Until when publishers should wait, unless a packet comes: for a first link, for a peer's interests, or for room.
     pub fn holds_until(&self, now: Instant) -> Option<Instant> {
         let room_bytes = (2 * WINDOW_BYTES).min(self.settings.backlog_bytes_max / 2);
         let holds = |peer: &Peer| {
@@ -265,7 +270,13 @@ impl Broker {
             let is_full = peer.backlog_bytes() > room_bytes;
             is_full.then_some(patience).or(peer.listed_by.filter(|until| now < *until))
         };
-        self.peers.values().filter_map(holds).min()
+        let has_met_all = || match self.is_sidecar {
+            true => !self.peers.is_empty(),
+            false => self.neighbours.members.iter().all(|it| self.peers.contains_key(it)),
+        };
+        let meeting = Some(self.met_by)
+            .filter(|until| now < *until && self.neighbours.ring.is_some() && !has_met_all());
+        self.peers.values().filter_map(holds).chain(meeting).min()
     }
 
     /// Whether messages are under way to a peer that answers.

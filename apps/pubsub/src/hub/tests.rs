@@ -174,6 +174,17 @@ fn publishers_wait_for_the_interests_of_a_peer_that_has_just_come() {
 }
 
 #[test]
+fn after_a_start_publishers_wait_three_seconds_for_a_member_without_a_link() {
+    let mut cluster = Cluster::new(1, Settings::default());
+    let (members, up) = (BTreeSet::from([Seat(1)]), BTreeSet::new());
+    let neighbours = Neighbours { is_member: true, up, members, ring: ring() };
+    cluster.hubs[0].handle(cluster.now, In::Neighbours(neighbours), &mut cluster.out);
+    assert_eq!(cluster.hubs[0].holds_until(cluster.now), Some(cluster.now.tick + SECOND * 3));
+    cluster.run(SECOND * 3);
+    assert_eq!(cluster.hubs[0].holds_until(cluster.now), None);
+}
+
+#[test]
 fn a_sync_waits_a_second_for_a_silent_peer_and_the_next_one_not_at_all() {
     let mut cluster = Cluster::new(2, Settings::default());
     cluster.run(SECOND);
