@@ -20,6 +20,8 @@
 //! `ready` and `terminating` are in the sighting's metadata. A node that is lost to discovery keeps
 //! its links, so it can go on draining while its readiness probe fails.
 //!
+//! A pod of a `StatefulSet` that is stopped asks whether the set has shrunk below it (`scale`).
+//!
 //! The service account's token and CA certificate are reread at least once a minute, and
 //! immediately after the API server rejects the token.
 //!
@@ -27,6 +29,7 @@
 //! the I/O, and `slices` and `pods` parse the Kubernetes objects.
 
 mod pods;
+mod scale;
 mod settings;
 mod slices;
 mod watch;
@@ -81,5 +84,13 @@ impl Source for Kubernetes {
             keep_at(watch::Watcher::new(self.settings, self.own.name), &backoff, facts).await
         }
         .boxed()
+    }
+
+    fn knows_of_deletions(&self) -> bool {
+        true
+    }
+
+    fn is_removed(&self) -> BoxFuture<'static, bool> {
+        scale::is_scaled_away(self.settings.clone(), self.own.name.clone()).boxed()
     }
 }

@@ -89,11 +89,31 @@ pub trait Source: Send + 'static {
     /// Returns [`SourceError`] only for failures that retrying cannot fix, such as a wrong
     /// configuration.
     fn run(self: Box<Self>, facts: Facts) -> BoxFuture<'static, Result<(), SourceError>>;
+
+    /// Whether it reports [`Fact::Lost`] only for a node that was deleted, and never for one that is merely unreachable. A
+    /// member without a data directory is then evicted as soon as it is both lost and down.
+    fn knows_of_deletions(&self) -> bool {
+        false
+    }
+
+    /// Asks whether this node is being removed for good, and so is to hand off its partitions. The future is first polled when
+    /// the node is stopped, and must end within seconds.
+    fn is_removed(&self) -> BoxFuture<'static, bool> {
+        Box::pin(std::future::ready(false))
+    }
 }
 
 impl Source for Box<dyn Source> {
     fn run(self: Box<Self>, facts: Facts) -> BoxFuture<'static, Result<(), SourceError>> {
         (*self).run(facts)
+    }
+
+    fn knows_of_deletions(&self) -> bool {
+        (**self).knows_of_deletions()
+    }
+
+    fn is_removed(&self) -> BoxFuture<'static, bool> {
+        (**self).is_removed()
     }
 }
 

@@ -337,7 +337,7 @@ fn refusal(code: u16, message: &str, verb: &str, resource: &str, namespace: &str
     })
 }
 
-fn client(settings: &Settings, namespace: &str) -> Result<Client, Trouble> {
+pub(super) fn client(settings: &Settings, namespace: &str) -> Result<Client, Trouble> {
     let url = settings.api_url().map_err(|it| Trouble::Misconfigured(format!("api_url: {it}")))?;
     let parsed = url.parse();
     let url = parsed.map_err(|it| Trouble::Misconfigured(format!("api_url: {url}: {it}")))?;
@@ -347,6 +347,8 @@ fn client(settings: &Settings, namespace: &str) -> Result<Client, Trouble> {
     // This source does its own backoff.
     config.default_retry = false;
     if config.cluster_url.scheme_str() == Some("https") {
+        // Only the file counts. Without a list here, the client would insist on the system's certificates too.
+        config.root_cert = Some(Vec::new());
         config.root_cert_file = Some(settings.ca_path());
     }
     let token = settings.token_path();
