@@ -6,7 +6,7 @@ mod store;
 
 use std::io::IsTerminal;
 use std::net::{IpAddr, SocketAddr};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use axum::body::Bytes;
@@ -18,7 +18,7 @@ use axum::{Json, Router};
 use clap::{ArgAction, Parser, Subcommand};
 use peer_ring::core::ring::Strategy;
 use peer_ring::discovery::Addresses;
-use peer_ring::{Config, Handle, Member, Node, PeerState};
+use peer_ring::{Config, Handle, Housekeeping, Member, Node, PeerState};
 use serde_json::Value;
 use tracing::level_filters::LevelFilter as Level;
 
@@ -111,8 +111,11 @@ async fn main() -> anyhow::Result<()> {
     let listener =
         std::net::TcpListener::bind(http).with_context(|| format!("cannot listen on {http}"))?;
     listener.set_nonblocking(true)?;
-    let node =
-        Node::builder().config(config).discovery(Addresses::new(contacts)).app(Store).launch()?;
+    // Votes are in memory only, and no record is agreed.
+    let mut housekeeping = Housekeeping::default();
+    housekeeping.recovers_by_itself = true;
+    let builder = Node::builder().config(config).housekeeping(housekeeping);
+    let node = builder.discovery(Addresses::new(contacts)).app(Store).launch()?;
     let routes = Router::new()
         .route("/health", get("OK"))
         .route("/peers", get(peers))
@@ -126,6 +129,8 @@ async fn main() -> anyhow::Result<()> {
     });
     Ok(node.run_until_signal().await?)
 }
+
+const READY_WITHIN: Duration = Duration::from_secs(5);
 
 type Answer<T> = Result<T, (StatusCode, String)>;
 
@@ -175,6 +180,11 @@ async fn peers(State(node): State<Handle<Store>>) -> Json<Vec<String>> {
 }
 
 async fn ask(node: &Handle<Store>, command: Command) -> Answer<Option<String>> {
+    // A node that starts founds its cluster or joins it within seconds, and its clients wait for that.
+    let began = Instant::now();
+    while !node.is_ready() && began.elapsed() < READY_WITHIN {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
     node.ask(command)
         .await
         .map_err(|failure| (StatusCode::SERVICE_UNAVAILABLE, failure.to_string()))

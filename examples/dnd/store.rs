@@ -30,6 +30,10 @@ impl App for Store {
         Key::from(key)
     }
 
+    fn agreed_namespaces(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     fn plan(&self, command: &Command) -> Plan {
         match command {
             Command::Get(_) => Plan::read(REPLICAS_MAX, 1),

@@ -173,6 +173,7 @@ impl WireLimits {
 
     fn check_status(&self, status: &NodeStatus) -> Result<(), WireError> {
         check_count("peers that are down", status.down.len(), self.members_max)?;
+        check_count("members that are slow", status.slow.len(), self.members_max)?;
         check_member(&status.member)
     }
 

@@ -225,9 +225,19 @@ ring:
   evict_after_ms: 600000
   # How long the others wait for the node whose turn it is to propose a change.
   patience_ms: 1000
-  # Whether a node hands off its partitions before it shuts down, and the timeout for that. Otherwise
-  # a stopped node is expected back soon, so a rolling restart moves no data.
-  leave_on_stop: false
+  # Whether an eviction or a join waits if it would leave fewer owners than replicas, or fill a node's
+  # memory or disk. `peer-ring status` then says why. false also lets such a `leave` or `apply` pass.
+  hold_back: true
+  # Whether members that are down are evicted as soon as there is a new node for each. So is one
+  # without a data directory whose pod is deleted. Otherwise both wait for evict_after_ms.
+  replace_at_once: true
+  # Whether the tombstones of agreed records are collected without a member that is down, once they
+  # take 8 % of the memory limit. That member compares its records with another's when it is back.
+  collect_without_absent: true
+  # Whether a node hands off its partitions before it shuts down, and the timeout for that. With false
+  # a stopped node is expected back soon, so a rolling restart moves no data. With null it hands off
+  # if it has no data directory, or its StatefulSet shrinks, and as many nodes as replicas stay or join.
+  leave_on_stop: null
   leave_timeout_ms: 600000
 
 # Per-shard limits on data transfers between nodes, and the settings of repair.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
-use peer_ring::admin::api::{HasLeft, ProcessId};
+use peer_ring::admin::api::{HasLeft, OrderDecided, ProcessId};
 use tokio::time::{sleep, timeout};
 
 use crate::exit::{CommandFailure, Exit, complain, say};
@@ -30,6 +30,9 @@ pub struct LeaveArgs {
     /// Show progress until the node has left and its process has exited.
     #[arg(long)]
     wait: bool,
+    /// Leave even if another node would have no room for the data. Writes may then fail.
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     whom: NodeAddressArgs,
 }
@@ -41,7 +44,9 @@ pub struct LeaveArgs {
 pub fn leave(options: &LeaveArgs) -> Result<Exit, CommandFailure> {
     runtime()?.block_on(async {
         let whom = &options.whom;
-        whom.post("/v1/leave", "").await?;
+        let path = if options.force { "/v1/leave?force=true" } else { "/v1/leave" };
+        let OrderDecided { warnings, .. } = read(&whom.post(path, "").await?)?;
+        warnings.iter().for_each(|warning| complain(format_args!("warning: {warning}")));
         if !options.wait {
             say("the node is leaving; `peer-ring leave --wait` waits until it has left");
             return Ok(Exit::Ok);

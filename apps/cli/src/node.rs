@@ -125,7 +125,8 @@ async fn run(loaded: Loaded, loader: Option<Loader>) -> Result<Exit, CommandFail
     reload_on(hangups, server.config());
     let server = serve(server, &mut signals).await?;
     let grace = Duration::from_millis(config.stop.grace_ms);
-    stop(vec![server], signals, grace, config.ring.leave_on_stop().unwrap_or_default()).await
+    let may_leave = config.ring.leave_on_stop.unwrap_or(config.data.directory.is_none());
+    stop(vec![server], signals, grace, config.ring.leave_timeout() * u32::from(may_leave)).await
 }
 
 /// Runs a node until it must stop.

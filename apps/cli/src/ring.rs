@@ -6,6 +6,7 @@ mod plan;
 
 use clap::{Args, Subcommand};
 use peer_ring::admin::api::{KeyOwners, RingReport};
+use peer_ring_core::ring::report::lopsided;
 
 use crate::exit::{CommandFailure, Exit, say};
 use crate::http;
@@ -131,12 +132,16 @@ fn table(ring: &RingReport) -> String {
     if let Some(stuck) = &ring.stuck {
         text.push_str(&format!("\nstuck: {stuck}"));
     }
-    let said = [
-        (crowded.owners, "have two owners in one zone"),
-        (crowded.fallbacks, "have their first fallback in the zone of an owner"),
-    ];
-    for (count, what) in said.into_iter().filter(|(count, _)| *count > 0) {
-        text.push_str(&format!("\nwarning: {} partitions {what}", thousands(count)));
+    if crowded.owners > 0 {
+        text.push_str(&format!(
+            "\nwarning: {} partitions have two owners in one zone",
+            thousands(crowded.owners)
+        ));
+    }
+    let loads = ring.members.iter().map(|it| (it.zone.as_deref(), it.weight, it.owned));
+    if let Some(warning) = lopsided(loads).filter(|_| !ring.is_moving && ring.strategy != "custom")
+    {
+        text.push_str(&format!("\nwarning: {warning}"));
     }
     text
 }

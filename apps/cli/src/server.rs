@@ -81,6 +81,7 @@ impl KvServer {
         }
         let node = builder
             .also(Budgets)
+            .housekeeping(config.ring.housekeeping())
             .discovery(source)
             .launch()
             .map_err(|error| not_started(error, name.as_str()))?;

@@ -33,6 +33,7 @@ Examples:
   peer-ring status --address 127.0.0.1:7501,127.0.0.1:7502,127.0.0.1:7503
   peer-ring status --json
   peer-ring status --alive    # for supervisors that restart dead nodes, such as Docker
+  peer-ring status --check    # for monitoring: fails also if a partition has no majority
 
 Exits with 0 if all nodes are ready, 69 if a node does not respond, 1 if a node is not ready. With
 --alive, a node passes even if it is not ready yet or cannot accept more clients.")]
@@ -46,6 +47,9 @@ pub struct StatusArgs {
     /// Only check that the nodes are alive.
     #[arg(long, conflicts_with = "json")]
     alive: bool,
+    /// Exit with 1 also if a node reaches no majority of the owners of some partition.
+    #[arg(long, conflicts_with = "alive")]
+    check: bool,
     #[command(flatten)]
     access: AccessArgs,
 }
@@ -69,6 +73,9 @@ struct StatusRow {
     records_bytes: u64,
     requests_inflight: u64,
     replicas_pending: u64,
+    /// Copies of partitions on members that do not answer it, and the partitions that leaves without a majority.
+    copies_missing: u64,
+    partitions_without_majority: u64,
     /// Partitions whose owners may be missing writes that this node acknowledged.
     partitions_under_replicated: u64,
     /// Partitions whose records were lost while the node was down.
@@ -106,7 +113,12 @@ pub fn status(options: &StatusArgs) -> Result<Exit, CommandFailure> {
     let answers = runtime.block_on(join_all(nodes.map(ask)));
     for (address, answer) in options.address.iter().zip(answers) {
         match answer {
-            Ok(status) if status.is_ready => found.push(status),
+            Ok(status)
+                if status.is_ready
+                    && !(options.check && status.partitions_without_majority > 0) =>
+            {
+                found.push(status)
+            }
             Ok(status) => {
                 found.push(status);
                 exit = worse(exit, Exit::Failed);
@@ -183,6 +195,8 @@ async fn ask(node: NodeClient<'_>) -> Result<StatusRow, CommandFailure> {
         records_bytes: count("peer_ring_records_bytes"),
         requests_inflight: count("peer_ring_requests_inflight"),
         replicas_pending: count("peer_ring_replicas_pending"),
+        copies_missing: count("peer_ring_copies_missing"),
+        partitions_without_majority: count("peer_ring_partitions_without_majority"),
         partitions_under_replicated: count("peer_ring_partitions_under_replicated"),
         partitions_lost: count("peer_ring_partitions_lost"),
         partitions_in_doubt: count("peer_ring_partitions_in_doubt"),
@@ -227,6 +241,13 @@ impl StatusRow {
             lines.push(format!(
                 "suspect: {}, according to {address}: keys may be torn; `peer-ring check` names them",
                 partitions(self.partitions_suspect)
+            ));
+        }
+        if self.copies_missing > 0 {
+            lines.push(format!(
+                "missing copies: {}, according to {address}: their members do not answer; no majority in {}",
+                thousands(self.copies_missing),
+                partitions(self.partitions_without_majority)
             ));
         }
         let soon = (UNIX_EPOCH.elapsed().unwrap_or_default() + EXPIRY_WARNING).as_secs();
@@ -364,6 +385,8 @@ peer_ring_link_wire_version{peer=\"n3\",lane=\"foreground\"} 1
             records_bytes: 5,
             requests_inflight: 0,
             replicas_pending: 12,
+            copies_missing: 256,
+            partitions_without_majority: 0,
             partitions_under_replicated: 3,
             partitions_lost: 1_024,
             partitions_in_doubt: 7,
@@ -389,6 +412,7 @@ h:2      -        -            -        -      -          -  -        no answer
         );
         assert!(warnings[2].starts_with("in doubt: 7 partitions of h:1"), "{warnings:?}");
         assert!(warnings[3].starts_with("suspect: 1 partition, according to h:1"), "{warnings:?}");
+        assert!(warnings[4].starts_with("missing copies: 256, according to h:1"), "{warnings:?}");
         assert_eq!(table(&[status], &["h:2"]), expected);
     }
 }

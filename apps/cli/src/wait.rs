@@ -24,6 +24,10 @@ const SAY_EVERY: Duration = Duration::from_secs(5);
 #[command(after_help = "\
 Keeps waiting if the node is not reachable yet. Prints the reason for waiting to standard error.
 
+--safe-to-stop ends with a reservation: no other node is told that it may stop, if the two together
+would cost a partition its majority. It lasts until this node has restarted, or for --reserve. It is
+an order, so a user without that right is warned, and gets the answer without a reservation.
+
 Examples:
   peer-ring wait --replicated
   peer-ring wait --safe-to-stop --timeout 120 && systemctl restart peer-ring
@@ -39,6 +43,9 @@ pub struct WaitArgs {
     /// Number of seconds for which the condition must hold without interruption.
     #[arg(long, value_name = "SECONDS", value_parser = span, default_value = "0")]
     steady: Duration,
+    /// For how long --safe-to-stop reserves the right to stop, an hour at most. 0 only asks.
+    #[arg(long, value_name = "SECONDS", value_parser = span, default_value = "60", conflicts_with = "replicated")]
+    reserve: Duration,
     #[command(flatten)]
     whom: NodeAddressArgs,
 }
@@ -58,7 +65,7 @@ impl WaitArgs {
     /// Waits until all data is replicated, and the other nodes have had time to report otherwise.
     pub fn replicated(whom: NodeAddressArgs, timeout: Option<Duration>) -> Self {
         let what = WaitCondition { replicated: true, safe_to_stop: false };
-        Self { what, timeout, steady: Duration::from_secs(1), whom }
+        Self { what, timeout, steady: Duration::from_secs(1), reserve: Duration::ZERO, whom }
     }
 }
 
@@ -86,8 +93,15 @@ pub fn wait(options: &WaitArgs) -> Result<Exit, CommandFailure> {
             if !matches!(answer, Ok(None)) {
                 since = None;
             }
+            let is_steady = matches!(answer, Ok(None))
+                && since.get_or_insert_with(Instant::now).elapsed() >= steady;
+            let answer = match is_steady && options.what.safe_to_stop && !options.reserve.is_zero()
+            {
+                true => reserve(options).await,
+                false => answer,
+            };
             let why = match answer {
-                Ok(None) if since.get_or_insert_with(Instant::now).elapsed() >= steady => {
+                Ok(None) if is_steady => {
                     say(done);
                     return Ok(Exit::Ok);
                 }
@@ -108,7 +122,8 @@ pub fn wait(options: &WaitArgs) -> Result<Exit, CommandFailure> {
                 return Err(why.cause.context("timed out")).or_exit(why.exit);
             }
             told.say(format!("{:#}", why.cause));
-            sleep(PAUSE).await;
+            // Two nodes that ask for a reservation in step would both be refused each time.
+            sleep(PAUSE / 2 + PAUSE.mul_f32(rand::random())).await;
         }
     })
 }
@@ -141,6 +156,24 @@ async fn ask(
         200 => Ok(None),
         503 => Ok(Some(read::<No>(&body)?.reason)),
         _ => Err(anyhow!("{}{path}: {status}: {body}", node.address).into()),
+    }
+}
+
+/// As [`ask`], and takes a reservation.
+async fn reserve(options: &WaitArgs) -> Result<Option<String>, CommandFailure> {
+    let path = format!("/v1/reserve-stop?seconds={}", options.reserve.as_secs().clamp(1, 3_600));
+    let answer = options.whom.client().order("POST", &path, "").await;
+    match answer.map_err(AskError::into_failure)? {
+        NodeAnswer { status: 503, body } => {
+            Ok(Some(read::<No>(&body).map_or(body, |no| no.reason)))
+        }
+        // The node is of an earlier release, or this user may give no orders.
+        answer @ NodeAnswer { status: 401 | 403 | 404 | 405, .. } => {
+            let why = options.whom.body(&path, Ok(answer)).err().map(|it| it.cause.to_string());
+            complain(format_args!("warning: no reservation was made: {}", why.unwrap_or_default()));
+            Ok(None)
+        }
+        answer => options.whom.body(&path, Ok(answer)).map(|_| None),
     }
 }
 

@@ -4,8 +4,11 @@
 //! comes from links and probes. The two are independent: a failing discovery source removes no
 //! peer, and an unresponsive peer is retained while it is a member or discovery lists it.
 //! [`PeerState`] describes the state transitions.
+//!
+//! Probes also measure the round trip to each peer. Waits that have their default values grow by it.
 
 mod peer;
+mod round_trips;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -254,6 +257,7 @@ impl Membership {
             clock: [None; 2],
             tick: None,
             probed: Default::default(),
+            round_trips: Default::default(),
         });
         if !address.is_empty() && peer.address != address {
             address.clone_into(&mut peer.address);
@@ -328,9 +332,12 @@ impl Membership {
         if let Some(peer) = self.peers.get_mut(&seat) {
             peer.heard_at = now.tick;
             let known = peer.clock;
-            peer.set_clocks(id, wall, tick, now.tick);
+            if let Some(sent_at) = peer.set_clocks(id, wall, tick, now.tick) {
+                peer.round_trips.sample(now.tick, sent_at, self.settings.probe_interval / 2);
+            }
             (0..2).for_each(|at| self.offsets[at].replace(known[at], peer.clock[at]));
-            let has_moved = has_moved(peer.tick, self.health.clock(seat));
+            let has_moved = has_moved(peer.tick, self.health.clock(seat))
+                || peer.round_trips.measured().has_moved_from(self.health.round_trip(seat));
             let stays = match peer.state {
                 PeerState::Leaving => true,
                 PeerState::Suspect => crate::planted!("suspect-for-ever"),
@@ -371,12 +378,14 @@ impl Membership {
         if overslept >= self.settings.suspect_after {
             reached(Mark::Overslept);
         }
+        let adapts = self.settings == Settings::default();
         for (&seat, peer) in &mut self.peers {
             if !self.links.contains_key(&seat) {
                 continue;
             }
             peer.heard_at = (peer.heard_at + overslept).min(now.tick);
-            let silence = now.tick.since(peer.heard_at);
+            let allowed = if adapts { self.health.round_trip(seat).long } else { Duration::ZERO };
+            let silence = now.tick.since(peer.heard_at).saturating_sub(allowed);
             peer.state = match peer.state {
                 PeerState::Alive | PeerState::Suspect if silence >= self.settings.down_after => {
                     reached(Mark::PeerDown);
@@ -412,9 +421,14 @@ impl Membership {
         // Both are in the order of seats.
         let is_same = lines.clone().eq(self.health.peers().iter().copied());
         let mut clocks = self.peers.iter().map(|(&seat, peer)| (seat, peer.tick));
-        if !is_same || clocks.any(|(seat, tick)| has_moved(tick, self.health.clock(seat))) {
+        let trips = self.peers.iter().map(|(&seat, peer)| (seat, peer.round_trips.measured()));
+        if !is_same
+            || clocks.any(|(seat, tick)| has_moved(tick, self.health.clock(seat)))
+            || trips.clone().any(|(seat, it)| it.has_moved_from(self.health.round_trip(seat)))
+        {
             let clocks = self.peers.iter().filter_map(|(&seat, peer)| Some((seat, peer.tick?)));
-            let health = Health::new(lines.collect()).with_clocks(clocks.collect());
+            let health =
+                Health::new(lines.collect()).with_clocks(clocks.collect()).with_round_trips(trips);
             self.health = Arc::new(health);
             out.push(Out::Health(Arc::clone(&self.health)));
         }

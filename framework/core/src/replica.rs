@@ -25,6 +25,7 @@ mod generation;
 mod groups;
 mod heritage;
 mod hints;
+mod lapse;
 mod memory;
 mod message;
 mod page;
@@ -61,7 +62,7 @@ pub use table::{
     CacheMiss, HeldRecord, HeldValue, Replaces, SLOTS, Table, TableStats, Visit, slot,
 };
 pub use tree::{Branch, FANOUT, HashTree, Summary};
-pub use watermarks::{Watermark, Watermarks};
+pub use watermarks::{Lag, Watermark, Watermarks};
 
 use crate::actor::{Actor, Instant, Now, Outbox, earliest};
 use crate::app::{Apps, Effects};
@@ -93,8 +94,6 @@ pub struct ReplicaStore {
     /// Pristine copies of the apps, to replace an app that panicked.
     spare_apps: Apps,
     effects: Effects,
-    sweep_at: Option<Instant>,
-    sweep_after: Option<Box<[u8]>>,
     /// The number of expired values swept.
     expired: u64,
     /// The key at which the next sample for eviction begins; `None` for the first key.
@@ -155,8 +154,6 @@ impl ReplicaStore {
             spare_apps: apps.clone(),
             apps,
             effects: Effects::default(),
-            sweep_at: None,
-            sweep_after: None,
             expired: 0,
             eviction_hand: None,
             evicted_keys: 0,
@@ -261,6 +258,13 @@ impl ReplicaStore {
             }
             Request::Fetch { keys, .. } => {
                 self.unless_recovering(Response::Fetched { records: self.fetch(keys)? })
+            }
+            // A recovering source would pass for one that has lost its records.
+            Request::Copy { node, .. } if self.place.retains() => {
+                if let (Origin::Peer(peer), Some(node)) = (from, *node) {
+                    out.push(Out::PeerIsRecovering { peer, node });
+                }
+                return Err(Refusal::NotReady.into());
             }
             Request::Copy { after, until, digest, node, .. } => {
                 let copied = self.copy(after.as_deref(), until.clone(), *digest)?;
@@ -476,6 +480,10 @@ impl Actor for ReplicaStore {
                 self.suspect_forgotten(counts, out);
                 self.report_suspects(out);
             }
+            In::Outnumbered => {
+                self.place.forget_retained();
+                out.push(Out::Wants(self.place.wants()));
+            }
             In::CaughtUp(counts) => {
                 self.drop_outdated_batches();
                 self.place.set_caught_up(counts);
@@ -496,21 +504,16 @@ impl Actor for ReplicaStore {
         }
         self.plan_fence(now);
         self.acceptor.watch(now);
-        self.sweep_at = self.sweep_at.or_else(|| self.next_sweep(now));
         self.listings_end_at = self.listings_end_at.or_else(|| self.next_end_of_listings(now));
     }
 
     fn deadline(&self) -> Option<Instant> {
         let (collector, acceptor) = (self.collector.deadline(), self.acceptor.deadline());
         let checkpointer = self.checkpointer.ask.map(|(at, _)| at);
-        earliest([collector, acceptor, checkpointer, self.sweep_at, self.listings_end_at])
+        earliest([collector, acceptor, checkpointer, self.listings_end_at])
     }
 
     fn wake(&mut self, now: Now, out: &mut Outbox<Out>) {
-        if self.sweep_at.is_some_and(|at| at <= now.tick) {
-            self.sweep(now.wall);
-            self.sweep_at = self.next_sweep(now);
-        }
         if self.listings_end_at.is_some_and(|at| at <= now.tick) {
             self.table.drop_idle_slots();
             self.listings_end_at = self.next_end_of_listings(now);

@@ -112,6 +112,12 @@ impl Ring {
         self.parts.layout.replicas()
     }
 
+    /// The number of owners that each partition is to have, and with [`Strategy::Full`] at least.
+    #[must_use]
+    pub fn replicas_min(&self) -> u8 {
+        self.parts.replicas
+    }
+
     /// The members in the order of their names.
     #[must_use]
     pub fn members(&self) -> &[Member] {

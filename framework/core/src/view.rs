@@ -1,6 +1,9 @@
 //! A snapshot of a node's view of its cluster, pushed to its consumers on every change.
 
 use std::sync::Arc;
+use std::time::Duration;
+
+use smallvec::SmallVec;
 
 use crate::actor::Instant;
 use crate::clocks::TickOffset;
@@ -33,8 +36,28 @@ pub struct Health {
     peers: Vec<PeerHealth>,
     /// The clock offsets of the peers that have reported their time, in the same order.
     clocks: Vec<(Seat, TickOffset)>,
+    /// The round trips that are not negligible, in the same order.
+    round_trips: Vec<(Seat, RoundTrip)>,
     has_old_wire: bool,
     trust: Trust,
+}
+
+/// How long a peer has lately taken to answer a probe.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct RoundTrip {
+    pub usual: Duration,
+    /// Few answers take longer.
+    pub long: Duration,
+}
+
+impl RoundTrip {
+    /// Whether it is so far from `told` that the shards should know.
+    pub fn has_moved_from(self, told: Self) -> bool {
+        let differs = |now: Duration, told: Duration| {
+            now.abs_diff(told) > (told / 4).max(Duration::from_millis(10))
+        };
+        differs(self.usual, told.usual) || differs(self.long, told.long)
+    }
 }
 
 /// What is known of one peer.
@@ -84,7 +107,7 @@ impl Health {
     #[must_use]
     pub fn new(mut peers: Vec<PeerHealth>) -> Self {
         peers.sort_by_key(|peer| peer.seat);
-        Self { peers, clocks: Vec::new(), has_old_wire: false, trust: Trust::default() }
+        Self { peers, ..Self::default() }
     }
 
     /// Adds the known offsets of the peers' monotonic clocks.
@@ -93,6 +116,30 @@ impl Health {
         clocks.sort_by_key(|(seat, _)| *seat);
         self.clocks = clocks;
         self
+    }
+
+    /// Adds the round trips to the peers, in the order of their seats. Those that are close to zero are left out.
+    pub(crate) fn with_round_trips(mut self, all: impl Iterator<Item = (Seat, RoundTrip)>) -> Self {
+        self.round_trips = all.filter(|(_, it)| it.has_moved_from(RoundTrip::default())).collect();
+        self
+    }
+
+    pub(crate) fn round_trip(&self, seat: Seat) -> RoundTrip {
+        let at = self.round_trips.binary_search_by_key(&seat, |(seat, _)| *seat);
+        at.map(|at| self.round_trips[at].1).unwrap_or_default()
+    }
+
+    /// How long the fastest majority of `owners` may take to answer. This node itself takes no time.
+    #[inline]
+    pub(crate) fn round_trip_of_most(&self, owners: &[Seat]) -> Duration {
+        if self.round_trips.is_empty() {
+            return Duration::ZERO;
+        }
+        let is_up = |seat: &&Seat| self.of(**seat).is_none_or(|it| it.state != PeerState::Down);
+        let all = owners.iter().filter(is_up).map(|seat| self.round_trip(*seat).long);
+        let mut all: SmallVec<[_; 8]> = all.collect();
+        all.sort_unstable();
+        all.get(owners.len() / 2).copied().unwrap_or_default()
     }
 
     /// Notes that a member speaks no wire version with [changes](crate::change).

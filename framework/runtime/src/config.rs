@@ -88,8 +88,8 @@ pub struct Config {
     pub trace_every: Option<NonZeroU32>,
     /// How long a stopping node waits for its requests to finish.
     pub stop_grace: Duration,
-    /// If set, a stopping node first hands off its partitions, for at most this long. Otherwise the
-    /// node is expected to return soon.
+    /// If set, a stopping node first hands off its partitions, for at most this long. Otherwise a
+    /// node with a data directory is expected to return soon; for one without, see [`Node::hand_over`](crate::Node::hand_over).
     pub leave_on_stop: Option<Duration>,
     /// Limits on what peers may send.
     pub limits: WireLimits,

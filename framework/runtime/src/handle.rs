@@ -20,6 +20,7 @@ use peer_ring_core::id::{AppId, CallerId, Epoch, NamespaceId, NodeId, NodeName};
 use peer_ring_core::key::{Key, Partitions};
 use peer_ring_core::panic::text_of;
 use peer_ring_core::peer::Lane;
+use peer_ring_core::reconfiguration::node_status::Capacity;
 use peer_ring_core::view::View;
 use peer_ring_core::wiring::shard_of;
 use prometheus_client::registry::Registry;
@@ -96,6 +97,10 @@ pub(crate) struct HandleState {
     pub has_begun: watch::Receiver<bool>,
     /// The storage status. `None` without a data directory.
     pub records: Option<Arc<peer_ring_storage::StorageStatus>>,
+    /// The last measurement of the data directory.
+    pub disk: Mutex<Capacity>,
+    /// Until when this node has, or is asking for, the right to stop.
+    pub reserved_until: Mutex<Option<std::time::Instant>>,
 }
 
 impl<A: Clone> Clone for Handle<A> {
@@ -320,7 +325,9 @@ impl<A: App> Handle<A> {
     /// All metrics, as OpenMetrics text.
     pub async fn render_metrics(&self) -> String {
         let stats = self.shared.stats().await;
-        self.shared.metrics.note_ring(self.view().ring.as_deref());
+        let (view, is_held_back) = (self.view(), self.shared.held_back().await.is_some());
+        self.shared.metrics.note_ring(view.ring.as_deref());
+        self.shared.metrics.note_incidents(self.shared.copies(), is_held_back, self.shared.disk());
         self.shared.metrics.render(stats)
     }
 

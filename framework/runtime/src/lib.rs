@@ -81,6 +81,7 @@ pub use operating::admin;
 pub use operating::orders::OrderError;
 pub use operating::overview::{NodeOverview, Usage};
 pub use operating::readiness::NotYet;
+pub use operating::serving::Unserved;
 pub use operating::stats::{LATENCY_BOUNDS_US, Latencies, LinkStats, NodeStats, ShardStats};
 
 pub use peer_ring_core as core;
@@ -90,6 +91,7 @@ pub use peer_ring_core::failure::Failure;
 pub use peer_ring_core::id::{NodeId, NodeName, Seat};
 pub use peer_ring_core::key::Key;
 pub use peer_ring_core::membership::{Fact, Sighting};
+pub use peer_ring_core::reconfiguration::policy::{HeldBack, Housekeeping};
 pub use peer_ring_core::ring::{Member, Placement, Placing};
 pub use peer_ring_core::view::{PeerState, View};
 pub use peer_ring_discovery as discovery;

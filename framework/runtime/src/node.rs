@@ -9,6 +9,7 @@ pub mod test_node;
 
 use std::any::Any;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -18,6 +19,7 @@ use axum::Router;
 use peer_ring_core::app::{App, Apps, DuplicateApp};
 use peer_ring_core::key::Partitions;
 use peer_ring_core::membership::Fact;
+use peer_ring_core::reconfiguration::policy::Housekeeping;
 use peer_ring_core::wiring::{ControlIn, ShardIn};
 use peer_ring_discovery::{Facts, Source, Static};
 use peer_ring_storage::DiskWriter;
@@ -34,6 +36,7 @@ use crate::links::{self, ErasedTransport, Grpc, Listener, Transport};
 use crate::node::start::{NodeParts, PersistentState};
 use crate::node::stop::{NodeFailure, ShutdownPhase, Stopper};
 use crate::operating::metrics::NodeMetrics;
+use crate::operating::stopping::Departure;
 use crate::operating::tuning::Tuning;
 
 /// How often a stopping node checks whether its requests have finished.
@@ -56,7 +59,7 @@ pub struct Node<A = NoApp> {
     /// The number of nodes needed to found the cluster.
     expected: usize,
     stop_grace: Duration,
-    leave_on_stop: Option<Duration>,
+    departure: Option<Departure>,
     arbiters: Vec<Arbiter>,
     /// Completes when discovery ends.
     discovery: oneshot::Receiver<()>,
@@ -107,6 +110,7 @@ pub struct Builder<A> {
     others: Vec<Box<dyn Any + Send + Sync>>,
     duplicate: Option<DuplicateApp>,
     when_full: Option<WhenFull>,
+    housekeeping: Housekeeping,
     app: A,
 }
 
@@ -125,6 +129,7 @@ impl Node {
             others: Vec::new(),
             duplicate: None,
             when_full: None,
+            housekeeping: Housekeeping::default(),
             app: NoApp,
         }
     }
@@ -134,10 +139,21 @@ impl Builder<NoApp> {
     /// Adds the first app, which receives the commands of [`Node::ask`].
     #[must_use]
     pub fn app<A: App + Sync>(self, app: A) -> Builder<A> {
-        let Self { config, source, transport, mut apps, others, mut duplicate, when_full, .. } =
+        let Self { config, source, transport, mut apps, others, when_full, housekeeping, .. } =
             self;
-        duplicate = duplicate.or(apps.add(app.clone()).err());
-        Builder { config, source, transport, routes: None, apps, others, duplicate, when_full, app }
+        let (duplicate, routes) = (self.duplicate.or(apps.add(app.clone()).err()), None);
+        Builder {
+            config,
+            source,
+            transport,
+            routes,
+            apps,
+            others,
+            duplicate,
+            when_full,
+            housekeeping,
+            app,
+        }
     }
 }
 
@@ -154,6 +170,13 @@ impl<A> Builder<A> {
     #[must_use]
     pub fn when_full(mut self, when_full: WhenFull) -> Self {
         self.when_full = Some(when_full);
+        self
+    }
+
+    /// What the cluster does by itself about members that are down, and what this node does when it is stopped.
+    #[must_use]
+    pub fn housekeeping(mut self, housekeeping: Housekeeping) -> Self {
+        self.housekeeping = housekeeping;
         self
     }
 
@@ -226,6 +249,14 @@ impl<A: App + Sync> Builder<A> {
             let problem = "a node that keeps values on disk only cannot go on in memory".to_owned();
             return Err(ConfigError { field: "when_full", problem }.into());
         }
+        if let Some(name) =
+            self.apps.agreed_namespaces().first().filter(|_| self.housekeeping.recovers_by_itself)
+        {
+            let problem = format!(
+                "an automatic recovery could fork the agreed namespace {name}; see App::agreed_namespaces"
+            );
+            return Err(ConfigError { field: "housekeeping.recovers_by_itself", problem }.into());
+        }
         if config.is_sidecar {
             config.name = config.sidecar_name();
         }
@@ -237,15 +268,19 @@ impl<A: App + Sync> Builder<A> {
         });
         let memory = PersistentState::recall(&config, self.when_full)?;
         let (settings, apps, carrier) = (config.clone(), self.apps, Grpc(self.transport));
-        let start = move || NodeParts::start(&settings, memory, apps, carrier, listens_at);
+        let upkeep = (self.housekeeping, source.knows_of_deletions());
+        let departure = Departure::of(&config, self.housekeeping, &source);
+        let start =
+            move || NodeParts::start((&settings, upkeep), memory, apps, carrier, listens_at);
         let parts = system::start_in_one(start)??;
         let mut node = parts.into_node(&config, self.app, self.others, listens_at);
+        node.departure = departure;
         node.handle.shared.tune_at_start();
         if let Some(listener) = listener {
             node.listen(listener, self.routes.map(|make| make(node.handle())));
         }
         node.discover(source);
-        node.watch(config.ring.partitions);
+        node.watch(config.ring.partitions, config.data);
         Ok(node)
     }
 }
@@ -316,6 +351,8 @@ impl NodeParts {
             votes: self.votes,
             has_begun: self.has_begun,
             records: self.records,
+            disk: Mutex::default(),
+            reserved_until: Mutex::default(),
         };
         Node {
             handle: Handle::new(app, Arc::new(shared)),
@@ -323,7 +360,7 @@ impl NodeParts {
             listens_at,
             expected: config.policy().bootstrap_expect,
             stop_grace: config.stop_grace,
-            leave_on_stop: config.leave_on_stop,
+            departure: None,
             arbiters: self.arbiters,
             discovery: oneshot::channel().1,
             flight: self.flight,
@@ -398,15 +435,14 @@ impl<A: App> Node<A> {
         self.stopper().take_failure().map_or(Ok(()), Err)
     }
 
-    /// Hands off the node's partitions if `leave_on_stop` is set, for at most that long. The node
-    /// keeps serving clients meanwhile.
+    /// Hands off the node's partitions if `leave_on_stop` is set, for at most that long. So does a node that stops for
+    /// good, if as many owners as replicas stay or join; see [`Housekeeping`]. The node keeps serving clients meanwhile.
     pub async fn hand_over(&self) {
-        if let Some(timeout) = self.leave_on_stop
+        if let Some(departure) = &self.departure
             && !self.handle.has_left()
             && self.stopper().phase() == ShutdownPhase::Running
         {
-            tracing::info!(?timeout, "leaving");
-            self.handle.shared.hand_over(timeout).await;
+            self.handle.shared.depart(departure).await;
         }
     }
 
@@ -470,7 +506,7 @@ impl<A: App> Node<A> {
 
     /// Starts logging ring and membership changes, stalled ring decisions, the reasons why the node
     /// is not ready, and any data loss found once it is ready. It also answers peers that ask for an overview.
-    fn watch(&self, partitions: Partitions) {
+    fn watch(&self, partitions: Partitions, directory: Option<PathBuf>) {
         let shared = Arc::clone(&self.handle.shared);
         let stopping = self.stopper().reached(ShutdownPhase::Stopping);
         let app = self.handle.app().clone();
@@ -483,6 +519,7 @@ impl<A: App> Node<A> {
                 never = shared.say_why_it_is_not_ready() => match never {},
                 never = shared.serve_overviews() => match never {},
                 never = shared.watch_memory() => match never {},
+                never = shared.watch_disk(directory) => match never {},
                 never = shared.say_what_is_lost() => match never {},
             }
         });

@@ -11,7 +11,7 @@ use peer_ring_core::id::{
 use peer_ring_core::key::Key;
 use peer_ring_core::membership::{Fact, Sighting};
 use peer_ring_core::peer::{Lane, Message};
-use peer_ring_core::reconfiguration::node_status::{Progress, Report, Stranded};
+use peer_ring_core::reconfiguration::node_status::{Capacity, Progress, Report, Stranded};
 use peer_ring_core::replica::ReplicaCounts;
 use peer_ring_core::storage::Loaded;
 use peer_ring_core::wiring::{ControlIn, ShardIn};
@@ -44,8 +44,7 @@ mod kind {
     pub(super) const OTHER_RING: u8 = 14;
     pub(super) const ORDER: u8 = 15;
     pub(super) const KEPT: u8 = 16;
-    /// As `PROGRESS`, with partitions that are under-replicated.
-    pub(super) const UNDER_REPLICATED: u8 = 17;
+    pub(super) const DISK: u8 = 17;
     pub(super) const STOPPING: u8 = 18;
     pub(super) const UNKEPT: u8 = 19;
     pub(super) const LOADED: u8 = 20;
@@ -91,9 +90,7 @@ impl Recorded for ControlIn {
             Self::Peer { from, message } => put_peer(into, *from, message),
             Self::Leave => into.push(kind::LEAVE),
             Self::Shard { index, report: Report::Progress(progress) } => {
-                let is_plain = progress.under_replicated == 0;
-                into.push(if is_plain { kind::PROGRESS } else { kind::UNDER_REPLICATED });
-                into.push(*index);
+                into.extend([kind::PROGRESS, *index]);
                 put_progress(into, *progress);
             }
             Self::Shard { index, report: Report::OtherRing(seat) } => {
@@ -131,6 +128,10 @@ impl Recorded for ControlIn {
                 put_u64(into, *number);
             }
             Self::Unkept(is_unkept) => into.extend([kind::UNKEPT, (*is_unkept).into()]),
+            Self::Disk(disk) => {
+                into.push(kind::DISK);
+                put_capacity(into, *disk);
+            }
         }
     }
 }
@@ -258,17 +259,15 @@ fn take_sighting(cursor: &mut Cursor) -> Result<Sighting, FlightError> {
     Ok(Sighting { name, id, address, zone, weight, metadata })
 }
 
-/// Encodes the progress of a shard's replicas, then the number of under-replicated partitions
-/// unless it is zero.
+/// Encodes the progress of a shard's replicas.
 pub(super) fn put_progress(into: &mut Vec<u8>, progress: Progress) {
-    let Progress { epoch, pending, strays, bytes, under_replicated } = progress;
-    put_u64(into, epoch.0);
-    put_u32(into, pending);
-    put_u32(into, strays);
-    put_u64(into, bytes);
-    if under_replicated > 0 {
-        put_u32(into, under_replicated);
-    }
+    put_u64(into, progress.epoch.0);
+    put_u32(into, progress.pending);
+    put_u32(into, progress.strays);
+    put_u64(into, progress.bytes);
+    put_u32(into, progress.under_replicated);
+    put_capacity(into, progress.memory);
+    into.extend([progress.has_too_many_tombstones, progress.is_lagging].map(u8::from));
 }
 
 fn take_progress(cursor: &mut Cursor) -> Result<Progress, FlightError> {
@@ -277,8 +276,22 @@ fn take_progress(cursor: &mut Cursor) -> Result<Progress, FlightError> {
         pending: cursor.u32("progress")?,
         strays: cursor.u32("progress")?,
         bytes: cursor.u64("progress")?,
-        under_replicated: 0,
+        under_replicated: cursor.u32("progress")?,
+        memory: take_capacity(cursor)?,
+        has_too_many_tombstones: cursor.flag("progress")?,
+        is_lagging: cursor.flag("progress")?,
     })
+}
+
+fn put_capacity(into: &mut Vec<u8>, Capacity { used, max }: Capacity) {
+    put_u64(into, used);
+    into.push(max.is_some().into());
+    put_u64(into, max.unwrap_or(0));
+}
+
+fn take_capacity(cursor: &mut Cursor) -> Result<Capacity, FlightError> {
+    let (used, has_max) = (cursor.u64("capacity")?, cursor.flag("capacity")?);
+    Ok(Capacity { used, max: Some(cursor.u64("capacity")?).filter(|_| has_max) })
 }
 
 pub(super) fn put_stranded(
@@ -369,13 +382,6 @@ fn take_control(cursor: &mut Cursor, kind: u8) -> Result<ControlIn, FlightError>
             let index = cursor.u8("shard")?;
             ControlIn::Shard { index, report: Report::Progress(take_progress(cursor)?) }
         }
-        kind::UNDER_REPLICATED => {
-            let index = cursor.u8("shard")?;
-            let progress = take_progress(cursor)?;
-            let under_replicated = cursor.u32("progress")?;
-            let report = Report::Progress(Progress { under_replicated, ..progress });
-            ControlIn::Shard { index, report }
-        }
         kind::OTHER_RING => {
             let index = cursor.u8("shard")?;
             ControlIn::Shard { index, report: Report::OtherRing(Seat(cursor.u64("seat")?)) }
@@ -398,6 +404,7 @@ fn take_control(cursor: &mut Cursor, kind: u8) -> Result<ControlIn, FlightError>
             ControlIn::Order { caller, order: order::take(cursor)? }
         }
         kind::KEPT => ControlIn::Persisted(cursor.u64("number")?),
+        kind::DISK => ControlIn::Disk(take_capacity(cursor)?),
         kind::UNKEPT => ControlIn::Unkept(cursor.flag("disk")?),
         _ => return cursor.wrong("kind"),
     })

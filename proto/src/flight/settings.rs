@@ -36,6 +36,13 @@ pub(super) fn put_control(into: &mut Vec<u8>, settings: &ControlSettings) {
     put_definitions(into, definitions);
     put_bytes(into, &Vec::from_iter(declared_counts.iter().copied()));
     put_policy(into, policy);
+    let it = settings.housekeeping;
+    let flags =
+        [it.holds_back, it.replaces_at_once, it.collects_without_absent, it.recovers_by_itself];
+    into.extend(flags.map(u8::from));
+    into.extend(
+        [it.hands_off_for_good, settings.is_ephemeral, settings.hears_of_deletions].map(u8::from),
+    );
     put_u32(into, *wire);
     into.push(*shards);
     let who = PersistedIdentity { id: me.id, vote: me.vote };
@@ -55,6 +62,12 @@ pub(super) fn take_control(cursor: &mut Cursor) -> Result<ControlSettings, Fligh
     let definitions = take_definitions(cursor)?;
     let declared_counts = cursor.bytes("replica counts")?.into_iter().collect();
     let policy = take_policy(cursor)?;
+    let (mut housekeeping, mut flag) =
+        (policy::Housekeeping::default(), || cursor.flag("housekeeping"));
+    (housekeeping.holds_back, housekeeping.replaces_at_once) = (flag()?, flag()?);
+    (housekeeping.collects_without_absent, housekeeping.recovers_by_itself) = (flag()?, flag()?);
+    housekeeping.hands_off_for_good = flag()?;
+    let (is_ephemeral, hears_of_deletions) = (flag()?, flag()?);
     let wire = cursor.u32("newest wire")?;
     let shards = cursor.u8("shards")?;
     if shards == 0 || shards == u8::MAX {
@@ -70,6 +83,9 @@ pub(super) fn take_control(cursor: &mut Cursor) -> Result<ControlSettings, Fligh
         definitions,
         declared_counts,
         policy,
+        housekeeping,
+        is_ephemeral,
+        hears_of_deletions,
         wire,
         shards,
         kept,

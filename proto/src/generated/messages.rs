@@ -285,6 +285,7 @@ pub struct Pull {
     #[prost(uint64, tag = "2")]
     pub path: u64,
     /// The sender's fence, complete and collected watermarks: epoch and stamp of each, 64 bits, little-endian.
+    /// From protocol 7 on their lag may follow: the byte 2, an epoch and a watermark.
     #[prost(bytes = "bytes", tag = "3")]
     pub watermarks: ::prost::bytes::Bytes,
     /// Whether the receiver must pull from the sender, too.
@@ -516,6 +517,30 @@ pub struct NodeStatus {
     /// From protocol 3 on: whether its disk takes no records, so that its copies do not count.
     #[prost(bool, tag = "11")]
     pub unkept: bool,
+    /// The bytes of memory that its records take, without caches and tombstones.
+    #[prost(uint64, tag = "12")]
+    pub memory_used: u64,
+    /// The limit on that.
+    #[prost(uint64, optional, tag = "13")]
+    pub memory_max: ::core::option::Option<u64>,
+    /// The bytes in its data directory.
+    #[prost(uint64, tag = "14")]
+    pub disk_used: u64,
+    /// How many its disk has room for, with those.
+    #[prost(uint64, optional, tag = "15")]
+    pub disk_max: ::core::option::Option<u64>,
+    /// Whether it has no data directory.
+    #[prost(bool, tag = "16")]
+    pub ephemeral: bool,
+    /// Whether its tombstones can no longer wait for a member that is down.
+    #[prost(bool, tag = "17")]
+    pub too_many_tombstones: bool,
+    /// Whether a collection has gone on without a member, and none with all owners has followed.
+    #[prost(bool, tag = "18")]
+    pub lagging: bool,
+    /// The seats of the members that answer it far more slowly than the others, in order.
+    #[prost(fixed64, repeated, tag = "19")]
+    pub slow: ::prost::alloc::vec::Vec<u64>,
 }
 /// About the decision which ring comes next: single-decree Paxos.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -910,6 +935,9 @@ pub struct Ring {
     /// By partition, the last recovery that went on without most of its owners, in runs as in `since`. Empty if none has.
     #[prost(bytes = "bytes", tag = "26")]
     pub given_up: ::prost::bytes::Bytes,
+    /// The seats of the members that the collection of tombstones does not wait for, in order.
+    #[prost(fixed64, repeated, tag = "27")]
+    pub lapsed: ::prost::alloc::vec::Vec<u64>,
 }
 /// The namespaces of a ring, and how far a change of them or of its partitions is.
 #[derive(Clone, PartialEq, ::prost::Message)]

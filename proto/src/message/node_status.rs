@@ -1,7 +1,7 @@
 //! The status that a node reports.
 
 use peer_ring_core::id::{ClusterId, Epoch, Seat};
-use peer_ring_core::reconfiguration::node_status::{NodeStatus, Wants};
+use peer_ring_core::reconfiguration::node_status::{Capacity, NodeStatus, Wants};
 
 use crate::error::WireError;
 use crate::wire;
@@ -26,6 +26,14 @@ impl From<&NodeStatus> for wire::NodeStatus {
             down: down.iter().map(|seat| seat.0).collect(),
             under_replicated: *under_replicated,
             unkept: *is_unkept,
+            memory_used: status.memory.used,
+            memory_max: status.memory.max,
+            disk_used: status.disk.used,
+            disk_max: status.disk.max,
+            ephemeral: status.is_ephemeral,
+            too_many_tombstones: status.has_too_many_tombstones,
+            lagging: status.is_lagging,
+            slow: status.slow.iter().map(|seat| seat.0).collect(),
         }
     }
 }
@@ -52,6 +60,12 @@ impl TryFrom<wire::NodeStatus> for NodeStatus {
             down,
             under_replicated,
             is_unkept: unkept,
+            memory: Capacity { used: status.memory_used, max: status.memory_max },
+            disk: Capacity { used: status.disk_used, max: status.disk_max },
+            is_ephemeral: status.ephemeral,
+            has_too_many_tombstones: status.too_many_tombstones,
+            is_lagging: status.lagging,
+            slow: status.slow.into_iter().map(Seat).collect(),
         })
     }
 }

@@ -48,6 +48,7 @@ pub(crate) fn encode(ring: &Ring) -> Bytes {
         imposed_by,
         suspected_at: ring.lineage().suspected_at.0,
         given_up: from_since(ring.epoch(), &ring.lineage().given_up),
+        lapsed: ring.lineage().lapsed.iter().map(|seat| seat.0).collect(),
         ..ring.to_parts().into()
     };
     ring.encode_to_vec().into()
@@ -61,10 +62,12 @@ pub(crate) fn decode(bytes: Bytes, limits: &WireLimits) -> Result<Ring, WireErro
         (ring.level, ring.generations.clone(), ring.absent.clone(), ring.dropped.clone());
     let (ancestors, suspects) = (ring.ancestors.clone(), ring.suspects.clone());
     let (suspected_at, given_up) = (Epoch(ring.suspected_at), ring.given_up.clone());
+    let lapsed = ring.lapsed.iter().copied().map(Seat).collect();
     let imposed =
         (ring.imposed_at > 0).then_some((Epoch(ring.imposed_at), NodeId(ring.imposed_by)));
     let (parts, mut lineage) = (Parts::try_from(ring)?, Lineage::default());
     (lineage.level, lineage.imposed, lineage.suspected_at) = (level, imposed, suspected_at);
+    lineage.lapsed = lapsed;
     for (runs, epochs) in
         [(generations, &mut lineage.generations), (given_up, &mut lineage.given_up)]
     {

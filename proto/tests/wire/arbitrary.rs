@@ -24,7 +24,7 @@ use proptest::collection::{btree_set, vec};
 use proptest::option;
 use proptest::prelude::*;
 
-pub use ring::{member, ring, state};
+pub use ring::{capacity, member, ring, state};
 use ring::{status, word};
 
 /// Limits that arbitrary messages reach.

@@ -27,7 +27,7 @@ use peer_ring_proto::flight::{
 };
 use proptest::prelude::*;
 
-use crate::arbitrary::{bytes, member, message, plan, state};
+use crate::arbitrary::{bytes, capacity, member, message, plan, state};
 use crate::rings;
 
 fn header() -> RecordingHeader {
@@ -160,7 +160,17 @@ fn control_settings() -> impl Strategy<Value = ControlSettings> {
                 is_sidecar: bytes % 2 == 0,
             };
             let founding = ClusterId(founding.into());
+            let bit = |at: u32| bytes >> at & 1 == 1;
+            let mut housekeeping = policy::Housekeeping::default();
+            housekeeping.holds_back = bit(1);
+            housekeeping.replaces_at_once = bit(2);
+            housekeeping.collects_without_absent = bit(3);
+            housekeeping.recovers_by_itself = bit(4);
+            housekeeping.hands_off_for_good = bit(5);
             ControlSettings {
+                housekeeping,
+                is_ephemeral: bit(6),
+                hears_of_deletions: bit(7),
                 me,
                 founding,
                 membership,
@@ -238,12 +248,21 @@ fn order() -> impl Strategy<Value = Order> {
 }
 
 fn report() -> impl Strategy<Value = Report> {
-    let progress = |(epoch, pending, strays, bytes, under_replicated)| {
-        let epoch = Epoch(epoch);
-        Report::Progress(Progress { epoch, pending, strays, bytes, under_replicated })
+    let progress = |((epoch, pending, strays, bytes, under_replicated), memory, flags)| {
+        let (epoch, (has_too_many_tombstones, is_lagging)) = (Epoch(epoch), flags);
+        Report::Progress(Progress {
+            epoch,
+            pending,
+            strays,
+            bytes,
+            under_replicated,
+            memory,
+            has_too_many_tombstones,
+            is_lagging,
+        })
     };
     prop_oneof![
-        any::<(u64, u32, u32, u64, u32)>().prop_map(progress),
+        (any::<(u64, u32, u32, u64, u32)>(), capacity(), any::<(bool, bool)>()).prop_map(progress),
         any::<u64>().prop_map(|seat| Report::OtherRing(Seat(seat))),
     ]
 }
@@ -340,7 +359,7 @@ fn a_recording_of_another_version_is_refused_by_its_number() {
     file[16] = 99;
     let error = Recording::read(file.into()).unwrap_err();
     assert_eq!(error, FlightError::Version { found: 99 });
-    let said = "this recording is of version 99, and this build reads version 13";
+    let said = "this recording is of version 99, and this build reads version 14";
     assert_eq!(error.to_string(), said);
 }
 

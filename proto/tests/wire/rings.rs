@@ -6,7 +6,7 @@ use peer_ring_core::actor::Wall;
 use peer_ring_core::id::{ClusterId, Epoch, NodeId, NodeName, Seat};
 use peer_ring_core::key::Partitions;
 use peer_ring_core::peer::{Body, Message};
-use peer_ring_core::reconfiguration::node_status::{NodeStatus, Wants};
+use peer_ring_core::reconfiguration::node_status::{Capacity, NodeStatus, Wants};
 use peer_ring_core::reconfiguration::paxos::{Ballot, PaxosMessage, State};
 use peer_ring_core::ring::{Layout, Member, Parts, Reason, Ring, Strategy, Tenure};
 
@@ -99,19 +99,7 @@ fn rings() -> Vec<(&'static str, Arc<Ring>)> {
 }
 
 fn statuses() -> Vec<(&'static str, NodeStatus)> {
-    let young = NodeStatus {
-        cluster: ClusterId(0),
-        epoch: Epoch::NONE,
-        member: member("n1", 1, Tenure::Member),
-        wants: Wants::Stay,
-        wire: 2,
-        pending: 0,
-        strays: 0,
-        bytes: 0,
-        down: vec![],
-        under_replicated: 0,
-        is_unkept: false,
-    };
+    let young = NodeStatus { pending: 0, ..NodeStatus::new(member("n1", 1, Tenure::Member), 2) };
     let old = NodeStatus {
         epoch: EPOCH,
         member: full(),
@@ -122,7 +110,16 @@ fn statuses() -> Vec<(&'static str, NodeStatus)> {
         down: vec![Seat(1), Seat(BALLOT.seat.0)],
         ..young.clone()
     };
-    vec![("young", young), ("old", old)]
+    let burdened = NodeStatus {
+        memory: Capacity { used: 1 << 30, max: Some(1 << 32) },
+        disk: Capacity { used: 1 << 34, max: Some(0) },
+        is_ephemeral: true,
+        has_too_many_tombstones: true,
+        is_lagging: true,
+        slow: vec![Seat(2)],
+        ..young.clone()
+    };
+    vec![("young", young), ("old", old), ("burdened", burdened)]
 }
 
 fn chain() -> Vec<(&'static str, PaxosMessage)> {

@@ -203,7 +203,7 @@ pub fn since_version_3() -> Vec<Sample> {
     let failed = |failure| response(Response::Forwarded(Err(failure)));
     let [fence, complete, collected] =
         [3, 2, 1].map(|epoch| Watermark { epoch: Epoch(epoch), stamp: VERSION.stamp });
-    let marks = Watermarks { fence, complete, collected };
+    let marks = Watermarks { fence, complete, collected, ..Watermarks::NONE };
     let pull = Summarize {
         partition: PARTITION,
         branch: Branch::new(2, 0xab),

@@ -170,6 +170,8 @@ fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
     let last = |it: PartitionId| if it.0 == 1 { Epoch(2) } else { Epoch::NONE };
     lineage.given_up = ring.partitions().iter().map(last).collect();
     let recovered = with(&lineage);
+    lineage.lapsed = [ring.members()[1].seat()].into();
+    let lapsed = with(&lineage);
     let samples = [
         ("testimony", encode(&testimony, WireVersion::V6)),
         ("kept", kept::encode(who, &state)),
@@ -178,6 +180,7 @@ fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
         ("suspects", kept::encode(who, &suspecting)),
         ("dated-suspects", kept::encode(who, &dated)),
         ("given-up", kept::encode(who, &recovered)),
+        ("lapsed", kept::encode(who, &lapsed)),
     ];
     let golden = crate::golden::file("level", &samples);
     assert_eq!(golden, samples.map(|(word, bytes)| (word.to_owned(), bytes)));
@@ -188,4 +191,5 @@ fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
     assert_eq!(kept::decode(golden[4].1.clone()), Ok((who, suspecting)));
     assert_eq!(kept::decode(golden[5].1.clone()), Ok((who, dated)));
     assert_eq!(kept::decode(golden[6].1.clone()), Ok((who, recovered)));
+    assert_eq!(kept::decode(golden[7].1.clone()), Ok((who, lapsed)));
 }

@@ -29,6 +29,8 @@
 
 mod campaign;
 mod found;
+#[cfg(test)]
+mod housekeeping;
 mod user_app;
 
 use std::time::Duration;
@@ -130,21 +132,25 @@ impl<A: App> Campaign<UserApp<A>> {
     pub fn start(self) -> Simulation<A> {
         let source = self.options.faults.sources()[0];
         let UserApp { app, nodes, spares, replicas, placement, .. } = self.subject;
-        let apps = user_app::apps_of(&app);
         let mut cluster = Cluster::new(nodes + spares, replicas);
-        cluster.agreed = apps.agreed_namespaces();
         cluster.discovery.source = source;
         cluster.ring.placement = placement;
         cluster.spares = (nodes..nodes + spares).map(NodeIndex).collect();
-        let world = World::new(self.seed, cluster, apps, Trace::default());
-        let mut simulation = Simulation { world, app, callers: 0, faults: Vec::new(), count: 0 };
-        simulation.world.found();
-        simulation.settle();
-        simulation
+        Simulation::found(self.seed, cluster, app)
     }
 }
 
 impl<A: App> Simulation<A> {
+    fn found(seed: u64, mut cluster: Cluster, app: A) -> Self {
+        let apps = user_app::apps_of(&app);
+        cluster.agreed = apps.agreed_namespaces();
+        let world = World::new(seed, cluster, apps, Trace::default());
+        let mut simulation = Self { world, app, callers: 0, faults: Vec::new(), count: 0 };
+        simulation.world.found();
+        simulation.settle();
+        simulation
+    }
+
     /// Sends a command to a node and advances time until it replies.
     ///
     /// # Errors

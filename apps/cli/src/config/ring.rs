@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use peer_ring::ChangeSettings;
+use peer_ring::{ChangeSettings, Housekeeping};
 use peer_ring_core::millis;
 use peer_ring_core::reconfiguration::policy::ChangeMode;
 use peer_ring_core::reconfiguration::reconfigurator;
@@ -35,8 +35,14 @@ pub struct RingSection {
     pub evict_after_ms: u64,
     /// How long the others wait for the node whose turn it is to propose a change.
     pub patience_ms: u64,
-    /// Whether a node hands off its partitions before it shuts down.
-    pub leave_on_stop: bool,
+    /// Whether a change of members waits if it would leave fewer owners than replicas, or does not fit.
+    pub hold_back: bool,
+    /// Whether a new node takes the place of a member that is down without `evict_after_ms`.
+    pub replace_at_once: bool,
+    /// Whether tombstones that fill the memory are collected without a member that is down.
+    pub collect_without_absent: bool,
+    /// Whether a node hands off its partitions before it shuts down. If unset, one without a data directory does.
+    pub leave_on_stop: Option<bool>,
     /// The timeout for that handoff.
     pub leave_timeout_ms: u64,
 }
@@ -55,10 +61,26 @@ impl RingSection {
         }
     }
 
-    /// The timeout for the handoff at shutdown, or `None` if that handoff is disabled.
+    /// What is done about members that are down.
+    #[must_use]
+    pub fn housekeeping(&self) -> Housekeeping {
+        let mut it = Housekeeping::default();
+        (it.holds_back, it.replaces_at_once) = (self.hold_back, self.replace_at_once);
+        it.collects_without_absent = self.collect_without_absent;
+        it.hands_off_for_good = self.leave_on_stop.is_none();
+        it
+    }
+
+    /// The timeout for the handoff at shutdown, if that handoff is asked for.
     #[must_use]
     pub fn leave_on_stop(&self) -> Option<Duration> {
-        self.leave_on_stop.then_some(Duration::from_millis(self.leave_timeout_ms))
+        (self.leave_on_stop == Some(true)).then_some(self.leave_timeout())
+    }
+
+    /// How long any handoff at shutdown may take.
+    #[must_use]
+    pub fn leave_timeout(&self) -> Duration {
+        Duration::from_millis(self.leave_timeout_ms)
     }
 }
 
@@ -68,6 +90,7 @@ impl Default for RingSection {
             reconfigurator::Settings::default();
         let ChangeSettings { bootstrap_expect, mode, settle_delay, evict_after, patience } =
             ChangeSettings::default();
+        let housekeeping = Housekeeping::default();
         Self {
             strategy,
             partitions: partitions.count(),
@@ -77,7 +100,10 @@ impl Default for RingSection {
             settle_delay_ms: millis::of(settle_delay),
             evict_after_ms: evict_after.map_or(0, millis::of),
             patience_ms: millis::of(patience),
-            leave_on_stop: false,
+            hold_back: housekeeping.holds_back,
+            replace_at_once: housekeeping.replaces_at_once,
+            collect_without_absent: housekeeping.collects_without_absent,
+            leave_on_stop: None,
             leave_timeout_ms: 600_000,
         }
     }
@@ -90,6 +116,7 @@ mod tests {
     #[test]
     fn defaults_are_those_of_the_crates() {
         assert_eq!(RingSection::default().changes(), ChangeSettings::default());
+        assert_eq!(RingSection::default().housekeeping(), Housekeeping::default());
     }
 
     #[test]

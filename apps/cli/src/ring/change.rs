@@ -28,6 +28,9 @@ pub struct ApplyArgs {
     /// Apply only if the ring still has this epoch.
     #[arg(long, value_name = "E")]
     epoch: Option<u64>,
+    /// Apply it even if a node would have no room for its data. Writes may then fail.
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     whom: NodeQueryArgs,
 }
@@ -93,7 +96,8 @@ pub struct RecoverArgs {
 /// # Errors
 /// The node does not respond, or rejects the request.
 pub async fn apply(options: &ApplyArgs) -> Result<Exit, CommandFailure> {
-    order(&options.whom, "/v1/ring/apply", &options.body(), "begun").await
+    let path = if options.force { "/v1/ring/apply?force=true" } else { "/v1/ring/apply" };
+    order(&options.whom, path, &options.body(), "begun").await
 }
 
 /// Cancels a change.

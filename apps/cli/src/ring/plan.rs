@@ -115,12 +115,11 @@ fn shown(plan: &ChangePlan) -> String {
         span(plan.seconds),
         thousands(plan.bytes_per_second),
     );
-    let said = [
-        (crowded.owners, "would have two owners in one zone"),
-        (crowded.fallbacks, "would have their first fallback in the zone of an owner"),
-    ];
-    for (count, what) in said.into_iter().filter(|(count, _)| *count > 0) {
-        text += &format!("\nwarning: {} partitions {what}", thousands(count));
+    if crowded.owners > 0 {
+        text += &format!(
+            "\nwarning: {} partitions would have two owners in one zone",
+            thousands(crowded.owners)
+        );
     }
     for warning in &plan.warnings {
         text += &format!("\nwarning: {warning}");

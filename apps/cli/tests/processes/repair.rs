@@ -48,7 +48,7 @@ fn an_operator_starts_a_repair() {
 #[test]
 fn a_node_that_was_away_during_a_delete_and_its_collection_brings_nothing_back() {
     let mut cluster = three(
-        "ring: {bootstrap_expect: 3, partitions: 16, settle_delay_ms: 100, evict_after_ms: 2000}\n\
+        "ring: {bootstrap_expect: 3, partitions: 16, settle_delay_ms: 100, evict_after_ms: 2000, hold_back: false}\n\
          transfers: {exchange_every_ms: 1000, tombstone_grace_ms: 200}\n\
          data: {directory: '{folder}/n{at}'}\n",
     );

@@ -28,7 +28,7 @@ use crate::app::Kv;
 use crate::fronts::{FrontConfig, FrontSecurity};
 use crate::namespace::configured_name;
 
-const PROBES: [&str; 3] = ["/healthz", "/readyz", "/safe-to-stop"];
+const PROBES: [&str; 4] = ["/healthz", "/readyz", "/can-serve", "/safe-to-stop"];
 /// The largest body that axum gives to a route.
 const ORDER_BYTES_MAX: usize = 2 * 1024 * 1024;
 

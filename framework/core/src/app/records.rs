@@ -272,7 +272,13 @@ impl Records<'_> {
         // expiry. The shorter expiry may be the later touch, so it gets a higher stamp.
         let is_touched_since =
             |stamp| held.version == version && (held.touched, held.expires) > (stamp, until);
-        let is_obsolete = held == Freshness::NONE && self.marks.collected.is_above(version);
+        let collected = match self.grant {
+            Grant::ExecuteAndReplicate(_) => self.marks.collected,
+            Grant::Read | Grant::Write(_) | Grant::WriteBehind(_) | Grant::Amend(_) => {
+                self.marks.lag.limit(self.marks.collected)
+            }
+        };
+        let is_obsolete = held == Freshness::NONE && collected.is_above(version);
         let is_in_doubt = held == Freshness::NONE && self.marks.fence.is_above(version);
         let fence = self.marks.fence.version();
         let touched = match self.grant {

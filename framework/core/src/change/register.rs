@@ -207,8 +207,9 @@ impl Registers {
 
     /// Decodes what is persisted after the [watermarks](crate::replica::Watermarks::encode) in `value`.
     #[must_use]
-    pub fn decode(value: &[u8]) -> (Self, Provenance) {
-        let Some([FORMAT, rest @ ..]) = value.get(crate::replica::Watermarks::BYTES..) else {
+    pub fn decode(mut value: &[u8]) -> (Self, Provenance) {
+        let Some([FORMAT, rest @ ..]) = crate::replica::Watermarks::take(&mut value).map(|_| value)
+        else {
             return Default::default();
         };
         let (registers, rest) = postcard::take_from_bytes(rest).unwrap_or_default();

@@ -1,5 +1,7 @@
 //! What a proposer asks of the replica on its own node.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 
 use crate::actor::Wall;
@@ -13,7 +15,8 @@ use crate::record::Version;
 #[derive(Debug)]
 pub enum Task {
     /// Say whether this node is fit to propose. An unfit one must not outbid a proposer that works.
-    Volunteer,
+    /// A rival that is starting gets so much more time for each step.
+    Volunteer(Duration),
     /// Run commands, and store nothing.
     Compute(Job),
 }

@@ -5,7 +5,8 @@
 
 use std::time::Duration;
 
-use crate::coordinator::Coordinator;
+use crate::coordinator::op::Op;
+use crate::coordinator::{Coordinator, Settings};
 use crate::id::Seat;
 use crate::view::PeerState;
 
@@ -65,6 +66,21 @@ impl Coordinator {
         };
         let left = (0..).zip(replicas).filter(|(index, _)| !is_passed_over(*index));
         left.min_by_key(|(index, seat)| rank(*index, **seat)).map(|(index, _)| index)
+    }
+
+    /// The longest wait for an owner of `op` that needs so many `round_trips` to answer. A setting other than the default stands.
+    #[inline]
+    pub(super) fn hedge_after_max(&self, op: &Op, round_trips: u32) -> Duration {
+        let is_set = self.settings.hedge_after_max != Settings::default().hedge_after_max;
+        if is_set {
+            return self.settings.hedge_after_max;
+        }
+        self.settings.hedge_after_max
+            + self.view.health.round_trip_of_most(op.owners()) * round_trips
+    }
+
+    pub(crate) fn sees_a_peer_down(&self) -> bool {
+        self.view.health.peers().iter().any(|it| it.state == PeerState::Down)
     }
 
     /// Records that `seat` responded after `time`, or has been silent for `time`.

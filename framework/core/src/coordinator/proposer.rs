@@ -16,6 +16,7 @@ mod round;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use smallvec::SmallVec;
@@ -151,7 +152,8 @@ impl Proposer {
             Some(_) if self.queue.is_empty() && self.taken.is_empty() => {}
             Some(_) => self.begin_batch(cx),
             None if self.queue.is_empty() => {}
-            None => self.begin_task(Phase::Volunteer, Task::Volunteer, cx),
+            // A rival's check is no step that the acceptor notes.
+            None => self.begin_task(Phase::Volunteer, Task::Volunteer(2 * self.round_trip(cx)), cx),
         }
     }
 
@@ -347,6 +349,11 @@ impl Proposer {
             Some(Phase::Check(_)) => {}
             Some(_) | None => self.term = None,
         }
+    }
+
+    /// How long a round may take.
+    fn round_trip(&self, cx: &Context<'_>) -> Duration {
+        cx.health.round_trip_of_most(&self.replicas)
     }
 
     fn term(&mut self) -> &mut Term {

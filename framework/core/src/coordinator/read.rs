@@ -117,7 +117,7 @@ impl Coordinator {
         }
         let open = read.asked.iter().filter(|(index, _)| read.tally.is_open(*index));
         let span = open.map(|(index, _)| self.late_after(op.seat(*index))).max();
-        let (min, max) = (self.settings.hedge_after_min, self.settings.hedge_after_max);
+        let (min, max) = (self.settings.hedge_after_min, self.hedge_after_max(op, 1));
         Some(now.tick + span.unwrap_or_default().min(max).max(min))
     }
 

@@ -25,6 +25,8 @@ use crate::view::PeerState;
 
 /// How long a silent owner is avoided, unless it answers. By then the probes have judged it.
 const AVOIDED_FOR: Duration = Duration::from_secs(2);
+/// The round trips until a new proposer answers: its own, a prepare, the first batch, a check and the command's batch.
+const TAKEOVER_ROUND_TRIPS: u32 = 5;
 
 /// When the owners that changes were handed to last answered anything.
 pub(super) struct Contacts(AHashMap<Seat, Contact>);
@@ -154,7 +156,7 @@ impl Coordinator {
         let is_owner = op.owners().contains(&self.seat);
         let is_witness = is_owner && op.index_of(self.seat).is_some_and(|own| own < to);
         let waits = if detours == Relayed::DETOURS_MAX || is_witness { 1 } else { 2 };
-        let patience = self.settings.hedge_after_max / 2 * waits;
+        let patience = self.hedge_after_max(&op, 2 * TAKEOVER_ROUND_TRIPS) / 2 * waits;
         let patience = patience + transfer_time(2 * bytes);
         op.enter(Stage::Relay(Relay { to, patience }));
         op.goes_on_at = Some(now.tick + patience);
@@ -179,7 +181,7 @@ impl Coordinator {
         };
         op.change.iter_mut().for_each(|change| change.has_run = true);
         self.untimed.push(id);
-        let relay = Relay { to, patience: self.settings.hedge_after_max };
+        let relay = Relay { to, patience: self.hedge_after_max(op, TAKEOVER_ROUND_TRIPS) };
         op.enter(Stage::Relay(relay));
         op.goes_on_at = Some(now.tick + relay.patience);
         true

@@ -36,14 +36,15 @@ impl Coordinator {
         id: RequestId,
         out: &mut Outbox<Out>,
     ) {
-        let Some(op) = self.ops.get_mut(&id) else {
+        let hedge_after = self.ops.get(&id).map(|op| self.hedge_after_max(op, 1));
+        let Some((op, hedge_after)) = self.ops.get_mut(&id).zip(hedge_after) else {
             return;
         };
         if !op.index_of(from).is_some_and(|index| op.waits_for(index)) {
             return;
         }
         op.deadline = op.deadline.max(now.tick + NOTICE_TIMEOUT);
-        let late_at = now.tick + self.settings.hedge_after_max;
+        let late_at = now.tick + hedge_after;
         op.goes_on_at = op.goes_on_at.map(|at| at.max(late_at));
         if let Stage::Read(read) = &mut op.stage {
             read.late_at = read.late_at.map(|at| at.max(late_at));
@@ -64,11 +65,11 @@ impl Coordinator {
             return;
         }
         let span = match op.stage {
-            _ if !can_go_on => self.settings.hedge_after_max,
-            Stage::Forward(_) => self.settings.hedge_after_max,
+            _ if !can_go_on => self.hedge_after_max(op, 1),
+            Stage::Forward(_) => self.hedge_after_max(op, 2),
             // A repair may be large, and each attempt restarts from the first byte.
             Stage::Repair(_) => {
-                op.pause = (op.pause * 2).max(self.settings.hedge_after_max);
+                op.pause = (op.pause * 2).max(self.hedge_after_max(op, 1));
                 op.pause
             }
             // A replica that rejected the write under the old ring accepts it under the new one.
@@ -84,7 +85,7 @@ impl Coordinator {
     fn late_without(&self, op: &Op) -> Duration {
         let silent = (0..).zip(&op.replicas).filter(|(index, _)| op.waits_for(*index));
         let span = silent.map(|(_, seat)| self.late_after(*seat)).max().unwrap_or_default();
-        span.min(self.settings.hedge_after_max).max(self.settings.hedge_after_min)
+        span.min(self.hedge_after_max(op, 1)).max(self.settings.hedge_after_min)
     }
 
     /// Proceeds without the replicas that have not responded.

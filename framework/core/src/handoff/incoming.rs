@@ -23,6 +23,8 @@
 //!   than a majority quorum tolerates. Even then, surviving data is not discarded: the replica waits a
 //!   while for an owner that has not responded yet.
 //!
+//! A replica that has only [lapsed](Ring::is_lapsed) has lost nothing, and copies one owner.
+//!
 //! Where [changes](crate::change) are persisted, it waits for that owner until it responds, or until an operator
 //! removes it. The owner may return with batches that the others have lost.
 //!
@@ -218,6 +220,9 @@ impl IncomingHandoff {
         };
         while let Some((kind, counts)) = work.fulfil(waited) {
             out.push(Out::Done(partition, kind, counts));
+        }
+        if work.is_outnumbered() {
+            out.push(Out::Outnumbered(partition));
         }
         if let Some(stranded) = work.take_stranded(waited) {
             out.push(Out::Stranded(stranded));

@@ -130,7 +130,9 @@ impl Actor for HintPoll {
             In::Begin(partition, fence) => {
                 let ring = self.ring.as_ref().expect("only an owner raises a fence");
                 let members = ring.members().iter().map(Member::seat);
-                let others = members.filter(|seat| !ring.has_replica(partition, *seat)).collect();
+                let others =
+                    members.filter(|it| !ring.has_replica(partition, *it) && !ring.is_lapsed(*it));
+                let others = others.collect();
                 self.ask_next(partition, fence, others, out);
             }
             // A release without hints refuses the request as one that is meant for an owner.

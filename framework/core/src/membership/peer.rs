@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use crate::actor::{Instant, Wall};
 use crate::clocks::{Offset, TickOffset};
 use crate::id::{NodeId, RequestId};
+use crate::membership::round_trips::RoundTrips;
 use crate::view::PeerState;
 
 /// The maximum number of unanswered probes per peer whose send times are remembered.
@@ -26,6 +27,7 @@ pub(super) struct Peer {
     pub tick: Option<TickOffset>,
     /// Probes that it has not answered, the oldest first, and when they were sent.
     pub probed: VecDeque<(RequestId, Instant)>,
+    pub round_trips: RoundTrips,
 }
 
 impl Peer {
@@ -39,14 +41,14 @@ impl Peer {
 
     /// Updates the clock offsets from a probe response. The peer read its clocks at some time after
     /// the probe was sent. The old offsets change only as far as that interval requires, so a slow
-    /// response rarely changes them.
+    /// response rarely changes them. Returns when the probe was sent, if that is remembered.
     pub fn set_clocks(
         &mut self,
         id: RequestId,
         wall: Option<Wall>,
         tick: Option<Instant>,
         now: Instant,
-    ) {
+    ) -> Option<Instant> {
         let answered = self.probed.iter().position(|(probe, _)| *probe == id);
         let sent_at = answered.and_then(|at| self.probed.drain(..=at).next_back());
         let sent_at = sent_at.map(|(_, at)| at);
@@ -55,6 +57,7 @@ impl Peer {
         self.clock = [least, most]
             .map(|known| wall.map(|it| stands(known, |at| Offset::of(it, at), sent_at, now)));
         self.tick = tick.map(|it| stands(self.tick, |at| TickOffset::of(it, at), sent_at, now));
+        sent_at
     }
 }
 

@@ -228,7 +228,9 @@ fn the_distance_of_a_peers_clock_is_pushed_when_it_moves_and_ends_with_its_proce
         let tick = world.now.tick + ahead;
         world.pass(after);
         let (from, id) = (seat("b"), probe_id(world.membership.probes));
-        has_health(&world.tell(In::ProbeAnswered { from, id, wall: None, tick: Some(tick) }))
+        let before = world.membership.health().clock(from);
+        let said = world.tell(In::ProbeAnswered { from, id, wall: None, tick: Some(tick) });
+        has_health(&said) && world.membership.health().clock(from) != before
     };
     let there = |world: &World| world.membership.health().tick_there(seat("b"), world.now.tick);
     assert!(answers(&mut world, Duration::ZERO, AHEAD));

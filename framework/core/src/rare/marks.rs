@@ -170,7 +170,7 @@ marks! {
         SourceThoughtBusy "source-thought-busy" "A node hands no data over, as if it were busy.";
         PeerThoughtSuspect "peer-thought-suspect" "A peer is suspected that answers.";
         ProposedOutOfTurn "proposed-out-of-turn" "A ring is proposed by one whose turn it is not.";
-        EvictedEarly "evicted-early" "A cache evicts keys although there is memory for them.";
+        EvictedEarly "evicted-early" "Memory is taken to be short: a cache evicts keys, and tombstones do not wait for a member that is down.";
     }
 }
 

@@ -29,6 +29,37 @@ pub struct NodeStatus {
     pub under_replicated: u32,
     /// Whether it cannot write records to disk, so that its copies do not count.
     pub is_unkept: bool,
+    /// The memory that its records take, without caches and tombstones.
+    pub memory: Capacity,
+    /// The size of its data directory.
+    pub disk: Capacity,
+    /// Whether it is known to have no data directory, and so does not come back.
+    pub is_ephemeral: bool,
+    /// Whether its tombstones can no longer wait for a member that is down.
+    pub has_too_many_tombstones: bool,
+    /// Whether a collection of its has gone on without a [lapsed](crate::ring::Ring::is_lapsed) member, and none with all
+    /// owners has followed yet.
+    pub is_lagging: bool,
+    /// The members that answer it far more slowly than the others do, in order.
+    pub slow: Vec<Seat>,
+}
+
+/// How much of a node's memory or disk is in use, in bytes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Capacity {
+    /// What is in use.
+    pub used: u64,
+    /// The limit, if one is known.
+    pub max: Option<u64>,
+}
+
+impl Capacity {
+    /// The capacity of two shards together.
+    #[must_use]
+    pub fn and(self, other: Self) -> Self {
+        let max = self.max.zip(other.max).map(|(one, other)| one.saturating_add(other));
+        Self { used: self.used.saturating_add(other.used), max }
+    }
 }
 
 impl NodeStatus {
@@ -47,10 +78,16 @@ impl NodeStatus {
             down: Vec::new(),
             under_replicated: 0,
             is_unkept: false,
+            memory: Capacity::default(),
+            disk: Capacity::default(),
+            is_ephemeral: false,
+            has_too_many_tombstones: false,
+            is_lagging: false,
+            slow: Vec::new(),
         }
     }
 
-    /// Whether this differs from `earlier` in anything but `bytes`.
+    /// Whether this differs from `earlier` in anything but its sizes.
     #[must_use]
     pub fn is_news_after(&self, earlier: &Self) -> bool {
         let Self { cluster, epoch, member, wants, wire, pending, .. } = earlier;
@@ -59,6 +96,10 @@ impl NodeStatus {
             || (self.pending, self.strays) != (*pending, *strays)
             || (self.under_replicated, self.is_unkept) != (*under_replicated, *is_unkept)
             || self.down != *down
+            || (self.memory.max.is_some(), &self.slow)
+                != (earlier.memory.max.is_some(), &earlier.slow)
+            || self.has_too_many_tombstones != earlier.has_too_many_tombstones
+            || self.is_lagging != earlier.is_lagging
             || self.member != *member
             || crate::planted!("says-the-same-again")
     }
@@ -120,4 +161,10 @@ pub struct Progress {
     pub bytes: u64,
     /// The number of partitions whose owners may lack writes that this shard acknowledged.
     pub under_replicated: u32,
+    /// See [`NodeStatus::memory`].
+    pub memory: Capacity,
+    /// See [`NodeStatus::has_too_many_tombstones`].
+    pub has_too_many_tombstones: bool,
+    /// See [`NodeStatus::is_lagging`].
+    pub is_lagging: bool,
 }

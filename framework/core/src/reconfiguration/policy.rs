@@ -7,8 +7,9 @@
 //!
 //! A member counts as down, or is evicted, only if a majority of the voters report it unreachable.
 //! A change waits until no node has joined or left for a while, so nodes that start together cause
-//! a single change.
+//! a single change. No automatic change leaves too few owners, or moves data where it does not fit ([`HeldBack`]).
 
+mod held_back;
 mod history;
 mod known;
 mod next;
@@ -17,11 +18,13 @@ mod plan;
 mod settings;
 mod stuck;
 
+pub use held_back::HeldBack;
+pub(crate) use held_back::{held_back, misfit};
 pub use history::History;
 pub use known::PeerStatuses;
 pub use next::{Next, Target, can_evict, deposed, starves_without, target};
-pub(crate) use next::{outnumbered, stranded_without};
+pub(crate) use next::{may_have_lapsed, may_lapse, outnumbered, stranded_without, voters};
 pub use order::{Change, Define, Order, OrderRefused, Past, Plan};
 pub use plan::{MEMBER_DOWN, has_left, ordered, plan, plan_goal, waits};
-pub use settings::{ChangeMode, Settings};
+pub use settings::{ChangeMode, Housekeeping, Settings};
 pub use stuck::{Stuck, Wish};

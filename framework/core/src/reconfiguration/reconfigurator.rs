@@ -9,6 +9,7 @@
 //! nodes see each other, one of them founds the cluster. `founding` explains when that is safe.
 
 mod founding;
+mod housekeeping;
 mod judge;
 mod learn;
 mod message;
@@ -31,10 +32,12 @@ use crate::actor::{Actor, Instant, Now, Outbox};
 use crate::id::{ClusterId, Epoch, NodeId, NodeName, PartitionId, Seat};
 use crate::membership::Fact;
 use crate::peer::Body;
-use crate::reconfiguration::node_status::{NodeStatus, Progress, Report, Stranded, Wants};
+use crate::reconfiguration::node_status::{
+    Capacity, NodeStatus, Progress, Report, Stranded, Wants,
+};
 use crate::reconfiguration::paxos::{self, Progress as Proposed, Proposer, Voter};
 use crate::reconfiguration::policy::{
-    self, Change, History, OrderRefused, Past, PeerStatuses, Plan,
+    self, Change, History, Housekeeping, OrderRefused, Past, PeerStatuses, Plan, Target,
 };
 use crate::reconfiguration::witness::{Reading, Witness};
 use crate::replica::ReplicaCounts;
@@ -60,6 +63,12 @@ pub struct Reconfigurator {
     /// The replica counts that agreed namespaces without a definition may have.
     declared_counts: BTreeSet<u8>,
     settings: policy::Settings,
+    housekeeping: Housekeeping,
+    /// Whether discovery loses a node only when it is deleted, and the members that it has lost.
+    hears_of_deletions: bool,
+    deleted: BTreeSet<Seat>,
+    /// The last change that was held back, and until when that is not reviewed.
+    held: Option<(Target, Instant)>,
     voter: Voter,
     proposer: Proposer,
     witness: Witness,
@@ -117,6 +126,7 @@ impl Reconfigurator {
     pub fn new(settings: ControlSettings) -> Self {
         let ControlSettings { mut me, founding, ring, agreed, definitions, policy, .. } = settings;
         let ControlSettings { declared_counts, wire, shards, mut kept, .. } = settings;
+        let ControlSettings { housekeeping, is_ephemeral, hears_of_deletions, .. } = settings;
         kept.ring = kept.ring.map(|kept| ring.adopt(&kept));
         let (seat, count) = (me.seat(), kept.ledger.count);
         me.vote = kept.vote(me.vote);
@@ -124,7 +134,11 @@ impl Reconfigurator {
             Reading { vote: me.vote.0, run: founding.0, began: count, count, ..Reading::default() };
         // Members of every release let a node that wants to leave follow the ring, and never admit it.
         let wants = if policy.is_sidecar { Wants::Leave } else { Wants::Stay };
-        let known = PeerStatuses::new(NodeStatus { wants, ..NodeStatus::new(me.clone(), wire) });
+        let known = PeerStatuses::new(NodeStatus {
+            wants,
+            is_ephemeral,
+            ..NodeStatus::new(me.clone(), wire)
+        });
         Self {
             seat,
             founding,
@@ -133,6 +147,10 @@ impl Reconfigurator {
             definitions,
             declared_counts,
             settings: policy,
+            housekeeping,
+            hears_of_deletions,
+            deleted: BTreeSet::new(),
+            held: None,
             voter: Voter::new(seat, me.vote, kept),
             proposer: Proposer::new(seat, start_of(founding, me.id)),
             witness: Witness { own, ..Witness::default() },
@@ -215,7 +233,9 @@ impl Reconfigurator {
     pub fn plan(&self, change: &Change) -> Result<Plan, OrderRefused> {
         let ring = self.ring().ok_or(OrderRefused::NoRing)?;
         let target = policy::ordered(ring, &self.known, &self.late(), change)?;
-        policy::plan(ring, &self.known, &target, &self.settings)
+        let plan = policy::plan(ring, &self.known, &target, &self.settings)?;
+        let held = || self.holds_back(ring, &target).map(|it| it.as_str());
+        Ok(Plan { waits: plan.waits.or_else(held), ..plan })
     }
 
     fn epoch(&self) -> Epoch {
@@ -229,10 +249,13 @@ impl Reconfigurator {
                 own.address = sighting.address.into();
             }
             Fact::Seen(sighting) => {
+                self.deleted.remove(&sighting.name.seat());
                 self.discovered.insert(sighting.name.seat(), sighting.name);
             }
             Fact::Lost(name) => {
                 self.discovered.remove(&name.seat());
+                let is_member = self.ring().is_some_and(|ring| ring.member(name.seat()).is_some());
+                self.deleted.extend((self.hears_of_deletions && is_member).then(|| name.seat()));
             }
             Fact::Settled => {
                 self.settled_at.get_or_insert(now.tick);
@@ -350,9 +373,14 @@ impl Reconfigurator {
         let (pending, strays) = (sum(|it| it.pending), sum(|it| it.strays));
         let under_replicated = sum(|it| it.under_replicated);
         let bytes = self.progress.iter().map(|it| it.bytes).sum();
+        let memory = self.progress.iter().map(|it| it.memory).reduce(Capacity::and);
+        let has_too_many_tombstones = self.progress.iter().any(|it| it.has_too_many_tombstones);
+        let is_lagging = self.progress.iter().any(|it| it.is_lagging);
         let down = self.missed(now);
+        let slow = self.ring().map(|ring| self.known.slow_from_here(ring)).unwrap_or_default();
         let cluster = self.ring().map(|ring| ring.cluster()).unwrap_or_default();
-        let named = self.ring().and_then(|ring| ring.member(self.seat)).map(|member| member.id);
+        let ring = self.ring().filter(|ring| !ring.is_lapsed(self.seat));
+        let named = ring.and_then(|ring| ring.member(self.seat)).map(|member| member.id);
         // A node that is given up hands no record over until a ring names it. So it joins before it leaves.
         let must_join = self.doubts().is_given_up && !crate::planted!("the-given-up-never-leave");
         let leaves = self.is_sidecar() || self.is_leaving && !must_join;
@@ -369,7 +397,8 @@ impl Reconfigurator {
         own.pending = if is_said { pending } else { pending.max(1) };
         own.strays = if is_known { strays } else { strays.max(1) };
         own.bytes = bytes;
-        own.down = down;
+        (own.down, own.slow, own.memory) = (down, slow, memory.unwrap_or_default());
+        (own.has_too_many_tombstones, own.is_lagging) = (has_too_many_tombstones, is_lagging);
         own.under_replicated = under_replicated;
         self.tell_status(now, out);
         self.look_whether_left(out);
@@ -436,6 +465,7 @@ impl Actor for Reconfigurator {
             In::Finalize { caller } => self.finalize(now, caller, out),
             In::AcceptSuspects { caller, epoch } => self.accept_suspects(now, caller, epoch, out),
             In::Persisted(number) => self.kept(now, number, out),
+            In::Disk(disk) => self.known.own_mut().disk = disk,
             In::Unkept(is_unkept) => {
                 self.known.own_mut().is_unkept = is_unkept;
                 self.refresh(now, out);

@@ -73,9 +73,10 @@ impl Acceptor {
         ReadVote { slot: *slot, horizon: *horizon, is_undecided }
     }
 
-    /// Whether another owner is on its way to its first commands under a new ballot, or to a bulky batch.
-    pub fn has_starting_rival(&self, now: Now, n: u8) -> bool {
-        self.registers.get(n).and_then(|it| it.rival_due_at).is_some_and(|at| now.tick < at)
+    /// Whether another owner is on its way to its first commands under a new ballot, or to a bulky batch. It may be late by
+    /// `more`.
+    pub fn has_starting_rival(&self, now: Now, n: u8, more: Duration) -> bool {
+        self.registers.get(n).and_then(|it| it.rival_due_at).is_some_and(|at| now.tick < at + more)
     }
 
     /// Notes a step that was granted to a proposer. The second slot of a ballot has its first commands.

@@ -145,7 +145,9 @@ impl ReplicaStore {
         let mut news = 0;
         for entry in records {
             let freshness = entry.record.freshness;
-            if obsolete.is_above(freshness.version) && self.table.get(&entry.key).is_none() {
+            if self.is_below(&entry.key, freshness, obsolete)
+                && self.table.get(&entry.key).is_none()
+            {
                 reached(Mark::ObsoleteIgnored);
                 continue;
             }
@@ -159,7 +161,7 @@ impl ReplicaStore {
                 }
                 continue;
             }
-            if entry.record.value.is_none() && self.collector.marks.collected.covers(freshness) {
+            if entry.record.value.is_none() && self.is_collected(&entry.key, freshness) {
                 self.collect(entry.key.clone());
                 continue;
             }

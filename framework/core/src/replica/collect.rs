@@ -12,8 +12,8 @@
 //!    there. Each owner removes the tombstones that this watermark covers.
 //!
 //! The watermarks travel with the pulls. No step relies on a clock: the grace period only keeps
-//! the fence away from writes in flight. An owner that is down stops step 2 until it is back or
-//! evicted. Where writes are sloppy, step 1 also waits for all other members (`hints.rs`).
+//! the fence away from writes in flight. An owner that is down stops step 2 until it is back, is evicted or
+//! has lapsed (`lapse.rs`). Where writes are sloppy, step 1 also waits for all other members (`hints.rs`).
 //!
 //! From then on, an old record of a key that a complete replica lacks is obsolete. Such records
 //! come in three ways:
@@ -41,7 +41,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::actor::{Instant, Now, Outbox, earliest};
-use crate::id::Seat;
+use crate::id::{Epoch, Seat};
 use crate::rare::{Mark, reached};
 use crate::record::RecordRef;
 use crate::replica::{Origin, Out, ReplicaStore, Watermark, Watermarks};
@@ -147,7 +147,8 @@ impl ReplicaStore {
         if next != marks.fence && is_idle && self.place.starts_collections() {
             *next_fence = grace.map(|grace| (next, now.tick + grace));
         }
-        if let Some((_, at)) = next_fence.as_mut().filter(|_| self.pressure.has_many_tombstones) {
+        let is_urgent = self.pressure.has_many_tombstones || marks.is_lagging();
+        if let Some((_, at)) = next_fence.as_mut().filter(|_| is_urgent) {
             *at = (now.tick + GRACE_UNDER_PRESSURE).min(*at);
         }
     }
@@ -192,6 +193,7 @@ impl ReplicaStore {
     pub(super) fn restart_collector(&mut self, now: Now, out: &mut Outbox<Out>) {
         let collector = &mut self.collector;
         (collector.next_fence, collector.pulled, collector.copied) = Default::default();
+        self.follow_lapse(now, out);
         if self.place.has_caught_up() {
             // A restart may have interrupted a removal.
             self.remove_tombstones(now, b"");
@@ -205,7 +207,10 @@ impl ReplicaStore {
 
     /// Adopts the watermarks of another owner that hold for the whole partition.
     pub(super) fn learn(&mut self, now: Now, theirs: Watermarks, out: &mut Outbox<Out>) {
-        let own = self.collector.marks;
+        let mut own = self.collector.marks;
+        if own.is_lagging() || theirs.is_lagging() {
+            own = own.lagging(theirs.lag.until, theirs.lag.limit(theirs.collected));
+        }
         let collected = own.collected.max(theirs.collected);
         let is_adopted = theirs.fence > own.fence && !self.holds_back(theirs.fence);
         let fence = collected.max(if is_adopted { theirs.fence } else { own.fence });
@@ -304,6 +309,8 @@ impl ReplicaStore {
             _ if crate::planted!("obsolete-is-taken") => Watermark::NONE,
             // No owner pulls from a former owner, so its records are new to all of them.
             Origin::Peer(seat) if !self.place.has_replica(seat) => self.collector.marks.fence,
+            // The sender may have lapsed, and have no tombstone to tell it what is obsolete.
+            Origin::Peer(_) if self.collector.marks.is_lagging() => self.collector.marks.collected,
             Origin::Peer(_) | Origin::Here => self.collector.marks.obsolete_below(),
         }
     }
@@ -314,6 +321,10 @@ impl ReplicaStore {
         // A checkpoint may have the values that the tombstones replace.
         if own.complete < own.fence && (!self.checkpointer.is_whole() || self.holds_back(own.fence))
         {
+            return;
+        }
+        if own.complete < own.fence && own.is_lagging() && self.awaits_slot(out) {
+            self.collector.held_back = self.collector.held_back.max(Some(own.fence));
             return;
         }
         let Some(others) = self.place.other_settled_owners() else {
@@ -336,15 +347,17 @@ impl ReplicaStore {
         );
     }
 
-    fn set_marks(&mut self, now: Now, marks: Watermarks, out: &mut Outbox<Out>) {
+    pub(super) fn set_marks(&mut self, now: Now, marks: Watermarks, out: &mut Outbox<Out>) {
+        let marks = marks.lagging(Epoch::NONE, Watermark::NONE);
         let before = std::mem::replace(&mut self.collector.marks, marks);
         if before == marks {
             return;
         }
+        self.end_lag();
         self.collector.is_unsynced = true;
         self.note_marks_and_registers();
         out.push(Out::WatermarksMoved);
-        if before.collected != marks.collected {
+        if (before.collected, before.lag.collected) != (marks.collected, marks.lag.collected) {
             self.remove_tombstones(now, b"");
         }
     }
@@ -362,7 +375,7 @@ impl ReplicaStore {
                 return ControlFlow::Break(());
             }
             examined += 1;
-            if collected.covers(record.freshness) {
+            if self.is_collected(key, record.freshness) {
                 covered.push(Bytes::copy_from_slice(key));
             }
             ControlFlow::Continue(())

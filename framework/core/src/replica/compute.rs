@@ -33,8 +33,10 @@ impl ReplicaStore {
     ) -> Result<TaskResult, NotDone> {
         self.check_vote(self.place.layout_epoch(), n, out)?;
         Ok(match task {
-            Task::Volunteer if self.acceptor.has_starting_rival(now, n) => TaskResult::Wait,
-            Task::Volunteer => TaskResult::Fit(self.acceptor.registers.promised(n)),
+            Task::Volunteer(more) if self.acceptor.has_starting_rival(now, n, *more) => {
+                TaskResult::Wait
+            }
+            Task::Volunteer(_) => TaskResult::Fit(self.acceptor.registers.promised(n)),
             Task::Compute(job) => TaskResult::Computed(self.compute(now, n, job, out)?),
         })
     }

@@ -176,7 +176,7 @@ impl ReplicaStore {
                 return ControlFlow::Break(());
             }
             let is_in_page = page.binary_search_by(|entry| entry.key[..].cmp(key)).is_ok();
-            if !is_in_page && below(key).is_above(record.freshness.version) {
+            if !is_in_page && self.is_below(key, record.freshness, below(key)) {
                 obsolete.push(Bytes::copy_from_slice(key));
             }
             ControlFlow::Continue(())

@@ -166,7 +166,7 @@ impl ReplicaStore {
         if self.meets_another_history(fork) && self.has_changed_after(Stamp::at(fork.since)) {
             self.give_up_state(true, out);
         }
-        if self.place.is_filled() {
+        if self.place.is_filled() || self.place.retains() {
             self.recover_anew(now, out);
         }
     }

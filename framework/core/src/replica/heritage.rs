@@ -18,8 +18,8 @@ use crate::actor::{Now, Outbox};
 use crate::change::Registers;
 use crate::replica::checkpoint::stamp_of;
 use crate::replica::{
-    Checkpoint, HeldRecord, Loss, Out, Packed, Provenance, ReplicaCounts, ReplicaStore, Watermark,
-    Watermarks,
+    Checkpoint, HeldRecord, Lag, Loss, Out, Packed, Provenance, ReplicaCounts, ReplicaStore,
+    Watermark, Watermarks,
 };
 use crate::storage::PersistedPlace;
 
@@ -83,6 +83,8 @@ impl Heritage {
             place.caught_up = both(place.caught_up, part.place.caught_up);
             place.joined = both(place.joined, part.place.joined);
             marks.fence = marks.fence.max(part.marks.fence);
+            // Owners have no lag when the partitions change, so no former owner's matters any more.
+            marks.lag = Lag::NONE;
             marks.complete = marks.complete.min(part.marks.complete);
             marks.collected = marks.collected.min(part.marks.collected);
             for closed in &part.registers.0 {
@@ -192,7 +194,7 @@ mod tests {
         let marks = |all: [u64; 3]| {
             let [fence, complete, collected] =
                 all.map(|it| Watermark { stamp: Stamp(it), ..Watermark::NONE });
-            Watermarks { fence, complete, collected }
+            Watermarks { fence, complete, collected, ..Watermarks::NONE }
         };
         let [one, other] =
             [[9, 8, 2], [5, 4, 3]].map(|it| Heritage { marks: marks(it), ..Heritage::default() });

@@ -8,7 +8,8 @@
 //! During a listing in slot order, the table keeps a slot index. The index is dropped when the
 //! listing ends or is abandoned.
 //!
-//! Values are evicted by the CLOCK algorithm, whose hand moves a block at a time.
+//! Values are evicted by the CLOCK algorithm, whose hand moves a block at a time. Each block knows its first expiry, so
+//! a sweep opens only the blocks in which something is due.
 
 mod block;
 mod packed;
@@ -17,11 +18,14 @@ use std::cell::RefCell;
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
+use bytes::Bytes;
+
 pub use packed::Packed;
 
-use crate::record::RecordRef;
+use crate::actor::Wall;
+use crate::record::{Freshness, RecordRef};
 use crate::replica::groups::{Groups, Meter};
-use crate::replica::memory::block::{Block, Tag};
+use crate::replica::memory::block::{Block, NEVER, Tag, expiry_of};
 use crate::replica::table::{HeldRecord, Replaces, SlotIndex, Table, TableStats, Visit};
 use crate::replica::tree::{Branch, HashTree, path_of};
 use crate::short::ShortBytes;
@@ -41,6 +45,10 @@ pub struct MemoryTable {
     tree: HashTree,
     /// The block whose values are evicted next.
     hand: usize,
+    /// No value expires before this.
+    first_expiry: Wall,
+    /// The block at which a sweep goes on.
+    swept: usize,
     /// The slot indexes of listings in progress. A listing is read-only but leaves an index.
     indexes: RefCell<Vec<Index>>,
     meter: Meter,
@@ -59,7 +67,17 @@ impl MemoryTable {
         let blocks = vec![Block::default()];
         let (stats, indexes) = (TableStats::default(), RefCell::default());
         let (tree, meter) = (HashTree::EMPTY, Meter::default());
-        Self { blocks, bounds: Vec::new(), stats, tree, hand: 0, indexes, meter }
+        Self {
+            blocks,
+            bounds: Vec::new(),
+            stats,
+            tree,
+            hand: 0,
+            first_expiry: NEVER,
+            swept: 0,
+            indexes,
+            meter,
+        }
     }
 
     /// The table of `records`, which are fastest to take as a few sorted runs. No value is copied. Of two
@@ -76,6 +94,7 @@ impl MemoryTable {
             let path = path_of(key);
             count(&mut table.stats, key, record, 1);
             table.tree.toggle(path, record.freshness);
+            table.first_expiry = table.first_expiry.min(expiry_of(record));
             if table.blocks[table.bounds.len()].is_full() {
                 table.bounds.push(key.into());
                 table.blocks.push(Block::default());
@@ -180,6 +199,27 @@ impl Table for MemoryTable {
         has_ended
     }
 
+    fn first_expiry(&self) -> Option<Wall> {
+        (self.stats.expiring > 0).then_some(self.first_expiry)
+    }
+
+    fn take_expired(&mut self, wall: Wall, budget: &mut usize) -> Vec<(Bytes, Freshness)> {
+        let mut expired = Vec::new();
+        let mut take =
+            |it: &Packed| expired.push((Bytes::copy_from_slice(it.key()), it.record().freshness));
+        while *budget > 0
+            && let Some(block) = self.blocks.get_mut(self.swept)
+        {
+            *budget = budget.saturating_sub(block.take_expired(wall, &mut take));
+            self.swept += 1;
+        }
+        if self.swept >= self.blocks.len() {
+            let expiries = self.blocks.iter().map(|block| block.first_expiry);
+            (self.swept, self.first_expiry) = (0, expiries.min().unwrap_or(NEVER));
+        }
+        expired
+    }
+
     fn put_if(&mut self, key: &[u8], record: RecordRef<'_>, replaces: Replaces) -> bool {
         let path = path_of(key);
         let (at, tag) = (self.block_of(key), Tag::of_path(path));
@@ -200,6 +240,7 @@ impl Table for MemoryTable {
         count(&mut self.stats, key, record.into(), 1);
         self.meter.count(key, record.into(), 1);
         self.tree.toggle(path, record.freshness);
+        self.first_expiry = self.first_expiry.min(expiry_of(record.into()));
         let has_value = record.value.is_some();
         if has_value != had_value {
             self.indexes.get_mut().iter_mut().for_each(|index| index.slots.note(key, has_value));

@@ -90,6 +90,8 @@ pub enum In {
         /// The response.
         response: Response,
     },
+    /// This replica has lapsed, and most owners have lost their records since. It must take part in their recovery.
+    Outnumbered,
     /// Most of the owners for these replica counts were lost, and no generation begins. It comes before [`In::CaughtUp`].
     Forgotten(ReplicaCounts),
     /// This replica now holds the writes acknowledged before it started, for these replica counts.
@@ -175,6 +177,8 @@ pub struct Wants {
     pub lead: ReplicaCounts,
     /// Whether its own records count as an owner's copy.
     pub has_caught_up: bool,
+    /// The replica counts for which it has only [lapsed](crate::ring::Ring::is_lapsed), so that one source will do.
+    pub retained: ReplicaCounts,
     /// Whether it may recover if a majority of the owners has lost its records.
     pub generation: Generation,
 }

@@ -13,6 +13,9 @@
 //! A primary **leads** once it holds the writes that its predecessors acknowledged. It keeps
 //! leading under the immediately following ring, since no other node can have led in between.
 //!
+//! A [lapsed](Ring::is_lapsed) member is unnamed too. Its replicas **retain** what they had acknowledged, so they recover from
+//! one source. A restart forgets that.
+//!
 //! A replica whose node restarts with its records resumes its previous state.
 //!
 //! Having caught up, having joined and leading each apply to a set of replica counts
@@ -55,6 +58,8 @@ pub(super) struct ReplicaPlace {
     ring: Option<Arc<Ring>>,
     role: Role,
     caught_up: ReplicaCounts,
+    /// The counts for which it had caught up when it lapsed, until it has again.
+    retained: ReplicaCounts,
     joined: ReplicaCounts,
     leads: ReplicaCounts,
     /// The replica counts for which it was asked to count, or to lead, and cannot yet.
@@ -75,6 +80,7 @@ impl ReplicaPlace {
             ring: None,
             role: Role::Outsider,
             caught_up: ReplicaCounts::NONE,
+            retained: ReplicaCounts::NONE,
             joined: ReplicaCounts::NONE,
             leads: ReplicaCounts::NONE,
             to_count: ReplicaCounts::NONE,
@@ -140,6 +146,11 @@ impl ReplicaPlace {
         };
         let kept = if crate::planted!("trusted-at-once") { ReplicaCounts::ALL } else { kept };
         let is_owner = matches!(self.role, Role::Owner { .. });
+        self.retained = match self.is_on_owners_seat() && before.is_some() {
+            true if is_owner => self.retained.without(not_its),
+            true => self.retained.without(not_its).and(kept),
+            false => ReplicaCounts::NONE,
+        };
         self.caught_up = if is_owner && !kept.is_none() {
             kept.and(self.not_its())
         } else {
@@ -166,6 +177,24 @@ impl ReplicaPlace {
         place.map_or(ReplicaCounts::NONE, ReplicaCounts::short_of)
     }
 
+    /// Whether the ring has its identity among the owners, be it lapsed or not.
+    fn is_on_owners_seat(&self) -> bool {
+        self.ring().is_some_and(|ring| {
+            ring.owners(self.partition, ring.replicas()).contains(&self.seat)
+                && ring.member(self.seat).is_some_and(|member| member.id == self.node)
+        })
+    }
+
+    /// Whether it has lapsed, and holds all that it had acknowledged before.
+    pub fn retains(&self) -> bool {
+        !self.retained.is_none()
+    }
+
+    /// Makes it recover as one that has lost its records.
+    pub fn forget_retained(&mut self) {
+        self.retained = ReplicaCounts::NONE;
+    }
+
     fn role_now(&self) -> Role {
         let Some(ring) = &self.ring else {
             return Role::Outsider;
@@ -174,7 +203,8 @@ impl ReplicaPlace {
         let targets = ring.targets(self.partition, ring.target_replicas());
         let is_target = targets.is_some_and(|targets| targets.contains(&self.seat));
         let named = ring.member(self.seat).is_some_and(|member| member.id == self.node);
-        let is_named = named || crate::planted!("trusted-at-once");
+        let has_lapsed = ring.is_lapsed(self.seat) && !crate::planted!("the-lapsed-count");
+        let is_named = named && !has_lapsed || crate::planted!("trusted-at-once");
         match owners.contains(&self.seat) {
             false if !is_target => Role::Outsider,
             _ if !is_named => Role::Unnamed,
@@ -229,6 +259,7 @@ impl ReplicaPlace {
     pub fn begin_generation(&mut self) {
         let generation = self.ring().map(|ring| ring.generation(self.partition));
         self.begins_generation = generation == Some(self.layout_epoch());
+        self.forget_retained();
     }
 
     /// Whether it is an owner or a target under its own identity.
@@ -323,14 +354,22 @@ impl ReplicaPlace {
         is_settled.then(|| ring.owners(self.partition, ring.replicas()))
     }
 
+    /// Those of them that take part in collections: the ones that have not lapsed, if they are a majority.
+    fn collectors(&self) -> Option<impl Iterator<Item = Seat>> {
+        let (owners, ring) = (self.settled_owners()?, self.ring()?);
+        let has_majority =
+            owners.iter().filter(|it| ring.is_lapsed(**it)).count() * 2 < owners.len();
+        Some(owners.iter().copied().filter(move |it| !(has_majority && ring.is_lapsed(*it))))
+    }
+
     /// The same without this node.
     pub fn other_settled_owners(&self) -> Option<impl Iterator<Item = Seat>> {
-        Some(self.settled_owners()?.iter().copied().filter(|owner| *owner != self.seat))
+        Some(self.collectors()?.filter(|owner| *owner != self.seat))
     }
 
     /// Whether this replica is the one that raises the partition's fence.
     pub fn starts_collections(&self) -> bool {
-        self.settled_owners().is_some_and(|owners| owners.first() == Some(&self.seat))
+        self.collectors().is_some_and(|mut owners| owners.next() == Some(self.seat))
     }
 
     /// Whether the replica is neither an owner nor a target.
@@ -366,6 +405,11 @@ impl ReplicaPlace {
             count: self.to_count,
             lead: self.to_lead,
             has_caught_up: self.has_caught_up(),
+            retained: if self.retains() {
+                self.retained.and(self.not_its())
+            } else {
+                ReplicaCounts::NONE
+            },
             generation: match self.ring().is_some_and(Ring::has_generations) {
                 true if self.begins_generation => Generation::Beginning,
                 true => Generation::Running,
@@ -377,14 +421,14 @@ impl ReplicaPlace {
     /// Notes that the replica lacks records that it has acknowledged under this identity.
     pub fn distrust(&mut self) {
         self.is_restored = true;
-        (self.caught_up, self.joined, self.leads) = Default::default();
+        (self.caught_up, self.retained, self.joined, self.leads) = Default::default();
         (self.to_count, self.to_lead) = (ReplicaCounts::NONE, ReplicaCounts::NONE);
     }
 
     /// Records that the replica has recovered for `counts`.
     pub fn set_caught_up(&mut self, counts: ReplicaCounts) {
         if matches!(self.role, Role::Owner { .. }) {
-            self.caught_up = self.caught_up.and(counts);
+            (self.caught_up, self.retained) = (self.caught_up.and(counts), ReplicaCounts::NONE);
             self.to_count = self.to_count.without(counts);
         }
     }

@@ -11,7 +11,7 @@ use crate::id::Seat;
 use crate::peer::{Entry, Refusal, Request, Response, Summarize, Summarized};
 use crate::rare::{Mark, reached};
 use crate::replica::checkpoint::Proof;
-use crate::replica::{Branch, Out, ReplicaStore, Room, Summary, Watermark, Watermarks, tree};
+use crate::replica::{Branch, Lag, Out, ReplicaStore, Room, Summary, Watermark, Watermarks, tree};
 
 /// The state of a pull after a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,7 +35,7 @@ pub(super) struct Pull {
     /// The keys to fetch before that.
     keys: Vec<Bytes>,
     /// This replica's `collected` watermark at the last request.
-    collected: Watermark,
+    collected: (Watermark, Lag),
     /// Whether records were skipped for lack of memory.
     is_partial: bool,
     /// What it will have shown about the replica being whole.
@@ -50,11 +50,11 @@ impl ReplicaStore {
             theirs: None,
             branches: vec![Branch::ROOT],
             keys: Vec::new(),
-            collected: Watermark::NONE,
+            collected: Default::default(),
             is_partial: false,
             proof: Proof::Quiet,
         });
-        pull.collected = marks.collected;
+        pull.collected = (marks.collected, marks.lag);
         match pull.branches.last() {
             Some(&branch) if pull.keys.is_empty() => {
                 let hash = tree::hash(self.table.as_ref(), branch);
@@ -132,10 +132,9 @@ impl ReplicaStore {
             Summary::Same => {}
             Summary::Keys(mut held) => {
                 // The other owner's sweep may not have reached a value that was collected here.
-                let collected = self.collector.marks.collected;
                 held.retain(|(key, it)| {
                     !(it.is_expired(now.wall)
-                        && collected.covers(*it)
+                        && self.is_collected(key, *it)
                         && self.table.get(key).is_none())
                 });
                 pull.keys = self.lacking(&held, Watermark::NONE);
@@ -158,7 +157,7 @@ impl ReplicaStore {
 
     fn take_fetched(&mut self, pull: &mut Pull, mut records: Vec<Entry>) -> Option<()> {
         // The response may be older than a tombstone that was removed since the request.
-        if pull.collected != self.collector.marks.collected {
+        if pull.collected != (self.collector.marks.collected, self.collector.marks.lag) {
             return None;
         }
         // A response may end early. It omits the keys whose records are gone.

@@ -6,11 +6,14 @@ mod slots;
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
+use bytes::Bytes;
+
 pub use held::{CacheMiss, HeldRecord, HeldValue};
 pub(super) use slots::SlotIndex;
 pub use slots::{SLOTS, slot};
 
-use crate::record::RecordRef;
+use crate::actor::Wall;
+use crate::record::{Freshness, RecordRef};
 use crate::replica::{Branch, Groups, HashTree, Packed};
 
 /// Called with each key and record of a scan. Returns whether to continue.
@@ -33,6 +36,13 @@ pub trait Table: Send {
     /// Evicts values until `bytes` are free, from where the last call stopped. A value stays if it
     /// is pinned, or was read since the last pass. Returns whether a pass over the table has ended.
     fn evict(&mut self, bytes: u64, is_pinned: &dyn Fn(&[u8]) -> bool) -> bool;
+
+    /// A time before which no value expires; `None` if none ever does.
+    fn first_expiry(&self) -> Option<Wall>;
+
+    /// Values that have expired at `wall`, from where the last call stopped. It examines about `budget` records, and subtracts
+    /// them. The caller must replace or remove these values: they are not found again.
+    fn take_expired(&mut self, wall: Wall, budget: &mut usize) -> Vec<(Bytes, Freshness)>;
 
     /// Replaces the record under `key`.
     fn put(&mut self, key: &[u8], record: RecordRef<'_>) {

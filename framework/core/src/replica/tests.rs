@@ -111,6 +111,7 @@ impl World {
 
     fn pass(&mut self, span: Duration) {
         self.now = Now { tick: self.now.tick + span, wall: self.now.wall.after(span) };
+        self.store.sweep(self.now, &mut 256);
         if self.store.deadline().is_some_and(|at| at <= self.now.tick) {
             self.store.wake(self.now, &mut Outbox::new());
         }

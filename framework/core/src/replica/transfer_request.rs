@@ -13,7 +13,7 @@ impl ReplicaStore {
     pub(super) fn lacking(&self, held: &[(Bytes, Freshness)], obsolete: Watermark) -> Vec<Bytes> {
         let is_lacking = |(key, freshness): &&(Bytes, Freshness)| match self.table.get(key) {
             Some(record) => record.freshness < *freshness,
-            None => !obsolete.is_above(freshness.version),
+            None => !self.is_below(key, *freshness, obsolete),
         };
         held.iter().filter(is_lacking).map(|(key, _)| key.clone()).collect()
     }

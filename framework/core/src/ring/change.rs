@@ -186,7 +186,8 @@ impl Ring {
     }
 
     /// The ring in which the members in `back` have their new data identities, vote identities and
-    /// addresses. Those that are neither joining nor leaving become voters, up to [`VOTERS_MAX`].
+    /// addresses. Those that are neither joining nor leaving become voters, up to [`VOTERS_MAX`]. None of them is
+    /// [lapsed](Ring::is_lapsed) any more.
     #[must_use]
     pub fn replace(&self, now: Wall, back: &[Member]) -> Self {
         let mut parts = Parts { reason: Reason::Replaced, ..self.to_parts() };
@@ -194,20 +195,48 @@ impl Ring {
             if let Some(back) = back.iter().find(|back| back.name == member.name) {
                 (member.id, member.vote) = (back.id, back.vote);
                 member.address = back.address.clone();
-                if may_vote_again(&parts.voters, member) {
+                if may_vote_again(&parts.voters, member) && !self.is_spare_voter(member) {
                     parts.voters.push(back.seat());
                 }
             }
         }
         parts.voters.sort_unstable();
-        self.succeed(now, parts)
+        let mut lapsed = self.lineage.lapsed.clone();
+        lapsed.retain(|seat| back.iter().all(|it| it.seat() != *seat));
+        self.succeed(now, parts).with_lapsed(lapsed)
     }
 
     /// Whether `member` could be a voter but is not, because a recovery removed its vote and left
     /// few voters.
     #[must_use]
     pub fn may_vote_again(&self, member: &Member) -> bool {
-        may_vote_again(&self.parts.voters, member)
+        may_vote_again(&self.parts.voters, member) && !self.is_spare_voter(member)
+    }
+
+    /// The voters that its members would have, and the one of them that stands in the way: with it, one zone has exactly half
+    /// of the votes, and without it no zone has half.
+    pub(crate) fn voters_and_spare(&self) -> Option<(Vec<Seat>, Seat)> {
+        let voters = choose_voters(&self.parts.members);
+        let zone_of = |seat: &Seat| self.member(*seat).and_then(|it| it.zone.as_ref());
+        let crowd = |seat: &Seat| {
+            voters.iter().filter(|it| zone_of(it).is_some() && zone_of(it) == zone_of(seat)).count()
+        };
+        let half: Vec<_> = voters.iter().filter(|it| crowd(it) * 2 == voters.len()).collect();
+        let is_one_zone = half.len() > 1 && half.len() * 2 == voters.len();
+        let spare = **half.last().filter(|_| is_one_zone && self.is_finalized())?;
+        Some((voters, spare))
+    }
+
+    /// Whether `member` is the one that was left out of the voters for the sake of the zones.
+    fn is_spare_voter(&self, member: &Member) -> bool {
+        self.voters_and_spare().is_some_and(|(all, spare)| {
+            spare == member.seat() && all.iter().filter(|it| **it != spare).eq(self.voters())
+        })
+    }
+
+    /// The ring with these `voters`, which are in order.
+    pub(crate) fn elect(&self, now: Wall, voters: Vec<Seat>) -> Self {
+        self.succeed(now, Parts { voters, reason: Reason::Settled, ..self.to_parts() })
     }
 
     /// The ring in which exactly `deposed` are barred from being primary where another owner is

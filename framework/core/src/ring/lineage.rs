@@ -7,7 +7,7 @@
 //! acknowledged. Its history then continues from an earlier state. Records of the part that was cut off must never be
 //! merged with what is agreed afterwards (`replica/generation.rs`).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::actor::Wall;
 use crate::app::encode;
@@ -45,6 +45,8 @@ pub struct Lineage {
     pub imposed: Option<(Epoch, NodeId)>,
     /// By partition, the last recovery that went on without most owners of some of its records. Empty if none has.
     pub given_up: Vec<Epoch>,
+    /// The members that the collection of tombstones [does not wait for](Ring::is_lapsed).
+    pub lapsed: BTreeSet<Seat>,
 }
 
 impl Lineage {
@@ -57,7 +59,9 @@ impl Lineage {
         } else if parts.epoch != ring.epoch() {
             next.ancestors.clear();
         }
-        next.absent.retain(|seat, _| parts.members.iter().any(|member| member.seat() == *seat));
+        let is_member = |seat: &Seat| parts.members.iter().any(|member| member.seat() == *seat);
+        next.absent.retain(|seat, _| is_member(seat));
+        next.lapsed.retain(is_member);
         if before != parts.partitions {
             for epochs in [&mut next.generations, &mut next.given_up] {
                 if !epochs.is_empty() {
@@ -90,6 +94,7 @@ impl Lineage {
             say(&self.suspected_at.0.to_le_bytes());
         }
         self.given_up.iter().for_each(|it| say(&it.0.to_le_bytes()));
+        self.lapsed.iter().for_each(|it| say(&it.0.to_le_bytes()));
     }
 }
 
@@ -118,6 +123,9 @@ impl Ring {
             || lineage.dropped.values().any(|it| *it > self.epoch())
         {
             return Err(RingError::Malformed { what: "its dropped namespaces do not fit" });
+        }
+        if lineage.lapsed.iter().any(|seat| self.member(*seat).is_none()) {
+            return Err(RingError::Malformed { what: "its lapsed members are not its members" });
         }
         if lineage.ancestors.len() > ANCESTORS_MAX {
             return Err(RingError::Malformed { what: "it has too many ancestors" });
@@ -150,6 +158,37 @@ impl Ring {
     /// The last generation that began without waiting for the member on `seat`.
     pub(crate) fn absent_at(&self, seat: Seat) -> Epoch {
         self.lineage.absent.get(&seat).copied().unwrap_or_default()
+    }
+
+    /// Whether the member on `seat` has **lapsed**: it was down while tombstones filled the memory, so the others collect
+    /// those of agreed records without it. It keeps its seat and its votes. It counts for nothing until a ring has taken it
+    /// back, and it has compared its records with those of one other owner.
+    #[must_use]
+    pub fn is_lapsed(&self, seat: Seat) -> bool {
+        self.lineage.lapsed.contains(&seat)
+    }
+
+    /// The next ring, in which the members `away` have lapsed too.
+    pub(crate) fn lapse(&self, now: Wall, away: &[Seat]) -> Self {
+        let next = self.succeed(now, Parts { reason: Reason::Primacy, ..self.to_parts() });
+        next.with_more_lapsed(away)
+    }
+
+    /// The same for this undecided ring itself.
+    pub(crate) fn with_more_lapsed(self, seats: &[Seat]) -> Self {
+        let lapsed = self.lineage.lapsed.iter().chain(seats).copied().collect();
+        self.with_lapsed(lapsed)
+    }
+
+    /// This undecided ring, with exactly these `lapsed` members. Any difference ends all layouts: a partition may be polled
+    /// at a member that does not own it.
+    pub(super) fn with_lapsed(mut self, lapsed: BTreeSet<Seat>) -> Self {
+        if lapsed == self.lineage.lapsed {
+            return self;
+        }
+        self.parts.layout_epochs.fill(self.parts.epoch);
+        let lineage = Lineage { lapsed, ..self.lineage.clone() };
+        self.descended(lineage)
     }
 
     /// This undecided ring, at this release's feature level.

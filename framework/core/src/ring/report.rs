@@ -44,7 +44,36 @@ impl Crowding {
     }
 }
 
+/// Describes the first zone whose members own at least half as much again as their weights ask for, as one does whose name
+/// is mistyped. Each member comes with its zone, its weight and the number of partitions that it owns.
+pub fn lopsided<'a>(members: impl Iterator<Item = (Option<&'a str>, u64, u64)>) -> Option<String> {
+    let (mut zones, mut all) = (BTreeMap::<_, (u64, u64)>::new(), (0, 0));
+    for (zone, weight, owned) in members {
+        for sum in zone.map(|it| zones.entry(it).or_default()).into_iter().chain([&mut all]) {
+            *sum = (sum.0 + weight, sum.1 + owned);
+        }
+    }
+    zones.into_iter().find_map(|(zone, (weight, owned))| {
+        let share = (all.1 * weight).div_ceil(all.0.max(1));
+        (2 * owned >= 3 * share && owned > share + 2).then(|| {
+            format!("zone {zone} has {owned} copies of partitions, and its share is {share}: check its name, or add nodes to it")
+        })
+    })
+}
+
 impl Ring {
+    /// See [`lopsided`]. It judges where a move ends.
+    #[must_use]
+    pub fn lopsided(&self) -> Option<String> {
+        if self.is_moving() {
+            return self.settle(self.decided_at()).lopsided();
+        }
+        let loads = self.members().iter().zip(self.balance());
+        let loads =
+            loads.map(|(it, load)| (it.zone.as_deref(), it.weight.into(), load.owned as u64));
+        lopsided(loads).filter(|_| self.strategy() != super::Strategy::Custom)
+    }
+
     /// The load of each member, in name order.
     #[must_use]
     pub fn balance(&self) -> Vec<Load> {

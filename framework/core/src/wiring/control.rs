@@ -9,7 +9,7 @@ use crate::id::{CallerId, ClusterId, Epoch, NodeId, NodeName, RequestId, Seat};
 use crate::key::Partitions;
 use crate::membership::{self, Fact, Membership};
 use crate::peer::{Body, Message, Refusal, Request, Response};
-use crate::reconfiguration::node_status::Report;
+use crate::reconfiguration::node_status::{Capacity, Report};
 use crate::reconfiguration::paxos;
 use crate::reconfiguration::policy::{self, Change, Order, OrderRefused, Plan};
 use crate::reconfiguration::reconfigurator::{self, NoRing, Reconfigurator};
@@ -73,6 +73,8 @@ pub enum ControlIn {
     Persisted(u64),
     /// Whether this node's disk fails to persist records, so that its copies do not count.
     Unkept(bool),
+    /// How much of its disk this node uses.
+    Disk(Capacity),
 }
 
 /// The outputs of a node's control actor.
@@ -148,6 +150,12 @@ pub struct ControlSettings {
     pub declared_counts: BTreeSet<u8>,
     /// When the ring changes.
     pub policy: policy::Settings,
+    /// What is done about members that are down.
+    pub housekeeping: policy::Housekeeping,
+    /// Whether the node has no data directory.
+    pub is_ephemeral: bool,
+    /// Whether its source of discovery loses a node only when that is deleted.
+    pub hears_of_deletions: bool,
     /// The newest wire protocol version that this node supports.
     pub wire: u32,
     /// How many shards the node has.
@@ -438,6 +446,7 @@ impl Actor for Control {
             ControlIn::Persisted(number) => {
                 self.tell_reconfigurator(now, reconfigurator::In::Persisted(number))
             }
+            ControlIn::Disk(disk) => self.tell_reconfigurator(now, reconfigurator::In::Disk(disk)),
             ControlIn::Unkept(is_unkept) => {
                 self.tell_reconfigurator(now, reconfigurator::In::Unkept(is_unkept));
             }

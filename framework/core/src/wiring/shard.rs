@@ -16,6 +16,7 @@ mod quotas;
 mod regroup;
 mod route;
 mod shelves;
+mod sweeps;
 mod ticks;
 mod valve;
 
@@ -53,6 +54,7 @@ use progress::Said;
 use quotas::Quotas;
 use regroup::Regrouping;
 use shelves::Shelves;
+use sweeps::Sweeps;
 use ticks::Ticks;
 use valve::Valve;
 
@@ -87,6 +89,7 @@ pub struct Shard {
     /// The deadline for which a timer is set, by partition.
     armed: Vec<Option<Instant>>,
     timers: BinaryHeap<Reverse<(Instant, PartitionId)>>,
+    sweeps: Sweeps,
     steps: VecDeque<Step>,
     /// Present while `steps` holds inputs that were put off.
     gathered: Option<Gathered>,
@@ -183,6 +186,7 @@ impl Shard {
             armed: vec![None; count],
             replicas: Vec::new(),
             timers: BinaryHeap::new(),
+            sweeps: Sweeps::new(count),
             steps: VecDeque::new(),
             gathered: None,
             from_coordinator: Outbox::new(),
@@ -339,10 +343,15 @@ impl Shard {
         self.replicas.get(usize::from(partition.0)).is_some_and(Option::is_some)
     }
 
-    /// Sets the timer of a replica store whose deadline has changed.
-    fn arm(&mut self, partition: PartitionId) {
+    /// Takes account of a replica that may have changed: its memory, its changes, its first expiry and its timer.
+    fn note_replica(&mut self, now: Now, partition: PartitionId) {
         let at = usize::from(partition.0);
-        let deadline = self.replicas[at].as_ref().and_then(Actor::deadline);
+        let Some(store) = &mut self.replicas[at] else { return };
+        self.has_moved |= self.memory.count(partition, store, self.cache.is_some());
+        self.quotas.count(store);
+        self.sweeps.note(now, partition, store.first_expiry());
+        let deadline = store.deadline();
+        self.touch(partition);
         if deadline != self.armed[at] {
             self.armed[at] = deadline;
             self.timers.extend(deadline.map(|at| Reverse((at, partition))));
@@ -362,10 +371,7 @@ impl Shard {
             self.armed[slot] = None;
             if let Some(store) = &mut self.replicas[slot] {
                 store.wake(now, &mut self.from_replica);
-                self.memory.count(partition, store, self.cache.is_some());
-                self.quotas.count(store);
-                self.touch(partition);
-                self.arm(partition);
+                self.note_replica(now, partition);
                 self.route_replica(partition, out);
             }
         }
@@ -434,7 +440,7 @@ impl Shard {
             ShardIn::Repair(only) => {
                 self.steps.push_back(Step::Exchange(exchange::In::Repair(only)))
             }
-            ShardIn::MemoryLimit(bytes) => self.memory.bytes_max = bytes,
+            ShardIn::MemoryLimit(bytes) => (self.memory.bytes_max, self.has_moved) = (bytes, true),
             ShardIn::RequestLimits(settings) => self.coordinator.set_settings(settings),
             ShardIn::TransferRate(rate) => {
                 self.transfers.bytes_per_second = rate;
@@ -468,6 +474,7 @@ impl Shard {
         self.poll.wake(now, &mut self.from_poll);
         self.route_poll(out);
         self.wake_replicas(now, out);
+        self.sweep(now);
         while let Some(ring) = &self.ring
             && let Some(ask) = self.ticks.next(now, ring)
         {
@@ -516,6 +523,7 @@ impl Actor for Shard {
             self.poll.deadline(),
             self.coordinator.deadline(),
             self.ticks.deadline(),
+            self.sweeps.at,
             self.said.deadline(),
         ])
     }

@@ -135,13 +135,11 @@ impl ControlPort {
 
 /// Warns if the zones are too few or too small to separate all copies of a partition.
 fn warn_of_crowding(ring: &Ring) {
-    let Crowding { owners, fallbacks } = ring.crowding();
+    let Crowding { owners, .. } = ring.crowding();
     if owners > 0 {
         tracing::warn!(partitions = owners, "there are two owners of a partition in one zone");
     }
-    if fallbacks > 0 {
-        tracing::warn!(partitions = fallbacks, "the first fallback is in the zone of an owner");
-    }
+    ring.lopsided().iter().for_each(|it| tracing::warn!("{it}"));
 }
 
 impl NodePort<Control> for ControlPort {
@@ -228,6 +226,7 @@ impl NodePort<Control> for ControlPort {
             | ControlIn::Finalize { .. }
             | ControlIn::AcceptSuspects { .. } => "an operator's order",
             ControlIn::Persisted(_) => "a persistence confirmation",
+            ControlIn::Disk(_) => "the size of the data directory",
             ControlIn::Unkept(_) => "a disk failure or recovery",
         }
     }

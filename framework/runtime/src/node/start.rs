@@ -9,6 +9,7 @@ use peer_ring_core::app::Apps;
 use peer_ring_core::id::{ActorId, ClusterId, NodeId, NodeName};
 use peer_ring_core::identity::{Identity, PersistedIdentity};
 use peer_ring_core::reconfiguration::paxos;
+use peer_ring_core::reconfiguration::policy::Housekeeping;
 use peer_ring_core::view::View;
 use peer_ring_core::wiring::{Control, ControlIn, Shard, ShardIn};
 use peer_ring_storage::{DiskWriter, StorageError, StorageStatus, WriteQueue, WriterReport};
@@ -150,9 +151,9 @@ pub(crate) struct NodeParts {
 }
 
 impl NodeParts {
-    /// Starts the parts. They are idle until discovery reports something.
+    /// Starts the parts. They are idle until discovery reports something. `upkeep` also says whether that knows of deletions.
     pub fn start(
-        config: &Config,
+        (config, upkeep): (&Config, (Housekeeping, bool)),
         mut memory: PersistentState,
         apps: Apps,
         carrier: Grpc,
@@ -163,7 +164,8 @@ impl NodeParts {
         let agreed = clock.within(&clocks);
         let (who, past) = (memory.who, std::mem::take(&mut memory.past));
         let founding = ClusterId(rand::rng().random_range(1..=u64::MAX));
-        let settings = config.control(who, founding, memory.state.clone(), listens_at, &apps);
+        let mut settings = config.control(who, founding, memory.state.clone(), listens_at, &apps);
+        (settings.housekeeping, settings.hears_of_deletions) = upkeep;
         let shelves = settings.shelves();
         let (stored, given_up) = match memory.stored.take() {
             Some(Ok(stored)) => (Some(stored), None),

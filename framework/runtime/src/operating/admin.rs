@@ -4,7 +4,9 @@
 //! |---|---|
 //! | `GET /healthz` | whether the node is running; fails after a bug or a rejection has stopped it |
 //! | `GET /readyz` | whether the node is ready to serve: it is in the ring and has its data |
+//! | `GET /can-serve` | whether it is ready, and reaches a majority of the owners of most partitions; for load balancers |
 //! | `GET /safe-to-stop` | whether every partition keeps a majority of its owners without it |
+//! | `POST /v1/reserve-stop?seconds=60` | the same, and no other node is told so for that long if the two must not stop together |
 //! | `GET /metrics` | OpenMetrics text |
 //! | `GET /v1/ring` | the members, and which of them own which partition |
 //! | `GET /v1/ring/owners/{key}` | the owners of a percent-encoded key |
@@ -23,6 +25,8 @@
 //! | `GET /v1/replicated` | whether every member has all its data |
 //! | `POST /v1/repair` | makes the owners compare their records now: `{"partition": 7}`, or all of this node's |
 //! | `POST /v1/leave` | hands off the node's partitions; `GET` reports whether that is done |
+//!
+//! `apply` and `leave` refuse a change whose data would not fit, unless the query has `force=true`.
 //!
 //! A readiness check returns 200, or 503 with a reason. A failed order returns the reason and
 //! whether it may have taken effect, which is the case only if the decision is unknown. The routes
@@ -95,6 +99,8 @@ async fn ring<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
             let mut troubles = handle.shared.disk_troubles();
             troubles.extend(handle.shared.hint_trouble().await);
             troubles.extend(handle.shared.memory_trouble().await.into_iter().chain(stuck));
+            troubles.extend(handle.shared.disk_shortage());
+            troubles.extend(handle.shared.held_back_trouble().await);
             answer.stuck = (!troubles.is_empty()).then(|| troubles.join("; "));
             Json(answer).into_response()
         }

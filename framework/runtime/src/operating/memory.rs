@@ -18,7 +18,9 @@ impl HandleState {
         let bytes_max = self.tuning.borrow().memory_bytes_max?;
         let table = self.stats().await.shards.table;
         let remedy = match table.tombstones > table.records {
-            true => "most are tombstones, which go when all owners are up or evicted",
+            true => {
+                "most are tombstones; those of records that are not agreed go when all owners are up or evicted"
+            }
             false => "delete keys, add nodes, or raise data.memory_bytes_max",
         };
         let used = table.memory_bytes() * 100 / bytes_max.max(1);

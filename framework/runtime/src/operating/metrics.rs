@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use peer_ring_core::failure::Failure;
 use peer_ring_core::id::NodeName;
 use peer_ring_core::peer::Lane;
+use peer_ring_core::reconfiguration::node_status::Capacity;
 use peer_ring_core::ring::Ring;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::text::encode;
@@ -14,6 +15,7 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
+use crate::operating::serving::Copies;
 use crate::operating::stats::{LATENCY_BOUNDS_US, LinkStats, NodeStats};
 
 /// The registry of one node: its own metrics and those of its apps.
@@ -22,7 +24,20 @@ pub(crate) struct NodeMetrics {
     latest: LatestCounts,
     unfinalized: Gauge,
     suspect: Gauge,
+    /// In the order of [`INCIDENTS`].
+    incidents: [Gauge; INCIDENTS.len()],
 }
+
+const INCIDENTS: [(&str, &str); 5] = [
+    ("copies_missing", "Copies of partitions on members that do not answer this node"),
+    ("partitions_without_majority", "Partitions of whose owners this node reaches no majority"),
+    (
+        "ring_held_back",
+        "Whether an eviction or a join is due, and is not made because it would do harm",
+    ),
+    ("disk_bytes", "The size of the data directory"),
+    ("disk_bytes_max", "That and the free space of its disk, 0 if it is not known"),
+];
 
 /// The counts that the node's own metrics are made from.
 #[derive(Clone, Debug, Default)]
@@ -38,7 +53,25 @@ impl NodeMetrics {
         registry.register("upgrade_unfinalized", help, unfinalized.clone());
         let (suspect, help) = (Gauge::default(), "Partitions with hash tags that may be torn");
         registry.register("partitions_suspect", help, suspect.clone());
-        Self { registry: Mutex::new(registry), latest, unfinalized, suspect }
+        let incidents = INCIDENTS.map(|(name, help)| {
+            let gauge = Gauge::default();
+            registry.register(name, help, gauge.clone());
+            gauge
+        });
+        Self { registry: Mutex::new(registry), latest, unfinalized, suspect, incidents }
+    }
+
+    pub(crate) fn note_incidents(&self, copies: Copies, is_held_back: bool, disk: Capacity) {
+        let values = [
+            copies.missing,
+            copies.without_majority,
+            is_held_back.into(),
+            disk.used,
+            disk.max.unwrap_or(0),
+        ];
+        for (gauge, value) in self.incidents.iter().zip(values) {
+            gauge.set(value.try_into().unwrap_or(i64::MAX));
+        }
     }
 
     pub(crate) fn note_ring(&self, ring: Option<&Ring>) {
@@ -103,6 +136,11 @@ impl Collector for LatestCounts {
             "memory_bytes_max",
             "The limit on that, 0 if there is none",
             stats.memory_bytes_max.unwrap_or(0),
+        )?;
+        gauge(
+            "tombstones_bytes",
+            "Estimated memory that tombstones take",
+            shards.table.tombstone_bytes(),
         )?;
         gauge("hints_bytes", "Estimated memory that hints take", shards.table.hint_bytes)?;
         gauge("records_damaged", "Whether the disk has lost records", stats.is_damaged.into())?;

@@ -10,7 +10,9 @@ use peer_ring_core::handoff::transfer::Transfer;
 use peer_ring_core::id::{CallerId, Epoch, PartitionId, Seat};
 use peer_ring_core::key::Partitions;
 use peer_ring_core::reconfiguration::node_status::NodeStatus;
-use peer_ring_core::reconfiguration::policy::{Change, Order, OrderRefused, Past, Plan, Stuck};
+use peer_ring_core::reconfiguration::policy::{
+    Change, HeldBack, Order, OrderRefused, Past, Plan, Stuck,
+};
 use peer_ring_core::wiring::{Control, ControlIn, Shard, ShardIn};
 use thiserror::Error;
 
@@ -110,6 +112,20 @@ impl<A> Handle<A> {
     /// if this node sees no problem.
     pub async fn stuck(&self) -> Option<Stuck> {
         self.shared.stuck().await
+    }
+
+    /// The automatic change of members that is due and not made, in words, and why.
+    pub async fn held_back(&self) -> Option<(String, HeldBack)> {
+        self.shared.held_back().await
+    }
+
+    /// The first node that would have no room after `change`. [`Handle::order`] does not ask.
+    ///
+    /// # Errors
+    /// [`OrderError`] if the change cannot be made.
+    pub async fn misfit(&self, change: Change) -> Result<Option<HeldBack>, OrderError> {
+        let misfit = move |control: &Control| control.reconfigurator().misfit(&change);
+        Ok(look(&self.shared.control, misfit).await.ok_or(OrderError::Stopping)??)
     }
 
     /// The partitions being transferred to or from this node.
@@ -214,7 +230,7 @@ impl HandleState {
         }
     }
 
-    fn sight<T>(&self, ask: impl FnOnce(&ReadinessSnapshot<'_>) -> T) -> T {
+    pub(crate) fn sight<T>(&self, ask: impl FnOnce(&ReadinessSnapshot<'_>) -> T) -> T {
         let view = self.view.borrow().clone();
         let ring = view.ring.as_ref();
         let progress = ring.and_then(|ring| self.all_shards.at(ring.epoch()));
@@ -311,6 +327,18 @@ impl HandleState {
             _ => return Some(stuck),
         };
         Some(self.links.refused_by(silent).unwrap_or(stuck))
+    }
+
+    pub(crate) async fn held_back(&self) -> Option<(String, HeldBack)> {
+        self.has_begun.borrow().then_some(())?;
+        look(&self.control, |control: &Control| control.reconfigurator().held_back())
+            .await
+            .flatten()
+    }
+
+    /// Describes what is held back for the operator.
+    pub(crate) async fn held_back_trouble(&self) -> Option<String> {
+        self.held_back().await.map(|(what, why)| format!("{what} is held back: {why}"))
     }
 
     pub(crate) async fn statuses(&self) -> Vec<NodeStatus> {

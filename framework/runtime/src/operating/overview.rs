@@ -48,6 +48,8 @@ pub struct NodeOverview {
     pub limits: Vec<Usage>,
     /// What an operator should look at, in sentences.
     pub troubles: Vec<String>,
+    /// Whether it has [reserved](Handle::reserve_stop) the right to stop, or is asking for it.
+    pub is_about_to_stop: bool,
 }
 
 /// How much of a limit is used.
@@ -148,6 +150,8 @@ impl HandleState {
         let hints_max = self.transfers.hint_bytes_max.saturating_mul(count);
         let limits = [
             ("Memory of records", true, shards.table.memory_bytes(), stats.memory_bytes_max),
+            ("Memory of tombstones", true, shards.table.tombstone_bytes(), stats.memory_bytes_max),
+            ("Data directory", true, self.disk().used, self.disk().max),
             ("Requests in flight", false, shards.inflight as u64, Some(inflight_max)),
             ("Longest queue to a peer", true, queued as u64, Some(self.link_bytes_max as u64)),
             ("Writes held for absent owners", true, shards.table.hint_bytes, Some(hints_max)),
@@ -170,6 +174,8 @@ impl HandleState {
             ));
         }
         troubles.extend(self.hint_trouble().await.into_iter().chain(self.memory_trouble().await));
+        troubles.extend(self.disk_shortage().into_iter().chain(self.copies().trouble()));
+        troubles.extend(self.held_back_trouble().await);
         let mut overview = NodeOverview {
             name: self.name.to_string(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -188,6 +194,7 @@ impl HandleState {
                 })
                 .into(),
             troubles,
+            is_about_to_stop: self.is_about_to_stop(),
         };
         lock(&self.overviews.additions).iter().for_each(|add| add(&mut overview));
         overview

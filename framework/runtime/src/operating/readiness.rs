@@ -48,7 +48,7 @@ pub enum NotYet {
         epoch: u64,
     },
     /// A member cannot be reached.
-    #[error("{name} is {}", if *.state == PeerState::Down { "down, or not linked yet" } else { .state.as_str() })]
+    #[error("{name} is {}", in_words(*.state))]
     Away {
         /// Its name.
         name: NodeName,
@@ -108,6 +108,14 @@ pub enum NotYet {
         /// The total number of owners.
         owners: usize,
     },
+}
+
+fn in_words(state: PeerState) -> &'static str {
+    match state {
+        PeerState::Down => "down, or not linked yet",
+        PeerState::Leaving => "leaving, or about to stop",
+        PeerState::Alive | PeerState::Suspect => state.as_str(),
+    }
 }
 
 /// What a node sees at one moment.
@@ -195,6 +203,15 @@ impl ReadinessSnapshot<'_> {
     /// Whether every partition still has a majority of its owners without this node, all of them
     /// caught up. A node with hints is never safe to stop, and any other non-member always is.
     pub fn safe_to_stop(&self, statuses: &[NodeStatus]) -> Result<(), NotYet> {
+        self.safe_to_stop_beside(statuses, |_| false)
+    }
+
+    /// The same, if the members for which `stops` holds are about to stop too.
+    pub fn safe_to_stop_beside(
+        &self,
+        statuses: &[NodeStatus],
+        stops: impl Fn(&NodeName) -> bool,
+    ) -> Result<(), NotYet> {
         let ring = self.ring()?;
         if self.hinted > 0 {
             return Err(NotYet::UnderReplicated { partitions: self.hinted });
@@ -204,9 +221,10 @@ impl ReadinessSnapshot<'_> {
         }
         let ring = self.settled()?;
         let by_seat = by_seat(statuses);
-        let (mut whole, mut unkept) = (Vec::new(), None);
+        let (mut whole, mut unkept, mut stopping) = (Vec::new(), None, None);
         for member in self.others(ring) {
             match self.is_whole(ring, member, &by_seat) {
+                Ok(()) if stops(&member.name) => stopping = Some(member.name.clone()),
                 Ok(()) => whole.push(member.seat()),
                 // An unreachable member neither counts towards a majority nor fails the check.
                 Err(NotYet::Away { .. }) => {}
@@ -225,6 +243,9 @@ impl ReadinessSnapshot<'_> {
             if left <= owners.len() / 2 {
                 if let Some(name) = unkept {
                     return Err(NotYet::Unkept { name });
+                }
+                if let Some(name) = stopping {
+                    return Err(NotYet::Away { name, state: PeerState::Leaving });
                 }
                 return Err(NotYet::MinorityLeft { partition, left, owners: owners.len() });
             }

@@ -78,9 +78,13 @@ impl HandleState {
     /// for as long as the future is polled.
     pub(crate) async fn say_what_is_stuck(&self) -> Infallible {
         let mut ticks = every(STUCK_EVERY);
-        let (mut before, mut said) = (None, None);
+        let (mut before, mut said, mut held) = (None, None, None);
         loop {
             ticks.tick().await;
+            let now_held = self.held_back().await.map(|(what, why)| (what, why.as_str()));
+            if std::mem::replace(&mut held, now_held) != held {
+                self.held_back_trouble().await.iter().for_each(|it| tracing::warn!("{it}"));
+            }
             let stuck = self.stuck().await;
             if stuck == before && stuck != said {
                 match (&stuck, &said) {

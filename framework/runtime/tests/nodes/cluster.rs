@@ -195,6 +195,39 @@ async fn a_node_that_restarts_empty_is_filled_before_it_counts() {
     assert_eq!(answer.as_deref(), Some("value"));
 }
 
+async fn replicated(node: &Node<Notes>) {
+    let wait = async {
+        while node.handle().replicated().await.is_err() {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::time::timeout(peer_ring_testkit::PATIENCE, wait).await.unwrap();
+}
+
+#[actix_rt::test]
+async fn only_one_of_three_nodes_holds_a_reservation_to_stop() {
+    let nodes = start_all(&configs(3)).await;
+    join_all(nodes.iter().map(replicated)).await;
+    let (first, second, span) = (nodes[0].handle(), nodes[1].handle(), Duration::from_secs(600));
+    assert_eq!((first.reserve_stop(span).await, first.reserve_stop(span).await), (Ok(()), Ok(())));
+    let refusal = second.reserve_stop(span).await.unwrap_err();
+    assert_eq!(refusal.to_string(), "n1 is leaving, or about to stop");
+    assert_eq!((second.safe_to_stop().await, first.reserve_stop(span).await), (Ok(()), Ok(())));
+}
+
+#[actix_rt::test]
+async fn a_node_without_a_directory_hands_off_when_it_stops_if_enough_others_stay() {
+    let mut nodes = start_all(&configs(4)).await;
+    join_all(nodes.iter().map(replicated)).await;
+    for _ in 0..2 {
+        nodes.pop().unwrap().stop().await;
+        assert_eq!(nodes[0].handle().view().ring.as_ref().unwrap().members().len(), 3);
+    }
+    assert_eq!(nodes[0].handle().can_serve(), Ok(()));
+    nodes.pop().unwrap().stop().await;
+    assert!(nodes[0].handle().can_serve().unwrap_err().to_string().contains("no majority"));
+}
+
 #[actix_rt::test]
 async fn with_two_of_three_nodes_down_a_quorum_write_says_how_many_acknowledged() {
     let mut nodes = start_all(&configs(3)).await;

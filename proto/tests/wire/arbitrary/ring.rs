@@ -6,7 +6,7 @@ use std::sync::Arc;
 use peer_ring_core::actor::Wall;
 use peer_ring_core::id::{ClusterId, Epoch, NodeId, NodeName, Seat};
 use peer_ring_core::key::Partitions;
-use peer_ring_core::reconfiguration::node_status::{NodeStatus, Wants};
+use peer_ring_core::reconfiguration::node_status::{Capacity, NodeStatus, Wants};
 use peer_ring_core::reconfiguration::paxos::{Ballot, PaxosMessage, State};
 use peer_ring_core::ring::{Layout, Member, Parts, Reason, Ring, Strategy as Placement, Tenure};
 use proptest::collection::{btree_map, vec};
@@ -129,12 +129,19 @@ fn seats() -> impl Strategy<Value = Vec<Seat>> {
     seats.prop_map(|seats: BTreeMap<_, _>| seats.into_keys().collect())
 }
 
+/// Any use of memory or disk.
+pub fn capacity() -> impl Strategy<Value = Capacity> {
+    (number(), option::of(number())).prop_map(|(used, max)| Capacity { used, max })
+}
+
 /// Any node status.
 pub fn status() -> impl Strategy<Value = NodeStatus> {
     let wants = select(&[Wants::Stay, Wants::Leave][..]);
-    let flags = any::<bool>();
-    (any::<[u64; 2]>(), member(), wants, any::<[u32; 4]>(), number(), seats(), flags).prop_map(
-        |([cluster, epoch], member, wants, numbers, bytes, down, is_unkept)| {
+    let (flags, sizes, lists) =
+        (any::<[bool; 4]>(), (number(), capacity(), capacity()), (seats(), seats()));
+    (any::<[u64; 2]>(), member(), wants, any::<[u32; 4]>(), sizes, lists, flags).prop_map(
+        |([cluster, epoch], member, wants, numbers, (bytes, memory, disk), (down, slow), flags)| {
+            let [is_unkept, is_ephemeral, has_too_many_tombstones, is_lagging] = flags;
             let [wire, pending, strays, under_replicated] = numbers;
             let (cluster, epoch) = (ClusterId(cluster), Epoch(epoch));
             NodeStatus {
@@ -149,6 +156,12 @@ pub fn status() -> impl Strategy<Value = NodeStatus> {
                 down,
                 under_replicated,
                 is_unkept,
+                memory,
+                disk,
+                is_ephemeral,
+                has_too_many_tombstones,
+                is_lagging,
+                slow,
             }
         },
     )

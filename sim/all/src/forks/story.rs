@@ -4,7 +4,7 @@ use std::num::NonZeroU8;
 use std::time::Duration;
 
 use peer_ring_core::id::CallerId;
-use peer_ring_core::reconfiguration::policy::{Define, Order};
+use peer_ring_core::reconfiguration::policy::{Define, Housekeeping, Order};
 use peer_ring_core::storage::Durability;
 use peer_ring_kv::namespace::{Consistency, Patch};
 use peer_ring_proto::hello::Protocols;
@@ -50,7 +50,11 @@ impl Story {
         cluster.transfers.exchange_every = Duration::from_secs(5);
         alter(&mut cluster);
         cluster.wire = vec![wire; cluster.nodes.into()];
-        let world = World::new(seed, cluster, apps, Trace::default());
+        let mut world = World::new(seed, cluster, apps, Trace::default());
+        // In some stories two members evict the third.
+        let mut housekeeping = Housekeeping::default();
+        housekeeping.holds_back = false;
+        world.set_housekeeping(housekeeping);
         let mut story = Self { world, settings, calls: 0, at: NODES[0] };
         story.world.found();
         story.pass(Duration::from_secs(2));

@@ -1,5 +1,4 @@
-//! A membership change copies no more than necessary, and evicts no more members at once than may
-//! be lost.
+//! A membership change copies no more than necessary, and an eviction does no harm.
 //!
 //! Members of equal weight own equal shares, to within one partition. A joining member receives its
 //! share, and a leaving member's share moves to others. Any further copying is wasted, and delays
@@ -7,12 +6,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use peer_ring_core::id::{Epoch, PartitionId, Seat};
+use peer_ring_core::id::{PartitionId, Seat};
 use peer_ring_core::ring::{Ring, Strategy, Tenure};
 
 use crate::check::Violation;
-use crate::story::nodes;
-use crate::world::NodeIndex;
 
 /// The name of this checker.
 pub const NAME: &str = "moves";
@@ -65,27 +62,52 @@ fn fewest(had: &Placement, places: usize, members: &[Seat]) -> usize {
     lacking + left_over.saturating_sub(have_more)
 }
 
-/// Checks that no more owners are evicted at once than a partition with the given replica count may
-/// lose copies.
+/// Checks that the eviction of these members by `next` does no harm: it takes no more owners from a
+/// partition than that may lose, and leaves as many owners as each record is to have, unless the ring `may_shrink`.
 ///
 /// # Errors
-/// The evicted members, if there are too many.
-pub fn check_evicted(
-    epoch: Epoch,
-    evicted: &[NodeIndex],
-    replicas: usize,
+/// The harm that it does.
+pub fn check_eviction(
+    before: &Ring,
+    next: &Ring,
+    evicted: &[Seat],
+    may_shrink: bool,
 ) -> Result<(), Violation> {
-    let most = (replicas - (replicas / 2 + 1)).max(1);
-    if evicted.len() <= most {
+    if evicted.is_empty() {
         return Ok(());
     }
-    let evicted = nodes(evicted);
-    let text = format!("ring {epoch} leaves out {evicted} at once, where {most} may be");
+    for partition in before.partitions().iter() {
+        let owners = before.owners(partition, before.replicas());
+        let lost = owners.iter().filter(|seat| evicted.contains(seat)).count();
+        if lost * 2 > owners.len() {
+            let text = format!(
+                "ring {} leaves out {lost} of the {} owners of partition {partition}",
+                next.epoch(),
+                owners.len()
+            );
+            return Err(Violation::new(NAME, text));
+        }
+    }
+    let owners = |ring: &Ring, without| {
+        ring.members().iter().filter(|it| it.weight > 0 && it.tenure != without).count()
+    };
+    let (had, left) = (owners(before, Tenure::Joining), owners(next, Tenure::Leaving));
+    let wanted = had.min(before.replicas_min().into());
+    if left >= wanted || may_shrink {
+        return Ok(());
+    }
+    let text =
+        format!("ring {} evicts down to {left} owners, where {wanted} are wanted", next.epoch());
     Err(Violation::new(NAME, text))
 }
 
 #[cfg(test)]
 mod tests {
+    use peer_ring_core::actor::Wall;
+    use peer_ring_core::id::{ClusterId, Epoch, NodeName};
+    use peer_ring_core::key::Partitions;
+    use peer_ring_core::ring::{Blueprint, Member};
+
     use super::*;
 
     #[test]
@@ -101,12 +123,25 @@ mod tests {
     }
 
     #[test]
-    fn more_evicted_at_once_than_may_be_lost_are_reported() {
-        let verdict = |evicted: &[u8], replicas| {
-            let evicted: Vec<_> = evicted.iter().copied().map(NodeIndex).collect();
-            check_evicted(Epoch(7), &evicted, replicas)
+    fn an_eviction_that_does_harm_is_reported() {
+        let verdict = |members: usize, replicas, evicted: usize| {
+            let name = |at| NodeName::new(&format!("n{at}")).unwrap();
+            let members = Vec::from_iter((0..members).map(name).map(Member::new));
+            let (strategy, partitions) = (Strategy::default(), Partitions::new(64).unwrap());
+            let blueprint = Blueprint {
+                epoch: Epoch(1),
+                strategy,
+                partitions,
+                replicas,
+                members: members.clone(),
+            };
+            let before = Ring::found(ClusterId(1), Wall(1), blueprint).unwrap();
+            let next = before.begin(Wall(2), members[evicted..].to_vec()).unwrap();
+            let evicted = Vec::from_iter(members[..evicted].iter().map(Member::seat));
+            check_eviction(&before, &next, &evicted, false).map_err(|violation| violation.text)
         };
-        assert_eq!((verdict(&[1], 2), verdict(&[1, 2], 5)), (Ok(()), Ok(())));
-        assert!(verdict(&[1, 2], 3).unwrap_err().text.starts_with("ring 7 leaves out"));
+        assert_eq!((verdict(4, 3, 1), verdict(7, 5, 2)), (Ok(()), Ok(())));
+        assert!(verdict(5, 3, 2).unwrap_err().contains("leaves out 2 of the 3 owners"));
+        assert!(verdict(3, 3, 1).unwrap_err().contains("evicts down to 2 owners"));
     }
 }

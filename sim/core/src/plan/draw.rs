@@ -133,6 +133,11 @@ pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S>
     }
     let drawn = plan.faults.clone();
     subject.adapt(&mut plan, &mut Stream::new(seed, "adapt", &[]));
+    // Nor would tombstones ever be too many to wait for a member that is down.
+    let may_lapse = collects && plan.cluster.wire.contains(&Protocols::WITH_LEVEL);
+    if may_lapse && swarm.has_switches() && Stream::new(seed, "lapses", &[]).below(2) == 0 {
+        plan.switches.insert(Mark::EvictedEarly, 1_000);
+    }
     plan.faults.retain(|it| swarm.has(it.fault.kind()) || drawn.contains(it));
     plan
 }

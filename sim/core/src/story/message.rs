@@ -267,7 +267,7 @@ impl MessageFormatter<'_> {
         }
     }
 
-    fn watermarks(&self, Watermarks { fence, complete, collected }: &Watermarks) -> String {
+    fn watermarks(&self, Watermarks { fence, complete, collected, .. }: &Watermarks) -> String {
         let all = [("fenced", fence), ("complete", complete), ("collected", collected)].into_iter();
         let describe = |(name, it): (&str, &Watermark)| {
             format!(", {name} up to {} of ring {}", self.names.time(it.stamp.wall()), it.epoch)

@@ -71,7 +71,7 @@ impl World {
         }
     }
 
-    /// Checks that no more owners are evicted at once than a partition may lose copies.
+    /// Checks that an eviction does no harm.
     fn check_evicted(&self, before: &Ring, ring: &Ring) -> Result<(), Violation> {
         let goes = |member: &&Member| {
             let now = ring.member(member.seat()).map(|it| it.tenure);
@@ -83,11 +83,7 @@ impl World {
             has_data && !node.was_told_to_leave && node.told_to_leave_as != Some(member.id)
         };
         let evicted = before.members().iter().filter(goes).filter(is_evicted);
-        let evicted: Vec<NodeIndex> = evicted.map(|it| self.index_of(it.seat())).collect();
-        moves::check_evicted(
-            ring.epoch(),
-            &evicted,
-            usize::from(before.replicas()).min(before.members().len()),
-        )
+        let may_shrink = self.nodes.iter().any(|it| !it.housekeeping.holds_back);
+        moves::check_eviction(before, ring, &Vec::from_iter(evicted.map(Member::seat)), may_shrink)
     }
 }

@@ -1,6 +1,7 @@
 //! What faults do to a world.
 
 use peer_ring_core::id::{CallerId, NodeId};
+use peer_ring_core::reconfiguration::policy::Housekeeping;
 use peer_ring_core::storage::Durability;
 use peer_ring_core::wiring::ControlIn;
 use peer_ring_proto::hello::Protocols;
@@ -115,6 +116,11 @@ impl World {
         self.change_disk(node, [44, is_failing.into()], now, |disk| disk.is_failing = is_failing);
     }
 
+    /// Sets what the nodes do about members that are down, from their next start on.
+    pub fn set_housekeeping(&mut self, housekeeping: Housekeeping) {
+        self.nodes.iter_mut().for_each(|node| node.housekeeping = housekeeping);
+    }
+
     /// Sets the memory limit of a node to nothing, or lifts it.
     pub fn fill_memory(&mut self, node: NodeIndex, is_full: bool) {
         let (now, bytes, until) = match is_full {
@@ -124,6 +130,11 @@ impl World {
         self.count([45, node.0.into(), bytes], &[], format_args!("the memory of {node} is {now}"));
         self.tell_recorder(|recorder, at| recorder.mark(at, node, format!("its memory is {now}")));
         self.nodes[node.at()].full_until = Some(until);
+        self.limit_memory(node, bytes);
+    }
+
+    /// Sets the memory limit of each shard of a node, until it stops.
+    pub(crate) fn limit_memory(&mut self, node: NodeIndex, bytes: u64) {
         for index in 0..self.cluster.shards {
             self.tell_shard(node, index, ShardIn::MemoryLimit(bytes));
         }

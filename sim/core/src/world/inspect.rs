@@ -506,6 +506,9 @@ impl World {
             let (members, up) = (ring.members().len(), up.len());
             return Some(format!("ring {} has {members} members, and {up} are up", ring.epoch()));
         }
+        if let Some(node) = up.iter().find(|node| ring.is_lapsed(self.nodes[node.at()].seat)) {
+            return Some(format!("ring {} has not taken {node} back", ring.epoch()));
+        }
         if !ring.deposed().is_empty() {
             return Some(format!("in ring {} somebody is deposed", ring.epoch()));
         }

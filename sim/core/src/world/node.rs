@@ -20,6 +20,7 @@ use crate::world::cluster::Cluster;
 use crate::world::disk::{Disk, DiskContents};
 use crate::world::event::{NodeEvent, NodeIndex};
 use crate::world::random::Stream;
+use crate::world::source::Source;
 use crate::world::time::{Moment, Time};
 
 /// A machine and the node on it.
@@ -62,6 +63,8 @@ pub struct Node {
     pub superseded_at: Option<Time>,
     /// When the node last ran the previous release, if it no longer does.
     pub former_until: Option<Time>,
+    /// What it does about members that are down, from its next start on.
+    pub(super) housekeeping: policy::Housekeeping,
     /// Which versions of the wire it speaks from its next start on.
     pub wire: Protocols,
     /// The disk, if any. It survives restarts.
@@ -145,6 +148,7 @@ impl Node {
             full_until: None,
             resumed_at: None,
             recovering_at: Time::ZERO,
+            housekeeping: policy::Housekeeping::default(),
             wire,
             disk,
             life: None,
@@ -272,6 +276,9 @@ impl Node {
                 bytes_per_second,
                 ..cluster.policy.clone()
             },
+            housekeeping: self.housekeeping,
+            is_ephemeral: cluster.disk.is_none(),
+            hears_of_deletions: cluster.discovery.source == Source::Kubernetes,
             wire: self.wire.max,
             shards: cluster.shards,
             kept,

@@ -41,7 +41,7 @@ impl Records<'_> {
         if stamp.wall() <= self.wall {
             self.effects.wanted = self.effects.wanted.max(mark);
         }
-        self.marks.complete >= mark
+        self.marks.lag.limit(self.marks.complete) >= mark
     }
 
     /// How far the tombstones of this replica are collected.

@@ -292,7 +292,7 @@ impl Records<'_> {
         for it in held.iter().filter(|it| context.covers(it.dot)) {
             replaced.join(&it.replaces);
         }
-        let obsolete = self.marks.obsolete_below();
+        let obsolete = self.marks.lag.limit(self.marks.obsolete_below());
         replaced.0.retain(|dot| {
             let is_held = held.iter().any(|it| it.dot.place() == dot.place());
             is_held || !(obsolete.is_above(dot.version) || crate::planted!("unheld-is-forgotten"))

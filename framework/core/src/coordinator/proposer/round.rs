@@ -88,8 +88,9 @@ impl Proposer {
     }
 
     pub(super) fn wait_longer(&mut self, cx: &Context<'_>) {
+        let late_at = cx.now.tick + ASK_AGAIN_AFTER + self.round_trip(cx);
         if let Some(round) = &mut self.round {
-            round.again_at = cx.now.tick + ASK_AGAIN_AFTER + transfer_time(round.bytes());
+            round.again_at = late_at + transfer_time(round.bytes());
             if round.not_ready == Replicas::default() {
                 round.due_at = round.again_at;
             }

@@ -50,7 +50,7 @@ fn proposals_of(commands: &[(bool, usize)], granted: usize) -> Vec<Option<usize>
         proposers.handle(world.now, input, out);
         for output in out.drain() {
             match output {
-                Out::Task { id, task: Task::Volunteer, .. } => {
+                Out::Task { id, task: Task::Volunteer(_), .. } => {
                     inputs.push_back(done(id, TaskResult::Fit(Ballot::default())));
                 }
                 Out::Task { id, .. } => {

@@ -88,6 +88,8 @@ pub enum Out {
     },
     /// The replica of this partition has completed this kind of copy for these replica counts.
     Done(PartitionId, Kind, ReplicaCounts),
+    /// The replica of this partition has lapsed, and most of its owners are recovering.
+    Outnumbered(PartitionId),
     /// A partition needs a new generation.
     Stranded(Stranded),
 }

@@ -16,6 +16,7 @@ use crate::sample::{self, entry};
 const SILENCE_MAX: Duration = Duration::from_secs(2);
 const GONE_AFTER: Duration = Duration::from_secs(2 * LOST_AFTER as u64);
 const FILL: Wants = Wants {
+    retained: ReplicaCounts::NONE,
     generation: crate::replica::Generation::Unused,
     recover: true,
     join: false,
@@ -92,6 +93,7 @@ impl World {
     fn note(&mut self, mut out: Outbox<Out>) {
         for order in out.drain() {
             match order {
+                Out::Outnumbered(it) => panic!("no replica of {it} has lapsed"),
                 Out::Stranded(it) => panic!("these rings have no generations: {it:?}"),
                 Out::Ask { to, id, wanted: TransferRequest::Copy { after, node }, .. } => {
                     self.said_recovering = node;

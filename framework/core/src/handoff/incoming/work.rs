@@ -152,9 +152,19 @@ impl Work {
         }
     }
 
-    /// Whether the replica is recovering. If so, its page requests carry the node's id.
+    /// Whether the replica is recovering from a loss. If so, its page requests carry the node's id.
     pub fn is_recovering(&self) -> bool {
-        self.wants.recover
+        self.wants.recover && !self.has_lapsed()
+    }
+
+    fn has_lapsed(&self) -> bool {
+        !self.wants.retained.is_none()
+    }
+
+    /// Whether the replica has lapsed, and a majority of the owners is recovering without it.
+    pub fn is_outnumbered(&self) -> bool {
+        let recovering = self.others.iter().filter(|it| it.source == Source::Recovering);
+        self.has_lapsed() && recovering.count() > self.owners / 2
     }
 
     /// Whether clients may be waiting for it.
@@ -207,7 +217,8 @@ impl Work {
         if self.wants.recover {
             let recovered = self.recovered(waited);
             let is_urgent = self.is_primary && recovered.has_all(self.known);
-            if is_urgent || is_enough(recovered, self.known) {
+            let has_compared = self.has_lapsed() && !recovered.is_none();
+            if is_urgent || has_compared || is_enough(recovered, self.known) {
                 (self.wants.recover, self.wants.has_caught_up) = (false, true);
                 return Some((Kind::Recover, recovered));
             }
@@ -314,7 +325,7 @@ impl Work {
             Generation::Running => true,
             Generation::Beginning => false,
         };
-        let is_stranded = self.wants.recover && 1 + recovering > self.owners / 2;
+        let is_stranded = self.is_recovering() && 1 + recovering > self.owners / 2;
         if !is_due || !is_stranded || std::mem::replace(&mut self.is_reported, true) {
             return None;
         }
@@ -323,7 +334,7 @@ impl Work {
     }
 
     fn salvages(&self) -> bool {
-        self.wants.recover
+        self.is_recovering()
             && self.lost_among(self.owners) > self.owners / 2
             && !crate::planted!("one-page-is-salvaged")
     }
@@ -395,6 +406,10 @@ impl Work {
 
     /// The replica counts for which recovery is complete. See [`crate::handoff::incoming`].
     fn recovered(&self, waited: Waited) -> ReplicaCounts {
+        if self.has_lapsed() {
+            let has_source = self.others.iter().any(|it| it.source == Source::Copied);
+            return if has_source { self.wants.retained } else { ReplicaCounts::NONE };
+        }
         let place = self.place.unwrap_or_default();
         ReplicaCounts::such_that(|count| {
             let owners = usize::from(count).min(self.owners);
@@ -433,7 +448,8 @@ impl Work {
 
     /// How many of the first `owners` owners, including this replica, were recovering at some time since it started.
     fn lost_among(&self, owners: usize) -> usize {
-        1 + self.others.iter().filter(|it| it.place < owners && it.was_recovering).count()
+        let others = self.others.iter().filter(|it| it.place < owners && it.was_recovering);
+        if self.has_lapsed() { 0 } else { 1 + others.count() }
     }
 
     /// The smallest replica count in use whose owners include this replica and have lost a majority, as a number of owners.

@@ -2,12 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::change;
 use crate::id::{NodeId, Seat};
 use crate::reconfiguration::node_status::{NodeStatus, Wants};
 use crate::ring::{Member, Ring};
 use crate::view::{Health, PeerHealth, PeerState};
+
+/// A member is slow if its usual round trip is above this, and so many times that of the others.
+const SLOW_FROM: Duration = Duration::from_millis(50);
+const SLOW_FACTOR: u32 = 8;
 
 /// Peers' statuses, this node's own among them, and their health.
 #[derive(Debug)]
@@ -145,19 +150,48 @@ impl PeerStatuses {
     /// reports. One node's broken link does not mark a member down.
     #[must_use]
     pub fn down(&self, ring: &Ring) -> BTreeSet<Seat> {
+        self.named_by_most(ring, |status| &status.down)
+    }
+
+    /// The members that a majority of the voters finds [slow](NodeStatus::slow).
+    pub(crate) fn slow(&self, ring: &Ring) -> BTreeSet<Seat> {
+        self.named_by_most(ring, |status| &status.slow)
+    }
+
+    /// The members that are slow as seen from here. One that was stays so until it is twice as fast.
+    pub(crate) fn slow_from_here(&self, ring: &Ring) -> Vec<Seat> {
+        let peers = ring.members().iter().map(Member::seat).filter(|it| self.reaches(*it));
+        let mut trips: Vec<_> =
+            peers.map(|seat| (self.health.round_trip(seat).usual, seat)).collect();
+        trips.sort_unstable();
+        // The median of the others, for any that may be slow.
+        let Some(&(usual, _)) = trips.len().checked_sub(2).map(|last| &trips[last / 2]) else {
+            return Vec::new();
+        };
+        let is_slow = |(trip, seat): &&(Duration, Seat)| {
+            let trip = if self.own().slow.contains(seat) { *trip * 2 } else { *trip };
+            trip > SLOW_FROM.max(usual * SLOW_FACTOR)
+        };
+        let mut slow: Vec<_> = trips.iter().filter(is_slow).map(|(_, seat)| *seat).collect();
+        slow.sort_unstable();
+        slow
+    }
+
+    /// The members that a majority of the voters has in a `list` of its statuses.
+    fn named_by_most(&self, ring: &Ring, list: fn(&NodeStatus) -> &Vec<Seat>) -> BTreeSet<Seat> {
         let voters = ring.voters();
         let present = voters.iter().filter_map(|seat| self.present(*seat));
-        // Fast path: voters rarely report any member unreachable.
-        let witnesses: Vec<_> = present.filter(|it| !it.down.is_empty()).collect();
+        // Fast path: the lists are mostly empty.
+        let witnesses: Vec<_> = present.filter(|it| !list(it).is_empty()).collect();
         if witnesses.len() * 2 <= voters.len() {
             return BTreeSet::new();
         }
-        let is_down = |seat: &Seat| {
-            let says = |it: &&&NodeStatus| it.down.binary_search(seat).is_ok();
+        let is_named = |seat: &Seat| {
+            let says = |it: &&&NodeStatus| list(it).binary_search(seat).is_ok();
             witnesses.iter().filter(says).count() * 2 > voters.len()
         };
-        let missed = witnesses.iter().flat_map(|it| &it.down).copied().filter(is_down);
-        missed.filter(|seat| ring.member(*seat).is_some()).collect()
+        let named = witnesses.iter().flat_map(|it| list(it)).copied().filter(is_named);
+        named.filter(|seat| ring.member(*seat).is_some()).collect()
     }
 
     /// Whether a majority of the voters can reach the member on `seat`, according to the reachable
@@ -179,7 +213,7 @@ impl PeerStatuses {
     }
 
     /// The current entries of members that returned with a new identity and know `ring`. Also
-    /// includes members whose votes an operator wrongly declared lost.
+    /// includes members that have lapsed, and those whose votes an operator wrongly declared lost.
     ///
     /// A node that does not know `ring` may be an earlier holder of the seat. It would still
     /// consider itself the owner, but lacks the writes that its successor acknowledged.
@@ -281,12 +315,13 @@ impl PeerStatuses {
     }
 
     /// The members of `ring` that hold up its next [step](Ring::step). Besides the laggards, these are
-    /// members that do not answer, hold hints or records of others, or cannot write to their disk.
+    /// members that do not answer, hold hints or records of others, lag in their collections, or cannot write to their disk.
     pub fn unready<'a>(&'a self, ring: &'a Ring) -> impl Iterator<Item = &'a Member> {
         ring.members().iter().filter(move |member| {
             let has_all = |it: &NodeStatus| {
                 (it.pending == 0 || crate::planted!("switched-before-all-are-ready"))
                     && it.strays == 0
+                    && !it.is_lagging
             };
             let is_ready =
                 |it: &NodeStatus| it.epoch == ring.epoch() && has_all(it) && !it.is_unkept;
@@ -315,7 +350,7 @@ impl Heard {
         let is_other = now.id != member.id || now.vote != member.vote;
         self.is_present
             && self.status.epoch == ring.epoch()
-            && (is_other || ring.may_vote_again(member))
+            && (is_other || ring.is_lapsed(member.seat()) || ring.may_vote_again(member))
     }
 
     /// Whether this non-member wants to join `ring` and may do so.

@@ -78,9 +78,11 @@ impl Next {
 /// evicted.
 #[must_use]
 pub fn target(ring: &Ring, known: &PeerStatuses, late: &BTreeSet<Seat>) -> Target {
-    let joins = if ring.is_moving() { Vec::new() } else { known.waiting(ring) };
     let leaves = known.leaving(ring);
     let evicted = evictable(ring, known, late);
+    // A move takes new nodes only when it must begin anew anyway.
+    let joins =
+        if ring.is_moving() && evicted.is_empty() { Vec::new() } else { known.waiting(ring) };
     let goes = |member: &Member| {
         leaves.contains(&member.seat())
             || evicted.contains(&member.seat())
@@ -93,16 +95,13 @@ pub fn target(ring: &Ring, known: &PeerStatuses, late: &BTreeSet<Seat>) -> Targe
     Target { members, joins, leaves, evicted }
 }
 
-/// The members of `late` that may be evicted now. Owners are limited to the number of copies that a
-/// partition can afford to lose (at least one), and are evicted only while every partition can be
-/// copied from other owners.
+/// The members of `late` that may be evicted now. Owners go all at once, since a move waits for each one that stays. They
+/// go only while every partition can be copied from other owners.
 fn evictable(ring: &Ring, known: &PeerStatuses, late: &BTreeSet<Seat>) -> Vec<Seat> {
     // Return early, because the check below scans every partition.
     if late.is_empty() {
         return Vec::new();
     }
-    let n = usize::from(ring.replicas()).min(ring.members().len());
-    let tolerated = n - (n / 2 + 1);
     let tenure = |seat: &Seat| ring.member(*seat).map(|member| member.tenure);
     // Skip members that are already leaving: evicting them again would change nothing.
     let stays = |seat: &Seat| {
@@ -112,8 +111,7 @@ fn evictable(ring: &Ring, known: &PeerStatuses, late: &BTreeSet<Seat>) -> Vec<Se
     let (joining, owning): (Vec<_>, Vec<_>) =
         late.iter().copied().filter(stays).partition(is_joining);
     let owns_nothing = |seat: &Seat| ring.owned_by(*seat).next().is_none();
-    let (bare, owning): (Vec<_>, Vec<_>) = owning.into_iter().partition(owns_nothing);
-    let mut gone: Vec<_> = owning.into_iter().take(tolerated.max(1)).collect();
+    let (bare, mut gone): (Vec<_>, Vec<_>) = owning.into_iter().partition(owns_nothing);
     if !can_all_be_copied(ring, &sources(ring, known)) {
         gone.clear();
     }
@@ -121,6 +119,49 @@ fn evictable(ring: &Ring, known: &PeerStatuses, late: &BTreeSet<Seat>) -> Vec<Se
     gone.extend(bare);
     gone.sort_unstable();
     gone
+}
+
+/// Whether the members `away` may [lapse](Ring::is_lapsed): no member reaches them, and every partition keeps a majority of
+/// owners that have their data.
+pub(crate) fn may_lapse(ring: &Ring, known: &PeerStatuses, away: &[Seat]) -> bool {
+    let mut others = ring.members().iter().filter_map(|it| known.present(it.seat()));
+    if !others.all(|it| away.iter().all(|seat| it.down.contains(seat))) {
+        return false;
+    }
+    let mut whole = sources(ring, known);
+    whole.retain(|seat| !ring.is_lapsed(*seat));
+    ring.partitions()
+        .iter()
+        .map(|it| ring.owners(it, ring.replicas()))
+        .all(|owners| owners.iter().filter(|seat| whole.contains(seat)).count() * 2 > owners.len())
+}
+
+/// The members that a later ring than `ring` may list as lapsed, and that will meet an owner which has collected without them.
+/// They are a minority of the owners of a partition, of which another is `away` and not `lost`.
+pub(crate) fn may_have_lapsed(ring: &Ring, lost: &[Seat], away: &[Seat]) -> Vec<Seat> {
+    let mut doubted = BTreeSet::new();
+    for partition in ring.partitions().iter().filter(|_| ring.has_generations()) {
+        let owners = ring.owners(partition, ring.replicas());
+        let (unheard, here): (Vec<Seat>, Vec<Seat>) =
+            owners.iter().filter(|it| !lost.contains(it)).partition(|it| away.contains(it));
+        if !unheard.is_empty() && here.len() * 2 < owners.len() {
+            doubted.extend(here);
+        }
+    }
+    doubted.into_iter().collect()
+}
+
+/// The new voters of a settled ring, if they are to change. One is left out if the loss of its zone would otherwise stop all
+/// changes. That is done only while all members have data directories: an even number survives more restarts that lose votes.
+pub(crate) fn voters(ring: &Ring, known: &PeerStatuses) -> Option<Vec<Seat>> {
+    let (all, spare) = ring.voters_and_spare()?;
+    let odd: Vec<_> = all.iter().copied().filter(|it| *it != spare).collect();
+    let is_current =
+        |it: &Member| known.present(it.seat()).filter(|status| status.member.vote == it.vote);
+    let statuses: Vec<_> = ring.members().iter().map(is_current).collect::<Option<_>>()?;
+    let (before, after) =
+        if statuses.iter().any(|it| it.is_ephemeral) { (odd, all) } else { (all, odd) };
+    (ring.voters() == before).then_some(after)
 }
 
 /// The members that are reachable and have the data identity recorded in `ring`.
@@ -151,7 +192,7 @@ pub(super) fn can_be_copied(owners: &[Seat], there: &BTreeSet<Seat>) -> bool {
 }
 
 /// The new list of members barred from being primary, if it changed. It contains the members that
-/// are `down`, and returned members that still lack data or are not reached by a majority. Without
+/// are `down` or slow, and returned members that still lack data or are not reached by a majority. Without
 /// the last condition, two nodes that see different halves of the cluster would depose and
 /// reinstate a member forever. The flag marks an urgent change: a primary is down, or commands have
 /// no primary although an eligible member has returned.
@@ -170,12 +211,14 @@ pub fn deposed(
     };
     let fallen: BTreeSet<_> = down.iter().filter(owns).copied().collect();
     let left = known_deposed.iter().filter(|seat| down.contains(seat) || !is_back(seat));
-    let wanted: BTreeSet<_> = left.chain(&fallen).copied().collect();
+    let slow = known.slow(ring);
+    let wanted: BTreeSet<_> =
+        left.chain(&fallen).chain(slow.iter().filter(owns)).copied().collect();
     if wanted == known_deposed {
         return None;
     }
     // `lacks_primaries` comes last because it scans every partition.
-    let is_urgent = !fallen.is_subset(&known_deposed) || lacks_primaries(ring);
+    let is_urgent = !fallen.is_subset(&known_deposed) || lacks_primaries(ring) && slow.is_empty();
     Some((wanted.into_iter().collect(), is_urgent))
 }
 

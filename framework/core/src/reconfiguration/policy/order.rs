@@ -140,8 +140,8 @@ pub enum OrderRefused {
         /// The version that the order needs.
         wire: u32,
     },
-    /// The order needs a certain wire version, and those of these members are unknown.
-    #[error("nothing was done: {} must be reachable, to tell its wire version", list(.members, 0))]
+    /// The order needs these members: to tell their wire versions, or because they have [lapsed](crate::ring::Ring::is_lapsed).
+    #[error("nothing was done: {} must be reachable for this order", list(.members, 0))]
     Unreachable {
         /// Their names.
         members: Vec<NodeName>,

@@ -28,6 +28,37 @@ pub struct Settings {
     pub is_sidecar: bool,
 }
 
+/// What a cluster does by itself about members that are down, beyond [`Settings`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Housekeeping {
+    /// Whether a change of members [waits](super::HeldBack) if it would leave fewer owners than replicas, or does not fit.
+    pub holds_back: bool,
+    /// Whether members that are down are evicted without [`Settings::evict_after`] once as many new nodes wait to join, or
+    /// discovery says that they are deleted.
+    pub replaces_at_once: bool,
+    /// Whether a member that is down [lapses](crate::ring::Ring::is_lapsed) when tombstones fill the memory.
+    pub collects_without_absent: bool,
+    /// Whether the cluster gives itself the order to recover when most voters are back without their votes. It never does
+    /// while a namespace is agreed. Off by default: nodes that are cut off may go on with a ring of their own.
+    pub recovers_by_itself: bool,
+    /// Whether a node that is stopped for good hands its partitions off, if enough others stay. That is one without a data
+    /// directory, or one that discovery knows to be removed.
+    pub hands_off_for_good: bool,
+}
+
+impl Default for Housekeeping {
+    fn default() -> Self {
+        Self {
+            holds_back: true,
+            replaces_at_once: true,
+            collects_without_absent: true,
+            recovers_by_itself: false,
+            hands_off_for_good: true,
+        }
+    }
+}
+
 /// Who initiates membership changes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

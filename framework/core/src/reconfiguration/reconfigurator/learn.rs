@@ -134,7 +134,8 @@ impl Reconfigurator {
             self.outnumbered = self.outnumbered.max(count);
         }
         self.proposer.give_up();
-        self.noticed = None;
+        (self.noticed, self.held) = (None, None);
+        self.deleted.retain(|seat| ring.member(*seat).is_some());
         (self.adopted, self.gone) = Default::default();
         self.targets = ring.target_seats();
         self.stranded.retain(|_, (_, it)| is_current(it, ring));

@@ -8,7 +8,7 @@ use crate::id::{CallerId, Epoch, NodeName, Seat};
 use crate::key::Partitions;
 use crate::membership::Fact;
 use crate::peer::Body;
-use crate::reconfiguration::node_status::{NodeStatus, Report};
+use crate::reconfiguration::node_status::{Capacity, NodeStatus, Report};
 use crate::reconfiguration::paxos;
 use crate::reconfiguration::policy::{Order, OrderRefused};
 use crate::reconfiguration::witness::Testimony;
@@ -103,6 +103,8 @@ pub enum In {
     Persisted(u64),
     /// Whether this node is unable to write records to disk.
     Unkept(bool),
+    /// How much of its disk this node uses.
+    Disk(Capacity),
 }
 
 /// The reconfigurator's outputs.

@@ -54,8 +54,7 @@ impl Reconfigurator {
             Order::Recover { lost } if self.ring().is_none() => self.found_without(now, &lost),
             Order::Recover { lost } => match self.recover(now, &lost) {
                 Ok(Recovery::Imposed(ring)) => {
-                    self.learn(now, &ring, out);
-                    self.tell_everybody_ring(now, out);
+                    self.impose(now, &ring, out);
                     return out.push(Out::Answer { caller, result: Ok(ring.epoch()) });
                 }
                 Ok(Recovery::Proposed(ring)) => Ok(ring),
@@ -63,6 +62,18 @@ impl Reconfigurator {
             },
         };
         self.propose_for(now, caller, result, out);
+    }
+
+    /// Goes on without the votes of `lost`, as an operator would order. If that is refused, the need is detected again.
+    pub(super) fn recover_by_itself(&mut self, now: Now, lost: &[NodeName], out: &mut Outbox<Out>) {
+        if let Ok(Recovery::Imposed(ring)) = self.recover(now, lost) {
+            self.impose(now, &ring, out);
+        }
+    }
+
+    fn impose(&mut self, now: Now, ring: &Arc<Ring>, out: &mut Outbox<Out>) {
+        self.learn(now, ring, out);
+        self.tell_everybody_ring(now, out);
     }
 
     pub(super) fn finalize(&mut self, now: Now, caller: CallerId, out: &mut Outbox<Out>) {
@@ -198,6 +209,9 @@ impl Reconfigurator {
         if !if is_agreed { agreed.insert(name) } else { agreed.remove(&name) } {
             return Err(OrderRefused::Nothing);
         }
+        if !is_agreed {
+            self.check_collections(ring)?;
+        }
         // Once a namespace is agreed, no older node is let in.
         if ring.agreed().is_empty() && !ring.has_shape() {
             self.check_wire(ring, change::WIRE_MIN)?;
@@ -260,6 +274,7 @@ impl Reconfigurator {
             let next = ring.without(now.wall, &gone, &away)?;
             return Ok(Recovery::Proposed(self.conclude(next, &stranded, &given_up)));
         }
+        let doubted = policy::may_have_lapsed(&ring, &seats, &away);
         let ring = match left {
             // No voter remains, so the members that have returned become the voters.
             0 => {
@@ -278,6 +293,7 @@ impl Reconfigurator {
         let ring = if all_stay { ring } else { ring.without(now.wall, &gone, &away)?.into() };
         let vote = self.known.own().member.vote;
         let next = ring.recover(now.wall, &seats, self.seat).imposed_by(vote);
+        let next = next.with_more_lapsed(&doubted);
         Ok(Recovery::Imposed(self.conclude(next, &stranded, &given_up)))
     }
 

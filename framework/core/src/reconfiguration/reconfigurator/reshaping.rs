@@ -51,6 +51,9 @@ impl Reconfigurator {
             return Err(OrderRefused::BadQuorums);
         }
         self.check_shape_wire(ring)?;
+        if ring.agreed().contains(&name) && !(is_agreed && definition.is_some()) {
+            self.check_collections(ring)?;
+        }
         if definition.as_ref().is_some_and(Definition::is_logged) {
             if !is_agreed {
                 return Err(OrderRefused::Logged);

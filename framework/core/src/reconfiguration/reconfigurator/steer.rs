@@ -19,6 +19,8 @@ const JOINER_PATIENCE: Duration = Duration::from_secs(30);
 const STRANDED_DELAY: Duration = Duration::from_millis(50);
 /// The same for suspects, for which no client waits.
 const SUSPECTS_DELAY: Duration = Duration::from_millis(200);
+/// How long a member is down before it lapses. Tombstones fill a small cache within a second.
+const LAPSE_DELAY: Duration = Duration::from_millis(100);
 
 /// A change that is waiting to be proposed.
 #[derive(Debug)]
@@ -40,6 +42,12 @@ enum What {
     Renew,
     /// The suspects that the shards have reported.
     Suspect,
+    /// These members lapse.
+    Lapse(Vec<Seat>),
+    /// These are the voters.
+    Elect(Vec<Seat>),
+    /// A recovery without these voters.
+    Recover(Vec<NodeName>),
 }
 
 /// When the last rings came. A member whose links keep breaking would be deposed and reinstated at each round trip.
@@ -67,7 +75,7 @@ impl Reconfigurator {
     /// Works out what is due, and proposes it when it is this node's turn.
     pub(super) fn steer(&mut self, now: Now, out: &mut Outbox<Out>) {
         self.watch(now);
-        let Some((what, delay)) = self.next() else {
+        let Some((what, delay)) = self.next(now) else {
             self.noticed = None;
             return;
         };
@@ -77,15 +85,20 @@ impl Reconfigurator {
         };
         // Clients wait for the end of a pause, and for a generation. Other nodes may not know of a suspect.
         let is_awaited = self.ring().is_some_and(|ring| ring.is_paused())
-            || matches!(what, What::Renew | What::Suspect);
+            || matches!(what, What::Renew | What::Suspect | What::Lapse(_));
         let patience = self.settings.patience / if is_awaited { 8 } else { 1 };
-        let is_paced = matches!(what, What::Next(Next::Depose(_)));
+        let is_paced = matches!(what, What::Next(Next::Depose(_)) | What::Lapse(_));
         let opens_at = self.pace.opens_at().filter(|_| is_paced).unwrap_or_default();
         let due = (since + delay).max(opens_at) + patience * self.turn(&what);
         self.noticed = Some(PendingChange { what, since, due });
-        if due <= now.tick && !self.proposer.is_busy() {
+        // A recovery ends the proposal that cannot be decided.
+        if due <= now.tick && (!self.proposer.is_busy() || self.is_recovery_due()) {
             self.propose_noticed(now, out);
         }
+    }
+
+    fn is_recovery_due(&self) -> bool {
+        matches!(self.noticed, Some(PendingChange { what: What::Recover(_), .. }))
     }
 
     /// Records since when members are down, and which nodes declared gone have returned.
@@ -111,7 +124,8 @@ impl Reconfigurator {
     fn late_after(&self, seat: Seat) -> Option<Duration> {
         let member = self.ring().and_then(|ring| ring.member(seat));
         let is_joining = member.is_some_and(|it| it.tenure == Tenure::Joining);
-        let evict_after = self.settings.evict_after;
+        let sooner = |after: Duration| self.replaced_after(seat).map_or(after, |it| it.min(after));
+        let evict_after = self.settings.evict_after.map(sooner);
         if is_joining {
             return Some(evict_after.map_or(JOINER_PATIENCE, |after| after.min(JOINER_PATIENCE)));
         }
@@ -137,7 +151,8 @@ impl Reconfigurator {
     }
 
     /// The next change, and how long it must remain the same before it is proposed.
-    fn next(&mut self) -> Option<(What, Duration)> {
+    fn next(&mut self, now: Now) -> Option<(What, Duration)> {
+        let held = self.held.take();
         if self.is_sidecar() {
             return None;
         }
@@ -147,6 +162,9 @@ impl Reconfigurator {
         let ring = &*ring;
         let next = |next, delay| Some((What::Next(next), delay));
         let settle_delay = self.settings.settle_delay;
+        if let Some(lost) = self.lost_voters(ring) {
+            return Some((What::Recover(lost), Duration::ZERO));
+        }
         if ring.is_paused() {
             let (end, delay) = self.end_of_pause(ring);
             return next(end, delay);
@@ -179,20 +197,30 @@ impl Reconfigurator {
             let is_awaited = |seat: &Seat| self.targets.contains(seat) || ring.is_altering();
             if late.iter().any(is_awaited) {
                 let target = policy::target(ring, &self.known, &late);
-                let changes = late.iter().any(|seat| target.evicted.contains(seat));
+                let target = match self.settings.change {
+                    ChangeMode::Automatic if self.known.is_of_one_version(ring) => target,
+                    ChangeMode::Automatic | ChangeMode::Manual => target.without_joins(),
+                };
+                let changes = late.iter().any(|seat| target.evicted.contains(seat))
+                    && self.allows(now, ring, &target, held);
                 return changes.then_some((What::Next(Next::Begin(target)), Duration::ZERO));
             }
             return None;
+        }
+        if let Some(away) = self.lapsing(ring) {
+            return Some((What::Lapse(away), LAPSE_DELAY));
         }
         if let Some((seats, false)) = deposed {
             return next(Next::Depose(seats), settle_delay);
         }
         if are_content && self.late().is_empty() {
-            return step;
+            return step.or_else(|| {
+                Some((What::Elect(policy::voters(ring, &self.known)?), Duration::ZERO))
+            });
         }
         let target = self.automatic_target(ring);
         let waits = policy::waits(ring, &self.known, &target, &self.settings);
-        (!target.is_empty() && waits.is_none())
+        (!target.is_empty() && waits.is_none() && self.allows(now, ring, &target, held))
             .then_some((What::Next(Next::Begin(target)), settle_delay))
             .or(step)
     }
@@ -231,7 +259,8 @@ impl Reconfigurator {
             Wish::Join => policy::target(ring, &self.known, &self.late()),
             Wish::Leave => self.automatic_target(ring),
         };
-        let reason = policy::waits(ring, &self.known, &target, &self.settings)?;
+        let reason = policy::waits(ring, &self.known, &target, &self.settings);
+        let reason = reason.or_else(|| self.held_back().map(|(_, why)| why.as_str()))?;
         let away = if reason == policy::MEMBER_DOWN {
             let away = target.members.iter().filter(|it| !self.known.is_there(it.seat()));
             away.map(|member| member.name.clone()).collect()
@@ -269,14 +298,21 @@ impl Reconfigurator {
         let before = |name: &NodeName| *name < own;
         let count = match (what, self.ring()) {
             (What::Found(founders), _) => founders.iter().filter(|it| before(&it.name)).count(),
-            (What::Next(_) | What::Renew | What::Suspect, Some(ring)) => {
+            (What::Recover(lost), Some(ring)) => {
+                let voters = ring.voters().iter().filter_map(|seat| ring.member(*seat));
+                voters.filter(|it| !lost.contains(&it.name) && before(&it.name)).count()
+            }
+            (
+                What::Next(_) | What::Renew | What::Suspect | What::Lapse(_) | What::Elect(_),
+                Some(ring),
+            ) => {
                 let is_voter = ring.voters().contains(&self.seat);
                 let voters = ring.voters().iter().filter(|seat| self.known.is_there(**seat));
                 let names = voters.filter_map(|seat| ring.member(*seat)).map(|it| &it.name);
                 // Non-voters come after all voters.
                 names.filter(|name| !is_voter || before(name)).count()
             }
-            (What::Next(_) | What::Renew | What::Suspect, None) => 0,
+            (_, None) => 0,
         };
         u32::try_from(count).unwrap_or(u32::MAX)
     }
@@ -296,6 +332,11 @@ impl Reconfigurator {
             What::Suspect => {
                 Ok(self.ring().expect("they are of a ring").suspect(now.wall, &self.suspects))
             }
+            What::Lapse(away) => Ok(self.ring().expect("they are members").lapse(now.wall, away)),
+            What::Elect(voters) => {
+                Ok(self.ring().expect("they are members").elect(now.wall, voters.clone()))
+            }
+            What::Recover(lost) => return self.recover_by_itself(now, lost, out),
             What::Next(next) => {
                 let ring = self.ring().expect("something comes next");
                 match next {

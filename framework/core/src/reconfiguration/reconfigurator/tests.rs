@@ -147,6 +147,9 @@ impl Nodes {
             ..Settings::default()
         };
         let control = Control::new(ControlSettings {
+            housekeeping: Default::default(),
+            is_ephemeral: false,
+            hears_of_deletions: false,
             me: Member { id, vote: id, ..Member::new(name(text)) },
             founding: ClusterId(self.ids),
             definitions: self.definitions.clone(),

@@ -7,6 +7,7 @@
 use std::cell::Cell;
 use std::ops::Bound;
 
+use crate::actor::Wall;
 use crate::record::RecordRef;
 use crate::replica::memory::packed::Packed;
 use crate::replica::table::HeldRecord;
@@ -26,7 +27,12 @@ pub struct Block {
     cached: u64,
     /// A bit for each record that was read since the last eviction pass.
     used: Cell<u64>,
+    /// No value expires before this. A record that is replaced or removed may leave it too early.
+    pub first_expiry: Wall,
 }
+
+/// The first expiry of records that have none.
+pub const NEVER: Wall = Wall(u64::MAX);
 
 /// Sixteen bits of a key's hash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,7 +54,7 @@ impl Tag {
 impl Default for Block {
     fn default() -> Self {
         let tags = [Tag(0); BLOCK_RECORDS_MAX];
-        Self { tags, records: Vec::new(), cached: 0, used: Cell::new(0) }
+        Self { tags, records: Vec::new(), cached: 0, used: Cell::new(0), first_expiry: NEVER }
     }
 }
 
@@ -72,6 +78,7 @@ impl Block {
     /// Replaces the record with this index, which is that of `key`.
     pub fn replace(&mut self, at: usize, key: &[u8], record: RecordRef<'_>) {
         self.records[at].replace(key, record);
+        self.first_expiry = self.first_expiry.min(expiry_of(record.into()));
         self.cached = self.cached & !(1 << at) | cached_bit(at, record);
     }
 
@@ -81,6 +88,7 @@ impl Block {
         self.tags.copy_within(at..self.records.len(), at + 1);
         self.tags[at] = tag;
         self.records.insert(at, Packed::new(key, record));
+        self.first_expiry = self.first_expiry.min(expiry_of(record.into()));
         let below = (1 << at) - 1;
         let with_gap = |bits: u64| bits & below | (bits & !below) << 1;
         self.cached = with_gap(self.cached) | cached_bit(at, record);
@@ -91,6 +99,7 @@ impl Block {
     pub fn push(&mut self, tag: Tag, record: Packed) {
         self.cached |= u64::from(record.record().cached_bytes() > 0) << self.records.len();
         self.tags[self.records.len()] = tag;
+        self.first_expiry = self.first_expiry.min(expiry_of(record.record()));
         self.records.push(record);
     }
 
@@ -118,6 +127,7 @@ impl Block {
     /// Appends the records of the next block.
     pub fn join(&mut self, upper: Self) {
         if !upper.records.is_empty() {
+            self.first_expiry = self.first_expiry.min(upper.first_expiry);
             self.cached |= upper.cached << self.records.len();
             *self.used.get_mut() |= upper.used.get() << self.records.len();
             let tags = &upper.tags[..upper.records.len()];
@@ -139,6 +149,22 @@ impl Block {
     pub fn tombstones(&self) -> impl Iterator<Item = &Packed> {
         let uncached = self.records.iter().enumerate().filter(|(at, _)| self.cached >> at & 1 == 0);
         uncached.map(|(_, held)| held).filter(|held| held.record().value.is_none())
+    }
+
+    /// Passes the values that have expired at `wall` to `take`, and no longer counts their expiries. Returns the number of
+    /// records that it has examined.
+    pub fn take_expired(&mut self, wall: Wall, mut take: impl FnMut(&Packed)) -> usize {
+        if self.first_expiry > wall {
+            return 0;
+        }
+        self.first_expiry = NEVER;
+        for held in &self.records {
+            match expiry_of(held.record()) {
+                expiry if expiry <= wall && expiry != NEVER => take(held),
+                expiry => self.first_expiry = self.first_expiry.min(expiry),
+            }
+        }
+        self.records.len()
     }
 
     /// Evicts unpinned values that were not read since the last call. Returns the bytes freed.
@@ -168,12 +194,19 @@ impl Block {
         let at = if is_after_all { self.records.len() } else { self.records.len() / 2 };
         let mut tags = self.tags;
         tags.copy_within(at.., 0);
-        let upper = Self {
+        let mut upper = Self {
             tags,
             records: self.records.split_off(at),
             cached: split_bits(&mut self.cached, at),
             used: split_bits(self.used.get_mut(), at).into(),
+            first_expiry: self.first_expiry,
         };
+        if self.first_expiry != NEVER {
+            for half in [&mut *self, &mut upper] {
+                half.first_expiry =
+                    half.records.iter().map(|it| expiry_of(it.record())).min().unwrap_or(NEVER);
+            }
+        }
         let lowest = upper.records.first().map_or(key, Packed::key);
         let before = self.records[at - 1].key();
         let shared = lowest.iter().zip(before).take_while(|(one, other)| one == other).count();
@@ -200,6 +233,11 @@ impl Block {
         let mut runs = self.tags.as_chunks().0.iter().zip((0..self.records.len()).step_by(8));
         runs.find_map(|(tags, first)| has_tag(tags).then(|| (first..first + 8).find(is_it))?)
     }
+}
+
+#[inline]
+pub fn expiry_of(record: HeldRecord<'_>) -> Wall {
+    record.value.and(record.freshness.expiry()).unwrap_or(NEVER)
 }
 
 fn cached_bit(at: usize, record: RecordRef<'_>) -> u64 {

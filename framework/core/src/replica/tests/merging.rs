@@ -1,7 +1,6 @@
 //! Merging two records with the same key, and sweeping expired records.
 
 use super::*;
-use crate::replica::sweep::SWEEP_PAUSE;
 
 #[test]
 fn a_newer_record_replaces_an_older_one_in_whatever_order_they_come() {
@@ -83,23 +82,24 @@ fn what_was_swept_is_not_brought_back_by_another_copy_of_it() {
 }
 
 #[test]
-fn a_sweep_waits_for_nothing_but_its_time_however_busy_the_replica_is() {
+fn a_sweep_examines_only_the_blocks_in_which_a_value_is_due() {
     let mut world = World::primary();
-    world.apply(vec![expiring("k", 1, 10, 1_001)]);
-    let due = world.store.deadline().unwrap();
-    world.now.tick = due + Duration::from_millis(1);
-    world.now.wall = Wall(2_000);
-    world.read("k");
-    assert_eq!(world.store.deadline(), Some(due));
+    let expires = |at| if at == 5_000 { 1_500 } else { 86_400_000 };
+    world.apply((0..10_000).map(|at| expiring(&format!("{at:05}"), 1, 10, expires(at))).collect());
+    assert_eq!(world.store.first_expiry(), Some(Wall(1_500)));
+    let mut budget = 10_000;
+    world.store.sweep(Now { wall: Wall(1_500), ..world.now }, &mut budget);
+    assert_eq!((world.store.stats().expired, 10_000 - budget), (1, 64));
+    assert_eq!(world.store.first_expiry(), Some(Wall(86_400_000)));
 }
 
 #[test]
 fn a_table_longer_than_one_sweep_is_swept_bit_by_bit() {
     let mut world = World::primary();
-    let records = (0..600).map(|at| expiring(&format!("{at}"), 1, 10, 1_001));
+    let records = (0..600).map(|at| expiring(&format!("{at:03}"), 1, 10, 1_001));
     world.apply(records.collect());
     for swept in [256, 512, 600] {
-        world.pass(SWEEP_PAUSE);
+        world.pass(Duration::from_millis(100));
         let TableStats { tombstones, expired, .. } = world.store.stats();
         assert_eq!((tombstones, expired), (swept, swept));
     }
@@ -109,6 +109,6 @@ fn a_table_longer_than_one_sweep_is_swept_bit_by_bit() {
 fn what_has_not_expired_is_not_swept() {
     let mut world = World::primary();
     world.apply(vec![entry("for ever", 1, 10), expiring("later", 1, 10, u64::MAX)]);
-    world.pass(SWEEP_PAUSE);
+    world.pass(Duration::from_millis(100));
     assert_eq!(world.store.stats().records, 2);
 }

@@ -58,7 +58,11 @@ impl Shard {
             if excess == 0 && !is_forced || now.tick < self.eviction.rests_until {
                 return;
             }
-            if self.evict_sample(None, excess.max(self.memory.bytes_max / BATCH_DIVISOR).max(1)) {
+            if self.evict_sample(
+                now,
+                None,
+                excess.max(self.memory.bytes_max / BATCH_DIVISOR).max(1),
+            ) {
                 (without_keys, is_forced) = (0, false);
             } else if without_keys < self.replicas.len() {
                 without_keys += 1;
@@ -76,7 +80,8 @@ impl Shard {
             let Some((group, bytes)) = excess.filter(|_| self.ring.is_some()) else {
                 return;
             };
-            without_keys = if self.evict_sample(Some(group), bytes) { 0 } else { without_keys + 1 };
+            without_keys =
+                if self.evict_sample(now, Some(group), bytes) { 0 } else { without_keys + 1 };
             // The first sample of a partition may only take its hand back to the first key.
             if without_keys > 2 * self.replicas.len() {
                 self.eviction.rests_until = now.tick + REST;
@@ -86,7 +91,7 @@ impl Shard {
 
     /// Evicts up to `bytes` from the next partition: of one quota's `group`, or of all caches. Returns
     /// whether its sample had any key.
-    fn evict_sample(&mut self, group: Option<usize>, bytes: u64) -> bool {
+    fn evict_sample(&mut self, now: Now, group: Option<usize>, bytes: u64) -> bool {
         let at = self.eviction.partition;
         self.eviction.partition = (at + 1) % self.replicas.len();
         let partition = PartitionId(u16::try_from(at).expect("the index of a partition"));
@@ -97,14 +102,12 @@ impl Shard {
         let Some(records) = store.evict_keys(prefixes, bytes) else {
             return false;
         };
-        self.memory.count(partition, store, self.cache.is_some());
-        self.quotas.count(store);
         self.cache.iter_mut().for_each(|cache| cache.count(partition, store));
         if !records.is_empty() {
             self.steps
                 .push_back(Step::Coordinator(coordinator::In::Evicted { partition, records }));
         }
-        self.touch(partition);
+        self.note_replica(now, partition);
         true
     }
 }

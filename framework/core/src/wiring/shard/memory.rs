@@ -10,6 +10,7 @@
 //! The images of checkpoints take no room from records. They may take a quarter of the limit beyond it.
 
 use crate::id::PartitionId;
+use crate::reconfiguration::node_status::Capacity;
 use crate::replica::{Pressure, ReplicaStore, Room};
 
 /// The reserve is the limit divided by this.
@@ -20,6 +21,9 @@ const LIVE_PERCENT_MAX: u64 = 75;
 const ALL_PERCENT_MAX: u64 = 95;
 /// Tombstones are many when they take more than this percentage of the limit.
 const TOMBSTONES_PERCENT_MANY: u64 = 5;
+/// Above this percentage, or so many bytes, they are collected without the owners that are down.
+const TOMBSTONES_PERCENT_TOO_MANY: u64 = 8;
+const TOMBSTONE_BYTES_TOO_MANY: u64 = 256 << 20;
 /// Records and images stay below this percentage of the limit.
 const WITH_IMAGES_PERCENT_MAX: u64 = 125;
 
@@ -58,8 +62,9 @@ impl MemoryUse {
         (self.sum, self.by_partition) = (Share::default(), vec![Share::default(); partitions]);
     }
 
-    /// Updates the use of one replica. Its values are left out if a cache bounds them.
-    pub fn count(&mut self, partition: PartitionId, store: &ReplicaStore, has_cache: bool) {
+    /// Updates the use of one replica. Its values are left out if a cache bounds them. Returns whether the tombstones have
+    /// just become [too many](Self::has_too_many_tombstones).
+    pub fn count(&mut self, partition: PartitionId, store: &ReplicaStore, has_cache: bool) -> bool {
         let stats = store.stats();
         let bytes = stats.memory_bytes() - if has_cache { stats.cached_bytes } else { 0 };
         let (dead_bytes, hint_bytes) = (stats.tombstone_bytes(), stats.hint_bytes);
@@ -70,6 +75,27 @@ impl MemoryUse {
         self.sum.bytes = self.sum.bytes + bytes - before.bytes;
         self.sum.dead_bytes = self.sum.dead_bytes + dead_bytes - before.dead_bytes;
         self.sum.hint_bytes = self.sum.hint_bytes + hint_bytes - before.hint_bytes;
+        dead_bytes > before.dead_bytes
+            && self.has_too_many_tombstones()
+            && self.sum.dead_bytes + before.dead_bytes - dead_bytes <= self.tombstone_bytes_max()
+    }
+
+    /// Whether collection can no longer wait for an owner that is down.
+    pub fn has_too_many_tombstones(&self) -> bool {
+        self.sum.dead_bytes > self.tombstone_bytes_max()
+    }
+
+    fn tombstone_bytes_max(&self) -> u64 {
+        self.part(TOMBSTONES_PERCENT_TOO_MANY).min(TOMBSTONE_BYTES_TOO_MANY)
+    }
+
+    /// The memory of the records that stay, of which caches hold `evictable` bytes. Values take `value_bytes` besides.
+    pub fn capacity(&self, evictable: u64, value_bytes: u64) -> Capacity {
+        let max = Some(self.bytes_max).filter(|it| *it != u64::MAX);
+        Capacity {
+            used: (self.sum.bytes - self.sum.dead_bytes).saturating_sub(evictable),
+            max: max.map(|it| it.saturating_sub(value_bytes)),
+        }
     }
 
     /// What replicas may add, while the cache holds so many bytes.

@@ -5,9 +5,11 @@ use std::time::Duration;
 use crate::actor::{Instant, Now, Outbox};
 use crate::handoff::transfer::{Counters, Kind, Transfer};
 use crate::id::{PartitionId, Seat};
+use crate::rare::{Mark, switched_on};
 use crate::reconfiguration::node_status::{Progress, Report};
 use crate::wiring::ShardOut;
 use crate::wiring::shard::Shard;
+use crate::wiring::shard::cache::Cache;
 use crate::wiring::shard::valve::Valve;
 
 /// How often the replicas' size is reported while it changes.
@@ -71,7 +73,13 @@ impl Shard {
             progress.pending += u32::from(replica.is_pending());
             progress.strays += u32::from(replica.is_orphaned());
             progress.bytes += replica.stats().bytes;
+            progress.is_lagging |= replica.is_lagging();
         }
+        // The bytes of a group include the values that are only on disk, which `used` leaves out.
+        let evictable = if self.cache.is_some() { 0 } else { self.quotas.evictable_bytes() };
+        progress.memory =
+            self.memory.capacity(evictable, self.cache.as_ref().map_or(0, Cache::bytes));
+        progress.has_too_many_tombstones = self.memory.has_too_many_tombstones();
         let hinted = self.owned().hinted as usize;
         // These count, so that a check after `wait --replicated` finds all suspects in the ring.
         let unlisted = self.replicas().filter(|(_, it)| it.has_unlisted_suspects()).count();
@@ -139,7 +147,11 @@ impl Shard {
         } else if is_due || self.has_moved {
             self.has_moved = false;
             self.said.bytes_at = None;
-            let progress = self.progress();
+            let mut progress = self.progress();
+            progress.has_too_many_tombstones |= cfg!(feature = "simulation")
+                && self.ring.as_ref().is_some_and(|ring| ring.has_generations())
+                && self.coordinator.sees_a_peer_down()
+                && switched_on(Mark::EvictedEarly);
             if progress != self.said.progress {
                 self.said.progress = progress;
                 out.push(ShardOut::Report(Report::Progress(progress)));

@@ -31,7 +31,15 @@ struct Share {
 impl Quotas {
     /// The quotas of `apps`, of which nothing is used.
     pub fn new(apps: &Apps, shards: u8) -> Self {
-        let (quotas, caches) = (apps.quotas(), apps.cache_prefixes());
+        let (mut quotas, caches) = (apps.quotas(), apps.cache_prefixes());
+        // The caches without a quota are one more group, so that their bytes are known too.
+        let has_quota = |cache: &&Bytes| {
+            let mut all = quotas.iter().flat_map(|it| &it.prefixes);
+            all.any(|prefix| prefix.starts_with(cache) || cache.starts_with(prefix))
+        };
+        let prefixes: Vec<_> =
+            caches.iter().filter(|it| !has_quota(it)).map(|it| it.to_vec()).collect();
+        quotas.extend((!prefixes.is_empty()).then_some(Quota { prefixes, bytes_max: u64::MAX }));
         let is_cached = |prefix: &&Vec<u8>| {
             let after = caches.partition_point(|cache| cache <= *prefix);
             after.checked_sub(1).is_some_and(|at| prefix.starts_with(&caches[at]))
@@ -61,6 +69,11 @@ impl Quotas {
     pub fn excess(&self) -> Option<(usize, u64)> {
         let group = *self.over.iter().find(|group| !self.shares[**group].evicted.is_empty())?;
         Some((group, self.shares[group].bytes - self.shares[group].bytes_max + 1))
+    }
+
+    /// The bytes of all caches.
+    pub fn evictable_bytes(&self) -> u64 {
+        self.shares.iter().filter(|it| !it.evicted.is_empty()).map(|it| it.bytes).sum()
     }
 
     /// The prefixes of a cache.

@@ -26,6 +26,7 @@ use crate::ring::{Ring, Tenure};
 use crate::storage::PersistedPlace;
 use crate::wiring::shard::quotas::Quotas;
 use crate::wiring::shard::shelves::{Estate, Estates};
+use crate::wiring::shard::sweeps::Sweeps;
 use crate::wiring::shard::{Shard, Step};
 use crate::wiring::{ShardIn, ShardOut, shard_of};
 
@@ -229,6 +230,7 @@ impl Shard {
         let count = self.partitions.count() as usize;
         (self.replicas, self.armed) = (Vec::with_capacity(count), vec![None; count]);
         self.timers.clear();
+        self.sweeps = Sweeps::new(count);
         self.own_misses.clear();
         self.ticks.regroup();
         self.memory.regroup(count);

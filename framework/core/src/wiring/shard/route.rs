@@ -88,13 +88,11 @@ impl Shard {
             store.set_pressure(pressure);
             store.set_full(self.quotas.full());
             let is_paused = self.ring.as_ref().is_some_and(|ring| ring.is_paused());
-            let was_pending = is_paused && store.is_pending();
+            let (was_pending, was_lagging) = (is_paused && store.is_pending(), store.is_lagging());
             store.handle(now, input, &mut self.from_replica);
             self.has_moved |= is_paused && was_pending != store.is_pending();
-            self.memory.count(partition, store, self.cache.is_some());
-            self.quotas.count(store);
-            self.touch(partition);
-            self.arm(partition);
+            self.has_moved |= was_lagging != store.is_lagging();
+            self.note_replica(now, partition);
             self.route_replica(partition, out);
         }
     }
@@ -346,6 +344,7 @@ impl Shard {
                     out.push(ShardOut::Report(Report::Stranded(stranded)));
                     continue;
                 }
+                incoming::Out::Outnumbered(partition) => (partition, replica::In::Outnumbered),
                 incoming::Out::Ask { to, id, partition, wanted } => {
                     (partition, replica::In::TransferRequest { to, id, wanted })
                 }
@@ -405,6 +404,7 @@ fn is_about_moves(input: &replica::In) -> bool {
     match input {
         replica::In::Ring(_)
         | replica::In::Forgotten(_)
+        | replica::In::Outnumbered
         | replica::In::CaughtUp(_)
         | replica::In::Joined(_)
         | replica::In::RolledBack(_)

@@ -287,7 +287,7 @@ mod tests {
     #[test]
     fn after_a_gap_no_replica_vouches_for_its_records() {
         let mark = Watermark { epoch: Epoch(1), stamp: Stamp(5) };
-        let marks = Watermarks { fence: mark, complete: mark, collected: mark };
+        let marks = Watermarks { fence: mark, complete: mark, collected: mark, ..Watermarks::NONE };
         let mut heritage = Heritage { marks, ..Heritage::default() };
         (heritage.provenance.generation, heritage.provenance.deleted_below) = (Epoch(1), mark);
         let (partitions, partition) = (Partitions::new(2).unwrap(), PartitionId(1));

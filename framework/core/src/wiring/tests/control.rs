@@ -44,6 +44,9 @@ impl World {
 fn settings(kept: paxos::State) -> ControlSettings {
     let ring = sample::ring(&NODES);
     ControlSettings {
+        housekeeping: Default::default(),
+        is_ephemeral: false,
+        hears_of_deletions: false,
         me: ring.member(seat("a")).unwrap().clone(),
         founding: ClusterId(1),
         definitions: Default::default(),

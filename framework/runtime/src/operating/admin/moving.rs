@@ -1,11 +1,13 @@
 //! The routes that report readiness and the progress of a ring change, for operators and
 //! orchestrators.
 
+use std::time::Duration;
+
 use axum::Json;
 use axum::extract::State;
-use axum::http::StatusCode;
+use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
+use axum::routing::{get, post};
 use peer_ring_core::app::App;
 use peer_ring_core::handoff::transfer::{Transfer, Waits};
 use peer_ring_core::id::Seat;
@@ -15,8 +17,8 @@ use peer_ring_core::view::{PeerState, View};
 use serde_json::json;
 
 use super::api::{Moving, NodeProgress, TransferReport, WaitReason};
+use super::{parameter, refuse};
 use crate::handle::Handle;
-use crate::operating::readiness::NotYet;
 use crate::operating::stats::RingStats;
 
 /// The routes.
@@ -24,7 +26,9 @@ pub(super) fn router<A: App + Sync>() -> axum::Router<Handle<A>> {
     axum::Router::new()
         .route("/healthz", get(health))
         .route("/readyz", get(readiness))
+        .route("/can-serve", get(can_serve))
         .route("/safe-to-stop", get(safe_to_stop))
+        .route("/v1/reserve-stop", post(reserve_stop))
         .route("/v1/replicated", get(replicated))
         .route("/v1/transfers", get(transfers))
 }
@@ -54,11 +58,29 @@ async fn safe_to_stop<A: App + Sync>(State(handle): State<Handle<A>>) -> Respons
     answer("safe", handle.safe_to_stop().await)
 }
 
+async fn can_serve<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
+    match handle.shared.disk_trouble() {
+        Some(trouble) => not_so("serves", &trouble),
+        None => answer("serves", handle.can_serve()),
+    }
+}
+
+async fn reserve_stop<A: App + Sync>(State(handle): State<Handle<A>>, uri: Uri) -> Response {
+    match parameter(&uri, "seconds").map_or(Ok(60), str::parse) {
+        Ok(seconds @ 1..=3_600) => {
+            answer("safe", handle.reserve_stop(Duration::from_secs(seconds)).await)
+        }
+        Ok(_) | Err(_) => {
+            refuse(StatusCode::BAD_REQUEST, "bad_parameter", "seconds: give 1 to 3600")
+        }
+    }
+}
+
 async fn replicated<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
     answer("replicated", handle.replicated().await)
 }
 
-fn answer(what: &str, is_so: Result<(), NotYet>) -> Response {
+fn answer(what: &str, is_so: Result<(), impl ToString>) -> Response {
     match is_so {
         Ok(()) => Json(json!({ what: true })).into_response(),
         Err(why) => not_so(what, &why),

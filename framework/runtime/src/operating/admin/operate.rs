@@ -9,9 +9,11 @@ use axum::routing::{get, post};
 use peer_ring_core::app::App;
 use peer_ring_core::id::{Epoch, NamespaceId, NodeName};
 use peer_ring_core::key::Partitions;
-use peer_ring_core::reconfiguration::policy::{Change, Order, OrderRefused, Past, Plan, Stuck};
+use peer_ring_core::reconfiguration::policy::{
+    Change, HeldBack, Order, OrderRefused, Past, Plan, Stuck,
+};
 use peer_ring_core::ring::Ring;
-use peer_ring_core::ring::report::Load;
+use peer_ring_core::ring::report::{Load, lopsided};
 use peer_ring_core::view::{PeerState, View};
 
 use super::api::{
@@ -19,7 +21,7 @@ use super::api::{
     RecoverOrder, RingHistory, SuspectList,
 };
 use super::repair::repair;
-use super::{no_ring, percent_decoded, refuse};
+use super::{no_ring, parameter, percent_decoded, refuse};
 use crate::handle::Handle;
 use crate::operating::orders::OrderError;
 
@@ -70,13 +72,19 @@ async fn plan<A: App + Sync>(State(handle): State<Handle<A>>, uri: Uri) -> Respo
     }
 }
 
-async fn apply<A: App + Sync>(State(handle): State<Handle<A>>, body: Bytes) -> Response {
+async fn apply<A: App + Sync>(State(handle): State<Handle<A>>, uri: Uri, body: Bytes) -> Response {
     let body = if body.is_empty() { &b"{}"[..] } else { &body[..] };
     let order = serde_json::from_slice::<ApplyOrder>(body).map_err(|error| error.to_string());
     let (epoch, wanted) = match order.and_then(|it| Ok((it.epoch.map(Epoch), it.wanted()?))) {
         Ok(order) => order,
         Err(problem) => return bad_request(&problem),
     };
+    if let Wanted::Members(change) = &wanted
+        && let Ok(Some(misfit)) = handle.misfit(change.clone()).await
+        && !is_forced(&uri)
+    {
+        return does_not_fit(&misfit);
+    }
     let warnings = preview(&handle, &wanted).await.map(|plan| plan.warnings).unwrap_or_default();
     let order = match wanted {
         Wanted::Members(change) => Order::Apply { epoch, change },
@@ -104,7 +112,10 @@ async fn preview<A: App + Sync>(
     Ok(match wanted {
         Wanted::Members(change) => {
             let plan = handle.plan(change.clone()).await?;
-            change_plan(&plan, warnings(handle.name(), &handle.view(), change, &plan))
+            let mut warnings = warnings(handle.name(), &handle.view(), change, &plan);
+            warnings.extend(handle.misfit(change.clone()).await?.map(|it| it.to_string()));
+            warnings.extend(lopsided_after(handle, change, &plan).await);
+            change_plan(&plan, warnings)
         }
         Wanted::Partitions(partitions) => {
             let plan = handle.plan_partitions(*partitions).await?;
@@ -228,8 +239,46 @@ async fn history<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
     Json(RingHistory { history: history.iter().map(past_ring).collect() }).into_response()
 }
 
-async fn leave<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
-    ordered(&handle, Order::Leave).await
+async fn leave<A: App + Sync>(State(handle): State<Handle<A>>, uri: Uri) -> Response {
+    let warnings = match handle.shared.without_itself().await {
+        Some((_, Some(misfit))) if !is_forced(&uri) => return does_not_fit(&misfit),
+        Some((1.., _)) => vec![
+            "too few nodes are left: each record will have fewer copies than it is to have"
+                .to_owned(),
+        ],
+        Some((0, _)) | None => Vec::new(),
+    };
+    match handle.leave().await {
+        Ok(epoch) => Json(OrderDecided { epoch: epoch.0, warnings }).into_response(),
+        Err(error) => refused(&error),
+    }
+}
+
+fn is_forced(uri: &Uri) -> bool {
+    parameter(uri, "force") == Some("true")
+}
+
+fn does_not_fit(misfit: &HeldBack) -> Response {
+    let text =
+        format!("nothing was done: {misfit}; --force goes on anyway, and writes may then fail");
+    refuse(StatusCode::CONFLICT, "does_not_fit", &text)
+}
+
+/// The warning for a `plan` that overloads a zone.
+async fn lopsided_after<A: App + Sync>(
+    handle: &Handle<A>,
+    change: &Change,
+    plan: &Plan,
+) -> Option<String> {
+    let (statuses, ring) = (handle.statuses().await, handle.view().ring.clone()?);
+    let of = |load: &Load| {
+        let joining = statuses.iter().map(|it| &it.member).find(|it| it.name == load.name);
+        let member = ring.member(load.name.seat()).or(joining)?;
+        let weight =
+            change.weights.iter().find(|it| it.0 == load.name).map_or(member.weight, |it| it.1);
+        Some((member.zone.as_deref(), weight.into(), load.owned as u64))
+    };
+    lopsided(plan.after.iter().filter_map(of))
 }
 
 async fn has_left<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {

@@ -48,7 +48,9 @@ impl<'a> Follow<'a> {
             | TurnInput::Control(
                 ControlIn::Order { .. } | ControlIn::Finalize { .. } | ControlIn::Persisted(_),
             )
-            | TurnInput::Control(ControlIn::AcceptSuspects { .. } | ControlIn::Unkept(_))
+            | TurnInput::Control(
+                ControlIn::AcceptSuspects { .. } | ControlIn::Unkept(_) | ControlIn::Disk(_),
+            )
             | TurnInput::NextView(_)
             | TurnInput::Wake(_) => false,
         };

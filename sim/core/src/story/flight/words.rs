@@ -145,6 +145,7 @@ impl<'a> Words<'a> {
                 format!("operator {} orders: {order:?}", caller.0)
             }
             ControlIn::Persisted(number) => format!("kept on disk: all up to {number}"),
+            ControlIn::Disk(disk) => format!("the data directory has {} bytes", disk.used),
             ControlIn::Unkept(true) => "the disk takes no records".to_owned(),
             ControlIn::Unkept(false) => "the disk takes records again".to_owned(),
         }
@@ -264,7 +265,9 @@ impl<'a> Words<'a> {
 
     fn report(&self, report: &Report) -> String {
         match report {
-            Report::Progress(Progress { epoch, pending, strays, bytes, under_replicated }) => {
+            Report::Progress(Progress {
+                epoch, pending, strays, bytes, under_replicated, ..
+            }) => {
                 format!(
                     "under ring {epoch}: {pending} replicas pending, {strays} strays, {bytes} \
                      bytes, {under_replicated} partitions under-replicated"

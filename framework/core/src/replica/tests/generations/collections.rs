@@ -61,7 +61,12 @@ pub(super) fn past(stamp: u64) -> Watermark {
 }
 
 pub(super) fn collected(stamp: u64) -> Watermarks {
-    Watermarks { fence: past(stamp), complete: past(stamp), collected: past(stamp) }
+    Watermarks {
+        fence: past(stamp),
+        complete: past(stamp),
+        collected: past(stamp),
+        ..Watermarks::NONE
+    }
 }
 
 #[test]
@@ -111,7 +116,7 @@ fn an_heir_vouches_for_the_collections_of_its_checkpoint() {
     let [own, later] = [20, 40].map(|it| Watermark::past(freshness(it)));
     for has_gap in [false, true] {
         let mut world = World::agreed();
-        let marks = Watermarks { fence: later, complete: own, collected: Watermark::NONE };
+        let marks = Watermarks { fence: later, complete: own, ..Watermarks::NONE };
         world.store.collector.marks = marks;
         if has_gap {
             world.skip_batches();
