@@ -44,6 +44,20 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has no ring"
+      - alert: PeerRingNoMajority
+        expr: peer_ring_partitions_without_majority > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} reaches no majority of the owners of {{ $value }} partitions"
+          page: most-nodes-are-lost
+      - alert: PeerRingChangeHeldBack
+        expr: peer_ring_ring_held_back == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} holds back an eviction or a join that would do harm; `peer-ring status` says why"
+          page: a-node-died
       - alert: PeerRingLinkDown
         expr: peer_ring_link_up{lane="foreground"} == 0
         for: 2m
@@ -52,7 +66,7 @@ groups:
           summary: "{{ $labels.instance }} has no link to {{ $labels.peer }}"
           page: a-node-died
       - alert: PeerRingCopiesMissing
-        expr: peer_ring_partitions_under_replicated + peer_ring_replicas_pending > 0
+        expr: peer_ring_copies_missing + peer_ring_partitions_under_replicated + peer_ring_replicas_pending > 0
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -69,6 +83,20 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has used 80 % of its memory limit"
+          page: grow
+      - alert: PeerRingTombstonesPileUp
+        expr: peer_ring_tombstones_bytes > 0.2 * (peer_ring_memory_bytes_max > 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has tombstones in a fifth of its memory"
+          page: a-node-died
+      - alert: PeerRingDiskShort
+        expr: peer_ring_disk_bytes > 0.8 * (peer_ring_disk_bytes_max > 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has used 80 % of the room on its disk"
           page: grow
       - alert: PeerRingRequestsSlow
         expr: rate(peer_ring_requests_slow_total[5m]) > 0.01 * rate(peer_ring_request_seconds_count[5m])
