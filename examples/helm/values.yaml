@@ -3,7 +3,7 @@ image: peer-ring:latest
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# At least 3. Lower it by one at a time: see README.md.
+# At least 3.
 replicas: 3
 
 # The secret with certificates and users. With null there is no TLS, and everybody has every right.

@@ -1,5 +1,5 @@
 # What a node may ask Kubernetes: which addresses stand behind services of its own namespace, and
-# nothing else. `list` and `watch` cannot be narrowed to one name.
+# how many pods its set is to have. `list` and `watch` cannot be narrowed to one name.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -13,6 +13,10 @@ rules:
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [list, watch]
+  - apiGroups: [apps]
+    resources: [statefulsets/scale]
+    resourceNames: [peer-ring]
+    verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

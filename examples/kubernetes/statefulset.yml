@@ -72,7 +72,8 @@ spec:
       # Kubernetes would make up variables that begin like ours.
       enableServiceLinks: false
       # More than the wait before the stop, and twice stop.grace_ms and 5 s for the stop itself.
-      terminationGracePeriodSeconds: 90
+      # A node that leaves first, because the set shrinks, gets ten minutes on top.
+      terminationGracePeriodSeconds: 690
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532

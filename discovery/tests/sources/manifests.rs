@@ -67,14 +67,17 @@ fn the_manifests_fit_kubernetes_and_each_other() {
 }
 
 #[test]
-fn a_node_may_list_and_watch_endpoint_slices_and_nothing_else() {
+fn a_node_may_list_and_watch_endpoint_slices_and_read_the_size_of_its_set_and_nothing_else() {
     let account: ServiceAccount = typed("rbac.yml", "ServiceAccount", "peer-ring");
     let role: Role = typed("rbac.yml", "Role", "peer-ring");
     let binding: RoleBinding = typed("rbac.yml", "RoleBinding", "peer-ring");
     let set: StatefulSet = typed("statefulset.yml", "StatefulSet", "peer-ring");
 
     let rules = role.rules.unwrap();
-    let [rule] = &rules[..] else { panic!("{rules:?}") };
+    let [rule, size] = &rules[..] else { panic!("{rules:?}") };
+    assert_eq!(size.resources, Some(vec!["statefulsets/scale".to_owned()]));
+    assert_eq!(size.resource_names, Some(vec![set.metadata.name.clone().unwrap()]));
+    assert_eq!(size.verbs, ["get"]);
     assert_eq!(rule.api_groups, Some(vec!["discovery.k8s.io".to_owned()]));
     assert_eq!(rule.resources, Some(vec!["endpointslices".to_owned()]));
     assert_eq!(rule.verbs, ["list", "watch"]);

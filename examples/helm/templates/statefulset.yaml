@@ -41,8 +41,8 @@ spec:
       # Kubernetes would make up variables that begin like ours.
       enableServiceLinks: false
       # More than the wait before the stop, and twice stop.grace_ms and 5 s for the stop itself.
-      # A node that leaves first gets the default of ring.leave_timeout_ms on top.
-      terminationGracePeriodSeconds: {{ if $ring.leave_on_stop }}690{{ else }}90{{ end }}
+      # A node that leaves first, because the set shrinks, gets ten minutes on top.
+      terminationGracePeriodSeconds: 690
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
