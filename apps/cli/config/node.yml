@@ -226,7 +226,8 @@ ring:
   # How long the others wait for the node whose turn it is to propose a change.
   patience_ms: 1000
   # Whether an eviction or a join waits if it would leave fewer owners than replicas, or fill a node's
-  # memory or disk. `peer-ring status` then says why. false also lets such a `leave` or `apply` pass.
+  # memory or disk. `peer-ring status` then says why. false also lets a `leave` or `apply` pass
+  # that does not fit.
   hold_back: true
   # Whether members that are down are evicted as soon as there is a new node for each. So is one
   # without a data directory whose pod is deleted. Otherwise both wait for evict_after_ms.

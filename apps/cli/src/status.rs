@@ -244,11 +244,14 @@ impl StatusRow {
             ));
         }
         if self.copies_missing > 0 {
+            let count = thousands(self.copies_missing);
             lines.push(format!(
-                "missing copies: {}, according to {address}: their members do not answer; no majority in {}",
-                thousands(self.copies_missing),
-                partitions(self.partitions_without_majority)
+                "missing copies: {count}, according to {address}: their members do not answer"
             ));
+        }
+        if self.partitions_without_majority > 0 {
+            let count = partitions(self.partitions_without_majority);
+            lines.push(format!("no majority: {count}, according to {address}"));
         }
         let soon = (UNIX_EPOCH.elapsed().unwrap_or_default() + EXPIRY_WARNING).as_secs();
         if let Some(at) = self.certificate_expires_at.filter(|at| *at < soon) {

@@ -43,8 +43,8 @@ pub struct WaitArgs {
     /// Number of seconds for which the condition must hold without interruption.
     #[arg(long, value_name = "SECONDS", value_parser = span, default_value = "0")]
     steady: Duration,
-    /// For how long --safe-to-stop reserves the right to stop, an hour at most. 0 only asks.
-    #[arg(long, value_name = "SECONDS", value_parser = span, default_value = "60", conflicts_with = "replicated")]
+    /// For how long --safe-to-stop reserves the right to stop, an hour at most. 0 only asks, and disregards the reservations of others.
+    #[arg(long, value_name = "SECONDS", value_parser = reservation, default_value = "60", conflicts_with = "replicated")]
     reserve: Duration,
     #[command(flatten)]
     whom: NodeAddressArgs,
@@ -159,9 +159,14 @@ async fn ask(
     }
 }
 
+fn reservation(text: &str) -> Result<Duration, String> {
+    let span = span(text).map_err(|why| why.to_string())?;
+    if span > Duration::from_secs(3_600) { Err("an hour at most".to_owned()) } else { Ok(span) }
+}
+
 /// As [`ask`], and takes a reservation.
 async fn reserve(options: &WaitArgs) -> Result<Option<String>, CommandFailure> {
-    let path = format!("/v1/reserve-stop?seconds={}", options.reserve.as_secs().clamp(1, 3_600));
+    let path = format!("/v1/reserve-stop?seconds={}", options.reserve.as_secs().max(1));
     let answer = options.whom.client().order("POST", &path, "").await;
     match answer.map_err(AskError::into_failure)? {
         NodeAnswer { status: 503, body } => {

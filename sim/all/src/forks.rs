@@ -4,6 +4,7 @@
 //! before an upgrade is finalised.
 
 mod former;
+mod lapses;
 mod story;
 
 use std::time::Duration;
@@ -17,7 +18,9 @@ use crate::Told;
 use story::{LONG, NODES, Story};
 
 /// Each story, which takes a seed, with the planted bug that it shows.
-pub const STORIES: [(&str, Tell); 23] = [
+pub const STORIES: [(&str, Tell); 25] = [
+    ("the-lapsed-count", lapses::returns_after_a_collection),
+    ("plain-records-do-not-wait", lapses::has_the_only_copy),
     ("goes-on-without-a-late-owner", |seed| boots_late(Story::forked(seed, Protocols::OURS))),
     ("goes-on-without-a-late-owner", |seed| boots_late(Story::forked(seed, Protocols::WITH_LEVEL))),
     ("the-lost-bring-their-records", |seed| {

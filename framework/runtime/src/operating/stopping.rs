@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use peer_ring_core::app::App;
+use peer_ring_core::reconfiguration::node_status::Wants;
 use peer_ring_core::reconfiguration::policy::{HeldBack, Housekeeping, Stuck};
 use peer_ring_core::wiring::Control;
 use peer_ring_discovery::Source;
@@ -109,7 +110,16 @@ impl HandleState {
             }
             (Departure::Configured(timeout), _) => *timeout,
             (Departure::IfForGood(_), Some((0, None))) => HANDOFF_MAX,
-            (Departure::IfForGood(_), _) => return,
+            (Departure::IfForGood(_), _) => {
+                tokio::select! {
+                    biased;
+                    _ = tokio::time::timeout(HANDOFF_MAX, self.until_no_other_leaves()) => {}
+                    _ = self.until_stuck() => {}
+                }
+                return tracing::info!(
+                    "this node stops without leaving: too few others would stay"
+                );
+            }
         };
         tracing::info!(?timeout, "leaving");
         tokio::select! {
@@ -118,6 +128,18 @@ impl HandleState {
             stuck = self.until_stuck(), if matches!(departure, Departure::IfForGood(_)) => {
                 tracing::warn!("this node stops without leaving: {stuck}");
             }
+        }
+    }
+
+    /// Waits for the members that are handing off. They cannot while this one is down.
+    async fn until_no_other_leaves(&self) {
+        let one_leaves = |control: &Control| {
+            let (known, ring) = (control.reconfigurator().known(), control.view().ring.as_ref());
+            let members = ring.iter().flat_map(|ring| ring.members());
+            members.filter_map(|it| known.present(it.seat())).any(|it| it.wants == Wants::Leave)
+        };
+        while *self.has_begun.borrow() && look(&self.control, one_leaves).await == Some(true) {
+            tokio::time::sleep(CHECK_EVERY / 10).await;
         }
     }
 

@@ -229,6 +229,22 @@ async fn a_node_without_a_directory_hands_off_when_it_stops_if_enough_others_sta
 }
 
 #[actix_rt::test]
+async fn a_node_that_cannot_hand_off_stops_only_after_the_one_that_does() {
+    let mut nodes = start_all(&configs(4)).await;
+    join_all(nodes.iter().map(replicated)).await;
+    let (first, second) = (nodes.pop().unwrap(), nodes.pop().unwrap());
+    let stop_second = async {
+        while second.handle().replicated().await.is_ok() {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+        second.stop().await;
+    };
+    futures::join!(first.stop(), stop_second);
+    assert_eq!(nodes[0].handle().view().ring.as_ref().unwrap().members().len(), 3);
+    nodes[0].ask(put("a", "b")).await.unwrap();
+}
+
+#[actix_rt::test]
 async fn with_two_of_three_nodes_down_a_quorum_write_says_how_many_acknowledged() {
     let mut nodes = start_all(&configs(3)).await;
     nodes.pop().unwrap().stop().await;
