@@ -86,7 +86,8 @@ pub struct Order {
 pub struct PersistedPlace {
     /// Whether it was an owner.
     pub is_owner: bool,
-    /// The replica counts for which it had caught up as an owner.
+    /// The replica counts for which it had caught up as an owner. If it was none, it had [lapsed](crate::ring::Ring::is_lapsed)
+    /// since.
     pub caught_up: ReplicaCounts,
     /// The replica counts for which it had joined, if it was a target.
     pub joined: ReplicaCounts,

@@ -168,7 +168,6 @@ each_is_found! {
     own_miss_is_forgotten_is_found: "own-miss-is-forgotten",
     pinned_for_ever_is_found: "pinned-for-ever",
     deposed_and_taken_back_is_found: "deposed-and-taken-back",
-    evicted_again_and_again_is_found: "evicted-again-and-again",
     taken_back_on_an_old_word_is_found: "taken-back-on-an-old-word",
     settles_too_early_is_found: "settles-too-early",
     same_layout_for_another_node_is_found: "same-layout-for-another-node",

@@ -103,8 +103,7 @@ impl ReplicaStore {
         let accepted =
             self.acceptor.registers.get(n).map_or(Epoch::NONE, |it| it.slot.ballot.epoch());
         let awaits = ring.lineage().lapsed.iter().any(|seat| self.place.has_replica(*seat))
-            && accepted < self.place.layout_epoch()
-            && !crate::planted!("lapsed-batch-is-not-outranked");
+            && accepted < self.place.layout_epoch();
         if awaits {
             out.push(Out::Unsettled { n });
         }

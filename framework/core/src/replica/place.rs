@@ -14,7 +14,7 @@
 //! leading under the immediately following ring, since no other node can have led in between.
 //!
 //! A [lapsed](Ring::is_lapsed) member is unnamed too. Its replicas **retain** what they had acknowledged, so they recover from
-//! one source. A restart forgets that.
+//! one source.
 //!
 //! A replica whose node restarts with its records resumes its previous state.
 //!
@@ -102,11 +102,17 @@ impl ReplicaPlace {
             (false, false) => Role::Target,
             (false, true) => Role::Outsider,
         };
-        (self.caught_up, self.joined) = (caught_up, joined);
+        let none = ReplicaCounts::NONE;
+        (self.caught_up, self.retained) =
+            if is_owner { (caught_up, none) } else { (none, caught_up) };
+        self.joined = joined;
     }
 
     /// The state to persist.
     pub fn persisted(&self) -> PersistedPlace {
+        if self.retains() {
+            return PersistedPlace { caught_up: self.retained, ..PersistedPlace::default() };
+        }
         let is_early = crate::planted!("complete-before-it-is") && self.wants().recover;
         let caught_up = if is_early { ReplicaCounts::ALL } else { self.caught_up };
         PersistedPlace {
@@ -146,7 +152,7 @@ impl ReplicaPlace {
         };
         let kept = if crate::planted!("trusted-at-once") { ReplicaCounts::ALL } else { kept };
         let is_owner = matches!(self.role, Role::Owner { .. });
-        self.retained = match self.is_on_owners_seat() && before.is_some() {
+        self.retained = match self.is_on_owners_seat() {
             true if is_owner => self.retained.without(not_its),
             true => self.retained.without(not_its).and(kept),
             false => ReplicaCounts::NONE,

@@ -10,7 +10,7 @@ use crate::Told;
 
 const SETTLED: Duration = Duration::from_secs(20);
 
-/// The hash is deleted without the third node. That lapses, and returns when no tombstone is left.
+/// The hash is deleted without the third node. That lapses, and no tombstone is left.
 fn lapse(story: &mut Story) {
     let [first, _, third] = NODES;
     story.world.crash(third);
@@ -22,19 +22,31 @@ fn lapse(story: &mut Story) {
     story.world.fill_memory(first, false);
     story.pass(SETTLED);
     assert_eq!(story.world.stats(first).tombstones, 0, "they are collected");
-    story.world.start(third);
-    story.pass(SETTLED);
 }
 
-/// The third node brings nothing back, and makes a majority with the second.
+/// The third node brings nothing back, and makes a majority with the second. With some seeds it restarts before it has compared.
 pub fn returns_after_a_collection(seed: u64) -> Result<(), Violation> {
-    let mut story = Story::new(seed, Protocols::WITH_LEVEL);
+    let (mut story, [first, second, third]) = (Story::new(seed, Protocols::WITH_LEVEL), NODES);
     lapse(&mut story);
-    let records = NODES.map(|node| story.world.stats(node).records);
-    story.world.crash(NODES[0]);
-    story.at = NODES[2];
+    story.world.crash(first);
+    story.world.start(third);
+    if seed % 3 > 0 {
+        let end = story.world.now().at + SETTLED;
+        let has_lapsed =
+            |story: &Story| story.world.ring().is_some_and(|it| !it.lineage().lapsed.is_empty());
+        while story.world.now().at < end
+            && (story.world.recovering() == 0 || seed % 3 == 2 && has_lapsed(&story))
+        {
+            story.pass(Duration::from_micros(100));
+        }
+        story.world.crash(third);
+        story.world.start(third);
+    }
+    story.pass(SETTLED);
+    let records = [second, third].map(|node| story.world.stats(node).records);
+    story.at = third;
     match story.ask("HLEN {0}h") {
-        Some(count) if count == Told::word(0) && records == [records[0]; 3] => Ok(()),
+        Some(count) if count == Told::word(0) && records[0] == records[1] => Ok(()),
         count => {
             Err(Violation::new("fork", format!("HLEN is {count:?}, and they hold {records:?}")))
         }
@@ -53,6 +65,8 @@ pub fn has_the_only_copy(seed: u64) -> Result<(), Violation> {
     [first, second].into_iter().for_each(|node| story.world.start(node));
     story.pass(Duration::from_secs(5));
     lapse(&mut story);
+    story.world.start(third);
+    story.pass(SETTLED);
     match story.ask("GET {0}q1") {
         Some(Told::Word(_)) => Ok(()),
         other => Err(Violation::new("fork", format!("the plain write is {other:?}"))),

@@ -170,6 +170,7 @@ impl World {
     pub(super) fn look_at_order(&mut self, node: NodeIndex, order: &Order) {
         for change in &order.changes {
             if let Change::Place(partition, place) = change
+                && place.is_owner
                 && !place.caught_up.is_none()
                 && self.generation() == 0
                 && !self.replica(node, *partition).is_some_and(|it| it.has_caught_up())

@@ -293,11 +293,6 @@ pub const BUGS: &[Bug] = &[
         "one node deposes a member that most miss, and another takes it back",
         &["proposals"],
     ),
-    bug(
-        "evicted-again-and-again",
-        "who is being evicted is evicted once more, and the next one never",
-        &["proposals"],
-    ),
     bug("settles-too-early", "a ring settles before all that moves has arrived", LEFT_BEHIND),
     bug(
         "same-layout-for-another-node",

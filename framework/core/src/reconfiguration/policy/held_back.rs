@@ -32,7 +32,7 @@ pub enum HeldBack {
     },
     /// A node has no room for what it would own.
     #[error(
-        "{name} would need about {needed} bytes of {resource}, and has room for {room}; add a node{}, or give it more {resource}",
+        "{name} would need about {needed} bytes of {resource}, and may hold {room}; add a node{}, or give it more {resource}",
         .zone.as_ref().map(|zone| format!(" in zone {zone}")).unwrap_or_default()
     )]
     #[non_exhaustive]

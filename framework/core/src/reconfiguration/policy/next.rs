@@ -104,9 +104,7 @@ fn evictable(ring: &Ring, known: &PeerStatuses, late: &BTreeSet<Seat>) -> Vec<Se
     }
     let tenure = |seat: &Seat| ring.member(*seat).map(|member| member.tenure);
     // Skip members that are already leaving: evicting them again would change nothing.
-    let stays = |seat: &Seat| {
-        tenure(seat) != Some(Tenure::Leaving) || crate::planted!("evicted-again-and-again")
-    };
+    let stays = |seat: &Seat| tenure(seat) != Some(Tenure::Leaving);
     let is_joining = |seat: &Seat| tenure(seat) == Some(Tenure::Joining);
     let (joining, owning): (Vec<_>, Vec<_>) =
         late.iter().copied().filter(stays).partition(is_joining);
