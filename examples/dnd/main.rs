@@ -114,6 +114,8 @@ async fn main() -> anyhow::Result<()> {
     // Votes are in memory only, and no record is agreed.
     let mut housekeeping = Housekeeping::default();
     housekeeping.recovers_by_itself = true;
+    // One node is enough for a write, so a dead peer is forgotten however few stay.
+    housekeeping.holds_back = false;
     let builder = Node::builder().config(config).housekeeping(housekeeping);
     let node = builder.discovery(Addresses::new(contacts)).app(Store).launch()?;
     let routes = Router::new()
