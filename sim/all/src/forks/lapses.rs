@@ -30,7 +30,7 @@ pub fn returns_after_a_collection(seed: u64) -> Result<(), Violation> {
     lapse(&mut story);
     story.world.crash(first);
     story.world.start(third);
-    if seed % 3 > 0 {
+    if !seed.is_multiple_of(3) {
         let end = story.world.now().at + SETTLED;
         let has_lapsed =
             |story: &Story| story.world.ring().is_some_and(|it| !it.lineage().lapsed.is_empty());
