@@ -37,7 +37,7 @@ use crate::reconfiguration::node_status::{
 };
 use crate::reconfiguration::paxos::{self, Progress as Proposed, Proposer, Voter};
 use crate::reconfiguration::policy::{
-    self, Change, History, Housekeeping, OrderRefused, Past, PeerStatuses, Plan, Target,
+    self, Change, History, Housekeeping, OrderRefused, Past, PeerStatuses, Plan,
 };
 use crate::reconfiguration::witness::{Reading, Witness};
 use crate::replica::ReplicaCounts;
@@ -67,8 +67,8 @@ pub struct Reconfigurator {
     /// Whether discovery loses a node only when it is deleted, and the members that it has lost.
     hears_of_deletions: bool,
     deleted: BTreeSet<Seat>,
-    /// The last change that was held back, and until when that is not reviewed.
-    held: Option<(Target, Instant)>,
+    /// That of the change of members that is due.
+    review: Option<housekeeping::Review>,
     voter: Voter,
     proposer: Proposer,
     witness: Witness,
@@ -150,7 +150,7 @@ impl Reconfigurator {
             housekeeping,
             hears_of_deletions,
             deleted: BTreeSet::new(),
-            held: None,
+            review: None,
             voter: Voter::new(seat, me.vote, kept),
             proposer: Proposer::new(seat, start_of(founding, me.id)),
             witness: Witness { own, ..Witness::default() },

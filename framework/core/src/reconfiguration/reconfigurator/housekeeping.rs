@@ -12,12 +12,20 @@ use crate::ring::{Member, Ring, Tenure};
 /// How long a member with a data directory may be down before a new node takes its place. A restart takes less.
 const REPLACED_AFTER: Duration = Duration::from_secs(5);
 
+/// Whether a change that is due would do harm. Finding that out places all partitions, which is too slow for each input.
+#[derive(Debug)]
+pub(super) struct Review {
+    target: Target,
+    held_back: Option<HeldBack>,
+    until: Instant,
+}
+
 impl Reconfigurator {
     /// The change of members that is due and not made, in words, and why.
     #[must_use]
     pub fn held_back(&self) -> Option<(String, HeldBack)> {
-        let (ring, (target, _)) = self.ring().zip(self.held.as_ref())?;
-        let why = self.holds_back(ring, target)?;
+        let (ring, Review { target, held_back, .. }) = self.ring().zip(self.review.as_ref())?;
+        let why = held_back.clone()?;
         let names = |members: &[Member], seats: &[Seat]| {
             let named = members.iter().filter(|it| seats.contains(&it.seat()));
             Vec::from_iter(named.map(|it| it.name.as_str())).join(" and ")
@@ -61,19 +69,23 @@ impl Reconfigurator {
         self.housekeeping.holds_back.then(|| policy::held_back(ring, &self.known, target))?
     }
 
-    /// Whether the change to `target` does no harm. One that was `held` back is reviewed only when new sizes may have come.
+    /// Whether the change to `target` does no harm. The `last` review stands until new sizes may have come.
     pub(super) fn allows(
         &mut self,
         now: Now,
         ring: &Ring,
         target: &Target,
-        held: Option<(Target, Instant)>,
+        last: Option<Review>,
     ) -> bool {
-        self.held = held.filter(|(it, until)| it == target && now.tick < *until).or_else(|| {
-            self.holds_back(ring, target)?;
-            Some((target.clone(), now.tick + STATUS_PAUSE))
-        });
-        self.held.is_none()
+        let review =
+            last.filter(|it| it.target == *target && now.tick < it.until).unwrap_or_else(|| {
+                Review {
+                    target: target.clone(),
+                    held_back: self.holds_back(ring, target),
+                    until: now.tick + STATUS_PAUSE,
+                }
+            });
+        self.review.insert(review).held_back.is_none()
     }
 
     /// How long the member on `seat` may be down if its place is wanted, or it is deleted; `None` if neither is so.

@@ -134,7 +134,7 @@ impl Reconfigurator {
             self.outnumbered = self.outnumbered.max(count);
         }
         self.proposer.give_up();
-        (self.noticed, self.held) = (None, None);
+        (self.noticed, self.review) = (None, None);
         self.deleted.retain(|seat| ring.member(*seat).is_some());
         (self.adopted, self.gone) = Default::default();
         self.targets = ring.target_seats();

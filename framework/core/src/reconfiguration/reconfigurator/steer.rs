@@ -152,7 +152,7 @@ impl Reconfigurator {
 
     /// The next change, and how long it must remain the same before it is proposed.
     fn next(&mut self, now: Now) -> Option<(What, Duration)> {
-        let held = self.held.take();
+        let review = self.review.take();
         if self.is_sidecar() {
             return None;
         }
@@ -202,7 +202,7 @@ impl Reconfigurator {
                     ChangeMode::Automatic | ChangeMode::Manual => target.without_joins(),
                 };
                 let changes = late.iter().any(|seat| target.evicted.contains(seat))
-                    && self.allows(now, ring, &target, held);
+                    && self.allows(now, ring, &target, review);
                 return changes.then_some((What::Next(Next::Begin(target)), Duration::ZERO));
             }
             return None;
@@ -220,7 +220,7 @@ impl Reconfigurator {
         }
         let target = self.automatic_target(ring);
         let waits = policy::waits(ring, &self.known, &target, &self.settings);
-        (!target.is_empty() && waits.is_none() && self.allows(now, ring, &target, held))
+        (!target.is_empty() && waits.is_none() && self.allows(now, ring, &target, review))
             .then_some((What::Next(Next::Begin(target)), settle_delay))
             .or(step)
     }
