@@ -125,7 +125,9 @@ async fn run(loaded: Loaded, loader: Option<Loader>) -> Result<Exit, CommandFail
     reload_on(hangups, server.config());
     let server = serve(server, &mut signals).await?;
     let grace = Duration::from_millis(config.stop.grace_ms);
-    let may_leave = config.ring.leave_on_stop.unwrap_or(config.data.directory.is_none());
+    // A pod with a directory hands off too, if its set shrinks.
+    let is_pod = config.discovery.as_ref().is_some_and(|it| it.name() == "kubernetes");
+    let may_leave = config.ring.leave_on_stop.unwrap_or(is_pod || config.data.directory.is_none());
     stop(vec![server], signals, grace, config.ring.leave_timeout() * u32::from(may_leave)).await
 }
 

@@ -73,8 +73,9 @@ struct StatusRow {
     records_bytes: u64,
     requests_inflight: u64,
     replicas_pending: u64,
-    /// Copies of partitions on members that do not answer it, and the partitions that leaves without a majority.
+    /// Copies of partitions on members that do not answer it.
     copies_missing: u64,
+    /// Partitions of whose owners it reaches no majority.
     partitions_without_majority: u64,
     /// Partitions whose owners may be missing writes that this node acknowledged.
     partitions_under_replicated: u64,

@@ -41,7 +41,7 @@ pub struct RingSection {
     pub replace_at_once: bool,
     /// Whether tombstones that fill the memory are collected without a member that is down.
     pub collect_without_absent: bool,
-    /// Whether a node hands off its partitions before it shuts down. If unset, one without a data directory does.
+    /// Whether a node hands off its partitions before it shuts down. If unset, one that stops for good does.
     pub leave_on_stop: Option<bool>,
     /// The timeout for that handoff.
     pub leave_timeout_ms: u64,
