@@ -17,7 +17,7 @@ use crate::period::{Period, Unit};
 
 /// How long an idle budget is kept. A change that meets an expiry waits for the owners' clocks, and a
 /// key in use should never do so.
-const KEPT_FOR: Duration = Duration::from_secs(10);
+const KEPT_FOR_MS: u64 = 10_000;
 
 /// The app that keeps the budgets. Every member of the cluster must run it.
 #[derive(Clone, Copy, Debug, Default)]
@@ -156,7 +156,8 @@ impl Command {
             answer
         };
         let answers = self.actions.iter().map(apply).collect();
-        let expires = has_changed.then(|| budget.idle_at(last).after(KEPT_FOR));
+        let expires =
+            has_changed.then(|| budget.idle_at(last).after(Duration::from_millis(KEPT_FOR_MS)));
         (answers, expires.map(|expires| (Stored::First(budget), expires)))
     }
 }
@@ -178,7 +179,14 @@ impl App for Budgets {
     }
 
     fn handle(&mut self, records: &mut Records<'_>, command: Command) -> Self::Reply {
-        let (answers, written) = command.run(records.get_as(&command.budget), records.wall());
+        let wall = records.wall();
+        let (stored, wall) = match records.freshness(&command.budget) {
+            None => (None, wall),
+            Some((it, true)) if !it.is_expired(wall) => (records.get_as(&command.budget), wall),
+            // Some owner's clock has let it expire. Its time goes on from when it was whole, and waits for no other clock.
+            Some((it, _)) => (None, wall.max(Wall(it.expires.saturating_sub(KEPT_FOR_MS)))),
+        };
+        let (answers, written) = command.run(stored, wall);
         if let Some((stored, expires)) = written {
             records.put_as_until(&command.budget, &stored, Some(expires));
         }

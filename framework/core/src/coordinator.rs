@@ -194,6 +194,7 @@ impl Coordinator {
             node,
             actor,
             shards: 1,
+            proposers: Proposers::new(seat, node, actor, settings.hedge_after_max / 2),
             settings,
             has_sloppy_writes: apps.have_sloppy_writes(),
             cache_prefixes: apps.cache_prefixes(),
@@ -212,7 +213,6 @@ impl Coordinator {
             unconfirmed: Unconfirmed::new(seat),
             retiring: retire::Retiring::default(),
             sealed: Sealed::default(),
-            proposers: Proposers::new(seat, node, actor),
             from_proposers: Outbox::new(),
             tickets: Tickets::default(),
             contacts: Contacts::new(seat),
@@ -237,7 +237,13 @@ impl Coordinator {
 
     /// Replaces its limits. Commands in flight go on.
     pub(crate) fn set_settings(&mut self, settings: Settings) {
+        self.proposers.patience = settings.hedge_after_max / 2;
         self.settings = settings;
+    }
+
+    /// Its limits.
+    pub(crate) fn settings(&self) -> &Settings {
+        &self.settings
     }
 
     /// Expects from now on that the local replica may refuse a write that others acknowledge.

@@ -51,7 +51,8 @@ pub use digest::digest;
 pub use generation::Loss;
 pub use groups::Groups;
 pub use heritage::Heritage;
-pub use memory::{MemoryTable, Packed};
+pub(crate) use memory::{Grid, Latest, Part};
+pub use memory::{MemoryTable, Packed, PartedTable};
 pub use message::{
     ExecutedAndReplicated, Generation, In, Leader, Origin, Out, PageSource, TransferRequest, Wants,
 };
@@ -83,6 +84,9 @@ use pull::Pull;
 
 /// A listing counts as abandoned after it is idle for one to two times this interval.
 const LISTING_PAUSE: Duration = Duration::from_secs(5);
+
+/// A replica's buffers keep room for so many records between commands. A shard has hundreds of replicas.
+const BUFFERED_RECORDS_MAX: usize = 128;
 
 /// One partition's replica on this node.
 pub struct ReplicaStore {

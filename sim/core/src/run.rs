@@ -293,6 +293,10 @@ impl<'a, S: Subject> Runner<'a, S> {
         if self.plan.faults.iter().any(|it| it.fault.kind() == Kind::Delay) {
             self.drive_for(HEARD_WITHIN)?;
         }
+        // The owners still have the calls of a burst, until they hear that those are abandoned.
+        if self.plan.faults.iter().any(|it| it.fault.kind() == Kind::Burst) {
+            self.drive_for(self.plan.cluster.latency.longest() * 2)?;
+        }
         self.world.stop_ticks();
         let before = self.so_far();
         self.clients.recover(&mut self.world);

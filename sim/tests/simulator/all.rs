@@ -3,7 +3,6 @@
 use std::path::{Path, PathBuf};
 
 use peer_ring_sim::all::{BUGS, Product, STORIES};
-use peer_ring_sim::check::Class;
 use peer_ring_sim::plan::{Plan, Swarm};
 use peer_ring_sim::run::swarm::{self, Options};
 use peer_ring_sim::schedule::Schedule;
@@ -57,13 +56,7 @@ fn the_schedule_of_each_bug_is_silent_without_it() {
 #[ignore = "it builds the simulator anew; .ci/long runs it"]
 fn each_bug_is_found_by_the_swarm_and_by_its_schedule() {
     for (bug, claims) in BUGS {
-        let search = |first: &str| said(&[first, "1000", "--jobs", "1", "--planted", bug]);
-        let mut found = search("0");
-        // A few runs are slow without any bug.
-        while found.get(1).is_some_and(|it| ["prompt", "liveness"].contains(&it.as_str())) {
-            let seed: u64 = found[0].trim_start_matches("seed ").parse().unwrap();
-            found = search(&(seed + 1).to_string());
-        }
+        let found = said(&["0", "2000", "--jobs", "1", "--planted", bug]);
         assert!(found.get(1).is_some_and(|it| claims.contains(&it.as_str())), "{bug}: {found:?}");
         let shown = said(&["--replay", kept(bug).to_str().unwrap(), "--planted", bug]);
         assert!(claims.contains(&shown[0].as_str()), "{bug}: {shown:?}");
@@ -82,20 +75,5 @@ fn two_histories_are_never_merged() {
 fn each_story_shows_its_bug() {
     for (bug, _) in STORIES {
         assert_eq!(said(&["0", "10", "--forks", "--planted", bug])[1], "fork", "{bug}");
-    }
-}
-
-#[test]
-fn the_runs_that_are_kept_as_slow_still_are() {
-    let (product, folder) = (Product::default(), Path::new(env!("CARGO_MANIFEST_DIR")));
-    for file in std::fs::read_dir(folder.join("schedules/slow")).unwrap() {
-        let path = file.unwrap().path();
-        let plan = schedule::read(&product, &std::fs::read_to_string(&path).unwrap()).unwrap().plan;
-        let class = run::run(&product, &plan).violation.map(|it| it.class);
-        assert_eq!(
-            class,
-            Some(Class::Liveness),
-            "if {path:?} is silent, keep it among the silent ones"
-        );
     }
 }

@@ -47,12 +47,9 @@ fn each_bug_is_found_by_the_swarm_and_by_its_schedule() {
 
 #[test]
 #[ignore = "it builds the simulator anew; .ci/long runs it"]
-fn seven_hundred_seeds_are_silent_but_for_a_known_one() {
-    for (first, count) in [("0", "123"), ("124", "576")] {
-        let report = said(&[first, count, "--report"]);
-        assert_eq!((&*report[0], &*report[2]), (count, "-"), "{report:?}");
-    }
-    assert_eq!(said(&["123", "1"])[..2], ["seed 123", "prompt"], "QUEUES.md lists it");
+fn seven_hundred_seeds_are_silent() {
+    let report = said(&["0", "700", "--report"]);
+    assert_eq!((&*report[0], &*report[2]), ("700", "-"), "{report:?}");
 }
 
 #[test]

@@ -43,9 +43,13 @@ pub struct Receipt {
 impl Receipt {
     /// The receipt of a command whose deadline is `left` away.
     pub(crate) fn new(ticket: Ticket, reply: &Bytes, left: Duration) -> Self {
-        let reply = (reply.len() <= REPLY_BYTES_MAX).then(|| reply.clone());
+        let reply = Self::has_room_for(reply).then(|| reply.clone());
         let keep_ms = u32::try_from(left.saturating_add(MARGIN).as_millis()).unwrap_or(u32::MAX);
         Self { ticket, reply, keep_ms }
+    }
+
+    pub(crate) fn has_room_for(reply: &[u8]) -> bool {
+        reply.len() <= REPLY_BYTES_MAX
     }
 }
 

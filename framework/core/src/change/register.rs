@@ -15,6 +15,8 @@ use crate::short::ShortBytes;
 const FORMAT: u8 = 1;
 /// Enough room to encode registers with a small batch without reallocating.
 const USUAL_BYTES: usize = 480;
+/// Room for so many keys is kept after a large batch.
+const KEYS_BUFFERED_MAX: usize = 128;
 
 /// One acceptor's state for one replica count. The fields and their order are a persisted format.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,6 +43,9 @@ pub(crate) struct Register {
     /// When the next step is due of another owner that has not yet decided commands under its ballot.
     #[serde(skip)]
     pub rival_due_at: Option<Instant>,
+    /// When another owner will have moved a bulky batch.
+    #[serde(skip)]
+    pub bulky_due_at: Option<Instant>,
     /// A decided slot whose proposal has not arrived. Small messages overtake a large one.
     #[serde(skip)]
     pub decided_early: Slot,
@@ -114,6 +119,7 @@ impl Register {
     /// Notes that `batch` is decided, and that its records are in the table.
     pub fn note_applied(&mut self, now: Instant, batch: &Batch) {
         self.decided_keys.clear();
+        self.decided_keys.shrink_to(batch.writes.len().max(KEYS_BUFFERED_MAX));
         self.decided_keys.extend(batch.writes.iter().map(|entry| ShortBytes::from(&entry.key[..])));
         self.note_receipts(now, batch);
     }

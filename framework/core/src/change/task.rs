@@ -15,8 +15,12 @@ use crate::record::Version;
 #[derive(Debug)]
 pub enum Task {
     /// Say whether this node is fit to propose. An unfit one must not outbid a proposer that works.
-    /// A rival that is starting gets so much more time for each step.
-    Volunteer(Duration),
+    Volunteer {
+        /// A rival gets so much more time for each step.
+        more: Duration,
+        /// Whether to wait for a rival that is starting. One that moves a bulky batch is always awaited.
+        yields: bool,
+    },
     /// Run commands, and store nothing.
     Compute(Job),
 }

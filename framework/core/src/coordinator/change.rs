@@ -28,11 +28,19 @@ pub struct Change {
     /// The owners that could not get it decided in this attempt.
     pub tried: Replicas,
     pub purpose: Purpose,
-    /// The first owner that was given up as late, and the id of that request. Later requests have the
-    /// same id, so that its answer still counts.
-    pub late: Option<(Seat, RequestId)>,
+    pub late: Option<Late>,
     /// Whether it has run, and only the late owner may still have its reply.
     pub has_run: bool,
+}
+
+/// The first owner that was given up as late.
+#[derive(Clone, Copy, Debug)]
+pub struct Late {
+    pub seat: Seat,
+    /// The id of that request. Later requests have the same id, so that its answer still counts.
+    pub id: RequestId,
+    /// The requests to it that may have run, or may still run.
+    pub open: u32,
 }
 
 /// Why a change is made.
@@ -300,6 +308,15 @@ impl Op {
     /// Whether it is a change with this purpose.
     pub fn is_for(&self, purpose: Purpose) -> bool {
         self.change.is_some_and(|it| it.purpose == purpose)
+    }
+
+    /// Counts a request to the replica at `index`, or one that has failed there without effect, if that is the late owner.
+    pub fn count_late_requests(&mut self, index: u8, by: i32) {
+        let seat = self.seat(index);
+        let late = self.change.as_mut().and_then(|change| change.late.as_mut());
+        if let Some(late) = late.filter(|late| late.seat == seat) {
+            late.open = late.open.saturating_add_signed(by);
+        }
     }
 
     /// Whether it is a change whose plan asks for more than a majority, and than `accepted`.

@@ -307,7 +307,8 @@ impl Op {
     /// The failure to report when the last attempt failed with `last`. An earlier attempt may have
     /// written records that the replicas of the last attempt do not know about.
     pub fn failed_at_last(&self, last: Failure) -> Failure {
-        let may_have_happened = self.plan.writes() && self.is_maybe_written;
+        let is_open = self.change.and_then(|it| it.late).is_some_and(|late| late.open > 0);
+        let may_have_happened = self.plan.writes() && (self.is_maybe_written || is_open);
         match last {
             _ if !may_have_happened || last.may_have_happened() => last,
             Failure::QuorumNotMet { acked, wanted, .. } => {

@@ -12,6 +12,7 @@
 //! trips than a quiet one.
 
 mod batch;
+mod rivalry;
 mod round;
 
 use std::collections::{BTreeSet, VecDeque};
@@ -22,9 +23,7 @@ use bytes::Bytes;
 use smallvec::SmallVec;
 
 use crate::actor::{Instant, Now, Outbox};
-use crate::change::{
-    Ballot, Batch, Previous, Receipts, Slot, Snapshot, Step, Task, TaskResult, Vote,
-};
+use crate::change::{Ballot, Batch, Previous, Receipts, Slot, Snapshot, Step, TaskResult, Vote};
 use crate::coordinator::begin::replicas_of;
 use crate::coordinator::proposers::{Out, Outcome, RegisterId, Waiting};
 use crate::id::{Epoch, NodeId, RequestId, RequestIds, Seat};
@@ -33,7 +32,8 @@ use crate::quorum::{Need, Quorums, Replicas};
 use crate::rare::{Mark, reached};
 use crate::ring::Ring;
 use crate::view::Health;
-use batch::{Checking, Taken};
+use batch::{Checking, LongReplies, Taken};
+use rivalry::Rivalry;
 use round::Round;
 
 /// What a proposer is lent for one input.
@@ -42,6 +42,8 @@ pub(super) struct Context<'a> {
     /// This run of the node.
     pub node: NodeId,
     pub health: &'a Health,
+    /// How long an owner may be silent, besides the time of its messages.
+    pub patience: Duration,
     pub ids: &'a mut RequestIds,
     pub out: &'a mut Outbox<Out>,
 }
@@ -65,6 +67,9 @@ pub(super) struct Proposer {
     /// Whether the last job's commands were not decided as they ran.
     has_failed: bool,
     round: Option<Round>,
+    rivalry: Rivalry,
+    /// Those of the batch that was in flight when it gave up its ballot.
+    long_replies: Option<LongReplies>,
 }
 
 /// What a proposer knows while it has a ballot.
@@ -82,6 +87,8 @@ struct Term {
     is_in_doubt: bool,
     /// Their batch, until an empty one has shown that the ballot still holds ([rule 14](crate::change)).
     held_back: Option<Arc<Batch>>,
+    /// The long replies of its first batch, if this node had proposed that before.
+    long_replies: Option<LongReplies>,
 }
 
 /// What a round is for.
@@ -114,6 +121,8 @@ impl Proposer {
             checked: BTreeSet::new(),
             has_failed: true,
             round: None,
+            rivalry: Rivalry::default(),
+            long_replies: None,
         }
     }
 
@@ -146,14 +155,19 @@ impl Proposer {
         if self.round.is_some() {
             return;
         }
+        let is_idle = self.queue.is_empty() && self.taken.is_empty();
         match &self.term {
             // A promise, a page and a proposal may each carry the last batch besides another.
             Some(term) if term.last.is_large() => self.propose_nothing(cx),
-            Some(_) if self.queue.is_empty() && self.taken.is_empty() => {}
+            // The other owners leave a new proposer alone until its second slot.
+            Some(term) if is_idle && term.slot.is_first() => self.propose_nothing(cx),
+            Some(_) if is_idle => {}
             Some(_) => self.begin_batch(cx),
             None if self.queue.is_empty() => {}
-            // A rival's check is no step that the acceptor notes.
-            None => self.begin_task(Phase::Volunteer, Task::Volunteer(2 * self.round_trip(cx)), cx),
+            None => {
+                let task = self.rivalry.volunteer(cx.now.tick, cx.patience, self.round_trip(cx));
+                self.begin_task(Phase::Volunteer, task, cx);
+            }
         }
     }
 
@@ -165,7 +179,10 @@ impl Proposer {
                 let phase = Phase::Prepare(self.highest, Box::default(), Receipts::default());
                 self.begin_round(phase, cx);
             }
-            Ok(TaskResult::Wait) => self.resign(&Outcome::Early, cx),
+            Ok(TaskResult::Wait) => {
+                self.rivalry.wait(cx.now.tick);
+                self.resign(&Outcome::Early, cx);
+            }
             Ok(TaskResult::Computed(computed)) => self.computed(computed, cx),
             Err(refusal) => self.resign_upon(refusal, cx),
         }
@@ -191,6 +208,7 @@ impl Proposer {
             (Vote::Outbid(ballot), _) if is_current || ballot > self.highest => {
                 reached(Mark::ProposerOutbid);
                 self.highest = self.highest.max(ballot);
+                self.rivalry.lose(cx.now.tick);
                 self.resign(&Outcome::Outbid, cx);
             }
             (Vote::Behind, _) => {
@@ -221,6 +239,12 @@ impl Proposer {
 
     /// Gives up the ballot, and ends all commands with `outcome`.
     pub fn resign(&mut self, outcome: &Outcome, cx: &mut Context<'_>) {
+        if let Some(Round { phase: Phase::Propose(slot, _), .. }) = self.round
+            && !self.taken.is_empty()
+        {
+            let is_proposed = self.term().held_back.is_none();
+            self.long_replies = is_proposed.then(|| LongReplies::of(slot, &self.taken));
+        }
         self.end_all(outcome, cx);
         (self.term, self.round) = (None, None);
     }
@@ -248,6 +272,7 @@ impl Proposer {
             Phase::Prepare(ballot, highest, receipts) => {
                 let (slot, behind) = (Slot { ballot, number: 0 }, self.quorums.all());
                 let Snapshot { undecided, decided, .. } = *highest;
+                let long_replies = self.long_replies.take().filter(|it| it.slot == highest.slot);
                 let last = Arc::new(decided);
                 self.term = Some(Term {
                     slot,
@@ -257,6 +282,7 @@ impl Proposer {
                     behind,
                     is_in_doubt: false,
                     held_back: None,
+                    long_replies,
                 });
                 self.has_failed = true;
                 cx.out.push(Out::Prepared);

@@ -1,6 +1,7 @@
 //! The proposers of one shard, and the requests that they wait for.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use ahash::AHashMap;
 use smallvec::SmallVec;
@@ -21,6 +22,8 @@ pub(super) struct Proposers {
     seat: Seat,
     node: NodeId,
     view: View,
+    /// See [`Context::patience`].
+    pub patience: Duration,
     ids: RequestIds,
     proposers: AHashMap<RegisterId, Proposer>,
     /// The register of each open round.
@@ -106,12 +109,13 @@ pub(super) enum Outcome {
 }
 
 impl Proposers {
-    pub fn new(seat: Seat, node: NodeId, actor: ActorId) -> Self {
+    pub fn new(seat: Seat, node: NodeId, actor: ActorId, patience: Duration) -> Self {
         let hasher = || ahash::RandomState::with_seeds(seat.0, 0, 0, 0);
         Self {
             seat,
             node,
             view: View::default(),
+            patience,
             // Far from the ids that the coordinator draws.
             ids: RequestIds::new(actor, NodeId(node.0 ^ 1 << 61)),
             proposers: AHashMap::with_hasher(hasher()),
@@ -147,8 +151,8 @@ impl Proposers {
             return;
         };
         let before = proposer.round().map(|(id, _)| id);
-        let (node, health) = (self.node, &*self.view.health);
-        let mut context = Context { now, node, health, ids: &mut self.ids, out };
+        let (node, health, patience) = (self.node, &*self.view.health, self.patience);
+        let mut context = Context { now, node, health, patience, ids: &mut self.ids, out };
         act(proposer, &mut context);
         proposer.go_on(&mut context);
         let (after, due_at) = proposer.round().unzip();

@@ -5,7 +5,8 @@
 //!
 //! Nobody waits for a silent primary. A node that cannot reach it hands the change to the next owner,
 //! which tries the primary too. If the node is that next owner itself, it first lets another owner try.
-//! So one broken link causes a detour, and no contest for the ballot.
+//! So one broken link causes a detour, and no contest for the ballot. If the detour is silent too, the next owner proposes
+//! without asking further.
 //!
 //! A change has a ticket, so it may be handed to another owner although the first may have run it.
 
@@ -15,6 +16,7 @@ use ahash::AHashMap;
 
 use crate::actor::{Instant, Now, Outbox};
 use crate::change::{BULKY_BYTES, Relayed, transfer_time};
+use crate::coordinator::change::Late;
 use crate::coordinator::op::{Again, Op, Relay, Stage, is_about_the_ring};
 use crate::coordinator::{Coordinator, Out, Verdict};
 use crate::failure::Failure;
@@ -25,6 +27,8 @@ use crate::view::PeerState;
 
 /// How long a silent owner is avoided, unless it answers. By then the probes have judged it.
 const AVOIDED_FOR: Duration = Duration::from_secs(2);
+/// An owner that is not ready is passed over once the pauses between the attempts have grown to this.
+const UNREADY_PAUSE_MAX: Duration = Duration::from_millis(80);
 /// The round trips until a new proposer answers: its own, a prepare, the first batch, a check and the command's batch.
 const TAKEOVER_ROUND_TRIPS: u32 = 5;
 
@@ -131,6 +135,9 @@ impl Coordinator {
             let mut untried = op.quorums.of_owners().without(change.tried).iter();
             return untried.find(may_answer).map(|index| (index, detours + 1));
         };
+        if change.late.is_some() && change.tried.iter().any(|it| it != op.primary) {
+            return Some((first, Relayed::DETOURS_MAX));
+        }
         let needs_witness =
             is_own(&first) && detours == 0 && !self.proposers.is_active(self.register_of(op));
         Some((usable.next().filter(|_| needs_witness).unwrap_or(first), detours + 1))
@@ -139,6 +146,7 @@ impl Coordinator {
     fn relay(&mut self, now: Now, mut op: Box<Op>, (to, detours): (u8, u8), out: &mut Outbox<Out>) {
         let id = self.id_for(&op);
         self.counters.forwarded += 1;
+        op.count_late_requests(to, 1);
         let (contact, bytes) = (self.contacts.of(op.seat(to)), op.command.len() as u64);
         if bytes >= BULKY_BYTES {
             contact.bulky = Some((op.partition, now.tick + transfer_time(bytes)));
@@ -165,7 +173,7 @@ impl Coordinator {
 
     /// The id under which a command waits next.
     pub(super) fn id_for(&mut self, op: &Op) -> RequestId {
-        let Some((_, id)) = op.change.and_then(|change| change.late) else {
+        let Some(Late { id, .. }) = op.change.and_then(|change| change.late) else {
             return self.next_id();
         };
         self.untimed.push(id);
@@ -176,7 +184,7 @@ impl Coordinator {
     /// reply is in no receipt.
     pub(super) fn awaits_late_reply(&mut self, now: Now, op: &mut Op) -> bool {
         let late = op.change.filter(|change| !change.has_run).and_then(|change| change.late);
-        let Some((Some(to), id)) = late.map(|(seat, id)| (op.index_of(seat), id)) else {
+        let Some((Some(to), id)) = late.map(|it| (op.index_of(it.seat), it.id)) else {
             return false;
         };
         op.change.iter_mut().for_each(|change| change.has_run = true);
@@ -205,7 +213,6 @@ impl Coordinator {
             return Verdict::Wait;
         }
         contact.avoided_until = now.tick + AVOIDED_FOR;
-        op.is_maybe_written = true;
         let seat = op.seat(relay.to);
         let change = op.change.as_mut().expect("only changes are relayed");
         if change.has_run {
@@ -216,7 +223,7 @@ impl Coordinator {
             }));
         }
         change.tried.insert(relay.to);
-        change.late = change.late.or(Some((seat, id)));
+        op.is_maybe_written |= change.late.get_or_insert(Late { seat, id, open: 1 }).seat != seat;
         if self.is_outdated(op) || self.next_proposer(now, op).is_some() {
             return Verdict::Pass(relay.to, None);
         }
@@ -247,10 +254,22 @@ impl Coordinator {
         index: u8,
         response: Response,
     ) -> Verdict {
+        if matches!(&response, Response::Forwarded(Err(it)) if !it.may_have_happened()) {
+            op.count_late_requests(index, -1);
+        }
         let failure = match response {
             Response::Forwarded(Ok(reply)) => return Verdict::End(Ok(reply)),
             _ if !op.waits_for(index) => return Verdict::Wait,
             Response::Forwarded(Err(failure)) => failure,
+            // It may stay so, for example because its disk takes no ring.
+            Response::Refused(Refusal::Behind | Refusal::NotReady)
+                if op.is_relayed() || op.pause >= UNREADY_PAUSE_MAX =>
+            {
+                return Verdict::Pass(
+                    index,
+                    Some(Failure::WrongEpoch { may_have_happened: false }),
+                );
+            }
             Response::Refused(refusal) if is_about_the_ring(refusal) => {
                 Failure::WrongEpoch { may_have_happened: false }
             }

@@ -38,7 +38,7 @@ pub struct NodeStatus {
     /// Whether its tombstones can no longer wait for a member that is down.
     pub has_too_many_tombstones: bool,
     /// Whether a collection of its has gone on without a [lapsed](crate::ring::Ring::is_lapsed) member, and none with all
-    /// owners has followed yet.
+    /// owners has followed yet. Or whether it still sorts its records for other partitions. A switch waits for both.
     pub is_lagging: bool,
     /// The members that answer it far more slowly than the others do, in order.
     pub slow: Vec<Seat>,

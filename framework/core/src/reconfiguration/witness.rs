@@ -28,7 +28,7 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::actor::{Instant, Wall};
+use crate::actor::{Instant, Wall, earliest};
 use crate::app::encode;
 use crate::id::{Epoch, NodeId, Seat};
 use crate::ring::Ring;
@@ -132,6 +132,8 @@ pub(super) struct Witness {
     pub is_waiting: bool,
     /// Until when it waits although it reaches no member.
     pub waits_until: Option<Instant>,
+    /// When the members that it reaches and has not heard are asked again.
+    pub asks_at: Option<Instant>,
     /// Whether its records have changed since the last write.
     pub has_written: bool,
     /// Whether the readings of others have.
@@ -250,7 +252,7 @@ impl Trust {
 impl Witness {
     pub fn deadline(&self) -> Option<Instant> {
         let is_due = self.has_news || self.has_written && !self.is_waiting;
-        self.waits_until.into_iter().chain(is_due.then_some(self.next_write_at)).min()
+        earliest([self.waits_until, self.asks_at, is_due.then_some(self.next_write_at)])
     }
 }
 

@@ -73,24 +73,26 @@ impl Acceptor {
         ReadVote { slot: *slot, horizon: *horizon, is_undecided }
     }
 
-    /// Whether another owner is on its way to its first commands under a new ballot, or to a bulky batch. It may be late by
-    /// `more`.
-    pub fn has_starting_rival(&self, now: Now, n: u8, more: Duration) -> bool {
-        self.registers.get(n).and_then(|it| it.rival_due_at).is_some_and(|at| now.tick < at + more)
+    /// Whether another owner is on its way to a bulky batch or, if this one `yields`, to its first commands under a new
+    /// ballot. It may be late by `more`.
+    pub fn has_rival(&self, now: Now, n: u8, more: Duration, yields: bool) -> bool {
+        let due_at = |it: &Register| it.bulky_due_at.max(it.rival_due_at.filter(|_| yields));
+        self.registers.get(n).and_then(due_at).is_some_and(|at| now.tick < at + more)
     }
 
     /// Notes a step that was granted to a proposer. The second slot of a ballot has its first commands.
     fn note_step(&mut self, now: Now, n: u8, from: Origin, decided_slots: u64) {
         let is_starting = from != Origin::Here && decided_slots < 2;
-        let due_at = &mut self.registers.entry(n).rival_due_at;
-        *due_at = (*due_at).max(Some(now.tick + START_STEP_MAX)).filter(|_| is_starting);
+        let register = self.registers.entry(n);
+        register.rival_due_at = is_starting.then(|| now.tick + START_STEP_MAX);
+        register.bulky_due_at.take_if(|_| !is_starting);
     }
 
     /// Gives a rival the time to move a bulky `batch`. Otherwise each small command that waits behind it
     /// would have it outbid.
     fn allow_for(&mut self, now: Now, n: u8, from: Origin, batch: &Batch) {
         if from != Origin::Here && !batch.delay().is_zero() {
-            let due_at = &mut self.registers.entry(n).rival_due_at;
+            let due_at = &mut self.registers.entry(n).bulky_due_at;
             *due_at = (*due_at).max(Some(now.tick + batch.delay()));
         }
     }

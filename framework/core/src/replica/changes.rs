@@ -10,7 +10,8 @@ use crate::record::{Freshness, Record, RecordRef};
 use crate::replica::accept::Acceptor;
 use crate::replica::checkpoint::stamp_of;
 use crate::replica::{
-    Checkpoint, Heritage, ReplicaStore, Watermark, Watermarks, imaged_key, replaces,
+    BUFFERED_RECORDS_MAX, Checkpoint, Heritage, ReplicaStore, Watermark, Watermarks, imaged_key,
+    replaces,
 };
 use crate::storage::{Change, PersistedPlace};
 
@@ -71,6 +72,7 @@ impl ReplicaStore {
             return false;
         };
         into.append(changes);
+        changes.shrink_to(BUFFERED_RECORDS_MAX);
         let place = self.place.persisted();
         if place != self.persisted {
             self.persisted = place;

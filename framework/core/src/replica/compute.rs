@@ -11,7 +11,8 @@ use crate::record::Version;
 use crate::replica::execute::Run;
 use crate::replica::page::Page;
 use crate::replica::{
-    NotDone, Origin, Out, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, ReplicaStore, bytes_in,
+    BUFFERED_RECORDS_MAX, NotDone, Origin, Out, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, ReplicaStore,
+    bytes_in,
 };
 
 /// Why a command is not part of a batch.
@@ -33,10 +34,10 @@ impl ReplicaStore {
     ) -> Result<TaskResult, NotDone> {
         self.check_vote(self.place.layout_epoch(), n, out)?;
         Ok(match task {
-            Task::Volunteer(more) if self.acceptor.has_starting_rival(now, n, *more) => {
+            Task::Volunteer { more, yields } if self.acceptor.has_rival(now, n, *more, *yields) => {
                 TaskResult::Wait
             }
-            Task::Volunteer(_) => TaskResult::Fit(self.acceptor.registers.promised(n)),
+            Task::Volunteer { .. } => TaskResult::Fit(self.acceptor.registers.promised(n)),
             Task::Compute(job) => TaskResult::Computed(self.compute(now, n, job, out)?),
         })
     }
@@ -127,6 +128,7 @@ impl ReplicaStore {
             computed.check.reads.extend(reads);
         }
         self.effects.writes.drain(..).for_each(|entry| overwrite(&mut computed.writes, entry));
+        self.effects.writes.shrink_to(BUFFERED_RECORDS_MAX);
         Ok((reply, bytes))
     }
 }

@@ -14,7 +14,8 @@ use crate::rare::{Mark, reached};
 use crate::record::Version;
 use crate::replica::page::Page;
 use crate::replica::{
-    CacheMiss, ExecutedAndReplicated, Leader, NotDone, Out, ReplicaStore, Room, Watermark,
+    BUFFERED_RECORDS_MAX, CacheMiss, ExecutedAndReplicated, Leader, NotDone, Out, ReplicaStore,
+    Room, Watermark,
 };
 
 /// A command to run, and its terms.
@@ -73,7 +74,9 @@ impl ReplicaStore {
     pub(super) fn store_writes(&mut self) -> Result<usize, Refusal> {
         let writes = std::mem::take(&mut self.effects.writes);
         let merged = self.merge(&writes, Watermark::NONE);
-        self.effects.writes = writes;
+        if writes.capacity() <= BUFFERED_RECORDS_MAX {
+            self.effects.writes = writes;
+        }
         merged
     }
 

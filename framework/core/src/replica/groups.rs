@@ -1,5 +1,6 @@
 //! The groups of records that have a [quota](crate::app::Quota), and how a table counts their bytes.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::app::Quota;
@@ -41,10 +42,28 @@ impl Groups {
 pub(super) struct Meter {
     /// `None` if there is no group.
     pub groups: Option<Arc<Groups>>,
-    pub growth: Vec<(usize, i64)>,
+    growth: Vec<(usize, i64)>,
+    /// What the shard has taken, by group.
+    taken: BTreeMap<usize, i64>,
 }
 
 impl Meter {
+    pub fn of(groups: Option<Arc<Groups>>) -> Self {
+        Self { groups, ..Self::default() }
+    }
+
+    pub fn take_growth(&mut self, add: &mut dyn FnMut(usize, i64)) {
+        for (group, bytes) in self.growth.drain(..) {
+            *self.taken.entry(group).or_default() += bytes;
+            add(group, bytes);
+        }
+    }
+
+    /// Makes all bytes growth again, for a shard that has not counted them.
+    pub fn recount(&mut self) {
+        self.growth.extend(std::mem::take(&mut self.taken));
+    }
+
     /// Counts a record `by` times. Tombstones do not count, so that a delete makes room at once.
     #[inline]
     pub fn count(&mut self, key: &[u8], record: HeldRecord<'_>, by: i64) {

@@ -16,10 +16,11 @@ use bytes::Bytes;
 
 use crate::actor::{Now, Outbox};
 use crate::change::Registers;
-use crate::replica::checkpoint::stamp_of;
+use crate::id::PartitionId;
+use crate::key::Partitions;
 use crate::replica::{
-    Checkpoint, HeldRecord, Lag, Loss, Out, Packed, Provenance, ReplicaCounts, ReplicaStore,
-    Watermark, Watermarks,
+    Checkpoint, Grid, Lag, Latest, Loss, MemoryTable, Out, Packed, Part, PartedTable, Provenance,
+    ReplicaCounts, ReplicaStore, Watermark, Watermarks,
 };
 use crate::storage::PersistedPlace;
 
@@ -112,26 +113,39 @@ impl ReplicaStore {
         }
     }
 
-    /// Takes all its records and images out. The disk keeps them.
-    pub fn drain(&mut self) -> impl Iterator<Item = Packed> + use<> {
-        self.table.drain().into_iter().chain(self.checkpointer.take_images().into_values())
+    /// Sorts about `budget` records for the `next` partitions, or gathers them into one table, and subtracts them. Returns
+    /// whether it is done.
+    pub(crate) fn sort(&mut self, next: Option<Grid>, budget: &mut usize) -> bool {
+        let mut table = self.take_table();
+        let is_done = table.sort(next, &self.apps, budget);
+        self.table = table.into_table();
+        is_done
+    }
+
+    /// Takes all its records and images out: the parts that are sorted for `partitions`, and the others. The disk keeps them.
+    pub(crate) fn divide(
+        &mut self,
+        partitions: Partitions,
+    ) -> (Vec<(PartitionId, Part)>, Vec<Packed>) {
+        let (parts, mut loose) = self.take_table().divide(partitions);
+        loose.extend(self.checkpointer.take_images().into_values());
+        (parts, loose)
+    }
+
+    fn take_table(&mut self) -> Box<PartedTable> {
+        std::mem::replace(&mut self.table, Box::new(MemoryTable::new())).into_parted()
     }
 
     /// Makes a new replica the heir of the records in its table, of `images`, and of `heritage`. From now on the disk
     /// keeps its records by other partitions.
-    pub fn inherit(&mut self, mut heritage: Heritage, images: &[Packed]) {
+    pub(crate) fn inherit(&mut self, mut heritage: Heritage, images: &[Packed], latest: Latest) {
         heritage.provenance.predates_merge &= !self.table.stats().is_empty();
         self.is_shelved = true;
         self.place.inherit(heritage.place);
         self.take_state(heritage);
         images.iter().for_each(|image| self.checkpointer.keep(image.key(), image.record()));
-        self.table.scan(Bound::Unbounded, &mut |_, HeldRecord { freshness, value }| {
-            self.checkpointer.newest = self.checkpointer.newest.max(stamp_of(freshness));
-            if value.is_none() {
-                self.collector.want(Watermark::past(freshness));
-            }
-            ControlFlow::Continue(())
-        });
+        self.checkpointer.newest = latest.stamp;
+        self.collector.want(latest.wanted);
         self.note_marks_and_registers();
     }
 

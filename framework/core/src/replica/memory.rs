@@ -13,6 +13,7 @@
 
 mod block;
 mod packed;
+mod parted;
 
 use std::cell::RefCell;
 use std::ops::{Bound, ControlFlow};
@@ -21,6 +22,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 pub use packed::Packed;
+pub use parted::PartedTable;
+pub(crate) use parted::{Grid, Latest, Part};
 
 use crate::actor::Wall;
 use crate::record::{Freshness, RecordRef};
@@ -124,14 +127,67 @@ impl MemoryTable {
         self.bounds.partition_point(|lowest| **lowest <= *key)
     }
 
-    fn insert(&mut self, mut at: usize, tag: Tag, key: &[u8], record: RecordRef<'_>) {
+    fn insert(&mut self, mut at: usize, tag: Tag, packed: Packed) {
         if self.blocks[at].is_full() {
-            let (lowest, upper) = self.blocks[at].split_for(key);
+            let (lowest, upper) = self.blocks[at].split_for(packed.key());
             self.bounds.insert(at, lowest);
             self.blocks.insert(at + 1, upper);
-            at = self.block_of(key);
+            at = self.block_of(packed.key());
         }
-        self.blocks[at].insert(tag, key, record);
+        self.blocks[at].insert(tag, packed);
+    }
+
+    /// Counts a record that is added (`by` 1) or removed (-1). Its key has `path`.
+    #[inline]
+    fn count(&mut self, (key, path): (&[u8], u64), record: HeldRecord<'_>, by: i64) {
+        count(&mut self.stats, key, record, by);
+        self.meter.count(key, record, by);
+        self.tree.toggle(path, record.freshness);
+    }
+
+    /// Adds a record of another table, under a key that is not there.
+    fn adopt(&mut self, packed: Packed) {
+        let (key, record) = (packed.key(), packed.record());
+        let path = path_of(key);
+        self.count((key, path), record, 1);
+        self.first_expiry = self.first_expiry.min(expiry_of(record));
+        self.insert(self.block_of(key), Tag::of_path(path), packed);
+    }
+
+    /// Takes the record with this `index` out of the block `at`.
+    fn take(&mut self, at: usize, index: usize) -> Packed {
+        let packed = self.blocks[at].remove(index);
+        let (key, record) = (packed.key(), packed.record());
+        self.count((key, path_of(key)), record, -1);
+        if record.value.is_some() {
+            self.indexes.get_mut().iter_mut().for_each(|index| index.slots.note(key, false));
+        }
+        self.join_if_small(at + 1);
+        self.join_if_small(at);
+        packed
+    }
+
+    fn take_last(&mut self) -> Option<Packed> {
+        let at = self.bounds.len();
+        self.blocks[at].last().map(|index| self.take(at, index))
+    }
+
+    fn iter_from<'t>(&'t self, from: Bound<&'t [u8]>) -> impl Iterator<Item = &'t Packed> {
+        let first = match from {
+            Bound::Unbounded => 0,
+            Bound::Included(key) | Bound::Excluded(key) => self.block_of(key),
+        };
+        self.blocks[first..].iter().flat_map(move |block| block.iter_from(from))
+    }
+
+    fn iter_branch(&self, branch: Branch) -> impl Iterator<Item = &Packed> {
+        self.blocks.iter().flat_map(move |block| block.iter_branch(branch))
+    }
+
+    fn tombstones<'t>(&'t self, from: &'t [u8]) -> impl Iterator<Item = &'t Packed> {
+        let first = if self.stats.tombstones > 0 { self.block_of(from) } else { self.blocks.len() };
+        let tombstones = self.blocks[first..].iter().flat_map(Block::tombstones);
+        tombstones.skip_while(move |held| held.key() < from)
     }
 
     /// Joins the block `upper` to the one before it, if they have few records.
@@ -235,11 +291,9 @@ impl Table for MemoryTable {
             self.tree.toggle(path, held.freshness);
             self.blocks[at].replace(index, key, record);
         } else {
-            self.insert(at, tag, key, record);
+            self.insert(at, tag, Packed::new(key, record));
         }
-        count(&mut self.stats, key, record.into(), 1);
-        self.meter.count(key, record.into(), 1);
-        self.tree.toggle(path, record.freshness);
+        self.count((key, path), record.into(), 1);
         self.first_expiry = self.first_expiry.min(expiry_of(record.into()));
         let has_value = record.value.is_some();
         if has_value != had_value {
@@ -249,20 +303,10 @@ impl Table for MemoryTable {
     }
 
     fn remove(&mut self, key: &[u8]) {
-        let (at, path) = (self.block_of(key), path_of(key));
-        let Some(index) = self.blocks[at].find(Tag::of_path(path), key) else {
-            return;
-        };
-        let held = self.blocks[at].get(index);
-        self.meter.count(key, held, -1);
-        count(&mut self.stats, key, held, -1);
-        self.tree.toggle(path, held.freshness);
-        if held.value.is_some() {
-            self.indexes.get_mut().iter_mut().for_each(|index| index.slots.note(key, false));
+        let at = self.block_of(key);
+        if let Some(index) = self.blocks[at].find(Tag::of(key), key) {
+            self.take(at, index);
         }
-        self.blocks[at].remove(index);
-        self.join_if_small(at + 1);
-        self.join_if_small(at);
     }
 
     fn tree(&self) -> &HashTree {
@@ -270,28 +314,15 @@ impl Table for MemoryTable {
     }
 
     fn scan_branch(&self, branch: Branch, visit: &mut Visit<'_>) {
-        let mut records = self.blocks.iter().flat_map(|block| block.iter_branch(branch));
-        // The visitor knows whether it stopped the scan.
-        let _ = records.try_for_each(|held| visit(held.key(), held.record()));
+        visit_all(self.iter_branch(branch), visit);
     }
 
     fn scan_tombstones(&self, from: &[u8], visit: &mut Visit<'_>) {
-        let tombstones = self.blocks[self.block_of(from)..].iter().flat_map(Block::tombstones);
-        let mut tombstones = tombstones.skip_while(|held| held.key() < from);
-        // The visitor knows whether it stopped the scan.
-        let _ = tombstones.try_for_each(|held| visit(held.key(), held.record()));
+        visit_all(self.tombstones(from), visit);
     }
 
     fn scan(&self, from: Bound<&[u8]>, visit: &mut Visit<'_>) {
-        let first = match from {
-            Bound::Unbounded => 0,
-            Bound::Included(key) | Bound::Excluded(key) => self.block_of(key),
-        };
-        for held in self.blocks[first..].iter().flat_map(|block| block.iter_from(from)) {
-            if visit(held.key(), held.record()).is_break() {
-                return;
-            }
-        }
+        visit_all(self.iter_from(from), visit);
     }
 
     fn scan_slots(&self, prefix: &[u8], from: u64, visit: &mut Visit<'_>) {
@@ -325,12 +356,19 @@ impl Table for MemoryTable {
 
     fn meter(&mut self, groups: &Arc<Groups>) {
         let groups = groups.prefixes().next().is_some().then(|| Arc::clone(groups));
-        self.meter = Meter { groups, growth: Vec::new() };
+        if groups == self.meter.groups {
+            return self.meter.recount();
+        }
+        self.meter = Meter::of(groups);
         self.meter_all(1);
     }
 
     fn take_growth(&mut self, add: &mut dyn FnMut(usize, i64)) {
-        self.meter.growth.drain(..).for_each(|(group, bytes)| add(group, bytes));
+        self.meter.take_growth(add);
+    }
+
+    fn into_parted(self: Box<Self>) -> Box<PartedTable> {
+        Box::new(PartedTable::of(*self))
     }
 
     fn clear(&mut self) {
@@ -340,6 +378,12 @@ impl Table for MemoryTable {
     fn stats(&self) -> TableStats {
         self.stats
     }
+}
+
+/// Visits `records` until told to stop.
+fn visit_all<'t>(mut records: impl Iterator<Item = &'t Packed>, visit: &mut Visit<'_>) {
+    // The visitor knows whether it stopped the scan.
+    let _ = records.try_for_each(|held| visit(held.key(), held.record()));
 }
 
 fn count(stats: &mut TableStats, key: &[u8], record: HeldRecord<'_>, by: i64) {

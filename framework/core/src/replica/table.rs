@@ -14,7 +14,7 @@ pub use slots::{SLOTS, slot};
 
 use crate::actor::Wall;
 use crate::record::{Freshness, RecordRef};
-use crate::replica::{Branch, Groups, HashTree, Packed};
+use crate::replica::{Branch, Groups, HashTree, MemoryTable, Packed, PartedTable};
 
 /// Called with each key and record of a scan. Returns whether to continue.
 pub type Visit<'a> = dyn FnMut(&[u8], HeldRecord<'_>) -> ControlFlow<()> + 'a;
@@ -96,6 +96,16 @@ pub trait Table: Send {
 
     /// Passes on by how many bytes each group has grown since the last call.
     fn take_growth(&mut self, add: &mut dyn FnMut(usize, i64));
+
+    /// The same records, in a table that can sort them for other partitions.
+    fn into_parted(mut self: Box<Self>) -> Box<PartedTable> {
+        Box::new(PartedTable::of(MemoryTable::of(self.drain())))
+    }
+
+    /// Whether it is such a table.
+    fn is_parted(&self) -> bool {
+        false
+    }
 
     /// Drops all records.
     fn clear(&mut self);

@@ -103,6 +103,12 @@ pub struct HashTree([[u64; FANOUT]; FANOUT]);
 impl HashTree {
     pub(super) const EMPTY: Self = Self([[0; FANOUT]; FANOUT]);
 
+    /// Adds all records of `other`, or removes them if they were added.
+    pub(super) fn toggle_all(&mut self, other: &Self) {
+        let hashes = self.0.as_flattened_mut().iter_mut().zip(other.0.as_flattened());
+        hashes.for_each(|(own, other)| *own ^= other);
+    }
+
     /// Adds the record with this path, or removes it if it was added.
     pub(super) fn toggle(&mut self, path: u64, freshness: Freshness) {
         let (upper, lower) = (Branch::ROOT.child_index(path), Branch::new(1, 0).child_index(path));

@@ -15,8 +15,8 @@
 //!
 //! Partitions are ranges of positions. A **split** gives each part the list of the whole, so it has no
 //! first part. A **merge** first moves neighbours to the same owners. A number that is neither a multiple
-//! nor a divisor is reached by a split to the least common multiple, and a merge. At the switch each node
-//! regroups its own records (`wiring/shard/regroup.rs`).
+//! nor a divisor is reached by a split to the least common multiple, and a merge. Each node sorts its records
+//! before the pause, and regroups them at the switch (`wiring/shard/regroup.rs`).
 //!
 //! # Replica counts and quorums
 //!
@@ -160,6 +160,14 @@ impl Ring {
             Some(_) => (parts.wanted_replicas() != parts.replicas).then_some(Goal::Balance),
         };
         self.succeed(now, parts)
+    }
+
+    /// The partitions after the next switch, if the goal is another number of them.
+    pub(crate) fn next_partitions(&self) -> Option<Partitions> {
+        match self.goal()? {
+            Goal::Partitions { to, .. } => Some(self.next_count(*to)),
+            _ => None,
+        }
     }
 
     fn paused(&self) -> Parts {

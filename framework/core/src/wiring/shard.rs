@@ -16,6 +16,7 @@ mod quotas;
 mod regroup;
 mod route;
 mod shelves;
+mod sorting;
 mod sweeps;
 mod ticks;
 mod valve;
@@ -41,7 +42,7 @@ use crate::id::{ActorId, CallerId, Epoch, NodeId, PartitionId, RequestId, Seat};
 use crate::key::Partitions;
 use crate::peer::Lane;
 use crate::reconfiguration::witness::Trust;
-use crate::replica::{self, MemoryTable, PullState, ReplicaStore, TableStats};
+use crate::replica::{self, MemoryTable, PullState, ReplicaStore, Table, TableStats};
 use crate::ring::Ring;
 use crate::view::View;
 use crate::wiring::shard_of;
@@ -54,6 +55,7 @@ use progress::Said;
 use quotas::Quotas;
 use regroup::Regrouping;
 use shelves::Shelves;
+use sorting::Sorting;
 use sweeps::Sweeps;
 use ticks::Ticks;
 use valve::Valve;
@@ -70,6 +72,7 @@ pub struct Shard {
     defined_at: Epoch,
     partitions: Partitions,
     regrouping: Regrouping,
+    sorting: Sorting,
     shelves: Shelves,
     quotas: Quotas,
     /// The counts of the replicas that it had under other partitions.
@@ -165,6 +168,7 @@ impl Shard {
             defined_at: Epoch::NONE,
             partitions,
             regrouping: Regrouping::default(),
+            sorting: Sorting::default(),
             shelves: Shelves::new(partitions),
             quotas: Quotas::new(&apps, shards),
             past: TableStats::default(),
@@ -212,7 +216,7 @@ impl Shard {
             held_before: None,
             from_turn: Outbox::new(),
         };
-        let store = |it| shard.hosts(it).then(|| shard.new_store(it, MemoryTable::new()));
+        let store = |it| shard.hosts(it).then(|| shard.new_store(it, Box::new(MemoryTable::new())));
         shard.replicas = partitions.iter().map(store).collect();
         shard
     }
@@ -221,8 +225,8 @@ impl Shard {
         shard_of(partition, self.shards) == self.index
     }
 
-    fn new_store(&self, partition: PartitionId, table: MemoryTable) -> ReplicaStore {
-        let (table, apps) = (Box::new(table), self.apps.clone());
+    fn new_store(&self, partition: PartitionId, table: Box<dyn Table>) -> ReplicaStore {
+        let apps = self.apps.clone();
         let mut store = ReplicaStore::new(partition, self.seat, self.node, table, apps);
         store.take_hints_for(self.hint_window());
         store.meter(self.quotas.groups());
@@ -318,6 +322,7 @@ impl Shard {
             self.steps.push_back(Step::OutgoingHandoff(outgoing::In::Ring(ring.clone())));
             self.steps.push_back(Step::HintPoll(poll::In::Ring(ring.clone())));
             self.plan_exchange(ring);
+            self.begin_sorting(now);
             let replicas = &self.replicas;
             let has = |partition: &PartitionId| replicas[usize::from(partition.0)].is_some();
             self.ticks.set_ring(now, ring, self.partitions.iter().filter(has));
@@ -474,7 +479,9 @@ impl Shard {
         self.poll.wake(now, &mut self.from_poll);
         self.route_poll(out);
         self.wake_replicas(now, out);
+        self.wake_loads(now);
         self.sweep(now);
+        self.sort(now);
         while let Some(ring) = &self.ring
             && let Some(ask) = self.ticks.next(now, ring)
         {
@@ -524,6 +531,8 @@ impl Actor for Shard {
             self.coordinator.deadline(),
             self.ticks.deadline(),
             self.sweeps.at,
+            self.sorting.at,
+            self.loads.stalls_at,
             self.said.deadline(),
         ])
     }

@@ -5,7 +5,7 @@
 //! tolerate, and the order is needed only when one of two is lost. The machines restart with empty
 //! disks when the fault ends.
 //!
-//! Where losses are allowed, any nodes may be lost, and the first returns with its disk. More of them, or a sole owner,
+//! Where losses are allowed, all members but one may be lost, and the first returns with its disk. More of them, or a sole owner,
 //! would serve their old records until they hear of the order.
 
 use std::fmt;
@@ -53,6 +53,11 @@ impl Recover {
 
 impl FaultEffect for Recover {
     fn begin(&self, world: &mut World) -> Begun {
+        // Without any member there is no cluster to go on with.
+        let stays = |it: NodeIndex| world.is_member(it) && !world.is_leaving(it);
+        if world.allows_losses() && !world.nodes().any(|it| stays(it) && !self.lost.contains(&it)) {
+            return Begun::OverBudget;
+        }
         let may_lose_all = world.allows_losses() || budget::allows_loss_of_most(world, &self.lost);
         let keeps_a_disk = world.allows_losses() && world.holders() > 1;
         let mut gone = Vec::new();

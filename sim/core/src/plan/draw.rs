@@ -133,7 +133,7 @@ pub(super) fn plan<S: Subject>(subject: &S, seed: u64, swarm: &Swarm) -> Plan<S>
     }
     let drawn = plan.faults.clone();
     subject.adapt(&mut plan, &mut Stream::new(seed, "adapt", &[]));
-    // Nor would tombstones ever be too many to wait for a member that is down.
+    // A run is too small for its tombstones to make a member lapse, so a switch does that.
     let may_lapse = collects && plan.cluster.wire.contains(&Protocols::WITH_LEVEL);
     if may_lapse && swarm.has_switches() && Stream::new(seed, "lapses", &[]).below(2) == 0 {
         plan.switches.insert(Mark::EvictedEarly, 1_000);

@@ -117,7 +117,7 @@ impl Cluster {
     pub(super) fn coordinator_settings(&self) -> coordinator::Settings {
         let mut settings = self.coordinator.clone();
         let disk = self.disk.as_ref().filter(|_| self.records.is_some() && !self.agreed.is_empty());
-        if let Some(sync) = disk.filter(|sync| *sync.end() * 5 > settings.hedge_after_max) {
+        if let Some(sync) = disk.filter(|sync| *sync.end() * 5 >= settings.hedge_after_max) {
             settings.hedge_after_max = (*self.latency.usual.end() * 2 + *sync.end()) * 5;
         }
         settings

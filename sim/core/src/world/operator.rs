@@ -40,7 +40,16 @@ impl World {
         }
     }
 
-    pub(super) fn order_recovery(&mut self, order: GoOnWithout) {
+    pub(super) fn order_recovery(&mut self, mut order: GoOnWithout) {
+        // Another fault has ended, and has brought it back with its disk.
+        let is_back = |node: &NodeIndex| {
+            let member = self.ring().and_then(|ring| ring.member(self.nodes[node.at()].seat));
+            self.is_up(*node) && member.is_some_and(|member| self.can_vote(member))
+        };
+        order.lost.retain(|node| !is_back(node));
+        if order.lost.is_empty() {
+            return;
+        }
         let is_there = |node: &NodeIndex| {
             let is_awake = self.is_up(*node) && self.nodes[node.at()].paused.is_none();
             is_awake && !order.lost.contains(node)

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::actor::{Wall, pop_and_rewind};
-use crate::change::{Batch, Check, Checked, Computed, Job, Ran, Receipt, Seen, Task, Ticket};
+use crate::actor::{Instant, Wall, pop_and_rewind};
+use crate::change::{Batch, Check, Checked, Computed, Job, Ran, Receipt, Seen, Slot, Task, Ticket};
 use crate::coordinator::proposer::{Context, Phase, Proposer};
 use crate::coordinator::proposers::{Out, Outcome, Waiting};
 use crate::hlc::Stamp;
@@ -23,6 +23,30 @@ pub(super) struct Taken {
     pub reply: Bytes,
     /// See [`Ran::Done`].
     expired: Wall,
+}
+
+/// The replies of a proposed batch that are too long for its receipts. A primary that was outbid unawares usually finishes
+/// that batch itself, under its next ballot.
+pub(super) struct LongReplies {
+    pub slot: Slot,
+    /// Each with the deadline of its command.
+    replies: Vec<(Ticket, Bytes, Instant)>,
+}
+
+impl LongReplies {
+    pub fn of(slot: Slot, taken: &[Taken]) -> Self {
+        let long = taken.iter().filter(|it| !Receipt::has_room_for(&it.reply));
+        let reply = |it: &Taken| Some((it.ticket()?, it.reply.clone(), it.waiting.deadline));
+        Self { slot, replies: long.filter_map(reply).collect() }
+    }
+
+    fn get(&self, ticket: Ticket) -> Option<Bytes> {
+        self.replies.iter().find(|it| it.0 == ticket).map(|it| it.1.clone())
+    }
+
+    fn are_overdue(&self, now: Instant) -> bool {
+        self.replies.iter().all(|(.., deadline)| *deadline <= now)
+    }
 }
 
 /// A batch whose reads are being checked.
@@ -64,6 +88,7 @@ impl Taken {
 impl Proposer {
     /// Takes commands from the queue, and answers those that have run before.
     pub(super) fn begin_batch(&mut self, cx: &mut Context<'_>) {
+        self.term().long_replies.take_if(|it| it.are_overdue(cx.now.tick));
         while self.taken.len() < COMMANDS_MAX
             && let Some(waiting) = pop_and_rewind(&mut self.queue)
         {
@@ -74,7 +99,11 @@ impl Proposer {
                 Seen::Replied(reply) if !crate::planted!("retried-change-counts-twice") => {
                     Outcome::Replied(reply)
                 }
-                Seen::Ended => Outcome::Unknown,
+                Seen::Ended => {
+                    let kept = self.term().long_replies.as_ref().zip(taken.ticket());
+                    kept.and_then(|(all, it)| all.get(it))
+                        .map_or(Outcome::Unknown, Outcome::Replied)
+                }
                 // It has come by two ways. The second copy will find the receipt of the first.
                 _ if taken.ticket().is_some_and(|it| self.has_taken(it)) => {
                     self.queue.push_front(taken.waiting);

@@ -9,7 +9,8 @@ use crate::coordinator::proposers::{In, Out, Waiting};
 #[test]
 fn a_proposer_wakes_by_itself_to_ask_silent_acceptors_again() {
     let (world, register) = (World::primary(), (PartitionId(0), 3));
-    let mut proposers = Proposers::new(world.owner(0), NodeId(7), ActorId::Shard(0));
+    let mut proposers =
+        Proposers::new(world.owner(0), NodeId(7), ActorId::Shard(0), Duration::ZERO);
     let (now, out) = (world.now, &mut Outbox::new());
     let waiting = Waiting { id: RequestId(1), deadline: now.tick + millis(5_000), change: None };
     proposers.handle(now, In::View(world.coordinator.view.clone()), out);
@@ -33,7 +34,8 @@ fn proposals(is_ahead: bool, granted: usize) -> Vec<Option<usize>> {
 /// The same for one command after another: whether each is computed from records ahead, and how many it writes.
 fn proposals_of(commands: &[(bool, usize)], granted: usize) -> Vec<Option<usize>> {
     let (world, register @ (partition, n)) = (World::primary(), (PartitionId(0), 3));
-    let mut proposers = Proposers::new(world.owner(0), NodeId(7), ActorId::Shard(0));
+    let mut proposers =
+        Proposers::new(world.owner(0), NodeId(7), ActorId::Shard(0), Duration::ZERO);
     let (app, bytes) = (AppId::of(sample::APP), Bytes::new());
     let command = Command { app, bytes, is_mixed: false, is_plain: false };
     let submit = |number| {
@@ -50,7 +52,7 @@ fn proposals_of(commands: &[(bool, usize)], granted: usize) -> Vec<Option<usize>
         proposers.handle(world.now, input, out);
         for output in out.drain() {
             match output {
-                Out::Task { id, task: Task::Volunteer(_), .. } => {
+                Out::Task { id, task: Task::Volunteer { .. }, .. } => {
                     inputs.push_back(done(id, TaskResult::Fit(Ballot::default())));
                 }
                 Out::Task { id, .. } => {

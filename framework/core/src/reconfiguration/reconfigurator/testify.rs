@@ -1,10 +1,15 @@
 //! The reconfigurator as a [witness](crate::reconfiguration::witness): what it tells the others, and when.
 
+use std::time::Duration;
+
 use crate::actor::{Now, Outbox};
 use crate::id::{Epoch, Seat};
 use crate::peer::Body;
 use crate::reconfiguration::reconfigurator::{Out, Reconfigurator};
 use crate::reconfiguration::witness::{COUNT_EVERY, Reading, Runs, Testimony};
+
+/// A member that has not testified is asked again after this time. A full link may have dropped a message.
+const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
 
 impl Reconfigurator {
     /// The other members that this node reaches.
@@ -71,8 +76,26 @@ impl Reconfigurator {
         }
     }
 
+    /// Asks the members again whose testimony this node lacks, if that is due. A rival has given it.
+    fn ask_unheard(&mut self, now: Now, out: &mut Outbox<Out>) {
+        let unheard = self.doubts().unheard.keys().map(|it| Seat(*it));
+        let may_answer = |seat: &Seat| {
+            self.is_member(*seat)
+                && self.known.reaches(*seat)
+                && !self.witness.rivals.contains(seat)
+        };
+        let unheard = Vec::from_iter(unheard.filter(may_answer));
+        if self.witness.asks_at.take_if(|at| *at <= now.tick || unheard.is_empty()).is_some() {
+            unheard.iter().for_each(|peer| self.ask_witness(now, *peer, false, out));
+        }
+        if !unheard.is_empty() {
+            self.witness.asks_at.get_or_insert(now.tick + ASK_AGAIN_AFTER);
+        }
+    }
+
     /// Ends the wait for witnesses, and persists the ledger, when either is due.
     pub(super) fn review_witness(&mut self, now: Now, out: &mut Outbox<Out>) {
+        self.ask_unheard(now, out);
         self.witness.waits_until.take_if(|at| *at <= now.tick);
         if self.witness.is_waiting {
             let heard = &self.witness.heard;

@@ -83,16 +83,17 @@ impl Block {
     }
 
     /// Adds a record under a key that is not there.
-    pub fn insert(&mut self, tag: Tag, key: &[u8], record: RecordRef<'_>) {
+    pub fn insert(&mut self, tag: Tag, packed: Packed) {
+        let (key, record) = (packed.key(), packed.record());
         let at = self.records.partition_point(|held| held.key() < key);
         self.tags.copy_within(at..self.records.len(), at + 1);
         self.tags[at] = tag;
-        self.records.insert(at, Packed::new(key, record));
-        self.first_expiry = self.first_expiry.min(expiry_of(record.into()));
+        self.first_expiry = self.first_expiry.min(expiry_of(record));
         let below = (1 << at) - 1;
         let with_gap = |bits: u64| bits & below | (bits & !below) << 1;
-        self.cached = with_gap(self.cached) | cached_bit(at, record);
+        self.cached = with_gap(self.cached) | u64::from(record.cached_bytes() > 0) << at;
         self.used.update(with_gap);
+        self.records.insert(at, packed);
     }
 
     /// Adds a record whose key is after all others.
@@ -109,13 +110,18 @@ impl Block {
     }
 
     /// Removes the record with this index.
-    pub fn remove(&mut self, at: usize) {
+    pub fn remove(&mut self, at: usize) -> Packed {
         self.tags.copy_within(at + 1.., at);
-        self.records.remove(at);
         let below = (1 << at) - 1;
         for bits in [&mut self.cached, self.used.get_mut()] {
             *bits = *bits & below | *bits >> 1 & !below;
         }
+        self.records.remove(at)
+    }
+
+    /// The index of the last record.
+    pub fn last(&self) -> Option<usize> {
+        self.records.len().checked_sub(1)
     }
 
     /// Whether one of two blocks is empty, or both together fill at most half a block.

@@ -3,12 +3,16 @@
 //! A replica returns such a request unexecuted. The request waits here during the disk read, while
 //! other requests overtake it, and is then resubmitted. To a peer this looks like network delay. If
 //! the local coordinator or handoff has abandoned its request meanwhile, the request is dropped.
+//!
+//! A load waits behind the writes before it. If the disk answers none for a while, it has **stalled**, and this node
+//! proposes no changes until it answers again. The other owners do that meanwhile.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use crate::actor::{Now, Outbox};
+use crate::actor::{Instant, Now, Outbox};
+use crate::coordinator;
 use crate::id::{Epoch, PartitionId};
 use crate::peer::{Refusal, Request, Response};
 use crate::rare::{Mark, reached};
@@ -28,6 +32,9 @@ pub(super) struct Loads {
     waiting: BTreeMap<u64, Waiting>,
     /// The keys pinned by the request being resumed. They stay pinned if it waits again.
     resumed: Vec<Bytes>,
+    /// When the disk has stalled, unless it answers before.
+    pub stalls_at: Option<Instant>,
+    is_stalled: bool,
 }
 
 struct Waiting {
@@ -80,6 +87,7 @@ impl Shard {
                 self.refuse(partition, &input, Refusal::WrongEpoch, out);
             }
         }
+        (self.loads.stalls_at, self.loads.is_stalled) = (None, false);
         let heard = std::mem::take(&mut self.steps).into_iter();
         self.regrouping.refused = heard.filter(|it| matches!(it, Step::Coordinator(_))).collect();
     }
@@ -89,6 +97,7 @@ impl Shard {
         let Some(mut waiting) = self.loads.waiting.remove(&loaded.number) else {
             return;
         };
+        (self.loads.stalls_at, self.loads.is_stalled) = (None, false);
         let store = self.replicas[usize::from(waiting.partition.0)].as_mut();
         let store = store.expect("it asked for the load");
         loaded.records.iter().for_each(|entry| store.reload(&entry.key, entry.record.view()));
@@ -115,6 +124,34 @@ impl Shard {
         }
         let pinned = std::mem::take(&mut self.loads.resumed);
         self.cache().unpin(partition, &pinned);
+    }
+
+    /// Sets the time in which the disk must answer, if a load waits.
+    #[inline]
+    pub(super) fn watch_loads(&mut self, now: Now) {
+        if !self.loads.waiting.is_empty() && !self.loads.is_stalled {
+            let timeout = self.coordinator.settings().hedge_after_max;
+            self.loads.stalls_at.get_or_insert(now.tick + timeout);
+        }
+    }
+
+    /// Refuses the proposers' tasks that wait, if the disk has stalled.
+    pub(super) fn wake_loads(&mut self, now: Now) {
+        if self.loads.stalls_at.take_if(|at| *at <= now.tick).is_none() {
+            return;
+        }
+        self.loads.is_stalled = true;
+        for waiting in self.loads.waiting.values() {
+            if let replica::In::Task { id, .. } = waiting.input {
+                let result = Err(Refusal::NotReady);
+                self.steps.push_back(Step::Coordinator(coordinator::In::TaskDone { id, result }));
+            }
+        }
+    }
+
+    /// Whether `input` is a proposer's task, and the disk has stalled.
+    pub(super) fn is_stalled_for(&self, input: &replica::In) -> bool {
+        self.loads.is_stalled && matches!(input, replica::In::Task { .. })
     }
 
     fn cache(&mut self) -> &mut Cache {

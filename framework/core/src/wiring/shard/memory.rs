@@ -19,8 +19,10 @@ const RESERVE_DIVISOR: u64 = 10;
 /// Caches keep records with a value, and all records, below these percentages of the limit.
 const LIVE_PERCENT_MAX: u64 = 75;
 const ALL_PERCENT_MAX: u64 = 95;
-/// Tombstones are many when they take more than this percentage of the limit.
+/// Tombstones are many when they take more than this percentage of the limit, or of the records and at least so many bytes.
+/// The memory of deleted values is of no use to tombstones, which are smaller. So a mass delete adds to the node's memory.
 const TOMBSTONES_PERCENT_MANY: u64 = 5;
+const TOMBSTONE_BYTES_MANY_MIN: u64 = 8 << 20;
 /// Above this percentage, or so many bytes, they are collected without the owners that are down.
 const TOMBSTONES_PERCENT_TOO_MANY: u64 = 8;
 const TOMBSTONE_BYTES_TOO_MANY: u64 = 256 << 20;
@@ -101,7 +103,9 @@ impl MemoryUse {
     /// What replicas may add, while the cache holds so many bytes.
     pub fn pressure(&self, cached_bytes: u64) -> Pressure {
         let are_hints_full = self.sum.hint_bytes >= self.hint_bytes_max;
-        let has_many_tombstones = self.sum.dead_bytes > self.part(TOMBSTONES_PERCENT_MANY);
+        let many = (self.sum.bytes / 100 * TOMBSTONES_PERCENT_MANY).max(TOMBSTONE_BYTES_MANY_MIN);
+        let has_many_tombstones =
+            self.sum.dead_bytes > many.min(self.part(TOMBSTONES_PERCENT_MANY));
         let all = self.sum.bytes + self.sum.image_bytes + cached_bytes;
         let has_room_for_images = all / WITH_IMAGES_PERCENT_MAX <= self.bytes_max / 100;
         Pressure {

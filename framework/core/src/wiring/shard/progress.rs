@@ -75,6 +75,7 @@ impl Shard {
             progress.bytes += replica.stats().bytes;
             progress.is_lagging |= replica.is_lagging();
         }
+        progress.is_lagging |= self.is_sorting();
         // The bytes of a group include the values that are only on disk, which `used` leaves out.
         let evictable = if self.cache.is_some() { 0 } else { self.quotas.evictable_bytes() };
         progress.memory =

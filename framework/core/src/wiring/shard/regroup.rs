@@ -1,7 +1,7 @@
 //! A ring with other partitions: the shards of a node regroup their records.
 //!
-//! Each shard sorts its records by their new partitions, and sends every other shard one **parcel**. It
-//! then holds back its inputs until it has the parcels of all, builds its new replicas, and goes on. No
+//! Each shard has sorted its records by their new partitions (`sorting.rs`), or does so now if it has just started. It sends
+//! every other shard one **parcel**. It then holds back its inputs until it has the parcels of all, builds its new replicas, and goes on. No
 //! value is copied, and no record is written to the disk again (`shelves.rs`).
 //!
 //! [Unplaced](crate::app::App::UNPLACED) records are dropped, also from the disk. A node regroups at each start, so
@@ -21,7 +21,7 @@ use crate::handoff::outgoing::OutgoingHandoff;
 use crate::handoff::poll::HintPoll;
 use crate::id::{ActorId, Epoch, NodeId, PartitionId};
 use crate::rare::{Mark, reached};
-use crate::replica::{Heritage, MemoryTable, Packed, TableStats, imaged_key};
+use crate::replica::{Grid, Heritage, Packed, Part, PartedTable, TableStats, imaged_key};
 use crate::ring::{Ring, Tenure};
 use crate::storage::PersistedPlace;
 use crate::wiring::shard::quotas::Quotas;
@@ -37,12 +37,21 @@ pub struct Parcel {
     pub from: u8,
     /// The epoch of the ring that it is for.
     epoch: Epoch,
-    /// The records of the receiver's partitions, each in sorted runs.
-    records: BTreeMap<PartitionId, Vec<Packed>>,
+    /// The records of the receiver's partitions.
+    records: BTreeMap<PartitionId, Share>,
     /// The state of all the giver's replicas, and what it has found on its disk.
     estates: Arc<[Estate]>,
     /// The giver's shelves that are damaged.
     damaged: Vec<PartitionId>,
+}
+
+/// The records of one new partition.
+#[derive(Debug, Default)]
+struct Share {
+    /// Those that were sorted in advance, by their old partition.
+    parts: Vec<(PartitionId, Part)>,
+    /// The others, in sorted runs.
+    loose: Vec<Packed>,
 }
 
 impl Parcel {
@@ -121,14 +130,19 @@ impl Shard {
         reached(Mark::Regrouped);
         self.end_loads(now, out);
         let (mut estates, damaged) = self.shelves.take_found();
-        let mut records: Vec<BTreeMap<_, Vec<_>>> =
+        let mut records: Vec<BTreeMap<_, Share>> =
             (0..self.shards).map(|_| BTreeMap::new()).collect();
+        let shard_of = |heir| usize::from(shard_of(heir, self.shards));
         for (partition, store) in self.partitions.iter().zip(&mut self.replicas) {
             let Some(store) = store else { continue };
             let generation = self.shelves.partitioning().generation;
             let (partitions, heritage) = (self.partitions, store.heritage());
             estates.push(Estate { generation, partitions, partition, node: self.node, heritage });
-            for record in store.drain() {
+            let (parts, loose) = store.divide(ring.partitions());
+            for (heir, part) in parts {
+                records[shard_of(heir)].entry(heir).or_default().parts.push((partition, part));
+            }
+            for record in loose {
                 let key = imaged_key(record.key()).unwrap_or(record.key());
                 if self.apps.is_unplaced(key) {
                     if self.valve.is_some() {
@@ -141,10 +155,7 @@ impl Shard {
                     false => self.apps.position(key),
                 };
                 let heir = ring.partition(position);
-                records[usize::from(shard_of(heir, self.shards))]
-                    .entry(heir)
-                    .or_default()
-                    .push(record);
+                records[shard_of(heir)].entry(heir).or_default().loose.push(record);
             }
             self.past.add(TableStats { hint_bytes: 0, ..store.stats() });
         }
@@ -166,6 +177,7 @@ impl Shard {
         mut parcels: Vec<Parcel>,
         out: &mut Outbox<ShardOut>,
     ) {
+        let before = self.partitions;
         self.begin_anew(ring);
         let estates: Vec<_> = parcels.iter().map(|parcel| Arc::clone(&parcel.estates)).collect();
         let damaged = parcels.iter().flat_map(|parcel| parcel.damaged.iter().copied()).collect();
@@ -176,10 +188,14 @@ impl Shard {
                 self.replicas.push(None);
                 continue;
             }
-            let records = parcels.iter_mut().filter_map(|it| it.records.remove(&partition));
-            let (images, records): (Vec<_>, _) =
-                records.flatten().partition(|it| imaged_key(it.key()).is_some());
-            let mut store = self.new_store(partition, MemoryTable::of(records));
+            let shares = parcels.iter_mut().filter_map(|it| it.records.remove(&partition));
+            let (parts, loose): (Vec<_>, Vec<_>) = shares.map(|it| (it.parts, it.loose)).unzip();
+            let (images, loose): (Vec<_>, _) =
+                loose.into_iter().flatten().partition(|it| imaged_key(it.key()).is_some());
+            let grid = Grid { positions: self.partitions.positions(partition), partitions: before };
+            let parts = parts.into_iter().flatten().collect();
+            let (table, latest) = PartedTable::join((grid, &self.apps), parts, loose);
+            let mut store = self.new_store(partition, table);
             if self.is_restored {
                 store.restore(PersistedPlace::default());
             }
@@ -194,7 +210,7 @@ impl Shard {
                 };
                 let is_trusted = has_place && estates.are_trusted(partition, self.node);
                 let place = if is_trusted { heritage.place } else { PersistedPlace::default() };
-                store.inherit(Heritage { place, ..heritage }, &images);
+                store.inherit(Heritage { place, ..heritage }, &images, latest);
                 if own.is_none()
                     && self.has_missed_the_pause(ring)
                     && let Some(loss) = store.disinherit()

@@ -32,6 +32,7 @@ impl Shard {
             }
         }
         self.coordinator.end_turn();
+        self.watch_loads(now);
     }
 
     fn step(&mut self, now: Now, step: Step, out: &mut Outbox<ShardOut>) {
@@ -68,7 +69,8 @@ impl Shard {
         out: &mut Outbox<ShardOut>,
     ) {
         // Only the coordinator asks for a replica that another shard has got. No replica answers before the witnesses.
-        if !self.has(partition) || self.trust.verdict == Verdict::Pending && is_request(&input) {
+        let is_pending = self.trust.verdict == Verdict::Pending && is_request(&input);
+        if !self.has(partition) || is_pending || self.is_stalled_for(&input) {
             return self.refuse(partition, &input, Refusal::NotReady, out);
         }
         if self.overruns_disk(now, &input) {

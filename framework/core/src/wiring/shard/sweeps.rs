@@ -6,6 +6,7 @@ use std::time::Duration;
 use crate::actor::{Instant, Now, Wall};
 use crate::id::PartitionId;
 use crate::wiring::shard::Shard;
+use crate::wiring::shard::cache::Cache;
 
 /// The records that one turn examines, and the pause for clients before the next.
 const TURN_RECORDS_MAX: usize = 1_024;
@@ -60,11 +61,13 @@ impl Shard {
             return;
         }
         let mut budget = TURN_RECORDS_MAX;
+        let pressure = self.memory.pressure(self.cache.as_ref().map_or(0, Cache::bytes));
         while budget > 0
             && let Some(partition) = self.sweeps.first_due(now)
         {
             let store = self.replicas[usize::from(partition.0)].as_mut();
             let store = store.expect("only its own replicas are noted");
+            store.set_pressure(pressure);
             store.sweep(now, &mut budget);
             budget = budget.saturating_sub(1);
             self.note_replica(now, partition);

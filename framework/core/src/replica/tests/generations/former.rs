@@ -10,12 +10,16 @@ impl World {
         let mut next = Self::new(seat, NodeId::default(), ring.clone());
         next.store.collect_after(Some(Duration::from_secs(1)));
         next.store.note_changes();
-        next.store.table.fill(self.store.drain().collect());
+        let (partitions, apps) = (ring.partitions(), &self.store.apps.clone());
+        let grid = Grid { positions: partitions.positions(PartitionId(0)), partitions };
+        let (sorted, loose) = self.store.divide(partitions);
+        let latest;
+        (next.store.table, latest) = PartedTable::join((grid, apps), sorted, loose);
         let mut part = self.store.heritage();
         if !next.ring.has_replica(PartitionId(0), seat) {
             part.place = Default::default();
         }
-        next.store.inherit(Heritage::of(self.now, &vec![&part; parts]), &[]);
+        next.store.inherit(Heritage::of(self.now, &vec![&part; parts]), &[], latest);
         next.tell(In::Ring(ring));
         next
     }
@@ -195,7 +199,7 @@ fn a_replica_without_records_persists_nothing_about_a_merge() {
     let mut empty = World::former(1);
     empty.tell(In::Drop);
     let part = empty.store.heritage();
-    empty.store.inherit(Heritage::of(empty.now, &[&part, &part]), &[]);
+    empty.store.inherit(Heritage::of(empty.now, &[&part, &part]), &[], Latest::default());
     assert!(!empty.store.provenance().predates_merge);
 }
 
