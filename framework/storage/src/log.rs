@@ -23,7 +23,7 @@
 mod index;
 
 use std::fs::{File, OpenOptions};
-use std::io::{self, Seek as _, SeekFrom, Write as _};
+use std::io::{self, BufRead, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 
 use bytes::BufMut;
@@ -295,24 +295,26 @@ pub(crate) struct LogReadResult {
 
 /// Passes the entries of the frames after number `after` to `take`, in order. Returns `None` if a
 /// newer release wrote the file.
-pub(crate) fn read<'a>(
-    bytes: &'a [u8],
+pub(crate) fn read(
+    mut file: impl BufRead,
     after: u64,
-    mut take: impl FnMut(LogEntry<'a>),
-) -> Option<LogReadResult> {
-    let (mut last, mut skips) = (after, false);
-    let Some((version, mut rest)) = bytes.split_first() else {
-        return Some(LogReadResult { last, is_whole: true, skips });
-    };
-    // After a power failure a file may have its length but not its content.
-    if *version == 0 {
-        return Some(LogReadResult { last, is_whole: false, skips });
+    mut take: impl FnMut(LogEntry<'_>),
+) -> io::Result<Option<LogReadResult>> {
+    let (mut last, mut skips, mut bytes) = (after, false, Vec::new());
+    (&mut file).take(1).read_to_end(&mut bytes)?;
+    match bytes[..] {
+        [] => return Ok(Some(LogReadResult { last, is_whole: true, skips })),
+        // After a power failure a file may have its length but not its content.
+        [0] => return Ok(Some(LogReadResult { last, is_whole: false, skips })),
+        [1..=VERSION] => {}
+        _ => return Ok(None),
     }
-    if *version > VERSION {
-        return None;
-    }
-    while let Some((number, content, more)) = frame(rest) {
-        rest = more;
+    loop {
+        bytes.clear();
+        (&mut file).take(HEADER_BYTES as u64).read_to_end(&mut bytes)?;
+        let length = bytes.first_chunk().copied().map_or(0, u64::from_le_bytes);
+        (&mut file).take(length).read_to_end(&mut bytes)?;
+        let Some((number, content, _)) = frame(&bytes) else { break };
         if number <= after {
             continue;
         }
@@ -327,7 +329,8 @@ pub(crate) fn read<'a>(
             last = number;
         }
     }
-    Some(LogReadResult { last, is_whole: rest.iter().all(|byte| *byte == 0), skips })
+    file.read_to_end(&mut bytes)?;
+    Ok(Some(LogReadResult { last, is_whole: bytes.iter().all(|byte| *byte == 0), skips }))
 }
 
 /// Whether a complete frame with a higher number than `last` lies anywhere in a file. The length of a bad frame
@@ -395,7 +398,7 @@ mod tests {
     fn said(bytes: &[u8], after: u64) -> (String, LogReadResult) {
         let mut said = String::new();
         let found = read(bytes, after, |entry| said.push(char::from(*entry.key.last().unwrap())));
-        (said, found.unwrap())
+        (said, found.unwrap().unwrap())
     }
 
     #[test]
@@ -416,7 +419,7 @@ mod tests {
         changed[1 + (bytes.len() - 1) / 3 + HEADER_BYTES] ^= 1;
         assert_eq!(said(&changed, 0), ("a".to_owned(), up_to(1, false)));
         changed[0] = VERSION + 1;
-        assert_eq!(read(&changed, 0, |_| {}), None);
+        assert_eq!(read(&changed[..], 0, |_| {}).unwrap(), None);
         assert_eq!(said(&[0; 100], 7), (String::new(), up_to(7, false)));
     }
 

@@ -6,6 +6,8 @@ use peer_ring_core::storage::Change;
 
 /// Up to this many changes are buffered without compaction.
 const CHANGES_MIN: usize = 65_536;
+/// Room for so many is kept after a write.
+const CHANGES_BUFFERED_MAX: usize = 8_192;
 
 /// Changes that are written together. While the disk rejects writes, compaction keeps only the last
 /// change to each item.
@@ -30,6 +32,7 @@ impl PendingBatch {
 
     pub fn clear(&mut self) {
         self.changes.clear();
+        self.changes.shrink_to(CHANGES_BUFFERED_MAX);
         self.left = 0;
     }
 

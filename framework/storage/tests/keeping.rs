@@ -139,6 +139,37 @@ fn what_is_cleared_is_gone_and_what_comes_after_it_is_not() {
 }
 
 #[test]
+fn a_log_that_is_merged_in_slices_has_the_same_effect() {
+    let folder = tempfile::tempdir().unwrap();
+    let each =
+        |key: &str, value: &str| Vec::from_iter((0..256).map(|it| record(it, key, Some(value))));
+    let (first, numbers) = keeper(folder.path(), Durability::Never);
+    keep(&first, &numbers, 1, [each("old", "1"), each("again", "1")].concat());
+    drop(first);
+    // There are three slices. The bounds between them lie within the partitions 85 and 170.
+    let (keeper, numbers) = keeper(folder.path(), Durability::Never);
+    keep(&keeper, &numbers, 1, each("large", &"x".repeat(80_000)));
+    let cleared = [0, 84, 85, 86, 170, 255];
+    keep(&keeper, &numbers, 2, cleared.map(|it| Change::Cleared(PartitionId(it))).into());
+    let places = Vec::from_iter((0..256).map(|it| (PartitionId(it), PLACE)));
+    keep(
+        &keeper,
+        &numbers,
+        3,
+        places.iter().map(|(it, place)| Change::Place(*it, *place)).collect(),
+    );
+    keep(&keeper, &numbers, 4, each("again", "2"));
+    drop(keeper);
+    let database = open(folder.path());
+    for partition in 0..256 {
+        let found = values(&database, partition);
+        let kept = if cleared.contains(&partition) { 1 } else { 3 };
+        assert_eq!((found.len(), &*found["again"]), (kept, "2"), "{partition}");
+    }
+    assert_eq!((database.places().unwrap(), database.found(NODE)), (places, DiskFindings::Whole));
+}
+
+#[test]
 fn a_removed_record_is_gone_from_the_log_and_from_the_tables() {
     let folder = tempfile::tempdir().unwrap();
     let long = "k".repeat(66_000);
