@@ -3,6 +3,7 @@
 //! mimalloc returns memory only while threads allocate. So a node that has collected its tombstones
 //! and is idle would keep all of it.
 
+use std::ffi::c_long;
 use std::time::Duration;
 
 use peer_ring::Handle;
@@ -12,6 +13,20 @@ use peer_ring_kv::Kv;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const RETURN_EVERY: Duration = Duration::from_secs(3);
+
+/// `mi_option_purge_delay`, which the bindings do not name: how many milliseconds freed memory stays with the process.
+const PURGE_DELAY: libmimalloc_sys::mi_option_t = 15;
+/// With mimalloc's own second, the buffers of a mass delete would add half to a node's memory.
+const PURGE_DELAY_MS: c_long = 50;
+
+/// Sets the allocator's defaults. The process must not have a second thread yet.
+pub fn configure() {
+    // SAFETY: the function takes no pointer, and no other thread reads the options.
+    #[allow(unsafe_code, reason = "mimalloc has no safe way to do this")]
+    unsafe {
+        libmimalloc_sys::mi_option_set_default(PURGE_DELAY, PURGE_DELAY_MS);
+    }
+}
 
 /// Lets each of the node's `threads` return its free memory from time to time.
 pub fn return_memory(node: &Handle<Kv>, threads: u8) {
@@ -26,5 +41,16 @@ pub fn return_memory(node: &Handle<Kv>, threads: u8) {
                 }
             }
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_option_is_the_one_whose_default_is_a_second() {
+        // SAFETY: the function takes no pointer, and no test sets an option.
+        #[allow(unsafe_code, reason = "mimalloc has no safe way to do this")]
+        let default = unsafe { libmimalloc_sys::mi_option_get(super::PURGE_DELAY) };
+        assert_eq!(default, 1_000);
     }
 }

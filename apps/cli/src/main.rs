@@ -58,6 +58,7 @@ use cli::Cli;
 use exit::Exit;
 
 fn main() -> ExitCode {
+    allocator::configure();
     match Cli::try_parse() {
         Ok(cli) => exit::conclude(cli.run()),
         Err(error) => {

@@ -17,6 +17,8 @@ use crate::listing::Listing;
 
 /// The maximum number of partitions in flight for one request.
 const PARALLEL_MAX: u32 = 32;
+/// The same if they are cleared. Each then has a full batch in memory, several times over.
+const CLEARED_PARALLEL_MAX: u32 = 8;
 /// See [`Sweep::doubts_left`]: so many for each partition.
 const DOUBTS_MAX: u32 = 16;
 
@@ -148,8 +150,10 @@ impl Sweep {
 
     /// Sends commands to as many partitions as may be in flight.
     pub(super) fn ask(&mut self, requests: &mut NodeRequests<'_>) {
+        let most =
+            if self.what == SweepOperation::Count { PARALLEL_MAX } else { CLEARED_PARALLEL_MAX };
         while self.has_more()
-            && self.under_way < PARALLEL_MAX
+            && self.under_way < most
             && (self.under_way == 0 || requests.has_room())
         {
             self.ask_one(self.next, requests);
