@@ -82,6 +82,7 @@ impl KvServer {
         let node = builder
             .also(Budgets)
             .housekeeping(config.ring.housekeeping())
+            .handoff_timeout(config.ring.leave_timeout())
             .discovery(source)
             .launch()
             .map_err(|error| not_started(error, name.as_str()))?;

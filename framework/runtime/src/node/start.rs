@@ -120,6 +120,14 @@ fn draw_id() -> NodeId {
     NodeId(rand::rng().random_range(1..=u64::MAX))
 }
 
+/// What a node does about members that are down.
+#[derive(Clone, Copy)]
+pub(crate) struct Upkeep {
+    pub housekeeping: Housekeeping,
+    /// Whether its discovery tells when a node is deleted.
+    pub hears_of_deletions: bool,
+}
+
 /// The running pieces of a node.
 pub(crate) struct NodeParts {
     pub id: NodeId,
@@ -151,9 +159,10 @@ pub(crate) struct NodeParts {
 }
 
 impl NodeParts {
-    /// Starts the parts. They are idle until discovery reports something. `upkeep` also says whether that knows of deletions.
+    /// Starts the parts. They are idle until discovery reports something.
     pub fn start(
-        (config, upkeep): (&Config, (Housekeeping, bool)),
+        config: &Config,
+        upkeep: Upkeep,
         mut memory: PersistentState,
         apps: Apps,
         carrier: Grpc,
@@ -165,7 +174,8 @@ impl NodeParts {
         let (who, past) = (memory.who, std::mem::take(&mut memory.past));
         let founding = ClusterId(rand::rng().random_range(1..=u64::MAX));
         let mut settings = config.control(who, founding, memory.state.clone(), listens_at, &apps);
-        (settings.housekeeping, settings.hears_of_deletions) = upkeep;
+        settings.housekeeping = upkeep.housekeeping;
+        settings.hears_of_deletions = upkeep.hears_of_deletions;
         let shelves = settings.shelves();
         let (stored, given_up) = match memory.stored.take() {
             Some(Ok(stored)) => (Some(stored), None),

@@ -16,9 +16,7 @@ use crate::handle::{Handle, HandleState};
 use crate::operating::orders::look;
 use crate::operating::readiness::NotYet;
 
-/// How long a node that stops for good may take to hand off, unless it is told.
-const HANDOFF_MAX: Duration = Duration::from_secs(600);
-/// It gives up when the ring could not change for so many checks in a row.
+/// A node that stops for good gives up its handoff when the ring could not change for so many checks in a row.
 const STUCK_CHECKS_MAX: u32 = 10;
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 /// The longest reservation.
@@ -28,12 +26,17 @@ const RESERVED_MAX: Duration = Duration::from_secs(3_600);
 pub(crate) enum Departure {
     /// It is configured to, for at most so long.
     Configured(Duration),
-    /// If no later node will have its records, as this says, and enough others stay.
-    IfForGood(Shared<BoxFuture<'static, bool>>),
+    /// If no later node will have its records, as this says, and enough others stay. For at most so long.
+    IfForGood(Shared<BoxFuture<'static, bool>>, Duration),
 }
 
 impl Departure {
-    pub fn of(config: &Config, housekeeping: Housekeeping, source: &dyn Source) -> Option<Self> {
+    pub fn of(
+        config: &Config,
+        housekeeping: Housekeeping,
+        timeout: Duration,
+        source: &dyn Source,
+    ) -> Option<Self> {
         let is_for_good = match config.data {
             None => std::future::ready(true).boxed(),
             Some(_) => source.is_removed(),
@@ -42,7 +45,7 @@ impl Departure {
         config
             .leave_on_stop
             .map(Self::Configured)
-            .or(may.then(|| Self::IfForGood(is_for_good.shared())))
+            .or(may.then(|| Self::IfForGood(is_for_good.shared(), timeout)))
     }
 }
 
@@ -99,7 +102,7 @@ impl HandleState {
 
     /// Hands off the partitions of a node that is being stopped, unless that would do harm.
     pub(crate) async fn depart(&self, departure: &Departure) {
-        if let Departure::IfForGood(is_for_good) = departure
+        if let Departure::IfForGood(is_for_good, _) = departure
             && !is_for_good.clone().await
         {
             return;
@@ -109,11 +112,11 @@ impl HandleState {
                 return tracing::warn!("this node stops without leaving: {misfit}");
             }
             (Departure::Configured(timeout), _) => *timeout,
-            (Departure::IfForGood(_), Some((0, None))) => HANDOFF_MAX,
-            (Departure::IfForGood(_), _) => {
+            (Departure::IfForGood(_, timeout), Some((0, None))) => *timeout,
+            (Departure::IfForGood(_, timeout), _) => {
                 tokio::select! {
                     biased;
-                    _ = tokio::time::timeout(HANDOFF_MAX, self.until_no_other_leaves()) => {}
+                    _ = tokio::time::timeout(*timeout, self.until_no_other_leaves()) => {}
                     _ = self.until_stuck() => {}
                 }
                 return tracing::info!(
@@ -125,7 +128,7 @@ impl HandleState {
         tokio::select! {
             biased;
             _ = self.hand_over(timeout) => {}
-            stuck = self.until_stuck(), if matches!(departure, Departure::IfForGood(_)) => {
+            stuck = self.until_stuck(), if matches!(departure, Departure::IfForGood(..)) => {
                 tracing::warn!("this node stops without leaving: {stuck}");
             }
         }
