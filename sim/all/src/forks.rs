@@ -18,7 +18,8 @@ use crate::Told;
 use story::{LONG, NODES, Story};
 
 /// Each story, which takes a seed, with the planted bug that it shows.
-pub const STORIES: [(&str, Tell); 25] = [
+pub const STORIES: [(&str, Tell); 26] = [
+    ("the-lapsed-count", former::recovers_after_its_eviction),
     ("the-lapsed-count", lapses::returns_after_a_collection),
     ("plain-records-do-not-wait", lapses::has_the_only_copy),
     ("goes-on-without-a-late-owner", |seed| boots_late(Story::forked(seed, Protocols::OURS))),

@@ -15,6 +15,7 @@ mod failures;
 #[cfg(feature = "sim")]
 mod flight;
 mod harness;
+mod housekeeping;
 mod levels;
 mod limiter;
 mod namespaces;

@@ -8,7 +8,7 @@ use peer_ring_core::rare::{self, Chances, Mark};
 use peer_ring_core::reconfiguration::policy::{Change, Order};
 use peer_ring_core::ring::Ring;
 use peer_ring_proto::hello::Protocols;
-use peer_ring_sim_core::check::Violation;
+use peer_ring_sim_core::check::{Violation, convergence};
 use peer_ring_sim_core::world::NodeIndex;
 
 use super::story::{LONG, NODES, Story};
@@ -32,6 +32,47 @@ pub fn returns_after_a_drop(seed: u64) -> Result<(), Violation> {
         (None, Some(Told::Nil)) => Ok(()),
         other => Err(Violation::new("fork", format!("the dropped key is {other:?}"))),
     }
+}
+
+/// An owner is evicted while it is down, and the others change the hash. Then three of them are lost, and the fourth is
+/// down. The evicted node is told to recover, and knows nothing of all that.
+pub fn recovers_after_its_eviction(seed: u64) -> Result<(), Violation> {
+    let mut story = Story::with(seed, Protocols::WITH_LEVEL, |it| {
+        (it.nodes, it.policy.evict_after) = (5, Some(Duration::from_secs(8)));
+    });
+    let mut nodes = Vec::from_iter(story.world.nodes());
+    nodes.sort_by_key(|node| story.world.held(*node).map(|(_, count)| count).sum::<u64>());
+    let evicted = nodes.pop().expect("there are five");
+    let survivor = nodes.remove(seed as usize % nodes.len());
+    story.world.crash(evicted);
+    story.at = survivor;
+    story.pass(Duration::from_secs(20));
+    assert!(!story.world.is_member(evicted), "it is overdue");
+    assert_eq!(story.ask("HDEL {0}h m-0 m-1"), Some(Told::word(2)));
+    assert!(story.add("a", 3), "nothing else is wrong");
+    story.pass(LONG);
+    story.world.crash(survivor);
+    for lost in &nodes {
+        story.world.crash(*lost);
+        story.world.wipe(*lost);
+    }
+    story.world.start(evicted);
+    story.world.go_on_without(evicted, nodes);
+    story.pass(Duration::from_secs(5));
+    story.world.start(survivor);
+    story.pass(LONG);
+    let mut hash = |at| {
+        story.at = at;
+        (story.ask("HLEN {0}h"), story.ask("HGETALL {0}h"))
+    };
+    match [evicted, survivor].map(&mut hash) {
+        [(Some(count), Some(Told::List(all))), other]
+            if count == Told::word(all.len() / 2)
+                && [40, 41].contains(&(all.len() / 2))
+                && other.0.as_ref() == Some(&count) => {}
+        other => return Err(Violation::new("fork", format!("the hash is {other:.200?}"))),
+    }
+    convergence::check(&story.world).map_err(|it| Violation::new("fork", it.text))
 }
 
 /// A node leaves, and its handover is put off. A hash and a plain key are deleted and collected, and all partitions are

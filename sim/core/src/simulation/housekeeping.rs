@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
+use peer_ring_core::app::Apps;
 use peer_ring_core::handoff::transfer;
 use peer_ring_core::id::CallerId;
+use peer_ring_core::reconfiguration::policy::Housekeeping;
 use peer_ring_core::storage::Durability;
 use peer_ring_kv::change::{Change, Edit};
 use peer_ring_kv::{Action, Command, Kv, Reply};
@@ -17,7 +19,8 @@ use crate::faults::{Delay, Fault, Scope};
 use crate::subject::ask;
 use crate::world::cluster::{Cluster, Latency};
 use crate::world::random::Chance;
-use crate::world::{Happening, NodeIndex};
+use crate::world::trace::Trace;
+use crate::world::{Happening, NodeIndex, World};
 
 const EVICT_AFTER: Duration = Duration::from_secs(60);
 const VALUE: [u8; 100] = [7; 100];
@@ -207,6 +210,27 @@ fn a_slow_member_is_primary_only_once_it_is_quick_again() {
     assert!(sim.contend(&[0, 1], 100) < Duration::from_millis(100));
     sim.heal();
     sim.settle();
+}
+
+#[test]
+fn two_lost_votes_are_replaced_without_an_operator_only_where_that_is_asked_for() {
+    for recovers in [false, true] {
+        let cluster = Cluster { disk: None, records: None, ..cluster(3, 0) };
+        let mut world = World::new(1, cluster, Apps::new(), Trace::default());
+        let mut housekeeping = Housekeeping::default();
+        housekeeping.recovers_by_itself = recovers;
+        world.set_housekeeping(housekeeping);
+        let pass = |world: &mut World| {
+            let end = world.now().at + EVICT_AFTER / 2;
+            while world.next(end).is_some() {}
+        };
+        world.found();
+        pass(&mut world);
+        [1, 2].into_iter().for_each(|node| world.crash(NodeIndex(node)));
+        [1, 2].into_iter().for_each(|node| world.start(NodeIndex(node)));
+        pass(&mut world);
+        assert_eq!(world.is_whole(), recovers, "{:?}", world.is_unfinished());
+    }
 }
 
 #[test]

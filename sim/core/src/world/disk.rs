@@ -17,7 +17,7 @@ use peer_ring_core::peer::Entry;
 use peer_ring_core::reconfiguration::paxos::State;
 use peer_ring_core::record::Record;
 use peer_ring_core::ring::Ring;
-use peer_ring_core::storage::{Load, Loaded, Order};
+use peer_ring_core::storage::{Load, Loaded, Order, PersistedPlace};
 
 use crate::world::random::{Chance, Stream};
 use crate::world::time::Time;
@@ -122,6 +122,11 @@ impl Disk {
     #[must_use]
     pub fn record(&self, partition: PartitionId, key: &[u8]) -> Option<&Record> {
         self.records.latest(partition, key)
+    }
+
+    /// The last place that was submitted for `partition`.
+    pub(crate) fn place(&self, partition: PartitionId) -> PersistedPlace {
+        self.records.place(partition)
     }
 
     /// The record persisted under this table key so far.

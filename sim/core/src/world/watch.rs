@@ -166,15 +166,18 @@ impl World {
         self.replica(node, partition)?.is_recovering().then_some(partition)
     }
 
-    /// Checks that `order` marks no replica of `node` as complete that has not caught up.
+    /// Checks that `order` marks no replica of `node` as complete that has not caught up. One that has lapsed keeps no more
+    /// than its disk has said before.
     pub(super) fn look_at_order(&mut self, node: NodeIndex, order: &Order) {
         for change in &order.changes {
-            if let Change::Place(partition, place) = change
-                && place.is_owner
-                && !place.caught_up.is_none()
-                && self.generation() == 0
-                && !self.replica(node, *partition).is_some_and(|it| it.has_caught_up())
-            {
+            let Change::Place(partition, place) = change else { continue };
+            let is_complete = if place.is_owner {
+                self.replica(node, *partition).is_some_and(|it| it.has_caught_up())
+            } else {
+                let before = self.nodes[node.at()].disk.as_ref().map(|it| it.place(*partition));
+                before.is_some_and(|it| !it.caught_up.is_none() || !it.joined.is_none())
+            };
+            if !is_complete && !place.caught_up.is_none() && self.generation() == 0 {
                 self.judge(Err(recovering::marked_complete(node, *partition)));
             }
         }

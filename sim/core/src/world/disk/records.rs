@@ -206,6 +206,16 @@ impl DiskRecords {
         &self.synced
     }
 
+    /// The last place that was submitted for `partition`.
+    pub fn place(&self, partition: PartitionId) -> PersistedPlace {
+        let under_way = self.under_way.iter().flat_map(|(_, order)| &order.changes);
+        let last = self.written.iter().chain(under_way).rev().find_map(|change| match change {
+            Change::Place(it, place) if *it == partition => Some(place),
+            _ => None,
+        });
+        last.or(self.synced.places.get(&partition)).copied().unwrap_or_default()
+    }
+
     /// Forgets the replicas' places in the ring, because the starting node is not trusted to be the
     /// same node.
     pub fn forget_places(&mut self) {

@@ -1,0 +1,86 @@
+//! What a cluster does by itself, and what it refuses to do.
+
+use peer_ring_testkit::{PATIENCE, until};
+
+use crate::harness::binary::run;
+use crate::harness::growing::Growing;
+
+/// Runs a command of the binary at the node `at`.
+fn at(cluster: &Growing, at: usize, words: &[&str]) -> (Option<i32>, String) {
+    run(&[words, &["--address", &cluster.http(at).to_string()]].concat())
+}
+
+#[test]
+fn the_check_of_status_fails_only_without_a_quorum() {
+    let mut cluster = Growing::new("ring: {settle_delay_ms: 100}\n");
+    (0..3).for_each(|at| cluster.launch(at));
+    cluster.wait_replicated();
+    let check = |cluster: &Growing| at(cluster, 0, &["status", "--check"]).0;
+    cluster.kill(2);
+    until("n3 is missed", PATIENCE, || cluster.said(0).contains("n3 is down"));
+    assert_eq!(check(&cluster), Some(0));
+    cluster.kill(1);
+    until("it fails", PATIENCE, || check(&cluster).is_some_and(|code| code != 0));
+    assert_eq!(at(&cluster, 0, &["status"]).0, Some(0));
+}
+
+#[test]
+fn a_change_that_does_not_fit_is_made_only_by_force() {
+    let mut cluster =
+        Growing::new("ring: {settle_delay_ms: 100}\ndata: {memory_bytes_max: 4MiB}\n");
+    (0..4).for_each(|at| cluster.launch(at));
+    cluster.wait_replicated();
+    let (mut client, value) = (cluster.client(0), "v".repeat(4_000));
+    for key in 0..1_050 {
+        assert_eq!(client.put(&format!("/v1/kv/default/k{key}"), &value).unwrap().status, 204);
+    }
+    until("the sizes are known", PATIENCE, || {
+        let plan = cluster.client(3).get("/v1/ring/plan?remove=n4").unwrap().body;
+        plan.contains("would need about")
+    });
+    for order in [&["leave"][..], &["ring", "apply", "--remove", "n4"]] {
+        let (code, said) = at(&cluster, 3, order);
+        assert!(code != Some(0) && said.contains("--force goes on anyway"), "{said}");
+    }
+    assert_eq!(cluster.metric(0, "peer_ring_ring_moving"), Some(0));
+    assert_eq!(at(&cluster, 3, &["leave", "--force"]).0, Some(0));
+    until("it leaves", PATIENCE, || {
+        cluster.metric(0, "peer_ring_ring_moving") == Some(1)
+            || cluster.metric(0, "peer_ring_ring_members") == Some(3)
+    });
+}
+
+#[test]
+fn the_automatic_handoff_ends_at_the_timeout_for_leaving() {
+    let mut cluster = Growing::new("ring: {settle_delay_ms: 100}\n");
+    (0..3).for_each(|at| cluster.launch(at));
+    cluster.configure("ring: {settle_delay_ms: 100, leave_timeout_ms: 700000}\n");
+    cluster.launch(3);
+    cluster.wait_replicated();
+    let process = cluster.take(3);
+    process.signal("TERM");
+    let (code, said) = process.ended(PATIENCE);
+    assert!(code == Some(0) && said.contains("leaving timeout=700s"), "{said}");
+    cluster.wait_replicated();
+}
+
+#[test]
+fn a_zone_with_half_of_the_members_is_replaced_without_an_operator() {
+    let mut cluster = Growing::new(
+        "ring: {settle_delay_ms: 100, evict_after_ms: 1000, replicas: 3}\ndata: {directory: '{folder}/d{at}'}\n",
+    );
+    let launch =
+        |cluster: &mut Growing, at, zone| cluster.launch_with(at, &[("PEER_RING_NODE_ZONE", zone)]);
+    (0..).zip(["a", "a", "b", "c"]).for_each(|(at, zone)| launch(&mut cluster, at, zone));
+    cluster.wait_replicated();
+    until("one of that zone has no vote", PATIENCE, || {
+        let ring = cluster.client(2).get("/v1/ring").unwrap().body;
+        let ring: serde_json::Value = serde_json::from_str(&ring).unwrap();
+        ring["members"].as_array().unwrap().iter().filter(|it| it["is_voter"] == true).count() == 3
+    });
+    assert_eq!(cluster.client(2).put("/v1/kv/default/k", "v").unwrap().status, 204);
+    (0..2).for_each(|at| cluster.kill(at));
+    launch(&mut cluster, 4, "a");
+    cluster.wait_replicated();
+    assert_eq!(cluster.client(4).get("/v1/kv/default/k").unwrap().body, "v");
+}
