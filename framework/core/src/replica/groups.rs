@@ -59,6 +59,12 @@ impl Meter {
         }
     }
 
+    /// Makes `growth`, which was taken, growth again.
+    pub fn give_back(&mut self, growth: Vec<(usize, i64)>) {
+        growth.iter().for_each(|(group, bytes)| *self.taken.entry(*group).or_default() -= bytes);
+        self.growth.extend(growth);
+    }
+
     /// Makes all bytes growth again, for a shard that has not counted them.
     pub fn recount(&mut self) {
         self.growth.extend(std::mem::take(&mut self.taken));

@@ -5,17 +5,14 @@
 //! follows few pointers to keys, whereas a binary tree or a B-tree of pointers follows one per
 //! comparison.
 //!
-//! During a listing in slot order, the table keeps a slot index. The index is dropped when the
-//! listing ends or is abandoned.
-//!
 //! Values are evicted by the CLOCK algorithm, whose hand moves a block at a time. Each block knows its first expiry, so
 //! a sweep opens only the blocks in which something is due.
 
 mod block;
+mod indexes;
 mod packed;
 mod parted;
 
-use std::cell::RefCell;
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
@@ -29,14 +26,10 @@ use crate::actor::Wall;
 use crate::record::{Freshness, RecordRef};
 use crate::replica::groups::{Groups, Meter};
 use crate::replica::memory::block::{Block, NEVER, Tag, expiry_of};
-use crate::replica::table::{HeldRecord, Replaces, SlotIndex, Table, TableStats, Visit};
+use crate::replica::memory::indexes::Indexes;
+use crate::replica::table::{HeldRecord, Replaces, Table, TableStats, Visit};
 use crate::replica::tree::{Branch, HashTree, path_of};
 use crate::short::ShortBytes;
-
-/// With fewer records than this, tombstones included, each page of a listing scans all records.
-const INDEXED_RECORDS_MIN: u64 = 512;
-/// Maximum number of slot indexes, one per prefix.
-const INDEXES_MAX: usize = 8;
 
 /// An in-memory table. Its records are lost when the process exits.
 pub struct MemoryTable {
@@ -52,15 +45,8 @@ pub struct MemoryTable {
     first_expiry: Wall,
     /// The block at which a sweep goes on.
     swept: usize,
-    /// The slot indexes of listings in progress. A listing is read-only but leaves an index.
-    indexes: RefCell<Vec<Index>>,
+    indexes: Indexes,
     meter: Meter,
-}
-
-/// A slot index, and whether it was used recently.
-struct Index {
-    slots: SlotIndex,
-    is_in_use: bool,
 }
 
 impl MemoryTable {
@@ -68,7 +54,7 @@ impl MemoryTable {
     #[must_use]
     pub fn new() -> Self {
         let blocks = vec![Block::default()];
-        let (stats, indexes) = (TableStats::default(), RefCell::default());
+        let (stats, indexes) = (TableStats::default(), Indexes::default());
         let (tree, meter) = (HashTree::EMPTY, Meter::default());
         Self {
             blocks,
@@ -160,7 +146,7 @@ impl MemoryTable {
         let (key, record) = (packed.key(), packed.record());
         self.count((key, path_of(key)), record, -1);
         if record.value.is_some() {
-            self.indexes.get_mut().iter_mut().for_each(|index| index.slots.note(key, false));
+            self.indexes.note(key, false);
         }
         self.join_if_small(at + 1);
         self.join_if_small(at);
@@ -200,21 +186,6 @@ impl MemoryTable {
             self.bounds.remove(upper - 1);
             self.hand -= usize::from(self.hand >= upper);
         }
-    }
-
-    /// Takes the index of `prefix` out, if there is one.
-    fn take_index(&self, prefix: &[u8]) -> Option<SlotIndex> {
-        let mut indexes = self.indexes.borrow_mut();
-        let at = indexes.iter().position(|index| index.slots.prefix() == prefix)?;
-        Some(indexes.remove(at).slots)
-    }
-
-    fn keep_index(&self, slots: SlotIndex) {
-        let mut indexes = self.indexes.borrow_mut();
-        if indexes.len() == INDEXES_MAX {
-            indexes.remove(0);
-        }
-        indexes.push(Index { slots, is_in_use: true });
     }
 }
 
@@ -297,7 +268,7 @@ impl Table for MemoryTable {
         self.first_expiry = self.first_expiry.min(expiry_of(record.into()));
         let has_value = record.value.is_some();
         if has_value != had_value {
-            self.indexes.get_mut().iter_mut().for_each(|index| index.slots.note(key, has_value));
+            self.indexes.note(key, has_value);
         }
         true
     }
@@ -326,21 +297,15 @@ impl Table for MemoryTable {
     }
 
     fn scan_slots(&self, prefix: &[u8], from: u64, visit: &mut Visit<'_>) {
-        // The index is taken out during the visit, since a visitor may start another listing.
-        let kept = self.take_index(prefix);
-        let slots = kept.unwrap_or_else(|| SlotIndex::new(self, prefix));
-        let was_stopped = slots.visit(self, from, visit).is_break();
-        if was_stopped && self.stats.records + self.stats.tombstones >= INDEXED_RECORDS_MIN {
-            self.keep_index(slots);
-        }
+        self.indexes.scan(self, prefix, from, visit);
     }
 
     fn keeps_slots(&self) -> bool {
-        !self.indexes.borrow().is_empty()
+        !self.indexes.is_empty()
     }
 
     fn drop_idle_slots(&mut self) {
-        self.indexes.get_mut().retain_mut(|index| std::mem::take(&mut index.is_in_use));
+        self.indexes.drop_idle();
     }
 
     fn drain(&mut self) -> Vec<Packed> {

@@ -21,6 +21,7 @@ use crate::record::{Freshness, RecordRef};
 use crate::replica::checkpoint::stamp_of;
 use crate::replica::groups::{Groups, Meter};
 use crate::replica::memory::block::NEVER;
+use crate::replica::memory::indexes::Indexes;
 use crate::replica::memory::{MemoryTable, Packed, visit_all};
 use crate::replica::table::{HeldRecord, Replaces, Table, TableStats, Visit};
 use crate::replica::{Branch, HashTree, Watermark};
@@ -34,6 +35,7 @@ pub struct PartedTable {
     is_sorting: bool,
     groups: Option<Arc<Groups>>,
     sum: Sum,
+    indexes: Indexes,
 }
 
 /// How the positions of a table are divided.
@@ -78,13 +80,13 @@ struct Sum {
 impl PartedTable {
     /// The table whose records are all in the rest.
     pub(in crate::replica) fn of(mut table: MemoryTable) -> Self {
-        table.indexes.take();
+        let indexes = std::mem::take(&mut table.indexes);
         let (stats, growth) = (TableStats::default(), Vec::new());
         let mut sum = Sum { stats, tree: HashTree::EMPTY, first_expiry: NEVER, growth };
         sum.add(&mut table);
         let groups = table.meter.groups.clone();
         let bins = [(Bin::Rest, Part { table, latest: Latest::default() })].into();
-        Self { bins, grid: None, is_sorting: false, groups, sum }
+        Self { bins, grid: None, is_sorting: false, groups, sum, indexes }
     }
 
     /// The table of `loose` records, and of `parts` that `grid` divides. Of two records under one key, the fresher stays.
@@ -137,10 +139,12 @@ impl PartedTable {
 
     /// This table, or a plain one if it has no parts.
     pub(crate) fn into_table(mut self: Box<Self>) -> Box<dyn Table> {
-        if self.grid.is_some() || !self.sum.growth.is_empty() {
+        if self.grid.is_some() {
             return self;
         }
-        Box::new(std::mem::take(&mut self.part(Bin::Rest).table))
+        let mut table = std::mem::take(&mut self.part(Bin::Rest).table);
+        table.meter.give_back(self.sum.growth);
+        Box::new(MemoryTable { indexes: self.indexes, ..table })
     }
 
     /// The parts that are sorted for `partitions`, and all other records.
@@ -269,18 +273,18 @@ impl Table for PartedTable {
 
     fn put_if(&mut self, key: &[u8], record: RecordRef<'_>, replaces: Replaces) -> bool {
         let bin = self.find(key).map_or_else(|| self.bin_for_new(key), |(bin, _)| bin);
-        self.change(bin, |part| {
-            let is_stored = part.table.put_if(key, record, replaces);
-            if is_stored {
-                part.latest.see(record.into());
-            }
-            is_stored
-        })
+        let is_stored = self.change(bin, |part| part.table.put_if(key, record, replaces));
+        if is_stored {
+            self.part(bin).latest.see(record.into());
+            self.indexes.note(key, record.value.is_some());
+        }
+        is_stored
     }
 
     fn remove(&mut self, key: &[u8]) {
         if let Some((bin, _)) = self.find(key) {
             self.change(bin, |part| part.table.remove(key));
+            self.indexes.note(key, false);
         }
     }
 
@@ -300,7 +304,20 @@ impl Table for PartedTable {
         visit_all(self.merged(|table| table.iter_from(from)), visit);
     }
 
+    fn scan_slots(&self, prefix: &[u8], from: u64, visit: &mut Visit<'_>) {
+        self.indexes.scan(self, prefix, from, visit);
+    }
+
+    fn keeps_slots(&self) -> bool {
+        !self.indexes.is_empty()
+    }
+
+    fn drop_idle_slots(&mut self) {
+        self.indexes.drop_idle();
+    }
+
     fn drain(&mut self) -> Vec<Packed> {
+        self.indexes = Indexes::default();
         let bins = self.bins_that(|_| true).into_iter();
         let mut all = Vec::from_iter(bins.flat_map(|it| self.change(it, |it| it.table.drain())));
         self.bins.clear();
@@ -309,6 +326,7 @@ impl Table for PartedTable {
     }
 
     fn fill(&mut self, records: Vec<Packed>) {
+        self.indexes = Indexes::default();
         self.change(Bin::Rest, |rest| rest.table.fill(records));
     }
 

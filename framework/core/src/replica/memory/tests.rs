@@ -3,10 +3,11 @@ use std::ops::ControlFlow;
 
 use proptest::prelude::*;
 
+use super::indexes::{INDEXED_RECORDS_MIN, INDEXES_MAX};
 use super::*;
 use crate::app::Quota;
 use crate::record::Freshness;
-use crate::replica::table::RECORD_OVERHEAD_BYTES;
+use crate::replica::table::{RECORD_OVERHEAD_BYTES, SlotIndex};
 
 fn live(value: &[u8]) -> RecordRef<'_> {
     RecordRef { freshness: Freshness::NONE, value: Some(value) }
@@ -152,7 +153,7 @@ fn a_page_goes_on_in_the_order_that_the_last_one_left() {
     let table = large();
     let first = listed(&table, b"a", 0, 1);
     // Change the index but not the table, to show that the index is used.
-    table.indexes.borrow_mut()[0].slots.note(&first[0], false);
+    table.indexes.0.borrow_mut()[0].slots.note(&first[0], false);
     assert_ne!(listed(&table, b"a", 0, 1), first);
     assert_eq!(listed(&table, b"a", 0, usize::MAX).len(), 2 * INDEXED_RECORDS_MIN as usize - 1);
     assert!(!table.keeps_slots(), "that was the end");
@@ -185,7 +186,7 @@ fn no_more_orders_are_kept_than_may_be() {
     for at in 0..20_u64 {
         listed(&table, &[b"a", &at.to_be_bytes()[..]].concat(), 0, 1);
     }
-    assert_eq!(table.indexes.borrow().len(), INDEXES_MAX);
+    assert_eq!(table.indexes.0.borrow().len(), INDEXES_MAX);
 }
 
 #[test]

@@ -150,3 +150,21 @@ fn values_are_evicted_from_all_parts_and_stay_so_when_they_move() {
     assert!(!table.is_parted());
     assert_eq!((table.stats().cached_bytes, table.stats().evicted_bytes), (5, 255 * 5));
 }
+
+#[test]
+fn a_listing_keeps_its_index_and_sees_later_writes() {
+    let mut table = sorted();
+    let record = RecordRef { freshness: Freshness::NONE, value: Some(b"value") };
+    (0..600u64).for_each(|number| table.put(&(number | 1 << 63).to_be_bytes(), record));
+    table.scan_slots(&[0], 0, &mut |_, _| ControlFlow::Break(()));
+    assert!(table.keeps_slots());
+    table.remove(&key(0));
+    table.put(&key(1), RecordRef { value: None, ..record });
+    table.put(&[0; 9], record);
+    let mut count = 0;
+    table.scan_slots(&[0], 0, &mut |_, _| {
+        count += 1;
+        ControlFlow::Continue(())
+    });
+    assert_eq!((count, table.keeps_slots()), (255, false));
+}
