@@ -385,7 +385,7 @@ impl ReplicaStore {
             self.hints.since.take_if(|_| !self.place.is_outsider());
             self.pulls.clear();
             self.restart_acceptor();
-            self.close_registers(now, out);
+            self.begin_closing(now, out);
             self.restart_collector(now, out);
             if was_orphaned && !self.is_orphaned() {
                 reached(Mark::DrainStopped);
@@ -523,9 +523,7 @@ impl Actor for ReplicaStore {
             self.listings_end_at = self.next_end_of_listings(now);
         }
         self.acceptor.wake(now, out);
-        if self.acceptor.close_at.is_some_and(|at| at <= now.tick) {
-            self.close_registers(now, out);
-        }
+        self.wake_closing(now, out);
         self.wake_checkpointer(now, out);
         self.wake_collector(now, out);
         self.plan_fence(now);

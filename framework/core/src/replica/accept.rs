@@ -32,13 +32,13 @@ pub(super) struct Acceptor {
     pub is_dirty: bool,
     /// An undecided slot, and when to look whether it still is.
     watched: Option<(Slot, Instant)>,
-    /// When to look for open registers again, while the ring is paused.
-    pub close_at: Option<Instant>,
+    /// When to look for open registers again, while the ring is paused, and the wait until then.
+    pub closes: Option<(Instant, Duration)>,
 }
 
 impl Acceptor {
     pub fn deadline(&self) -> Option<Instant> {
-        earliest([self.watched.map(|(_, at)| at), self.close_at])
+        earliest([self.watched.map(|(_, at)| at), self.closes.map(|(at, _)| at)])
     }
 
     /// Watches the oldest undecided batch, unless one is watched already.

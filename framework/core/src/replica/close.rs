@@ -10,8 +10,10 @@ use crate::actor::{Now, Outbox};
 use crate::change::{Register, Slot};
 use crate::replica::{Out, ReplicaStore};
 
-/// How soon an acceptor asks again for a register to be closed.
-const ASK_AGAIN_AFTER: Duration = Duration::from_millis(100);
+/// How soon an acceptor asks for a register to be closed if the primary has not done so, and the longest wait until it asks
+/// again. Thousands of registers are closed at once, and each request adds to that work.
+const ASK_AFTER_MIN: Duration = Duration::from_millis(100);
+const ASK_AFTER_MAX: Duration = Duration::from_millis(800);
 
 impl ReplicaStore {
     /// The registers that this replica does not know to be closed, if the ring is paused.
@@ -27,10 +29,24 @@ impl ReplicaStore {
         registers.filter(|_| !crate::planted!("registers-stay-open")).map(|register| register.n)
     }
 
-    /// Has an empty batch decided in each open register.
-    pub(super) fn close_registers(&mut self, now: Now, out: &mut Outbox<Out>) {
-        self.open_registers().for_each(|n| out.push(Out::Unsettled { n }));
-        self.acceptor.close_at = self.place.is_paused().then(|| now.tick + ASK_AGAIN_AFTER);
+    /// Begins to close the registers, if its new layout is paused.
+    pub(super) fn begin_closing(&mut self, now: Now, out: &mut Outbox<Out>) {
+        if self.place.is_paused() && self.place.is_primary(self.seat) {
+            self.open_registers().for_each(|n| out.push(Out::Unsettled { n }));
+        }
+        self.plan_closing(now, ASK_AFTER_MIN);
+    }
+
+    /// Has an empty batch decided in each open register, if that is due.
+    pub(super) fn wake_closing(&mut self, now: Now, out: &mut Outbox<Out>) {
+        if let Some((_, pause)) = self.acceptor.closes.filter(|(at, _)| *at <= now.tick) {
+            self.open_registers().for_each(|n| out.push(Out::Unsettled { n }));
+            self.plan_closing(now, ASK_AFTER_MAX.min(pause * 2));
+        }
+    }
+
+    fn plan_closing(&mut self, now: Now, pause: Duration) {
+        self.acceptor.closes = self.place.is_paused().then(|| (now.tick + pause, pause));
     }
 
     /// Gives the receipts of the register `n` to the one that takes over from it after the pause.
