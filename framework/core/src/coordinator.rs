@@ -163,6 +163,8 @@ pub struct Coordinator {
     /// Operations whose timer is to be set at the end of the turn.
     untimed: Vec<RequestId>,
     latencies: AHashMap<Seat, Latency>,
+    /// How long the local disk takes for a write.
+    disk: Latency,
     counters: Counters,
     unconfirmed: Unconfirmed,
     retiring: retire::Retiring,
@@ -189,12 +191,12 @@ impl Coordinator {
     #[must_use]
     pub fn new(seat: Seat, node: NodeId, actor: ActorId, settings: Settings, apps: Apps) -> Self {
         let hasher = || ahash::RandomState::with_seeds(seat.0, 0, 0, 0);
-        Self {
+        let mut coordinator = Self {
             seat,
             node,
             actor,
             shards: 1,
-            proposers: Proposers::new(seat, node, actor, settings.hedge_after_max / 2),
+            proposers: Proposers::new(seat, node, actor),
             settings,
             has_sloppy_writes: apps.have_sloppy_writes(),
             cache_prefixes: apps.cache_prefixes(),
@@ -209,6 +211,7 @@ impl Coordinator {
             timers: Timers::new(),
             untimed: Vec::new(),
             latencies: AHashMap::with_hasher(hasher()),
+            disk: Latency::default(),
             counters: Counters::default(),
             unconfirmed: Unconfirmed::new(seat),
             retiring: retire::Retiring::default(),
@@ -218,7 +221,9 @@ impl Coordinator {
             contacts: Contacts::new(seat),
             panics: Vec::new(),
             hears_of_own: false,
-        }
+        };
+        coordinator.review_patience();
+        coordinator
     }
 
     /// Sets whether the local replica reports when it has persisted the writes of a command that it
@@ -237,8 +242,8 @@ impl Coordinator {
 
     /// Replaces its limits. Commands in flight go on.
     pub(crate) fn set_settings(&mut self, settings: Settings) {
-        self.proposers.patience = settings.hedge_after_max / 2;
         self.settings = settings;
+        self.review_patience();
     }
 
     /// Its limits.

@@ -310,6 +310,13 @@ impl Op {
         self.change.is_some_and(|it| it.purpose == purpose)
     }
 
+    /// Notes that the replica at `index` has not answered the request `id` in time, and may still run it.
+    pub fn note_late(&mut self, index: u8, id: RequestId) {
+        let seat = self.seat(index);
+        let late = &mut self.change.as_mut().expect("only changes are relayed").late;
+        self.is_maybe_written |= late.get_or_insert(Late { seat, id, open: 1 }).seat != seat;
+    }
+
     /// Counts a request to the replica at `index`, or one that has failed there without effect, if that is the late owner.
     pub fn count_late_requests(&mut self, index: u8, by: i32) {
         let seat = self.seat(index);

@@ -10,6 +10,10 @@ use crate::coordinator::{Coordinator, Settings};
 use crate::id::Seat;
 use crate::view::PeerState;
 
+/// A disk that takes this long for a write lengthens the wait for a proposer, by so many writes.
+const DISK_SLOW_FROM: Duration = Duration::from_millis(5);
+const DISK_WRITES: u32 = 5;
+
 /// The response times of one peer.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Latency {
@@ -42,6 +46,14 @@ impl Latency {
     pub fn late_after(self) -> Duration {
         Duration::from_nanos(self.mean_ns.saturating_add(self.deviation_ns.saturating_mul(4)))
     }
+}
+
+/// How long a proposer may be silent, besides the time of its messages.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Patience {
+    pub least: Duration,
+    /// What slow disks add.
+    pub for_disk: Duration,
 }
 
 impl Coordinator {
@@ -77,6 +89,26 @@ impl Coordinator {
         }
         self.settings.hedge_after_max
             + self.view.health.round_trip_of_most(op.owners()) * round_trips
+    }
+
+    /// Records that a write to the local disk took `time`.
+    pub(crate) fn sample_disk(&mut self, time: Duration) {
+        self.disk.sample(time);
+        self.review_patience();
+    }
+
+    /// Sets how long a proposer may be silent, besides the time of its messages. Its disk is taken to be like this node's.
+    /// That at most doubles the time, since this one may be the only slow one. A setting other than the default stands.
+    pub(super) fn review_patience(&mut self) {
+        let (least, write) =
+            (self.settings.hedge_after_max / 2, Duration::from_nanos(self.disk.mean_ns()));
+        let is_set = self.settings.hedge_after_max != Settings::default().hedge_after_max;
+        let for_disk = if is_set || write < DISK_SLOW_FROM {
+            Duration::ZERO
+        } else {
+            least.min(write * DISK_WRITES)
+        };
+        self.proposers.patience = Patience { least, for_disk };
     }
 
     pub(crate) fn sees_a_peer_down(&self) -> bool {

@@ -43,11 +43,13 @@ impl Coordinator {
         if from != self.seat && switched_on(Mark::LinkThoughtLost) {
             return self.link_lost(now, from, out);
         }
-        self.contacts.hear(now, from);
+        let is_awaited = self.proposers.awaits(id);
+        // A busy proposer also answers changes that have timed out here.
+        let is_forwarded = matches!(response, Response::Forwarded(_));
+        self.contacts.hear(now, from, || is_awaited || is_forwarded || self.ops.contains_key(&id));
         if let Response::Applied = response {
             self.successor_applied(now, id, from, out);
         }
-        let is_awaited = self.proposers.awaits(id);
         if is_awaited || matches!(response, Response::Voted(_)) {
             if !is_awaited {
                 self.unconfirmed.answered(id, from, &response, out);

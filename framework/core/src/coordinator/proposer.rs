@@ -25,6 +25,7 @@ use smallvec::SmallVec;
 use crate::actor::{Instant, Now, Outbox};
 use crate::change::{Ballot, Batch, Previous, Receipts, Slot, Snapshot, Step, TaskResult, Vote};
 use crate::coordinator::begin::replicas_of;
+use crate::coordinator::latency::Patience;
 use crate::coordinator::proposers::{Out, Outcome, RegisterId, Waiting};
 use crate::id::{Epoch, NodeId, RequestId, RequestIds, Seat};
 use crate::peer::{Refusal, Response};
@@ -42,8 +43,7 @@ pub(super) struct Context<'a> {
     /// This run of the node.
     pub node: NodeId,
     pub health: &'a Health,
-    /// How long an owner may be silent, besides the time of its messages.
-    pub patience: Duration,
+    pub patience: Patience,
     pub ids: &'a mut RequestIds,
     pub out: &'a mut Outbox<Out>,
 }
@@ -208,7 +208,6 @@ impl Proposer {
             (Vote::Outbid(ballot), _) if is_current || ballot > self.highest => {
                 reached(Mark::ProposerOutbid);
                 self.highest = self.highest.max(ballot);
-                self.rivalry.lose(cx.now.tick);
                 self.resign(&Outcome::Outbid, cx);
             }
             (Vote::Behind, _) => {
@@ -244,6 +243,9 @@ impl Proposer {
         {
             let is_proposed = self.term().held_back.is_none();
             self.long_replies = is_proposed.then(|| LongReplies::of(slot, &self.taken));
+        }
+        if let Outcome::Outbid = outcome {
+            self.rivalry.lose(cx.now.tick);
         }
         self.end_all(outcome, cx);
         (self.term, self.round) = (None, None);

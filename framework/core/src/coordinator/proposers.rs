@@ -1,13 +1,13 @@
 //! The proposers of one shard, and the requests that they wait for.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use ahash::AHashMap;
 use smallvec::SmallVec;
 
 use crate::actor::{Actor, Instant, Now, Outbox, earliest};
 use crate::change::{Batch, Command, Task, TaskResult, Ticket};
+use crate::coordinator::latency::Patience;
 use crate::coordinator::proposer::{Context, Proposer};
 use crate::id::{ActorId, NodeId, PartitionId, RequestId, RequestIds, Seat};
 use crate::peer::{Refusal, Request, Response};
@@ -22,8 +22,7 @@ pub(super) struct Proposers {
     seat: Seat,
     node: NodeId,
     view: View,
-    /// See [`Context::patience`].
-    pub patience: Duration,
+    pub patience: Patience,
     ids: RequestIds,
     proposers: AHashMap<RegisterId, Proposer>,
     /// The register of each open round.
@@ -109,13 +108,13 @@ pub(super) enum Outcome {
 }
 
 impl Proposers {
-    pub fn new(seat: Seat, node: NodeId, actor: ActorId, patience: Duration) -> Self {
+    pub fn new(seat: Seat, node: NodeId, actor: ActorId) -> Self {
         let hasher = || ahash::RandomState::with_seeds(seat.0, 0, 0, 0);
         Self {
             seat,
             node,
             view: View::default(),
-            patience,
+            patience: Patience::default(),
             // Far from the ids that the coordinator draws.
             ids: RequestIds::new(actor, NodeId(node.0 ^ 1 << 61)),
             proposers: AHashMap::with_hasher(hasher()),

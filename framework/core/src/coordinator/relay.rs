@@ -48,10 +48,14 @@ impl Contacts {
         Self(AHashMap::with_hasher(ahash::RandomState::with_seeds(seat.0, 0, 0, 0)))
     }
 
+    /// Notes an answer of `seat`. Only one that `is_awaited` shows that it is at work.
     #[inline]
-    pub fn hear(&mut self, now: Now, seat: Seat) {
+    pub fn hear(&mut self, now: Now, seat: Seat, is_awaited: impl FnOnce() -> bool) {
         if let Some(contact) = self.0.get_mut(&seat) {
-            (contact.heard_at, contact.avoided_until) = (now.tick, Instant::default());
+            contact.avoided_until = Instant::default();
+            if is_awaited() {
+                contact.heard_at = now.tick;
+            }
         }
     }
 
@@ -164,9 +168,11 @@ impl Coordinator {
         let is_owner = op.owners().contains(&self.seat);
         let is_witness = is_owner && op.index_of(self.seat).is_some_and(|own| own < to);
         let waits = if detours == Relayed::DETOURS_MAX || is_witness { 1 } else { 2 };
-        let patience = self.hedge_after_max(&op, 2 * TAKEOVER_ROUND_TRIPS) / 2 * waits;
-        let patience = patience + transfer_time(2 * bytes);
-        op.enter(Stage::Relay(Relay { to, patience }));
+        let patience = self.hedge_after_max(&op, 2 * TAKEOVER_ROUND_TRIPS) / 2
+            + self.proposers.patience.for_disk;
+        let patience = patience * waits + transfer_time(2 * bytes);
+        let again = (bytes < BULKY_BYTES).then(|| (now.tick + patience * 2, detours));
+        op.enter(Stage::Relay(Relay { to, patience, again }));
         op.goes_on_at = Some(now.tick + patience);
         self.keep(id, op);
     }
@@ -189,7 +195,8 @@ impl Coordinator {
         };
         op.change.iter_mut().for_each(|change| change.has_run = true);
         self.untimed.push(id);
-        let relay = Relay { to, patience: self.hedge_after_max(op, TAKEOVER_ROUND_TRIPS) };
+        let relay =
+            Relay { to, patience: self.hedge_after_max(op, TAKEOVER_ROUND_TRIPS), again: None };
         op.enter(Stage::Relay(relay));
         op.goes_on_at = Some(now.tick + relay.patience);
         true
@@ -202,6 +209,7 @@ impl Coordinator {
         id: RequestId,
         op: &mut Op,
         relay: Relay,
+        out: &mut Outbox<Out>,
     ) -> Verdict {
         let contact = self.contacts.of(op.seat(relay.to));
         // An owner that answers other requests is busy, and a rival would not help it.
@@ -209,11 +217,14 @@ impl Coordinator {
         let silent_at =
             (contact.heard_at + relay.patience).max(held_up.map_or(now.tick, |(_, until)| until));
         if silent_at > now.tick {
+            if let Some((_, detours)) = relay.again.filter(|(at, _)| *at <= now.tick) {
+                self.relay_again(now, id, op, (relay, detours), out);
+            }
             op.goes_on_at = Some(silent_at);
             return Verdict::Wait;
         }
         contact.avoided_until = now.tick + AVOIDED_FOR;
-        let seat = op.seat(relay.to);
+        op.note_late(relay.to, id);
         let change = op.change.as_mut().expect("only changes are relayed");
         if change.has_run {
             return Verdict::End(Err(Failure::TimedOut {
@@ -223,12 +234,29 @@ impl Coordinator {
             }));
         }
         change.tried.insert(relay.to);
-        op.is_maybe_written |= change.late.get_or_insert(Late { seat, id, open: 1 }).seat != seat;
         if self.is_outdated(op) || self.next_proposer(now, op).is_some() {
             return Verdict::Pass(relay.to, None);
         }
         op.goes_on_at = Some(now.tick + relay.patience);
         Verdict::Wait
+    }
+
+    /// Sends a change once more to an owner that is busy, since the request or its answer may have been lost. An owner that
+    /// is still at it ignores the copy.
+    fn relay_again(
+        &self,
+        now: Now,
+        id: RequestId,
+        op: &mut Op,
+        (relay, detours): (Relay, u8),
+        out: &mut Outbox<Out>,
+    ) {
+        op.note_late(relay.to, id);
+        op.count_late_requests(relay.to, 1);
+        let relayed = Relayed { ticket: op.ticket(), detours };
+        let request = self.forward_request(now, op, relay.to, None, Some(relayed));
+        out.push(Out::Send { to: op.seat(relay.to), id, request });
+        op.enter(Stage::Relay(Relay { again: None, ..relay }));
     }
 
     /// Goes on with a change that the owner at `index` could not get decided.

@@ -140,7 +140,7 @@ impl Coordinator {
             }
             Stage::Relay(relay) => {
                 let relay = *relay;
-                self.relay_late(now, id, &mut op, relay)
+                self.relay_late(now, id, &mut op, relay, out)
             }
             Stage::ExecuteAndReplicate | Stage::Propose | Stage::Parked(_) => Verdict::Wait,
         };

@@ -1,6 +1,7 @@
 mod forward;
 mod given_stamps;
 mod joint;
+mod late;
 mod moves;
 mod owner;
 mod parked;

@@ -395,7 +395,7 @@ impl Shard {
 
     fn take_input(&mut self, now: Now, input: ShardIn, out: &mut Outbox<ShardOut>) {
         if let ShardIn::Persisted(number) = input {
-            self.persisted(number, out);
+            self.persisted(now, number, out);
         }
         self.through_valve(now, out, |shard, out| {
             shard.begin_input(now, input, out);

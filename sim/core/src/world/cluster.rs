@@ -112,12 +112,12 @@ impl Cluster {
         }
     }
 
-    /// The settings of the coordinators. They follow the latency of the network by themselves. Where changes wait for a slow
-    /// disk, `hedge_after_max` is five round trips with a write to it, as the framework's page asks of an operator.
+    /// The settings of the coordinators. They follow the latency of the network and of the disk by themselves. Where changes wait
+    /// for a very slow disk, `hedge_after_max` is five round trips with a write to it, as the framework's page asks of an operator.
     pub(super) fn coordinator_settings(&self) -> coordinator::Settings {
         let mut settings = self.coordinator.clone();
         let disk = self.disk.as_ref().filter(|_| self.records.is_some() && !self.agreed.is_empty());
-        if let Some(sync) = disk.filter(|sync| *sync.end() * 5 >= settings.hedge_after_max) {
+        if let Some(sync) = disk.filter(|sync| *sync.end() * 5 > settings.hedge_after_max) {
             settings.hedge_after_max = (*self.latency.usual.end() * 2 + *sync.end()) * 5;
         }
         settings

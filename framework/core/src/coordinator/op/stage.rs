@@ -43,6 +43,8 @@ pub struct Relay {
     pub to: u8,
     /// How long that owner may be silent.
     pub patience: Duration,
+    /// When it is sent once more if that owner only answers other requests, and with which detours.
+    pub again: Option<(Instant, u8)>,
 }
 
 #[derive(Debug)]

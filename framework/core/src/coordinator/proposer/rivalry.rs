@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use crate::actor::Instant;
 use crate::change::Task;
+use crate::coordinator::latency::Patience;
 
 /// How long a proposer that was outbid lets every rival finish its start.
 const YIELDS_FOR: Duration = Duration::from_secs(2);
@@ -34,13 +35,46 @@ impl Rivalry {
     }
 
     /// The task that asks whether to begin a ballot.
-    pub fn volunteer(&self, now: Instant, patience: Duration, round_trip: Duration) -> Task {
-        let has_waited = now >= self.waits_since(now) + patience + round_trip * START_ROUND_TRIPS;
+    pub fn volunteer(&self, now: Instant, patience: Patience, round_trip: Duration) -> Task {
+        let has_waited = now
+            >= self.waits_since(now)
+                + patience.least
+                + (round_trip + patience.for_disk) * START_ROUND_TRIPS;
         // A rival's check is no step that the acceptor notes.
-        Task::Volunteer { more: 2 * round_trip, yields: !has_waited || now < self.yields_until }
+        Task::Volunteer {
+            more: 2 * round_trip + patience.for_disk,
+            yields: !has_waited || now < self.yields_until,
+        }
     }
 
     fn waits_since(&self, now: Instant) -> Instant {
         self.waited.filter(|(_, last)| now.since(*last) <= WAIT_GAP_MAX).map_or(now, |it| it.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// For how many tenths of a second it yields to a rival that is always starting.
+    fn tenths_yielded(mut rivalry: Rivalry) -> Option<u32> {
+        (0..100).find(|tenths| {
+            let now = Instant::default() + Duration::from_millis(100) * *tenths;
+            let task = rivalry.volunteer(
+                now,
+                Patience { least: Duration::from_millis(300), ..Patience::default() },
+                Duration::ZERO,
+            );
+            rivalry.wait(now);
+            matches!(task, Task::Volunteer { yields: false, .. })
+        })
+    }
+
+    #[test]
+    fn a_rival_is_outbid_after_a_while_and_later_by_a_proposer_that_has_just_lost() {
+        assert_eq!(tenths_yielded(Rivalry::default()), Some(3));
+        let mut loser = Rivalry::default();
+        loser.lose(Instant::default());
+        assert_eq!(tenths_yielded(loser), Some(20));
     }
 }

@@ -4,13 +4,12 @@ use super::*;
 use crate::change::{
     Ballot, Command, Computed, Ran, Snapshot, Step, Task, TaskResult, Ticket, Vote, Voted,
 };
-use crate::coordinator::proposers::{In, Out, Waiting};
+use crate::coordinator::proposers::{In, Out, Outcome, Waiting};
 
 #[test]
 fn a_proposer_wakes_by_itself_to_ask_silent_acceptors_again() {
     let (world, register) = (World::primary(), (PartitionId(0), 3));
-    let mut proposers =
-        Proposers::new(world.owner(0), NodeId(7), ActorId::Shard(0), Duration::ZERO);
+    let mut proposers = Proposers::new(world.owner(0), NodeId(7), ActorId::Shard(0));
     let (now, out) = (world.now, &mut Outbox::new());
     let waiting = Waiting { id: RequestId(1), deadline: now.tick + millis(5_000), change: None };
     proposers.handle(now, In::View(world.coordinator.view.clone()), out);
@@ -34,8 +33,7 @@ fn proposals(is_ahead: bool, granted: usize) -> Vec<Option<usize>> {
 /// The same for one command after another: whether each is computed from records ahead, and how many it writes.
 fn proposals_of(commands: &[(bool, usize)], granted: usize) -> Vec<Option<usize>> {
     let (world, register @ (partition, n)) = (World::primary(), (PartitionId(0), 3));
-    let mut proposers =
-        Proposers::new(world.owner(0), NodeId(7), ActorId::Shard(0), Duration::ZERO);
+    let mut proposers = Proposers::new(world.owner(0), NodeId(7), ActorId::Shard(0));
     let (app, bytes) = (AppId::of(sample::APP), Bytes::new());
     let command = Command { app, bytes, is_mixed: false, is_plain: false };
     let submit = |number| {
@@ -105,4 +103,70 @@ fn a_batch_without_writes_is_not_held_back() {
 fn a_doubt_ends_with_its_batch() {
     let seen = proposals_of(&[(true, 1), (false, 1)], 9);
     assert_eq!(seen, [Some(0), Some(0), Some(1), None, Some(1), None]);
+}
+
+/// The first bytes of the replies to two commands with long replies, which are sent again after their batch was outbid.
+/// The acceptors then report that batch, or a rival's batch of the same commands.
+fn long_replies(is_own_batch: bool) -> Vec<Option<u8>> {
+    let (world, register @ (partition, n)) = (World::primary(), (PartitionId(0), 3));
+    let mut proposers = Proposers::new(world.owner(0), NodeId(7), ActorId::Shard(0));
+    let (app, bytes) = (AppId::of(sample::APP), Bytes::new());
+    let command = Command { app, bytes, is_mixed: false, is_plain: false };
+    let submit = |number| {
+        let change = Some((Ticket { origin: NodeId(6), number, floor: 1 }, command.clone()));
+        let deadline = world.now.tick + millis(5_000);
+        In::Submit(register, Waiting { id: RequestId(number), deadline, change })
+    };
+    let view = In::View(world.coordinator.view.clone());
+    let mut inputs = std::collections::VecDeque::from([view, submit(1), submit(2)]);
+    let (mut replies, mut held, out) = (Vec::new(), Snapshot::default(), &mut Outbox::new());
+    let done = |id, result| In::TaskDone { id, result: Ok(Box::new(result)) };
+    let voted = |vote| Response::Voted(Voted { partition, n, vote }.into());
+    let ran = |it| Ran::Done { reply: vec![it; 10_000].into(), expired: crate::actor::Wall(0) };
+    while let Some(input) = inputs.pop_front() {
+        proposers.handle(world.now, input, out);
+        for output in out.drain() {
+            match output {
+                Out::Task { id, task: Task::Volunteer { .. }, .. } => {
+                    inputs.push_back(done(id, TaskResult::Fit(held.slot.ballot)));
+                }
+                Out::Task { id, .. } => {
+                    let computed =
+                        Computed { results: vec![ran(1), ran(2)], ..Computed::default() };
+                    inputs.push_back(done(id, TaskResult::Computed(computed)));
+                }
+                Out::Send { to, id, request: Request::Change(request), .. } => {
+                    let response = match &request.step {
+                        Step::Prepare(_) => voted(Vote::Promise(held.clone())),
+                        Step::Propose { slot, batch, .. }
+                            if held.undecided.is_none() && !batch.receipts.is_empty() =>
+                        {
+                            let rival = Ballot(slot.ballot.0 + 1);
+                            (held.slot, held.undecided) = (*slot, Some(Arc::clone(batch)));
+                            held.slot.ballot = if is_own_batch { slot.ballot } else { rival };
+                            voted(Vote::Outbid(rival))
+                        }
+                        Step::Propose { .. } => Response::Applied,
+                        Step::Check(_) | Step::Decide(_) => continue,
+                    };
+                    inputs.push_back(In::Answer { from: to, id, response });
+                }
+                Out::Ended { id, outcome: Outcome::Outbid, .. } => inputs.push_back(submit(id.0)),
+                Out::Ended { outcome: Outcome::Replied(reply), .. } => replies.push(Some(reply[0])),
+                Out::Ended { outcome: Outcome::Unknown, .. } => replies.push(None),
+                _ => {}
+            }
+        }
+    }
+    replies
+}
+
+#[test]
+fn a_proposer_that_finishes_its_own_batch_gives_each_command_its_long_reply() {
+    assert_eq!(long_replies(true), [Some(1), Some(2)]);
+}
+
+#[test]
+fn a_long_reply_is_not_given_for_a_command_that_a_rival_has_run() {
+    assert_eq!(long_replies(false), [None, None]);
 }

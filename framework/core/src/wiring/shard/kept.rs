@@ -109,10 +109,13 @@ impl Shard {
     }
 
     /// Releases the messages that waited for the persist order `number`.
-    pub(super) fn persisted(&mut self, number: u64, out: &mut Outbox<ShardOut>) {
+    pub(super) fn persisted(&mut self, now: Now, number: u64, out: &mut Outbox<ShardOut>) {
         self.cache.iter_mut().for_each(|cache| cache.persisted(number));
         let steps = &mut self.steps;
         if let Some(valve) = &mut self.valve {
+            if let Some(time) = valve.end_timing(now.tick, number) {
+                self.coordinator.sample_disk(time);
+            }
             valve.kept(number, out, |answer| steps.push_back(Step::Coordinator(answer)));
         }
     }
@@ -157,6 +160,7 @@ impl Shard {
         let steps = &mut self.steps;
         let hear = |answer| steps.push_back(Step::Coordinator(answer));
         valve.pass((changes, must_sync), words, out, hear);
+        valve.start_timing(now.tick);
     }
 }
 

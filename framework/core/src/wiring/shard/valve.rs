@@ -10,8 +10,9 @@
 //! execute the commands.
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
-use crate::actor::Outbox;
+use crate::actor::{Instant, Outbox};
 use crate::coordinator;
 use crate::peer::{Body, Message, Request, Response};
 use crate::reconfiguration::node_status::Report;
@@ -52,6 +53,8 @@ pub(super) struct Valve {
     waiting: VecDeque<(u64, Word)>,
     /// Messages that wait for a disk sync, each with the number of its order.
     waiting_for_sync: VecDeque<(u64, Word)>,
+    /// The order that is being timed, and since when a message waits for it.
+    timed: Option<(u64, Instant)>,
 }
 
 impl Valve {
@@ -70,7 +73,18 @@ impl Valve {
             is_unsynced: false,
             waiting,
             waiting_for_sync,
+            timed: None,
         }
+    }
+
+    /// Begins to time the order that the last message waits for, unless one is being timed.
+    pub fn start_timing(&mut self, now: Instant) {
+        self.timed = self.timed.or(self.waiting.back().map(|(number, _)| (*number, now)));
+    }
+
+    /// How long the timed order has taken, if it is among those up to `number`.
+    pub fn end_timing(&mut self, now: Instant, number: u64) -> Option<Duration> {
+        self.timed.take_if(|(timed, _)| *timed <= number).map(|(_, since)| now.since(since))
     }
 
     /// The number that the next order gets.
