@@ -156,6 +156,13 @@ impl Ring {
             Some(Goal::Partitions { from, .. }) if from != parts.partitions => {
                 Some(Goal::Partitions { from, to: from })
             }
+            // Neighbours have moved to the same owners.
+            Some(Goal::Partitions { to, .. })
+                if self.next_count(to).count() < self.partitions().count()
+                    && self.is_aligned(to) =>
+            {
+                Some(Goal::Balance)
+            }
             Some(Goal::Balance) | None => None,
             Some(_) => (parts.wanted_replicas() != parts.replicas).then_some(Goal::Balance),
         };

@@ -121,6 +121,19 @@ fn a_change_that_is_given_up_at_any_step_ends_where_it_began() {
 }
 
 #[test]
+fn a_merge_that_is_given_up_leaves_the_partitions_spread() {
+    let first = five(Strategy::Balanced, 32);
+    let owned = |ring: &Ring| {
+        Vec::from_iter(ring.members().iter().map(|it| ring.owned_by(it.seat()).count()))
+    };
+    let is_open = |ring: &&Ring| ring.partitions() == first.partitions();
+    for ring in way(first.repartition(NOW, partitions(2)).unwrap()).iter().filter(is_open) {
+        let owned = owned(&end(ring.give_up(NOW)));
+        assert!(owned.iter().all(|count| (19..=20).contains(count)), "{owned:?}");
+    }
+}
+
+#[test]
 fn any_other_ring_ends_a_pause() {
     let paused =
         five(Strategy::Balanced, 8).repartition(NOW, partitions(16)).unwrap().step(NOW).unwrap();
