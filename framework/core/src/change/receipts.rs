@@ -116,6 +116,16 @@ impl Receipts {
         }
     }
 
+    /// Keeps the last `most` replies of each origin, and one at least. Its commands before them count as ended.
+    pub fn trim(&mut self, most: usize) {
+        for Session { floor, replies, .. } in &mut self.sessions {
+            if replies.len() > most.max(1) {
+                replies.drain(..replies.len() - most.max(1));
+                *floor = replies[0].0;
+            }
+        }
+    }
+
     pub fn all(&self) -> Vec<Receipt> {
         let mut all = Vec::new();
         for Session { origin, floor, replies, keep_ms, .. } in &self.sessions {
@@ -170,6 +180,16 @@ mod tests {
         receipts.add(Instant(0), &[receipt(4, 3)]);
         assert_eq!([1, 2].map(|it| receipts.seen(ticket(it, 1))), [Seen::Ended, Seen::Ended]);
         assert_eq!(receipts.all().len(), 2);
+    }
+
+    #[test]
+    fn no_command_runs_again_whose_receipt_is_trimmed() {
+        let (mut receipts, mut heir) = (Receipts::default(), Receipts::default());
+        receipts.add(Instant(0), &[1, 2, 4, 5].map(|number| receipt(number, 1)));
+        receipts.trim(2);
+        heir.add(Instant(0), &receipts.all());
+        let seen = [2, 3, 4, 6].map(|number| heir.seen(ticket(number, 1)));
+        assert_eq!(seen, [Seen::Ended, Seen::Ended, Seen::Replied("4".into()), Seen::Never]);
     }
 
     #[test]

@@ -30,6 +30,10 @@ use crate::wiring::shard::sweeps::Sweeps;
 use crate::wiring::shard::{Shard, Step};
 use crate::wiring::{ShardIn, ShardOut, shard_of};
 
+/// Each part of a split partition gets all its receipts, since those name no key. All parts together get at most so many
+/// of one origin. A command with an earlier ticket that is still in flight then ends in doubt.
+const RECEIPT_COPIES_MAX: usize = 16_384;
+
 /// What one shard gives another when their partitions change.
 #[derive(Debug)]
 pub struct Parcel {
@@ -158,6 +162,12 @@ impl Shard {
                 records[shard_of(heir)].entry(heir).or_default().loose.push(record);
             }
             self.past.add(TableStats { hint_bytes: 0, ..store.stats() });
+        }
+        for Estate { partitions, heritage, .. } in &mut estates {
+            let heirs = ring.partitions().count().div_ceil(partitions.count()) as usize;
+            for register in heritage.registers.0.iter_mut().filter(|_| heirs > 1) {
+                register.receipts.trim(RECEIPT_COPIES_MAX / heirs);
+            }
         }
         let (from, epoch, estates) = (self.index, ring.epoch(), Arc::from(estates));
         for (to, records) in (0..).zip(records) {
