@@ -270,7 +270,14 @@ impl HandleState {
         let call = Calls::new(vec![OperatorOrder { order: Box::new(order), reply }]);
         self.control.try_send(call).map_err(|_| OrderError::Stopping)?;
         match tokio::time::timeout(ORDER_TIMEOUT, answer).await {
-            Ok(Ok(decided)) => Ok(decided?),
+            Ok(Ok(decided)) => {
+                let (epoch, mut view) = (decided?, self.view.clone());
+                // Whoever asks next must not be told of the ring before.
+                let shown =
+                    view.wait_for(|it| it.ring.as_ref().is_some_and(|it| it.epoch() >= epoch));
+                let _ = tokio::time::timeout(ORDER_TIMEOUT, shown).await;
+                Ok(epoch)
+            }
             Ok(Err(_)) if self.stopper.phase() != ShutdownPhase::Running => {
                 Err(OrderError::Stopping)
             }
