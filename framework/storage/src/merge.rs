@@ -198,3 +198,27 @@ impl Tables {
         batch.commit().map_err(failed)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use peer_ring_core::id::PartitionId;
+    use peer_ring_core::key::Partitions;
+    use peer_ring_core::storage::Change;
+
+    use super::*;
+    use crate::log::ActiveLog;
+
+    #[test]
+    fn the_tables_remember_that_a_frame_was_missing_before_a_later_one() {
+        for (second, has_gap) in [(2, false), (3, true)] {
+            let folder = tempfile::tempdir().unwrap();
+            let tables = SharedTables::at(&folder.path().join("tables")).open().unwrap();
+            let mut log = ActiveLog::after(folder.path(), Partitions::default(), 0);
+            for number in [1, second] {
+                log.append(number, &[Change::Cleared(PartitionId(0))]).unwrap();
+            }
+            assert_eq!(tables.merge(&log.turn().unwrap()).unwrap(), has_gap);
+            assert_eq!(tables.has_gap().unwrap(), has_gap);
+        }
+    }
+}

@@ -84,3 +84,26 @@ impl Meter {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_is_in_the_group_whose_prefix_it_is_or_begins_with() {
+        let quotas = [b"d", b"b"].map(|it| Quota { prefixes: vec![it.to_vec()], bytes_max: 1 });
+        let groups = Groups::of(quotas.iter().enumerate());
+        let found = ["a", "b", "bz", "c", "d", "e"].map(|key| groups.find(key.as_bytes()));
+        assert_eq!(found, [None, Some(1), Some(1), None, Some(0), None]);
+    }
+
+    #[test]
+    fn a_recount_gives_each_byte_once_though_some_were_given_back() {
+        let (mut meter, mut sum) = (Meter { growth: vec![(0, 100)], ..Meter::default() }, 0);
+        meter.take_growth(&mut |_, _| {});
+        meter.give_back(vec![(0, 30)]);
+        meter.recount();
+        meter.take_growth(&mut |_, bytes| sum += bytes);
+        assert_eq!(sum, 100);
+    }
+}

@@ -6,6 +6,7 @@ mod gathered;
 mod hints;
 mod memory;
 mod moving;
+mod split;
 mod storm;
 mod suspects;
 

@@ -128,3 +128,40 @@ impl Slice {
 fn position(key: &[u8]) -> Option<u64> {
     key.first_chunk().copied().map(u64::from_be_bytes)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn write(slice: &mut Slice, at: u64) {
+        slice.add(LogEntry { kind: LogEntryKind::Record, key: &at.to_be_bytes(), value: b"v" });
+    }
+
+    fn clear(slice: &mut Slice, begin: u64, end: u64) {
+        let (key, value) = (&begin.to_be_bytes(), &end.to_be_bytes());
+        slice.add(LogEntry { kind: LogEntryKind::Cleared, key, value });
+    }
+
+    /// The positions that get a value.
+    fn written(slice: &mut Slice) -> Vec<u64> {
+        slice.net_changes().filter_map(|(key, value)| value.and(position(key))).collect()
+    }
+
+    #[test]
+    fn a_slice_has_its_first_position_and_leaves_its_end_to_the_next() {
+        let mut slice = Slice { begin: 10, end: Some(20), ..Slice::default() };
+        clear(&mut slice, 5, 25);
+        [9, 10, 19, 20].into_iter().for_each(|at| write(&mut slice, at));
+        assert_eq!(slice.cleared(), [(10u64.to_be_bytes(), Some(20u64.to_be_bytes()))]);
+        assert_eq!(written(&mut slice), [10, 19]);
+    }
+
+    #[test]
+    fn a_clearing_spares_the_next_partition_and_the_very_next_write() {
+        let mut slice = Slice::default();
+        [9, 10, 20].into_iter().for_each(|at| write(&mut slice, at));
+        clear(&mut slice, 10, 20);
+        write(&mut slice, 11);
+        assert_eq!(written(&mut slice), [9, 11, 20]);
+    }
+}

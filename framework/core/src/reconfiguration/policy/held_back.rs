@@ -114,3 +114,41 @@ pub(crate) fn misfit(ring: &Ring, known: &PeerStatuses, members: &[Member]) -> O
     };
     first("memory", |it| it.memory).or_else(|| first("disk", |it| it.disk))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sample;
+
+    /// Why `a`, whose memory is so, does not evict the last of `names`.
+    fn eviction(names: &[&str], memory: Capacity) -> Option<HeldBack> {
+        let ring = sample::ring_of(16, names);
+        let mut members = ring.members().to_vec();
+        let evicted = vec![members.pop().unwrap().seat()];
+        let known = PeerStatuses::new(NodeStatus {
+            memory,
+            pending: 0,
+            ..NodeStatus::new(members[0].clone(), 3)
+        });
+        held_back(
+            &ring,
+            &known,
+            &Target { members, joins: Vec::new(), leaves: Vec::new(), evicted },
+        )
+    }
+
+    #[test]
+    fn an_eviction_leaves_as_many_owners_as_each_record_is_to_have() {
+        let too_few = HeldBack::TooFewOwners { left: 2, wanted: 3 };
+        assert_eq!(eviction(&["a", "b", "c"], Capacity::default()), Some(too_few));
+        assert_eq!(eviction(&["a", "b", "c", "d"], Capacity::default()), None);
+    }
+
+    #[test]
+    fn a_member_needs_room_for_what_it_has_and_what_it_gains() {
+        // It has 12 of the 16 partitions, and would have all.
+        let under = |max| eviction(&["a", "b", "c", "d"], Capacity { used: 1_200, max: Some(max) });
+        assert!(matches!(under(1_700), Some(HeldBack::DoesNotFit { needed: 1_600, .. })));
+        assert_eq!(under(1_800), None);
+    }
+}

@@ -181,7 +181,10 @@ impl PartedTable {
 
     fn bin_of(&self, key: &[u8]) -> Bin {
         let Some((Grid { positions, partitions }, apps)) = &self.grid else { return Bin::Rest };
-        let position = apps.position(key);
+        let position = match crate::planted!("split-by-the-table-key") {
+            true => crate::key::Key::new(key),
+            false => apps.position(key),
+        };
         match positions.contains(&position.position()) && !apps.is_unplaced(key) {
             true => Bin::Of(partitions.of(position)),
             false => Bin::Misfits,

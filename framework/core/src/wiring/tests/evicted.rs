@@ -51,8 +51,20 @@ impl World {
     }
 
     fn tell(&mut self, input: ShardIn) {
-        let (mut out, mut persisted) = (Outbox::new(), None);
+        let mut out = Outbox::new();
         self.shard.handle(self.now, input, &mut out);
+        self.perform(out);
+    }
+
+    fn pass(&mut self, span: Duration) {
+        let mut out = Outbox::new();
+        self.now.tick = self.now.tick + span;
+        self.shard.wake(self.now, &mut out);
+        self.perform(out);
+    }
+
+    fn perform(&mut self, mut out: Outbox<ShardOut>) {
+        let mut persisted = None;
         for order in out.drain() {
             match order {
                 ShardOut::Persist(order) => {
@@ -198,4 +210,20 @@ fn a_disk_that_has_done_its_last_order_is_not_behind_after_a_pause() {
     let mut world = World::cold();
     world.now.tick = world.now.tick + Duration::from_secs(1);
     assert_eq!(world.run(&set("l", 1)), Ok(Some(1)));
+}
+
+#[test]
+fn a_node_whose_disk_has_stalled_proposes_nothing_until_it_answers() {
+    let mut world = World::cold();
+    let add = |world: &mut World, caller, key: &str| {
+        let ask = sample::ask(Plan::change(3), &Note::Add(key.into(), 1));
+        world.tell(ShardIn::Ask { caller: CallerId(caller), ask });
+    };
+    add(&mut world, 10, "k");
+    world.pass(coordinator::Settings::default().hedge_after_max);
+    add(&mut world, 11, "l");
+    assert!(world.replies.iter().all(Result::is_err), "{:?}", world.replies);
+    world.load_all();
+    add(&mut world, 12, "m");
+    assert_eq!(world.replies.last(), Some(&Ok(Some(1))));
 }

@@ -5,6 +5,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::app::Quota;
 use crate::replica::tree;
+use crate::sample::freshness;
 
 #[derive(Clone, Debug)]
 enum Step {
@@ -35,6 +36,10 @@ fn key(number: u8) -> [u8; 5] {
 /// An eighth of the keys are misfits.
 fn grid(power: u8) -> Grid {
     Grid { positions: 0..=u64::MAX / 8 * 7, partitions: Partitions::new(1 << power).unwrap() }
+}
+
+fn whole() -> Grid {
+    Grid { positions: 0..=u64::MAX, ..grid(2) }
 }
 
 fn groups() -> Arc<Groups> {
@@ -126,9 +131,8 @@ fn sorted() -> PartedTable {
     let mut table = PartedTable::of(MemoryTable::new());
     let record = RecordRef { freshness: Freshness::NONE, value: Some(b"value") };
     (0..=u8::MAX).for_each(|number| table.put(&key(number), record));
-    let whole = || Some(Grid { positions: 0..=u64::MAX, ..grid(2) });
-    assert!(!table.sort(whole(), &Apps::default(), &mut 255));
-    assert!(table.sort(whole(), &Apps::default(), &mut 1));
+    assert!(!table.sort(Some(whole()), &Apps::default(), &mut 255));
+    assert!(table.sort(Some(whole()), &Apps::default(), &mut 1));
     table
 }
 
@@ -167,4 +171,42 @@ fn a_listing_keeps_its_index_and_sees_later_writes() {
         ControlFlow::Continue(())
     });
     assert_eq!((count, table.keeps_slots()), (255, false));
+}
+
+#[test]
+fn a_join_keeps_the_fresher_of_two_records_under_one_key_and_counts_it_once() {
+    let record = |stamp| RecordRef { freshness: freshness(stamp), value: Some(b"value") };
+    for (in_part, in_loose) in [(1, 2), (2, 1)] {
+        let mut table = PartedTable::of(MemoryTable::new());
+        assert!(table.sort(Some(whole()), &Apps::default(), &mut 1));
+        table.put(&key(0), record(in_part));
+        let (parts, _) = table.divide(whole().partitions);
+        let mut loose = MemoryTable::new();
+        (0..2).for_each(|number| loose.put(&key(number), record(in_loose)));
+        let (table, _) = PartedTable::join((whole(), &Apps::default()), parts, loose.drain());
+        assert_eq!(table.get(&key(0)).unwrap().freshness, freshness(2));
+        assert_eq!(table.stats().records, 2);
+    }
+}
+
+#[test]
+fn an_heir_knows_of_a_tombstone_whether_it_came_before_the_sorting_or_after() {
+    for is_before in [true, false] {
+        let mut table = PartedTable::of(MemoryTable::new());
+        let sort = |table: &mut PartedTable| table.sort(Some(whole()), &Apps::default(), &mut 1);
+        assert!(is_before || sort(&mut table));
+        table.put(&key(0), RecordRef { freshness: freshness(7), value: None });
+        assert!(sort(&mut table));
+        let (parts, loose) = table.divide(whole().partitions);
+        let (_, latest) = PartedTable::join((whole(), &Apps::default()), parts, loose);
+        assert_eq!(latest.stamp, Stamp(7));
+        assert!(latest.wanted.covers(freshness(7)));
+    }
+}
+
+#[test]
+fn the_parts_are_drained_in_the_order_of_all_keys() {
+    let all = sorted().drain();
+    assert_eq!(all.len(), 256);
+    assert!(all.iter().map(Packed::key).is_sorted());
 }

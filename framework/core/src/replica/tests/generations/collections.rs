@@ -397,3 +397,19 @@ fn an_heir_persists_that_it_has_forgotten_a_batch() {
     heir.copy_nothing(past(40), true);
     assert!(heir.restarted().store.is_settled());
 }
+
+#[test]
+fn after_an_owner_has_lapsed_a_collection_awaits_a_slot_of_the_new_layout() {
+    let mut world = World::agreed();
+    let awaits = |world: &World| world.store.awaits_slot(&mut Outbox::new());
+    assert!(!awaits(&world));
+    world.ring = world.ring.lapse(Wall(5), &[world.ring.preference(PartitionId(0))[2]]).into();
+    world.tell(In::Ring(world.ring.clone()));
+    assert!(awaits(&world));
+    let slot = Slot { ballot: Ballot::default().next(world.since(), 1), number: 1 };
+    let previous = Previous::Batch(batch(10, &[("a", 1), ("b", 1)]));
+    let step = Step::Propose { slot, previous, batch: batch(10, &[]) };
+    let request = Request::Change(ChangeRequest { partition: PartitionId(0), n: 3, step });
+    world.tell(In::Request { from: world.peer(), id: ID, epoch: world.since(), request });
+    assert!(!awaits(&world));
+}
