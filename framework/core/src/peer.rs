@@ -353,7 +353,8 @@ pub enum Response {
     /// To [`Request::Forward`]: the app's reply or why there is none.
     Forwarded(Result<Bytes, Failure>),
     /// To [`Request::Probe`]. To any other request that a client waits for: a large response is in
-    /// flight and follows under the same id. The link layer sends that notice itself.
+    /// flight and follows under the same id. The link layer sends that notice itself. With a `tick`, to a change: its
+    /// proposer is reading from the disk.
     Alive {
         /// The responder's wall clock; `None` if not reported.
         wall: Option<Wall>,

@@ -76,6 +76,11 @@ pub enum In {
         /// The result.
         outcome: Result<replica::ExecutedAndReplicated, Refusal>,
     },
+    /// A proposer's task has got values from the disk, and needs more.
+    TaskGoesOn {
+        /// The request's id.
+        id: RequestId,
+    },
     /// This node's replica has done a proposer's task.
     TaskDone {
         /// The request's id.

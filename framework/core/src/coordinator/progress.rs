@@ -56,8 +56,11 @@ impl Coordinator {
             }
             return self.tell_proposers(now, proposers::In::Answer { from, id, response });
         }
-        if let Response::Alive { .. } = response {
-            return self.answer_comes(now, from, id, out);
+        match response {
+            // That the owner is at work is noted, and no reason to wait beyond the deadline.
+            Response::Alive { tick: Some(_), .. } => return,
+            Response::Alive { .. } => return self.answer_comes(now, from, id, out),
+            _ => {}
         }
         let Some(mut op) = self.remove(id) else {
             self.unconfirmed.answered(id, from, &response, out);

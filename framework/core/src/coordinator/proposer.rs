@@ -142,6 +142,11 @@ impl Proposer {
         self.round.as_ref().map(|round| (round.id, round.due_at))
     }
 
+    /// The commands that have not ended.
+    pub fn commands(&self) -> impl Iterator<Item = RequestId> {
+        self.taken.iter().map(|it| &it.waiting).chain(&self.queue).map(|it| it.id)
+    }
+
     pub fn enqueue(&mut self, waiting: Waiting) {
         self.queue.push_back(waiting);
     }

@@ -128,6 +128,12 @@ impl Proposers {
         self.rounds.contains_key(&id)
     }
 
+    /// The commands that wait for the round `id`, or behind it.
+    pub fn waiting_for(&self, id: RequestId) -> impl Iterator<Item = RequestId> {
+        let proposer = self.rounds.get(&id).and_then(|register| self.proposers.get(register));
+        proposer.into_iter().flat_map(Proposer::commands)
+    }
+
     /// The id of the open round in `register`.
     pub fn round_of(&self, register: RegisterId) -> Option<RequestId> {
         self.proposers.get(&register)?.round().map(|(id, _)| id)

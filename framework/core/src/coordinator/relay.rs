@@ -13,11 +13,12 @@
 use std::time::Duration;
 
 use ahash::AHashMap;
+use smallvec::SmallVec;
 
 use crate::actor::{Instant, Now, Outbox};
 use crate::change::{BULKY_BYTES, Relayed, transfer_time};
 use crate::coordinator::change::Late;
-use crate::coordinator::op::{Again, Op, Relay, Stage, is_about_the_ring};
+use crate::coordinator::op::{Again, Client, Op, Relay, Stage, is_about_the_ring};
 use crate::coordinator::{Coordinator, Out, Verdict};
 use crate::failure::Failure;
 use crate::id::{PartitionId, RequestId, Seat};
@@ -139,7 +140,10 @@ impl Coordinator {
             let mut untried = op.quorums.of_owners().without(change.tried).iter();
             return untried.find(may_answer).map(|index| (index, detours + 1));
         };
-        if change.late.is_some() && change.tried.iter().any(|it| it != op.primary) {
+        // A primary that has failed at it would only outbid the next proposer, if that tried it again.
+        let is_detour_late =
+            change.late.is_some() && change.tried.iter().any(|it| it != op.primary);
+        if is_detour_late || is_own(&op.primary) {
             return Some((first, Relayed::DETOURS_MAX));
         }
         let needs_witness =
@@ -257,6 +261,20 @@ impl Coordinator {
         let request = self.forward_request(now, op, relay.to, None, Some(relayed));
         out.push(Out::Send { to: op.seat(relay.to), id, request });
         op.enter(Stage::Relay(Relay { again: None, ..relay }));
+    }
+
+    /// Tells the peers whose changes wait for the proposer's task `id` that it makes progress.
+    pub(super) fn task_goes_on(&self, now: Now, id: RequestId, out: &mut Outbox<Out>) {
+        let mut told = SmallVec::<[Seat; 8]>::new();
+        for op in self.proposers.waiting_for(id).filter_map(|id| self.ops.get(&id)) {
+            if let Client::Peer(to, id) = op.client
+                && !told.contains(&to)
+            {
+                told.push(to);
+                let response = Response::Alive { wall: None, tick: Some(now.tick) };
+                out.push(Out::Respond { to, id, response });
+            }
+        }
     }
 
     /// Goes on with a change that the owner at `index` could not get decided.

@@ -34,10 +34,13 @@ impl ReplicaStore {
     ) -> Result<TaskResult, NotDone> {
         self.check_vote(self.place.layout_epoch(), n, out)?;
         Ok(match task {
-            Task::Volunteer { more, yields } if self.acceptor.has_rival(now, n, *more, *yields) => {
-                TaskResult::Wait
+            Task::Volunteer { more, yields } => {
+                let promised = self.acceptor.registers.promised(n);
+                // A ballot ends with its layout.
+                let waits = promised.epoch() == self.place.layout_epoch()
+                    && self.acceptor.has_rival(now, n, *more, *yields);
+                if waits { TaskResult::Wait } else { TaskResult::Fit(promised) }
             }
-            Task::Volunteer { .. } => TaskResult::Fit(self.acceptor.registers.promised(n)),
             Task::Compute(job) => TaskResult::Computed(self.compute(now, n, job, out)?),
         })
     }

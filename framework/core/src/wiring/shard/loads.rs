@@ -64,6 +64,11 @@ impl Shard {
         reached(Mark::CacheMiss);
         self.cache().pin(partition, &keys);
         let mut pinned = std::mem::take(&mut self.loads.resumed);
+        if let replica::In::Task { id, .. } = input
+            && !pinned.is_empty()
+        {
+            self.steps.push_back(Step::Coordinator(coordinator::In::TaskGoesOn { id }));
+        }
         pinned.extend_from_slice(&keys);
         self.loads.last += 1;
         let (number, layout_epoch) = (self.loads.last, self.layout_epoch(partition));
