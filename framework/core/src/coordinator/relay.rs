@@ -172,8 +172,10 @@ impl Coordinator {
         let is_owner = op.owners().contains(&self.seat);
         let is_witness = is_owner && op.index_of(self.seat).is_some_and(|own| own < to);
         let waits = if detours == Relayed::DETOURS_MAX || is_witness { 1 } else { 2 };
-        let patience = self.hedge_after_max(&op, 2 * TAKEOVER_ROUND_TRIPS) / 2
-            + self.proposers.patience.for_disk;
+        // The sender of a detour has already waited for the primary's disk.
+        let for_disk =
+            if op.is_relayed() { Duration::ZERO } else { self.proposers.patience.for_disk };
+        let patience = self.hedge_after_max(&op, 2 * TAKEOVER_ROUND_TRIPS) / 2 + for_disk;
         let patience = patience * waits + transfer_time(2 * bytes);
         let again = (bytes < BULKY_BYTES).then(|| (now.tick + patience * 2, detours));
         op.enter(Stage::Relay(Relay { to, patience, again }));

@@ -110,7 +110,8 @@ fn evictable(ring: &Ring, known: &PeerStatuses, late: &BTreeSet<Seat>) -> Vec<Se
         late.iter().copied().filter(stays).partition(is_joining);
     let owns_nothing = |seat: &Seat| ring.owned_by(*seat).next().is_none();
     let (bare, mut gone): (Vec<_>, Vec<_>) = owning.into_iter().partition(owns_nothing);
-    if !can_all_be_copied(ring, &sources(ring, known)) {
+    // A member may be heard of through others, and still be down for this node.
+    if !can_all_be_copied(ring, &(&sources(ring, known) - late)) {
         gone.clear();
     }
     gone.extend(joining);
