@@ -116,7 +116,7 @@ impl Receipts {
         }
     }
 
-    /// Keeps the last `most` replies of each origin, and one at least. Its commands before them count as ended.
+    /// Keeps the last `most` replies of each origin, and at least one. Earlier commands count as ended.
     pub fn trim(&mut self, most: usize) {
         for Session { floor, replies, .. } in &mut self.sessions {
             if replies.len() > most.max(1) {

@@ -57,7 +57,7 @@ impl Coordinator {
             return self.tell_proposers(now, proposers::In::Answer { from, id, response });
         }
         match response {
-            // That the owner is at work is noted, and no reason to wait beyond the deadline.
+            // The proposer is reading its disk. `hear` has noted that, and the deadline stays.
             Response::Alive { tick: Some(_), .. } => return,
             Response::Alive { .. } => return self.answer_comes(now, from, id, out),
             _ => {}

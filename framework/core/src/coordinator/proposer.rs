@@ -68,7 +68,7 @@ pub(super) struct Proposer {
     has_failed: bool,
     round: Option<Round>,
     rivalry: Rivalry,
-    /// Those of the batch that was in flight when it gave up its ballot.
+    /// The long replies of the batch that was in flight when it gave up its ballot.
     long_replies: Option<LongReplies>,
 }
 

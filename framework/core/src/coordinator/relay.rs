@@ -140,9 +140,9 @@ impl Coordinator {
             let mut untried = op.quorums.of_owners().without(change.tried).iter();
             return untried.find(may_answer).map(|index| (index, detours + 1));
         };
-        // A primary that has failed at it would only outbid the next proposer, if that tried it again.
         let is_detour_late =
             change.late.is_some() && change.tried.iter().any(|it| it != op.primary);
+        // If this node is the primary, it has just failed. The next owner must not hand the change back to it.
         if is_detour_late || is_own(&op.primary) {
             return Some((first, Relayed::DETOURS_MAX));
         }
@@ -309,7 +309,7 @@ impl Coordinator {
             Response::Forwarded(Ok(reply)) => return Verdict::End(Ok(reply)),
             _ if !op.waits_for(index) => return Verdict::Wait,
             Response::Forwarded(Err(failure)) => failure,
-            // It may stay so, for example because its disk takes no ring.
+            // The owner may never get ready, for example if it cannot write the new ring to its disk.
             Response::Refused(Refusal::Behind | Refusal::NotReady)
                 if op.is_relayed() || op.pause >= UNREADY_PAUSE_MAX =>
             {

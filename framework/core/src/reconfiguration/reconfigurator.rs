@@ -67,7 +67,7 @@ pub struct Reconfigurator {
     /// Whether discovery loses a node only when it is deleted, and the members that it has lost.
     hears_of_deletions: bool,
     deleted: BTreeSet<Seat>,
-    /// That of the change of members that is due.
+    /// The review of the change of members that is due.
     review: Option<housekeeping::Review>,
     voter: Voter,
     proposer: Proposer,
