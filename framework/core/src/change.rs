@@ -66,7 +66,8 @@
 //! touch. So a change stands directly after the write that it read, and before every later write.
 //!
 //! An undecided batch may hold a record with an old version. Its acceptors therefore hold back the
-//! collection of tombstones, which relies on no such record appearing (`replica/collect.rs`).
+//! collection of tombstones, which relies on no such record appearing (`replica/collect.rs`). Its proposer does so from the
+//! moment that it computes the batch.
 
 mod ballot;
 mod batch;

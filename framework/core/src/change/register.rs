@@ -8,6 +8,7 @@ use crate::actor::Instant;
 use crate::change::{Ballot, Batch, Previous, Receipts, Slot};
 use crate::hlc::Stamp;
 use crate::id::RequestId;
+use crate::record::Version;
 use crate::replica::{Provenance, ReplicaCounts, Watermark};
 use crate::short::ShortBytes;
 
@@ -49,6 +50,9 @@ pub(crate) struct Register {
     /// A decided slot whose proposal has not arrived. Small messages overtake a large one.
     #[serde(skip)]
     pub decided_early: Slot,
+    /// The slot in which the local proposer will propose what it has computed, and the lowest version in that.
+    #[serde(skip)]
+    pub computed: Option<(Slot, Version)>,
 }
 
 fn serialize_shared<S: Serializer>(batch: &Option<Arc<Batch>>, to: S) -> Result<S::Ok, S::Error> {
@@ -107,6 +111,16 @@ impl Register {
             self.horizon = slot;
         }
         is_dropped
+    }
+
+    /// The lowest version of the writes that the local proposer has computed, and is yet to propose.
+    pub fn unproposed(&self) -> Option<Version> {
+        self.computed.filter(|(slot, _)| self.slot < *slot).map(|(_, lowest)| lowest)
+    }
+
+    /// Whether it waits for a proposal or a decision.
+    pub fn is_unsettled(&self) -> bool {
+        self.undecided.is_some() || self.unproposed().is_some()
     }
 
     /// Takes back the acceptance of an undecided batch. Without the batch, its slot would pass for decided.

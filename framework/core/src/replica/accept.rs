@@ -30,7 +30,7 @@ pub(super) struct Acceptor {
     pub registers: Registers,
     /// Whether the registers have changed since they were last persisted.
     pub is_dirty: bool,
-    /// An undecided slot, and when to look whether it still is.
+    /// The slot of an unsettled register, and when to look whether that still is.
     watched: Option<(Slot, Instant)>,
     /// When to look for open registers again, while the ring is paused, and the wait until then.
     pub closes: Option<(Instant, Duration)>,
@@ -41,28 +41,35 @@ impl Acceptor {
         earliest([self.watched.map(|(_, at)| at), self.closes.map(|(at, _)| at)])
     }
 
-    /// Watches the oldest undecided batch, unless one is watched already.
+    /// Watches the oldest unsettled register, unless one is watched already.
     pub fn watch(&mut self, now: Now) {
         if self.watched.is_none() {
-            let oldest = self.registers.undecided().min_by_key(|(slot, _)| *slot);
-            self.watched =
-                oldest.map(|(slot, batch)| (slot, now.tick + SETTLE_AFTER + batch.delay()));
+            self.watched = self.unsettled().min_by_key(|it| it.slot).map(|it| {
+                let delay = it.undecided.as_deref().map_or(Duration::ZERO, Batch::delay);
+                (it.slot, now.tick + SETTLE_AFTER + delay)
+            });
         }
     }
 
     /// Reports the registers whose proposer, or whose decision, seems to be lost.
     pub fn wake(&mut self, now: Now, out: &mut Outbox<Out>) {
         if let Some((slot, _)) = self.watched.take_if(|(_, at)| *at <= now.tick) {
-            let stuck = self.registers.0.iter().filter(|it| it.undecided.is_some());
-            stuck.filter(|it| it.slot == slot).for_each(|it| out.push(Out::Unsettled { n: it.n }));
+            let stuck = self.unsettled().filter(|it| it.slot == slot);
+            stuck.for_each(|it| out.push(Out::Unsettled { n: it.n }));
         }
         self.watch(now);
     }
 
-    /// Whether an undecided batch has a record below `watermark`.
+    fn unsettled(&self) -> impl Iterator<Item = &Register> {
+        self.registers.0.iter().filter(|it| it.is_unsettled())
+    }
+
+    /// Whether a batch that is computed or accepted here, and not decided, has a record below `watermark`.
     pub fn has_undecided_below(&self, watermark: Watermark) -> bool {
-        let mut writes = self.registers.undecided().flat_map(|(_, batch)| &batch.writes);
-        writes.any(|entry| watermark.is_above(entry.record.freshness.version))
+        let writes = self.registers.undecided().flat_map(|(_, batch)| &batch.writes);
+        let unproposed = self.registers.0.iter().filter_map(Register::unproposed);
+        let mut versions = writes.map(|entry| entry.record.freshness.version).chain(unproposed);
+        versions.any(|version| watermark.is_above(version))
     }
 
     pub fn read_vote(&self, n: u8, is_undecided: bool) -> ReadVote {
@@ -80,9 +87,10 @@ impl Acceptor {
         self.registers.get(n).and_then(due_at).is_some_and(|at| now.tick < at + more)
     }
 
-    /// Notes a step that was granted to a proposer. The second slot of a ballot has its first commands.
-    fn note_step(&mut self, now: Now, n: u8, from: Origin, decided_slots: u64) {
-        let is_starting = from != Origin::Here && decided_slots < 2;
+    /// Notes a step that was granted to a proposer. The second slot of a ballot has its first commands. Once those are
+    /// accepted, a rival would finish them, so the start does not last until their decision, which may be lost.
+    fn note_step(&mut self, now: Now, n: u8, from: Origin, slot_number: u64) {
+        let is_starting = from != Origin::Here && slot_number < 2;
         let register = self.registers.entry(n);
         register.rival_due_at = is_starting.then(|| now.tick + START_STEP_MAX);
         register.bulky_due_at.take_if(|_| !is_starting);
@@ -163,7 +171,7 @@ impl ReplicaStore {
                             self.check_room(&batch.writes, Room::Reserve)?;
                         }
                         self.accept(now, n, (*slot, batch), previous, out)?;
-                        self.acceptor.note_step(now, n, from, slot.number.saturating_sub(1));
+                        self.acceptor.note_step(now, n, from, slot.number);
                         self.acceptor.allow_for(now, n, from, batch);
                         return Ok(Response::Applied);
                     }

@@ -25,7 +25,7 @@
 //! - A command touches a value that it read before the delete. The touch does nothing.
 //!
 //! An undecided [change](crate::change) may still bring a record below the fence. So an owner that
-//! has accepted one neither adopts that fence nor becomes complete until the change is decided. If it
+//! has computed or accepted one neither adopts that fence nor becomes complete until the change is decided. If it
 //! drops the change without learning its fate, it waits until it has pulled from all others again.
 //!
 //! Step 3 needs every owner. So if another owner has collected further than this one has ever been, this one's disk
@@ -248,6 +248,7 @@ impl ReplicaStore {
 
     /// Whether an undecided change may bring a record below `fence`. If so, notes that it waits.
     fn holds_back(&mut self, fence: Watermark) -> bool {
+        self.review_doubt();
         let holds = self.collector.is_in_doubt || self.acceptor.has_undecided_below(fence);
         let holds = holds && self.place.has_caught_up();
         if holds {
@@ -264,14 +265,19 @@ impl ReplicaStore {
         self.pulls.clear();
     }
 
-    /// Goes on with what undecided changes have held back, as far as they no longer do.
-    pub(super) fn resume_collection(&mut self, now: Now, out: &mut Outbox<Out>) {
+    /// Ends the doubt once it has pulled from all other owners. There may be none.
+    fn review_doubt(&mut self) {
         if self.collector.is_in_doubt
             && let Some(mut others) = self.place.other_settled_owners()
         {
             let pulled = &self.collector.pulled;
             self.collector.is_in_doubt = !others.all(|owner| pulled.contains_key(&owner));
         }
+    }
+
+    /// Goes on with what undecided changes have held back, as far as they no longer do.
+    pub(super) fn resume_collection(&mut self, now: Now, out: &mut Outbox<Out>) {
+        self.review_doubt();
         if let Some(fence) = self.collector.held_back.take() {
             self.raise_fence(now, fence, out);
         }

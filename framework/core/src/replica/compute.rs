@@ -88,6 +88,10 @@ impl ReplicaStore {
                 break;
             }
         }
+        // A check may take any time, and so may the empty batch of rule 14.
+        let slot = if computed.is_ahead { job.previous.next() } else { job.previous }.next();
+        let lowest = computed.writes.iter().map(|it| it.record.freshness.version).min();
+        self.acceptor.registers.entry(n).computed = lowest.map(|lowest| (slot, lowest));
         Ok(computed)
     }
 

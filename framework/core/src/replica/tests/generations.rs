@@ -5,6 +5,7 @@ mod former;
 mod interleaved;
 mod late;
 mod outbid;
+mod proposals;
 mod suspects;
 
 use super::*;
