@@ -48,6 +48,8 @@ pub(crate) struct RoundTrip {
     pub usual: Duration,
     /// Few answers take longer.
     pub long: Duration,
+    /// The same without the delays that have ended.
+    pub current: Duration,
 }
 
 impl RoundTrip {
@@ -56,7 +58,9 @@ impl RoundTrip {
         let differs = |now: Duration, told: Duration| {
             now.abs_diff(told) > (told / 4).max(Duration::from_millis(10))
         };
-        differs(self.usual, told.usual) || differs(self.long, told.long)
+        differs(self.usual, told.usual)
+            || differs(self.long, told.long)
+            || differs(self.current, told.current)
     }
 }
 
@@ -136,7 +140,7 @@ impl Health {
             return Duration::ZERO;
         }
         let is_up = |seat: &&Seat| self.of(**seat).is_none_or(|it| it.state != PeerState::Down);
-        let all = owners.iter().filter(is_up).map(|seat| self.round_trip(*seat).long);
+        let all = owners.iter().filter(is_up).map(|seat| self.round_trip(*seat).current);
         let mut all: SmallVec<[_; 8]> = all.collect();
         all.sort_unstable();
         all.get(owners.len() / 2).copied().unwrap_or_default()

@@ -264,9 +264,11 @@ impl Coordinator {
             outcome => outcome,
         };
         let verdict = match outcome {
-            Outcome::Decided { reply, batch, accepted } if op.wants_more_than(accepted) => {
+            Outcome::Decided { reply, batch, bases, accepted } if op.wants_more_than(accepted) => {
+                // The reply may show a record that a plain write has left on fewer owners.
+                let records = [&batch.writes, bases.as_deref().unwrap_or_default()].concat();
                 let id = self.next_id();
-                self.replicate_again(&mut op, id, batch.writes.clone(), reply, out);
+                self.replicate_again(&mut op, id, records, reply, out);
                 Verdict::WaitAs(id)
             }
             Outcome::Decided { reply, .. } | Outcome::Replied(reply) => Verdict::End(Ok(reply)),

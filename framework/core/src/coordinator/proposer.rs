@@ -2,8 +2,8 @@
 //!
 //! ```text
 //!  volunteer -> prepare -> propose what was left
-//!                             |
-//!                             v
+//!    ^    |                   |
+//!   (yield)                   v
 //!                   .--> compute --> (check) --> propose --.
 //!                   '--------------------------------------'
 //! ```
@@ -28,7 +28,7 @@ use crate::coordinator::begin::replicas_of;
 use crate::coordinator::latency::Patience;
 use crate::coordinator::proposers::{Out, Outcome, RegisterId, Waiting};
 use crate::id::{Epoch, NodeId, RequestId, RequestIds, Seat};
-use crate::peer::{Refusal, Response};
+use crate::peer::{Entry, Refusal, Response};
 use crate::quorum::{Need, Quorums, Replicas};
 use crate::rare::{Mark, reached};
 use crate::ring::Ring;
@@ -64,6 +64,8 @@ pub(super) struct Proposer {
     taken: Vec<Taken>,
     /// The keys that a majority has checked since those commands arrived.
     checked: BTreeSet<Bytes>,
+    /// The records that those commands have read and not written, where plain writes may have left them on few owners.
+    bases: Vec<Entry>,
     /// Whether the last job's commands were not decided as they ran.
     has_failed: bool,
     round: Option<Round>,
@@ -94,6 +96,8 @@ struct Term {
 /// What a round is for.
 enum Phase {
     Volunteer,
+    /// A pause while a rival starts.
+    Yield,
     /// Holds the highest register reported so far, and the receipts of all.
     Prepare(Ballot, Box<Snapshot>, Receipts),
     Compute,
@@ -119,6 +123,7 @@ impl Proposer {
             queue: VecDeque::new(),
             taken: Vec::new(),
             checked: BTreeSet::new(),
+            bases: Vec::new(),
             has_failed: true,
             round: None,
             rivalry: Rivalry::default(),
@@ -157,27 +162,29 @@ impl Proposer {
 
     /// Begins the next round, if none is open and there is work.
     pub fn go_on(&mut self, cx: &mut Context<'_>) {
-        if self.round.is_some() {
-            return;
-        }
-        let is_idle = self.queue.is_empty() && self.taken.is_empty();
-        match &self.term {
-            // A promise, a page and a proposal may each carry the last batch besides another.
-            Some(term) if term.last.is_large() => self.propose_nothing(cx),
-            // The other owners leave a new proposer alone until its second slot.
-            Some(term) if is_idle && term.slot.is_first() => self.propose_nothing(cx),
-            Some(_) if is_idle => {}
-            Some(_) => self.begin_batch(cx),
-            None if self.queue.is_empty() => {}
-            None => {
-                let task = self.rivalry.volunteer(cx.now.tick, cx.patience, self.round_trip(cx));
-                self.begin_task(Phase::Volunteer, task, cx);
+        // A batch begins no round if all its commands have run before.
+        while self.round.is_none() {
+            let is_idle = self.queue.is_empty() && self.taken.is_empty();
+            match &self.term {
+                // A promise, a page and a proposal may each carry the last batch besides another.
+                Some(term) if term.last.is_large() => self.propose_nothing(cx),
+                // The other owners leave a new proposer alone until its second slot.
+                Some(term) if is_idle && term.slot.is_first() => self.propose_nothing(cx),
+                Some(_) if is_idle => return,
+                Some(_) => self.begin_batch(cx),
+                None if self.queue.is_empty() => return,
+                None => {
+                    let round_trip = self.round_trip(cx);
+                    let task = self.rivalry.volunteer(cx.now.tick, cx.patience, round_trip);
+                    self.begin_task(Phase::Volunteer, task, cx);
+                }
             }
         }
     }
 
     pub fn task_done(&mut self, result: Result<Box<TaskResult>, Refusal>, cx: &mut Context<'_>) {
         self.round = None;
+        let has_started = self.term.as_ref().is_some_and(|term| !term.slot.is_first());
         match result.map(|result| *result) {
             Ok(TaskResult::Fit(promised)) => {
                 self.highest = self.highest.max(promised).next(self.layout_epoch, self.own);
@@ -186,9 +193,21 @@ impl Proposer {
             }
             Ok(TaskResult::Wait) => {
                 self.rivalry.wait(cx.now.tick);
-                self.resign(&Outcome::Early, cx);
+                match self.rivalry.has_waited(cx.now.tick, cx.patience, self.round_trip(cx)) {
+                    true => self.resign(&Outcome::Early, cx),
+                    false => self.begin_yield(cx),
+                }
             }
             Ok(TaskResult::Computed(computed)) => self.computed(computed, cx),
+            // It was outbid while it had nothing in flight. That is no contest, and the commands have waited for others.
+            Err(Refusal::NotPrimary) if has_started => {
+                self.term = None;
+                self.taken.drain(..).rev().for_each(|it| self.queue.push_front(it.waiting));
+            }
+            // The disk gives no values. Others leave a new ballot alone until its second slot, which needs none.
+            Err(refusal @ (Refusal::Overloaded | Refusal::NotReady)) if self.term.is_some() => {
+                self.end_all(&Outcome::Unfit(refusal), cx);
+            }
             Err(refusal) => self.resign_upon(refusal, cx),
         }
     }
@@ -267,6 +286,7 @@ impl Proposer {
 
     fn end_all(&mut self, outcome: &Outcome, cx: &mut Context<'_>) {
         let was_proposed = matches!(self.round, Some(Round { phase: Phase::Propose(..), .. }));
+        self.bases = Vec::new();
         let taken = self.taken.drain(..).map(|taken| (taken.waiting.id, was_proposed));
         for (id, was_proposed) in taken.chain(self.queue.drain(..).map(|it| (it.id, false))) {
             cx.out.push(Out::Ended { id, outcome: outcome.clone(), was_proposed });
@@ -303,7 +323,7 @@ impl Proposer {
             }
             Phase::Check(checking) => self.checked(*checking, cx),
             Phase::Propose(slot, ref batch) => self.decide(&round, slot, batch, cx),
-            Phase::Volunteer | Phase::Compute => unreachable!("a task has no votes"),
+            Phase::Volunteer | Phase::Yield | Phase::Compute => unreachable!("it has no votes"),
         }
     }
 
@@ -355,10 +375,17 @@ impl Proposer {
             return self.propose(next, cx);
         }
         self.has_failed &= batch.receipts.is_empty() || slot.is_first();
+        self.end_decided(batch, round.tally.agreed(), cx);
+    }
+
+    /// Gives the commands of `batch` their replies.
+    fn end_decided(&mut self, batch: &Arc<Batch>, accepted: Replicas, cx: &mut Context<'_>) {
+        let bases = (!self.bases.is_empty()).then(|| Arc::from(std::mem::take(&mut self.bases)));
         for Taken { waiting, reply, .. } in self.taken.drain(..) {
-            let (batch, accepted) = (Arc::clone(batch), round.tally.agreed());
-            let outcome = Outcome::Decided { reply, batch, accepted };
-            cx.out.push(Out::Ended { id: waiting.id, outcome, was_proposed: true });
+            let (batch, bases) = (Arc::clone(batch), bases.clone());
+            let outcome = Outcome::Decided { reply, batch, bases, accepted };
+            let was_proposed = accepted != Replicas::default();
+            cx.out.push(Out::Ended { id: waiting.id, outcome, was_proposed });
         }
     }
 

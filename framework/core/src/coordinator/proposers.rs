@@ -10,7 +10,7 @@ use crate::change::{Batch, Command, Task, TaskResult, Ticket};
 use crate::coordinator::latency::Patience;
 use crate::coordinator::proposer::{Context, Proposer};
 use crate::id::{ActorId, NodeId, PartitionId, RequestId, RequestIds, Seat};
-use crate::peer::{Refusal, Request, Response};
+use crate::peer::{Entry, Refusal, Request, Response};
 use crate::quorum::{Replicas, Tally};
 use crate::view::View;
 
@@ -89,8 +89,14 @@ pub(super) enum Out {
 /// What has become of a command.
 #[derive(Clone, Debug)]
 pub(super) enum Outcome {
-    /// It is decided in `batch`, which the replicas `accepted` have accepted so far.
-    Decided { reply: bytes::Bytes, batch: Arc<Batch>, accepted: Replicas },
+    /// It is decided in `batch`, which the replicas `accepted` have accepted so far. Some majority holds `bases`: the other
+    /// records that the batch has read in a mixed namespace.
+    Decided {
+        reply: bytes::Bytes,
+        batch: Arc<Batch>,
+        bases: Option<Arc<[Entry]>>,
+        accepted: Replicas,
+    },
     /// It was decided earlier.
     Replied(bytes::Bytes),
     /// It may have run earlier, and must not run now.

@@ -15,7 +15,7 @@ use std::time::Duration;
 use ahash::AHashMap;
 use smallvec::SmallVec;
 
-use crate::actor::{Instant, Now, Outbox};
+use crate::actor::{Instant, Now, Outbox, earliest};
 use crate::change::{BULKY_BYTES, Relayed, transfer_time};
 use crate::coordinator::change::Late;
 use crate::coordinator::op::{Again, Client, Op, Relay, Stage, is_about_the_ring};
@@ -176,8 +176,8 @@ impl Coordinator {
         let for_disk =
             if op.is_relayed() { Duration::ZERO } else { self.proposers.patience.for_disk };
         let patience = self.hedge_after_max(&op, 2 * TAKEOVER_ROUND_TRIPS) / 2 + for_disk;
-        let patience = patience * waits + transfer_time(2 * bytes);
         let again = (bytes < BULKY_BYTES).then(|| (now.tick + patience * 2, detours));
+        let patience = patience * waits + transfer_time(2 * bytes);
         op.enter(Stage::Relay(Relay { to, patience, again }));
         op.goes_on_at = Some(now.tick + patience);
         self.keep(id, op);
@@ -226,7 +226,8 @@ impl Coordinator {
             if let Some((_, detours)) = relay.again.filter(|(at, _)| *at <= now.tick) {
                 self.relay_again(now, id, op, (relay, detours), out);
             }
-            op.goes_on_at = Some(silent_at);
+            let again_at = relay.again.map(|(at, _)| at).filter(|at| *at > now.tick);
+            op.goes_on_at = earliest([Some(silent_at), again_at]);
             return Verdict::Wait;
         }
         contact.avoided_until = now.tick + AVOIDED_FOR;

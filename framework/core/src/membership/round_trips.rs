@@ -8,6 +8,8 @@ use crate::view::RoundTrip;
 
 /// How many round trips are remembered.
 const SAMPLES_MAX: usize = 8;
+/// A delay has ended if the last two round trips were shorter by more than this. A node that is short of CPU time stalls for less.
+const STALL_MAX: Duration = Duration::from_millis(100);
 
 /// The last round trips to one peer.
 #[derive(Default)]
@@ -36,7 +38,10 @@ impl RoundTrips {
         sorted.iter_mut().zip(&self.samples).for_each(|(place, sample)| *place = *sample);
         sorted.sort_unstable();
         let last = sorted.len() - 1;
-        RoundTrip { usual: sorted[last / 2], long: sorted[last.saturating_sub(1)] }
+        let long = sorted[last.saturating_sub(1)];
+        let ceiling = self.samples.iter().rev().take(2).max().map_or(long, |it| *it + STALL_MAX);
+        let current = sorted.iter().rfind(|it| **it <= long.min(ceiling)).map_or(long, |it| *it);
+        RoundTrip { usual: sorted[last / 2], long, current }
     }
 }
 
@@ -45,13 +50,25 @@ mod tests {
     use super::*;
 
     /// What is measured if a probe is sent every 500 ms, and the answers come at these times.
-    fn measured(answers: &[u64]) -> (u128, u128) {
+    fn trip(answers: &[u64]) -> RoundTrip {
         let (mut trips, at) =
             (RoundTrips::default(), |ms| Instant::default() + Duration::from_millis(ms));
         for (probe, answer) in (0..).zip(answers) {
             trips.sample(at(*answer), at(probe * 500), Duration::from_millis(250));
         }
-        (trips.measured().usual.as_millis(), trips.measured().long.as_millis())
+        trips.measured()
+    }
+
+    fn measured(answers: &[u64]) -> (u128, u128) {
+        (trip(answers).usual.as_millis(), trip(answers).long.as_millis())
+    }
+
+    #[test]
+    fn two_quick_answers_end_a_long_delay_and_no_short_stalls() {
+        let current = |answers| trip(answers).current.as_millis();
+        assert_eq!(current(&[1, 700, 1_200, 1_700, 2_001]), 200);
+        assert_eq!(current(&[1, 700, 1_200, 1_700, 2_001, 2_501]), 1);
+        assert_eq!(current(&[1, 590, 1_090, 1_590, 2_001, 2_501]), 90);
     }
 
     #[test]

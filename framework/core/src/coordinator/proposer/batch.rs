@@ -169,6 +169,8 @@ impl Proposer {
         left_over.extend(self.taken.extract_if(.., is_over).map(|taken| taken.waiting));
         left_over.retain(|waiting| waiting.change.is_some());
         left_over.into_iter().rev().for_each(|waiting| self.queue.push_front(waiting));
+        let is_unwritten = |it: &&Entry| writes.binary_search_by(|w| w.key.cmp(&it.key)).is_err();
+        self.bases = check.bases.iter().filter(is_unwritten).cloned().collect();
         check.reads.retain(|(key, _)| !self.checked.contains(key));
         let expired = self.taken.iter().map(|taken| taken.expired).max().unwrap_or(Wall(0));
         let relies_on_clock =
@@ -228,10 +230,6 @@ impl Proposer {
         if !is_skipped {
             return self.propose(batch, cx);
         }
-        for Taken { waiting, reply, .. } in self.taken.drain(..) {
-            let (batch, accepted) = (Arc::clone(&batch), Replicas::default());
-            let outcome = Outcome::Decided { reply, batch, accepted };
-            cx.out.push(Out::Ended { id: waiting.id, outcome, was_proposed: false });
-        }
+        self.end_decided(&batch, Replicas::default(), cx);
     }
 }

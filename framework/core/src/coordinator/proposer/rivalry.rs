@@ -34,16 +34,18 @@ impl Rivalry {
         self.yields_until = now + YIELDS_FOR;
     }
 
+    /// Whether the present wait has lasted as long as a start takes.
+    pub fn has_waited(&self, now: Instant, patience: Patience, round_trip: Duration) -> bool {
+        let start = patience.least + (round_trip + patience.for_disk) * START_ROUND_TRIPS;
+        now >= self.waits_since(now) + start
+    }
+
     /// The task that asks whether to begin a ballot.
     pub fn volunteer(&self, now: Instant, patience: Patience, round_trip: Duration) -> Task {
-        let has_waited = now
-            >= self.waits_since(now)
-                + patience.least
-                + (round_trip + patience.for_disk) * START_ROUND_TRIPS;
         // A rival's check is no step that the acceptor notes.
         Task::Volunteer {
             more: 2 * round_trip + patience.for_disk,
-            yields: !has_waited || now < self.yields_until,
+            yields: !self.has_waited(now, patience, round_trip) || now < self.yields_until,
         }
     }
 

@@ -17,6 +17,8 @@ use crate::view::PeerState;
 /// The first and the longest pause before an acceptor that was not ready is asked again.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
 const PAUSE_MAX: Duration = Duration::from_millis(100);
+/// How often a proposer looks whether its rival has finished its start.
+const YIELD: Duration = Duration::from_millis(10);
 /// A silent acceptor is asked again after this time. A full link may have dropped its answer.
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
 /// A bulky request is sent again only each so many times. It may wait behind others like it, and a copy
@@ -52,7 +54,7 @@ impl Round {
         match &self.phase {
             Phase::Propose(_, batch) => bytes_in(&batch.writes) + self.bulky_before,
             Phase::Check(checking) => bytes_in(&checking.check.bases),
-            Phase::Volunteer | Phase::Prepare(..) | Phase::Compute => 0,
+            Phase::Volunteer | Phase::Yield | Phase::Prepare(..) | Phase::Compute => 0,
         }
     }
 }
@@ -66,6 +68,12 @@ impl Proposer {
     pub(super) fn begin_task(&mut self, phase: Phase, task: Task, cx: &mut Context<'_>) {
         let id = self.open(phase, cx);
         cx.out.push(Out::Task { id, register: self.register, task });
+    }
+
+    /// Pauses before it volunteers again.
+    pub(super) fn begin_yield(&mut self, cx: &mut Context<'_>) {
+        self.open(Phase::Yield, cx);
+        self.round.iter_mut().for_each(|round| round.due_at = cx.now.tick + YIELD);
     }
 
     fn open(&mut self, phase: Phase, cx: &mut Context<'_>) -> RequestId {
@@ -111,7 +119,7 @@ impl Proposer {
                     let (slot, batch) = (*slot, Arc::clone(batch));
                     Step::Propose { slot, previous: self.previous_for(index), batch }
                 }
-                Phase::Volunteer | Phase::Compute => return,
+                Phase::Volunteer | Phase::Yield | Phase::Compute => return,
             };
             self.request(index, id, step, cx);
         }
@@ -169,8 +177,9 @@ impl Proposer {
     }
 
     fn fail(&mut self, index: u8, cx: &mut Context<'_>) {
-        let is_vote =
-            |round: &&mut Round| !matches!(round.phase, Phase::Volunteer | Phase::Compute);
+        let is_vote = |round: &&mut Round| {
+            !matches!(round.phase, Phase::Volunteer | Phase::Yield | Phase::Compute)
+        };
         if let Some(round) = self.round.as_mut().filter(is_vote) {
             round.tally.fail(index);
             if round.tally.is_out_of_reach() {
@@ -192,6 +201,10 @@ impl Proposer {
         let Some(round) = self.round.as_mut().filter(|round| round.due_at <= now) else {
             return;
         };
+        if let Phase::Yield = round.phase {
+            self.round = None;
+            return;
+        }
         let mut again = std::mem::take(&mut round.not_ready).within(round.tally.open());
         round.pause = (round.pause * 2).clamp(PAUSE_MIN * 2, PAUSE_MAX);
         round.due_at = round.again_at;

@@ -1,8 +1,12 @@
 //! When a shard's proposers want to be woken, and what they hold back. The rest of a change is tested in the simulator.
 
+use std::collections::VecDeque;
+
 use super::*;
+use crate::actor::Wall;
 use crate::change::{
-    Ballot, Command, Computed, Ran, Snapshot, Step, Task, TaskResult, Ticket, Vote, Voted,
+    Ballot, Batch, Command, Computed, Ran, Receipt, Slot, Snapshot, Step, Task, TaskResult, Ticket,
+    Vote, Voted,
 };
 use crate::coordinator::proposers::{In, Out, Outcome, Waiting};
 
@@ -24,6 +28,105 @@ fn a_proposer_wakes_by_itself_to_ask_silent_acceptors_again() {
     assert_eq!(Vec::from_iter(asked), [world.owner(1), world.owner(2)]);
 }
 
+/// What a proposer asks of the others.
+enum Asked<'a> {
+    Volunteer,
+    Compute,
+    Prepare,
+    /// With whether it goes to the local acceptor.
+    Propose(Slot, &'a Arc<Batch>, bool),
+    Ended(u64, Outcome),
+}
+
+/// What it gets for that.
+enum Given {
+    Task(Result<TaskResult, Refusal>),
+    Vote(Vote),
+    Applied,
+    Command(u64),
+    Nothing,
+}
+
+impl Asked<'_> {
+    /// What a healthy cluster gives.
+    fn granted(&self) -> Given {
+        match self {
+            Self::Volunteer => Given::Task(Ok(TaskResult::Fit(Ballot::default()))),
+            Self::Compute => computed(Computed { results: vec![ran(0, 0)], ..Computed::default() }),
+            Self::Prepare => Given::Vote(Vote::Promise(Snapshot::default())),
+            Self::Propose(..) => Given::Applied,
+            Self::Ended(..) => Given::Nothing,
+        }
+    }
+}
+
+fn computed(computed: Computed) -> Given {
+    Given::Task(Ok(TaskResult::Computed(computed)))
+}
+
+fn ran(byte: u8, length: usize) -> Ran {
+    Ran::Done { reply: vec![byte; length].into(), expired: Wall(0) }
+}
+
+fn ticket(number: u64) -> Ticket {
+    Ticket { origin: NodeId(6), number, floor: 1 }
+}
+
+/// Gives a proposer the `commands`, and runs it until it waits for nothing. Returns the time that has passed.
+fn drive(commands: &[u64], mut others: impl FnMut(Asked<'_>) -> Given) -> Duration {
+    let (world, register @ (partition, n)) = (World::primary(), (PartitionId(0), 3));
+    let mut proposers = Proposers::new(world.owner(0), NodeId(7), ActorId::Shard(0));
+    proposers.patience.least = millis(125);
+    let (app, bytes) = (AppId::of(sample::APP), Bytes::new());
+    let command = Command { app, bytes, is_mixed: false, is_plain: false };
+    let submit = |number| {
+        let (change, deadline) =
+            (Some((ticket(number), command.clone())), world.now.tick + millis(5_000));
+        In::Submit(register, Waiting { id: RequestId(number), deadline, change })
+    };
+    let mut inputs = VecDeque::from([In::View(world.coordinator.view.clone())]);
+    inputs.extend(commands.iter().copied().map(submit));
+    let (mut now, out) = (world.now, &mut Outbox::new());
+    loop {
+        match (inputs.pop_front(), proposers.deadline()) {
+            (Some(input), _) => proposers.handle(now, input, out),
+            (None, Some(at)) => {
+                now.tick = at;
+                proposers.wake(now, out);
+            }
+            (None, None) => return now.tick.since(world.now.tick),
+        }
+        for output in out.drain() {
+            let own = world.owner(0);
+            let (id, from, given) = match output {
+                Out::Task { id, task: Task::Volunteer { .. }, .. } => {
+                    (id, own, others(Asked::Volunteer))
+                }
+                Out::Task { id, .. } => (id, own, others(Asked::Compute)),
+                Out::Send { to, id, request: Request::Change(request), .. } => {
+                    match &request.step {
+                        Step::Prepare(_) => (id, to, others(Asked::Prepare)),
+                        Step::Propose { slot, batch, .. } => {
+                            (id, to, others(Asked::Propose(*slot, batch, to == own)))
+                        }
+                        Step::Check(_) | Step::Decide(_) => continue,
+                    }
+                }
+                Out::Ended { id, outcome, .. } => (id, own, others(Asked::Ended(id.0, outcome))),
+                _ => continue,
+            };
+            let answer = |response| In::Answer { from, id, response };
+            inputs.push_back(match given {
+                Given::Task(result) => In::TaskDone { id, result: result.map(Box::new) },
+                Given::Vote(vote) => answer(Response::Voted(Voted { partition, n, vote }.into())),
+                Given::Applied => answer(Response::Applied),
+                Given::Command(number) => submit(number),
+                Given::Nothing => continue,
+            });
+        }
+    }
+}
+
 /// What a proposer does with one command: the number of writes in each proposal, and `None` for the command's end.
 /// All acceptors agree to the first `granted` proposals, and are then outbid.
 fn proposals(is_ahead: bool, granted: usize) -> Vec<Option<usize>> {
@@ -32,58 +135,28 @@ fn proposals(is_ahead: bool, granted: usize) -> Vec<Option<usize>> {
 
 /// The same for one command after another: whether each is computed from records ahead, and how many it writes.
 fn proposals_of(commands: &[(bool, usize)], granted: usize) -> Vec<Option<usize>> {
-    let (world, register @ (partition, n)) = (World::primary(), (PartitionId(0), 3));
-    let mut proposers = Proposers::new(world.owner(0), NodeId(7), ActorId::Shard(0));
-    let (app, bytes) = (AppId::of(sample::APP), Bytes::new());
-    let command = Command { app, bytes, is_mixed: false, is_plain: false };
-    let submit = |number| {
-        let change = Some((Ticket { origin: NodeId(6), number, floor: 1 }, command.clone()));
-        let deadline = world.now.tick + millis(5_000);
-        In::Submit(register, Waiting { id: RequestId(number), deadline, change })
-    };
-    let view = In::View(world.coordinator.view.clone());
-    let (mut inputs, mut ended) = (std::collections::VecDeque::from([view, submit(1)]), 0);
-    let (mut seen, out) = (Vec::new(), &mut Outbox::new());
-    let done = |id, result| In::TaskDone { id, result: Ok(Box::new(result)) };
-    let voted = |vote| Response::Voted(Voted { partition, n, vote }.into());
-    while let Some(input) = inputs.pop_front() {
-        proposers.handle(world.now, input, out);
-        for output in out.drain() {
-            match output {
-                Out::Task { id, task: Task::Volunteer { .. }, .. } => {
-                    inputs.push_back(done(id, TaskResult::Fit(Ballot::default())));
-                }
-                Out::Task { id, .. } => {
-                    let results =
-                        vec![Ran::Done { reply: Bytes::new(), expired: crate::actor::Wall(0) }];
-                    let (is_ahead, count) = commands[ended];
-                    let writes = vec![entry("a", 1, 10); count];
-                    let computed = Computed { results, writes, is_ahead, ..Computed::default() };
-                    inputs.push_back(done(id, TaskResult::Computed(computed)));
-                }
-                Out::Send { to, id, request: Request::Change(request), .. } => {
-                    let response = match &request.step {
-                        Step::Prepare(_) => voted(Vote::Promise(Snapshot::default())),
-                        Step::Propose { batch, .. } => {
-                            seen.extend((to == world.owner(0)).then_some(Some(batch.writes.len())));
-                            match seen.len() <= granted {
-                                true => Response::Applied,
-                                false => voted(Vote::Outbid(Ballot(u64::MAX))),
-                            }
-                        }
-                        Step::Check(_) | Step::Decide(_) => continue,
-                    };
-                    inputs.push_back(In::Answer { from: to, id, response });
-                }
-                Out::Ended { .. } => {
-                    seen.push(None);
-                    ended += 1;
-                    inputs.extend((ended < commands.len()).then(|| submit(ended as u64 + 1)));
-                }
-                _ => {}
+    let (mut seen, mut ended) = (Vec::new(), 0);
+    drive(&[1], |asked| match asked {
+        Asked::Compute => {
+            let (is_ahead, count) = commands[ended];
+            let (results, writes) = (vec![ran(0, 0)], vec![entry("a", 1, 10); count]);
+            computed(Computed { results, writes, is_ahead, ..Computed::default() })
+        }
+        Asked::Propose(_, batch, is_own) => {
+            seen.extend(is_own.then_some(Some(batch.writes.len())));
+            if seen.len() <= granted {
+                Given::Applied
+            } else {
+                Given::Vote(Vote::Outbid(Ballot(u64::MAX)))
             }
         }
-    }
+        Asked::Ended(number, _) => {
+            seen.push(None);
+            ended += 1;
+            if ended < commands.len() { Given::Command(number + 1) } else { Given::Nothing }
+        }
+        _ => asked.granted(),
+    });
     seen
 }
 
@@ -108,56 +181,29 @@ fn a_doubt_ends_with_its_batch() {
 /// The first bytes of the replies to two commands with long replies, which are sent again after their batch was outbid.
 /// The acceptors then report that batch, or a rival's batch of the same commands.
 fn long_replies(is_own_batch: bool) -> Vec<Option<u8>> {
-    let (world, register @ (partition, n)) = (World::primary(), (PartitionId(0), 3));
-    let mut proposers = Proposers::new(world.owner(0), NodeId(7), ActorId::Shard(0));
-    let (app, bytes) = (AppId::of(sample::APP), Bytes::new());
-    let command = Command { app, bytes, is_mixed: false, is_plain: false };
-    let submit = |number| {
-        let change = Some((Ticket { origin: NodeId(6), number, floor: 1 }, command.clone()));
-        let deadline = world.now.tick + millis(5_000);
-        In::Submit(register, Waiting { id: RequestId(number), deadline, change })
-    };
-    let view = In::View(world.coordinator.view.clone());
-    let mut inputs = std::collections::VecDeque::from([view, submit(1), submit(2)]);
-    let (mut replies, mut held, out) = (Vec::new(), Snapshot::default(), &mut Outbox::new());
-    let done = |id, result| In::TaskDone { id, result: Ok(Box::new(result)) };
-    let voted = |vote| Response::Voted(Voted { partition, n, vote }.into());
-    let ran = |it| Ran::Done { reply: vec![it; 10_000].into(), expired: crate::actor::Wall(0) };
-    while let Some(input) = inputs.pop_front() {
-        proposers.handle(world.now, input, out);
-        for output in out.drain() {
-            match output {
-                Out::Task { id, task: Task::Volunteer { .. }, .. } => {
-                    inputs.push_back(done(id, TaskResult::Fit(held.slot.ballot)));
-                }
-                Out::Task { id, .. } => {
-                    let computed =
-                        Computed { results: vec![ran(1), ran(2)], ..Computed::default() };
-                    inputs.push_back(done(id, TaskResult::Computed(computed)));
-                }
-                Out::Send { to, id, request: Request::Change(request), .. } => {
-                    let response = match &request.step {
-                        Step::Prepare(_) => voted(Vote::Promise(held.clone())),
-                        Step::Propose { slot, batch, .. }
-                            if held.undecided.is_none() && !batch.receipts.is_empty() =>
-                        {
-                            let rival = Ballot(slot.ballot.0 + 1);
-                            (held.slot, held.undecided) = (*slot, Some(Arc::clone(batch)));
-                            held.slot.ballot = if is_own_batch { slot.ballot } else { rival };
-                            voted(Vote::Outbid(rival))
-                        }
-                        Step::Propose { .. } => Response::Applied,
-                        Step::Check(_) | Step::Decide(_) => continue,
-                    };
-                    inputs.push_back(In::Answer { from: to, id, response });
-                }
-                Out::Ended { id, outcome: Outcome::Outbid, .. } => inputs.push_back(submit(id.0)),
-                Out::Ended { outcome: Outcome::Replied(reply), .. } => replies.push(Some(reply[0])),
-                Out::Ended { outcome: Outcome::Unknown, .. } => replies.push(None),
-                _ => {}
-            }
+    let (mut replies, mut held) = (Vec::new(), Snapshot::default());
+    drive(&[1, 2], |asked| match asked {
+        Asked::Volunteer => Given::Task(Ok(TaskResult::Fit(held.slot.ballot))),
+        Asked::Compute => computed(Computed {
+            results: vec![ran(1, 10_000), ran(2, 10_000)],
+            ..Computed::default()
+        }),
+        Asked::Prepare => Given::Vote(Vote::Promise(held.clone())),
+        Asked::Propose(slot, batch, _)
+            if held.undecided.is_none() && !batch.receipts.is_empty() =>
+        {
+            let rival = Ballot(slot.ballot.0 + 1);
+            (held.slot, held.undecided) = (slot, Some(Arc::clone(batch)));
+            held.slot.ballot = if is_own_batch { slot.ballot } else { rival };
+            Given::Vote(Vote::Outbid(rival))
         }
-    }
+        Asked::Propose(..) => Given::Applied,
+        Asked::Ended(number, Outcome::Outbid) => Given::Command(number),
+        Asked::Ended(_, outcome) => {
+            replies.push(if let Outcome::Replied(reply) = outcome { Some(reply[0]) } else { None });
+            Given::Nothing
+        }
+    });
     replies
 }
 
@@ -169,4 +215,67 @@ fn a_proposer_that_finishes_its_own_batch_gives_each_command_its_long_reply() {
 #[test]
 fn a_long_reply_is_not_given_for_a_command_that_a_rival_has_run() {
     assert_eq!(long_replies(false), [None, None]);
+}
+
+/// The slots that a proposer proposes and the ends of its commands, in words, if `others` differ from a healthy cluster.
+fn story(mut others: impl FnMut(&Asked<'_>) -> Option<Given>) -> (String, Duration) {
+    let mut words = Vec::new();
+    let took = drive(&[1], |asked| {
+        match &asked {
+            Asked::Propose(slot, _, true) => words.push(format!("#{}", slot.number)),
+            Asked::Ended(_, outcome) => {
+                words.push(
+                    format!("{outcome:?}").chars().take_while(|it| it.is_alphabetic()).collect(),
+                );
+            }
+            _ => {}
+        }
+        others(&asked).unwrap_or_else(|| asked.granted())
+    });
+    (words.join(" "), took)
+}
+
+#[test]
+fn a_new_proposer_whose_command_has_run_before_still_ends_its_start() {
+    let mut snapshot = Snapshot::default();
+    snapshot.decided.receipts.push(Receipt::new(ticket(1), &Bytes::new(), millis(5_000)));
+    let promise = || Given::Vote(Vote::Promise(snapshot.clone()));
+    assert_eq!(story(|asked| matches!(asked, Asked::Prepare).then(promise)).0, "#1 Replied #2");
+}
+
+#[test]
+fn so_does_one_whose_disk_gives_no_values() {
+    let refusal = || Given::Task(Err(Refusal::Overloaded));
+    assert_eq!(story(|asked| matches!(asked, Asked::Compute).then(refusal)).0, "#1 Unfit #2");
+}
+
+#[test]
+fn a_proposer_that_was_outbid_while_idle_takes_a_new_ballot_for_its_command() {
+    let outbid_at = |times: &[u32]| {
+        let mut computes = 0;
+        let others = |asked: &Asked<'_>| match asked {
+            Asked::Ended(1, _) => Some(Given::Command(2)),
+            Asked::Compute => {
+                computes += 1;
+                times.contains(&computes).then_some(Given::Task(Err(Refusal::NotPrimary)))
+            }
+            _ => None,
+        };
+        story(others).0
+    };
+    assert_eq!(outbid_at(&[2]), "#1 #2 Decided #1 #2 Decided");
+    assert_eq!(outbid_at(&[2, 3]), "#1 #2 Decided #1 Outbid", "that is a contest");
+}
+
+#[test]
+fn a_command_stays_at_its_proposer_for_as_long_as_a_rival_needs_to_start() {
+    let waits = |mut times: u32| {
+        story(|asked| {
+            let is_starting = matches!(asked, Asked::Volunteer) && times > 0;
+            times -= u32::from(is_starting);
+            is_starting.then_some(Given::Task(Ok(TaskResult::Wait)))
+        })
+    };
+    assert_eq!(waits(3), ("#1 #2 Decided".into(), millis(30)));
+    assert_eq!(waits(u32::MAX), ("Early".into(), millis(130)));
 }

@@ -4,8 +4,8 @@
 //! other requests overtake it, and is then resubmitted. To a peer this looks like network delay. If
 //! the local coordinator or handoff has abandoned its request meanwhile, the request is dropped.
 //!
-//! A load waits behind the writes before it. If the disk answers none for a while, it has **stalled**, and this node
-//! proposes no changes until it answers again. The other owners do that meanwhile.
+//! A load waits behind the writes before it. If the disk leaves the oldest one unanswered for a while, it has **stalled**,
+//! and this node proposes no changes until it answers. The other owners do that meanwhile.
 
 use std::collections::BTreeMap;
 
@@ -102,7 +102,9 @@ impl Shard {
         let Some(mut waiting) = self.loads.waiting.remove(&loaded.number) else {
             return;
         };
-        (self.loads.stalls_at, self.loads.is_stalled) = (None, false);
+        if self.loads.waiting.range(..loaded.number).next().is_none() {
+            (self.loads.stalls_at, self.loads.is_stalled) = (None, false);
+        }
         let store = self.replicas[usize::from(waiting.partition.0)].as_mut();
         let store = store.expect("it asked for the load");
         loaded.records.iter().for_each(|entry| store.reload(&entry.key, entry.record.view()));

@@ -227,3 +227,19 @@ fn a_node_whose_disk_has_stalled_proposes_nothing_until_it_answers() {
     add(&mut world, 12, "m");
     assert_eq!(world.replies.last(), Some(&Ok(Some(1))));
 }
+
+#[test]
+fn a_disk_that_answers_only_later_reads_has_stalled() {
+    let mut world = World::cold();
+    world.run(&set("l", 6)).unwrap();
+    let ask = sample::ask(Plan::change(3), &Note::Add("k".into(), 1));
+    world.tell(ShardIn::Ask { caller: CallerId(10), ask });
+    let oldest = world.loads.pop_front().unwrap();
+    let half = coordinator::Settings::default().hedge_after_max / 2;
+    for _ in 0..2 {
+        assert_eq!(world.run(&get("l")), Ok(Some(6)));
+        world.pass(half);
+    }
+    world.tell(ShardIn::Loaded(oldest));
+    assert!(world.replies.iter().all(Result::is_err), "{:?}", world.replies);
+}
