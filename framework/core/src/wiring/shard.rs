@@ -116,6 +116,8 @@ pub struct Shard {
     cache: Option<Cache>,
     /// The partitions whose local replica has missed a write that this shard coordinated.
     own_misses: BTreeSet<PartitionId>,
+    /// The members that have ceased to own its partitions. They may still be handing them over.
+    former_owners: BTreeSet<(Seat, PartitionId)>,
     memory: MemoryUse,
     eviction: Eviction,
     loads: Loads,
@@ -187,6 +189,7 @@ impl Shard {
             replica_counts: counts,
             ticks,
             own_misses: BTreeSet::new(),
+            former_owners: BTreeSet::new(),
             armed: vec![None; count],
             replicas: Vec::new(),
             timers: BinaryHeap::new(),

@@ -1,5 +1,6 @@
 mod cache;
 mod control;
+mod doubt;
 mod evicted;
 mod exchange;
 mod gathered;

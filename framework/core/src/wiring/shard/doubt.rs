@@ -9,7 +9,7 @@ use crate::wiring::shard::{Shard, Step};
 
 impl Shard {
     /// A node that is gone or has lost its memory may have known of writes that an owner missed. So
-    /// each node that shared a partition with it checks that the other owners hold its own records.
+    /// each node that shares a partition with it, or did so, checks that the other owners hold its own records.
     pub(super) fn doubt_who_may_have_missed(&mut self, before: &Ring, now: &Ring) {
         // A node whose disk was rolled back keeps its id, and votes under a new one.
         let is_there = |member: &Member| {
@@ -17,17 +17,29 @@ impl Shard {
         };
         let gone = before.members().iter().filter(|member| !is_there(member));
         let gone: Vec<_> = gone.map(Member::seat).collect();
-        if gone.is_empty() || crate::planted!("misses-are-forgotten") {
+        if crate::planted!("misses-are-forgotten") {
             return;
         }
         let own: Vec<_> = self.partitions.iter().filter(|partition| self.has(*partition)).collect();
         for partition in own {
             let owners = before.owners(partition, before.replicas());
-            if owners.contains(&self.seat) && owners.iter().any(|owner| gone.contains(owner)) {
+            let has_shared = |seat: &Seat| {
+                owners.contains(seat) || self.former_owners.contains(&(*seat, partition))
+            };
+            if owners.contains(&self.seat) && gone.iter().any(has_shared) {
                 // This includes a node back on its seat: it may have lost records that only this
-                // node has.
-                self.doubt(partition, owners.iter(), false);
+                // node has. And a new owner may have missed writes as a target.
+                let new =
+                    now.owners(partition, now.replicas()).iter().filter(|it| !owners.contains(it));
+                self.doubt(partition, owners.iter().chain(new), false);
             }
+            if before.layout_epoch(partition) != now.layout_epoch(partition) {
+                let former = owners.iter().filter(|seat| !now.has_replica(partition, **seat));
+                self.former_owners.extend(former.map(|seat| (*seat, partition)));
+            }
+        }
+        if !gone.is_empty() {
+            self.former_owners.retain(|(seat, _)| !gone.contains(seat));
         }
     }
 

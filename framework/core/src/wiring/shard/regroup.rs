@@ -258,6 +258,7 @@ impl Shard {
         self.timers.clear();
         self.sweeps = Sweeps::new(count);
         self.own_misses.clear();
+        self.former_owners.clear();
         self.ticks.regroup();
         self.memory.regroup(count);
         self.eviction.rewind();
