@@ -47,6 +47,10 @@ pub(crate) struct Broker {
     subscribers: Subscribers,
     subscription_bytes: usize,
     pub neighbours: Neighbours,
+    /// The peers that take casts, whether or not they answer.
+    pub linked: Vec<Seat>,
+    /// When a sidecar leaves its silent home.
+    moves_at: Option<Instant>,
     peers: BTreeMap<Seat, Peer>,
     /// Until when publishers wait for the members that it has not met yet.
     met_by: Instant,
@@ -72,6 +76,8 @@ impl Broker {
             subscribers: Subscribers::default(),
             subscription_bytes: 0,
             neighbours: Neighbours::default(),
+            linked: Vec::new(),
+            moves_at: None,
             peers: BTreeMap::new(),
             met_by: Instant::default(),
             syncs: BTreeMap::new(),

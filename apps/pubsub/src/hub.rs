@@ -143,6 +143,11 @@ impl Hub {
         }
     }
 
+    /// Notes the peers that take casts, ahead of [`In::Neighbours`]. A sidecar then waits a moment for a home that is only suspected.
+    pub fn note_links(&mut self, linked: Vec<Seat>) {
+        self.broker.linked = linked;
+    }
+
     /// Adds a subscriber without subscriptions.
     pub fn add_subscriber(&mut self) -> SubscriberId {
         self.broker.add_subscriber()

@@ -253,7 +253,10 @@ impl Shared {
 
     fn meet_neighbours(self: &Arc<Self>, casts: &Casts) {
         let (own, view) = (self.handle.name().seat(), self.handle.view());
-        self.tell(In::Neighbours(Neighbours::of(own, &view, &casts.linked())));
+        let linked = casts.linked();
+        let neighbours = Neighbours::of(own, &view, &linked);
+        self.lock().hub.note_links(linked);
+        self.tell(In::Neighbours(neighbours));
         self.heard.notify_waiters();
     }
 

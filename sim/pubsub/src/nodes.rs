@@ -255,6 +255,7 @@ impl Nodes {
         let Hosted { hub, ring, .. } = self.hubs.entry(node).or_insert_with(new);
         let view = world.view(node).expect("it is up");
         let mut neighbours = Neighbours::of(world.seat(node), view, &world.casting(node));
+        hub.note_links(world.casting(node));
         neighbours.members.retain(|seat| !is_sidecar(settings, world.index_of(*seat)));
         neighbours.is_member &= !is_sidecar(settings, node);
         let now = world.now().at;

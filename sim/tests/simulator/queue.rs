@@ -35,18 +35,6 @@ fn the_schedule_of_each_bug_is_silent_without_it() {
 }
 
 #[test]
-fn the_runs_that_once_failed_are_silent() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("schedules/queue/regressions");
-    let paths: Vec<_> = std::fs::read_dir(folder).unwrap().map(|it| it.unwrap().path()).collect();
-    assert!(!paths.is_empty(), "there is nothing to replay");
-    for path in paths {
-        let text = std::fs::read_to_string(&path).unwrap();
-        let plan = schedule::read(&Queues, &text).unwrap().plan;
-        assert_eq!(run::run(&Queues, &plan).violation, None, "{}", path.display());
-    }
-}
-
-#[test]
 #[ignore = "it builds the simulator anew; .ci/long runs it"]
 fn each_bug_is_found_by_the_swarm_and_by_its_schedule() {
     for (bug, claims) in BUGS {

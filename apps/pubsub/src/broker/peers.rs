@@ -18,6 +18,8 @@ use crate::message::Space;
 const PATIENCE: Duration = Duration::from_secs(1);
 /// After its start, a node waits so long for its links to the members. Any of them may have subscribers.
 const MET_WITHIN: Duration = Duration::from_secs(3);
+/// A sidecar stays so long with a home that is linked and suspected. A move loses the messages under way.
+const HOME_AWAITED_FOR: Duration = Duration::from_millis(250);
 const PING_EVERY: Duration = Duration::from_secs(2);
 /// Longer than any message is under way.
 const ORIGIN_KEPT_FOR: Duration = Duration::from_secs(600);
@@ -107,9 +109,16 @@ impl Broker {
     fn meet_members(&mut self, now: Instant) {
         let Neighbours { members, up, .. } = &self.neighbours;
         let mut wanted: Vec<_> = members.intersection(up).copied().collect();
+        let moves_at = self.moves_at.take().unwrap_or(now + HOME_AWAITED_FOR);
         if self.is_sidecar && !wanted.is_empty() {
             let home = self.peers.keys().next().copied();
             if home.is_some_and(|home| wanted.contains(&home)) {
+                return;
+            }
+            if now < moves_at
+                && home.is_some_and(|it| members.contains(&it) && self.linked.contains(&it))
+            {
+                self.moves_at = Some(moves_at);
                 return;
             }
             wanted = vec![wanted[(self.number % wanted.len() as u64) as usize]];
@@ -286,6 +295,9 @@ impl Broker {
 
     /// Does all that is due, and sends what has been queued.
     pub fn flush(&mut self, now: Instant, out: &mut Outbox<Out>) {
+        if self.moves_at.is_some_and(|at| at <= now) {
+            self.meet_members(now);
+        }
         let is_lost = |peer: &Peer| peer.gives_up_at().is_some_and(|at| at <= now);
         while let Some((&seat, peer)) = self.peers.iter().find(|(_, peer)| is_lost(peer)) {
             if !peer.is_mute {
@@ -325,7 +337,7 @@ impl Broker {
             ]
         };
         let sync = self.syncs.values().next().map(|sync| sync.until);
-        self.peers.values().flat_map(of_peer).chain([sync]).flatten().min()
+        self.peers.values().flat_map(of_peer).chain([sync, self.moves_at]).flatten().min()
     }
 
     /// Whether a peer that has forgotten this node, or the other way round, could miss something. Members

@@ -321,3 +321,32 @@ fn a_full_backlog_is_a_gap_also_behind_the_home_of_a_sidecar() {
     }
     assert_eq!(ids.map(|(at, id)| cluster.take(at, id)), [[1_000, 1_001, GAP, 5]; 2]);
 }
+
+/// What a subscriber of a sidecar is told if its home is not up for `span`. A move is a gap.
+fn got_by_a_sidecar(is_linked: bool, span: Duration) -> Vec<usize> {
+    let mut cluster = Cluster::new(3, Settings::default());
+    cluster.hubs[2] = Hub::new(Settings::default(), 7 << 32, true);
+    let see = |cluster: &mut Cluster, at: usize, members: &[u64], up: &[u64]| {
+        let [members, up] = [members, up].map(|it| it.iter().copied().map(Seat).collect());
+        let neighbours = Neighbours { is_member: at < 2, members, up, ring: ring() };
+        cluster.hubs[at].handle(cluster.now, In::Neighbours(neighbours), &mut cluster.out);
+    };
+    see(&mut cluster, 0, &[1], &[1, 2]);
+    see(&mut cluster, 1, &[0], &[0, 2]);
+    see(&mut cluster, 2, &[0, 1], &[0]);
+    let id = cluster.subscribe(2, &Filter::topic("a"));
+    cluster.hubs[2].report_gaps(id);
+    cluster.hubs[2].note_links(if is_linked { vec![Seat(0), Seat(1)] } else { vec![Seat(1)] });
+    see(&mut cluster, 2, &[0, 1], &[1]);
+    cluster.run(span);
+    see(&mut cluster, 2, &[0, 1], &[0, 1]);
+    cluster.run(SECOND);
+    cluster.take(2, id)
+}
+
+#[test]
+fn a_sidecar_waits_a_moment_for_a_home_that_is_only_suspected() {
+    assert!(got_by_a_sidecar(true, SECOND / 5).is_empty());
+    assert_eq!(got_by_a_sidecar(true, SECOND / 2), [GAP]);
+    assert_eq!(got_by_a_sidecar(false, SECOND / 5), [GAP]);
+}
