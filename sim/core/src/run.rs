@@ -371,6 +371,8 @@ impl<'a, S: Subject> Runner<'a, S> {
         }
         strays::check(&self.world)?;
         shape::check_positions(&self.world)?;
+        // An exchange may be reading a page just now, and its values are pinned meanwhile.
+        self.drive_until(CALM_WITHIN, |run| !run.world.is_loading())?;
         resources::check(&self.world)?;
         Ok(())
     }

@@ -421,6 +421,7 @@ impl World {
             NodeEvent::Ask { caller, ask } => {
                 let partition = self.routing(node).of(ask.key);
                 let shard = shard_of(partition, self.cluster.shards);
+                self.teach_partitions(node, shard);
                 self.gather_at_shard(node, shard, ShardIn::Ask { caller, ask });
             }
             NodeEvent::Abandon(caller) => {
@@ -440,9 +441,9 @@ impl World {
                     self.tell_control(node, ControlIn::Shard { index, report });
                 }
             }
-            NodeEvent::View { start, index, view } => {
+            NodeEvent::View { start, index } => {
                 if self.nodes[node.at()].life_of(start).is_some() {
-                    self.teach(node, index, view);
+                    self.teach_next(node, index);
                 }
             }
             NodeEvent::Discover { start, word } => self.discover_at_node(node, start, word),

@@ -40,6 +40,8 @@ pub struct Disk {
     under_way: VecDeque<(u64, State)>,
     /// When the last write in flight completes.
     busy_until: Time,
+    /// When the last read in flight completes.
+    reads_until: Time,
     records: DiskRecords,
     /// Whether syncs are slow.
     pub is_slow: bool,
@@ -61,6 +63,7 @@ impl Disk {
             state: State::default(),
             under_way: VecDeque::new(),
             busy_until: Time::ZERO,
+            reads_until: Time::ZERO,
             records: DiskRecords::default(),
             is_slow: false,
             is_failing: false,
@@ -145,7 +148,14 @@ impl Disk {
             let found = self.record(partition, &key).filter(|_| !fails).cloned();
             records.extend(found.map(|record| Entry { key, record }));
         }
-        (now.max(self.records.busy_until) + self.sync(), Loaded { number, records })
+        let done = now.max(self.records.busy_until) + self.sync();
+        self.reads_until = self.reads_until.max(done);
+        (done, Loaded { number, records })
+    }
+
+    /// Whether a read is in flight at `now`.
+    pub(super) fn is_reading(&self, now: Time) -> bool {
+        self.reads_until >= now
     }
 
     /// The persisted identity, if a node ever ran on this disk.

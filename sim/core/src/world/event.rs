@@ -9,7 +9,6 @@ use peer_ring_core::id::{ActorId, CallerId};
 use peer_ring_core::peer::Lane;
 use peer_ring_core::reconfiguration::node_status::Report;
 use peer_ring_core::storage::Loaded;
-use peer_ring_core::view::View;
 use peer_ring_proto::WireVersion;
 
 use crate::world::codec::EncodedFrame;
@@ -148,14 +147,12 @@ pub enum NodeEvent {
         /// The report.
         report: Report,
     },
-    /// A shard receives the control actor's view.
+    /// A shard receives the control actor's next view.
     View {
         /// The node's start number.
         start: u32,
         /// Which shard.
         index: u8,
-        /// The view.
-        view: View,
     },
     /// An event for the node's discovery client.
     Discover {

@@ -62,6 +62,11 @@ impl World {
         }
     }
 
+    /// Whether any node waits for values from its disk.
+    pub(crate) fn is_loading(&self) -> bool {
+        self.nodes.iter().filter_map(|it| it.disk.as_ref()).any(|it| it.is_reading(self.now.at))
+    }
+
     /// How many bytes of values `node` has in memory.
     #[must_use]
     pub fn cached_bytes(&self, node: NodeIndex) -> u64 {

@@ -1,6 +1,6 @@
 //! A node: a machine with clocks, and on it, while it is up, the production actors.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,6 +12,7 @@ use peer_ring_core::identity::{Identity, PersistedIdentity};
 use peer_ring_core::key::Partitions;
 use peer_ring_core::reconfiguration::{paxos, policy};
 use peer_ring_core::ring::{Definitions, Member, Ring};
+use peer_ring_core::view::View;
 use peer_ring_core::wiring::{Control, ControlSettings, Shard, ShardSettings};
 use peer_ring_proto::hello::Protocols;
 
@@ -113,6 +114,8 @@ pub struct Life {
     pub rings: Vec<Option<Arc<Ring>>>,
     /// When each shard will have received all that the control actor has sent so far.
     learnt_at: Vec<Time>,
+    /// The views that are on their way to each shard.
+    pub coming: Vec<VecDeque<View>>,
 }
 
 impl Node {
@@ -243,6 +246,7 @@ impl Node {
             proposed: None,
             rings: vec![None; cluster.shards.into()],
             learnt_at: vec![Time::ZERO; cluster.shards.into()],
+            coming: vec![VecDeque::new(); cluster.shards.into()],
         });
     }
 

@@ -157,17 +157,40 @@ impl World {
         }
         for index in 0..self.cluster.shards {
             let learns_at = self.nodes[node.at()].learns_at(index, self.now.at, &self.cluster);
+            if let Some(life) = &mut self.nodes[node.at()].life {
+                life.coming[usize::from(index)].push_back(view.clone());
+            }
             if learns_at == self.now.at {
-                self.teach(node, index, view.clone());
+                self.teach_next(node, index);
             } else {
-                let event = NodeEvent::View { start, index, view: view.clone() };
-                self.agenda.push(learns_at, Event::Node(node, event));
+                self.agenda.push(learns_at, Event::Node(node, NodeEvent::View { start, index }));
             }
         }
     }
 
+    /// Passes a shard the next view that is on its way, if any.
+    pub(super) fn teach_next(&mut self, node: NodeIndex, index: u8) {
+        let life = self.nodes[node.at()].life.as_mut();
+        if let Some(view) = life.and_then(|it| it.coming[usize::from(index)].pop_front()) {
+            self.teach(node, index, view);
+        }
+    }
+
+    /// Lets a shard learn of the partitions that a caller has seen. In the runtime, its command queues behind that view.
+    pub(super) fn teach_partitions(&mut self, node: NodeIndex, index: u8) {
+        let since = |ring: &Option<Arc<Ring>>| ring.as_ref().map(|it| it.partitioning().since);
+        while let Some(life) = &self.nodes[node.at()].life
+            && let Some(known) = since(&life.rings[usize::from(index)])
+            && life.coming[usize::from(index)]
+                .back()
+                .is_some_and(|it| since(&it.ring) > Some(known))
+        {
+            self.teach_next(node, index);
+        }
+    }
+
     /// Passes the control actor's view to a shard.
-    pub(super) fn teach(&mut self, node: NodeIndex, index: u8, view: View) {
+    fn teach(&mut self, node: NodeIndex, index: u8, view: View) {
         self.release_shard(node, index);
         let machine = &mut self.nodes[node.at()];
         // A node that is out of the ring has no witnesses, and trusts nothing on its disk.
