@@ -29,7 +29,7 @@ use crate::coordinator::latency::Patience;
 use crate::coordinator::proposers::{Out, Outcome, RegisterId, Waiting};
 use crate::id::{Epoch, NodeId, RequestId, RequestIds, Seat};
 use crate::peer::{Entry, Refusal, Response};
-use crate::quorum::{Need, Quorums, Replicas};
+use crate::quorum::{Need, Quorums, Replicas, Tally};
 use crate::rare::{Mark, reached};
 use crate::ring::Ring;
 use crate::view::Health;
@@ -173,6 +173,13 @@ impl Proposer {
                 Some(_) if is_idle => return,
                 Some(_) => self.begin_batch(cx),
                 None if self.queue.is_empty() => return,
+                None if self.rivalry.rests(cx.now.tick) => {
+                    let wanted = Tally::new(self.quorums).wanted();
+                    self.end_all(
+                        &Outcome::NoQuorum { acked: 1, wanted, is_out_of_memory: false },
+                        cx,
+                    );
+                }
                 None => {
                     let round_trip = self.round_trip(cx);
                     let task = self.rivalry.volunteer(cx.now.tick, cx.patience, round_trip);
@@ -373,6 +380,9 @@ impl Proposer {
         }
         if let Some(next) = self.term().held_back.take() {
             return self.propose(next, cx);
+        }
+        if !self.taken.is_empty() {
+            self.rivalry.succeed();
         }
         self.has_failed &= batch.receipts.is_empty() || slot.is_first();
         self.end_decided(batch, round.tally.agreed(), cx);

@@ -1,7 +1,8 @@
 //! How long a proposer leaves a rival alone that is starting under its ballot.
 //!
 //! If each outbid the other at once, neither would ever decide a command. But an owner with a bad link may start again and
-//! again. So a proposer outbids it after a while, unless it was itself outbid a moment ago.
+//! again. So a proposer outbids it after a while, unless it was itself outbid a moment ago. And a proposer that cannot reach
+//! owners that are up rests between its ballots, since each prepare that gets through stops a proposer that works.
 
 use std::time::Duration;
 
@@ -13,6 +14,9 @@ use crate::coordinator::latency::Patience;
 const YIELDS_FOR: Duration = Duration::from_secs(2);
 /// After this time without an attempt, a wait begins anew.
 const WAIT_GAP_MAX: Duration = Duration::from_millis(250);
+/// The first and the longest rest.
+const REST_MIN: Duration = Duration::from_millis(5);
+const REST_MAX: Duration = Duration::from_millis(800);
 /// The round trips of a start: a prepare, the first batch, a check and the commands' batch.
 const START_ROUND_TRIPS: u32 = 4;
 
@@ -21,6 +25,8 @@ pub(super) struct Rivalry {
     /// The first and the last time of the present wait.
     waited: Option<(Instant, Instant)>,
     yields_until: Instant,
+    /// The last rest, and its end.
+    rest: (Duration, Instant),
 }
 
 impl Rivalry {
@@ -34,9 +40,28 @@ impl Rivalry {
         self.yields_until = now + YIELDS_FOR;
     }
 
+    /// Notes that a round has failed because its requests did not reach owners that are up.
+    pub fn miss(&mut self, now: Instant) {
+        let (last, end) = self.rest;
+        let rest = if now.since(end) < YIELDS_FOR { last * 2 } else { Duration::ZERO };
+        let rest = rest.clamp(REST_MIN, REST_MAX);
+        self.rest = (rest, now + rest);
+    }
+
+    /// Notes that commands were decided.
+    pub fn succeed(&mut self) {
+        self.rest = Default::default();
+    }
+
+    /// Whether it begins no ballot now.
+    pub fn rests(&self, now: Instant) -> bool {
+        now < self.rest.1
+    }
+
     /// Whether the present wait has lasted as long as a start takes.
     pub fn has_waited(&self, now: Instant, patience: Patience, round_trip: Duration) -> bool {
-        let start = patience.least + (round_trip + patience.for_disk) * START_ROUND_TRIPS;
+        // What slow disks add is meant for all writes of a start. It counts once more for the reads.
+        let start = patience.least + round_trip * START_ROUND_TRIPS + patience.for_disk * 2;
         now >= self.waits_since(now) + start
     }
 
@@ -70,6 +95,24 @@ mod tests {
             rivalry.wait(now);
             matches!(task, Task::Volunteer { yields: false, .. })
         })
+    }
+
+    #[test]
+    fn rests_grow_while_rounds_fail_and_end_with_a_decision() {
+        let (mut rivalry, mut now) = (Rivalry::default(), Instant::default());
+        let mut rest = |rivalry: &mut Rivalry| {
+            rivalry.miss(now);
+            let rest =
+                (0..).map(Duration::from_millis).find(|it| !rivalry.rests(now + *it)).unwrap();
+            now = now + rest;
+            rest.as_millis()
+        };
+        assert_eq!(
+            [(); 10].map(|()| rest(&mut rivalry)),
+            [5, 10, 20, 40, 80, 160, 320, 640, 800, 800]
+        );
+        rivalry.succeed();
+        assert_eq!(rest(&mut rivalry), 5);
     }
 
     #[test]

@@ -37,6 +37,8 @@ pub(super) struct Round {
     /// The acceptors that may answer otherwise in a moment. They stay open in the tally.
     not_ready: Replicas,
     pause: Duration,
+    /// The acceptors that are up, and that its request has not reached.
+    unreached: Replicas,
     is_out_of_memory: bool,
     /// The size of the last decided batch, if that is bulky. A proposal may carry it too.
     bulky_before: u64,
@@ -88,6 +90,7 @@ impl Proposer {
             times_late: 0,
             not_ready: Replicas::default(),
             pause: Duration::ZERO,
+            unreached: Replicas::default(),
             is_out_of_memory: false,
             bulky_before: last.filter(|bytes| *bytes >= BULKY_BYTES).unwrap_or(0),
         });
@@ -155,7 +158,11 @@ impl Proposer {
         match self.index_of(seat) {
             // A peer not linked since this node started may be up: links are made one by one.
             Some(index) if cx.health.id(seat).is_none() => self.ask_again_soon(index, cx),
-            Some(index) => self.fail(index, cx),
+            Some(index) => {
+                let is_up = cx.health.state(seat) == PeerState::Alive;
+                self.round.iter_mut().filter(|_| is_up).for_each(|it| it.unreached.insert(index));
+                self.fail(index, cx);
+            }
             None => {}
         }
     }
@@ -189,7 +196,10 @@ impl Proposer {
     }
 
     fn fail_round(&mut self, cx: &mut Context<'_>) {
-        if let Some(Round { tally, is_out_of_memory, .. }) = self.round {
+        if let Some(Round { tally, unreached, is_out_of_memory, .. }) = self.round {
+            if tally.is_out_of_reach() && !tally.excusing(unreached).is_out_of_reach() {
+                self.rivalry.miss(cx.now.tick);
+            }
             let (acked, wanted) = (tally.acked(), tally.wanted());
             self.give_up(&Outcome::NoQuorum { acked, wanted, is_out_of_memory }, cx);
         }
