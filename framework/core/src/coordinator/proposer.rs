@@ -206,12 +206,12 @@ impl Proposer {
                 }
             }
             Ok(TaskResult::Computed(computed)) => self.computed(computed, cx),
-            // It was outbid while it had nothing in flight. That is no contest, and the commands have waited for others.
+            // Its ballot was outbid between two batches. It takes a new one: sent back, the commands would wait for the primary again.
             Err(Refusal::NotPrimary) if has_started => {
                 self.term = None;
                 self.taken.drain(..).rev().for_each(|it| self.queue.push_front(it.waiting));
             }
-            // The disk gives no values. Others leave a new ballot alone until its second slot, which needs none.
+            // A read from disk has failed. It keeps the ballot and proposes its second slot, for which the other owners wait.
             Err(refusal @ (Refusal::Overloaded | Refusal::NotReady)) if self.term.is_some() => {
                 self.end_all(&Outcome::Unfit(refusal), cx);
             }

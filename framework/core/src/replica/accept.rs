@@ -30,7 +30,7 @@ pub(super) struct Acceptor {
     pub registers: Registers,
     /// Whether the registers have changed since they were last persisted.
     pub is_dirty: bool,
-    /// The slot of an unsettled register, and when to look whether that still is.
+    /// The slot of an unsettled register, and when to check it again.
     watched: Option<(Slot, Instant)>,
     /// When to look for open registers again, while the ring is paused, and the wait until then.
     pub closes: Option<(Instant, Duration)>,
@@ -87,8 +87,8 @@ impl Acceptor {
         self.registers.get(n).and_then(due_at).is_some_and(|at| now.tick < at + more)
     }
 
-    /// Notes a step that was granted to a proposer. The second slot of a ballot has its first commands. Once those are
-    /// accepted, a rival would finish them, so the start does not last until their decision, which may be lost.
+    /// Notes a step that was granted to a proposer. The second slot of a ballot has its first commands. Its start ends when
+    /// those are accepted: the next proposer would finish them, and the notice of their decision may be lost.
     fn note_step(&mut self, now: Now, n: u8, from: Origin, slot_number: u64) {
         let is_starting = from != Origin::Here && slot_number < 2;
         let register = self.registers.entry(n);

@@ -88,7 +88,7 @@ impl ReplicaStore {
                 break;
             }
         }
-        // A check may take any time, and so may the empty batch of rule 14.
+        // Hold back the fence until these writes are proposed. A check, or the empty batch of rule 14, may come first.
         let slot = if computed.is_ahead { job.previous.next() } else { job.previous }.next();
         let lowest = computed.writes.iter().map(|it| it.record.freshness.version).min();
         self.acceptor.registers.entry(n).computed = lowest.map(|lowest| (slot, lowest));

@@ -60,7 +60,7 @@ impl Rivalry {
 
     /// Whether the present wait has lasted as long as a start takes.
     pub fn has_waited(&self, now: Instant, patience: Patience, round_trip: Duration) -> bool {
-        // What slow disks add is meant for all writes of a start. It counts once more for the reads.
+        // `for_disk` covers all writes of a start. The reads get as much again.
         let start = patience.least + round_trip * START_ROUND_TRIPS + patience.for_disk * 2;
         now >= self.waits_since(now) + start
     }
