@@ -53,6 +53,9 @@ pub(crate) struct Register {
     /// The slot in which the local proposer will propose what it has computed, and the lowest version in that.
     #[serde(skip)]
     pub computed: Option<(Slot, Version)>,
+    /// Other acceptors may decide a batch that this one does not hold, until this slot or a later one is decided.
+    #[serde(skip)]
+    pub awaited: Option<Slot>,
 }
 
 fn serialize_shared<S: Serializer>(batch: &Option<Arc<Batch>>, to: S) -> Result<S::Ok, S::Error> {
@@ -110,17 +113,26 @@ impl Register {
         if is_dropped {
             self.horizon = slot;
         }
+        let computed = self.computed.take_if(|(own, _)| *own <= slot);
+        if is_dropped || computed.is_some_and(|(own, _)| own < slot) {
+            self.awaited = Some(slot);
+        }
         is_dropped
     }
 
-    /// The lowest version of the writes that the local proposer has computed, and is yet to propose.
-    pub fn unproposed(&self) -> Option<Version> {
-        self.computed.filter(|(slot, _)| self.slot < *slot).map(|(_, lowest)| lowest)
+    /// Notes a restart. The last run may have sent a proposal that did not reach its own disk.
+    pub fn restart(&mut self) {
+        self.awaited = (self.promised != Ballot::default()).then(|| self.slot.next());
+    }
+
+    /// Ends the wait for a decision if that has come. Returns whether it did.
+    pub fn end_wait(&mut self) -> bool {
+        self.undecided.is_none() && self.awaited.take_if(|it| *it <= self.slot).is_some()
     }
 
     /// Whether it waits for a proposal or a decision.
     pub fn is_unsettled(&self) -> bool {
-        self.undecided.is_some() || self.unproposed().is_some()
+        self.undecided.is_some() || self.computed.is_some()
     }
 
     /// Takes back the acceptance of an undecided batch. Without the batch, its slot would pass for decided.

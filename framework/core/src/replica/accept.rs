@@ -67,7 +67,7 @@ impl Acceptor {
     /// Whether a batch that is computed or accepted here, and not decided, has a record below `watermark`.
     pub fn has_undecided_below(&self, watermark: Watermark) -> bool {
         let writes = self.registers.undecided().flat_map(|(_, batch)| &batch.writes);
-        let unproposed = self.registers.0.iter().filter_map(Register::unproposed);
+        let unproposed = self.registers.0.iter().filter_map(|it| Some(it.computed?.1));
         let mut versions = writes.map(|entry| entry.record.freshness.version).chain(unproposed);
         versions.any(|version| watermark.is_above(version))
     }
@@ -243,7 +243,6 @@ impl ReplicaStore {
         self.note_acceptance(n);
         if self.acceptor.change(n).accept(slot, Some(Arc::clone(batch))) {
             reached(Mark::UndecidedDropped);
-            self.doubt_collection();
         }
         if crate::planted!("read-returns-accepted") {
             self.apply(now, n, batch)?;
@@ -333,9 +332,8 @@ impl ReplicaStore {
             self.apply(now, n, &theirs.decided)?;
             let slot =
                 if crate::planted!("repair-copies-value-not-ballot") { own } else { theirs.slot };
-            if self.acceptor.change(n).accept(slot, theirs.undecided.clone()) {
-                self.doubt_collection();
-            }
+            self.acceptor.change(n).accept(slot, theirs.undecided.clone());
+            self.review_doubt();
         } else {
             self.merge(&theirs.decided.writes, self.collector.marks.collected)?;
             self.acceptor.change(n).note_receipts(now.tick, &theirs.decided);

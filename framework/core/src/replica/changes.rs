@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 
+use crate::change::Register;
 use crate::hlc::Stamp;
 use crate::id::Epoch;
 use crate::peer::{Entry, Refusal};
@@ -36,6 +37,7 @@ impl ReplicaStore {
     pub fn load(&mut self, key: &[u8], record: RecordRef<'_>) {
         if key == Watermarks::KEY {
             self.take_state(record.value.and_then(Heritage::decode).unwrap_or_default());
+            self.acceptor.registers.0.iter_mut().for_each(Register::restart);
         } else if imaged_key(key).is_some() {
             self.checkpointer.keep(key, record.into());
         } else {

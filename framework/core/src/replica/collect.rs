@@ -25,8 +25,9 @@
 //! - A command touches a value that it read before the delete. The touch does nothing.
 //!
 //! An undecided [change](crate::change) may still bring a record below the fence. So an owner that
-//! has computed or accepted one neither adopts that fence nor becomes complete until the change is decided. If it
-//! drops the change without learning its fate, it waits until it has pulled from all others again.
+//! has computed or accepted one neither adopts that fence nor becomes complete until the change is decided. It may lose
+//! sight of the change: a later slot takes its place, or the node restarts. The owner then waits until a later slot is
+//! decided, which settles the fate of the change, and until it has pulled from all others after that.
 //!
 //! Step 3 needs every owner. So if another owner has collected further than this one has ever been, this one's disk
 //! was rolled back. It then recovers, which removes the records that were deleted since. This needs no
@@ -66,8 +67,10 @@ pub(super) struct Collector {
     pub is_unsynced: bool,
     /// The fence that undecided changes hold back, if they hold back anything.
     held_back: Option<Watermark>,
-    /// Whether the replica has dropped an undecided change since its last pulls.
+    /// Whether others may have applied a change that it lost sight of, since its last pulls.
     is_in_doubt: bool,
+    /// Whether it is yet to ask for the pulls that end its doubt.
+    wants_pulls: bool,
     /// The grace period; `None` if this replica starts no collection.
     grace: Option<Duration>,
     /// Covers every tombstone that the table has held, and what handlers have asked about.
@@ -212,7 +215,7 @@ impl ReplicaStore {
             own = own.lagging(theirs.lag.until, theirs.lag.limit(theirs.collected));
         }
         let collected = own.collected.max(theirs.collected);
-        let is_adopted = theirs.fence > own.fence && !self.holds_back(theirs.fence);
+        let is_adopted = theirs.fence > own.fence && !self.holds_back(theirs.fence, out);
         let fence = collected.max(if is_adopted { theirs.fence } else { own.fence });
         self.set_marks(now, Watermarks { fence, collected, ..own }, out);
     }
@@ -246,27 +249,47 @@ impl ReplicaStore {
         out.push(Out::Wants(self.place.wants()));
     }
 
-    /// Whether an undecided change may bring a record below `fence`. If so, notes that it waits.
-    fn holds_back(&mut self, fence: Watermark) -> bool {
+    /// Whether an undecided change may bring a record below `fence`. If so, notes that it waits, and asks for what it waits for.
+    fn holds_back(&mut self, fence: Watermark, out: &mut Outbox<Out>) -> bool {
         self.review_doubt();
-        let holds = self.collector.is_in_doubt || self.acceptor.has_undecided_below(fence);
-        let holds = holds && self.place.has_caught_up();
+        if !self.place.has_caught_up() {
+            return false;
+        }
+        let holds = self.awaits_decision(out)
+            || self.collector.is_in_doubt
+            || self.acceptor.has_undecided_below(fence);
         if holds {
             reached(Mark::ChangeHoldsFence);
             self.collector.held_back = self.collector.held_back.max(Some(fence));
         }
+        if self.collector.is_in_doubt && std::mem::take(&mut self.collector.wants_pulls) {
+            out.push(Out::WantsPulls);
+        }
         holds
     }
 
-    /// Notes that an undecided change was dropped. If it was decided, the next pulls bring it.
-    pub(super) fn doubt_collection(&mut self) {
-        self.collector.is_in_doubt = true;
-        self.collector.pulled.clear();
-        self.pulls.clear();
+    /// Whether it has lost sight of a change that may still be decided. Has an empty batch decided where none is under way.
+    fn awaits_decision(&self, out: &mut Outbox<Out>) -> bool {
+        let registers = self.acceptor.registers.0.iter();
+        let mut awaits = false;
+        for register in registers.filter(|it| it.awaited.is_some() && self.collects_for(it.n)) {
+            if !register.is_unsettled() {
+                out.push(Out::Unsettled { n: register.n });
+            }
+            awaits = true;
+        }
+        awaits
     }
 
-    /// Ends the doubt once it has pulled from all other owners. There may be none.
-    fn review_doubt(&mut self) {
+    /// Begins to doubt when an awaited slot is decided. Ends the doubt once it has pulled from all other owners. There may be none.
+    pub(super) fn review_doubt(&mut self) {
+        for register in &mut self.acceptor.registers.0 {
+            if register.end_wait() {
+                (self.collector.is_in_doubt, self.collector.wants_pulls) = (true, true);
+                self.collector.pulled.clear();
+                self.pulls.clear();
+            }
+        }
         if self.collector.is_in_doubt
             && let Some(mut others) = self.place.other_settled_owners()
         {
@@ -325,7 +348,8 @@ impl ReplicaStore {
     pub(super) fn advance(&mut self, now: Now, out: &mut Outbox<Out>) {
         let own = self.collector.marks;
         // A checkpoint may have the values that the tombstones replace.
-        if own.complete < own.fence && (!self.checkpointer.is_whole() || self.holds_back(own.fence))
+        if own.complete < own.fence
+            && (!self.checkpointer.is_whole() || self.holds_back(own.fence, out))
         {
             return;
         }

@@ -138,7 +138,7 @@ impl ReplicaStore {
             let register = self.acceptor.registers.entry(n);
             register.accept(register.slot.last(), None);
             self.acceptor.is_dirty = true;
-            self.doubt_collection();
+            self.review_doubt();
         }
     }
 

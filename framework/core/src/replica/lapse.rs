@@ -75,6 +75,13 @@ impl ReplicaStore {
         })
     }
 
+    /// Whether its layout collects the records of the register `n`. A smaller register may have no majority during a lapse.
+    pub(super) fn collects_for(&self, n: u8) -> bool {
+        self.place.ring().is_some_and(|ring| {
+            n == ring.register(REPLICAS_MAX) || n == ring.register(n) && !self.is_short_handed()
+        })
+    }
+
     /// Begins or prolongs the lag under a new layout. Under the first one without a lapsed member, asks for the collection
     /// that ends it.
     pub(super) fn follow_lapse(&mut self, now: Now, out: &mut Outbox<Out>) {

@@ -228,7 +228,7 @@ pub enum Out {
         /// The records.
         records: Vec<Entry>,
     },
-    /// A batch stays undecided, so another one must be decided after it.
+    /// The fate of a batch is unknown, so another one must be decided after it.
     Unsettled {
         /// The replica count of its register.
         n: u8,
@@ -281,7 +281,7 @@ pub enum Out {
     Lost(Loss),
     /// The ring must list the agreed namespaces with these replica counts as [suspects](crate::ring::Suspects) here.
     Suspect(ReplicaCounts),
-    /// The replica may have a part of some batch, and needs pulls from the other owners.
+    /// The replica may lack some batch, or a part of one, and needs pulls from the other owners.
     WantsPulls,
     /// A batch that the replica has accepted was decided under another layout. Its proposer takes it for applied.
     MissedDecision,

@@ -17,6 +17,8 @@ const WAIT_GAP_MAX: Duration = Duration::from_millis(250);
 /// The first and the longest rest.
 const REST_MIN: Duration = Duration::from_millis(5);
 const REST_MAX: Duration = Duration::from_millis(800);
+/// After this time without a rest, the next one is the shortest again.
+const REST_GAP_MAX: Duration = Duration::from_secs(2);
 /// The round trips of a start: a prepare, the first batch, a check and the commands' batch.
 const START_ROUND_TRIPS: u32 = 4;
 
@@ -43,7 +45,7 @@ impl Rivalry {
     /// Notes that a round has failed because its requests did not reach owners that are up.
     pub fn miss(&mut self, now: Instant) {
         let (last, end) = self.rest;
-        let rest = if now.since(end) < YIELDS_FOR { last * 2 } else { Duration::ZERO };
+        let rest = if now.since(end) < REST_GAP_MAX { last * 2 } else { Duration::ZERO };
         let rest = rest.clamp(REST_MIN, REST_MAX);
         self.rest = (rest, now + rest);
     }

@@ -9,7 +9,7 @@ impl World {
         Slot { ballot: Ballot::default().next(self.since(), 1), number }
     }
 
-    fn step(&mut self, step: Step) -> Vec<Out> {
+    pub(super) fn step(&mut self, step: Step) -> Vec<Out> {
         let request = Request::Change(ChangeRequest { partition: PartitionId(0), n: 3, step });
         self.tell(In::Request { from: self.peer(), id: ID, epoch: self.since(), request })
     }

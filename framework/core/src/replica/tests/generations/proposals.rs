@@ -22,6 +22,62 @@ impl World {
         self.store.learn(self.now, Watermarks { fence, ..Watermarks::NONE }, &mut Outbox::new());
         fence
     }
+
+    fn pull_from_all(&mut self) {
+        for owner in self.store.place.other_settled_owners().unwrap().collect::<Vec<_>>() {
+            self.store.note_pull(self.now, owner, Watermarks::NONE, &mut Outbox::new());
+        }
+    }
+
+    /// Checks that a fence waits for the decision of a rival's first slot, and for pulls that begin after it.
+    fn assert_waits_for_a_rival(&mut self) {
+        let slot = Slot { ballot: Ballot(2), number: 1 };
+        let previous = Previous::Batch(batch(10, &[]));
+        self.step(Step::Propose { slot, previous, batch: batch(60, &[]) });
+        let fence = self.hear_of_a_fence();
+        self.pull_from_all();
+        assert!(self.store.watermarks().fence < fence, "the earlier ballot may still win");
+        let told = self.step(Step::Decide(slot));
+        assert!(self.store.watermarks().fence < fence, "others may have applied the batch");
+        assert!(told.iter().any(|it| matches!(it, Out::WantsPulls)));
+        self.pull_from_all();
+        assert_eq!(self.store.watermarks().fence, fence);
+    }
+}
+
+#[test]
+fn an_outbid_proposer_holds_back_the_fence_while_others_may_accept_its_batch() {
+    let mut world = World::agreed();
+    world.compute();
+    world.assert_waits_for_a_rival();
+}
+
+#[test]
+fn a_dropped_batch_holds_back_the_fence_while_others_may_finish_it() {
+    let mut world = World::agreed();
+    let (previous, batch) = (Previous::Slot(slot(1)), batch(20, &[("c", 3)]));
+    world.step(Step::Propose { slot: slot(2), previous, batch });
+    world.assert_waits_for_a_rival();
+}
+
+#[test]
+fn a_restarted_owner_holds_back_the_fence_for_what_it_may_have_proposed() {
+    let mut world = World::agreed();
+    world.compute();
+    world.restarted().assert_waits_for_a_rival();
+}
+
+#[test]
+fn a_restarted_owner_asks_for_an_empty_batch_only_when_a_fence_waits() {
+    let (mut world, out) = (World::agreed().restarted(), &mut Outbox::new());
+    let asks = |out: &mut Outbox<Out>| out.drain().any(|it| matches!(it, Out::Unsettled { n: 3 }));
+    world.pass(Duration::from_secs(1));
+    world.now.tick = world.now.tick + Duration::from_secs(1);
+    world.store.wake(world.now, out);
+    assert!(!asks(out));
+    let fence = Watermark::past(entry("other", 1, 50).record.freshness);
+    world.store.learn(world.now, Watermarks { fence, ..Watermarks::NONE }, out);
+    assert!(asks(out));
 }
 
 #[test]
