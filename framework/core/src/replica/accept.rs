@@ -169,6 +169,7 @@ impl ReplicaStore {
                         // A batch that may be decided already must be finished, with or without room.
                         if from != Origin::Here && !slot.is_first() {
                             self.check_room(&batch.writes, Room::Reserve)?;
+                            self.check_in_time(now, &batch.writes)?;
                         }
                         self.accept(now, n, (*slot, batch), previous, out)?;
                         self.acceptor.note_step(now, n, from, slot.number);

@@ -27,7 +27,8 @@
 //! An undecided [change](crate::change) may still bring a record below the fence. So an owner that
 //! has computed or accepted one neither adopts that fence nor becomes complete until the change is decided. It may lose
 //! sight of the change: a later slot takes its place, or the node restarts. The owner then waits until a later slot is
-//! decided, which settles the fate of the change, and until it has pulled from all others after that.
+//! decided, which settles the fate of the change, and until it has pulled from all others after that. A proposer's
+//! disk may show no trace of its ballot. So an owner that is complete also refuses a new batch that the collection would void.
 //!
 //! Step 3 needs every owner. So if another owner has collected further than this one has ever been, this one's disk
 //! was rolled back. It then recovers, which removes the records that were deleted since. This needs no
@@ -43,6 +44,7 @@ use bytes::Bytes;
 
 use crate::actor::{Instant, Now, Outbox, earliest};
 use crate::id::{Epoch, Seat};
+use crate::peer::{Entry, Refusal};
 use crate::rare::{Mark, reached};
 use crate::record::RecordRef;
 use crate::replica::{Origin, Out, ReplicaStore, Watermark, Watermarks};
@@ -330,6 +332,19 @@ impl ReplicaStore {
         self.set_marks(now, Watermarks { complete: marks.complete.max(copied), ..marks }, out);
         self.remove_tombstones(now, b"");
         self.advance(now, out);
+    }
+
+    /// Refuses the `writes` of a new batch if the collection that this replica has completed would have owners ignore one.
+    pub(super) fn check_in_time(&self, now: Now, writes: &[Entry]) -> Result<(), Refusal> {
+        let complete = self.collector.marks.complete;
+        let is_late = |Entry { key, record }: &Entry| {
+            self.is_below(key, record.freshness, complete)
+                && self.table.get(key).is_none_or(|held| {
+                    let is_dead = held.value.is_none() || held.freshness.is_expired(now.wall);
+                    is_dead && complete.covers(held.freshness) && held.freshness < record.freshness
+                })
+        };
+        if writes.iter().any(is_late) { Err(Refusal::NotReady) } else { Ok(()) }
     }
 
     /// Records from `sender` below this are ignored if the table has no record of their key.

@@ -118,6 +118,15 @@ mod tests {
     }
 
     #[test]
+    fn a_rest_long_after_the_last_one_is_the_shortest_again() {
+        let mut rivalry = Rivalry::default();
+        rivalry.miss(Instant::default());
+        let later = Instant::default() + REST_MIN + REST_GAP_MAX;
+        rivalry.miss(later);
+        assert!(rivalry.rests(later) && !rivalry.rests(later + REST_MIN));
+    }
+
+    #[test]
     fn a_rival_is_outbid_after_a_while_and_later_by_a_proposer_that_has_just_lost() {
         assert_eq!(tenths_yielded(Rivalry::default()), Some(3));
         let mut loser = Rivalry::default();

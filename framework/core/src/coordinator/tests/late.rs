@@ -20,6 +20,18 @@ impl World {
         assert_eq!(self.asked(), owners);
     }
 
+    /// A node that owns nothing. The primary has answered only other requests since it got the change.
+    fn with_busy_primary() -> Self {
+        let mut world = Self::at(3);
+        world.ask(Plan::change(3), &set("k", 1));
+        for _ in 0..8 {
+            let (from, response) = (world.owner(0), Response::Forwarded(Ok(Bytes::new())));
+            world.tell(In::Answer { from, id: RequestId(0), response });
+            world.pass(millis(100));
+        }
+        world
+    }
+
     /// The owner `index` finds no quorum for the change.
     fn fail_at(&mut self, index: usize, may_have_happened: bool) {
         let failure = not_met(1, may_have_happened).unwrap_err();
@@ -70,13 +82,25 @@ fn a_slow_disk_at_most_doubles_the_wait_for_the_primary() {
 
 #[test]
 fn a_primary_that_answers_only_other_requests_gets_the_change_once_more() {
-    let mut world = World::at(3);
-    world.ask(Plan::change(3), &set("k", 1));
-    for _ in 0..8 {
-        let (from, response) = (world.owner(0), Response::Forwarded(Ok(Bytes::new())));
-        world.tell(In::Answer { from, id: RequestId(0), response });
-        world.pass(millis(100));
-    }
+    let world = World::with_busy_primary();
     assert_eq!(world.asked(), [0, 0]);
     assert_eq!(world.sent[0].1, world.sent[1].1, "it has the same id");
+}
+
+#[test]
+fn a_denial_of_a_busy_primary_says_nothing_of_the_second_copy() {
+    let mut world = World::with_busy_primary();
+    (0..3).for_each(|index| world.fail_at(index, false));
+    assert_eq!(world.reply(), Some(&not_met(1, true)));
+}
+
+#[test]
+fn a_primary_that_fails_with_a_change_does_not_get_it_handed_back() {
+    let (mut world, mut out) = (World::primary(), Outbox::new());
+    let ask = sample::ask(Plan::change(3), &set("k", 1));
+    world.coordinator.handle(world.now, In::Ask { caller: CallerId(1), ask }, &mut out);
+    let Some(Out::Task { id, .. }) = out.drain().next() else { panic!("it does not volunteer") };
+    world.tell(In::TaskDone { id, result: Err(Refusal::Overloaded) });
+    let Request::Forward { change: Some(relayed), .. } = world.last_to(1).1 else { panic!() };
+    assert_eq!(relayed.detours, crate::change::Relayed::DETOURS_MAX);
 }

@@ -43,7 +43,10 @@ enum Given {
     Task(Result<TaskResult, Refusal>),
     Vote(Vote),
     Applied,
+    /// The request reaches no other owner.
+    Undelivered,
     Command(u64),
+    CommandAfter(Duration, u64),
     Nothing,
 }
 
@@ -73,8 +76,17 @@ fn ticket(number: u64) -> Ticket {
 }
 
 /// Gives a proposer the `commands`, and runs it until it waits for nothing. Returns the time that has passed.
-fn drive(commands: &[u64], mut others: impl FnMut(Asked<'_>) -> Given) -> Duration {
-    let (world, register @ (partition, n)) = (World::primary(), (PartitionId(0), 3));
+fn drive(commands: &[u64], others: impl FnMut(Asked<'_>) -> Given) -> Duration {
+    drive_in(&World::primary(), commands, others)
+}
+
+/// The same with the view of `world`.
+fn drive_in(
+    world: &World,
+    commands: &[u64],
+    mut others: impl FnMut(Asked<'_>) -> Given,
+) -> Duration {
+    let register @ (partition, n) = (PartitionId(0), 3);
     let mut proposers = Proposers::new(world.owner(0), NodeId(7), ActorId::Shard(0));
     proposers.patience.least = millis(125);
     let (app, bytes) = (AppId::of(sample::APP), Bytes::new());
@@ -120,8 +132,13 @@ fn drive(commands: &[u64], mut others: impl FnMut(Asked<'_>) -> Given) -> Durati
                 Given::Task(result) => In::TaskDone { id, result: result.map(Box::new) },
                 Given::Vote(vote) => answer(Response::Voted(Voted { partition, n, vote }.into())),
                 Given::Applied => answer(Response::Applied),
+                Given::Undelivered if from != own => In::Undelivered { to: from, id },
                 Given::Command(number) => submit(number),
-                Given::Nothing => continue,
+                Given::CommandAfter(pause, number) => {
+                    now.tick = now.tick + pause;
+                    submit(number)
+                }
+                Given::Undelivered | Given::Nothing => continue,
             });
         }
     }
@@ -278,4 +295,35 @@ fn a_command_stays_at_its_proposer_for_as_long_as_a_rival_needs_to_start() {
     };
     assert_eq!(waits(3), ("#1 #2 Decided".into(), millis(30)));
     assert_eq!(waits(u32::MAX), ("Early".into(), millis(130)));
+}
+
+#[test]
+fn a_proposer_rests_only_if_the_owners_that_it_cannot_reach_are_up() {
+    for (state, expected) in [(PeerState::Alive, 1), (PeerState::Down, 2)] {
+        let (mut world, mut ballots) = (World::primary(), 0);
+        world.set_state(&[1, 2], state);
+        drive_in(&world, &[1], |asked| {
+            ballots += u32::from(matches!(asked, Asked::Volunteer));
+            match asked {
+                Asked::Prepare => Given::Undelivered,
+                Asked::Ended(1, _) => Given::Command(2),
+                _ => asked.granted(),
+            }
+        });
+        assert_eq!(ballots, expected, "{state:?}");
+    }
+}
+
+#[test]
+fn after_a_decided_command_the_next_rest_is_the_shortest() {
+    let mut decided = Vec::new();
+    drive(&[1], |asked| match asked {
+        Asked::Propose(..) if decided.len() % 2 == 0 => Given::Undelivered,
+        Asked::Ended(number, outcome) => {
+            decided.push(matches!(outcome, Outcome::Decided { .. }));
+            if number < 4 { Given::CommandAfter(millis(5), number + 1) } else { Given::Nothing }
+        }
+        _ => asked.granted(),
+    });
+    assert_eq!(decided, [false, true, false, true]);
 }

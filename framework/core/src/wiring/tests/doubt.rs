@@ -31,3 +31,17 @@ fn owners_compare_their_records_when_a_former_owner_loses_its_memory() {
     }
     assert_eq!(shard.progress().under_replicated as usize, own);
 }
+
+#[test]
+fn an_owner_compares_with_the_new_owner_that_replaces_a_member_that_is_gone() {
+    let first = sample::ring(&["a", "b"]);
+    let moving = sample::begin_with(&first, &["a", "c"]);
+    let settled = Arc::new(moving.settle(Wall::default()));
+    let mut shard = Shard::new(ShardSettings { node: NodeId::default(), ..shard_settings() });
+    let under_replicated = [first, moving, settled].map(|ring| {
+        let view = View { ring: Some(ring), ..View::default() };
+        shard.handle(Now::default(), ShardIn::View(view), &mut Outbox::new());
+        shard.progress().under_replicated
+    });
+    assert_eq!(under_replicated, [0, 0, 1]);
+}

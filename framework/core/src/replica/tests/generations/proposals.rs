@@ -29,6 +29,22 @@ impl World {
         }
     }
 
+    /// Accepts a rival's first slot in place of a batch that it has computed.
+    fn lose_to_a_rival(&mut self) -> Slot {
+        self.compute();
+        let slot = Slot { ballot: Ballot(2), number: 1 };
+        let previous = Previous::Batch(batch(10, &[]));
+        self.step(Step::Propose { slot, previous, batch: batch(60, &[]) });
+        slot
+    }
+
+    /// What it asks for when it hears of a fence.
+    fn asks_for_a_fence(&mut self) -> Vec<Out> {
+        let (fence, mut out) = (collections::past(50), Outbox::new());
+        self.store.learn(self.now, Watermarks { fence, ..Watermarks::NONE }, &mut out);
+        out.drain().collect()
+    }
+
     /// Checks that a fence waits for the decision of a rival's first slot, and for pulls that begin after it.
     fn assert_waits_for_a_rival(&mut self) {
         let slot = Slot { ballot: Ballot(2), number: 1 };
@@ -81,6 +97,90 @@ fn a_restarted_owner_asks_for_an_empty_batch_only_when_a_fence_waits() {
 }
 
 #[test]
+fn no_empty_batch_is_asked_for_while_the_awaited_slot_is_under_way() {
+    let mut world = World::agreed();
+    world.lose_to_a_rival();
+    assert!(!world.asks_for_a_fence().iter().any(|it| matches!(it, Out::Unsettled { .. })));
+}
+
+#[test]
+fn an_owner_in_doubt_asks_for_pulls_once() {
+    let mut world = World::agreed();
+    let slot = world.lose_to_a_rival();
+    world.step(Step::Decide(slot));
+    let mut asks = || world.asks_for_a_fence().iter().any(|it| matches!(it, Out::WantsPulls));
+    assert_eq!([asks(), asks()], [true, false]);
+}
+
+#[test]
+fn a_pull_that_began_before_the_awaited_decision_does_not_end_the_doubt() {
+    let mut world = World::agreed();
+    let (slot, third) = (world.lose_to_a_rival(), world.ring.preference(PartitionId(0))[2]);
+    world.pull(true, |world| _ = world.step(Step::Decide(slot)));
+    world.store.note_pull(world.now, third, Watermarks::NONE, &mut Outbox::new());
+    let fence = world.hear_of_a_fence();
+    assert!(world.store.watermarks().fence < fence);
+    world.pull(true, |_| ());
+    assert_eq!(world.store.watermarks().fence, fence);
+}
+
+#[test]
+fn one_pull_from_each_owner_ends_the_doubt_about_a_batch_that_a_copy_has_replaced() {
+    let mut world = World::agreed();
+    let (previous, dropped) = (Previous::Slot(slot(1)), batch(20, &[("c", 3)]));
+    world.step(Step::Propose { slot: slot(2), previous, batch: dropped });
+    world.roll_back(3);
+    let theirs = Snapshot { slot: slot(3), ..Snapshot::default() };
+    world.store.adopt(world.now, 3, &theirs, &mut Outbox::new()).unwrap();
+    world.tell(In::CaughtUp(ReplicaCounts::ALL));
+    world.pull_from_all();
+    let fence = world.hear_of_a_fence();
+    assert_eq!(world.store.watermarks().fence, fence);
+}
+
+#[test]
+fn a_restarted_owner_does_not_become_complete_before_a_later_decision() {
+    for restarts in [false, true] {
+        let mut world = World::agreed();
+        let fence = world.hear_of_a_fence();
+        let mut world = if restarts { world.restarted() } else { world };
+        for owner in world.ring.clone().preference(PartitionId(0))[1..3].iter() {
+            let theirs = Watermarks { fence, ..Watermarks::NONE };
+            world.store.note_pull(world.now, *owner, theirs, &mut Outbox::new());
+        }
+        let marks = world.store.watermarks();
+        assert_eq!((marks.fence, marks.complete == fence), (fence, !restarts));
+    }
+}
+
+#[test]
+fn during_a_lapse_only_the_register_of_all_owners_holds_back_the_fence() {
+    for (n, has_lapsed, holds) in [(2, false, true), (2, true, false), (3, true, true)] {
+        let mut world = World::agreed();
+        if has_lapsed {
+            let third = world.ring.preference(PartitionId(0))[2];
+            world.ring = world.ring.lapse(Wall(5), &[third]).into();
+            world.tell(In::Ring(world.ring.clone()));
+        }
+        world.store.acceptor.registers.entry(n).awaited = Some(slot(2));
+        let fence = world.hear_of_a_fence();
+        assert_eq!(world.store.watermarks().fence < fence, holds, "{n} {has_lapsed}");
+    }
+}
+
+#[test]
+fn a_batch_from_records_ahead_holds_back_the_fence_past_the_empty_batch_before_it() {
+    let mut world = World::agreed();
+    world.apply(vec![entry("a", 2, 20)]);
+    world.compute();
+    let fence = world.hear_of_a_fence();
+    world.decide(2, Previous::Slot(slot(1)), batch(10, &[]));
+    assert!(world.store.watermarks().fence < fence);
+    world.decide(3, Previous::Slot(slot(2)), batch(60, &[]));
+    assert_eq!(world.store.watermarks().fence, fence);
+}
+
+#[test]
 fn a_computed_batch_holds_back_the_fence_until_it_is_decided() {
     let mut world = World::agreed();
     world.compute();
@@ -109,4 +209,23 @@ fn a_rival_has_started_once_its_second_slot_is_accepted() {
     let step = Step::Propose { slot: slot(2), previous, batch };
     world.asked(Request::Change(ChangeRequest { partition: PartitionId(0), n: 3, step }));
     assert!(!has_rival(&world));
+}
+
+#[test]
+fn a_complete_owner_refuses_a_late_batch_that_the_collection_would_void() {
+    let proposed = |key, stamp| {
+        let mut world = World::agreed();
+        let mut deleted = entry("gone", 1, 15);
+        deleted.record.value = None;
+        world.apply(vec![deleted]);
+        world.store.collector.marks.complete = world.hear_of_a_fence();
+        let (previous, batch) = (Previous::Slot(slot(1)), batch(stamp, &[(key, 3)]));
+        let step = Step::Propose { slot: slot(2), previous, batch };
+        world.asked(Request::Change(ChangeRequest { partition: PartitionId(0), n: 3, step }))
+    };
+    for key in ["new", "gone"] {
+        assert_eq!(proposed(key, 20), refused(Refusal::NotReady));
+        assert_eq!(proposed(key, 60), Response::Applied);
+    }
+    assert_eq!(proposed("a", 20), Response::Applied, "a mixed change keeps an old version");
 }
