@@ -113,11 +113,16 @@ fn table(ring: &RingReport) -> String {
     }
     let RingReport { cluster, epoch, fingerprint, strategy, partitions, replicas, crowded, .. } =
         ring;
+    let owners = ring.members.iter().map(|it| it.owned).sum::<u64>() / partitions.max(&1);
     let mut text = format!(
-        "{table}\ncluster {cluster}, ring {epoch} ({fingerprint}): {} partitions, {replicas} \
-         owners each, {strategy}",
-        thousands(*partitions)
+        "{table}\ncluster {cluster}, ring {epoch} ({fingerprint}): {} partitions, {owners} \
+         owner{} each, {strategy}",
+        thousands(*partitions),
+        if owners == 1 { "" } else { "s" }
     );
+    if owners < *replicas && strategy != "full" {
+        text.push_str(&format!("\nwarning: too few members for the {replicas} of `ring.replicas`"));
+    }
     if ring.is_moving {
         text.push_str("\nmoving: `peer-ring transfers` shows the progress");
     }
@@ -164,6 +169,13 @@ n2      down   z          2   341    171
 
 cluster dev, ring 1 (00ff): 256 partitions, 2 owners each, balanced";
         assert_eq!(table(&read(RING).unwrap()), expected);
+    }
+
+    #[test]
+    fn a_ring_with_too_few_members_counts_the_owners_that_it_has() {
+        let said = table(&read(&RING.replace("\"replicas\": 2", "\"replicas\": 3")).unwrap());
+        let end = "2 owners each, balanced\nwarning: too few members for the 3 of `ring.replicas`";
+        assert!(said.ends_with(end), "{said}");
     }
 
     #[test]

@@ -171,6 +171,8 @@ fn a_cluster_grows_to_five_and_shrinks_to_three_under_load_and_nothing_is_lost()
         cluster.wait_replicated();
     });
     all_is_there(&cluster, written, 3);
+    let (_, said) = run(&["transfers", "--once", "--address", &cluster.http(1).to_string()]);
+    assert!(said.contains("n2 ") && !said.contains("down"), "who has left is not missed: {said}");
 }
 
 #[test]

@@ -86,7 +86,7 @@ impl Reason {
             Self::Moving => "partitions move",
             Self::Settled => "all has moved",
             Self::Cancelled => "nothing moves",
-            Self::Replaced => "a node is back without data",
+            Self::Replaced => "a node is back, and copies what it lacks",
             Self::Primacy => "other primaries",
             Self::Held => "changes are held, or not",
             Self::Recovered => "goes on without the lost",

@@ -29,7 +29,7 @@ pub enum NotYet {
         /// The ring's number.
         epoch: u64,
     },
-    /// Some of the node's shards have not applied the ring yet.
+    /// The node, or some of its shards, have not applied the ring yet.
     #[error("this node is applying ring {epoch}")]
     Behind {
         /// The ring's number.
@@ -287,6 +287,7 @@ impl ReadinessSnapshot<'_> {
                     replicas => Err(NotYet::PeerPending { name, replicas }),
                 }
             }
+            Some(status) if status.epoch > epoch => Err(NotYet::Behind { epoch: status.epoch.0 }),
             Some(_) | None => Err(NotYet::PeerBehind { name, epoch: epoch.0 }),
         }
     }

@@ -24,7 +24,9 @@ impl History {
             let named = |member: &Member| (member.seat(), member.name.clone());
             ring.members().iter().map(named).collect()
         };
-        let (now, then) = (names(ring), before.map(names).unwrap_or_default());
+        // The first ring that a node meets does not tell who is new in it, unless it founds the cluster.
+        let base = before.or((ring.reason() != Reason::Founded).then_some(ring));
+        let (now, then) = (names(ring), base.map(names).unwrap_or_default());
         let joined = now.iter().filter(|(seat, _)| !then.contains_key(seat));
         let left = then.iter().filter(|(seat, _)| !now.contains_key(seat));
         self.0.push_back(Past {
@@ -47,5 +49,25 @@ impl History {
     /// The rings, oldest first.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &Past> {
         self.0.iter()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::actor::Wall;
+    use crate::id::NodeId;
+    use crate::sample;
+
+    #[test]
+    fn nobody_has_joined_in_the_first_ring_after_a_restart() {
+        let joined = |ring: &Ring| {
+            let mut history = History::default();
+            history.add(ring, None);
+            history.0[0].joined.len()
+        };
+        let founded = sample::ring(&["a", "b", "c"]);
+        let back = Member { id: NodeId(5), ..founded.members()[0].clone() };
+        assert_eq!((joined(&founded), joined(&founded.replace(Wall(1), &[back]))), (3, 0));
     }
 }

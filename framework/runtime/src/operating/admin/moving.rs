@@ -99,8 +99,13 @@ async fn transfers<A: App + Sync>(State(handle): State<Handle<A>>) -> Response {
     let is_sidecar = |it: &NodeStatus| {
         it.member.weight == 0 && it.member.address.is_empty() && it.wants == Wants::Leave
     };
-    let nodes =
-        statuses.iter().filter(|it| !is_sidecar(it)).map(|status| peer_progress(status, &view));
+    let has_gone = |it: &NodeStatus| {
+        let seat = it.member.seat();
+        view.health.state(seat) == PeerState::Down
+            && view.ring.as_ref().is_some_and(|ring| ring.member(seat).is_none())
+    };
+    let nodes = statuses.iter().filter(|it| !is_sidecar(it) && !has_gone(it));
+    let nodes = nodes.map(|status| peer_progress(status, &view));
     let own = own_progress(&handle, ring);
     Json(Moving {
         epoch: ring.epoch,

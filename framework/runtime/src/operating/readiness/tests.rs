@@ -142,6 +142,8 @@ fn all_is_replicated_only_when_every_member_says_so_under_this_ring() {
     seen.statuses[1].pending = 5;
     let n3 = member(2).name;
     assert_eq!(seen.replicated(), Err(NotYet::PeerPending { name: n3.clone(), replicas: 5 }));
+    seen.statuses[1].epoch = Epoch(5);
+    assert_eq!(seen.replicated(), Err(NotYet::Behind { epoch: 5 }));
     seen.statuses[1].epoch = Epoch(3);
     assert_eq!(seen.replicated(), Err(NotYet::PeerBehind { name: n3.clone(), epoch: 4 }));
     seen.statuses[1] = NodeStatus { member: member(7), ..seen.statuses[1].clone() };

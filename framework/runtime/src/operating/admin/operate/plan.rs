@@ -181,6 +181,10 @@ fn warnings(own: &NodeName, view: &View, change: &Change, plan: &Plan) -> Vec<St
             )
         })
         .collect();
+    let unnamed = plan.leave.iter().filter(|name| !change.remove.contains(name));
+    warnings.extend(
+        unnamed.map(|name| format!("{name} leaves with this change, since that is pending")),
+    );
     let partitions = view.ring.as_ref().map_or(1, |ring| ring.partitions().count() as usize);
     let copies = |loads: &[Load]| loads.iter().map(|load| load.owned).sum::<usize>() / partitions;
     let (before, after) = (copies(&plan.before), copies(&plan.after));
@@ -337,6 +341,10 @@ mod tests {
         assert!(said[0].starts_with("n2 is running"), "{said:?}");
         assert_eq!(said[1], "each record will have fewer copies: 1, not 3");
         assert_eq!(said.len(), 2);
+        let both = Plan { leave: change.remove, ..plan(&["n1"]) };
+        let change = Change { remove: vec![name("n3")], ..Change::default() };
+        let said = warnings(&name("n1"), &view, &change, &both);
+        assert_eq!(said[0], "n2 leaves with this change, since that is pending");
         assert!(
             warnings(&name("n1"), &view, &Change::default(), &plan(&["n1", "n2", "n3"])).is_empty()
         );
