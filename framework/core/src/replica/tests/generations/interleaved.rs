@@ -163,10 +163,6 @@ impl Heir {
         if disk.collected > 0 {
             store.learn(*now, collected(10 * disk.collected), &mut Outbox::new());
         }
-        if disk.complete > 0 {
-            let marks = &mut store.collector.marks;
-            (marks.fence, marks.complete) = (past(10 * disk.complete), past(10 * disk.complete));
-        }
         if disk.has_plain_write && !history.is_told && disk.applied > 0 {
             let write = if history.has_neighbour { Neighbour::entry } else { entry };
             store.merge(&[write("d", 1, 100)], Watermark::NONE).unwrap();
@@ -184,6 +180,10 @@ impl Heir {
                 (Step::Propose { slot, previous: Previous::Slot(last), batch }, PartitionId(0));
             world.asked(Request::Change(ChangeRequest { partition, n: 3, step }));
             assert!(!world.store.is_settled());
+        }
+        if disk.complete > 0 {
+            let marks = &mut world.store.collector.marks;
+            (marks.fence, marks.complete) = (past(10 * disk.complete), past(10 * disk.complete));
         }
         if disk.has_left {
             world.store.acceptor.registers.0.clear();
