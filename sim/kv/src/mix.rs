@@ -84,6 +84,8 @@ impl Mix {
         let keys = *stream.pick(&[1, 1, 2, 2, 3, 3, 5, 12, 12, 100]);
         let gets = *stream.pick(&[20, 50, 80]);
         let deletes = *stream.pick(&[0, 10, 40]);
+        // Hints meet fences only where there are tombstones to collect.
+        let deletes = if promise == Promise::Sloppy { 40 } else { deletes };
         let may_expire = !matches!(promise, Promise::Linearizable | Promise::Clocked);
         let expiring = if stream.below(4) == 0 { 30 } else { 0 };
         let bytes = match stream.below(40) {
