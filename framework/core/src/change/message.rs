@@ -82,7 +82,8 @@ pub enum Vote {
     Promise(Snapshot),
     /// To [`Step::Check`].
     Checked(Checked),
-    /// To [`Step::Prepare`] and [`Step::Propose`]: this ballot is promised to another proposer.
+    /// To [`Step::Prepare`] and [`Step::Propose`]: this ballot is promised to another proposer. Or it is the proposal's
+    /// own, which came too late for a fence.
     Outbid(Ballot),
     /// To [`Step::Propose`]: the acceptor does not have the previous slot, and needs its records.
     Behind,

@@ -53,9 +53,9 @@ pub(crate) struct Register {
     /// The slot in which the local proposer will propose what it has computed, and the lowest version in that.
     #[serde(skip)]
     pub computed: Option<(Slot, Version)>,
-    /// Other acceptors may decide a batch that this one does not hold, until this slot or a later one is decided.
+    /// Whether other acceptors may decide a batch that this one no longer holds. The next decision settles that.
     #[serde(skip)]
-    pub awaited: Option<Slot>,
+    pub has_lost_sight: bool,
 }
 
 fn serialize_shared<S: Serializer>(batch: &Option<Arc<Batch>>, to: S) -> Result<S::Ok, S::Error> {
@@ -114,20 +114,18 @@ impl Register {
             self.horizon = slot;
         }
         let computed = self.computed.take_if(|(own, _)| *own <= slot);
-        if is_dropped || computed.is_some_and(|(own, _)| own < slot) {
-            self.awaited = Some(slot);
-        }
+        self.has_lost_sight |= is_dropped || computed.is_some_and(|(own, _)| own < slot);
         is_dropped
     }
 
-    /// Notes a restart. The last run may have sent a proposal that did not reach its own disk.
+    /// Notes a restart. The disk does not tell whether the last run had lost sight of a batch.
     pub fn restart(&mut self) {
-        self.awaited = (self.promised != Ballot::default()).then(|| self.slot.next());
+        self.has_lost_sight = self.promised != Ballot::default();
     }
 
     /// Ends the wait for a decision if that has come. Returns whether it did.
     pub fn end_wait(&mut self) -> bool {
-        self.undecided.is_none() && self.awaited.take_if(|it| *it <= self.slot).is_some()
+        self.undecided.is_none() && std::mem::take(&mut self.has_lost_sight)
     }
 
     /// Whether it waits for a proposal or a decision.

@@ -164,12 +164,15 @@ impl ReplicaStore {
             },
             Step::Check(check) => Vote::Checked(self.check_reads(now, check, out)?),
             Step::Propose { slot, previous, batch } => {
+                // A batch that may be decided already must be finished, even if it is late or finds no room.
+                let may_refuse = from != Origin::Here && !slot.is_first();
                 match self.acceptor.registers.entry(n).judge(*slot, previous) {
+                    Accepting::New if may_refuse && self.is_late(batch) => {
+                        Vote::Outbid(slot.ballot)
+                    }
                     Accepting::New => {
-                        // A batch that may be decided already must be finished, with or without room.
-                        if from != Origin::Here && !slot.is_first() {
+                        if may_refuse {
                             self.check_room(&batch.writes, Room::Reserve)?;
-                            self.check_in_time(now, &batch.writes)?;
                         }
                         self.accept(now, n, (*slot, batch), previous, out)?;
                         self.acceptor.note_step(now, n, from, slot.number);

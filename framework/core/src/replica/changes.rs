@@ -38,6 +38,7 @@ impl ReplicaStore {
         if key == Watermarks::KEY {
             self.take_state(record.value.and_then(Heritage::decode).unwrap_or_default());
             self.acceptor.registers.0.iter_mut().for_each(Register::restart);
+            self.review_doubt();
         } else if imaged_key(key).is_some() {
             self.checkpointer.keep(key, record.into());
         } else {

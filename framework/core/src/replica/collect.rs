@@ -25,10 +25,12 @@
 //! - A command touches a value that it read before the delete. The touch does nothing.
 //!
 //! An undecided [change](crate::change) may still bring a record below the fence. So an owner that
-//! has computed or accepted one neither adopts that fence nor becomes complete until the change is decided. It may lose
-//! sight of the change: a later slot takes its place, or the node restarts. The owner then waits until a later slot is
-//! decided, which settles the fate of the change, and until it has pulled from all others after that. A proposer's
-//! disk may show no trace of its ballot. So an owner that is complete also refuses a new batch that the collection would void.
+//! has computed or accepted one neither adopts that fence nor becomes complete until the change is decided. It loses
+//! sight of the change if a later slot takes its place. The owner then waits until a later slot is decided, which
+//! settles the fate of the change, and until it has pulled from all others after that.
+//!
+//! A proposer that crashes may keep no trace of what it has sent. So an owner that knows the fence accepts no new batch
+//! that is **late** for it. A live proposer then takes a new ballot and finishes the batch, which still holds back its own fence.
 //!
 //! Step 3 needs every owner. So if another owner has collected further than this one has ever been, this one's disk
 //! was rolled back. It then recovers, which removes the records that were deleted since. This needs no
@@ -43,11 +45,13 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::actor::{Instant, Now, Outbox, earliest};
+use crate::change::{Batch, Register};
+use crate::hlc::Stamp;
 use crate::id::{Epoch, Seat};
-use crate::peer::{Entry, Refusal};
+use crate::peer::Entry;
 use crate::rare::{Mark, reached};
-use crate::record::RecordRef;
-use crate::replica::{Origin, Out, ReplicaStore, Watermark, Watermarks};
+use crate::record::{Freshness, RecordRef};
+use crate::replica::{HeldRecord, Origin, Out, ReplicaStore, Watermark, Watermarks};
 
 /// The number of tombstones examined in one step of a removal, and the pause between steps.
 const STEP_RECORDS_MAX: usize = 4096;
@@ -69,10 +73,7 @@ pub(super) struct Collector {
     pub is_unsynced: bool,
     /// The fence that undecided changes hold back, if they hold back anything.
     held_back: Option<Watermark>,
-    /// Whether others may have applied a change that it lost sight of, since its last pulls.
-    is_in_doubt: bool,
-    /// Whether it is yet to ask for the pulls that end its doubt.
-    wants_pulls: bool,
+    doubt: Doubt,
     /// The grace period; `None` if this replica starts no collection.
     grace: Option<Duration>,
     /// Covers every tombstone that the table has held, and what handlers have asked about.
@@ -91,6 +92,15 @@ pub(super) struct Collector {
     pub has_skipped_touch: bool,
     /// The key at which the removal continues, and when.
     removal: Option<(Bytes, Instant)>,
+}
+
+/// Whether others may have applied a change that a replica has lost sight of. Pulls from all of them end the doubt.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Doubt {
+    #[default]
+    None,
+    Unasked,
+    PullsAsked,
 }
 
 impl Collector {
@@ -257,46 +267,35 @@ impl ReplicaStore {
         if !self.place.has_caught_up() {
             return false;
         }
-        let holds = self.awaits_decision(out)
-            || self.collector.is_in_doubt
+        let awaits = |it: &Register| it.has_lost_sight && self.collects_for(it.n);
+        let holds = self.acceptor.registers.0.iter().any(awaits)
+            || self.collector.doubt != Doubt::None
             || self.acceptor.has_undecided_below(fence);
         if holds {
             reached(Mark::ChangeHoldsFence);
             self.collector.held_back = self.collector.held_back.max(Some(fence));
         }
-        if self.collector.is_in_doubt && std::mem::take(&mut self.collector.wants_pulls) {
+        if self.collector.doubt == Doubt::Unasked {
+            self.collector.doubt = Doubt::PullsAsked;
             out.push(Out::WantsPulls);
         }
         holds
     }
 
-    /// Whether it has lost sight of a change that may still be decided. Has an empty batch decided where none is under way.
-    fn awaits_decision(&self, out: &mut Outbox<Out>) -> bool {
-        let registers = self.acceptor.registers.0.iter();
-        let mut awaits = false;
-        for register in registers.filter(|it| it.awaited.is_some() && self.collects_for(it.n)) {
-            if !register.is_unsettled() {
-                out.push(Out::Unsettled { n: register.n });
-            }
-            awaits = true;
-        }
-        awaits
-    }
-
-    /// Begins to doubt when an awaited slot is decided. Ends the doubt once it has pulled from all other owners. There may be none.
+    /// Begins to doubt when an awaited decision has come. Ends the doubt once it has pulled from all other owners. There may be none.
     pub(super) fn review_doubt(&mut self) {
         for register in &mut self.acceptor.registers.0 {
             if register.end_wait() {
-                (self.collector.is_in_doubt, self.collector.wants_pulls) = (true, true);
+                self.collector.doubt = Doubt::Unasked;
                 self.collector.pulled.clear();
                 self.pulls.clear();
             }
         }
-        if self.collector.is_in_doubt
+        if self.collector.doubt != Doubt::None
             && let Some(mut others) = self.place.other_settled_owners()
+            && others.all(|owner| self.collector.pulled.contains_key(&owner))
         {
-            let pulled = &self.collector.pulled;
-            self.collector.is_in_doubt = !others.all(|owner| pulled.contains_key(&owner));
+            self.collector.doubt = Doubt::None;
         }
     }
 
@@ -334,17 +333,20 @@ impl ReplicaStore {
         self.advance(now, out);
     }
 
-    /// Refuses the `writes` of a new batch if the collection that this replica has completed would have owners ignore one.
-    pub(super) fn check_in_time(&self, now: Now, writes: &[Entry]) -> Result<(), Refusal> {
-        let complete = self.collector.marks.complete;
-        let is_late = |Entry { key, record }: &Entry| {
-            self.is_below(key, record.freshness, complete)
-                && self.table.get(key).is_none_or(|held| {
-                    let is_dead = held.value.is_none() || held.freshness.is_expired(now.wall);
-                    is_dead && complete.covers(held.freshness) && held.freshness < record.freshness
-                })
+    /// Whether `batch` has a write that owners may ignore once all below the fence is collected.
+    pub(super) fn is_late(&self, batch: &Batch) -> bool {
+        let fence = self.collector.marks.fence;
+        // A mixed change keeps the version of the value that it amends.
+        let is_harmless = |held: HeldRecord<'_>, write: Freshness| {
+            let expires = held.freshness.expiry().is_some_and(|at| Stamp::at(at) < fence.stamp);
+            let stays = held.value.is_some() && !expires;
+            held.freshness >= write || stays && held.freshness.version == write.version
         };
-        if writes.iter().any(is_late) { Err(Refusal::NotReady) } else { Ok(()) }
+        let is_late = |Entry { key, record }: &Entry| {
+            self.is_below(key, record.freshness, fence)
+                && !self.table.get(key).is_some_and(|held| is_harmless(held, record.freshness))
+        };
+        batch.writes.iter().any(is_late) && !crate::planted!("touch-revives")
     }
 
     /// Records from `sender` below this are ignored if the table has no record of their key.

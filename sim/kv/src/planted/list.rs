@@ -224,12 +224,7 @@ pub const BUGS: &[Bug] = &[
     bug("leftovers-stay", "a former owner that joins again keeps its obsolete records", LOST),
     bug("same-page-is-empty", "a page that is omitted as equal is taken for empty", LOST),
     bug("watermark-before-the-pages", "a replica that is being filled ignores old records", LOST),
-    // Where the touch is a change, acceptors refuse it.
-    bug(
-        "touch-revives",
-        "a late touch brings back a value whose tombstone was collected",
-        &["kept", "resurrection", "convergence", "liveness"],
-    ),
+    bug("touch-revives", "a late touch brings back a value whose tombstone was collected", LOST),
     bug(
         "full-is-asked-again",
         "a read keeps asking a replica that has no room for its repair",

@@ -113,7 +113,7 @@ fn a_recovery_removes_what_an_incomplete_owner_has_collected_and_a_generation_un
 
 #[test]
 fn an_heir_vouches_for_the_collections_of_its_checkpoint() {
-    let [own, later] = [20, 40].map(|it| Watermark::past(freshness(it)));
+    let [own, later] = [20, 25].map(|it| Watermark::past(freshness(it)));
     for has_gap in [false, true] {
         let mut world = World::agreed();
         let marks = Watermarks { fence: later, complete: own, ..Watermarks::NONE };

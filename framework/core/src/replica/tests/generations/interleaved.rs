@@ -178,7 +178,9 @@ impl Heir {
         if let Some((slot, batch)) = undecided {
             let (step, partition) =
                 (Step::Propose { slot, previous: Previous::Slot(last), batch }, PartitionId(0));
-            world.asked(Request::Change(ChangeRequest { partition, n: 3, step }));
+            // From a peer, it would be refused if it is late.
+            let request = Request::Change(ChangeRequest { partition, n: 3, step });
+            world.tell(In::Request { from: Origin::Here, id: ID, epoch: world.since(), request });
             assert!(!world.store.is_settled());
         }
         if disk.complete > 0 {

@@ -1,7 +1,7 @@
 //! What an owner waits for while a batch is on its way.
 
 use super::*;
-use crate::change::{Command, Job, Task};
+use crate::change::{Command, Job, Task, Vote};
 
 impl World {
     /// Computes a mixed change that follows slot 1.
@@ -29,13 +29,17 @@ impl World {
         }
     }
 
+    /// Accepts a rival's first slot, which brings `finished`.
+    fn accept_from_a_rival(&mut self, finished: Arc<Batch>) -> Slot {
+        let (slot, previous) = (Slot { ballot: Ballot(2), number: 1 }, batch(10, &[]));
+        self.step(Step::Propose { slot, previous: Previous::Batch(previous), batch: finished });
+        slot
+    }
+
     /// Accepts a rival's first slot in place of a batch that it has computed.
     fn lose_to_a_rival(&mut self) -> Slot {
         self.compute();
-        let slot = Slot { ballot: Ballot(2), number: 1 };
-        let previous = Previous::Batch(batch(10, &[]));
-        self.step(Step::Propose { slot, previous, batch: batch(60, &[]) });
-        slot
+        self.accept_from_a_rival(batch(60, &[]))
     }
 
     /// What it asks for when it hears of a fence.
@@ -45,11 +49,8 @@ impl World {
         out.drain().collect()
     }
 
-    /// Checks that a fence waits for the decision of a rival's first slot, and for pulls that begin after it.
-    fn assert_waits_for_a_rival(&mut self) {
-        let slot = Slot { ballot: Ballot(2), number: 1 };
-        let previous = Previous::Batch(batch(10, &[]));
-        self.step(Step::Propose { slot, previous, batch: batch(60, &[]) });
+    /// Checks that a fence waits for the decision of a rival's `slot`, and for pulls that begin after it.
+    fn assert_waits_for(&mut self, slot: Slot) {
         let fence = self.hear_of_a_fence();
         self.pull_from_all();
         assert!(self.store.watermarks().fence < fence, "the earlier ballot may still win");
@@ -64,36 +65,28 @@ impl World {
 #[test]
 fn an_outbid_proposer_holds_back_the_fence_while_others_may_accept_its_batch() {
     let mut world = World::agreed();
-    world.compute();
-    world.assert_waits_for_a_rival();
+    let slot = world.lose_to_a_rival();
+    world.assert_waits_for(slot);
 }
 
 #[test]
 fn a_dropped_batch_holds_back_the_fence_while_others_may_finish_it() {
-    let mut world = World::agreed();
-    let (previous, batch) = (Previous::Slot(slot(1)), batch(20, &[("c", 3)]));
-    world.step(Step::Propose { slot: slot(2), previous, batch });
-    world.assert_waits_for_a_rival();
+    for restarts in [false, true] {
+        let mut world = World::agreed();
+        let (previous, dropped) = (Previous::Slot(slot(1)), batch(20, &[("c", 3)]));
+        world.step(Step::Propose { slot: slot(2), previous, batch: dropped });
+        let slot = world.accept_from_a_rival(batch(60, &[]));
+        if restarts { world.restarted() } else { world }.assert_waits_for(slot);
+    }
 }
 
 #[test]
-fn a_restarted_owner_holds_back_the_fence_for_what_it_may_have_proposed() {
-    let mut world = World::agreed();
-    world.compute();
-    world.restarted().assert_waits_for_a_rival();
-}
-
-#[test]
-fn a_restarted_owner_asks_for_an_empty_batch_only_when_a_fence_waits() {
-    let (mut world, out) = (World::agreed().restarted(), &mut Outbox::new());
-    let asks = |out: &mut Outbox<Out>| out.drain().any(|it| matches!(it, Out::Unsettled { n: 3 }));
-    world.pass(Duration::from_secs(1));
-    world.now.tick = world.now.tick + Duration::from_secs(1);
-    world.store.wake(world.now, out);
-    assert!(!asks(out));
-    let fence = Watermark::past(entry("other", 1, 50).record.freshness);
-    world.store.learn(world.now, Watermarks { fence, ..Watermarks::NONE }, out);
-    assert!(asks(out));
+fn a_restarted_owner_needs_pulls_for_a_fence_and_no_empty_batch() {
+    let mut world = World::agreed().restarted();
+    let told = world.asks_for_a_fence();
+    assert!(matches!(told[..], [Out::WantsPulls]), "{told:?}");
+    world.pull_from_all();
+    assert_eq!(world.store.watermarks().fence, collections::past(50));
 }
 
 #[test]
@@ -139,17 +132,19 @@ fn one_pull_from_each_owner_ends_the_doubt_about_a_batch_that_a_copy_has_replace
 }
 
 #[test]
-fn a_restarted_owner_does_not_become_complete_before_a_later_decision() {
-    for restarts in [false, true] {
+fn an_owner_that_has_lost_sight_of_a_batch_does_not_become_complete() {
+    for has_lost_sight in [false, true] {
         let mut world = World::agreed();
         let fence = world.hear_of_a_fence();
-        let mut world = if restarts { world.restarted() } else { world };
+        if has_lost_sight {
+            world.lose_to_a_rival();
+        }
         for owner in world.ring.clone().preference(PartitionId(0))[1..3].iter() {
             let theirs = Watermarks { fence, ..Watermarks::NONE };
             world.store.note_pull(world.now, *owner, theirs, &mut Outbox::new());
         }
         let marks = world.store.watermarks();
-        assert_eq!((marks.fence, marks.complete == fence), (fence, !restarts));
+        assert_eq!((marks.fence, marks.complete == fence), (fence, !has_lost_sight));
     }
 }
 
@@ -162,7 +157,8 @@ fn during_a_lapse_only_the_register_of_all_owners_holds_back_the_fence() {
             world.ring = world.ring.lapse(Wall(5), &[third]).into();
             world.tell(In::Ring(world.ring.clone()));
         }
-        world.store.acceptor.registers.entry(n).awaited = Some(slot(2));
+        let register = world.store.acceptor.registers.entry(n);
+        (register.has_lost_sight, register.undecided) = (true, Some(batch(60, &[])));
         let fence = world.hear_of_a_fence();
         assert_eq!(world.store.watermarks().fence < fence, holds, "{n} {has_lapsed}");
     }
@@ -212,20 +208,35 @@ fn a_rival_has_started_once_its_second_slot_is_accepted() {
 }
 
 #[test]
-fn a_complete_owner_refuses_a_late_batch_that_the_collection_would_void() {
-    let proposed = |key, stamp| {
+fn an_owner_that_knows_the_fence_has_a_late_batch_wait_for_a_new_ballot() {
+    let is_accepted = |slot: Slot, key, stamp| {
         let mut world = World::agreed();
-        let mut deleted = entry("gone", 1, 15);
-        deleted.record.value = None;
-        world.apply(vec![deleted]);
-        world.store.collector.marks.complete = world.hear_of_a_fence();
-        let (previous, batch) = (Previous::Slot(slot(1)), batch(stamp, &[(key, 3)]));
-        let step = Step::Propose { slot: slot(2), previous, batch };
-        world.asked(Request::Change(ChangeRequest { partition: PartitionId(0), n: 3, step }))
+        let (mut deleted, mut expiring) = (entry("gone", 1, 15), entry("expiring", 1, 15));
+        (deleted.record.value, expiring.record.freshness.expires) = (None, 1);
+        let mut held = vec![deleted, expiring, entry("live", 1, 15)];
+        held.iter_mut().for_each(|it| it.record.freshness.version.epoch = world.since());
+        world.apply(held);
+        let fence = Watermark { epoch: world.since(), stamp: Stamp::at(Wall(50)) };
+        world.store.learn(world.now, Watermarks { fence, ..Watermarks::NONE }, &mut Outbox::new());
+        let mut write = entry(key, 3, 0);
+        write.record.freshness.version = Version { epoch: world.since(), stamp, ..version(0) };
+        write.record.freshness.touched = fence.stamp;
+        let proposed = Arc::new(Batch { writes: vec![write], ..Batch::default() });
+        let step =
+            Step::Propose { slot, previous: Previous::Batch(batch(10, &[])), batch: proposed };
+        match world.asked(Request::Change(ChangeRequest { partition: PartitionId(0), n: 3, step }))
+        {
+            Response::Voted(voted) => assert_eq!(voted.vote, Vote::Outbid(slot.ballot)),
+            response => return response == Response::Applied,
+        }
+        false
     };
-    for key in ["new", "gone"] {
-        assert_eq!(proposed(key, 20), refused(Refusal::NotReady));
-        assert_eq!(proposed(key, 60), Response::Applied);
+    let first = Slot { ballot: Ballot(2), number: 1 };
+    for key in ["new", "gone", "expiring", "live"] {
+        assert!(!is_accepted(slot(2), key, Stamp(20)), "{key}");
+        assert!(is_accepted(first, key, Stamp(20)), "{key}");
+        assert!(is_accepted(slot(2), key, Stamp::at(Wall(50))), "{key}");
+        assert_eq!(is_accepted(slot(2), key, Stamp(15)), key == "live", "an amended {key}");
+        assert_eq!(is_accepted(slot(2), key, Stamp(12)), key != "new", "a replaced {key}");
     }
-    assert_eq!(proposed("a", 20), Response::Applied, "a mixed change keeps an old version");
 }
