@@ -320,24 +320,13 @@ impl<'a, S: Subject> Runner<'a, S> {
         // Nodes that were cut off receive the writes they missed, and large values take time.
         self.drive_until(CALM_WITHIN, |run| run.world.is_calm())?;
         self.subject.quiet(&self.plan.settings, &self.memory, &self.world)?;
-        let mut expired = self.await_exchange()?;
+        let expired = self.await_exchange()?;
         let has_lost = self.timetable.has_lost_writes(&self.plan.cluster);
         if !has_lost && self.subject.writes_alike(&self.plan.calls) {
             convergence::check(&self.world)?;
         }
         self.world.listen();
         self.drive_for(idle::LISTENED_FOR)?;
-        // A value that expires may need an empty batch to be collected. The cluster must be silent after that.
-        for _ in 0..self.world.partitions().count() {
-            if !self.world.talk().is_settling()
-                || expired.is_none_or(|it| it == self.world.expired())
-            {
-                break;
-            }
-            expired = self.await_exchange()?;
-            self.world.listen();
-            self.drive_for(idle::LISTENED_FOR)?;
-        }
         self.world.talk().check()?;
         // A value that expires gives the exchange work to do.
         if expired == Some(self.world.expired()) {

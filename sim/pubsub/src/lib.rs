@@ -58,7 +58,7 @@ pub const BUGS: &[(&str, &[&str])] = &[
     ("subscriptions-outlive-their-subscriber", &[LEFT, INTEREST, ORDER]),
     ("unsubscribe-is-not-told", &[INTEREST]),
     ("new-stream-lists-nothing", &[DELIVERY, INTEREST]),
-    ("stream-is-not-resent", &[DELIVERY, INTEREST]),
+    ("stream-is-not-resent", &[DELIVERY]),
     ("slow-subscriber-is-skipped", &[DELIVERY]),
     ("delete-is-not-logged", &[MISSED]),
     ("page-skips-its-rest", &[MISSED]),

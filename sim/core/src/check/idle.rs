@@ -8,7 +8,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use peer_ring_core::change::{ChangeRequest, Step};
 use peer_ring_core::key::Partitions;
 use peer_ring_core::peer::{Body, Request, Response};
 
@@ -32,8 +31,6 @@ pub struct IdleTraffic {
     /// The number of requests of the exchange.
     pulls: BTreeMap<Hop, u32>,
     needless: Option<String>,
-    /// Whether that message is for an empty batch.
-    is_settling: bool,
 }
 
 impl IdleTraffic {
@@ -76,13 +73,6 @@ impl IdleTraffic {
             Body::Paxos(_) => "speaks of another ring".to_owned(),
         };
         self.needless = Some(format!("{}, which nobody needs: {hop}", what));
-        self.is_settling = matches!(body, Body::Request { request, .. } if settles(request));
-    }
-
-    /// Whether the silence was broken by an empty batch. The first collection after a restart needs one.
-    #[must_use]
-    pub fn is_settling(&self) -> bool {
-        self.is_settling
     }
 
     /// Checks that an exchange with this interval needed one request a round for each partition.
@@ -111,17 +101,6 @@ impl IdleTraffic {
             None => Ok(()),
             Some(text) => Err(Violation::new(NAME, format!("at rest a node {text}"))),
         }
-    }
-}
-
-fn settles(request: &Request) -> bool {
-    match request {
-        Request::Forward { change, .. } => change.as_ref().is_some_and(|it| it.ticket.is_none()),
-        Request::Change(ChangeRequest { step: Step::Prepare(_), .. }) => true,
-        Request::Change(ChangeRequest { step: Step::Propose { batch, .. }, .. }) => {
-            batch.writes.is_empty() && batch.receipts.is_empty()
-        }
-        _ => false,
     }
 }
 
