@@ -121,7 +121,7 @@ fn table(ring: &RingReport) -> String {
         if owners == 1 { "" } else { "s" }
     );
     if owners < *replicas && strategy != "full" {
-        text.push_str(&format!("\nwarning: too few members for the {replicas} of `ring.replicas`"));
+        text.push_str(&format!("\nwarning: too few members: `ring.replicas` is {replicas}"));
     }
     if ring.is_moving {
         text.push_str("\nmoving: `peer-ring transfers` shows the progress");
@@ -174,7 +174,7 @@ cluster dev, ring 1 (00ff): 256 partitions, 2 owners each, balanced";
     #[test]
     fn a_ring_with_too_few_members_counts_the_owners_that_it_has() {
         let said = table(&read(&RING.replace("\"replicas\": 2", "\"replicas\": 3")).unwrap());
-        let end = "2 owners each, balanced\nwarning: too few members for the 3 of `ring.replicas`";
+        let end = "2 owners each, balanced\nwarning: too few members: `ring.replicas` is 3";
         assert!(said.ends_with(end), "{said}");
     }
 

@@ -183,7 +183,7 @@ fn warnings(own: &NodeName, view: &View, change: &Change, plan: &Plan) -> Vec<St
         .collect();
     let unnamed = plan.leave.iter().filter(|name| !change.remove.contains(name));
     warnings.extend(
-        unnamed.map(|name| format!("{name} leaves with this change, since that is pending")),
+        unnamed.map(|name| format!("{name} is due to leave, so this change removes it too")),
     );
     let partitions = view.ring.as_ref().map_or(1, |ring| ring.partitions().count() as usize);
     let copies = |loads: &[Load]| loads.iter().map(|load| load.owned).sum::<usize>() / partitions;
@@ -344,7 +344,7 @@ mod tests {
         let both = Plan { leave: change.remove, ..plan(&["n1"]) };
         let change = Change { remove: vec![name("n3")], ..Change::default() };
         let said = warnings(&name("n1"), &view, &change, &both);
-        assert_eq!(said[0], "n2 leaves with this change, since that is pending");
+        assert_eq!(said[0], "n2 is due to leave, so this change removes it too");
         assert!(
             warnings(&name("n1"), &view, &Change::default(), &plan(&["n1", "n2", "n3"])).is_empty()
         );
