@@ -38,8 +38,13 @@ fn the_schedule_of_each_bug_is_silent_without_it_and_has_a_story() {
 #[ignore = "it builds the simulator anew; .ci/long runs it"]
 fn each_bug_is_found_by_the_swarm_and_by_its_schedule() {
     for (bug, claims) in BUGS {
-        // One of them needs clocks that jump often, and takes thousands of seeds.
-        let first = if *bug == "swept-update-is-skipped" { "10500" } else { "0" };
+        let first = match *bug {
+            // It needs clocks that jump often, and takes thousands of seeds.
+            "swept-update-is-skipped" => "10500",
+            // In an earlier seed it spoils a count before it loses a message.
+            "stream-is-not-resent" => "20",
+            _ => "0",
+        };
         let found = said(&[first, "10000", "--jobs", "1", "--planted", bug]);
         assert!(found.get(1).is_some_and(|it| claims.contains(&it.as_str())), "{bug}: {found:?}");
         let shown = said(&["--replay", kept(bug).to_str().unwrap(), "--planted", bug]);
