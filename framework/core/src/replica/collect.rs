@@ -27,7 +27,7 @@
 //! An undecided [change](crate::change) may still bring a record below the fence. So an owner that
 //! has computed or accepted one neither adopts that fence nor becomes complete until the change is decided. It loses
 //! sight of the change if a later slot takes its place. The owner then waits until a later slot is decided, which
-//! settles the fate of the change, and until it has pulled from all others after that.
+//! settles the fate of the change, and until it has pulled from all others after that. Meanwhile it writes above that fence.
 //!
 //! A proposer that crashes may keep no trace of what it has sent. So an owner that knows the fence accepts no new batch
 //! that is **late** for it. A live proposer then takes a new ballot and finishes the batch, which still holds back its own fence.
@@ -114,6 +114,13 @@ impl Collector {
     /// Has the watermarks raised to `mark`, if this replica starts collections.
     pub fn want(&mut self, mark: Watermark) {
         self.wanted = self.wanted.join(mark);
+    }
+
+    /// The watermarks that its own writes go by. They include a fence that it holds back: other owners may enforce that.
+    #[inline]
+    pub fn heard(&self) -> Watermarks {
+        let fence = self.held_back.map_or(self.marks.fence, |it| it.max(self.marks.fence));
+        Watermarks { fence, ..self.marks }
     }
 
     /// The last collection that its records are known to have seen.

@@ -62,7 +62,7 @@ impl ReplicaStore {
         if job.is_after_failure {
             self.apps = self.spare_apps.clone();
         }
-        let fence = self.collector.marks.fence;
+        let fence = self.collector.heard().fence;
         let mut version = Version { stamp: job.version.stamp.max(fence.stamp), ..job.version };
         let (mut computed, mut bytes) = (Computed::default(), 0);
         (computed.check.fence, computed.is_ahead) = (fence, self.is_ahead_of(n));

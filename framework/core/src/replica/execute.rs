@@ -90,7 +90,7 @@ impl ReplicaStore {
         out: &mut Outbox<Out>,
     ) -> Result<ExecutedAndReplicated, NotDone> {
         let past_fence =
-            Version { stamp: stamp.stamp.max(self.collector.marks.fence.stamp), ..stamp };
+            Version { stamp: stamp.stamp.max(self.collector.heard().fence.stamp), ..stamp };
         let grant = match leader {
             Leader::Primary | Leader::Owner => Grant::ExecuteAndReplicate(past_fence),
             Leader::Writer => Grant::WriteBehind(stamp),
@@ -121,7 +121,7 @@ impl ReplicaStore {
         self.effects.clear();
         self.effects.is_hint = self.place.is_outsider();
         self.effects.may_be_merged = self.is_shelved;
-        let marks = if self.effects.is_hint { &self.hints.marks } else { &self.collector.marks };
+        let marks = &if self.effects.is_hint { self.hints.marks } else { self.collector.heard() };
         let handler = self.apps.get_mut(app).ok_or(Refusal::UnknownApp)?;
         let (epoch, checks_positions) = (self.place.layout_epoch(), self.checks_positions);
         let mut records = Records {

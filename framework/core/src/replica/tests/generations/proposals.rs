@@ -240,3 +240,14 @@ fn an_owner_that_knows_the_fence_has_a_late_batch_wait_for_a_new_ballot() {
         assert_eq!(is_accepted(slot(2), key, Stamp(12)), key != "new", "a replaced {key}");
     }
 }
+
+#[test]
+fn an_owner_that_holds_back_a_fence_computes_nothing_that_is_late_for_it() {
+    let mut world = World::agreed().restarted();
+    world.tell(In::CaughtUp(ReplicaCounts::ALL));
+    let fence = world.hear_of_a_fence();
+    assert!(world.store.watermarks().fence < fence);
+    world.compute();
+    let (_, lowest) = world.store.registers().get(3).unwrap().computed.unwrap();
+    assert!(!fence.is_above(lowest), "{lowest:?}");
+}
