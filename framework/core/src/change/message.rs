@@ -82,8 +82,8 @@ pub enum Vote {
     Promise(Snapshot),
     /// To [`Step::Check`].
     Checked(Checked),
-    /// To [`Step::Prepare`] and [`Step::Propose`]: this ballot is promised to another proposer. Or it is the proposal's
-    /// own, which came too late for a fence.
+    /// To [`Step::Prepare`] and [`Step::Propose`]: this ballot is promised to another proposer. If it is the proposer's
+    /// own ballot, the batch has a write below the acceptor's fence.
     Outbid(Ballot),
     /// To [`Step::Propose`]: the acceptor does not have the previous slot, and needs its records.
     Behind,

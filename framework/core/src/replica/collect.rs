@@ -26,11 +26,12 @@
 //!
 //! An undecided [change](crate::change) may still bring a record below the fence. So an owner that
 //! has computed or accepted one neither adopts that fence nor becomes complete until the change is decided. It loses
-//! sight of the change if a later slot takes its place. The owner then waits until a later slot is decided, which
-//! settles the fate of the change, and until it has pulled from all others after that. Meanwhile it writes above that fence.
+//! sight of the change if a later slot takes its place, and assumes so after a restart. The owner then waits until its
+//! last slot is decided, and until it has pulled from all others after that. Its own writes are above a fence that waits.
 //!
-//! A proposer that crashes may keep no trace of what it has sent. So an owner that knows the fence accepts no new batch
-//! that is **late** for it. A live proposer then takes a new ballot and finishes the batch, which still holds back its own fence.
+//! A proposer that crashes may keep no trace of what it has sent. So an owner that has adopted the fence refuses a new
+//! batch with a write below it: the batch is **late**. A live proposer still holds back its own fence for that batch, and
+//! finishes it under a new ballot.
 //!
 //! Step 3 needs every owner. So if another owner has collected further than this one has ever been, this one's disk
 //! was rolled back. It then recovers, which removes the records that were deleted since. This needs no

@@ -208,7 +208,7 @@ fn a_rival_has_started_once_its_second_slot_is_accepted() {
 }
 
 #[test]
-fn an_owner_that_knows_the_fence_has_a_late_batch_wait_for_a_new_ballot() {
+fn a_late_batch_is_accepted_only_under_a_new_ballot() {
     let is_accepted = |slot: Slot, key, stamp| {
         let mut world = World::agreed();
         let (mut deleted, mut expiring) = (entry("gone", 1, 15), entry("expiring", 1, 15));
@@ -227,7 +227,8 @@ fn an_owner_that_knows_the_fence_has_a_late_batch_wait_for_a_new_ballot() {
         match world.asked(Request::Change(ChangeRequest { partition: PartitionId(0), n: 3, step }))
         {
             Response::Voted(voted) => assert_eq!(voted.vote, Vote::Outbid(slot.ballot)),
-            response => return response == Response::Applied,
+            Response::Applied => return true,
+            response => panic!("{response:?}"),
         }
         false
     };
