@@ -20,13 +20,17 @@ impl World {
     }
 
     fn agreed_among(names: &[&str]) -> Self {
+        Self::agreed_as(0, names)
+    }
+
+    fn agreed_as(owner: usize, names: &[&str]) -> Self {
         let ring = Ring::clone(&sample::ring(names));
         let ring = Arc::new(
             ring.founded_with([sample::APP, super::dropping::NAMESPACE].map(str::to_owned).into())
                 .finalized(),
         );
         let mut world =
-            Self::new(ring.preference(PartitionId(0))[0], NodeId::default(), ring.clone());
+            Self::new(ring.preference(PartitionId(0))[owner], NodeId::default(), ring.clone());
         world.store.collect_after(Some(Duration::from_secs(1)));
         world.store.note_changes();
         world.tell(In::Ring(ring));

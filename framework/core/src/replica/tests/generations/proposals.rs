@@ -252,3 +252,70 @@ fn an_owner_that_holds_back_a_fence_computes_nothing_that_is_late_for_it() {
     let (_, lowest) = world.store.registers().get(3).unwrap().computed.unwrap();
     assert!(!fence.is_above(lowest), "{lowest:?}");
 }
+
+#[test]
+fn an_owner_that_holds_back_a_fence_takes_no_plain_write_below_it() {
+    let mut world = World::agreed();
+    world.tell(In::Leads(ReplicaCounts::ALL));
+    world.compute();
+    let fence = world.hear_of_a_fence();
+    assert!(world.store.watermarks().fence < fence);
+    let answer = world.run(&set("sent", 1), Some(20));
+    assert!(matches!(answer, Response::Superseded { by } if by.is_fence()), "{answer:?}");
+    let led = world.lead(&set("led", 1), 20).unwrap();
+    assert!(!fence.is_above(led.records[0].record.freshness.version), "{led:?}");
+}
+
+#[test]
+fn an_heir_that_forgets_the_awaited_batch_still_needs_pulls_for_a_fence() {
+    let mut world = World::agreed();
+    world.lose_to_a_rival();
+    world.store.acceptor.registers.entry(3).forget_undecided();
+    let fence = world.hear_of_a_fence();
+    assert!(world.store.watermarks().fence < fence);
+    world.pull_from_all();
+    assert_eq!(world.store.watermarks().fence, fence);
+}
+
+/// Has each owner pull from the other two, starting with the first.
+fn exchange(owners: &mut [World; 3]) {
+    for (to, from) in [(0, 1), (0, 2), (1, 0), (1, 2), (2, 0), (2, 1)] {
+        let [puller, source] = owners.get_disjoint_mut([to, from]).unwrap();
+        let from = source.store.seat;
+        loop {
+            let response = source.asked_by(to, puller.store.pull_request(from, false));
+            puller.tell(In::Pulled { from, id: ID, response });
+            if !puller.store.pulls.contains_key(&from) {
+                break;
+            }
+        }
+    }
+}
+
+#[test]
+fn a_batch_that_outlives_a_recovery_reaches_the_owner_that_misses_its_decision() {
+    for restarts in [false, true] {
+        let [mut holder, second, third] =
+            [0, 1, 2].map(|owner| World::agreed_as(owner, &["a", "b", "c", "d"]));
+        let (previous, late) = (Previous::Slot(slot(1)), batch(20, &[("c", 3)]));
+        holder.step(Step::Propose { slot: slot(2), previous, batch: late.clone() });
+        holder.roll_back(3);
+        let fence = holder.hear_of_a_fence();
+        holder.tell(In::CaughtUp(ReplicaCounts::ALL));
+        let mut owners = [if restarts { holder.restarted() } else { holder }, second, third];
+        (0..3).for_each(|_| exchange(&mut owners));
+        let third = owners[2].store.watermarks();
+        assert_eq!((third.complete, third.collected), (fence, Watermark::NONE));
+        let slot = Slot { ballot: Ballot(2), number: 1 };
+        for owner in &mut owners[..2] {
+            let previous = Previous::Batch(batch(10, &[]));
+            owner.step(Step::Propose { slot, previous, batch: late.clone() });
+            owner.step(Step::Decide(slot));
+        }
+        (0..3).for_each(|_| exchange(&mut owners));
+        for owner in &owners {
+            assert!(owner.has("c"), "{restarts}");
+            assert_eq!(owner.store.watermarks().collected, fence);
+        }
+    }
+}
