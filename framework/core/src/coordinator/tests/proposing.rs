@@ -285,6 +285,17 @@ fn a_proposer_that_was_outbid_while_idle_takes_a_new_ballot_for_its_command() {
 }
 
 #[test]
+fn a_proposer_whose_batch_is_late_gives_up_its_ballot_at_once() {
+    let told = story(|asked| match asked {
+        Asked::Propose(slot, _, false) if !slot.is_first() => {
+            Some(Given::Vote(Vote::Outbid(slot.ballot)))
+        }
+        _ => None,
+    });
+    assert_eq!(told, ("#1 #2 Outbid".into(), Duration::ZERO));
+}
+
+#[test]
 fn a_command_stays_at_its_proposer_for_as_long_as_a_rival_needs_to_start() {
     let waits = |mut times: u32| {
         story(|asked| {

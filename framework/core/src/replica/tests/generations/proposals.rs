@@ -1,11 +1,11 @@
 //! What an owner waits for while a batch is on its way.
 
 use super::*;
-use crate::change::{Command, Job, Task, Vote};
+use crate::change::{Command, Computed, Job, Task, TaskResult, Vote};
 
 impl World {
     /// Computes a mixed change that follows slot 1.
-    fn compute(&mut self) {
+    fn compute(&mut self) -> Computed {
         let (app, bytes) = (AppId::of(sample::APP), encode(&Note::Add("new".into(), 1)));
         let job = Job {
             previous: slot(1),
@@ -14,12 +14,22 @@ impl World {
             newer: Vec::new(),
             is_after_failure: false,
         };
-        self.tell(In::Task { id: ID, n: 3, task: Task::Compute(job) });
+        match self.tell(In::Task { id: ID, n: 3, task: Task::Compute(job) }).pop() {
+            Some(Out::TaskDone { result: Ok(result), .. }) => match *result {
+                TaskResult::Computed(computed) => computed,
+                other => panic!("{other:?}"),
+            },
+            other => panic!("{other:?}"),
+        }
+    }
+
+    fn hear_of(&mut self, fence: Watermark) {
+        self.store.learn(self.now, Watermarks { fence, ..Watermarks::NONE }, &mut Outbox::new());
     }
 
     fn hear_of_a_fence(&mut self) -> Watermark {
         let fence = Watermark::past(entry("other", 1, 50).record.freshness);
-        self.store.learn(self.now, Watermarks { fence, ..Watermarks::NONE }, &mut Outbox::new());
+        self.hear_of(fence);
         fence
     }
 
@@ -264,6 +274,116 @@ fn an_owner_that_holds_back_a_fence_takes_no_plain_write_below_it() {
     assert!(matches!(answer, Response::Superseded { by } if by.is_fence()), "{answer:?}");
     let led = world.lead(&set("led", 1), 20).unwrap();
     assert!(!fence.is_above(led.records[0].record.freshness.version), "{led:?}");
+}
+
+/// Whether an owner that has `held` and a fence at 50 ms accepts `writes` in the next slot.
+fn accepts_past_a_fence(held: Entry, writes: Vec<Entry>) -> bool {
+    let mut world = World::agreed();
+    world.apply(vec![held]);
+    world.hear_of(Watermark { stamp: Stamp::at(Wall(50)), ..collections::past(0) });
+    let batch = Arc::new(Batch { writes, ..Batch::default() });
+    let told =
+        world.step(Step::Propose { slot: slot(2), previous: Previous::Slot(slot(1)), batch });
+    matches!(told.last(), Some(Out::Answer { response: Response::Applied, .. }))
+}
+
+#[test]
+fn one_late_write_makes_a_batch_late() {
+    let (held, timely) = (entry("c", 1, 15), entry("d", 1, Stamp::at(Wall(50)).0));
+    assert!(accepts_past_a_fence(held.clone(), vec![timely.clone()]));
+    assert!(!accepts_past_a_fence(held, vec![timely, entry("e", 1, 20)]));
+}
+
+#[test]
+fn an_amendment_is_late_only_if_the_value_expires_below_the_fence() {
+    for (expires, is_accepted) in [(49, false), (50, true), (51, true)] {
+        let mut held = entry("c", 1, 15);
+        held.record.freshness.expires = expires;
+        let mut amended = held.clone();
+        amended.record.freshness.touched = Stamp::at(Wall(50));
+        assert_eq!(accepts_past_a_fence(held, vec![amended]), is_accepted, "{expires}");
+    }
+}
+
+#[test]
+fn a_delete_that_the_owner_has_already_is_not_late() {
+    let mut deleted = entry("c", 1, 15);
+    deleted.record.value = None;
+    assert!(accepts_past_a_fence(deleted.clone(), vec![deleted]));
+}
+
+#[test]
+fn an_owner_accepts_a_late_batch_of_its_own_proposer() {
+    let mut world = World::agreed();
+    world.hear_of_a_fence();
+    let (previous, batch) = (Previous::Slot(slot(1)), batch(20, &[("c", 3)]));
+    let step = Step::Propose { slot: slot(2), previous, batch };
+    let request = Request::Change(ChangeRequest { partition: PartitionId(0), n: 3, step });
+    world.tell(In::Request { from: Origin::Here, id: ID, epoch: world.since(), request });
+    assert_eq!(world.store.registers().get(3).unwrap().slot, slot(2));
+}
+
+#[test]
+fn an_owner_writes_above_the_highest_fence_that_it_has_heard_of() {
+    for is_adopted in [false, true] {
+        let (mut world, high) = (World::agreed(), collections::past(70));
+        world.compute();
+        world.hear_of_a_fence();
+        if is_adopted {
+            world.store.acceptor.registers.entry(3).computed = None;
+        }
+        world.hear_of(high);
+        world.hear_of_a_fence();
+        assert_eq!(world.store.watermarks().fence == high, is_adopted);
+        let answer = world.run(&set("sent", 1), Some(60));
+        assert_eq!(answer, Response::Superseded { by: high.version() }, "{is_adopted}");
+    }
+}
+
+#[test]
+fn a_change_and_its_check_go_by_a_fence_that_is_held_back() {
+    let mut world = World::agreed().restarted();
+    world.tell(In::CaughtUp(ReplicaCounts::ALL));
+    let fence = collections::past(70);
+    world.hear_of(fence);
+    assert!(world.store.watermarks().fence < fence);
+    let computed = world.compute();
+    assert_eq!(computed.check.fence, fence);
+    assert!(computed.latest >= fence.stamp, "{computed:?}");
+}
+
+#[test]
+fn asking_for_pulls_does_not_end_the_doubt() {
+    let mut world = World::agreed().restarted();
+    world.hear_of_a_fence();
+    let fence = world.hear_of_a_fence();
+    assert!(world.store.watermarks().fence < fence);
+}
+
+#[test]
+fn an_owner_in_doubt_that_loses_sight_of_a_batch_asks_for_pulls_again() {
+    let mut world = World::agreed().restarted();
+    world.tell(In::CaughtUp(ReplicaCounts::ALL));
+    world.hear_of_a_fence();
+    let slot = world.lose_to_a_rival();
+    assert!(world.step(Step::Decide(slot)).iter().any(|it| matches!(it, Out::WantsPulls)));
+}
+
+#[test]
+fn the_first_pulls_after_a_restart_end_the_doubt() {
+    let mut world = World::agreed().restarted();
+    world.pull_from_all();
+    let fence = world.hear_of_a_fence();
+    assert_eq!(world.store.watermarks().fence, fence);
+}
+
+#[test]
+fn a_slot_that_drops_nothing_does_not_bring_a_lost_batch_back_in_sight() {
+    let mut world = World::agreed();
+    world.lose_to_a_rival();
+    world.store.acceptor.registers.entry(3).forget_undecided();
+    let slot = world.accept_from_a_rival(batch(60, &[]));
+    world.assert_waits_for(slot);
 }
 
 #[test]
