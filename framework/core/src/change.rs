@@ -63,7 +63,8 @@
 //! In a namespace that is not agreed, a record may also get plain writes, which the proposer may not
 //! have seen. A change there is **mixed**. Its reads are always checked, and the records that it read
 //! are written back to a majority. Its writes keep the version of what they replace, and take a later
-//! touch. So a change stands directly after the write that it read, and before every later write.
+//! touch. So a change stands directly after the write that it read, and before every later write. A change of a
+//! missing key is written at the fence, and its check shuts out the plain writes below that (`replica/checked.rs`).
 //!
 //! An undecided batch may hold a record with an old version. Its acceptors therefore hold back the
 //! collection of tombstones, which relies on no such record appearing (`replica/collect.rs`). Its proposer does so from the

@@ -21,7 +21,7 @@ use crate::reconfiguration::node_status::NodeStatus;
 use crate::reconfiguration::paxos;
 use crate::reconfiguration::witness::Testimony;
 use crate::record::{Freshness, Record, Version};
-use crate::replica::{Branch, Summary, Watermarks};
+use crate::replica::{Branch, Summary, Watermark, Watermarks};
 use crate::ring::Ring;
 
 /// The first wire version that has [casts](Body::Cast).
@@ -141,6 +141,9 @@ pub enum Request {
         records: Vec<Entry>,
         /// Whether the sender writes as the partition's primary. If so, it must be the primary.
         as_primary: bool,
+        /// Whether they are a plain write that the sender has led, and that a client waits for. Only under a
+        /// [finalized](Ring::is_finalized) ring.
+        is_write: bool,
     },
     /// Return the records under these table keys.
     Fetch {
@@ -286,6 +289,8 @@ pub struct PageMarks {
     /// With the first page: the sender's registers, by replica count. An empty one in any page shows that the partition
     /// has had changes.
     pub registers: Vec<(u8, Snapshot)>,
+    /// The sender's [checked fence](crate::replica::Provenance::checked_fence).
+    pub checked_fence: Watermark,
 }
 
 /// A table key and its record.

@@ -11,6 +11,7 @@
 mod accept;
 mod aside;
 mod changes;
+mod checked;
 mod checkpoint;
 mod close;
 mod collect;
@@ -250,7 +251,7 @@ impl ReplicaStore {
         }
         Ok(match request {
             Request::Execute(execute) => self.execute(now, execute, out)?,
-            Request::Apply { records, as_primary, .. } => {
+            Request::Apply { records, as_primary, is_write, .. } => {
                 if *as_primary && !self.is_primary(from) {
                     return Err(Refusal::NotPrimary.into());
                 }
@@ -258,7 +259,10 @@ impl ReplicaStore {
                 self.repair(records, self.ignored_below(from))?;
                 let mut epochs = records.iter().map(|it| it.record.freshness.version.epoch);
                 let counts = epochs.all(|epoch| self.place.counts_for(epoch));
-                self.answer_if(counts, Response::Applied)
+                match is_write.then(|| self.checked_above_any(records)).flatten() {
+                    Some(by) => self.answer_if(counts, Response::Superseded { by }),
+                    None => self.answer_if(counts, Response::Applied),
+                }
             }
             Request::Fetch { keys, .. } => {
                 self.unless_recovering(Response::Fetched { records: self.fetch(keys)? })
@@ -350,9 +354,10 @@ impl ReplicaStore {
         if registers.is_empty() {
             registers.extend(self.sign_of_changes(&records));
         }
-        let marks = self.page_marks();
-        let has_more = marks != Watermarks::NONE || !registers.is_empty();
-        let marks = has_more.then(|| PageMarks { marks, is_same, registers }.into());
+        let (marks, checked_fence) = (self.page_marks(), self.checked_fence_to_copy());
+        let has_more =
+            marks != Watermarks::NONE || !registers.is_empty() || checked_fence != Watermark::NONE;
+        let marks = has_more.then(|| PageMarks { marks, is_same, registers, checked_fence }.into());
         if upto.is_none() && self.place.goes() && crate::planted!("deleted-before-the-ack") {
             self.clear();
         }

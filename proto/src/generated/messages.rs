@@ -227,6 +227,9 @@ pub struct Apply {
     /// Whether the sender writes as the partition's primary, and must be it.
     #[prost(bool, tag = "3")]
     pub as_primary: bool,
+    /// From protocol 7 on: whether they are a plain write that a client waits for. The answer may then be Superseded.
+    #[prost(bool, tag = "4")]
+    pub is_write: bool,
 }
 /// Hand over the records under these table keys.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -410,6 +413,11 @@ pub struct Copied {
     /// With generations, an empty one in any page shows that the partition has had changes.
     #[prost(message, repeated, tag = "7")]
     pub registers: ::prost::alloc::vec::Vec<Register>,
+    /// From protocol 7 on, with watermarks: the highest fence of the checks that the sender has answered.
+    #[prost(uint64, tag = "8")]
+    pub checked_epoch: u64,
+    #[prost(fixed64, tag = "9")]
+    pub checked_stamp: u64,
 }
 /// To Compare.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -674,7 +682,7 @@ pub struct Check {
     /// Records to merge first.
     #[prost(message, repeated, tag = "2")]
     pub bases: ::prost::alloc::vec::Vec<Entry>,
-    /// The proposer's fence.
+    /// The proposer's fence, if the batch has a write there.
     #[prost(uint64, tag = "3")]
     pub fence_epoch: u64,
     #[prost(fixed64, tag = "4")]

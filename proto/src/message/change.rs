@@ -53,10 +53,7 @@ impl TryFrom<wire::Change> for ChangeRequest {
         let step = match change.step.ok_or(WireError::Missing { what: "a change's step" })? {
             WireStep::Prepare(ballot) => Step::Prepare(Ballot(ballot)),
             WireStep::Check(wire::Check { reads, bases, fence_epoch, fence_stamp }) => {
-                let fence = Watermark { epoch: Epoch(fence_epoch), stamp: Stamp(fence_stamp) };
-                if !fence.version().is_credible() {
-                    return Err(WireError::Missing { what: "a valid watermark" });
-                }
+                let fence = from_fence(fence_epoch, fence_stamp)?;
                 let reads = reads.into_iter().map(from_held).collect();
                 Step::Check(Arc::new(Check { reads, bases: from_entries(bases), fence }))
             }
@@ -104,6 +101,12 @@ impl TryFrom<wire::Voted> for Voted {
         };
         Ok(Self { partition: partition(voted.partition)?, n: count(voted.n)?, vote })
     }
+}
+
+pub(super) fn from_fence(epoch: u64, stamp: u64) -> Result<Watermark, WireError> {
+    let fence = Watermark { epoch: Epoch(epoch), stamp: Stamp(stamp) };
+    let is_credible = fence.version().is_credible();
+    is_credible.then_some(fence).ok_or(WireError::Missing { what: "a valid watermark" })
 }
 
 pub(super) fn into_register((n, snapshot): (u8, Snapshot)) -> wire::Register {

@@ -18,11 +18,14 @@ impl From<Request> for WireBody {
     fn from(request: Request) -> Self {
         match request {
             Request::Execute(execute) => Self::Execute(execute.into()),
-            Request::Apply { partition, records, as_primary } => Self::Apply(wire::Apply {
-                partition: partition.0.into(),
-                records: into_entries(records),
-                as_primary,
-            }),
+            Request::Apply { partition, records, as_primary, is_write } => {
+                Self::Apply(wire::Apply {
+                    partition: partition.0.into(),
+                    records: into_entries(records),
+                    as_primary,
+                    is_write,
+                })
+            }
             Request::Fetch { partition, keys } => {
                 Self::Fetch(wire::Fetch { partition: partition.0.into(), keys })
             }
@@ -119,6 +122,7 @@ impl TryFrom<wire::Apply> for Request {
             partition: partition(apply.partition)?,
             records: from_entries(apply.records),
             as_primary: apply.as_primary,
+            is_write: apply.is_write,
         })
     }
 }

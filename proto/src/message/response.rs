@@ -6,7 +6,9 @@ use peer_ring_core::peer::{PageMarks, Refusal, Response};
 use peer_ring_core::record::Version;
 
 use crate::error::WireError;
-use crate::message::change::{from_read_vote, from_register, into_read_vote, into_register};
+use crate::message::change::{
+    from_fence, from_read_vote, from_register, into_read_vote, into_register,
+};
 use crate::message::pull;
 use crate::message::record::{from_entries, into_entries};
 use crate::wire::{self, forwarded::Outcome, message::Body as WireBody};
@@ -29,8 +31,8 @@ impl From<Response> for WireBody {
                 Self::Fetched(wire::Fetched { records: into_entries(records) })
             }
             Response::Copied { records, upto, is_recovering, marks } => {
-                let (watermarks, is_same, registers) = marks
-                    .map(|it| (it.marks.encode(), it.is_same, it.registers))
+                let (watermarks, is_same, registers, checked) = marks
+                    .map(|it| (it.marks.encode(), it.is_same, it.registers, it.checked_fence))
                     .unwrap_or_default();
                 Self::Copied(wire::Copied {
                     records: into_entries(records),
@@ -39,6 +41,8 @@ impl From<Response> for WireBody {
                     watermarks,
                     is_same,
                     registers: registers.into_iter().map(into_register).collect(),
+                    checked_epoch: checked.epoch.0,
+                    checked_stamp: checked.stamp.0,
                 })
             }
             Response::Compared { is_same } => {
@@ -93,10 +97,13 @@ impl TryFrom<wire::Copied> for Response {
 
     #[inline]
     fn try_from(copied: wire::Copied) -> Result<Self, WireError> {
-        let wire::Copied { records, upto, is_recovering, watermarks, is_same, registers } = copied;
+        let checked_fence = from_fence(copied.checked_epoch, copied.checked_stamp)?;
+        let wire::Copied { records, upto, is_recovering, watermarks, is_same, registers, .. } =
+            copied;
         let registers = registers.into_iter().map(from_register).collect::<Result<_, _>>()?;
         let marks = (!watermarks.is_empty()).then(|| pull::watermarks(&watermarks)).transpose()?;
-        let marks = marks.map(|marks| PageMarks { marks, is_same, registers }.into());
+        let marks =
+            marks.map(|marks| PageMarks { marks, is_same, registers, checked_fence }.into());
         Ok(Self::Copied { records: from_entries(records), upto, is_recovering, marks })
     }
 }

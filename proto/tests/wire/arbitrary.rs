@@ -122,7 +122,7 @@ pub fn request() -> BoxedStrategy<Request> {
             }
         ),
         (partition(), entries(), any::<bool>()).prop_map(|(partition, records, as_primary)| {
-            Request::Apply { partition, records, as_primary }
+            Request::Apply { partition, records, as_primary, is_write: false }
         }),
         (partition(), vec(table_key(), 0..=limits().records_max))
             .prop_map(|(partition, keys)| Request::Fetch { partition, keys }),

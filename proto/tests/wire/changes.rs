@@ -65,8 +65,12 @@ pub fn since_version_4() -> Vec<Sample> {
     }
     let probe = Version { stamp: Stamp::PROBE, ..Version::NONE };
     let read_vote = ReadVote { slot: SLOT.next(), horizon: SLOT, is_undecided: true };
-    let marks =
-        PageMarks { registers: vec![(3, snapshot())], marks: Watermarks::NONE, is_same: false };
+    let marks = PageMarks {
+        registers: vec![(3, snapshot())],
+        marks: Watermarks::NONE,
+        is_same: false,
+        checked_fence: Watermark::NONE,
+    };
     let page = Response::Copied {
         records: Vec::new(),
         upto: None,

@@ -162,7 +162,9 @@ fn forward_until(plan: Plan, until: Option<Instant>, stamp: Option<GivenStamp>) 
 
 fn requests() -> Vec<Sample> {
     let partition = PARTITION;
-    let apply = |records, as_primary| request(Request::Apply { partition, records, as_primary });
+    let apply = |records, as_primary| {
+        request(Request::Apply { partition, records, as_primary, is_write: false })
+    };
     vec![
         ("write", execute(Some(VERSION), false, "do".into())),
         ("read", execute(None, true, "do".into())),
@@ -215,7 +217,10 @@ pub fn since_version_3() -> Vec<Sample> {
         response(Response::Summarized(Summarized { summary, marks, is_settled: false }.into()))
     };
     let keys = entries().into_iter().map(|entry| (entry.key, entry.record.freshness));
-    let page_marks = Some(PageMarks { marks, is_same: true, registers: Vec::new() }.into());
+    let page_marks = Some(
+        PageMarks { marks, is_same: true, registers: Vec::new(), checked_fence: Watermark::NONE }
+            .into(),
+    );
     vec![
         ("pull", request(Request::Summarize(pull.into()))),
         ("same_branch", summarized(Summary::Same)),

@@ -4,12 +4,14 @@ use std::num::NonZeroU8;
 use std::sync::Arc;
 
 use peer_ring_core::actor::Wall;
-use peer_ring_core::id::{AppId, Epoch, NodeId, PartitionId};
+use peer_ring_core::hlc::Stamp;
+use peer_ring_core::id::{AppId, Epoch, NodeId, PartitionId, RequestId};
 use peer_ring_core::identity::PersistedIdentity;
 use peer_ring_core::key::Partitions;
-use peer_ring_core::peer::{Body, Message};
+use peer_ring_core::peer::{Body, Message, PageMarks, Request, Response};
 use peer_ring_core::reconfiguration::paxos::State;
 use peer_ring_core::reconfiguration::witness::{Doubts, Fork, Ledger, Reading, Runs, Testimony};
+use peer_ring_core::replica::{Watermark, Watermarks};
 use peer_ring_core::ring::{
     Definition, Definitions, Goal, Partitioning, Parts, Reason, Ring, Shape,
 };
@@ -172,6 +174,19 @@ fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
     let recovered = with(&lineage);
     lineage.lapsed = [ring.members()[1].seat()].into();
     let lapsed = with(&lineage);
+    let (partition, id) = (PartitionId(1), RequestId(18));
+    let request =
+        Request::Apply { partition, records: Vec::new(), as_primary: false, is_write: true };
+    let checked_fence = Watermark { epoch: Epoch(2), stamp: Stamp(19) };
+    let marks =
+        PageMarks { marks: Watermarks::NONE, is_same: false, registers: Vec::new(), checked_fence };
+    let response = Response::Copied {
+        records: Vec::new(),
+        upto: None,
+        is_recovering: false,
+        marks: Some(marks.into()),
+    };
+    let [write, page] = [Body::Request { id, request }, Body::Response { id, response }].map(word);
     let samples = [
         ("testimony", encode(&testimony, WireVersion::V6)),
         ("kept", kept::encode(who, &state)),
@@ -181,6 +196,8 @@ fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
         ("dated-suspects", kept::encode(who, &dated)),
         ("given-up", kept::encode(who, &recovered)),
         ("lapsed", kept::encode(who, &lapsed)),
+        ("led-write", encode(&write, WireVersion::V6)),
+        ("checked-fence", encode(&page, WireVersion::V6)),
     ];
     let golden = crate::golden::file("level", &samples);
     assert_eq!(golden, samples.map(|(word, bytes)| (word.to_owned(), bytes)));
@@ -192,4 +209,6 @@ fn what_the_feature_level_adds_keeps_its_bytes_and_shuts_out_older_nodes() {
     assert_eq!(kept::decode(golden[5].1.clone()), Ok((who, dated)));
     assert_eq!(kept::decode(golden[6].1.clone()), Ok((who, recovered)));
     assert_eq!(kept::decode(golden[7].1.clone()), Ok((who, lapsed)));
+    assert_eq!(decode(golden[8].1.clone(), &WireLimits::default()), Ok(write));
+    assert_eq!(decode(golden[9].1.clone(), &WireLimits::default()), Ok(page));
 }

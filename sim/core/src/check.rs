@@ -30,6 +30,7 @@
 pub mod collected;
 pub mod convergence;
 pub mod dropped;
+pub(crate) mod fences;
 pub mod idle;
 pub mod linearizable;
 pub mod links;

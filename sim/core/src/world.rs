@@ -486,6 +486,9 @@ impl World {
         match actor_of(&message, self.routing(node), self.cluster.shards) {
             ActorId::Control => self.tell_control(node, ControlIn::Peer { from, message }),
             ActorId::Shard(index) => {
+                if let Some(life) = &mut self.nodes[node.at()].life {
+                    life.fences.receive(from, &message);
+                }
                 let until = overdue::until(&message);
                 let is_overdue = until.is_some_and(|until| until <= self.agreed_now(node).tick);
                 // The checks below need the effects of this one message.

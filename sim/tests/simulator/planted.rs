@@ -139,6 +139,7 @@ each_is_found! {
     previous_is_not_applied_is_found: "previous-is-not-applied",
     proposer_skips_the_check_is_found: "proposer-skips-the-check",
     mixed_change_takes_a_version_is_found: "mixed-change-takes-a-version",
+    checked_fence_is_not_kept_is_found: "checked-fence-is-not-kept",
     receipts_are_not_reported_is_found: "receipts-are-not-reported",
     undecided_is_not_finished_is_found: "undecided-is-not-finished",
     slots_without_their_ballot_is_found: "slots-without-their-ballot",
@@ -239,6 +240,15 @@ fn each_schedule_that_is_kept_still_shows_its_bug() {
         let is_shown = found.as_deref().is_some_and(|checker| bug.checkers.contains(&checker));
         assert!(is_shown, "the schedule of {} shows {found:?}", bug.name);
     }
+}
+
+#[test]
+#[ignore = "it builds the simulator anew; .ci/long runs it"]
+fn a_led_write_that_ignores_the_fence_of_a_check_is_seen() {
+    let regressions = Path::new(env!("CARGO_MANIFEST_DIR")).join("schedules").join("regressions");
+    let schedule = regressions.join("led-write-below-a-check.schedule");
+    let found = garden().replay(Some("fence-is-ignored"), &schedule).unwrap();
+    assert_eq!(found.as_deref(), Some("registers"));
 }
 
 #[test]

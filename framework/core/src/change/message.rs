@@ -59,8 +59,8 @@ pub struct Check {
     pub reads: Vec<(Bytes, Freshness)>,
     /// The records that mixed changes have read. The acceptor merges them.
     pub bases: Vec<Entry>,
-    /// The proposer's fence. A mixed change of a missing key is written there, so the acceptor must
-    /// take no plain write below it.
+    /// The proposer's fence, if a mixed change of a missing key is written there. The acceptor must count for no plain
+    /// write below it.
     pub fence: Watermark,
 }
 

@@ -223,11 +223,13 @@ impl Registers {
         let bytes = postcard::to_extend(&self.0, bytes);
         let tail = (provenance.deleted_below, provenance.had_registers, provenance.predates_merge);
         let rare = (provenance.repaired, provenance.is_heir);
+        let (suspect, checked_fence) = (provenance.suspect.bits(), provenance.checked_fence);
         let bytes = bytes.and_then(|it| match tail {
             _ if is_usual => Ok(it),
-            _ if !provenance.suspect.is_none() => {
-                postcard::to_extend(&(provenance, tail, rare, provenance.suspect.bits()), it)
+            _ if checked_fence != Watermark::NONE => {
+                postcard::to_extend(&(provenance, tail, rare, suspect, checked_fence), it)
             }
+            _ if suspect != 0 => postcard::to_extend(&(provenance, tail, rare, suspect), it),
             _ if rare != Default::default() => postcard::to_extend(&(provenance, tail, rare), it),
             (Watermark::NONE, false, false) => postcard::to_extend(&provenance, it),
             _ => postcard::to_extend(&(provenance, tail), it),
@@ -248,14 +250,15 @@ impl Registers {
             postcard::take_from_bytes(rest).unwrap_or_default();
         let (predates_merge, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let ((repaired, is_heir), rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let suspect = ReplicaCounts::of_bits(postcard::from_bytes(rest).unwrap_or_default());
+        let (suspect, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let provenance = Provenance {
             deleted_below,
             had_registers,
             predates_merge,
             repaired,
             is_heir,
-            suspect,
+            suspect: ReplicaCounts::of_bits(suspect),
+            checked_fence: postcard::from_bytes(rest).unwrap_or_default(),
             ..provenance
         };
         (Self(registers), provenance)
@@ -352,6 +355,10 @@ mod tests {
             (
                 Provenance { suspect: ReplicaCounts::only(3), ..of(Checkpoint::Whole) },
                 &[0, 0, 0, 0, 0, 0, 0, 8],
+            ),
+            (
+                Provenance { checked_fence: deleted_below, ..of(Checkpoint::Whole) },
+                &[0, 0, 0, 0, 0, 0, 0, 0, 3, 4],
             ),
         ] {
             let value = Registers::default().encode(Watermarks::NONE.encode().into(), provenance);

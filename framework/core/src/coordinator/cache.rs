@@ -45,8 +45,12 @@ impl Coordinator {
             return;
         };
         for owner in ring.owners(partition, ring.replicas()) {
-            let request =
-                Request::Apply { partition, records: records.to_vec(), as_primary: false };
+            let request = Request::Apply {
+                partition,
+                records: records.to_vec(),
+                as_primary: false,
+                is_write: false,
+            };
             let id = self.ids.draw();
             self.send(partition, *owner, id, request, out);
         }

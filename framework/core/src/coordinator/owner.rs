@@ -192,9 +192,12 @@ impl Coordinator {
         out: &mut Outbox<Out>,
     ) {
         let as_primary = op.plan.kind == Kind::Primary && op.change.is_none();
+        let is_write = matches!(op.plan.kind, Kind::Write | Kind::Clocked)
+            && !op.is_sloppy
+            && self.view.ring.as_ref().is_some_and(|ring| ring.is_finalized());
         for seat in op.replicas.iter().filter(|seat| Some(**seat) != but) {
             let records = records.to_vec();
-            let request = Request::Apply { partition: op.partition, records, as_primary };
+            let request = Request::Apply { partition: op.partition, records, as_primary, is_write };
             self.send(op.partition, *seat, id, request, out);
         }
     }
@@ -204,9 +207,8 @@ pub(super) fn replicate_answer(op: &mut Op, index: u8, response: &Response) -> V
     if let Stage::Replicate(Replicate { tally, .. }) = &mut op.stage {
         match response {
             Response::Applied => tally.agree(index),
-            Response::Refused(_) => tally.fail(index),
+            Response::Refused(_) | Response::Superseded { .. } => tally.fail(index),
             Response::Executed { .. }
-            | Response::Superseded { .. }
             | Response::Fetched { .. }
             | Response::Copied { .. }
             | Response::Compared { .. }

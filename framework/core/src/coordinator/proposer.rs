@@ -31,6 +31,7 @@ use crate::id::{Epoch, NodeId, RequestId, RequestIds, Seat};
 use crate::peer::{Entry, Refusal, Response};
 use crate::quorum::{Need, Quorums, Replicas, Tally};
 use crate::rare::{Mark, reached};
+use crate::replica::Watermark;
 use crate::ring::Ring;
 use crate::view::Health;
 use batch::{Checking, LongReplies, Taken};
@@ -64,6 +65,8 @@ pub(super) struct Proposer {
     taken: Vec<Taken>,
     /// The keys that a majority has checked since those commands arrived.
     checked: BTreeSet<Bytes>,
+    /// The fence of the last check.
+    checked_fence: Watermark,
     /// The records that those commands have read and not written, where plain writes may have left them on few owners.
     bases: Vec<Entry>,
     /// Whether the last job's commands were not decided as they ran.
@@ -123,6 +126,7 @@ impl Proposer {
             queue: VecDeque::new(),
             taken: Vec::new(),
             checked: BTreeSet::new(),
+            checked_fence: Watermark::NONE,
             bases: Vec::new(),
             has_failed: true,
             round: None,

@@ -156,7 +156,12 @@ impl Coordinator {
         repair.fetched.clear();
         for (replica, records) in lacking {
             repair.applying.insert(replica);
-            let request = Request::Apply { partition: op.partition, records, as_primary: false };
+            let request = Request::Apply {
+                partition: op.partition,
+                records,
+                as_primary: false,
+                is_write: false,
+            };
             self.send(op.partition, op.replicas[usize::from(replica)], id, request, out);
         }
     }

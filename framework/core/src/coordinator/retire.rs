@@ -87,7 +87,8 @@ impl Coordinator {
             let id = self.ids.draw();
             for seat in replicas {
                 let records = tombstones.clone();
-                let request = Request::Apply { partition, records, as_primary: false };
+                let request =
+                    Request::Apply { partition, records, as_primary: false, is_write: false };
                 self.send(partition, seat, id, request, out);
             }
         }

@@ -7,16 +7,14 @@ use bytes::Bytes;
 
 use crate::actor::{Instant, Now, Outbox, earliest};
 use crate::change::{
-    Accepting, Batch, ChangeRequest, Check, Checked, Previous, ReadVote, Register, Registers, Slot,
-    Snapshot, Step, Vote, Voted,
+    Accepting, Batch, ChangeRequest, Previous, ReadVote, Register, Registers, Slot, Snapshot, Step,
+    Vote, Voted,
 };
 use crate::id::{Epoch, RequestId};
 use crate::peer::{Entry, Refusal, Response};
 use crate::rare::{Mark, reached};
 use crate::replica::page::Page;
-use crate::replica::{
-    CacheMiss, NotDone, Origin, Out, ReplicaStore, Room, Watermark, Watermarks, changes,
-};
+use crate::replica::{CacheMiss, NotDone, Origin, Out, ReplicaStore, Room, Watermark, changes};
 
 /// An acceptor has an empty batch decided when one batch stays undecided for once to twice this time.
 const SETTLE_AFTER: Duration = Duration::from_millis(500);
@@ -162,7 +160,7 @@ impl ReplicaStore {
                 }
                 Err(promised) => Vote::Outbid(promised),
             },
-            Step::Check(check) => Vote::Checked(self.check_reads(now, check, out)?),
+            Step::Check(check) => Vote::Checked(self.check_reads(now, check)?),
             Step::Propose { slot, previous, batch } => {
                 // A batch that may be decided already must be finished, even if it is late or finds no room.
                 let may_refuse = from != Origin::Here && !slot.is_first();
@@ -282,22 +280,6 @@ impl ReplicaStore {
         self.acceptor.change(n).note_applied(now.tick, batch);
         self.pass_receipts_on(now, n);
         Ok(())
-    }
-
-    fn check_reads(
-        &mut self,
-        now: Now,
-        check: &Check,
-        out: &mut Outbox<Out>,
-    ) -> Result<Checked, NotDone> {
-        self.learn(now, Watermarks { fence: check.fence, ..Watermarks::NONE }, out);
-        self.merge(&check.bases, self.ignored_below(Origin::Here))?;
-        let is_newer = |(key, read): &&(Bytes, _)| {
-            self.table.get(key).is_some_and(|held| held.freshness > *read)
-        };
-        let keys: Vec<_> = check.reads.iter().filter(is_newer).map(|it| it.0.clone()).collect();
-        let newer = self.fetch(&keys)?;
-        Ok(Checked { has_more: newer.len() < keys.len(), newer, wall: now.wall })
     }
 
     fn snapshot(&self, n: u8) -> Result<Snapshot, CacheMiss> {

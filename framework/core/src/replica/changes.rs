@@ -111,6 +111,7 @@ impl ReplicaStore {
         self.hints.since = None;
         self.set_checkpoint(Checkpoint::Whole);
         self.checkpointer.newest = Stamp::ZERO;
+        self.checkpointer.provenance.checked_fence = Watermark::NONE;
         self.acceptor = Acceptor::default();
         self.acceptor.is_dirty = self.checkpointer.provenance.generation != Epoch::NONE;
         let partition = self.partition;

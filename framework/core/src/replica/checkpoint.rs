@@ -73,6 +73,9 @@ pub struct Provenance {
     /// The replica counts of the [suspects](crate::ring::Suspects) that its ring does not list yet.
     #[serde(skip)]
     pub suspect: ReplicaCounts,
+    /// The highest fence of the [checks](crate::change::Check) that the replica, or one that it has copied, has answered.
+    #[serde(skip)]
+    pub checked_fence: Watermark,
 }
 
 /// The last whole state of a replica.

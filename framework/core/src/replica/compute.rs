@@ -65,7 +65,7 @@ impl ReplicaStore {
         let fence = self.collector.heard().fence;
         let mut version = Version { stamp: job.version.stamp.max(fence.stamp), ..job.version };
         let (mut computed, mut bytes) = (Computed::default(), 0);
-        (computed.check.fence, computed.is_ahead) = (fence, self.is_ahead_of(n));
+        computed.is_ahead = self.is_ahead_of(n);
         // Most batches have one command. Growing would allocate for four, and the last batch stays in memory.
         computed.results.reserve_exact(job.commands.len());
         computed.writes.reserve_exact(job.commands.len());
@@ -87,6 +87,9 @@ impl ReplicaStore {
             if bytes >= PAGE_BYTES_MAX as u64 || records >= PAGE_RECORDS_MAX {
                 break;
             }
+        }
+        if computed.writes.iter().any(|it| it.record.freshness.version == fence.version()) {
+            computed.check.fence = fence;
         }
         // Hold back the fence until these writes are proposed. A check, or the empty batch of rule 14, may come first.
         let slot = if computed.is_ahead { job.previous.next() } else { job.previous }.next();

@@ -43,6 +43,9 @@ impl ReplicaStore {
         source: &PageSource,
         out: &mut Outbox<Out>,
     ) -> Result<usize, Refusal> {
+        if let Some(theirs) = &source.marks {
+            self.raise_checked_fence(theirs.checked_fence);
+        }
         if let Some(theirs) = &source.marks
             && !source.is_recovering
             && self.provenance().predates_merge

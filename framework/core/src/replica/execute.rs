@@ -160,6 +160,9 @@ impl ReplicaStore {
                 return Err(Refusal::Panicked.into());
             }
         };
+        if let Grant::Write(by) | Grant::WriteBehind(by) = grant {
+            self.effects.superseded = self.effects.superseded.max(self.checked_above(by));
+        }
         match self.effects {
             Effects { has_misread: true, .. } => Err(Refusal::UnreadableRecord.into()),
             Effects { is_early: true, .. } => Err(Refusal::NotReady.into()),

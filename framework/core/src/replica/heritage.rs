@@ -75,6 +75,7 @@ impl Heritage {
             provenance.had_registers |= part.provenance.had_registers;
             provenance.predates_merge |= part.provenance.predates_merge;
             provenance.repaired = provenance.repaired.max(part.provenance.repaired);
+            provenance.checked_fence = provenance.checked_fence.max(part.provenance.checked_fence);
             provenance.is_heir |= part.provenance.is_heir;
             provenance.suspect = provenance.suspect.and(part.provenance.suspect);
             if parts.len() > 1 && part.provenance.checkpoint != Checkpoint::Whole {
@@ -221,12 +222,14 @@ mod tests {
             repaired: Stamp(7),
             is_heir: true,
             suspect: ReplicaCounts::only(2),
+            checked_fence: Watermark { stamp: Stamp(3), ..Watermark::NONE },
             ..Provenance::default()
         };
         let (one, other) = (Heritage { provenance, ..Heritage::default() }, Heritage::default());
         for parts in [[&one, &other], [&other, &one]] {
             let merged = Heritage::of(Now::default(), &parts).provenance;
             assert_eq!((merged.repaired, merged.is_heir), (Stamp(7), true));
+            assert_eq!(merged.checked_fence, provenance.checked_fence);
         }
     }
 

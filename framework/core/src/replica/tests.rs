@@ -94,7 +94,12 @@ impl World {
     }
 
     fn apply(&mut self, records: Vec<Entry>) -> Response {
-        self.asked(Request::Apply { partition: PartitionId(0), records, as_primary: false })
+        self.asked(Request::Apply {
+            partition: PartitionId(0),
+            records,
+            as_primary: false,
+            is_write: false,
+        })
     }
 
     /// A page for an empty requester: the records, whether more follow, and whether the source is

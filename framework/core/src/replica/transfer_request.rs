@@ -50,7 +50,7 @@ impl ReplicaStore {
                 if self.hints.since.is_some() && crate::planted!("hint-deleted-when-sent") {
                     records.iter().for_each(|entry| self.remove(entry.key.clone()));
                 }
-                Request::Apply { partition, records, as_primary: false }
+                Request::Apply { partition, records, as_primary: false, is_write: false }
             }
         })
     }

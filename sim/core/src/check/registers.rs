@@ -6,7 +6,8 @@
 //! - a slot has one batch for ever;
 //! - a promise is on disk before it is sent;
 //! - an owner that has lost its records promises only when it has the slots that were decided before;
-//! - a batch that is copied stays undecided, unless its proposer has decided it.
+//! - a batch that is copied stays undecided, unless its proposer has decided it;
+//! - an acceptor keeps to the fence of a check (`fences.rs`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -103,7 +104,7 @@ impl Proposed {
     }
 }
 
-fn verdict(holds: bool, text: impl FnOnce() -> String) -> Result<(), Violation> {
+pub(super) fn verdict(holds: bool, text: impl FnOnce() -> String) -> Result<(), Violation> {
     if holds { Ok(()) } else { Err(Violation::new(NAME, text())) }
 }
 

@@ -90,7 +90,7 @@ impl MessageFormatter<'_> {
                 let rest = format!(" in partition {partition}{version}{seen}");
                 Phrase::new(self.words.command(*app, command), rest)
             }
-            Request::Apply { partition, records, as_primary } => {
+            Request::Apply { partition, records, as_primary, .. } => {
                 let primary = if *as_primary { " as primary" } else { "" };
                 let rest = format!(" in partition {partition}{primary}");
                 self.with_records("apply", records, &rest)

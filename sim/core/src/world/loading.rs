@@ -4,6 +4,7 @@ use peer_ring_core::change::Registers;
 use peer_ring_core::id::PartitionId;
 use peer_ring_core::key::Key;
 use peer_ring_core::record::Record;
+use peer_ring_core::replica::Heritage;
 use peer_ring_core::storage::{Load, Loaded};
 use peer_ring_core::wiring::{ShardIn, ShelfKey};
 
@@ -38,19 +39,23 @@ impl World {
     /// The same for the partition in which `node` has `key`.
     #[must_use]
     pub fn persisted_registers_at(&self, node: NodeIndex, key: Key) -> Registers {
+        self.persisted_heritage(node, key).registers
+    }
+
+    pub(super) fn persisted_heritage(&self, node: NodeIndex, key: Key) -> Heritage {
         let Node { disk, life, .. } = &self.nodes[node.at()];
         let value = |shelf, key: &[u8]| disk.as_ref()?.persisted(shelf, key)?.value.as_ref();
         let ring = life.as_ref().and_then(|life| life.shards[0].ring());
-        let registers = match ring.filter(|ring| ring.partitioning().generation > 0) {
+        let heritage = match ring.filter(|ring| ring.partitioning().generation > 0) {
             Some(ring) => {
                 let estate = ShelfKey::of_estate(ring, ring.partition(key));
-                value(estate.shelf, &estate.key).and_then(|value| estate.registers(value))
+                value(estate.shelf, &estate.key).and_then(|value| estate.heritage(value))
             }
             None => {
-                value(self.cluster.ring.partitions.of(key), b"").map(|it| Registers::decode(it).0)
+                value(self.cluster.ring.partitions.of(key), b"").and_then(|it| Heritage::decode(it))
             }
         };
-        registers.unwrap_or_default()
+        heritage.unwrap_or_default()
     }
 
     /// Where disks have the record under a table key of `partition`.

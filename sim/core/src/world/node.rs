@@ -16,6 +16,7 @@ use peer_ring_core::view::View;
 use peer_ring_core::wiring::{Control, ControlSettings, Shard, ShardSettings};
 use peer_ring_proto::hello::Protocols;
 
+use crate::check::fences::Fences;
 use crate::world::clock::Clock;
 use crate::world::cluster::Cluster;
 use crate::world::disk::{Disk, DiskContents};
@@ -110,6 +111,8 @@ pub struct Life {
     armed: Vec<Option<Time>>,
     /// The ring that it proposed last.
     pub proposed: Option<Arc<Ring>>,
+    /// The checks of changes that it has answered.
+    pub(super) fences: Fences,
     /// The ring that each shard knows.
     pub rings: Vec<Option<Arc<Ring>>>,
     /// When each shard will have received all that the control actor has sent so far.
@@ -244,6 +247,7 @@ impl Node {
             shards,
             armed,
             proposed: None,
+            fences: Fences::default(),
             rings: vec![None; cluster.shards.into()],
             learnt_at: vec![Time::ZERO; cluster.shards.into()],
             coming: vec![VecDeque::new(); cluster.shards.into()],

@@ -284,6 +284,7 @@ impl World {
             self.refusals += 1;
         }
         self.look_at_change(node, message);
+        self.look_at_fence(node, to, message);
         if let Body::Paxos(word) = &message.body {
             let machine = &self.nodes[node.at()];
             let kept = machine.disk.as_ref().map(Disk::state);

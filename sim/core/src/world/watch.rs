@@ -5,13 +5,13 @@
 use std::sync::Arc;
 
 use peer_ring_core::change::{Slot, Snapshot, Vote, Voted};
-use peer_ring_core::id::{Epoch, PartitionId};
+use peer_ring_core::id::{Epoch, PartitionId, Seat};
 use peer_ring_core::peer::{Body, Message, Request, Response};
 use peer_ring_core::ring::Ring;
 use peer_ring_core::storage::{Change, Order};
 use peer_ring_core::view::PeerState;
 
-use crate::check::{Violation, links, proposals, recovering, sealed};
+use crate::check::{Violation, fences, links, proposals, recovering, sealed};
 use crate::world::time::Moment;
 use crate::world::{Hop, NodeIndex, World};
 
@@ -79,11 +79,7 @@ impl World {
                 let Voted { partition, n, vote: Vote::Promise(snapshot) } = &**voted else {
                     return;
                 };
-                // A vote may leave its node after the next switch.
-                let switch = self.last_switch();
-                if self.replica(node, *partition).is_none()
-                    || self.rings.switch_before(message.epoch) != switch
-                {
+                if !self.still_votes(node, *partition, message.epoch) {
                     return;
                 }
                 let on_disk = self
@@ -96,7 +92,7 @@ impl World {
                 } else {
                     Moment::default()
                 };
-                self.proposed.entry(switch).or_default().check_promise(
+                self.proposed.entry(self.last_switch()).or_default().check_promise(
                     (node, blank_at),
                     (*partition, *n),
                     snapshot,
@@ -106,6 +102,29 @@ impl World {
             _ => return,
         };
         self.judge(verdict);
+    }
+
+    /// Checks a message that `node` sends against the checks of changes that it has answered.
+    pub(super) fn look_at_fence(&mut self, node: NodeIndex, to: Seat, message: &Message) {
+        let Some(life) = &mut self.nodes[node.at()].life else {
+            return;
+        };
+        let verdict = life.fences.send(node, to, message).and_then(|checked| match checked {
+            Some((partition, fence))
+                if self.keeps_records() && self.still_votes(node, partition, message.epoch) =>
+            {
+                let kept = self.persisted_heritage(node, self.partitions().start(partition));
+                fences::check_kept(node, fence, kept.provenance.checked_fence)
+            }
+            Some(_) | None => Ok(()),
+        });
+        self.judge(verdict);
+    }
+
+    /// Whether `node` has the replica that voted under `epoch`. A vote may leave its node after the next switch.
+    fn still_votes(&self, node: NodeIndex, partition: PartitionId, epoch: Epoch) -> bool {
+        self.replica(node, partition).is_some()
+            && self.rings.switch_before(epoch) == self.last_switch()
     }
 
     /// The undecided slots that a page brings, in each partition where `node` has not applied them.

@@ -142,6 +142,7 @@ pub const BUGS: &[Bug] = &[
         "a change jumps over a plain write that it has not read",
         CHANGE,
     ),
+    bug("checked-fence-is-not-kept", "a check is answered before its fence is on disk", CHANGE),
     bug(
         "receipts-are-not-reported",
         "a new proposer does not learn which commands have run",

@@ -171,6 +171,10 @@ impl Proposer {
         left_over.into_iter().rev().for_each(|waiting| self.queue.push_front(waiting));
         let is_unwritten = |it: &&Entry| writes.binary_search_by(|w| w.key.cmp(&it.key)).is_err();
         self.bases = check.bases.iter().filter(is_unwritten).cloned().collect();
+        // An earlier check has not shut out the plain writes below a higher fence.
+        if std::mem::replace(&mut self.checked_fence, check.fence) < check.fence {
+            self.checked.clear();
+        }
         check.reads.retain(|(key, _)| !self.checked.contains(key));
         let expired = self.taken.iter().map(|taken| taken.expired).max().unwrap_or(Wall(0));
         let relies_on_clock =

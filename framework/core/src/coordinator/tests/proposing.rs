@@ -5,10 +5,11 @@ use std::collections::VecDeque;
 use super::*;
 use crate::actor::Wall;
 use crate::change::{
-    Ballot, Batch, Command, Computed, Ran, Receipt, Slot, Snapshot, Step, Task, TaskResult, Ticket,
-    Vote, Voted,
+    Ballot, Batch, Check, Checked, Command, Computed, Ran, Receipt, Slot, Snapshot, Step, Task,
+    TaskResult, Ticket, Vote, Voted,
 };
 use crate::coordinator::proposers::{In, Out, Outcome, Waiting};
+use crate::replica::Watermark;
 
 #[test]
 fn a_proposer_wakes_by_itself_to_ask_silent_acceptors_again() {
@@ -34,6 +35,8 @@ enum Asked<'a> {
     Compute,
     Prepare,
     /// With whether it goes to the local acceptor.
+    Check(&'a Check, bool),
+    /// With whether it goes to the local acceptor.
     Propose(Slot, &'a Arc<Batch>, bool),
     Ended(u64, Outcome),
 }
@@ -58,7 +61,7 @@ impl Asked<'_> {
             Self::Compute => computed(Computed { results: vec![ran(0, 0)], ..Computed::default() }),
             Self::Prepare => Given::Vote(Vote::Promise(Snapshot::default())),
             Self::Propose(..) => Given::Applied,
-            Self::Ended(..) => Given::Nothing,
+            Self::Check(..) | Self::Ended(..) => Given::Nothing,
         }
     }
 }
@@ -121,7 +124,8 @@ fn drive_in(
                         Step::Propose { slot, batch, .. } => {
                             (id, to, others(Asked::Propose(*slot, batch, to == own)))
                         }
-                        Step::Check(_) | Step::Decide(_) => continue,
+                        Step::Check(check) => (id, to, others(Asked::Check(check, to == own))),
+                        Step::Decide(_) => continue,
                     }
                 }
                 Out::Ended { id, outcome, .. } => (id, own, others(Asked::Ended(id.0, outcome))),
@@ -214,7 +218,7 @@ fn long_replies(is_own_batch: bool) -> Vec<Option<u8>> {
             held.slot.ballot = if is_own_batch { slot.ballot } else { rival };
             Given::Vote(Vote::Outbid(rival))
         }
-        Asked::Propose(..) => Given::Applied,
+        Asked::Check(..) | Asked::Propose(..) => asked.granted(),
         Asked::Ended(number, Outcome::Outbid) => Given::Command(number),
         Asked::Ended(_, outcome) => {
             replies.push(if let Outcome::Replied(reply) = outcome { Some(reply[0]) } else { None });
@@ -337,4 +341,32 @@ fn after_a_decided_command_the_next_rest_is_the_shortest() {
         _ => asked.granted(),
     });
     assert_eq!(decided, [false, true, false, true]);
+}
+
+/// The fences of the checks for a command that runs twice, under the `fences`, and reads the same key.
+fn checks(fences: [u64; 2]) -> Vec<u64> {
+    let (mut fences, mut checked, found) = (fences.into_iter(), Vec::new(), entry("a", 1, 5));
+    drive(&[1], |asked| match asked {
+        Asked::Compute => {
+            let fence = Watermark { stamp: Stamp(fences.next().unwrap()), ..Watermark::NONE };
+            let reads = vec![(found.key.clone(), found.record.freshness)];
+            let check = Check { reads, fence, ..Check::default() };
+            computed(Computed { results: vec![ran(0, 0)], check, ..Computed::default() })
+        }
+        Asked::Check(check, is_own) => {
+            checked.extend(is_own.then_some(check.fence.stamp.0));
+            let newer = Vec::from_iter((fences.len() > 0).then(|| found.clone()));
+            Given::Vote(Vote::Checked(Checked { newer, has_more: false, wall: Wall(0) }))
+        }
+        _ => asked.granted(),
+    });
+    checked
+}
+
+#[test]
+fn a_key_is_checked_again_only_under_a_higher_fence() {
+    assert_eq!(checks([10, 10]), [10]);
+    assert_eq!(checks([10, 0]), [10]);
+    assert_eq!(checks([10, 20]), [10, 20]);
+    assert_eq!(checks([0, 10]), [0, 10]);
 }

@@ -148,13 +148,29 @@ fn superseded_by(newer: Version) -> World {
 }
 
 #[test]
+fn a_second_attempt_below_the_fence_of_a_check_is_not_acknowledged() {
+    let mut world = superseded_by(version(1 << 60));
+    world.learn(Ring::clone(&world.ring).finalized().into());
+    let (_, second) = world.led.unwrap();
+    world.has_led(vec![entry("k", 1, second.stamp.0)]);
+    assert!(matches!(world.last_to(2).1, Request::Apply { is_write: true, .. }));
+    for owner in [1, 2] {
+        world.answer(owner, Response::Superseded { by: version(1 << 61) });
+    }
+    assert!(matches!(world.reply(), Some(Err(failure)) if failure.may_have_happened()));
+}
+
+#[test]
 fn a_write_that_met_something_newer_is_stamped_past_it() {
     let newer = version(1 << 60);
     let mut world = superseded_by(newer);
     let (_, second) = world.led.unwrap();
     assert!(world.stamp_to(0) < newer && newer < second);
     world.has_led(vec![entry("k", 1, second.stamp.0)]);
-    assert!(matches!(world.last_to(2).1, Request::Apply { as_primary: false, .. }));
+    assert!(matches!(
+        world.last_to(2).1,
+        Request::Apply { as_primary: false, is_write: false, .. }
+    ));
     assert_eq!(world.reply(), None);
     world.answer(2, Response::Applied);
     assert_eq!(world.reply(), Some(&Ok(Some(1))));

@@ -1,5 +1,6 @@
 //! Checkpoints, and what a new generation makes of them.
 
+mod checks;
 mod collections;
 mod former;
 mod interleaved;

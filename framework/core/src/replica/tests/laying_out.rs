@@ -265,7 +265,8 @@ fn whoever_may_be_the_primary_of_so_many_owners_writes_as_primary() {
     world.learn(&ring);
     world.learn(&deposed);
     let mut is_taken = |from: Seat| {
-        let request = Request::Apply { partition: P, records: Vec::new(), as_primary: true };
+        let request =
+            Request::Apply { partition: P, records: Vec::new(), as_primary: true, is_write: false };
         let (from, epoch) = (Origin::Peer(from), Epoch(2));
         let said = world.tell(In::Request { from, id: ID, epoch, request });
         matches!(said[..], [Out::Answer { response: Response::Applied, .. }])

@@ -53,7 +53,8 @@ fn a_stamp_that_nobody_could_get_past_is_refused() {
 fn records_of_a_deposed_primary_are_refused() {
     let mut world = World::of(1, false);
     let records = vec![entry("k", 1, 10)];
-    let apply = Request::Apply { partition: PartitionId(0), records, as_primary: true };
+    let apply =
+        Request::Apply { partition: PartitionId(0), records, as_primary: true, is_write: false };
     assert_eq!(world.asked_by(2, apply.clone()), refused(Refusal::NotPrimary));
     assert_eq!(world.read("k"), None);
     assert_eq!(world.asked_by(0, apply), Response::Applied);

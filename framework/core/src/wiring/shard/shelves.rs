@@ -23,7 +23,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::{Buf, BufMut, Bytes};
 
 use crate::app::Apps;
-use crate::change::Registers;
 use crate::id::{Epoch, NodeId, PartitionId};
 use crate::key::Partitions;
 use crate::record::{Freshness, Record};
@@ -66,10 +65,10 @@ impl ShelfKey {
         key.len() == KEY_BYTES
     }
 
-    /// The registers in the value of an estate.
+    /// The replica's state in the value of an estate.
     #[must_use]
-    pub fn registers(&self, value: &[u8]) -> Option<Registers> {
-        Some(Estate::decode(&self.key, value)?.heritage.registers)
+    pub fn heritage(&self, value: &[u8]) -> Option<Heritage> {
+        Some(Estate::decode(&self.key, value)?.heritage)
     }
 
     fn under(partitioning: Partitioning, partitions: Partitions, partition: PartitionId) -> Self {

@@ -28,7 +28,12 @@ fn record(key: &str, stamp: u64, value: Option<u64>) -> Entry {
 fn give(cluster: &mut Cluster, nodes: &[&str], records: &[Entry]) {
     for node in nodes {
         let partition = PartitionId(0);
-        let request = Request::Apply { partition, records: records.to_vec(), as_primary: false };
+        let request = Request::Apply {
+            partition,
+            records: records.to_vec(),
+            as_primary: false,
+            is_write: false,
+        };
         let body = Body::Request { id: RequestId(1), request };
         let message = Message { epoch: cluster.ring.layout_epoch(partition), body };
         cluster.tell(seat(node), 0, ShardIn::Peer { from: seat("a"), message });

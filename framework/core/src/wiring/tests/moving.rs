@@ -348,7 +348,12 @@ fn to_move_a_partition_takes_hardly_more_bytes_than_its_records_have() {
     for node in NODES {
         for (id, page) in (0..).zip(records.chunks(500)) {
             let partition = PartitionId(0);
-            let apply = Request::Apply { partition, records: page.to_vec(), as_primary: false };
+            let apply = Request::Apply {
+                partition,
+                records: page.to_vec(),
+                as_primary: false,
+                is_write: false,
+            };
             cluster.tell_peer(packet("x", node, request(RequestId(id), apply)));
         }
     }

@@ -11,7 +11,15 @@ impl World {
         marks: Watermarks,
         is_recovering: bool,
     ) -> Vec<Out> {
-        let marks = Some(PageMarks { marks, is_same: false, registers: Vec::new() }.into());
+        let marks = Some(
+            PageMarks {
+                marks,
+                is_same: false,
+                registers: Vec::new(),
+                checked_fence: Watermark::NONE,
+            }
+            .into(),
+        );
         let source = PageSource { is_recovering, marks, ..PageSource::default() };
         self.tell(In::Merge { id: ID, records, source })
     }
@@ -235,7 +243,12 @@ fn an_heir_that_has_removed_tombstones_in_a_recovery_takes_no_deleted_key_back()
     later.delete_a();
     later.roll_back(3);
     // One page of an owner that has collected, which is then lost.
-    let marks = PageMarks { marks: collected(40), is_same: true, registers: Vec::new() };
+    let marks = PageMarks {
+        marks: collected(40),
+        is_same: true,
+        registers: Vec::new(),
+        checked_fence: Watermark::NONE,
+    };
     let source = PageSource { marks: Some(marks.into()), ..PageSource::default() };
     later.tell(In::Merge { id: ID, records: Vec::new(), source });
     stale.renew(&[]);

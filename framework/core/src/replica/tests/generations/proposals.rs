@@ -439,3 +439,11 @@ fn a_batch_that_outlives_a_recovery_reaches_the_owner_that_misses_its_decision()
         }
     }
 }
+
+#[test]
+fn a_check_has_no_fence_unless_a_change_is_written_there() {
+    let mut world = World::agreed();
+    world.hear_of_a_fence();
+    world.apply(vec![entry("new", 1, 55)]);
+    assert_eq!(world.compute().check.fence, Watermark::NONE);
+}
