@@ -8,7 +8,8 @@ use std::{fs, io};
 
 use peer_ring_core::key::Partitions;
 use peer_ring_core::record::RecordRef;
-use peer_ring_core::replica::{Heritage, Watermark, Watermarks};
+use peer_ring_core::replica::{Heritage, Provenance, Watermark, Watermarks};
+use peer_ring_core::wiring::ShelfKey;
 use peer_ring_storage::Database;
 use peer_ring_testkit::redis::inline::Redis;
 use peer_ring_testkit::{PATIENCE, until};
@@ -285,23 +286,39 @@ fn what_earlier_releases_stored_opens_whole() {
     }
 }
 
+/// How many replicas of the golden directory `release` have a provenance that `counts`, before and after its merge of
+/// partitions.
+fn replicas_in(release: &str, counts: impl Fn(Provenance) -> bool) -> [usize; 2] {
+    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(release);
+    let (folder, partitions, mut count) =
+        (tempfile::tempdir().unwrap(), Partitions::default(), [0; 2]);
+    copy(&golden.join("records"), folder.path()).unwrap();
+    let database = Database::open(folder.path(), partitions).unwrap();
+    for shelf in partitions.iter() {
+        let note = |key: &[u8], record: RecordRef<'_>| {
+            let heritage = record.value.and_then(|value| match key {
+                Watermarks::KEY => Heritage::decode(value),
+                _ if ShelfKey::is_of_estate(key) => {
+                    ShelfKey { shelf, key: key.to_vec().into() }.heritage(value)
+                }
+                _ => None,
+            });
+            count[usize::from(key != Watermarks::KEY)] +=
+                usize::from(heritage.is_some_and(|it| counts(it.provenance)));
+        };
+        database.read(shelf, note).unwrap();
+    }
+    count
+}
+
 #[test]
 fn the_deletes_that_a_checkpoint_has_noted_are_read() {
-    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/11b985a/records");
-    let (folder, partitions, mut count) = (tempfile::tempdir().unwrap(), Partitions::default(), 0);
-    copy(&golden, folder.path()).unwrap();
-    let database = Database::open(folder.path(), partitions).unwrap();
-    for partition in partitions.iter() {
-        let note = |key: &[u8], record: RecordRef<'_>| {
-            let heritage =
-                record.value.filter(|_| key == Watermarks::KEY).and_then(Heritage::decode);
-            count += usize::from(
-                heritage.is_some_and(|it| it.provenance.deleted_below > Watermark::NONE),
-            );
-        };
-        database.read(partition, note).unwrap();
-    }
-    assert_eq!(count, 1);
+    assert_eq!(replicas_in("11b985a", |it| it.deleted_below > Watermark::NONE), [1, 1]);
+}
+
+#[test]
+fn the_fence_of_a_check_is_read_after_a_merge_of_partitions() {
+    assert_eq!(replicas_in("f70d366", |it| it.checked_fence > Watermark::NONE), [1, 1]);
 }
 
 #[test]
