@@ -34,7 +34,8 @@ use crate::rare::{Mark, reached};
 use crate::replica::Watermark;
 use crate::ring::Ring;
 use crate::view::Health;
-use batch::{Checking, LongReplies, Taken};
+pub(super) use batch::LongReplies;
+use batch::{Checking, Taken};
 use rivalry::Rivalry;
 use round::Round;
 
@@ -109,8 +110,13 @@ enum Phase {
 }
 
 impl Proposer {
-    /// The proposer on `seat`, which must be one of the register's owners.
-    pub fn new(seat: Seat, register @ (partition, n): RegisterId, ring: &Ring) -> Self {
+    /// The proposer on `seat`, which must be one of the register's owners. The `long_replies` are from an earlier layout.
+    pub fn new(
+        seat: Seat,
+        register @ (partition, n): RegisterId,
+        ring: &Ring,
+        long_replies: Option<LongReplies>,
+    ) -> Self {
         let mut replicas = SmallVec::new();
         let then = Some((ring.next_register(n), Need::Majority));
         let quorums = replicas_of(ring, partition, (n, Need::Majority), then, &mut replicas);
@@ -131,8 +137,13 @@ impl Proposer {
             has_failed: true,
             round: None,
             rivalry: Rivalry::default(),
-            long_replies: None,
+            long_replies,
         }
+    }
+
+    /// What the proposer of the next layout needs to answer the commands of the last batch.
+    pub fn into_long_replies(self) -> Option<LongReplies> {
+        self.long_replies
     }
 
     /// Whether its layout is that of `ring`.

@@ -8,7 +8,7 @@ use smallvec::SmallVec;
 use crate::actor::{Actor, Instant, Now, Outbox, earliest};
 use crate::change::{Batch, Command, Task, TaskResult, Ticket};
 use crate::coordinator::latency::Patience;
-use crate::coordinator::proposer::{Context, Proposer};
+use crate::coordinator::proposer::{Context, LongReplies, Proposer};
 use crate::id::{ActorId, NodeId, PartitionId, RequestId, RequestIds, Seat};
 use crate::peer::{Entry, Refusal, Request, Response};
 use crate::quorum::{Replicas, Tally};
@@ -25,6 +25,8 @@ pub(super) struct Proposers {
     pub patience: Patience,
     ids: RequestIds,
     proposers: AHashMap<RegisterId, Proposer>,
+    /// What the proposers of earlier layouts have left to the next one of their register.
+    long_replies: AHashMap<RegisterId, LongReplies>,
     /// The register of each open round.
     rounds: AHashMap<RequestId, RegisterId>,
     /// No round is due before this.
@@ -124,6 +126,7 @@ impl Proposers {
             // Far from the ids that the coordinator draws.
             ids: RequestIds::new(actor, NodeId(node.0 ^ 1 << 61)),
             proposers: AHashMap::with_hasher(hasher()),
+            long_replies: AHashMap::with_hasher(hasher()),
             rounds: AHashMap::with_hasher(hasher()),
             due_at: None,
         }
@@ -206,7 +209,10 @@ impl Proposers {
                 }
             });
         }
-        self.proposers.retain(|_, proposer| proposer.is_of(&ring));
+        for (register, proposer) in self.proposers.extract_if(|_, it| !it.is_of(&ring)) {
+            self.long_replies.extend(proposer.into_long_replies().map(|it| (register, it)));
+        }
+        self.long_replies.retain(|_, it| !it.are_overdue(now.tick));
     }
 }
 
@@ -219,7 +225,9 @@ impl Actor for Proposers {
             In::View(view) => self.see(now, view, out),
             In::Submit(register, waiting) => {
                 let ring = self.view.ring.as_ref().expect("a command is routed under a ring");
-                let new = || Proposer::new(self.seat, register, ring);
+                let new = || {
+                    Proposer::new(self.seat, register, ring, self.long_replies.remove(&register))
+                };
                 self.proposers.entry(register).or_insert_with(new);
                 self.with(now, register, out, |proposer, _| proposer.enqueue(waiting));
             }

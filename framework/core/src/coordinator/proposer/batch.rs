@@ -27,14 +27,14 @@ pub(super) struct Taken {
 
 /// The replies of a proposed batch that are too long for its receipts. A primary that was outbid unawares usually finishes
 /// that batch itself, under its next ballot.
-pub(super) struct LongReplies {
+pub(in crate::coordinator) struct LongReplies {
     pub slot: Slot,
     /// Each with the deadline of its command.
     replies: Vec<(Ticket, Bytes, Instant)>,
 }
 
 impl LongReplies {
-    pub fn of(slot: Slot, taken: &[Taken]) -> Self {
+    pub(super) fn of(slot: Slot, taken: &[Taken]) -> Self {
         let long = taken.iter().filter(|it| !Receipt::has_room_for(&it.reply));
         let reply = |it: &Taken| Some((it.ticket()?, it.reply.clone(), it.waiting.deadline));
         Self { slot, replies: long.filter_map(reply).collect() }
@@ -44,7 +44,7 @@ impl LongReplies {
         self.replies.iter().find(|it| it.0 == ticket).map(|it| it.1.clone())
     }
 
-    fn are_overdue(&self, now: Instant) -> bool {
+    pub fn are_overdue(&self, now: Instant) -> bool {
         self.replies.iter().all(|(.., deadline)| *deadline <= now)
     }
 }

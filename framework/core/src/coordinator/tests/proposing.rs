@@ -49,6 +49,7 @@ enum Given {
     /// The request reaches no other owner.
     Undelivered,
     Command(u64),
+    View(View),
     CommandAfter(Duration, u64),
     Nothing,
 }
@@ -138,6 +139,7 @@ fn drive_in(
                 Given::Applied => answer(Response::Applied),
                 Given::Undelivered if from != own => In::Undelivered { to: from, id },
                 Given::Command(number) => submit(number),
+                Given::View(view) => In::View(view),
                 Given::CommandAfter(pause, number) => {
                     now.tick = now.tick + pause;
                     submit(number)
@@ -200,8 +202,8 @@ fn a_doubt_ends_with_its_batch() {
 }
 
 /// The first bytes of the replies to two commands with long replies, which are sent again after their batch was outbid.
-/// The acceptors then report that batch, or a rival's batch of the same commands.
-fn long_replies(is_own_batch: bool) -> Vec<Option<u8>> {
+/// The acceptors then report that batch, or a rival's batch of the same commands. With `next`, a new layout ends the ballot.
+fn long_replies(is_own_batch: bool, next: Option<&View>) -> Vec<Option<u8>> {
     let (mut replies, mut held) = (Vec::new(), Snapshot::default());
     drive(&[1, 2], |asked| match asked {
         Asked::Volunteer => Given::Task(Ok(TaskResult::Fit(held.slot.ballot))),
@@ -216,7 +218,7 @@ fn long_replies(is_own_batch: bool) -> Vec<Option<u8>> {
             let rival = Ballot(slot.ballot.0 + 1);
             (held.slot, held.undecided) = (slot, Some(Arc::clone(batch)));
             held.slot.ballot = if is_own_batch { slot.ballot } else { rival };
-            Given::Vote(Vote::Outbid(rival))
+            next.cloned().map_or(Given::Vote(Vote::Outbid(rival)), Given::View)
         }
         Asked::Check(..) | Asked::Propose(..) => asked.granted(),
         Asked::Ended(number, Outcome::Outbid) => Given::Command(number),
@@ -230,12 +232,21 @@ fn long_replies(is_own_batch: bool) -> Vec<Option<u8>> {
 
 #[test]
 fn a_proposer_that_finishes_its_own_batch_gives_each_command_its_long_reply() {
-    assert_eq!(long_replies(true), [Some(1), Some(2)]);
+    assert_eq!(long_replies(true, None), [Some(1), Some(2)]);
 }
 
 #[test]
 fn a_long_reply_is_not_given_for_a_command_that_a_rival_has_run() {
-    assert_eq!(long_replies(false), [None, None]);
+    assert_eq!(long_replies(false, None), [None, None]);
+}
+
+#[test]
+fn long_replies_outlive_their_layout() {
+    let mut world = World::primary();
+    world.begin_without(2);
+    let next = Some(&world.coordinator.view);
+    assert_eq!(long_replies(true, next), [Some(1), Some(2)]);
+    assert_eq!(long_replies(false, next), [None, None]);
 }
 
 /// The slots that a proposer proposes and the ends of its commands, in words, if `others` differ from a healthy cluster.
