@@ -193,6 +193,7 @@ impl Coordinator {
     ) {
         let as_primary = op.plan.kind == Kind::Primary && op.change.is_none();
         let is_write = matches!(op.plan.kind, Kind::Write | Kind::Clocked)
+            && op.change.is_none()
             && !op.is_sloppy
             && self.view.ring.as_ref().is_some_and(|ring| ring.is_finalized());
         for seat in op.replicas.iter().filter(|seat| Some(**seat) != but) {
