@@ -10,7 +10,7 @@ impl World {
         self
     }
 
-    fn is_sent_led_write(&mut self, record: Entry) -> Response {
+    fn apply_led_write(&mut self, record: Entry) -> Response {
         let (partition, records) = (PartitionId(0), vec![record]);
         self.asked(Request::Apply { partition, records, as_primary: false, is_write: true })
     }
@@ -32,7 +32,7 @@ fn the_highest_fence_of_its_checks_outlives_a_restart() {
 }
 
 #[test]
-fn a_write_does_not_count_because_a_repair_has_brought_it() {
+fn a_write_below_the_fence_does_not_count_even_if_a_repair_has_brought_it() {
     let mut world = World::agreed().checked(50);
     assert_eq!(world.apply(vec![entry("new", 1, 50)]), Response::Applied);
     world.assert_fenced_at(50);
@@ -41,16 +41,16 @@ fn a_write_does_not_count_because_a_repair_has_brought_it() {
 #[test]
 fn a_led_write_below_the_fence_does_not_count() {
     let mut world = World::agreed().checked(50);
-    let answer = world.is_sent_led_write(entry("new", 1, 50));
+    let answer = world.apply_led_write(entry("new", 1, 50));
     assert_eq!(answer, Response::Superseded { by: past(50).version() });
-    assert_eq!(world.is_sent_led_write(entry("new", 1, 51)), Response::Applied);
+    assert_eq!(world.apply_led_write(entry("new", 1, 51)), Response::Applied);
 }
 
 #[test]
 fn a_led_touch_of_an_old_value_counts() {
     let mut touched = entry("a", 1, 10);
     touched.record.freshness.touched = Stamp(60);
-    assert_eq!(World::agreed().checked(50).is_sent_led_write(touched), Response::Applied);
+    assert_eq!(World::agreed().checked(50).apply_led_write(touched), Response::Applied);
 }
 
 #[test]
