@@ -74,7 +74,7 @@ pub(super) struct Proposer {
     has_failed: bool,
     round: Option<Round>,
     rivalry: Rivalry,
-    /// The long replies of the batch that was in flight when it gave up its ballot.
+    /// The long replies that its last ballot has not delivered.
     long_replies: Option<LongReplies>,
 }
 
@@ -93,7 +93,7 @@ struct Term {
     is_in_doubt: bool,
     /// Their batch, until an empty one has shown that the ballot still holds ([rule 14](crate::change)).
     held_back: Option<Arc<Batch>>,
-    /// The long replies of its first batch, if this node had proposed that before.
+    /// The long replies of earlier ballots, if its first batch follows their last slot.
     long_replies: Option<LongReplies>,
 }
 
@@ -141,8 +141,9 @@ impl Proposer {
         }
     }
 
-    /// What the proposer of the next layout needs to answer the commands of the last batch.
-    pub fn into_long_replies(self) -> Option<LongReplies> {
+    /// What the proposer of the next layout needs to answer the commands that are sent again.
+    pub fn into_long_replies(mut self, now: Instant) -> Option<LongReplies> {
+        self.end_term(now);
         self.long_replies
     }
 
@@ -223,7 +224,7 @@ impl Proposer {
             Ok(TaskResult::Computed(computed)) => self.computed(computed, cx),
             // Its ballot was outbid between two batches. It takes a new one: sent back, the commands would wait for the primary again.
             Err(Refusal::NotPrimary) if has_started => {
-                self.term = None;
+                self.end_term(cx.now.tick);
                 self.taken.drain(..).rev().for_each(|it| self.queue.push_front(it.waiting));
             }
             // A read from disk has failed. It keeps the ballot and proposes its second slot, for which the other owners wait.
@@ -284,17 +285,20 @@ impl Proposer {
 
     /// Gives up the ballot, and ends all commands with `outcome`.
     pub fn resign(&mut self, outcome: &Outcome, cx: &mut Context<'_>) {
-        if let Some(Round { phase: Phase::Propose(slot, _), .. }) = self.round
-            && !self.taken.is_empty()
-        {
-            let is_proposed = self.term().held_back.is_none();
-            self.long_replies = is_proposed.then(|| LongReplies::of(slot, &self.taken));
-        }
+        self.end_term(cx.now.tick);
         if let Outcome::Outbid = outcome {
             self.rivalry.lose(cx.now.tick);
         }
         self.end_all(outcome, cx);
-        (self.term, self.round) = (None, None);
+        self.round = None;
+    }
+
+    /// Gives up the ballot, and keeps the long replies for the next one.
+    fn end_term(&mut self, now: Instant) {
+        let Some(term) = self.term.take() else { return };
+        let is_proposing = matches!(self.round, Some(Round { phase: Phase::Propose(..), .. }));
+        let proposed = if is_proposing && term.held_back.is_none() { &self.taken[..] } else { &[] };
+        self.long_replies = LongReplies::of(term.slot, term.long_replies, proposed, now);
     }
 
     /// Resigns because the local replica refuses. Its table would fall behind the decisions.

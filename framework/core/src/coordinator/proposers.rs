@@ -210,7 +210,7 @@ impl Proposers {
             });
         }
         for (register, proposer) in self.proposers.extract_if(|_, it| !it.is_of(&ring)) {
-            self.long_replies.extend(proposer.into_long_replies().map(|it| (register, it)));
+            self.long_replies.extend(proposer.into_long_replies(now.tick).map(|it| (register, it)));
         }
         self.long_replies.retain(|_, it| !it.are_overdue(now.tick));
     }

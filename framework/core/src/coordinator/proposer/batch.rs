@@ -25,19 +25,28 @@ pub(super) struct Taken {
     expired: Wall,
 }
 
-/// The replies of a proposed batch that are too long for its receipts. A primary that was outbid unawares usually finishes
-/// that batch itself, under its next ballot.
+/// The replies of proposed batches that are too long for their receipts. A primary that was outbid unawares usually finishes
+/// its batch itself, under its next ballot.
 pub(in crate::coordinator) struct LongReplies {
+    /// The replies hold if the next ballot finds this slot as the highest: it finishes that batch, and those before are decided.
     pub slot: Slot,
     /// Each with the deadline of its command.
     replies: Vec<(Ticket, Bytes, Instant)>,
 }
 
 impl LongReplies {
-    pub(super) fn of(slot: Slot, taken: &[Taken]) -> Self {
-        let long = taken.iter().filter(|it| !Receipt::has_room_for(&it.reply));
+    /// Those of the commands `proposed` in `slot`, and the `earlier` ones, as far as anybody waits for them.
+    pub(super) fn of(
+        slot: Slot,
+        earlier: Option<Self>,
+        proposed: &[Taken],
+        now: Instant,
+    ) -> Option<Self> {
+        let long = proposed.iter().filter(|it| !Receipt::has_room_for(&it.reply));
         let reply = |it: &Taken| Some((it.ticket()?, it.reply.clone(), it.waiting.deadline));
-        Self { slot, replies: long.filter_map(reply).collect() }
+        let all = earlier.into_iter().flat_map(|it| it.replies).chain(long.filter_map(reply));
+        let replies: Vec<_> = all.filter(|(.., deadline)| *deadline > now).collect();
+        (!replies.is_empty()).then_some(Self { slot, replies })
     }
 
     fn get(&self, ticket: Ticket) -> Option<Bytes> {

@@ -202,9 +202,10 @@ fn a_doubt_ends_with_its_batch() {
 }
 
 /// The first bytes of the replies to two commands with long replies, which are sent again after their batch was outbid.
-/// The acceptors then report that batch, or a rival's batch of the same commands. With `next`, a new layout ends the ballot.
-fn long_replies(is_own_batch: bool, next: Option<&View>) -> Vec<Option<u8>> {
-    let (mut replies, mut held) = (Vec::new(), Snapshot::default());
+/// For each of `are_own`, a ballot ends that way, and the acceptors report its batch or a rival's batch of the same commands.
+/// With `next`, a new layout ends the ballot.
+fn long_replies(are_own: &[bool], next: Option<&View>) -> Vec<Option<u8>> {
+    let (mut replies, mut held, mut are_own) = (Vec::new(), Snapshot::default(), are_own.iter());
     drive(&[1, 2], |asked| match asked {
         Asked::Volunteer => Given::Task(Ok(TaskResult::Fit(held.slot.ballot))),
         Asked::Compute => computed(Computed {
@@ -213,8 +214,11 @@ fn long_replies(is_own_batch: bool, next: Option<&View>) -> Vec<Option<u8>> {
         }),
         Asked::Prepare => Given::Vote(Vote::Promise(held.clone())),
         Asked::Propose(slot, batch, _)
-            if held.undecided.is_none() && !batch.receipts.is_empty() =>
+            if are_own.len() > 0
+                && slot.ballot > held.slot.ballot
+                && !batch.receipts.is_empty() =>
         {
+            let is_own_batch = are_own.next() == Some(&true);
             let rival = Ballot(slot.ballot.0 + 1);
             (held.slot, held.undecided) = (slot, Some(Arc::clone(batch)));
             held.slot.ballot = if is_own_batch { slot.ballot } else { rival };
@@ -232,12 +236,19 @@ fn long_replies(is_own_batch: bool, next: Option<&View>) -> Vec<Option<u8>> {
 
 #[test]
 fn a_proposer_that_finishes_its_own_batch_gives_each_command_its_long_reply() {
-    assert_eq!(long_replies(true, None), [Some(1), Some(2)]);
+    assert_eq!(long_replies(&[true], None), [Some(1), Some(2)]);
 }
 
 #[test]
 fn a_long_reply_is_not_given_for_a_command_that_a_rival_has_run() {
-    assert_eq!(long_replies(false, None), [None, None]);
+    assert_eq!(long_replies(&[false], None), [None, None]);
+}
+
+#[test]
+fn long_replies_outlive_a_ballot_that_ends_while_it_finishes_their_batch() {
+    assert_eq!(long_replies(&[true, true, true], None), [Some(1), Some(2)]);
+    assert_eq!(long_replies(&[true, false], None), [None, None]);
+    assert_eq!(long_replies(&[false, true], None), [None, None]);
 }
 
 #[test]
@@ -245,8 +256,8 @@ fn long_replies_outlive_their_layout() {
     let mut world = World::primary();
     world.begin_without(2);
     let next = Some(&world.coordinator.view);
-    assert_eq!(long_replies(true, next), [Some(1), Some(2)]);
-    assert_eq!(long_replies(false, next), [None, None]);
+    assert_eq!(long_replies(&[true], next), [Some(1), Some(2)]);
+    assert_eq!(long_replies(&[false], next), [None, None]);
 }
 
 /// The slots that a proposer proposes and the ends of its commands, in words, if `others` differ from a healthy cluster.
