@@ -1,4 +1,9 @@
+use std::collections::VecDeque;
+
 use super::*;
+use crate::actor::Wall;
+use crate::change::{Ballot, Computed, Ran, Snapshot, Step, Task, TaskResult, Vote, Voted};
+use crate::id::NamespaceId;
 
 fn add() -> Note {
     Note::Add("k".into(), 1)
@@ -186,4 +191,64 @@ fn with_the_primary_down_its_commands_fail_and_others_do_not() {
     assert_eq!(cluster.reply(caller), None);
     cluster.pass(Duration::from_secs(1));
     assert_eq!(cluster.reply(caller), Some(Err(Failure::PrimaryDown { partition: 0 })));
+}
+
+#[test]
+fn what_a_primary_or_an_owner_leads_is_not_sent_as_a_plain_write() {
+    for plan in [Plan::primary(3, 2), Plan::led(3, 2)] {
+        let mut world = World::primary();
+        world.learn(Ring::clone(&world.ring).finalized().into());
+        world.ask(plan, &add());
+        world.has_led(vec![entry("k", 1, 10)]);
+        assert!(matches!(world.last_to(1).1, Request::Apply { is_write: false, .. }), "{plan:?}");
+    }
+}
+
+/// Has a healthy cluster decide `ask` as a change. Returns the first request that is no part of that.
+fn request_after_decision(world: &mut World, ask: Ask) -> Request {
+    let mut inputs = VecDeque::from([In::Ask { caller: CallerId(1), ask }]);
+    let out = &mut Outbox::new();
+    loop {
+        world.coordinator.handle(world.now, inputs.pop_front().expect("a request follows"), out);
+        for output in out.drain() {
+            let (from, id, request) = match output {
+                Out::Task { id, task, .. } => {
+                    inputs.push_back(In::TaskDone { id, result: Ok(done(&task).into()) });
+                    continue;
+                }
+                Out::Local { id, request, .. } => (world.owner(0), id, request),
+                Out::Send { to, id, request } => (to, id, request),
+                _ => continue,
+            };
+            let Request::Change(change) = &request else { return request };
+            let (partition, n, vote) =
+                (change.partition, change.n, Vote::Promise(Snapshot::default()));
+            let response = match change.step {
+                Step::Prepare(_) => Response::Voted(Voted { partition, n, vote }.into()),
+                Step::Propose { .. } => Response::Applied,
+                Step::Check(_) | Step::Decide(_) => continue,
+            };
+            inputs.push_back(In::Answer { from, id, response });
+        }
+    }
+}
+
+fn done(task: &Task) -> TaskResult {
+    let results = vec![Ran::Done { reply: Bytes::new(), expired: Wall(0) }];
+    let computed = Computed { results, writes: vec![entry("k", 1, 10)], ..Computed::default() };
+    match task {
+        Task::Volunteer { .. } => TaskResult::Fit(Ballot::default()),
+        Task::Compute(_) => TaskResult::Computed(computed),
+    }
+}
+
+#[test]
+fn a_decided_change_is_not_sent_as_a_plain_write() {
+    let mut world = World::primary();
+    let agreed = Ring::clone(&world.ring).founded_with([sample::APP.to_owned()].into());
+    world.learn(agreed.finalized().into());
+    let namespace = Some(NamespaceId::of(sample::APP));
+    let ask = Ask { namespace, ..sample::ask(Plan::write(3, 3), &set("k", 1)) };
+    let request = request_after_decision(&mut world, ask);
+    assert!(matches!(request, Request::Apply { is_write: false, .. }), "{request:?}");
 }

@@ -50,6 +50,7 @@ enum Given {
     Undelivered,
     Command(u64),
     View(View),
+    CommandUnder(View, u64),
     CommandAfter(Duration, u64),
     Nothing,
 }
@@ -80,6 +81,7 @@ fn ticket(number: u64) -> Ticket {
 }
 
 /// Gives a proposer the `commands`, and runs it until it waits for nothing. Returns the time that has passed.
+/// The deadline of command 1 is 5 s away, and that of each further one a second later.
 fn drive(commands: &[u64], others: impl FnMut(Asked<'_>) -> Given) -> Duration {
     drive_in(&World::primary(), commands, others)
 }
@@ -96,8 +98,10 @@ fn drive_in(
     let (app, bytes) = (AppId::of(sample::APP), Bytes::new());
     let command = Command { app, bytes, is_mixed: false, is_plain: false };
     let submit = |number| {
-        let (change, deadline) =
-            (Some((ticket(number), command.clone())), world.now.tick + millis(5_000));
+        let (change, deadline) = (
+            Some((ticket(number), command.clone())),
+            world.now.tick + millis(4_000 + 1_000 * number),
+        );
         In::Submit(register, Waiting { id: RequestId(number), deadline, change })
     };
     let mut inputs = VecDeque::from([In::View(world.coordinator.view.clone())]);
@@ -133,19 +137,24 @@ fn drive_in(
                 _ => continue,
             };
             let answer = |response| In::Answer { from, id, response };
-            inputs.push_back(match given {
+            let input = match given {
                 Given::Task(result) => In::TaskDone { id, result: result.map(Box::new) },
                 Given::Vote(vote) => answer(Response::Voted(Voted { partition, n, vote }.into())),
                 Given::Applied => answer(Response::Applied),
                 Given::Undelivered if from != own => In::Undelivered { to: from, id },
                 Given::Command(number) => submit(number),
                 Given::View(view) => In::View(view),
+                Given::CommandUnder(view, number) => {
+                    inputs.extend([In::View(view), submit(number)]);
+                    continue;
+                }
                 Given::CommandAfter(pause, number) => {
                     now.tick = now.tick + pause;
                     submit(number)
                 }
                 Given::Undelivered | Given::Nothing => continue,
-            });
+            };
+            inputs.push_back(input);
         }
     }
 }
@@ -258,6 +267,122 @@ fn long_replies_outlive_their_layout() {
     let next = Some(&world.coordinator.view);
     assert_eq!(long_replies(&[true], next), [Some(1), Some(2)]);
     assert_eq!(long_replies(&[false], next), [None, None]);
+}
+
+/// The first byte of the reply to the second of two commands with long replies. Their batch is outbid, and is finished when
+/// the first command is sent again. The `others` send the second one again.
+fn second_long_reply(mut others: impl FnMut(&Asked<'_>) -> Option<Given>) -> Option<u8> {
+    let (mut second, mut held) = (None, Snapshot::default());
+    let mut usual = |asked: Asked<'_>| match asked {
+        Asked::Volunteer => Given::Task(Ok(TaskResult::Fit(held.slot.ballot))),
+        Asked::Prepare => Given::Vote(Vote::Promise(held.clone())),
+        Asked::Compute => computed(Computed {
+            results: vec![ran(1, 10_000), ran(2, 10_000)],
+            ..Computed::default()
+        }),
+        Asked::Propose(slot, batch, _) => {
+            (held.slot, held.undecided) = (slot, Some(Arc::clone(batch)));
+            if batch.receipts.len() == 2 && !slot.is_first() {
+                return Given::Vote(Vote::Outbid(slot.ballot));
+            }
+            held.decided.receipts.extend_from_slice(&batch.receipts);
+            Given::Applied
+        }
+        Asked::Ended(1, Outcome::Outbid) => Given::Command(1),
+        Asked::Ended(2, Outcome::Replied(reply)) => {
+            second = Some(reply[0]);
+            Given::Nothing
+        }
+        Asked::Check(..) | Asked::Ended(..) => Given::Nothing,
+    };
+    drive(&[1, 2], |asked| others(&asked).unwrap_or_else(|| usual(asked)));
+    second
+}
+
+#[test]
+fn a_long_reply_outlives_the_deadline_of_another() {
+    let reply = second_long_reply(|asked| {
+        let is_answered = matches!(asked, Asked::Ended(1, Outcome::Replied(_)));
+        is_answered.then_some(Given::CommandAfter(millis(5_500), 2))
+    });
+    assert_eq!(reply, Some(2));
+}
+
+#[test]
+fn long_replies_outlive_a_layout_that_ends_while_their_proposer_is_idle() {
+    let mut world = World::primary();
+    world.begin_without(2);
+    let reply = second_long_reply(|asked| match asked {
+        Asked::Ended(1, Outcome::Replied(_)) => Some(Given::Command(3)),
+        Asked::Ended(3, _) => Some(Given::CommandUnder(world.coordinator.view.clone(), 2)),
+        _ => None,
+    });
+    assert_eq!(reply, Some(2));
+}
+
+#[test]
+fn long_replies_outlive_a_ballot_that_is_outbid_between_two_batches() {
+    let mut computes = 0;
+    let reply = second_long_reply(|asked| match asked {
+        Asked::Ended(1, Outcome::Replied(_)) => Some(Given::Command(3)),
+        Asked::Compute => {
+            computes += 1;
+            (computes == 2).then_some(Given::Task(Err(Refusal::NotPrimary)))
+        }
+        Asked::Ended(3, _) => Some(Given::Command(2)),
+        _ => None,
+    });
+    assert_eq!(reply, Some(2));
+}
+
+/// Which of its two runs gives a command its long reply. The `first` is outbid before any acceptor has its batch. The batch
+/// of the second is outbid too, and then finished.
+fn answering_run(first: Computed) -> Option<u8> {
+    let (mut first, mut runs, mut answering, mut held) =
+        (Some(first), 0, None, Snapshot::default());
+    drive(&[1], |asked| match asked {
+        Asked::Volunteer => Given::Task(Ok(TaskResult::Fit(held.slot.ballot))),
+        Asked::Prepare => Given::Vote(Vote::Promise(held.clone())),
+        Asked::Compute => {
+            runs += 1;
+            computed(Computed {
+                results: vec![ran(runs, 10_000)],
+                ..first.take().unwrap_or_default()
+            })
+        }
+        Asked::Check(..) => Given::Vote(Vote::Outbid(held.slot.ballot)),
+        Asked::Propose(slot, batch, _) => {
+            if runs > 1 || batch.receipts.is_empty() {
+                (held.slot, held.undecided) = (slot, Some(Arc::clone(batch)));
+            }
+            let is_outbid = !slot.is_first() && answering.is_none();
+            if is_outbid { Given::Vote(Vote::Outbid(slot.ballot)) } else { Given::Applied }
+        }
+        Asked::Ended(_, Outcome::Outbid) => Given::Command(1),
+        Asked::Ended(_, Outcome::Replied(reply)) => {
+            answering = Some(reply[0]);
+            Given::Nothing
+        }
+        Asked::Ended(_, outcome) => panic!("{outcome:?}"),
+    });
+    answering
+}
+
+#[test]
+fn the_long_reply_of_a_batch_that_nobody_has_accepted_is_not_given() {
+    assert_eq!(answering_run(Computed::default()), Some(2));
+}
+
+#[test]
+fn the_long_reply_of_a_run_that_was_only_checked_is_not_given() {
+    let check = Check { reads: vec![(table_key_of("a"), freshness(5))], ..Check::default() };
+    assert_eq!(answering_run(Computed { check, ..Computed::default() }), Some(2));
+}
+
+#[test]
+fn the_long_reply_of_a_batch_that_was_held_back_is_not_given() {
+    let writes = vec![entry("a", 1, 10)];
+    assert_eq!(answering_run(Computed { writes, is_ahead: true, ..Computed::default() }), Some(2));
 }
 
 /// The slots that a proposer proposes and the ends of its commands, in words, if `others` differ from a healthy cluster.

@@ -161,6 +161,19 @@ fn a_second_attempt_below_the_fence_of_a_check_is_not_acknowledged() {
 }
 
 #[test]
+fn the_second_attempt_of_a_sloppy_write_ignores_the_fence_of_a_check() {
+    let mut world = World::primary();
+    let (seat, settings) = (world.owner(0), Settings::default());
+    world.coordinator =
+        Coordinator::new(seat, NodeId(7), ActorId::Shard(0), settings, sample::loose_apps());
+    world.learn(Ring::clone(&world.ring).finalized().into());
+    world.ask(Plan::write(3, 2), &set("k", 1));
+    (0..2).for_each(|owner| world.answer(owner, Response::Superseded { by: version(1 << 60) }));
+    world.has_led(vec![entry("k", 1, 10)]);
+    assert!(matches!(world.last_to(2).1, Request::Apply { is_write: false, .. }));
+}
+
+#[test]
 fn a_write_that_met_something_newer_is_stamped_past_it() {
     let newer = version(1 << 60);
     let mut world = superseded_by(newer);

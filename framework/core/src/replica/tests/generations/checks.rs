@@ -78,3 +78,42 @@ fn pages_have_no_such_fence_before_the_upgrade_is_finalized() {
     world.assert_fenced_at(50);
     assert_eq!(world.store.checked_fence_to_copy(), Watermark::NONE);
 }
+
+#[test]
+fn a_led_write_does_not_count_if_any_of_its_records_is_below_the_fence() {
+    let (partition, records) = (PartitionId(0), vec![entry("new", 1, 70), entry("other", 1, 50)]);
+    let request = Request::Apply { partition, records, as_primary: false, is_write: true };
+    let answer = World::agreed().checked(50).asked(request);
+    assert_eq!(answer, Response::Superseded { by: past(50).version() });
+}
+
+#[test]
+fn a_write_below_the_fence_still_learns_of_a_newer_record() {
+    let mut world = World::agreed().checked(50);
+    world.apply(vec![entry("new", 1, 70)]);
+    assert_eq!(world.run(&set("new", 2), Some(50)), Response::Superseded { by: version(70) });
+}
+
+#[test]
+fn a_recovering_owner_refuses_a_led_write_below_the_fence_as_it_does_any_other() {
+    let mut world = World::of(1, true);
+    world.store.raise_checked_fence(past(50));
+    assert_eq!(world.apply_led_write(entry("new", 1, 50)), refused(Refusal::Recovering));
+}
+
+#[test]
+fn a_source_without_registers_passes_the_fence_on() {
+    let (mut source, mut world) = (World::primary(), World::agreed());
+    source.tell(In::Ring(Ring::clone(&source.ring).finalized().into()));
+    source.store.raise_checked_fence(past(50));
+    world.copy_from(&mut source);
+    world.assert_fenced_at(50);
+}
+
+#[test]
+fn a_recovering_source_passes_the_fence_on() {
+    let (mut source, mut world) = (World::agreed().checked(50), World::agreed());
+    source.store.place.distrust();
+    world.copy_from(&mut source);
+    world.assert_fenced_at(50);
+}

@@ -142,6 +142,7 @@ fn a_target_that_counts_has_nothing_that_predates_a_merge() {
 fn a_former_owner_that_drops_its_records_forgets_what_they_were() {
     let mut world = World::agreed();
     world.store.checkpointer.provenance.deleted_below = past(20);
+    world.store.raise_checked_fence(past(20));
     let ring = world.ring.clone();
     let mut former = world.passed_on(3, 1, ring);
     assert!(former.store.provenance().had_registers);

@@ -6,11 +6,19 @@ use crate::change::{Command, Computed, Job, Task, TaskResult, Vote};
 impl World {
     /// Computes a mixed change that follows slot 1.
     fn compute(&mut self) -> Computed {
-        let (app, bytes) = (AppId::of(sample::APP), encode(&Note::Add("new".into(), 1)));
+        self.compute_on(&["new"])
+    }
+
+    /// The same with one command for each of `keys`.
+    fn compute_on(&mut self, keys: &[&str]) -> Computed {
+        let command = |key: &&str| {
+            let (app, bytes) = (AppId::of(sample::APP), encode(&Note::Add((*key).into(), 1)));
+            Command { app, bytes, is_mixed: true, is_plain: false }
+        };
         let job = Job {
             previous: slot(1),
             version: Version { epoch: self.since(), ..version(60) },
-            commands: vec![Command { app, bytes, is_mixed: true, is_plain: false }],
+            commands: keys.iter().map(command).collect(),
             newer: Vec::new(),
             is_after_failure: false,
         };
@@ -446,4 +454,11 @@ fn a_check_has_no_fence_unless_a_change_is_written_there() {
     world.hear_of_a_fence();
     world.apply(vec![entry("new", 1, 55)]);
     assert_eq!(world.compute().check.fence, Watermark::NONE);
+}
+
+#[test]
+fn a_check_has_the_fence_if_any_change_of_its_batch_is_written_there() {
+    let mut world = World::agreed();
+    let fence = world.hear_of_a_fence();
+    assert_eq!(world.compute_on(&["a", "new"]).check.fence, fence);
 }
