@@ -436,7 +436,7 @@ impl Proposer {
                 self.propose_nothing(cx);
             }
             Some(Phase::Check(_)) => {}
-            Some(_) | None => self.term = None,
+            Some(_) | None => self.end_term(cx.now.tick),
         }
     }
 

@@ -517,3 +517,19 @@ fn a_key_is_checked_again_only_under_a_higher_fence() {
     assert_eq!(checks([10, 20]), [10, 20]);
     assert_eq!(checks([0, 10]), [0, 10]);
 }
+
+#[test]
+fn long_replies_outlive_a_ballot_that_finds_no_quorum_for_their_batch() {
+    let mut is_cut_off = true;
+    let reply = second_long_reply(|asked| match asked {
+        Asked::Propose(slot, batch, false) if slot.is_first() && !batch.receipts.is_empty() => {
+            is_cut_off.then_some(Given::Undelivered)
+        }
+        Asked::Ended(1, Outcome::NoQuorum { .. }) => {
+            is_cut_off = false;
+            Some(Given::CommandAfter(millis(500), 2))
+        }
+        _ => None,
+    });
+    assert_eq!(reply, Some(2));
+}
