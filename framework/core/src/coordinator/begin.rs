@@ -59,6 +59,7 @@ impl Coordinator {
             is_sloppy,
             is_clocked,
             late: Replicas::default(),
+            first_answers: Vec::new(),
             stage: Stage::ExecuteAndReplicate,
         });
         if is_new && self.view.health.has_old_wire() {

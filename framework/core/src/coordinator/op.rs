@@ -25,6 +25,7 @@ use crate::id::{AppId, CallerId, Epoch, NamespaceId, PartitionId, RequestId, Sea
 use crate::key::Key;
 use crate::peer::{GivenStamp, Refusal};
 use crate::quorum::{Quorums, Replicas};
+use crate::record::Version;
 
 /// The client waiting for the outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -94,6 +95,8 @@ pub struct Op {
     pub is_clocked: bool,
     /// The replicas that this attempt of a sloppy write no longer relies on.
     pub late: Replicas,
+    /// What replicas have answered to earlier attempts of a write, each with its stamp.
+    pub first_answers: Vec<(Version, Seat, ReplicaAnswer)>,
     pub stage: Stage,
 }
 

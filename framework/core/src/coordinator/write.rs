@@ -16,12 +16,16 @@
 //!
 //! A write that replicas reject because of the ring is resent with the same stamp. To replicas that
 //! already have it, this is just a duplicate message. By then the replicas may have changed, and
-//! the sender may no longer be one of them.
+//! the sender may no longer be one of them. A replica that runs the write again reads the write itself, not what that
+//! has replaced. So its first answer stands, or else that of another replica.
 
+use bytes::Bytes;
 use smallvec::SmallVec;
 
 use crate::actor::{Now, Outbox};
+use crate::app::seen;
 use crate::coordinator::op::{Again, Op, ReplicaAnswer, Stage, Write};
+use crate::coordinator::read::all_saw_the_same;
 use crate::coordinator::{Coordinator, Out, Verdict};
 use crate::failure::Failure;
 use crate::hlc::Stamp;
@@ -108,6 +112,11 @@ impl Coordinator {
             Response::Executed { reply, seen, .. } => {
                 op.is_maybe_written = true;
                 if write.tally.agree(index) {
+                    let first =
+                        op.first_answers.iter().find(|it| (it.0, it.1) == (write.stamp, seat));
+                    let first = first.filter(|_| has_read(&seen, write.stamp));
+                    let (reply, seen) =
+                        first.map_or((reply, seen), |(.., it)| (it.reply.clone(), it.seen.clone()));
                     write.answers.push(ReplicaAnswer { replica: index, reply, seen });
                 }
             }
@@ -155,6 +164,7 @@ impl Coordinator {
         if op.has_fallbacks() {
             prefer_replies_of_owners(op);
         }
+        drop_echoes(op);
         let Stage::Write(write) = &op.stage else {
             unreachable!("the stage was matched");
         };
@@ -170,7 +180,7 @@ impl Coordinator {
             WriteState::Superseded if self.is_behind(op, newest) => {
                 reached(Mark::WriteOfLaterLayout);
                 let failure = Failure::WrongEpoch { may_have_happened: false };
-                Verdict::Park(Again::Write(write.stamp), failure)
+                send_again(op, failure)
             }
             // A replica may have accepted the write under an earlier layout, and a reader may have
             // seen it before the newer version. It must not take effect again, and its outcome is
@@ -194,11 +204,11 @@ impl Coordinator {
                 Verdict::Wait
             }
             WriteState::OutOfReach => {
-                let (tally, stamp) = (write.tally, write.stamp);
+                let tally = write.tally;
                 let failure = op.not_met(tally.has_open());
                 if tally.excusing(op.turned_away).write_state() != WriteState::OutOfReach {
                     op.is_maybe_written |= tally.has_open();
-                    return Verdict::Park(Again::Write(stamp), failure);
+                    return send_again(op, failure);
                 }
                 reached(Mark::WriteOutOfReach);
                 Verdict::End(Err(failure))
@@ -215,4 +225,33 @@ fn prefer_replies_of_owners(op: &mut Op) {
     {
         write.answers.retain(|answer| is_owner(answer));
     }
+}
+
+/// Whether a replica's `reads` include a record of the write `stamp`.
+fn has_read(reads: &Bytes, stamp: Version) -> bool {
+    let reads = seen::entries(reads.clone()).unwrap_or_default();
+    reads.iter().any(|(_, freshness)| freshness.version == stamp)
+}
+
+/// Drops the replies of replicas that have read this very write, if another one has replied.
+fn drop_echoes(op: &mut Op) {
+    let Stage::Write(Write { answers, stamp, .. }) = &mut op.stage else { return };
+    let is_echo = |answer: &ReplicaAnswer| has_read(&answer.seen, *stamp);
+    if !all_saw_the_same(answers) && !answers.iter().all(is_echo) {
+        answers.retain(|answer| !is_echo(answer));
+    }
+}
+
+/// Parks a write to be sent again with its stamp, and keeps the answers so far.
+fn send_again(op: &mut Op, failure: Failure) -> Verdict {
+    let Stage::Write(write) = &mut op.stage else {
+        unreachable!("the stage was matched");
+    };
+    for answer in write.answers.drain(..) {
+        let from = (write.stamp, op.replicas[usize::from(answer.replica)]);
+        if op.first_answers.iter().all(|it| (it.0, it.1) != from) {
+            op.first_answers.push((from.0, from.1, answer));
+        }
+    }
+    Verdict::Park(Again::Write(write.stamp), failure)
 }

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::app::Kind;
+use crate::record::Freshness;
 
 /// A write that two of three replicas refused.
 fn refused_with(refusal: Refusal) -> World {
@@ -368,4 +369,40 @@ fn a_write_of_all_that_one_took_before_and_nobody_now_does_not_take_effect_again
     }
     assert_eq!(world.led, None);
     assert!(world.reply().unwrap().as_ref().unwrap_err().may_have_happened());
+}
+
+/// The answer of a replica that has the write `stamp` already, and so has read that.
+fn echo(stamp: Version) -> Response {
+    let mut list = bytes::BytesMut::new();
+    seen::note(&mut list, &table_key_of("k"), Freshness { version: stamp, ..Freshness::NONE });
+    let reply = encode(&None::<u64>);
+    Response::Executed { reply, seen: list.freeze(), vote: Default::default() }
+}
+
+#[test]
+fn a_write_that_is_sent_again_replies_with_what_it_first_replaced() {
+    for has_written in [true, false] {
+        let mut world = World::primary();
+        world.ask(Plan::write(3, 2), &set("k", 1));
+        world.answer(0, executed(7, 20));
+        for owner in [1, 2] {
+            world.refuse(owner, Refusal::WrongEpoch);
+        }
+        world.pass(millis(5));
+        world.answer(0, if has_written { echo(world.stamp_to(0)) } else { executed(8, 20) });
+        world.answer(1, executed(6, 10));
+        assert_eq!(world.reply(), Some(&Ok(Some(if has_written { 7 } else { 8 }))));
+    }
+}
+
+#[test]
+fn a_replica_that_has_read_the_write_itself_replies_only_if_no_other_does() {
+    for is_alone in [false, true] {
+        let mut world = refused_with(Refusal::WrongEpoch);
+        world.pass(millis(5));
+        let stamp = world.stamp_to(0);
+        world.answer(0, echo(stamp));
+        world.answer(1, if is_alone { echo(stamp) } else { executed(6, 10) });
+        assert_eq!(world.reply(), Some(&Ok((!is_alone).then_some(6))));
+    }
 }
