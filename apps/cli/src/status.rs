@@ -75,6 +75,8 @@ struct StatusRow {
     replicas_pending: u64,
     /// Copies of partitions on members that do not answer it.
     copies_missing: u64,
+    /// Members that were down while tombstones filled the memory, and are not back.
+    members_lapsed: u64,
     /// Partitions of whose owners it reaches no majority.
     partitions_without_majority: u64,
     /// Partitions whose owners may be missing writes that this node acknowledged.
@@ -197,6 +199,7 @@ async fn ask(node: NodeClient<'_>) -> Result<StatusRow, CommandFailure> {
         requests_inflight: count("peer_ring_requests_inflight"),
         replicas_pending: count("peer_ring_replicas_pending"),
         copies_missing: count("peer_ring_copies_missing"),
+        members_lapsed: count("peer_ring_members_lapsed"),
         partitions_without_majority: count("peer_ring_partitions_without_majority"),
         partitions_under_replicated: count("peer_ring_partitions_under_replicated"),
         partitions_lost: count("peer_ring_partitions_lost"),
@@ -248,6 +251,12 @@ impl StatusRow {
             let count = thousands(self.copies_missing);
             lines.push(format!(
                 "missing copies: {count}, according to {address}: their members do not answer"
+            ));
+        }
+        if self.members_lapsed > 0 {
+            lines.push(format!(
+                "lapsed: {} of {} members, according to {address}: tombstones are collected without them; when back, they count once they have caught up",
+                self.members_lapsed, self.members
             ));
         }
         if self.partitions_without_majority > 0 {
@@ -390,6 +399,7 @@ peer_ring_link_wire_version{peer=\"n3\",lane=\"foreground\"} 1
             requests_inflight: 0,
             replicas_pending: 12,
             copies_missing: 256,
+            members_lapsed: 1,
             partitions_without_majority: 0,
             partitions_under_replicated: 3,
             partitions_lost: 1_024,
@@ -417,6 +427,10 @@ h:2      -        -            -        -      -          -  -        no answer
         assert!(warnings[2].starts_with("in doubt: 7 partitions of h:1"), "{warnings:?}");
         assert!(warnings[3].starts_with("suspect: 1 partition, according to h:1"), "{warnings:?}");
         assert!(warnings[4].starts_with("missing copies: 256, according to h:1"), "{warnings:?}");
+        assert!(
+            warnings[5].starts_with("lapsed: 1 of 3 members, according to h:1"),
+            "{warnings:?}"
+        );
         assert_eq!(table(&[status], &["h:2"]), expected);
     }
 }

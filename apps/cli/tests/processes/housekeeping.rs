@@ -25,6 +25,28 @@ fn the_check_of_status_fails_only_without_a_quorum() {
 }
 
 #[test]
+fn status_shows_a_lapse_until_the_member_is_back() {
+    let mut cluster = Growing::new(
+        "ring: {bootstrap_expect: 3, partitions: 4}\ndata: {directory: '{folder}/{at}', memory_bytes_max: 1MiB}\n",
+    );
+    (0..3).for_each(|at| cluster.launch(at));
+    cluster.wait_replicated();
+    cluster.kill(2);
+    let (mut client, long) = (cluster.client(0), "k".repeat(2_000));
+    for key in 0..100 {
+        let path = format!("/v1/kv/default/{key}{long}");
+        assert_eq!(client.put(&path, "v").unwrap().status, 204);
+        assert_eq!(client.delete(&path).unwrap().status, 204);
+    }
+    let is_shown =
+        |cluster: &Growing| at(cluster, 0, &["status"]).1.contains("lapsed: 1 of 3 members");
+    until("n3 lapses", PATIENCE, || is_shown(&cluster));
+    cluster.launch(2);
+    until("n3 is back", PATIENCE, || cluster.metric(0, "peer_ring_members_lapsed") == Some(0));
+    assert!(!is_shown(&cluster));
+}
+
+#[test]
 fn a_change_that_does_not_fit_is_made_only_by_force() {
     let mut cluster =
         Growing::new("ring: {settle_delay_ms: 100}\ndata: {memory_bytes_max: 4MiB}\n");

@@ -24,6 +24,7 @@ pub(crate) struct NodeMetrics {
     latest: LatestCounts,
     unfinalized: Gauge,
     suspect: Gauge,
+    lapsed: Gauge,
     /// In the order of [`INCIDENTS`].
     incidents: [Gauge; INCIDENTS.len()],
 }
@@ -53,12 +54,14 @@ impl NodeMetrics {
         registry.register("upgrade_unfinalized", help, unfinalized.clone());
         let (suspect, help) = (Gauge::default(), "Partitions with hash tags that may be torn");
         registry.register("partitions_suspect", help, suspect.clone());
+        let (lapsed, help) = (Gauge::default(), "Members without which tombstones are collected");
+        registry.register("members_lapsed", help, lapsed.clone());
         let incidents = INCIDENTS.map(|(name, help)| {
             let gauge = Gauge::default();
             registry.register(name, help, gauge.clone());
             gauge
         });
-        Self { registry: Mutex::new(registry), latest, unfinalized, suspect, incidents }
+        Self { registry: Mutex::new(registry), latest, unfinalized, suspect, lapsed, incidents }
     }
 
     pub(crate) fn note_incidents(&self, copies: Copies, is_held_back: bool, disk: Capacity) {
@@ -77,6 +80,9 @@ impl NodeMetrics {
     pub(crate) fn note_ring(&self, ring: Option<&Ring>) {
         self.unfinalized.set(ring.is_some_and(|ring| !ring.is_finalized()).into());
         self.suspect.set(ring.map_or(0, Ring::suspect_partitions).try_into().unwrap_or(i64::MAX));
+        let lapsed =
+            |ring: &Ring| ring.members().iter().filter(|it| ring.is_lapsed(it.seat())).count();
+        self.lapsed.set(ring.map_or(0, lapsed).try_into().unwrap_or(i64::MAX));
     }
 
     pub(crate) fn register(&self, add: impl FnOnce(&mut Registry)) {
