@@ -131,7 +131,7 @@ pub enum OrderRefused {
     /// These members speak a wire version that is too old for the order.
     #[error(
         "nothing was done: {} must speak wire version {wire} first; upgrade, and raise links.wire_max \
-         where it is lower",
+         where it was lowered",
         list(.members, 0)
     )]
     OldWire {
