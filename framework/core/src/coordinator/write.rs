@@ -242,15 +242,15 @@ fn drop_echoes(op: &mut Op) {
     }
 }
 
-/// Parks a write to be sent again with its stamp, and keeps the answers so far.
+/// Parks a write to be sent again with its stamp, and copies the answers so far: a sloppy write may go on with this attempt.
 fn send_again(op: &mut Op, failure: Failure) -> Verdict {
-    let Stage::Write(write) = &mut op.stage else {
+    let Stage::Write(write) = &op.stage else {
         unreachable!("the stage was matched");
     };
-    for answer in write.answers.drain(..) {
+    for answer in &write.answers {
         let from = (write.stamp, op.replicas[usize::from(answer.replica)]);
         if op.first_answers.iter().all(|it| (it.0, it.1) != from) {
-            op.first_answers.push((from.0, from.1, answer));
+            op.first_answers.push((from.0, from.1, answer.clone()));
         }
     }
     Verdict::Park(Again::Write(write.stamp), failure)

@@ -47,7 +47,7 @@ pub struct Relay {
     pub again: Option<(Instant, u8)>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct ReplicaAnswer {
     pub replica: u8,
     pub reply: Bytes,
