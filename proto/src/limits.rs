@@ -139,7 +139,8 @@ impl WireLimits {
 
     fn check_response(&self, response: &Response) -> Result<(), WireError> {
         match response {
-            Response::Executed { reply, seen, .. } => {
+            Response::Executed { reply, seen, .. }
+            | Response::Superseded { reply: Some(reply), seen, .. } => {
                 check_size("what a command read", seen.len(), self.seen_bytes_max)?;
                 self.check_reply(reply.len())
             }
@@ -159,7 +160,7 @@ impl WireLimits {
             },
             Response::Forwarded(Ok(reply)) => self.check_reply(reply.len()),
             Response::Forwarded(Err(_))
-            | Response::Superseded { .. }
+            | Response::Superseded { reply: None, .. }
             | Response::Applied
             | Response::Compared { .. }
             | Response::Alive { .. }

@@ -174,15 +174,20 @@ impl App for Kv {
             Action::Collection(call) => call.plan(plan),
             Action::Causal(call) => call.plan(n),
             Action::Siblings { .. } if writes => Plan::new(Kind::Led, n, need),
-            Action::Put { .. } | Action::Delete { .. } => {
-                match self.namespaces.chosen(&command.namespace) {
+            action @ (Action::Put { .. } | Action::Delete { .. }) => {
+                let plan = match self.namespaces.chosen(&command.namespace) {
                     None | Some(Consistency::Agreed | Consistency::Quorum) => plan,
                     // A smaller quorum could miss a version.
                     Some(Consistency::QuorumClock) if need.of(n) <= n / 2 => Plan::clocked(n),
                     Some(Consistency::QuorumClock) => Plan::new(Kind::Clocked, n, need),
                     Some(Consistency::Causal | Consistency::Siblings) => {
-                        Plan::new(Kind::Led, n, need)
+                        return Plan::new(Kind::Led, n, need);
                     }
+                };
+                if matches!(action, Action::Delete { .. }) {
+                    plan.reconciled_by_app()
+                } else {
+                    plan
                 }
             }
             Action::Get { .. } | Action::Siblings { .. } => {
@@ -303,6 +308,12 @@ impl App for Kv {
         answers.others.into_iter().fold(answers.freshest, |sum, other| match (sum, other) {
             (Reply::Count(one), Reply::Count(other)) => Reply::Count(one.max(other)),
             (Reply::Keys(one), Reply::Keys(other)) => Reply::Keys(one.union(other, limit)),
+            // The first attempt of a delete has seen what it replaces.
+            (Reply::Done { version, .. }, Reply::Done { version: first, existed })
+                if first != version =>
+            {
+                Reply::Done { version, existed }
+            }
             (sum, _) => sum,
         })
     }

@@ -123,6 +123,10 @@ pub trait App: Clone + Send + 'static {
 
     /// Merges the replicas' replies into one, for plans that are [`Plan::reconciled_by_app`]. If they differ in an
     /// agreed namespace, the read runs again as a change, and this gets that one reply.
+    ///
+    /// A plain or clocked write that gets a second stamp may reply from one owner's records, or from records that it
+    /// has written itself. Then this also gets that last reply as the freshest, with the freshest reply under the first
+    /// stamp as the other.
     fn reconcile(&self, command: &Self::Command, answers: Answers<Self::Reply>) -> Self::Reply {
         let _ = command;
         answers.freshest

@@ -8,6 +8,7 @@
 mod begin;
 mod cache;
 mod change;
+mod first_answers;
 mod forward;
 mod latency;
 mod message;
@@ -340,6 +341,7 @@ impl Coordinator {
             self.clients.remove(&op.client);
         }
         self.tickets.end(op);
+        let result = result.and_then(|reply| self.with_first_reply(op, reply));
         self.panics.drain(..).for_each(|panic| out.push(Out::Panicked(panic)));
         let hints = if result.is_ok() { op.hints() } else { 0 };
         self.counters.hinted_writes += u64::from(hints > 0);

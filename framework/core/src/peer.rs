@@ -320,6 +320,10 @@ pub enum Response {
     Superseded {
         /// The newest version encountered.
         by: Version,
+        /// What the app has replied, if the command read records. A later attempt may not find them.
+        reply: Option<Bytes>,
+        /// The read set of that reply, as in [`Response::Executed`].
+        seen: Bytes,
     },
     /// To [`Request::Apply`]: this replica now holds these records or newer ones. To a proposal: it
     /// is accepted.
@@ -368,6 +372,14 @@ pub enum Response {
     },
     /// To any request: it was not done, and nothing happened.
     Refused(Refusal),
+}
+
+impl Response {
+    /// [`Response::Superseded`] for a write that has read nothing.
+    #[must_use]
+    pub fn superseded(by: Version) -> Self {
+        Self::Superseded { by, reply: None, seen: Bytes::new() }
+    }
 }
 
 /// Why a replica rejects a peer's request.

@@ -260,7 +260,7 @@ impl ReplicaStore {
                 let mut epochs = records.iter().map(|it| it.record.freshness.version.epoch);
                 let counts = epochs.all(|epoch| self.place.counts_for(epoch));
                 match is_write.then(|| self.checked_above_any(records)).flatten() {
-                    Some(by) => self.answer_if(counts, Response::Superseded { by }),
+                    Some(by) => self.answer_if(counts, Response::superseded(by)),
                     None => self.answer_if(counts, Response::Applied),
                 }
             }

@@ -112,10 +112,11 @@ impl App for Notes {
     }
 
     fn reconcile(&self, note: &Note, answers: Answers<Option<u64>>) -> Option<u64> {
-        if let Note::Break(key) = note {
-            panic!("{key} is broken");
+        match note {
+            Note::Break(key) => panic!("{key} is broken"),
+            Note::Drop(_) => answers.others.last().copied().unwrap_or(answers.freshest),
+            _ => answers.freshest,
         }
-        answers.freshest
     }
 }
 

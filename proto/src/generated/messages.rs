@@ -372,7 +372,7 @@ pub struct Executed {
 }
 /// To Execute: nothing was written, for this replica holds something newer. To Forward with a stamp: so many
 /// replicas do that it needs a later one.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Superseded {
     /// The newest version that it met.
     #[prost(fixed64, tag = "1")]
@@ -381,6 +381,11 @@ pub struct Superseded {
     pub stamp_node: u64,
     #[prost(uint64, tag = "3")]
     pub epoch: u64,
+    /// What the app has replied, if the command read records, and its read set. Older releases send neither.
+    #[prost(bytes = "bytes", optional, tag = "4")]
+    pub reply: ::core::option::Option<::prost::bytes::Bytes>,
+    #[prost(bytes = "bytes", tag = "5")]
+    pub seen: ::prost::bytes::Bytes,
 }
 /// To Apply: this replica now holds these records or newer ones. To Propose: it is accepted.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

@@ -21,10 +21,12 @@ impl From<Response> for WireBody {
                 Self::Executed(wire::Executed { reply, seen, vote: into_read_vote(vote) })
             }
             Response::Voted(voted) => Self::Voted(Box::new((*voted).into())),
-            Response::Superseded { by } => Self::Superseded(wire::Superseded {
+            Response::Superseded { by, reply, seen } => Self::Superseded(wire::Superseded {
                 epoch: by.epoch.0,
                 stamp: by.stamp.0,
                 stamp_node: by.node.0,
+                reply,
+                seen,
             }),
             Response::Applied => Self::Applied(wire::Applied {}),
             Response::Fetched { records } => {
@@ -81,7 +83,8 @@ impl From<wire::Superseded> for Response {
     fn from(superseded: wire::Superseded) -> Self {
         let epoch = Epoch(superseded.epoch);
         let (stamp, node) = (Stamp(superseded.stamp), NodeId(superseded.stamp_node));
-        Self::Superseded { by: Version { epoch, stamp, node } }
+        let wire::Superseded { reply, seen, .. } = superseded;
+        Self::Superseded { by: Version { epoch, stamp, node }, reply, seen }
     }
 }
 

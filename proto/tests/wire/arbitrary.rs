@@ -168,7 +168,9 @@ fn response() -> BoxedStrategy<Response> {
             seen,
             vote: Default::default()
         }),
-        record_version().prop_map(|by| Response::Superseded { by }),
+        record_version().prop_map(Response::superseded),
+        (record_version(), reply(), bytes(limits().seen_bytes_max))
+            .prop_map(|(by, reply, seen)| Response::Superseded { by, reply: Some(reply), seen }),
         Just(Response::Applied),
         entries().prop_map(|records| Response::Fetched { records }),
         (entries(), option::of(bytes(limits().key_bytes_max)), any::<bool>()).prop_map(

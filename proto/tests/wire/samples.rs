@@ -274,7 +274,7 @@ fn responses() -> Vec<Sample> {
                 vote: Default::default(),
             }),
         ),
-        ("by", response(Response::Superseded { by: VERSION })),
+        ("by", response(Response::superseded(VERSION))),
         ("applied", response(Response::Applied)),
         ("three", response(Response::Fetched { records: entries() })),
         ("page", copied(entries(), Some("tombstone"), false)),

@@ -12,6 +12,7 @@
 //! | [`appended`] | every append stands once, in one place |
 //! | [`replaced`] | no two changes replace the value of one change |
 //! | [`once`] | a clocked write takes effect once |
+//! | [`existed`] | a clocked delete that no other write is beside says whether there was a value |
 //! | [`causal`] | a causal session has its four guarantees, and a majority serves it |
 //! | [`siblings`] | siblings go only when they are replaced, do not come back, and do not pile up |
 //! | [`register`] | every key behaves like one register, where that is promised |
@@ -26,6 +27,7 @@ pub mod appended;
 pub mod causal;
 pub mod counted;
 pub mod durable;
+pub mod existed;
 pub mod expired;
 pub mod hinted;
 pub mod kept;

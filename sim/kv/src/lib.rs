@@ -342,7 +342,12 @@ impl Subject for Store {
             _ => {}
         }
         appended::check(journal.entries())?;
-        check::history(&History::of(journal.entries()), settings)
+        let history = History::of(journal.entries());
+        check::history(&history, settings)?;
+        match settings.promise {
+            Promise::Clocked => check::existed::check(&history, journal.entries()),
+            _ => Ok(()),
+        }
     }
 
     fn write_call(&self, call: &Call) -> String {

@@ -77,6 +77,7 @@ each_is_found! {
     own_sibling_is_overwritten_is_found: "own-sibling-is-overwritten",
     unheld_is_forgotten_is_found: "unheld-is-forgotten",
     retired_too_early_is_found: "retired-too-early",
+    leader_replies_alone_is_found: "leader-replies-alone",
     clocks_are_not_asked_is_found: "clocks-are-not-asked",
     a_hello_taken_though_it_was_meant_for_another_is_found: "hello-for-another",
     equal_timestamps_decided_by_arrival_order_are_found: "ties-by-arrival",

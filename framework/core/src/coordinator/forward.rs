@@ -146,7 +146,14 @@ impl Coordinator {
             Response::Refused(_) => self.forward_failed(now, op, index, id, false, out),
             // An owner tried earlier may have executed it, and will report that.
             Response::Superseded { .. } if is_open => Verdict::Wait,
-            Response::Superseded { by } => self.forward_again(now, op, index, by, out),
+            Response::Superseded { by, reply, seen } => {
+                if let (Stage::Forward(Forward { stamp: Some(stamp), .. }), Some(reply)) =
+                    (&op.stage, reply)
+                {
+                    op.first_answers.note(stamp.version, op.seat(index), reply, seen);
+                }
+                self.forward_again(now, op, index, by, out)
+            }
             Response::Executed { .. }
             | Response::Applied
             | Response::Fetched { .. }

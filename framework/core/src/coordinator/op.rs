@@ -20,12 +20,12 @@ pub use stage::{
 use crate::actor::Instant;
 use crate::app::Plan;
 use crate::coordinator::change::Change;
+use crate::coordinator::first_answers::FirstAnswers;
 use crate::failure::Failure;
 use crate::id::{AppId, CallerId, Epoch, NamespaceId, PartitionId, RequestId, Seat};
 use crate::key::Key;
 use crate::peer::{GivenStamp, Refusal};
 use crate::quorum::{Quorums, Replicas};
-use crate::record::Version;
 
 /// The client waiting for the outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -95,8 +95,8 @@ pub struct Op {
     pub is_clocked: bool,
     /// The replicas that this attempt of a sloppy write no longer relies on.
     pub late: Replicas,
-    /// What replicas have answered to earlier attempts of a write, each with its stamp.
-    pub first_answers: Vec<(Version, Seat, ReplicaAnswer)>,
+    /// What replicas have answered to earlier attempts of a write.
+    pub first_answers: FirstAnswers,
     pub stage: Stage,
 }
 

@@ -192,7 +192,7 @@ impl Coordinator {
         out: &mut Outbox<Out>,
     ) {
         let as_primary = op.plan.kind == Kind::Primary && op.change.is_none();
-        let is_write = matches!(op.plan.kind, Kind::Write | Kind::Clocked)
+        let is_write = op.plan.kind == Kind::Write
             && op.change.is_none()
             && !op.is_sloppy
             && self.view.ring.as_ref().is_some_and(|ring| ring.is_finalized());

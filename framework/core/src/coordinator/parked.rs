@@ -16,6 +16,8 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
+
 use crate::actor::{Now, Outbox};
 use crate::app::Kind;
 use crate::coordinator::begin::lay_out;
@@ -190,7 +192,8 @@ impl Coordinator {
             // The node that chose the stamp also chooses the next: another owner may be executing
             // the same write.
             self.clients.remove(&op.client);
-            let response = Response::Superseded { by: write.newest };
+            let (by, reply) = (write.newest, op.first_answers.reply());
+            let response = Response::Superseded { by, reply, seen: Bytes::new() };
             return out.push(Out::Respond { to, id, response });
         }
         if self.has_old_plan(&op) {

@@ -74,7 +74,7 @@ pub(super) struct Proposer {
     has_failed: bool,
     round: Option<Round>,
     rivalry: Rivalry,
-    /// The long replies that its last ballot has not delivered.
+    /// The long replies of its earlier ballots, each until its deadline.
     long_replies: Option<LongReplies>,
 }
 

@@ -287,7 +287,7 @@ pub(super) fn all_saw_the_same(answers: &[ReplicaAnswer]) -> bool {
 /// The index of the response that read the freshest record, or the first on a tie. A complete
 /// response ranks above one that lacks records that others read, such as that of a target still
 /// receiving its data.
-fn freshest(answers: &[ReplicaAnswer]) -> usize {
+pub(super) fn freshest(answers: &[ReplicaAnswer]) -> usize {
     if all_saw_the_same(answers) {
         return 0;
     }

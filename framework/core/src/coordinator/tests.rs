@@ -1,3 +1,4 @@
+mod first_answers;
 mod forward;
 mod given_stamps;
 mod joint;

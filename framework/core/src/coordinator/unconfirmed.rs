@@ -173,7 +173,7 @@ impl Unconfirmed {
                 *refusal == Refusal::Recovering
                     && self.writes.get(&id).is_some_and(|it| !it.is_change)
             }
-            Response::Superseded { by } => !by.is_fence(),
+            Response::Superseded { by, .. } => !by.is_fence(),
             Response::Executed { .. } | Response::Applied => true,
             Response::Fetched { .. }
             | Response::Copied { .. }

@@ -16,16 +16,13 @@
 //!
 //! A write that replicas reject because of the ring is resent with the same stamp. To replicas that
 //! already have it, this is just a duplicate message. By then the replicas may have changed, and
-//! the sender may no longer be one of them. A replica that runs the write again reads the write itself, not what that
-//! has replaced. So its first answer stands, or else that of another replica.
+//! the sender may no longer be one of them. `first_answers.rs` says what a write replies after several attempts.
 
-use bytes::Bytes;
 use smallvec::SmallVec;
 
 use crate::actor::{Now, Outbox};
-use crate::app::seen;
+use crate::coordinator::first_answers::drop_echoes;
 use crate::coordinator::op::{Again, Op, ReplicaAnswer, Stage, Write};
-use crate::coordinator::read::all_saw_the_same;
 use crate::coordinator::{Coordinator, Out, Verdict};
 use crate::failure::Failure;
 use crate::hlc::Stamp;
@@ -112,15 +109,14 @@ impl Coordinator {
             Response::Executed { reply, seen, .. } => {
                 op.is_maybe_written = true;
                 if write.tally.agree(index) {
-                    let first =
-                        op.first_answers.iter().find(|it| (it.0, it.1) == (write.stamp, seat));
-                    let first = first.filter(|_| has_read(&seen, write.stamp));
-                    let (reply, seen) =
-                        first.map_or((reply, seen), |(.., it)| (it.reply.clone(), it.seen.clone()));
+                    let (reply, seen) = op.first_answers.before(write.stamp, seat, reply, seen);
                     write.answers.push(ReplicaAnswer { replica: index, reply, seen });
                 }
             }
-            Response::Superseded { by } => {
+            Response::Superseded { by, reply, seen } => {
+                if let Some(reply) = reply {
+                    op.first_answers.note(write.stamp, seat, reply, seen);
+                }
                 if write.tally.supersede(index) && by.is_fence() {
                     write.fenced.insert(index);
                 }
@@ -164,23 +160,28 @@ impl Coordinator {
         if op.has_fallbacks() {
             prefer_replies_of_owners(op);
         }
-        drop_echoes(op);
-        let Stage::Write(write) = &op.stage else {
+        let Stage::Write(write) = &mut op.stage else {
             unreachable!("the stage was matched");
         };
         if !crate::planted!("not-past-newer") {
             self.clock.observe(write.newest.stamp);
         }
-        let (state, newest) = (write.tally.write_state(), write.newest);
-        if state == WriteState::Superseded {
-            self.seal_for(op);
+        let Write { tally, newest, stamp, fenced, .. } = *write;
+        let state = tally.write_state();
+        match state {
+            WriteState::Open => {}
+            WriteState::Done => drop_echoes(&mut write.answers, stamp),
+            WriteState::OutOfReach => note_answers(op, stamp),
+            WriteState::Superseded => {
+                note_answers(op, stamp);
+                self.seal_for(op);
+            }
         }
         match state {
             WriteState::Open => Verdict::Wait,
             WriteState::Superseded if self.is_behind(op, newest) => {
                 reached(Mark::WriteOfLaterLayout);
-                let failure = Failure::WrongEpoch { may_have_happened: false };
-                send_again(op, failure)
+                Verdict::Park(Again::Write(stamp), Failure::WrongEpoch { may_have_happened: false })
             }
             // A replica may have accepted the write under an earlier layout, and a reader may have
             // seen it before the newer version. It must not take effect again, and its outcome is
@@ -190,25 +191,24 @@ impl Coordinator {
             }
             WriteState::Superseded => Verdict::WriteAgain,
             // A fence is no later write, so a replica that it stopped lacks this one.
-            WriteState::Done if write.fenced.count() > 0 && !write.tally.is_met() => {
+            WriteState::Done if fenced.count() > 0 && !tally.is_met() => {
                 reached(Mark::FencedInPart);
                 Verdict::End(Err(op.not_met(true)))
             }
-            WriteState::Done => match self.one_reply(op, &write.answers) {
+            WriteState::Done => match self.one_reply(op, answers_of(op)) {
                 Ok(reply) => Verdict::End(Ok(reply)),
                 // The write succeeded, but its reply cannot be determined.
                 Err(_) => Verdict::End(Err(op.not_met(true))),
             },
             // The app failed at some replicas. The outcome depends on the remaining responses.
-            WriteState::OutOfReach if write.tally.has_open() && op.is_refused_by_the_app() => {
+            WriteState::OutOfReach if tally.has_open() && op.is_refused_by_the_app() => {
                 Verdict::Wait
             }
             WriteState::OutOfReach => {
-                let tally = write.tally;
                 let failure = op.not_met(tally.has_open());
                 if tally.excusing(op.turned_away).write_state() != WriteState::OutOfReach {
                     op.is_maybe_written |= tally.has_open();
-                    return send_again(op, failure);
+                    return Verdict::Park(Again::Write(stamp), failure);
                 }
                 reached(Mark::WriteOutOfReach);
                 Verdict::End(Err(failure))
@@ -227,31 +227,18 @@ fn prefer_replies_of_owners(op: &mut Op) {
     }
 }
 
-/// Whether a replica's `reads` include a record of the write `stamp`.
-fn has_read(reads: &Bytes, stamp: Version) -> bool {
-    let reads = seen::entries(reads.clone()).unwrap_or_default();
-    reads.iter().any(|(_, freshness)| freshness.version == stamp)
-}
-
-/// Drops the replies of replicas that have read this very write, if another one has replied.
-fn drop_echoes(op: &mut Op) {
-    let Stage::Write(Write { answers, stamp, .. }) = &mut op.stage else { return };
-    let is_echo = |answer: &ReplicaAnswer| has_read(&answer.seen, *stamp);
-    if !all_saw_the_same(answers) && !answers.iter().all(is_echo) {
-        answers.retain(|answer| !is_echo(answer));
-    }
-}
-
-/// Parks a write to be sent again with its stamp, and copies the answers so far: a sloppy write may go on with this attempt.
-fn send_again(op: &mut Op, failure: Failure) -> Verdict {
+fn answers_of(op: &Op) -> &[ReplicaAnswer] {
     let Stage::Write(write) = &op.stage else {
         unreachable!("the stage was matched");
     };
-    for answer in &write.answers {
-        let from = (write.stamp, op.replicas[usize::from(answer.replica)]);
-        if op.first_answers.iter().all(|it| (it.0, it.1) != from) {
-            op.first_answers.push((from.0, from.1, answer.clone()));
+    &write.answers
+}
+
+/// Copies the owners' answers for a later attempt. A sloppy write may go on with this one.
+fn note_answers(op: &mut Op, stamp: Version) {
+    for ReplicaAnswer { replica, reply, seen } in answers_of(op).to_vec() {
+        if op.quorums.all().contains(replica) {
+            op.first_answers.note(stamp, op.seat(replica), reply, seen);
         }
     }
-    Verdict::Park(Again::Write(write.stamp), failure)
 }

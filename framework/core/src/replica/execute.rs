@@ -61,7 +61,9 @@ impl ReplicaStore {
         let probe = execute.stamp.filter(|it| it.stamp == Stamp::PROBE);
         if let Some(by) = self.effects.superseded.max(probe) {
             reached(Mark::Superseded);
-            return Ok(self.answer_if(counts, Response::Superseded { by }));
+            let reply = self.effects.has_looked.get().then_some(reply);
+            let seen = if reply.is_some() { self.effects.take_seen() } else { Bytes::new() };
+            return Ok(self.answer_if(counts, Response::Superseded { by, reply, seen }));
         }
         self.store_writes()?;
         let seen = self.effects.take_seen();

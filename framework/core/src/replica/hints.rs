@@ -100,7 +100,7 @@ impl ReplicaStore {
             return Err(Refusal::BadCommand.into());
         }
         if let Some(by) = self.effects.superseded {
-            return Ok(Response::Superseded { by });
+            return Ok(Response::superseded(by));
         }
         if self.store_writes()? > 0 {
             reached(Mark::HintStored);

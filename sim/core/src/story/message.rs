@@ -130,8 +130,8 @@ impl MessageFormatter<'_> {
     fn response(&self, response: &Response, app: Option<AppId>, epoch: Epoch) -> Phrase {
         match response {
             Response::Executed { reply, .. } => Phrase::short(self.reply(app, reply)),
-            Response::Superseded { by } if by.is_fence() => Phrase::short("below the fence"),
-            Response::Superseded { by } => {
+            Response::Superseded { by, .. } if by.is_fence() => Phrase::short("below the fence"),
+            Response::Superseded { by, .. } => {
                 Phrase::new("has a newer one", format!(", written {}", self.names.version(*by)))
             }
             Response::Applied => Phrase::short("applied"),

@@ -443,6 +443,7 @@ pub const BUGS: &[Bug] = &[
         "a clocked write begins with a stamp of its own",
         &["once", "linearizable"],
     ),
+    bug("leader-replies-alone", "a delete reports what its leading owner alone held", &["existed"]),
     bug(
         "altered-at-once",
         "another replica count takes effect before anything is copied",

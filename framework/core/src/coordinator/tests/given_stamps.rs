@@ -7,7 +7,7 @@ use crate::peer::GivenStamp;
 const MEMBERS: [&str; 4] = ["e", "f", "g", "h"];
 
 /// On the node that owns nothing. These owners have reported their clocks, so they accept stamps.
-fn outside(who: &[usize]) -> World {
+pub(super) fn outside(who: &[usize]) -> World {
     let mut world = World::on(sample::ring(&MEMBERS), 3, Settings::default());
     let health = Health::clone(&world.coordinator.view.health);
     let tick = world.now.tick;
@@ -27,7 +27,7 @@ fn given(world: &World, index: usize) -> Option<GivenStamp> {
     }
 }
 
-fn forwarded(value: u64) -> Response {
+pub(super) fn forwarded(value: u64) -> Response {
     Response::Forwarded(Ok(encode(&Some(value))))
 }
 
@@ -87,7 +87,7 @@ fn a_stamp_that_is_too_old_is_followed_by_a_later_one_of_the_same_node() {
     world.ask(Plan::write(3, 2), &set("k", 1));
     let (first_id, first) = (world.last_to(0).0, given(&world, 0).unwrap());
     let by = version(1 << 60);
-    world.answer(0, Response::Superseded { by });
+    world.answer(0, Response::superseded(by));
     let (id, second) = (world.last_to(0).0, given(&world, 0).unwrap());
     assert!(second.is_second && second.version > by && second.version.node == first.version.node);
     // A response for the first stamp no longer answers the client.
@@ -131,7 +131,7 @@ fn what_another_owner_may_have_done_is_not_stamped_past_what_replaced_it() {
     let mut world = outside(&[0, 1, 2]);
     world.ask(Plan::write(3, 2), &set("k", 1));
     world.lose(0, true);
-    world.answer(1, Response::Superseded { by: version(1 << 60) });
+    world.answer(1, Response::superseded(version(1 << 60)));
     assert_eq!(world.asked(), [0, 1]);
     assert_eq!(world.reply(), Some(&not_met(0, true)));
 }
@@ -151,7 +151,7 @@ fn a_write_that_is_begun_anew_keeps_the_stamp_with_which_it_may_be_written() {
 fn a_write_whose_stamp_was_too_old_may_have_happened() {
     let mut world = outside(&[0, 1, 2]);
     world.ask(Plan::write(3, 2), &set("k", 1));
-    world.answer(0, Response::Superseded { by: version(1 << 60) });
+    world.answer(0, Response::superseded(version(1 << 60)));
     world.answer(0, Response::Forwarded(Err(Failure::Overloaded)));
     assert!(world.reply().unwrap().as_ref().unwrap_err().may_have_happened());
 }
@@ -161,7 +161,7 @@ fn no_stamp_of_this_layout_goes_past_one_of_a_later_layout() {
     let mut world = outside(&[0, 1, 2]);
     world.ask(Plan::write(3, 2), &set("k", 1));
     let by = Version { epoch: world.known.epoch().next(), ..version(10) };
-    world.answer(0, Response::Superseded { by });
+    world.answer(0, Response::superseded(by));
     assert!(!given(&world, 0).unwrap().is_second);
 }
 
@@ -181,12 +181,12 @@ fn an_owner_that_has_refused_leaves_nothing_in_doubt_when_its_link_breaks() {
     world.ask(Plan::write(3, 2), &set("k", 1));
     world.refuse(0, Refusal::NotReady);
     world.tell(In::LinkLost(world.owner(0)));
-    world.answer(1, Response::Superseded { by: version(1 << 60) });
+    world.answer(1, Response::superseded(version(1 << 60)));
     assert!(given(&world, 1).unwrap().is_second);
 }
 
 /// At an owner that receives a forwarded write with a given stamp.
-fn told(stamp: GivenStamp) -> World {
+pub(super) fn told(stamp: GivenStamp) -> World {
     let mut world = World::primary();
     let (from, id) = (world.owner(3), RequestId(5));
     let ask = sample::ask(Plan::write(3, 2), &set("k", 1));
@@ -199,9 +199,9 @@ fn an_owner_stamps_as_it_is_told_and_leaves_the_next_stamp_to_who_told_it() {
     let mut world = told(GivenStamp { version: version(9), is_second: false });
     assert_eq!(world.stamp_to(1), version(9));
     for owner in [0, 1] {
-        world.answer(owner, Response::Superseded { by: version(10) });
+        world.answer(owner, Response::superseded(version(10)));
     }
-    assert_eq!(world.responses, [Response::Superseded { by: version(10) }]);
+    assert_eq!(world.responses, [Response::superseded(version(10))]);
     assert_eq!((world.led, world.coordinator.inflight()), (None, 0));
 }
 
@@ -234,7 +234,7 @@ fn what_an_owner_without_the_others_may_have_done_is_not_stamped_again() {
     world.ask(Plan::write(3, 2), &set("k", 1));
     let failure = Failure::QuorumNotMet { acked: 1, wanted: 2, may_have_happened: true };
     world.answer(0, Response::Forwarded(Err(failure)));
-    world.answer(1, Response::Superseded { by: version(1 << 60) });
+    world.answer(1, Response::superseded(version(1 << 60)));
     assert_eq!(world.asked(), [0, 1]);
     assert_eq!(world.reply(), Some(&not_met(0, true)));
 }

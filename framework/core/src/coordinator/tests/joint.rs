@@ -163,7 +163,7 @@ fn a_write_of_all_in_its_own_layout_takes_a_target_as_a_witness() {
     world.ask(Plan::new(crate::app::Kind::Write, 3, Need::All), &set("k", 1));
     let by = Version { epoch: world.known.layout_epoch(PartitionId(0)), ..version(1 << 60) };
     for owner in [0, 1, 2] {
-        world.answer(owner, Response::Superseded { by });
+        world.answer(owner, Response::superseded(by));
     }
     world.answer(3, written());
     assert_eq!(world.reply(), Some(&Ok(Some(1))));

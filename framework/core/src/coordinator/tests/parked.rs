@@ -2,10 +2,9 @@
 
 use super::*;
 use crate::app::Kind;
-use crate::record::Freshness;
 
 /// A write that two of three replicas refused.
-fn refused_with(refusal: Refusal) -> World {
+pub(super) fn refused_with(refusal: Refusal) -> World {
     let mut world = World::primary();
     world.ask(Plan::write(3, 2), &set("k", 1));
     for owner in [1, 2] {
@@ -57,8 +56,8 @@ fn a_node_that_owns_nothing_any_more_brings_its_write_to_an_end() {
     for owner in [0, 2] {
         world.refuse(owner, Refusal::WrongEpoch);
     }
-    world.answer(0, Response::Superseded { by: version(1 << 60) });
-    world.answer(2, Response::Superseded { by: version(1 << 60) });
+    world.answer(0, Response::superseded(version(1 << 60)));
+    world.answer(2, Response::superseded(version(1 << 60)));
     // It has no replica that could lead, so all get the second stamp.
     assert_eq!(world.led, None);
     assert!(world.stamp_to(3) > version(1 << 60));
@@ -230,7 +229,7 @@ fn the_second_stamp_of_a_write_is_sent_again_as_it_was_led() {
     let mut world = World::primary();
     world.ask(Plan::write(3, 2), &set("k", 1));
     for owner in [1, 2] {
-        world.answer(owner, Response::Superseded { by: version(1 << 60) });
+        world.answer(owner, Response::superseded(version(1 << 60)));
     }
     world.has_led(vec![entry("k", 1, 1 << 61)]);
     world.refuse(1, Refusal::WrongEpoch);
@@ -262,7 +261,7 @@ fn a_write_of_all_that_somebody_may_have_taken_before_does_not_take_effect_again
     world.begin_without(1);
     // The target does not yet have the writes acknowledged under that stamp's layout.
     for owner in [0, 1, 2] {
-        world.answer(owner, Response::Superseded { by: version(1 << 60) });
+        world.answer(owner, Response::superseded(version(1 << 60)));
     }
     world.answer(3, written());
     let failure = world.reply().unwrap().as_ref().unwrap_err();
@@ -275,15 +274,15 @@ fn a_write_that_met_one_of_a_later_layout_waits_for_it() {
     let mut world = World::primary();
     world.ask(Plan::write(3, 2), &set("k", 1));
     let by = Version { epoch: world.known.epoch().next(), ..version(5) };
-    world.answer(0, Response::Superseded { by });
-    world.answer(1, Response::Superseded { by });
+    world.answer(0, Response::superseded(by));
+    world.answer(1, Response::superseded(by));
     assert_eq!((world.led, world.reply()), (None, None));
     world.begin_without(1);
     for owner in [0, 1] {
-        world.answer(owner, Response::Superseded { by });
+        world.answer(owner, Response::superseded(by));
     }
     assert_eq!(world.led, None);
-    world.answer(3, Response::Superseded { by });
+    world.answer(3, Response::superseded(by));
     assert!(world.led.unwrap().1 > by);
 }
 
@@ -318,8 +317,8 @@ fn written_in_vain(client: impl FnOnce(&mut World)) -> World {
     let mut world = World::at(1);
     client(&mut world);
     world.answer(0, written());
-    world.answer(1, Response::Superseded { by: version(9) });
-    world.answer(2, Response::Superseded { by: version(9) });
+    world.answer(1, Response::superseded(version(9)));
+    world.answer(2, Response::superseded(version(9)));
     let (id, _) = world.led.expect("it leads");
     world.begin_without(1);
     world.finish_move();
@@ -365,44 +364,8 @@ fn a_write_of_all_that_one_took_before_and_nobody_now_does_not_take_effect_again
     world.refuse(1, Refusal::WrongEpoch);
     world.begin_without(1);
     for owner in [0, 1, 2, 3] {
-        world.answer(owner, Response::Superseded { by: version(1 << 60) });
+        world.answer(owner, Response::superseded(version(1 << 60)));
     }
     assert_eq!(world.led, None);
     assert!(world.reply().unwrap().as_ref().unwrap_err().may_have_happened());
-}
-
-/// The answer of a replica that has the write `stamp` already, and so has read that.
-fn echo(stamp: Version) -> Response {
-    let mut list = bytes::BytesMut::new();
-    seen::note(&mut list, &table_key_of("k"), Freshness { version: stamp, ..Freshness::NONE });
-    let reply = encode(&None::<u64>);
-    Response::Executed { reply, seen: list.freeze(), vote: Default::default() }
-}
-
-#[test]
-fn a_write_that_is_sent_again_replies_with_what_it_first_replaced() {
-    for has_written in [true, false] {
-        let mut world = World::primary();
-        world.ask(Plan::write(3, 2), &set("k", 1));
-        world.answer(0, executed(7, 20));
-        for owner in [1, 2] {
-            world.refuse(owner, Refusal::WrongEpoch);
-        }
-        world.pass(millis(5));
-        world.answer(0, if has_written { echo(world.stamp_to(0)) } else { executed(8, 20) });
-        world.answer(1, executed(6, 10));
-        assert_eq!(world.reply(), Some(&Ok(Some(if has_written { 7 } else { 8 }))));
-    }
-}
-
-#[test]
-fn a_replica_that_has_read_the_write_itself_replies_only_if_no_other_does() {
-    for is_alone in [false, true] {
-        let mut world = refused_with(Refusal::WrongEpoch);
-        world.pass(millis(5));
-        let stamp = world.stamp_to(0);
-        world.answer(0, echo(stamp));
-        world.answer(1, if is_alone { echo(stamp) } else { executed(6, 10) });
-        assert_eq!(world.reply(), Some(&Ok((!is_alone).then_some(6))));
-    }
 }

@@ -101,7 +101,7 @@ fn a_write_of_the_old_layout_takes_back_nothing_that_is_known_of_the_new() {
     world.are_sealed = false;
     world.sent.clear();
     for owner in [0, 2] {
-        let response = Response::Superseded { by: version(1 << 60) };
+        let response = Response::superseded(version(1 << 60));
         world.tell(In::Answer { from: world.owner(owner), id: old, response });
     }
     assert!(world.sent.iter().all(|(_, _, request)| !is_seal(request)));

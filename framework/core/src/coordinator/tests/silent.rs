@@ -62,7 +62,7 @@ fn a_write_that_met_something_newer_is_stamped_past_it_without_a_silent_replica(
     let mut world = World::at(1);
     world.ask(Plan::write(3, 2), &set("k", 1));
     world.answer(1, written());
-    world.answer(2, Response::Superseded { by: version(1 << 60) });
+    world.answer(2, Response::superseded(version(1 << 60)));
     assert_eq!(world.led, None);
     world.pass(world.coordinator.settings.hedge_after_max);
     assert!(world.led.expect("it leads").1 > version(1 << 60));

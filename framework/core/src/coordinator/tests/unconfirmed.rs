@@ -23,7 +23,7 @@ fn an_owner_that_is_away_when_a_write_is_acknowledged_misses_it() {
 
 #[test]
 fn an_owner_that_confirms_a_write_after_the_client_was_answered_misses_nothing() {
-    for late in [written(), Response::Superseded { by: version(9) }] {
+    for late in [written(), Response::superseded(version(9))] {
         let mut world = acknowledged();
         world.answer(2, late);
         world.tell(In::LinkLost(world.owner(2)));

@@ -142,7 +142,7 @@ fn superseded_by(newer: Version) -> World {
     let mut world = World::primary();
     world.ask(Plan::write(3, 2), &set("k", 1));
     for owner in [0, 1] {
-        world.answer(owner, Response::Superseded { by: newer });
+        world.answer(owner, Response::superseded(newer));
     }
     world
 }
@@ -155,7 +155,7 @@ fn a_second_attempt_below_the_fence_of_a_check_is_not_acknowledged() {
     world.has_led(vec![entry("k", 1, second.stamp.0)]);
     assert!(matches!(world.last_to(2).1, Request::Apply { is_write: true, .. }));
     for owner in [1, 2] {
-        world.answer(owner, Response::Superseded { by: version(1 << 61) });
+        world.answer(owner, Response::superseded(version(1 << 61)));
     }
     assert!(matches!(world.reply(), Some(Err(failure)) if failure.may_have_happened()));
 }
@@ -168,7 +168,7 @@ fn the_second_attempt_of_a_sloppy_write_ignores_the_fence_of_a_check() {
         Coordinator::new(seat, NodeId(7), ActorId::Shard(0), settings, sample::loose_apps());
     world.learn(Ring::clone(&world.ring).finalized().into());
     world.ask(Plan::write(3, 2), &set("k", 1));
-    (0..2).for_each(|owner| world.answer(owner, Response::Superseded { by: version(1 << 60) }));
+    (0..2).for_each(|owner| world.answer(owner, Response::superseded(version(1 << 60))));
     world.has_led(vec![entry("k", 1, 10)]);
     assert!(matches!(world.last_to(2).1, Request::Apply { is_write: false, .. }));
 }
@@ -196,7 +196,7 @@ fn a_write_is_not_stamped_again_when_its_time_is_over() {
     // After a pause, the node handles responses before its timers.
     world.now.tick = world.now.tick + Duration::from_secs(60);
     for owner in [0, 1] {
-        world.answer(owner, Response::Superseded { by: version(1 << 60) });
+        world.answer(owner, Response::superseded(version(1 << 60)));
     }
     assert_eq!(world.led, None);
     assert!(matches!(world.reply(), Some(Err(Failure::TimedOut { may_have_happened: true, .. }))));
@@ -206,7 +206,7 @@ fn a_write_is_not_stamped_again_when_its_time_is_over() {
 fn a_write_is_not_stamped_again_before_a_quorum_has_said_what_it_holds() {
     let mut world = World::primary();
     world.ask(Plan::write(3, 2), &set("k", 1));
-    world.answer(0, Response::Superseded { by: version(1 << 60) });
+    world.answer(0, Response::superseded(version(1 << 60)));
     world.lose(1, true);
     assert_eq!(world.led, None);
     world.answer(2, written());
@@ -235,7 +235,7 @@ fn a_replica_that_may_not_lead_leaves_the_write_to_the_others() {
 fn a_write_that_a_quorum_took_is_not_stamped_again() {
     let mut world = World::primary();
     world.ask(Plan::write(3, 2), &set("k", 1));
-    world.answer(0, Response::Superseded { by: version(1 << 60) });
+    world.answer(0, Response::superseded(version(1 << 60)));
     world.answer(1, written());
     world.answer(2, written());
     assert_eq!(world.reply(), Some(&Ok(Some(1))));
@@ -247,7 +247,7 @@ fn a_write_to_all_is_stamped_past_what_two_hold_that_may_have_been_acknowledged(
     world.ask(Plan::write(3, 3), &set("k", 1));
     world.answer(0, written());
     for owner in [1, 2] {
-        world.answer(owner, Response::Superseded { by: version(1 << 60) });
+        world.answer(owner, Response::superseded(version(1 << 60)));
     }
     assert!(world.led.is_some());
     assert_eq!(world.reply(), None);

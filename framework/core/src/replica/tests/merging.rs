@@ -39,8 +39,19 @@ fn a_superseded_command_leaves_no_trace() {
     let mut world = World::primary();
     world.apply(vec![entry("k", 2, 20)]);
     let answer = world.run(&set("k", 1), Some(10));
-    assert_eq!(answer, Response::Superseded { by: version(20) });
+    assert_eq!(answer, Response::superseded(version(20)));
     assert_eq!(world.read("k"), Some(2));
+}
+
+#[test]
+fn a_superseded_command_that_has_read_says_what_it_found() {
+    let mut world = World::primary();
+    world.apply(vec![entry("k", 2, 20)]);
+    let Request::Execute(drop) = execute(&Note::Drop("k".into()), Some(10)) else { panic!() };
+    let answer = world.asked(Request::Execute(Execute { wants_seen: true, ..drop }));
+    let Response::Superseded { reply, seen, .. } = answer else { panic!("{answer:?}") };
+    assert_eq!(reply, Some(crate::app::encode(&Some(0_u64))));
+    assert_eq!(crate::app::seen::entries(seen).unwrap()[0].1.version, version(20));
 }
 
 #[test]

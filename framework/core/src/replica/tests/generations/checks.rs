@@ -17,7 +17,7 @@ impl World {
 
     fn assert_fenced_at(&mut self, stamp: u64) {
         let answer = self.run(&set("new", 1), Some(stamp));
-        assert_eq!(answer, Response::Superseded { by: past(stamp).version() });
+        assert_eq!(answer, Response::superseded(past(stamp).version()));
         assert!(matches!(self.run(&set("other", 1), Some(stamp + 1)), Response::Executed { .. }));
     }
 }
@@ -42,7 +42,7 @@ fn a_write_below_the_fence_does_not_count_even_if_a_repair_has_brought_it() {
 fn a_led_write_below_the_fence_does_not_count() {
     let mut world = World::agreed().checked(50);
     let answer = world.apply_led_write(entry("new", 1, 50));
-    assert_eq!(answer, Response::Superseded { by: past(50).version() });
+    assert_eq!(answer, Response::superseded(past(50).version()));
     assert_eq!(world.apply_led_write(entry("new", 1, 51)), Response::Applied);
 }
 
@@ -84,14 +84,14 @@ fn a_led_write_does_not_count_if_any_of_its_records_is_below_the_fence() {
     let (partition, records) = (PartitionId(0), vec![entry("new", 1, 70), entry("other", 1, 50)]);
     let request = Request::Apply { partition, records, as_primary: false, is_write: true };
     let answer = World::agreed().checked(50).asked(request);
-    assert_eq!(answer, Response::Superseded { by: past(50).version() });
+    assert_eq!(answer, Response::superseded(past(50).version()));
 }
 
 #[test]
 fn a_write_below_the_fence_still_learns_of_a_newer_record() {
     let mut world = World::agreed().checked(50);
     world.apply(vec![entry("new", 1, 70)]);
-    assert_eq!(world.run(&set("new", 2), Some(50)), Response::Superseded { by: version(70) });
+    assert_eq!(world.run(&set("new", 2), Some(50)), Response::superseded(version(70)));
 }
 
 #[test]

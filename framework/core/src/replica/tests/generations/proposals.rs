@@ -279,7 +279,7 @@ fn an_owner_that_holds_back_a_fence_takes_no_plain_write_below_it() {
     let fence = world.hear_of_a_fence();
     assert!(world.store.watermarks().fence < fence);
     let answer = world.run(&set("sent", 1), Some(20));
-    assert!(matches!(answer, Response::Superseded { by } if by.is_fence()), "{answer:?}");
+    assert!(matches!(answer, Response::Superseded { by, .. } if by.is_fence()), "{answer:?}");
     let led = world.lead(&set("led", 1), 20).unwrap();
     assert!(!fence.is_above(led.records[0].record.freshness.version), "{led:?}");
 }
@@ -344,7 +344,7 @@ fn an_owner_writes_above_the_highest_fence_that_it_has_heard_of() {
         world.hear_of_a_fence();
         assert_eq!(world.store.watermarks().fence == high, is_adopted);
         let answer = world.run(&set("sent", 1), Some(60));
-        assert_eq!(answer, Response::Superseded { by: high.version() }, "{is_adopted}");
+        assert_eq!(answer, Response::superseded(high.version()), "{is_adopted}");
     }
 }
 
