@@ -413,6 +413,8 @@ pub(crate) fn clear(
             found.push((RecordKey::from_slice(key), prefix.len(), namespace));
             ControlFlow::Continue(())
         });
+        let undecided = records.undecided_keys(&prefix).into_iter();
+        found.extend(undecided.map(|key| (RecordKey::from_slice(&key), prefix.len(), namespace)));
     }
     // A command's writes are stored in key order, so adding them in that order is fastest.
     found.sort_unstable();

@@ -8,7 +8,7 @@
 mod begin;
 mod cache;
 mod change;
-mod first_answers;
+mod first_reply;
 mod forward;
 mod latency;
 mod message;

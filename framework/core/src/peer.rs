@@ -248,7 +248,8 @@ pub struct Execute {
     pub stamp: Option<Version>,
     /// Whether the response must include the read set, for comparison with other replicas.
     pub wants_seen: bool,
-    /// For a read: the replica count of the register whose undecided changes it must not miss.
+    /// For a read, or a write that the app reconciles: the replica count of the register whose undecided changes it must
+    /// not miss.
     pub register: Option<u8>,
 }
 

@@ -32,6 +32,7 @@ mod message;
 mod page;
 mod place;
 mod pull;
+mod replied;
 mod room;
 mod suspect;
 mod sweep;
@@ -82,6 +83,7 @@ use hints::Hints;
 use page::Page;
 use place::ReplicaPlace;
 use pull::Pull;
+use replied::Replied;
 
 /// A listing counts as abandoned after it is idle for one to two times this interval.
 const LISTING_PAUSE: Duration = Duration::from_secs(5);
@@ -116,6 +118,7 @@ pub struct ReplicaStore {
     /// The groups of records that are at their quota, if any.
     full: Option<Arc<Groups>>,
     hints: Hints,
+    replied: Replied,
     collector: Collector,
     acceptor: Acceptor,
     checkpointer: Checkpointer,
@@ -170,6 +173,7 @@ impl ReplicaStore {
             pressure: Pressure::NONE,
             full: None,
             hints: Hints::default(),
+            replied: Replied::default(),
             collector: Collector::default(),
             acceptor: Acceptor::default(),
             checkpointer: Checkpointer::default(),

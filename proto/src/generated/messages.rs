@@ -214,6 +214,7 @@ pub struct Execute {
     #[prost(uint64, tag = "7")]
     pub stamp_epoch: u64,
     /// From protocol 4 on, for a read: the `n` of the register whose state the answer must have; zero for none.
+    /// A write may name one too. Its deletes then see the undecided batch, except at an older release.
     #[prost(uint32, tag = "8")]
     pub register: u32,
 }

@@ -8,6 +8,7 @@ mod authors;
 mod changes;
 mod clocks;
 mod counters;
+mod deletes;
 mod determinism;
 mod discovery_dns;
 mod discovery_kubernetes;

@@ -125,7 +125,8 @@ pub struct Records<'a> {
     pub(crate) partition: (PartitionId, Partitions),
     pub(crate) marks: &'a Watermarks,
     /// Writes that are not in the table yet, in key order. A change sees those of the commands before
-    /// it in its batch. A read only notes that it has met one of an undecided batch.
+    /// it in its batch. A read only notes that it has met one of an undecided batch, and a plain write sees
+    /// that batch only where it deletes.
     pub(crate) pending: &'a [Entry],
 }
 
@@ -249,9 +250,42 @@ impl Records<'_> {
     pub fn delete(&mut self, key: impl AsRef<[u8]>) -> bool {
         self.effects.has_looked.update(|has_looked| has_looked || !self.effects.is_hint);
         self.select(key.as_ref());
-        let was_live = self.selected().is_some_and(|record| record.is_live(self.wall));
+        let mut was_live = self.selected().is_some_and(|record| record.is_live(self.wall));
+        let scratch = &self.effects.scratch;
+        if let Ok(at) = self.pending.binary_search_by(|entry| entry.key[..].cmp(scratch))
+            && let entry = &self.pending[at]
+            && self.may_be_decided(entry)
+        {
+            was_live = HeldRecord::from(entry.record.view()).is_live(self.wall);
+            if self.wants_seen {
+                seen::note(&mut self.effects.seen.borrow_mut(), scratch, entry.record.freshness);
+            }
+        }
         self.write(key.as_ref(), None, None);
         was_live
+    }
+
+    /// The keys under `prefix` that a change is giving their first value, which no scan of this replica shows yet. The
+    /// change may be acknowledged already, so a write that deletes what it scans must delete these too.
+    ///
+    /// Only a plain write that is [reconciled by the app](crate::app::Plan::reconciled_by_app) finds any.
+    #[must_use]
+    pub fn undecided_keys(&self, prefix: &[u8]) -> Vec<Vec<u8>> {
+        let prefix = table_key(self.app, prefix);
+        let is_new = |entry: &&Entry| {
+            entry.key.starts_with(&prefix)
+                && HeldRecord::from(entry.record.view()).is_live(self.wall)
+                && self.table.get(&entry.key).is_none_or(|held| !held.is_live(self.wall))
+                && self.may_be_decided(entry)
+        };
+        let new = self.pending.iter().filter(is_new);
+        new.map(|entry| entry.key[size_of::<AppId>()..].to_vec()).collect()
+    }
+
+    /// Whether this is a plain write, and a majority may have accepted the `pending` record in place of the table's.
+    fn may_be_decided(&self, pending: &Entry) -> bool {
+        matches!(self.grant, Grant::Write(_))
+            && self.table.get(&pending.key).is_none_or(|it| it.freshness < pending.record.freshness)
     }
 
     /// Changes the expiry of the value under `key` if it is still at `version`. A later write is
@@ -403,7 +437,7 @@ impl Records<'_> {
             return Some(writes[at].record.view().into());
         }
         if let Ok(at) = self.pending.binary_search_by(|entry| entry.key[..].cmp(scratch)) {
-            if self.grant != Grant::Read {
+            if !matches!(self.grant, Grant::Read | Grant::Write(_)) {
                 return Some(self.note_expiry(self.pending[at].record.view().into()));
             }
             self.effects.has_met_pending.set(true);

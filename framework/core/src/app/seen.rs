@@ -43,6 +43,11 @@ pub fn entries(mut list: Bytes) -> Option<Vec<(Bytes, Freshness)>> {
     Some(found)
 }
 
+/// Whether one of the records read has `version`.
+pub(crate) fn has_version(list: &Bytes, version: Version) -> bool {
+    entries(list.clone()).unwrap_or_default().iter().any(|(_, it)| it.version == version)
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

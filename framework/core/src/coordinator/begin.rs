@@ -7,7 +7,6 @@ use smallvec::SmallVec;
 use crate::actor::{Now, Outbox};
 use crate::app::{Kind, Plan};
 use crate::coordinator::change::Change;
-use crate::coordinator::first_answers::FirstAnswers;
 use crate::coordinator::op::{Client, Op, Stage};
 use crate::coordinator::{Ask, Coordinator, Handed, Out};
 use crate::failure::Failure;
@@ -60,7 +59,7 @@ impl Coordinator {
             is_sloppy,
             is_clocked,
             late: Replicas::default(),
-            first_answers: FirstAnswers::default(),
+            first_reply: None,
             stage: Stage::ExecuteAndReplicate,
         });
         if is_new && self.view.health.has_old_wire() {

@@ -146,12 +146,8 @@ impl Coordinator {
             Response::Refused(_) => self.forward_failed(now, op, index, id, false, out),
             // An owner tried earlier may have executed it, and will report that.
             Response::Superseded { .. } if is_open => Verdict::Wait,
-            Response::Superseded { by, reply, seen } => {
-                if let (Stage::Forward(Forward { stamp: Some(stamp), .. }), Some(reply)) =
-                    (&op.stage, reply)
-                {
-                    op.first_answers.note(stamp.version, op.seat(index), reply, seen);
-                }
+            Response::Superseded { by, reply, .. } => {
+                op.first_reply = op.first_reply.take().or(reply);
                 self.forward_again(now, op, index, by, out)
             }
             Response::Executed { .. }

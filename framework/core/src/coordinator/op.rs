@@ -20,7 +20,6 @@ pub use stage::{
 use crate::actor::Instant;
 use crate::app::Plan;
 use crate::coordinator::change::Change;
-use crate::coordinator::first_answers::FirstAnswers;
 use crate::failure::Failure;
 use crate::id::{AppId, CallerId, Epoch, NamespaceId, PartitionId, RequestId, Seat};
 use crate::key::Key;
@@ -95,8 +94,8 @@ pub struct Op {
     pub is_clocked: bool,
     /// The replicas that this attempt of a sloppy write no longer relies on.
     pub late: Replicas,
-    /// What replicas have answered to earlier attempts of a write.
-    pub first_answers: FirstAnswers,
+    /// What a write has found under its first stamp. See `first_reply.rs`.
+    pub first_reply: Option<Bytes>,
     pub stage: Stage,
 }
 

@@ -146,6 +146,9 @@ impl Coordinator {
         if matches!(again, Again::Start)
             || is_write && (runs_otherwise || self.has_become_change(&op))
         {
+            if let Again::Write(_, reply) = again {
+                op.first_reply = op.first_reply.or(reply);
+            }
             return self.begin(now, op, &ring, out);
         }
         if let Err(failure) = lay_out(&mut op, &ring) {
@@ -154,7 +157,7 @@ impl Coordinator {
         let id = self.next_id();
         match again {
             Again::Start => unreachable!("handled before"),
-            Again::Write(stamp) => {
+            Again::Write(stamp, _) => {
                 reached(Mark::RetriedWrite);
                 self.send_write(now, id, op, Some(stamp), out);
             }
@@ -192,7 +195,7 @@ impl Coordinator {
             // The node that chose the stamp also chooses the next: another owner may be executing
             // the same write.
             self.clients.remove(&op.client);
-            let (by, reply) = (write.newest, op.first_answers.reply());
+            let (by, reply) = (write.newest, op.first_reply.take());
             let response = Response::Superseded { by, reply, seen: Bytes::new() };
             return out.push(Out::Respond { to, id, response });
         }

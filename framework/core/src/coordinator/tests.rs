@@ -1,4 +1,4 @@
-mod first_answers;
+mod first_reply;
 mod forward;
 mod given_stamps;
 mod joint;

@@ -16,13 +16,14 @@
 //!
 //! A write that replicas reject because of the ring is resent with the same stamp. To replicas that
 //! already have it, this is just a duplicate message. By then the replicas may have changed, and
-//! the sender may no longer be one of them. `first_answers.rs` says what a write replies after several attempts.
+//! the sender may no longer be one of them. `first_reply.rs` says what a write replies after a second stamp.
 
 use smallvec::SmallVec;
 
 use crate::actor::{Now, Outbox};
-use crate::coordinator::first_answers::drop_echoes;
-use crate::coordinator::op::{Again, Op, ReplicaAnswer, Stage, Write};
+use crate::app::Reconcile;
+use crate::coordinator::first_reply::drop_echoes;
+use crate::coordinator::op::{Op, ReplicaAnswer, Stage, Write};
 use crate::coordinator::{Coordinator, Out, Verdict};
 use crate::failure::Failure;
 use crate::hlc::Stamp;
@@ -63,6 +64,7 @@ impl Coordinator {
                 Need::Majority | Need::Exactly(_) | Need::UpTo(_) => Tally::new(op.quorums),
             },
             answers: SmallVec::new(),
+            unwritten: Vec::new(),
             newest: Version::NONE,
             fenced: Replicas::default(),
             sent_at: now.tick,
@@ -88,7 +90,7 @@ impl Coordinator {
             command: op.command.clone(),
             stamp: Some(stamp),
             wants_seen: op.quorums.want_several(),
-            register: None,
+            register: (op.plan.reconcile == Reconcile::App).then(|| self.register_of(op).1),
         };
         self.send(op.partition, to, id, Request::Execute(execute), out);
     }
@@ -109,16 +111,16 @@ impl Coordinator {
             Response::Executed { reply, seen, .. } => {
                 op.is_maybe_written = true;
                 if write.tally.agree(index) {
-                    let (reply, seen) = op.first_answers.before(write.stamp, seat, reply, seen);
                     write.answers.push(ReplicaAnswer { replica: index, reply, seen });
                 }
             }
             Response::Superseded { by, reply, seen } => {
-                if let Some(reply) = reply {
-                    op.first_answers.note(write.stamp, seat, reply, seen);
-                }
-                if write.tally.supersede(index) && by.is_fence() {
-                    write.fenced.insert(index);
+                if write.tally.supersede(index) {
+                    if by.is_fence() {
+                        write.fenced.insert(index);
+                    }
+                    let answer = reply.map(|reply| ReplicaAnswer { replica: index, reply, seen });
+                    write.unwritten.extend(answer);
                 }
                 write.newest = write.newest.max(by);
             }
@@ -169,11 +171,10 @@ impl Coordinator {
         let Write { tally, newest, stamp, fenced, .. } = *write;
         let state = tally.write_state();
         match state {
-            WriteState::Open => {}
+            WriteState::Open | WriteState::OutOfReach => {}
             WriteState::Done => drop_echoes(&mut write.answers, stamp),
-            WriteState::OutOfReach => note_answers(op, stamp),
             WriteState::Superseded => {
-                note_answers(op, stamp);
+                op.note_first_reply();
                 self.seal_for(op);
             }
         }
@@ -181,7 +182,7 @@ impl Coordinator {
             WriteState::Open => Verdict::Wait,
             WriteState::Superseded if self.is_behind(op, newest) => {
                 reached(Mark::WriteOfLaterLayout);
-                Verdict::Park(Again::Write(stamp), Failure::WrongEpoch { may_have_happened: false })
+                Verdict::Park(op.resend(stamp), Failure::WrongEpoch { may_have_happened: false })
             }
             // A replica may have accepted the write under an earlier layout, and a reader may have
             // seen it before the newer version. It must not take effect again, and its outcome is
@@ -208,7 +209,7 @@ impl Coordinator {
                 let failure = op.not_met(tally.has_open());
                 if tally.excusing(op.turned_away).write_state() != WriteState::OutOfReach {
                     op.is_maybe_written |= tally.has_open();
-                    return Verdict::Park(Again::Write(stamp), failure);
+                    return Verdict::Park(op.resend(stamp), failure);
                 }
                 reached(Mark::WriteOutOfReach);
                 Verdict::End(Err(failure))
@@ -232,13 +233,4 @@ fn answers_of(op: &Op) -> &[ReplicaAnswer] {
         unreachable!("the stage was matched");
     };
     &write.answers
-}
-
-/// Copies the owners' answers for a later attempt. A sloppy write may go on with this one.
-fn note_answers(op: &mut Op, stamp: Version) {
-    for ReplicaAnswer { replica, reply, seen } in answers_of(op).to_vec() {
-        if op.quorums.all().contains(replica) {
-            op.first_answers.note(stamp, op.seat(replica), reply, seen);
-        }
-    }
 }

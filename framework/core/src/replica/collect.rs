@@ -413,6 +413,7 @@ impl ReplicaStore {
         self.note_marks_and_registers();
         out.push(Out::WatermarksMoved);
         if (before.collected, before.lag.collected) != (marks.collected, marks.lag.collected) {
+            self.replied.forget_below(marks.collected);
             self.remove_tombstones(now, b"");
         }
     }

@@ -50,7 +50,6 @@ impl ReplicaStore {
             None => Grant::Read,
         };
         let Execute { app, ref command, wants_seen, register, .. } = *execute;
-        let register = register.filter(|_| grant == Grant::Read);
         let undecided = register.and_then(|n| self.acceptor.registers.get(n)?.undecided.clone());
         let pending = undecided.as_ref().map_or(&[][..], |batch| &batch.writes);
         let reply = self.run(now, Run { app, command, grant, wants_seen, pending }, out)?;
@@ -58,15 +57,25 @@ impl ReplicaStore {
             Some(stamp) if !self.effects.has_looked.get() => self.place.counts_for(stamp.epoch),
             Some(_) | None => self.place.counts(),
         };
+        let looked = execute.stamp.filter(|_| self.effects.has_looked.get());
+        let seen = self.effects.take_seen();
+        let first = looked.and_then(|stamp| self.replied.first(stamp, &seen));
+        let is_first = first.is_none();
+        let (reply, seen) = first.unwrap_or((reply, seen));
         let probe = execute.stamp.filter(|it| it.stamp == Stamp::PROBE);
         if let Some(by) = self.effects.superseded.max(probe) {
             reached(Mark::Superseded);
-            let reply = self.effects.has_looked.get().then_some(reply);
-            let seen = if reply.is_some() { self.effects.take_seen() } else { Bytes::new() };
-            return Ok(self.answer_if(counts, Response::Superseded { by, reply, seen }));
+            let response = match looked {
+                Some(_) => Response::Superseded { by, reply: Some(reply), seen },
+                None => Response::superseded(by),
+            };
+            return Ok(self.answer_if(counts, response));
         }
         self.store_writes()?;
-        let seen = self.effects.take_seen();
+        if let Some(stamp) = looked.filter(|_| is_first && counts && !seen.is_empty()) {
+            self.replied.keep(now.tick, stamp, reply.clone(), seen.clone());
+        }
+        let register = register.filter(|_| grant == Grant::Read);
         let is_undecided = self.effects.has_met_pending.get();
         let vote = register.map(|n| self.acceptor.read_vote(n, is_undecided)).unwrap_or_default();
         Ok(self.answer_if(counts, Response::Executed { reply, seen, vote }))

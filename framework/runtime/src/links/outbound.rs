@@ -143,9 +143,10 @@ fn refusal_of(message: &Message) -> Option<Message> {
             let (acked, wanted, may_have_happened) = (0, 0, true);
             Response::Forwarded(Err(Failure::TimedOut { acked, wanted, may_have_happened }))
         }
+        Response::Superseded { by, reply: Some(_), .. } => Response::superseded(*by),
         // A proposer asks again for a vote.
         Response::Voted(_)
-        | Response::Superseded { .. }
+        | Response::Superseded { reply: None, .. }
         | Response::Applied
         | Response::Compared { .. }
         | Response::Lacking { .. }

@@ -264,3 +264,25 @@ fn of_equal_stamps_the_greater_node_id_is_newer() {
     let by = |node| Version { epoch: Epoch(1), stamp: Stamp(10), node: NodeId(node) };
     assert!(is_newer(by(2), by(1)) && !is_newer(by(1), by(2)));
 }
+
+#[test]
+fn a_plain_write_sees_an_undecided_change_only_where_it_deletes_and_holds_nothing_newer() {
+    let gone = Record { freshness: freshness(6), value: None };
+    let pending = [
+        entry("changed", 2, 6),
+        Entry { key: table_key_of("gone"), record: gone },
+        entry("new", 2, 6),
+        entry("replaced", 2, 6),
+    ];
+    let replaced = Record { freshness: freshness(7), value: None };
+    let replaced = Entry { key: table_key_of("replaced"), record: replaced };
+    let mut world = World::writing(10, &[entry("changed", 1, 5), entry("gone", 1, 5), replaced]);
+    let mut records = Records { pending: &pending, ..world.records() };
+    assert_eq!(records.undecided_keys(b""), [b"new"]);
+    assert_eq!(records.undecided_keys(b"other"), [[0; 0]; 0]);
+    assert_eq!((records.get_as::<u64>("changed"), records.get_as::<u64>("new")), (Some(1), None));
+    let existed = ["changed", "gone", "new", "replaced"].map(|key| records.delete(key));
+    assert_eq!(existed, [true, false, true, false]);
+    let read = seen::entries(world.effects.take_seen()).unwrap();
+    assert!(read.contains(&(table_key_of("new"), freshness(6))));
+}

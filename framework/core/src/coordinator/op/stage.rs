@@ -92,6 +92,8 @@ pub struct Write {
     pub stamp: Version,
     pub tally: Tally,
     pub answers: SmallVec<[ReplicaAnswer; 3]>,
+    /// The replies of the replicas that have objected.
+    pub unwritten: Vec<ReplicaAnswer>,
     pub newest: Version,
     /// The replicas whose fence stopped the write. They hold nothing newer.
     pub fenced: Replicas,
@@ -133,8 +135,8 @@ pub struct Parked {
 pub enum Again {
     /// From the start, under the current ring.
     Start,
-    /// The same write, which is a no-op at replicas that already have it.
-    Write(Version),
+    /// The same write, which is a no-op at replicas that already have it, and its reply so far.
+    Write(Version, Option<Bytes>),
     /// The same records, and the same reply.
     Replicate { records: Vec<Entry>, reply: Bytes },
 }

@@ -186,7 +186,7 @@ fn an_owner_that_has_refused_leaves_nothing_in_doubt_when_its_link_breaks() {
 }
 
 /// At an owner that receives a forwarded write with a given stamp.
-pub(super) fn told(stamp: GivenStamp) -> World {
+fn told(stamp: GivenStamp) -> World {
     let mut world = World::primary();
     let (from, id) = (world.owner(3), RequestId(5));
     let ask = sample::ask(Plan::write(3, 2), &set("k", 1));

@@ -55,6 +55,32 @@ fn a_superseded_command_that_has_read_says_what_it_found() {
 }
 
 #[test]
+fn a_probe_says_what_its_command_has_found() {
+    let mut world = World::primary();
+    world.apply(vec![entry("k", 2, 20)]);
+    let answer = world.run(&Note::Drop("k".into()), Some(crate::hlc::Stamp::PROBE.0));
+    let Response::Superseded { reply, .. } = answer else { panic!("{answer:?}") };
+    assert_eq!(reply, Some(crate::app::encode(&Some(0_u64))));
+}
+
+#[test]
+fn a_delete_that_arrives_again_gets_its_first_answer_until_that_is_old() {
+    let mut world = World::primary();
+    let drop = |world: &mut World, key: &str, at| world.run(&Note::Drop(key.into()), Some(at));
+    world.apply(vec![entry("k", 2, 10)]);
+    let first = drop(&mut world, "k", 20);
+    drop(&mut world, "other", 21);
+    assert_eq!(drop(&mut world, "k", 20), first);
+
+    world.apply(vec![entry("k", 3, 30)]);
+    assert!(matches!(drop(&mut world, "k", 20), Response::Superseded { .. }));
+    let second = drop(&mut world, "k", 40);
+    world.now.tick = world.now.tick + Duration::from_secs(6);
+    drop(&mut world, "other", 41);
+    assert_ne!(drop(&mut world, "k", 40), second);
+}
+
+#[test]
 fn a_command_delivered_twice_stands_once() {
     let mut world = World::primary();
     world.run(&set("k", 1), Some(10));

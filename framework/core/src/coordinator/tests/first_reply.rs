@@ -1,6 +1,6 @@
 //! What a write replies after several attempts. Reconciled, a drop replies what its first attempt has found.
 
-use super::given_stamps::{forwarded, outside, told};
+use super::given_stamps::{forwarded, outside};
 use super::parked::refused_with;
 use super::*;
 use crate::peer::GivenStamp;
@@ -12,22 +12,6 @@ fn echo(stamp: Version) -> Response {
     seen::note(&mut list, &table_key_of("k"), Freshness { version: stamp, ..Freshness::NONE });
     let reply = encode(&None::<u64>);
     Response::Executed { reply, seen: list.freeze(), vote: Default::default() }
-}
-
-#[test]
-fn a_write_that_is_sent_again_replies_with_what_it_first_replaced() {
-    for has_written in [true, false] {
-        let mut world = World::primary();
-        world.ask(Plan::write(3, 2), &set("k", 1));
-        world.answer(0, executed(7, 20));
-        for owner in [1, 2] {
-            world.refuse(owner, Refusal::WrongEpoch);
-        }
-        world.pass(millis(5));
-        world.answer(0, if has_written { echo(world.stamp_to(0)) } else { executed(8, 20) });
-        world.answer(1, executed(6, 10));
-        assert_eq!(world.reply(), Some(&Ok(Some(if has_written { 7 } else { 8 }))));
-    }
 }
 
 #[test]
@@ -97,7 +81,11 @@ fn a_replica_that_has_not_written_adds_nothing_to_a_write_with_one_stamp() {
 fn an_owner_tells_the_node_that_stamps_again_what_it_has_found() {
     let (by, reply) = (version(20), Some(encode(&Some(7_u64))));
     let found = Response::Superseded { by, reply, seen: Bytes::new() };
-    let mut owner = told(GivenStamp { version: version(9), is_second: false });
+    let mut owner = World::primary();
+    let (from, id) = (owner.owner(3), RequestId(5));
+    let ask = sample::ask(Plan::write(3, 2).reconciled_by_app(), &Note::Drop("k".into()));
+    let stamp = Some(GivenStamp { version: version(9), is_second: false });
+    owner.tell(In::Forwarded { from, id, ask, stamp, change: None });
     owner.answer(0, unwritten(version(10), 6, 10));
     owner.answer(1, unwritten(by, 7, 20));
     assert_eq!(owner.responses, std::slice::from_ref(&found));
@@ -107,4 +95,90 @@ fn an_owner_tells_the_node_that_stamps_again_what_it_has_found() {
     world.answer(0, found);
     world.answer(0, forwarded(1));
     assert_eq!(world.reply(), Some(&Ok(Some(7))));
+}
+
+/// A reconciled drop at the first owner.
+fn dropping() -> World {
+    let mut world = World::primary();
+    world.ask(Plan::write(3, 2).reconciled_by_app(), &Note::Drop("k".into()));
+    world
+}
+
+#[test]
+fn an_echo_is_not_the_first_reply_of_a_write_that_is_stamped_again() {
+    let mut world = dropping();
+    world.answer(0, echo(world.stamp_to(0)));
+    for owner in [1, 2] {
+        world.answer(owner, unwritten(version(1 << 60), 6, 10));
+    }
+    lead(&mut world);
+    assert_eq!(world.reply(), Some(&Ok(Some(6))));
+}
+
+/// A drop that has found 7. Its leader has refused, so all owners have its second stamp.
+fn sent_with_a_second_stamp() -> World {
+    let mut world = dropping();
+    for owner in [1, 2] {
+        world.answer(owner, unwritten(version(1 << 60), 7, 20));
+    }
+    let (id, _) = world.led.unwrap();
+    world.tell(In::ExecutedAndReplicated { id, outcome: Err(Refusal::NotReady) });
+    world
+}
+
+#[test]
+fn a_second_stamp_that_nobody_leads_replies_with_what_the_first_has_found() {
+    let mut world = sent_with_a_second_stamp();
+    for owner in [1, 2] {
+        world.answer(owner, executed(9, 30));
+    }
+    assert_eq!(world.reply(), Some(&Ok(Some(7))));
+}
+
+#[test]
+fn what_a_second_stamp_has_found_is_not_the_first_reply() {
+    let mut world = sent_with_a_second_stamp();
+    for owner in [1, 2] {
+        world.answer(owner, unwritten(version(1 << 61), 9, 1 << 61));
+    }
+    lead(&mut world);
+    assert_eq!(world.reply(), Some(&Ok(Some(7))));
+}
+
+#[test]
+fn a_panic_over_the_first_reply_is_reported_and_leaves_the_write_in_doubt() {
+    let mut world = World::primary();
+    world.ask(Plan::clocked(3).reconciled_by_app(), &Note::Break("k".into()));
+    for owner in [0, 1] {
+        world.answer(owner, unwritten(version(20), 7, 20));
+    }
+    lead(&mut world);
+    assert!(world.reply().unwrap().as_ref().unwrap_err().may_have_happened());
+    assert_eq!(world.panics.len(), 1);
+}
+
+#[test]
+fn a_reply_of_less_than_a_quorum_is_not_the_first_reply() {
+    let mut world = dropping();
+    world.answer(1, unwritten(version(1 << 60), 6, 10));
+    world.answer(2, Response::superseded(version(1 << 60)));
+    lead(&mut world);
+    assert_eq!(world.reply(), Some(&Ok(Some(1))));
+}
+
+#[test]
+fn a_write_that_becomes_a_change_keeps_what_it_has_replaced_before() {
+    let mut world = World::on(sample::ring(&["e", "f", "g", "h"]), 1, Settings::default());
+    let mut ask = sample::ask(Plan::write(3, 2).reconciled_by_app(), &Note::Drop("k".into()));
+    ask.namespace = Some(crate::id::NamespaceId::of(sample::APP));
+    world.tell(In::Ask { caller: CallerId(1), ask });
+    world.answer(0, executed(7, 20));
+    for owner in [1, 2] {
+        world.refuse(owner, Refusal::WrongEpoch);
+    }
+    world.learn(Ring::clone(&world.ring).founded_with([sample::APP.to_owned()].into()).into());
+    world.pass(millis(5));
+    let op = world.coordinator.ops.values().next().unwrap();
+    assert!(op.change.is_some());
+    assert_eq!(op.first_reply, Some(encode(&Some(7_u64))));
 }

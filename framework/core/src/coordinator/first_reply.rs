@@ -1,0 +1,75 @@
+//! The reply of a write that reads what it replaces, such as a delete, if it gets a second stamp.
+//!
+//! The second attempt may not see what the write has replaced: the owner that leads it reads only its own copy, which
+//! may have missed a write, or hold the first attempt. But a quorum has answered the first. So the freshest of those
+//! replies goes to the app with the last one, since only the app knows which part of a reply it needs.
+//!
+//! An answer is an **echo** if the replica has read the write itself, which a repair or a copy has brought there.
+
+use bytes::Bytes;
+use smallvec::SmallVec;
+
+use crate::app::{Answers, Reconcile, seen};
+use crate::coordinator::Coordinator;
+use crate::coordinator::op::{Again, Op, ReplicaAnswer, Stage};
+use crate::coordinator::read::{all_saw_the_same, freshest};
+use crate::failure::Failure;
+use crate::quorum::Tally;
+use crate::record::Version;
+
+impl Op {
+    /// Keeps the freshest reply to an attempt that is superseded, if a quorum has replied and no attempt came before.
+    pub(super) fn note_first_reply(&mut self) {
+        if self.first_reply.is_none() {
+            self.first_reply = self.freshest_reply(Tally::is_met);
+        }
+    }
+
+    /// How to send a write again with its stamp. If it has to run in another way by then, it gets a new one, and what
+    /// the owners have replied so far is all that is known of what it has replaced.
+    pub(super) fn resend(&self, stamp: Version) -> Again {
+        Again::Write(stamp, self.freshest_reply(|_| true))
+    }
+
+    /// The freshest of the owners' replies to this attempt, if the app reconciles them and they are enough.
+    fn freshest_reply(&self, is_enough: impl Fn(&Tally) -> bool) -> Option<Bytes> {
+        let Stage::Write(write) = &self.stage else {
+            unreachable!("the stage was matched");
+        };
+        if self.plan.reconcile == Reconcile::Freshest {
+            return None;
+        }
+        let is_owner = |it: &&ReplicaAnswer| self.quorums.all().contains(it.replica);
+        let mut answers: SmallVec<[ReplicaAnswer; 3]> =
+            write.answers.iter().chain(&write.unwritten).filter(is_owner).cloned().collect();
+        let mut replied = Tally::new(self.quorums);
+        for answer in &answers {
+            replied.agree(answer.replica);
+        }
+        drop_echoes(&mut answers, write.stamp);
+        (!answers.is_empty() && is_enough(&replied))
+            .then(|| answers.swap_remove(freshest(&answers)).reply)
+    }
+}
+
+impl Coordinator {
+    /// The reply of `op`, whose last attempt has replied `last`.
+    #[inline]
+    pub(super) fn with_first_reply(&mut self, op: &Op, last: Bytes) -> Result<Bytes, Failure> {
+        let first = op.first_reply.as_ref().filter(|_| !crate::planted!("leader-replies-alone"));
+        let Some(first) = first else {
+            return Ok(last);
+        };
+        let answers = Answers { freshest: last, others: vec![first.clone()] };
+        // The write succeeded, even if its reply cannot be determined.
+        self.reconcile(op, answers).map_err(|_| op.not_met(true))
+    }
+}
+
+/// Drops the echoes of the write `stamp`, if there is another answer.
+pub(super) fn drop_echoes(answers: &mut SmallVec<[ReplicaAnswer; 3]>, stamp: Version) {
+    let is_echo = |answer: &ReplicaAnswer| seen::has_version(&answer.seen, stamp);
+    if !all_saw_the_same(answers) && !answers.iter().all(is_echo) {
+        answers.retain(|answer| !is_echo(answer));
+    }
+}
