@@ -7,7 +7,7 @@ use smallvec::SmallVec;
 use crate::actor::{Now, Outbox};
 use crate::app::{Kind, Plan};
 use crate::coordinator::change::Change;
-use crate::coordinator::op::{Client, Op, Stage};
+use crate::coordinator::op::{Again, Client, Op, Stage};
 use crate::coordinator::{Ask, Coordinator, Handed, Out};
 use crate::failure::Failure;
 use crate::id::{Epoch, PartitionId, Seat};
@@ -98,6 +98,9 @@ impl Coordinator {
             self.take_over(now, op, out);
         } else if is_here && op.plan.kind == Kind::Led && !self.may_reach_quorum(&op) {
             self.end(&op, Err(op.not_met(false)), out);
+        } else if is_here && self.awaits_links(&op) {
+            let failure = op.not_met(false);
+            self.park(now, op, Again::Start, failure, out);
         } else if is_here {
             let id = self.next_id();
             match op.plan.kind {

@@ -9,9 +9,10 @@
 use bytes::Bytes;
 use smallvec::SmallVec;
 
-use crate::app::{Answers, Reconcile, seen};
+use crate::app::{Answers, Kind, Reconcile, seen};
 use crate::coordinator::Coordinator;
 use crate::coordinator::op::{Again, Op, ReplicaAnswer, Stage};
+use crate::coordinator::owner::has_quorum_without;
 use crate::coordinator::read::{all_saw_the_same, freshest};
 use crate::failure::Failure;
 use crate::quorum::Tally;
@@ -53,6 +54,16 @@ impl Op {
 }
 
 impl Coordinator {
+    /// Whether a write must wait, since this node has just started and is linked to less than a quorum. If it were
+    /// stored here now, a repair could bring it to the other owners first, and all their answers would be echoes.
+    pub(super) fn awaits_links(&self, op: &Op) -> bool {
+        let is_unlinked = |seat| seat != self.seat && self.view.health.id(seat).is_none();
+        op.plan.kind == Kind::Write
+            && op.plan.reconcile == Reconcile::App
+            && !op.is_sloppy
+            && !has_quorum_without(op, is_unlinked)
+    }
+
     /// The reply of `op`, whose last attempt has replied `last`.
     #[inline]
     pub(super) fn with_first_reply(&mut self, op: &Op, last: Bytes) -> Result<Bytes, Failure> {

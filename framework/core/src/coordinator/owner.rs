@@ -60,12 +60,8 @@ impl Coordinator {
 
     /// Whether enough replicas are not known to be down.
     pub(super) fn may_reach_quorum(&self, op: &Op) -> bool {
-        let mut tally = Tally::new(op.quorums);
         let is_down = |seat| seat != self.seat && self.view.health.state(seat) == PeerState::Down;
-        for index in op.quorums.all().iter().filter(|index| is_down(op.seat(*index))) {
-            tally.fail(index);
-        }
-        !tally.is_out_of_reach()
+        has_quorum_without(op, is_down)
     }
 
     pub(super) fn led(
@@ -202,6 +198,15 @@ impl Coordinator {
             self.send(op.partition, *seat, id, request, out);
         }
     }
+}
+
+/// Whether the replicas of `op` that are not missing make a quorum.
+pub(super) fn has_quorum_without(op: &Op, is_missing: impl Fn(Seat) -> bool) -> bool {
+    let mut tally = Tally::new(op.quorums);
+    for index in op.quorums.all().iter().filter(|index| is_missing(op.seat(*index))) {
+        tally.fail(index);
+    }
+    !tally.is_out_of_reach()
 }
 
 pub(super) fn replicate_answer(op: &mut Op, index: u8, response: &Response) -> Verdict {

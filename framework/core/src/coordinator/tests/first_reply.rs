@@ -182,3 +182,18 @@ fn a_write_that_becomes_a_change_keeps_what_it_has_replaced_before() {
     assert!(op.change.is_some());
     assert_eq!(op.first_reply, Some(encode(&Some(7_u64))));
 }
+
+#[test]
+fn a_node_that_has_just_started_stores_no_drop_before_it_is_linked_to_a_quorum() {
+    let mut world = World::primary();
+    world.set_unlinked_yet(&[1, 2]);
+    world.ask(Plan::write(3, 2).reconciled_by_app(), &Note::Drop("k".into()));
+    world.pass(millis(5));
+    assert_eq!((world.asked(), world.reply()), (vec![], None));
+    world.set_unlinked_yet(&[2]);
+    world.pass(millis(50));
+    for owner in [0, 1] {
+        world.answer(owner, executed(7, 20));
+    }
+    assert_eq!(world.reply(), Some(&Ok(Some(7))));
+}
