@@ -80,11 +80,16 @@ fn a_write_is_acknowledged_before_or_after_the_disk_has_it_as_was_chosen() {
         let syncs =
             || (0..3).map(|at| cluster.metric(at, "records_syncs_total").unwrap()).sum::<u64>();
         let mut client = cluster.http(0);
+        let mut write = || {
+            for number in 0..50 {
+                let answer = client.put(&format!("/v1/kv/default/k{number}"), "value").unwrap();
+                assert_eq!(answer.status, 204);
+            }
+        };
+        // The first write to a partition causes syncs of its own.
+        write();
         let before = syncs();
-        for number in 0..50 {
-            let answer = client.put(&format!("/v1/kv/default/k{number}"), "value").unwrap();
-            assert_eq!(answer.status, 204);
-        }
+        write();
         // Two of three owners acknowledge each.
         assert_eq!(syncs() - before >= 100, is_first, "{durability}: {before}, then {}", syncs());
     }
