@@ -265,7 +265,7 @@ impl Records<'_> {
         was_live
     }
 
-    /// The keys under `prefix` that a change is giving their first value, which no scan of this replica shows yet. The
+    /// The keys under `prefix` that an undecided change creates. No scan of this replica shows them yet. The
     /// change may be acknowledged already, so a write that deletes what it scans must delete these too.
     ///
     /// Only a plain write that is [reconciled by the app](crate::app::Plan::reconciled_by_app) finds any.

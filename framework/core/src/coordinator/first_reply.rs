@@ -26,8 +26,8 @@ impl Op {
         }
     }
 
-    /// How to send a write again with its stamp. If it has to run in another way by then, it gets a new one, and what
-    /// the owners have replied so far is all that is known of what it has replaced.
+    /// A retry with the same stamp. It carries the owners' reply so far, in case the consistency changes meanwhile:
+    /// the write then starts again with a new stamp, and may read itself.
     pub(super) fn resend(&self, stamp: Version) -> Again {
         Again::Write(stamp, self.freshest_reply(|_| true))
     }

@@ -1,4 +1,4 @@
-//! A clocked delete says whether there was a value, unless another write of its key is beside it.
+//! A clocked delete says whether there was a value, unless another write of its key is in flight or in doubt.
 
 use peer_ring_sim_core::check::Violation;
 use peer_ring_sim_core::subject::EntryOf;
