@@ -404,17 +404,17 @@ pub(crate) fn clear(
     let (mut found, mut bytes) = (Vec::new(), 0);
     for namespace in &namespaces {
         let prefix = record_key(namespace, b"");
-        // A scan in slot order does not have to revisit keys that are already deleted.
-        records.scan_slot_keys(&prefix, 0, |key| {
+        let mut add = |key: &[u8]| {
             if found.len() == CLEAR_KEYS_MAX || log.is_on() && bytes >= CLEAR_LOGGED_BYTES_MAX {
                 return ControlFlow::Break(());
             }
             bytes += key.len();
             found.push((RecordKey::from_slice(key), prefix.len(), namespace));
             ControlFlow::Continue(())
-        });
-        let undecided = records.undecided_keys(&prefix).into_iter();
-        found.extend(undecided.map(|key| (RecordKey::from_slice(&key), prefix.len(), namespace)));
+        };
+        // A scan in slot order does not have to revisit keys that are already deleted.
+        records.scan_slot_keys(&prefix, 0, &mut add);
+        _ = records.undecided_keys(&prefix).iter().try_for_each(|key| add(key));
     }
     // A command's writes are stored in key order, so adding them in that order is fastest.
     found.sort_unstable();
